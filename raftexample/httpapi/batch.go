@@ -209,9 +209,9 @@ func isASCII(s string) bool {
 	return true
 }
 
-// given returns the value of an optional field, or "" if the field is absent. It refuses a field
+// optionalField returns the value of an optional field, or "" if the field is absent. It refuses a field
 // that is empty or not in ASCII.
-func given(name string, field *string) (string, error) {
+func optionalField(name string, field *string) (string, error) {
 	switch {
 	case field == nil:
 		return "", nil
@@ -224,11 +224,11 @@ func given(name string, field *string) (string, error) {
 }
 
 func conditionOfOp(op *BatchOp) (kvstore.Condition, error) {
-	match, err := given("if_match", op.IfMatch)
+	match, err := optionalField("if_match", op.IfMatch)
 	if err != nil {
 		return kvstore.Condition{}, err
 	}
-	noneMatch, err := given("if_none_match", op.IfNoneMatch)
+	noneMatch, err := optionalField("if_none_match", op.IfNoneMatch)
 	if err != nil {
 		return kvstore.Condition{}, err
 	}
@@ -250,7 +250,7 @@ func commandOfOp(op *BatchOp) (kvstore.Command, error) {
 	if err != nil {
 		return kvstore.Command{}, err
 	}
-	idempotency, err := given("idempotency_key", op.IdempotencyKey)
+	idempotency, err := optionalField("idempotency_key", op.IdempotencyKey)
 	if err != nil {
 		return kvstore.Command{}, err
 	}

@@ -240,7 +240,7 @@ func TestBatchReadsShareBarrier(t *testing.T) {
 	postBatch(t, h, `{"op":"get","key":"known","consistency":"stale"}`, `{"op":"put","key":"a","value":""}`)
 	require.Equal(t, 1, store.barriers, "only linearizable reads need a barrier")
 
-	store.barrier = raftnode.ErrNotServed
+	store.barrierErr = raftnode.ErrNotServed
 	results := postBatch(t, h, `{"op":"get","key":"known"}`, `{"op":"get","key":"known","consistency":"stale"}`)
 	require.Equal(t, 503, results[0].Status)
 	require.Equal(t, httpapi.CodeUnavailable, results[0].Code)
@@ -359,7 +359,7 @@ func TestBatchReadSizeLimit(t *testing.T) {
 func TestBatchLookupSizeLimit(t *testing.T) {
 	store := newFakeStore("full", strings.Repeat("v", httpapi.MaxValueBytes))
 	taken := 0
-	store.taking = func() { taken++ }
+	store.beforeRead = func() { taken++ }
 	ops := gets("full", "full", "full", "full", "none")
 	ops = append(ops, `{"op":"get","key":"full","consistency":"stale"}`)
 	results := postBatch(t, httpapi.New(store, httpapi.Options{}), ops...)

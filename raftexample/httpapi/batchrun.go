@@ -15,7 +15,7 @@ func (h *Handler) postBatch(ctx context.Context, w http.ResponseWriter, r *http.
 	if err := query(r).err; err != nil {
 		return err
 	}
-	b := &batch{h: h, w: w, r: r, answer: share{h: h, w: w, of: h.answers}}
+	b := &batch{h: h, w: w, r: r, answer: reservation{h: h, w: w, of: h.answers}}
 	defer b.answer.release()
 	if err := b.run(ctx); err != nil {
 		return err
@@ -37,7 +37,7 @@ type batch struct {
 	// found is the total size of all values found, including those that did not fit into the answer.
 	found int
 	// answer is the memory that is reserved for the answer until the answer is sent.
-	answer share
+	answer reservation
 }
 
 // run decodes and executes a batch. If it returns an error, no operation has taken effect.
@@ -77,7 +77,7 @@ func (b *batch) run(ctx context.Context) error {
 }
 
 func (b *batch) decode(body []byte) error {
-	held := share{h: b.h, w: b.w, of: b.h.bodies}
+	held := reservation{h: b.h, w: b.w, of: b.h.bodies}
 	defer held.release()
 	err := held.grow(len(body))
 	if err != nil {

@@ -80,9 +80,9 @@ func checkWhole(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-// share is the memory that a request has reserved for a body. Options.MaxBodyBytes limits the
+// reservation is the memory that a request has reserved for a body. Options.MaxBodyBytes limits the
 // shares of all requests together.
-type share struct {
+type reservation struct {
 	h    *Handler
 	w    http.ResponseWriter
 	of   *semaphore.Weighted // the common limit: Handler.bodies or Handler.answers
@@ -90,7 +90,7 @@ type share struct {
 }
 
 // grow reserves more memory, so that the share is enough for a body of this size.
-func (s *share) grow(size int) error {
+func (s *reservation) grow(size int) error {
 	more := int64(size-freeBytes) - s.held
 	if more <= 0 {
 		return nil
@@ -105,7 +105,7 @@ func (s *share) grow(size int) error {
 	return nil
 }
 
-func (s *share) release() {
+func (s *reservation) release() {
 	s.of.Release(s.held)
 	s.held = 0
 }
@@ -154,7 +154,7 @@ func inTurn(ctx context.Context, room *semaphore.Weighted, take func() error) er
 // readBody reads a body of at most limit bytes. The returned function gives back the memory that
 // was reserved for the body.
 func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, func(), error) {
-	held := &share{h: h, w: w, of: h.bodies}
+	held := &reservation{h: h, w: w, of: h.bodies}
 	data, err := h.receive(w, r, limit, held)
 	if err != nil {
 		held.release()
@@ -164,7 +164,7 @@ func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) 
 	return data, held.release, nil
 }
 
-func (h *Handler) receive(w http.ResponseWriter, r *http.Request, limit int64, held *share) ([]byte, error) {
+func (h *Handler) receive(w http.ResponseWriter, r *http.Request, limit int64, held *reservation) ([]byte, error) {
 	if err := checkWhole(w, r); err != nil {
 		return nil, err
 	}
@@ -198,7 +198,7 @@ func setReadDeadline(w http.ResponseWriter, at time.Time) error {
 
 // readAll reads up to the end of a body of at most limit bytes. It allocates memory as the bytes
 // arrive, not for the announced length at once.
-func readAll(body io.Reader, limit int, held *share) ([]byte, error) {
+func readAll(body io.Reader, limit int, held *reservation) ([]byte, error) {
 	var data []byte
 	for {
 		if len(data) == cap(data) {

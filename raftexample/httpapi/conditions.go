@@ -19,9 +19,9 @@ func etag(revision uint64) string {
 	return `"` + strconv.FormatUint(revision, 10) + `"`
 }
 
-// one returns the value of a header, or "" if there is none. It refuses an empty header. It also
+// singleHeader returns the value of a header, or "" if there is none. It refuses an empty header. It also
 // refuses a header that is given twice, because it would be unclear which value counts.
-func one(h http.Header, name string) (string, error) {
+func singleHeader(h http.Header, name string) (string, error) {
 	values := h.Values(name)
 	switch {
 	case len(values) == 0:
@@ -36,11 +36,11 @@ func one(h http.Header, name string) (string, error) {
 
 // headerCondition returns a write's condition: If-Match with one tag or *, or If-None-Match with *.
 func headerCondition(h http.Header) (kvstore.Condition, error) {
-	match, err := one(h, "If-Match")
+	match, err := singleHeader(h, "If-Match")
 	if err != nil {
 		return kvstore.Condition{}, err
 	}
-	noneMatch, err := one(h, "If-None-Match")
+	noneMatch, err := singleHeader(h, "If-None-Match")
 	if err != nil {
 		return kvstore.Condition{}, err
 	}
@@ -80,7 +80,7 @@ func taggedRevision(tag string) (uint64, error) {
 // matches reports whether If-Match is true for a value with this tag: RFC 9110, section 13.1.1.
 func matches(h http.Header, tag string) bool {
 	values := h.Values("If-Match")
-	return len(values) == 0 || lists(values, tag)
+	return len(values) == 0 || containsTag(values, tag)
 }
 
 // noneMatches reports whether If-None-Match is true for a value with this tag: RFC 9110, section
@@ -88,11 +88,11 @@ func matches(h http.Header, tag string) bool {
 // their tags.
 func noneMatches(h http.Header, tag string) bool {
 	values := h.Values("If-None-Match")
-	return !lists(values, tag) && !lists(values, "W/"+tag)
+	return !containsTag(values, tag) && !containsTag(values, "W/"+tag)
 }
 
-// lists reports whether a header is "*" or contains the tag.
-func lists(values []string, tag string) bool {
+// containsTag reports whether a header is "*" or contains the tag.
+func containsTag(values []string, tag string) bool {
 	list := strings.Join(values, ",")
 	if list == "*" {
 		return true

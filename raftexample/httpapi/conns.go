@@ -164,10 +164,10 @@ func hangUp(conn net.Conn) {
 	_ = conn.Close() // an error does not matter
 }
 
-// serving protects the connection of a request to the store until done is called, so that the
+// protectConn protects the connection of a request to the store until done is called, so that the
 // client gets its answer. ok is false if three quarters of the connections are protected already.
 // The other connections stay available for health checks, even if the store is stuck.
-func serving(ctx context.Context) (done func(), ok bool) {
+func protectConn(ctx context.Context) (done func(), ok bool) {
 	g, ok := ctx.Value(connKey{}).(*connGuard)
 	if !ok {
 		return func() {}, true

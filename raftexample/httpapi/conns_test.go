@@ -268,7 +268,7 @@ func TestReadsAreLimited(t *testing.T) {
 				store := newFakeStore()
 				var now, most int
 				var mu sync.Mutex
-				store.taking = func() {
+				store.beforeRead = func() {
 					mu.Lock()
 					now++
 					most = max(most, now)

@@ -35,13 +35,13 @@ type fakeStore struct {
 	backup   func() io.Reader
 	// Barrier sets confirmed, so that the next read is recorded as linearizable. Each read first
 	// calls taking, if not nil.
-	confirmed bool
-	taking    func()
-	copied    int // the number of values that GetStale has returned
+	confirmed  bool
+	beforeRead func()
+	copied     int // the number of values that GetStale has returned
 	// barriers counts the calls of Barrier. The field barrier is the error that Barrier returns.
 	// With this error, only linearizable reads fail.
-	barriers int
-	barrier  error
+	barriers   int
+	barrierErr error
 
 	err     error
 	block   bool
@@ -104,8 +104,8 @@ func (s *fakeStore) Barrier(ctx context.Context) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.barriers++
-	s.confirmed = s.barrier == nil
-	return s.barrier
+	s.confirmed = s.barrierErr == nil
+	return s.barrierErr
 }
 
 // noteRead records whether a read is linearizable. The caller holds mu.
@@ -118,8 +118,8 @@ func (s *fakeStore) noteRead() {
 }
 
 func (s *fakeStore) GetStale(key string, admit func(size int) error) (kvstore.Value, bool, error) {
-	if s.taking != nil {
-		s.taking()
+	if s.beforeRead != nil {
+		s.beforeRead()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -135,8 +135,8 @@ func (s *fakeStore) GetStale(key string, admit func(size int) error) (kvstore.Va
 }
 
 func (s *fakeStore) ListStale(rq kvstore.ListRequest) (kvstore.List, error) {
-	if s.taking != nil {
-		s.taking()
+	if s.beforeRead != nil {
+		s.beforeRead()
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()

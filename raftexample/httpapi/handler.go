@@ -166,7 +166,7 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 // begin returns a context with the time limit for a call of the store. Until end is called, the
 // server does not close this connection to make room for others.
 func (h *Handler) begin(ctx context.Context) (_ context.Context, end func(), _ error) {
-	done, ok := serving(ctx)
+	done, ok := protectConn(ctx)
 	if !ok {
 		return nil, nil, errorf(http.StatusServiceUnavailable, "too many requests wait for the store: try again")
 	}
@@ -250,8 +250,8 @@ func (q *parameters) refuse(format string, args ...any) {
 	}
 }
 
-// yes returns a boolean parameter. The default is false.
-func (q *parameters) yes(name string) bool {
+// boolean returns a boolean parameter. The default is false.
+func (q *parameters) boolean(name string) bool {
 	v := q.Get(name)
 	if q.Has(name) && v != "true" && v != "false" {
 		q.refuse("%s %q: say true or false", name, v)
@@ -260,7 +260,7 @@ func (q *parameters) yes(name string) bool {
 }
 
 func (q *parameters) safety() raftnode.Safety {
-	if q.yes("force") {
+	if q.boolean("force") {
 		return raftnode.Forced
 	}
 	return raftnode.Checked

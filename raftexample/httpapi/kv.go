@@ -45,7 +45,7 @@ func (h *Handler) getKey(ctx context.Context, w http.ResponseWriter, r *http.Req
 	if q.err != nil {
 		return q.err
 	}
-	held := share{h: h, w: w, of: h.answers}
+	held := reservation{h: h, w: w, of: h.answers}
 	defer held.release()
 	var value kvstore.Value
 	err = h.read(ctx, stale, func(ctx context.Context) (err error) {
@@ -97,7 +97,7 @@ func isStale(consistency string) (bool, error) {
 
 func (h *Handler) putKey(ctx context.Context, w http.ResponseWriter, r *http.Request) error {
 	q := query(r, "created")
-	created := q.yes("created")
+	created := q.boolean("created")
 	cmd, err := commandOf(r, kvstore.OpPut, q)
 	if err != nil {
 		return err
@@ -134,7 +134,7 @@ func commandOf(r *http.Request, op kvstore.Op, q *parameters) (kvstore.Command, 
 	if err != nil {
 		return kvstore.Command{}, err
 	}
-	idempotency, err := one(r.Header, idempotencyHeader)
+	idempotency, err := singleHeader(r.Header, idempotencyHeader)
 	if err != nil {
 		return kvstore.Command{}, err
 	}

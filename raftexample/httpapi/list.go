@@ -32,7 +32,7 @@ func (h *Handler) listKeys(ctx context.Context, w http.ResponseWriter, r *http.R
 	if q.err != nil {
 		return q.err
 	}
-	held := share{h: h, w: w, of: h.answers}
+	held := reservation{h: h, w: w, of: h.answers}
 	defer held.release()
 	var list kvstore.List
 	err := h.read(ctx, stale, func(ctx context.Context) (err error) {
@@ -56,7 +56,7 @@ func (h *Handler) listKeys(ctx context.Context, w http.ResponseWriter, r *http.R
 }
 
 // takeList reads a list from the store, and reserves memory for the answer.
-func (h *Handler) takeList(ctx context.Context, rq kvstore.ListRequest, held *share) (list kvstore.List, err error) {
+func (h *Handler) takeList(ctx context.Context, rq kvstore.ListRequest, held *reservation) (list kvstore.List, err error) {
 	if !h.waitingLists.TryAcquire(1) {
 		return list, errTooManyReads
 	}
@@ -81,7 +81,7 @@ func (h *Handler) takeList(ctx context.Context, rq kvstore.ListRequest, held *sh
 
 func (q *parameters) list() kvstore.ListRequest {
 	rq := kvstore.ListRequest{
-		Prefix: []byte(q.Get("prefix")), Limit: defaultListKeys, MaxBytes: maxListBytes, WithoutValues: !q.yes("values"),
+		Prefix: []byte(q.Get("prefix")), Limit: defaultListKeys, MaxBytes: maxListBytes, WithoutValues: !q.boolean("values"),
 	}
 	var err error
 	if q.Has("limit") {

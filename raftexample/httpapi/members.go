@@ -34,7 +34,7 @@ func (h *Handler) postMember(ctx context.Context, w http.ResponseWriter, r *http
 		return err
 	}
 	q := query(r, "learner", "force")
-	learner, safety := q.yes("learner"), q.safety()
+	learner, safety := q.boolean("learner"), q.safety()
 	if q.err != nil {
 		return q.err
 	}

@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// answered is a ResponseWriter that records the status. If the handler sets none, it stays 0.
-type answered struct {
+// statusRecorder is a ResponseWriter that records the status. If the handler sets none, it stays 0.
+type statusRecorder struct {
 	http.ResponseWriter
 	status int
 }
 
 // WriteHeader implements http.ResponseWriter.
-func (a *answered) WriteHeader(status int) {
+func (a *statusRecorder) WriteHeader(status int) {
 	if a.status == 0 {
 		a.status = status
 	}
@@ -24,7 +24,7 @@ func (a *answered) WriteHeader(status int) {
 }
 
 // Unwrap is called by http.ResponseController.
-func (a *answered) Unwrap() http.ResponseWriter { return a.ResponseWriter }
+func (a *statusRecorder) Unwrap() http.ResponseWriter { return a.ResponseWriter }
 
 // observed calls Options.Served after every answer.
 func (h *Handler) observed(next http.Handler) http.Handler {
@@ -32,7 +32,7 @@ func (h *Handler) observed(next http.Handler) http.Handler {
 		return next
 	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		start, a := time.Now(), &answered{ResponseWriter: w}
+		start, a := time.Now(), &statusRecorder{ResponseWriter: w}
 		next.ServeHTTP(a, r)
 		h.opts.Served(routeOf(r), methodOf(r), cmp.Or(a.status, http.StatusOK), time.Since(start))
 	})
@@ -66,19 +66,19 @@ func (h *Handler) inspection() {
 	if !h.opts.Profiling {
 		return
 	}
-	h.mux.Handle("/debug/pprof/", h.brief(pprof.Index))
+	h.mux.Handle("/debug/pprof/", h.limitProfile(pprof.Index))
 	h.mux.HandleFunc("/debug/pprof/cmdline", pprof.Cmdline)
-	h.mux.Handle("/debug/pprof/profile", h.brief(pprof.Profile))
+	h.mux.Handle("/debug/pprof/profile", h.limitProfile(pprof.Profile))
 	h.mux.HandleFunc("/debug/pprof/symbol", pprof.Symbol)
-	h.mux.Handle("/debug/pprof/trace", h.brief(pprof.Trace))
+	h.mux.Handle("/debug/pprof/trace", h.limitProfile(pprof.Trace))
 }
 
 // maxProfile limits the duration of a profile, because profiling slows the member down.
 const maxProfile = 2 * time.Minute
 
-// brief refuses profiles that take too long. If the duration is not a number, pprof uses its
+// limitProfile refuses profiles that take too long. If the duration is not a number, pprof uses its
 // default.
-func (h *Handler) brief(serve http.HandlerFunc) http.Handler {
+func (h *Handler) limitProfile(serve http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if seconds, err := strconv.ParseFloat(r.FormValue("seconds"), 64); err == nil && seconds > maxProfile.Seconds() {
 			h.fail(w, r, errorf(http.StatusBadRequest, "a profile of %v seconds is too long: at most %v", seconds, maxProfile))

@@ -116,16 +116,16 @@ type replies struct {
 
 	loaded bool
 	count  uint64
-	// oldest is at most the index of the oldest remembered key. loadOld begins there, to skip
+	// oldestIndex is at most the index of the oldest remembered key. loadStoredKeys begins there, to skip
 	// deleted records.
-	oldest uint64
+	oldestIndex uint64
 	// changed has the replies that this batch has added, and nil for the forgotten ones.
 	changed map[string]*reply
 	// changes lists the keys that this batch has added and removed, in order.
 	changes []keyChange
 	// old and added are queues of keys, oldest first. old holds keys of earlier batches, and added
 	// the new keys of this batch. forget takes a key from added only if old is empty.
-	old, added []ordered
+	storedKeys, addedKeys []ordered
 	// exhausted: old has received all keys of earlier batches, so the store has no more.
 	exhausted bool
 }
@@ -168,7 +168,7 @@ func (r *replies) add(key []byte, rep reply) error {
 		return err
 	}
 	r.change(string(key), &rep, 1)
-	r.added = append(r.added, ordered{rep.index, string(key)})
+	r.addedKeys = append(r.addedKeys, ordered{rep.index, string(key)})
 	r.count++
 	if err := r.batch.Set(replyKey(key), rep.encode()); err != nil {
 		return err
@@ -194,14 +194,14 @@ func (r *replies) change(key string, rep *reply, by int32) {
 
 // forget removes the oldest reply.
 func (r *replies) forget() error {
-	if len(r.old) == 0 && !r.exhausted {
-		if err := r.loadOld(); err != nil {
+	if len(r.storedKeys) == 0 && !r.exhausted {
+		if err := r.loadStoredKeys(); err != nil {
 			return err
 		}
 	}
-	queue := &r.old
-	if len(r.old) == 0 {
-		queue = &r.added
+	queue := &r.storedKeys
+	if len(r.storedKeys) == 0 {
+		queue = &r.addedKeys
 	}
 	if len(*queue) == 0 {
 		return fmt.Errorf("kvstore: the count of replies is %d, but there are none", r.count)
@@ -209,27 +209,27 @@ func (r *replies) forget() error {
 	first := (*queue)[0]
 	*queue = (*queue)[1:]
 	r.change(first.key, nil, -1)
-	r.count, r.oldest = r.count-1, first.index+1
+	r.count, r.oldestIndex = r.count-1, first.index+1
 	if err := r.batch.Delete(replyKey([]byte(first.key))); err != nil {
 		return err
 	}
 	return r.batch.Delete(orderKey(first.index))
 }
 
-// oldAtOnce is the number of keys that loadOld reads from the store in one call.
-const oldAtOnce = 128
+// keysPerLoad is the number of keys that loadStoredKeys reads from the store in one call.
+const keysPerLoad = 128
 
-func (r *replies) loadOld() error {
+func (r *replies) loadStoredKeys() error {
 	r.exhausted = true
-	return r.store.Scan(orderKey(r.oldest), []byte{kindReplyOrder + 1}, func(key, value []byte) (bool, error) {
-		if len(r.old) == oldAtOnce {
+	return r.store.Scan(orderKey(r.oldestIndex), []byte{kindReplyOrder + 1}, func(key, value []byte) (bool, error) {
+		if len(r.storedKeys) == keysPerLoad {
 			r.exhausted = false
 			return false, nil
 		}
 		if len(key) != 1+8 {
 			return false, fmt.Errorf("kvstore: the place of a reply has %d bytes", len(key))
 		}
-		r.old = append(r.old, ordered{binary.BigEndian.Uint64(key[1:]), string(bytes.Clone(value))})
+		r.storedKeys = append(r.storedKeys, ordered{binary.BigEndian.Uint64(key[1:]), string(bytes.Clone(value))})
 		return true, nil
 	})
 }
@@ -249,20 +249,20 @@ func (r *replies) load() error {
 	if err != nil {
 		return err
 	}
-	r.count, r.oldest, err = decodeCount(record)
+	r.count, r.oldestIndex, err = decodeCount(record)
 	return err
 }
 
-func decodeCount(b []byte) (count, oldest uint64, err error) {
+func decodeCount(b []byte) (count, oldestIndex uint64, err error) {
 	if len(b) == 0 || b[0] != countVersion {
 		return 0, 0, errors.New("kvstore: the count of replies is damaged or of another version")
 	}
 	d := decoder{data: b[1:]}
-	count, oldest = d.number(), d.number()
+	count, oldestIndex = d.number(), d.number()
 	if d.bad || len(d.data) > 0 {
 		return 0, 0, errors.New("kvstore: the count of replies is damaged")
 	}
-	return count, oldest, nil
+	return count, oldestIndex, nil
 }
 
 // save stores the number of replies.
@@ -271,5 +271,5 @@ func (r *replies) save() error {
 		return nil
 	}
 	b := binary.AppendUvarint([]byte{countVersion}, r.count)
-	return r.batch.Set([]byte{kindReplyCount}, binary.AppendUvarint(b, r.oldest))
+	return r.batch.Set([]byte{kindReplyCount}, binary.AppendUvarint(b, r.oldestIndex))
 }

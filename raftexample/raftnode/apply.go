@@ -79,7 +79,7 @@ func (n *Node) adoptSnapshot(meta *raftpb.SnapshotMetadata, trim *trimmer) error
 	if err := n.updatePeers(); err != nil {
 		return err
 	}
-	n.waiting.skip(meta.GetTerm())
+	n.waiting.snapshotInstalled(meta.GetTerm())
 	trim.reset(meta.GetIndex())
 	n.raft.AckApply(meta.GetIndex())
 	return nil
@@ -94,7 +94,7 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 		return err
 	}
 	n.cfg.Observer.Applied(time.Since(start), len(entries))
-	changes.tell(results)
+	changes.markRefused(results)
 	last := entries[len(entries)-1]
 	n.raft.AckApply(last.Index)
 	if changes.conf != before {
@@ -104,7 +104,7 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 	}
 	n.waiting.resolve(results, last.Term)
 	n.trim(entries, trim)
-	if names(before, n.cfg.ID) && !names(changes.conf, n.cfg.ID) {
+	if inConfiguration(before, n.cfg.ID) && !inConfiguration(changes.conf, n.cfg.ID) {
 		n.leave(entries)
 		return ErrRemoved
 	}
@@ -117,7 +117,7 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 // the log, so leave does nothing.
 func (n *Node) leave(entries []*raftpb.Entry) {
 	term := entries[slices.IndexFunc(entries, isConfChange)].Term // the removal may follow later, in a higher term
-	if n.leader.now().own < term {
+	if n.leader.now().lastLedTerm < term {
 		n.waiting.leave(term)
 	}
 }
@@ -150,8 +150,8 @@ func (c *confChanges) apply(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	return conf, nil
 }
 
-// tell sets the error of each result whose configuration change was refused.
-func (c *confChanges) tell(results []kvstore.Result) {
+// markRefused sets the error of each result whose configuration change was refused.
+func (c *confChanges) markRefused(results []kvstore.Result) {
 	for i := range results {
 		if err, ok := c.refused[results[i].ID]; ok {
 			results[i].Err = err
@@ -159,8 +159,8 @@ func (c *confChanges) tell(results []kvstore.Result) {
 	}
 }
 
-// names reports whether the member is in the configuration, in any role.
-func names(cs *raftpb.ConfState, id uint64) bool {
+// inConfiguration reports whether the member is in the configuration, in any role.
+func inConfiguration(cs *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(cs.GetVoters(), id) || slices.Contains(cs.GetLearners(), id) ||
 		slices.Contains(cs.GetVotersOutgoing(), id) || slices.Contains(cs.GetLearnersNext(), id)
 }

@@ -20,8 +20,8 @@ const (
 // yielding costs at most a twentieth of the time.
 type courtesy struct {
 	yield func()
-	// until is the time before which courtesy does not yield again.
-	until time.Time
+	// noYieldUntil is the time before which courtesy does not yield again.
+	noYieldUntil time.Time
 }
 
 func newCourtesy() *courtesy { return &courtesy{yield: runtime.Gosched} }
@@ -29,11 +29,11 @@ func newCourtesy() *courtesy { return &courtesy{yield: runtime.Gosched} }
 // letOthersRun yields, except in the pause after a long yield. Only one goroutine may call it.
 func (c *courtesy) letOthersRun() {
 	start := time.Now()
-	if start.Before(c.until) {
+	if start.Before(c.noYieldUntil) {
 		return
 	}
 	c.yield()
 	if took := time.Since(start); took > maxYield {
-		c.until = start.Add(yieldPause * took)
+		c.noYieldUntil = start.Add(yieldPause * took)
 	}
 }

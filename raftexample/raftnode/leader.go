@@ -11,11 +11,11 @@ type leadership struct {
 	id, term uint64
 	// changed is closed when id or term changes.
 	changed chan struct{}
-	// last is the last known leader, even if none is known now. changes counts how often the field
+	// lastKnownID is the last known leader, even if none is known now. changes counts how often the field
 	// last has got a new value.
-	last, changes uint64
-	// own is the last term in which this member was the leader.
-	own uint64
+	lastKnownID, changes uint64
+	// lastLedTerm is the last term in which this member was the leader.
+	lastLedTerm uint64
 }
 
 type leaderWatch struct {
@@ -37,10 +37,10 @@ func (w *leaderWatch) set(id, term uint64) {
 	}
 	l.id, l.term = id, term
 	if id == w.self {
-		l.own = term
+		l.lastLedTerm = term
 	}
-	if id != raft.None && id != l.last {
-		l.last = id
+	if id != raft.None && id != l.lastKnownID {
+		l.lastKnownID = id
 		l.changes++
 	}
 	close(l.changed)

@@ -40,8 +40,8 @@ func (n *Node) tickLoop(ctx context.Context) {
 // effectLoop receives each Ready, and sends its messages before anything is saved. This is safe,
 // because raft holds back messages that must wait for a write.
 func (n *Node) effectLoop(ctx context.Context) error {
-	// handed is the index of the last entry that was passed to the state machine.
-	handed := n.cfg.Machine.Applied()
+	// applyingIndex is the index of the last entry that was passed to the state machine.
+	applyingIndex := n.cfg.Machine.Applied()
 	for {
 		select {
 		case <-ctx.Done():
@@ -52,7 +52,7 @@ func (n *Node) effectLoop(ctx context.Context) error {
 			if !ok {
 				return n.raftEnded(ctx)
 			}
-			handed = n.dispatch(rd, handed)
+			applyingIndex = n.dispatch(rd, applyingIndex)
 		}
 	}
 }
@@ -69,9 +69,9 @@ func (n *Node) raftEnded(ctx context.Context) error {
 	return errors.New("consensus stopped without a request")
 }
 
-// dispatch passes the parts of a Ready to the other loops. handed is the index of the last entry
-// that was passed to the state machine before. dispatch returns the new value of handed.
-func (n *Node) dispatch(rd raft.Ready, handed uint64) uint64 {
+// dispatch passes the parts of a Ready to the other loops. applyingIndex is the index of the last entry
+// that was passed to the state machine before. dispatch returns the new value of applyingIndex.
+func (n *Node) dispatch(rd raft.Ready, applyingIndex uint64) uint64 {
 	n.noteLeader(rd)
 	n.trips.begin(rd.Messages)
 	n.send(rd.Messages)
@@ -79,7 +79,7 @@ func (n *Node) dispatch(rd raft.Ready, handed uint64) uint64 {
 	// Ready is saved. There are two exceptions: a snapshot, and a configuration change, which needs
 	// a durable commit index.
 	var saved chan struct{}
-	w := write{handed: handed, Ready: raft.Ready{
+	w := write{applyingIndex: applyingIndex, Ready: raft.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, MustSync: rd.MustSync, Mark: rd.Mark,
 	}}
 	if rd.Snapshot != nil || slices.ContainsFunc(rd.CommittedEntries, isConfChange) {
@@ -90,7 +90,7 @@ func (n *Node) dispatch(rd raft.Ready, handed uint64) uint64 {
 		n.toSave.add(w)
 	}
 	if rd.Snapshot == nil && len(rd.CommittedEntries) == 0 {
-		return handed
+		return applyingIndex
 	}
 	n.toApply.add(applyItem{snapshot: rd.Snapshot.GetMetadata(), entries: rd.CommittedEntries, saved: saved})
 	if k := len(rd.CommittedEntries); k > 0 {
@@ -132,7 +132,7 @@ func (n *Node) saveLoop(ctx context.Context) error {
 func (n *Node) save(ctx context.Context, w write) error {
 	// The snapshot replaces the state, so the state machine must first apply all earlier entries.
 	if w.Snapshot != nil {
-		if err := n.cfg.Machine.WaitApplied(ctx, w.handed); err != nil {
+		if err := n.cfg.Machine.WaitApplied(ctx, w.applyingIndex); err != nil {
 			return n.unlessStopped(ctx, "state machine", err)
 		}
 	}

@@ -68,8 +68,8 @@ func (l *logs) apply(ents ...*raftpb.Entry) {
 // begins returns the first entry of a leader's term.
 func begins(term uint64) *raftpb.Entry { return &raftpb.Entry{Term: term} }
 
-// caughtUp makes the member install a snapshot.
-func (l *logs) caughtUp(index, term uint64) {
+// installSnapshot makes the member install a snapshot.
+func (l *logs) installSnapshot(index, term uint64) {
 	l.b.machine.setApplied(index)
 	l.b.handle(raft.Ready{Mark: 1000 + index, MustSync: true, Snapshot: &raftpb.Snapshot{
 		Metadata: &raftpb.SnapshotMetadata{Index: index, Term: term},
@@ -81,7 +81,7 @@ type event func(l *logs)
 
 func leads(id, term uint64) event { return func(l *logs) { l.b.led(id, term) } }
 func begun(term uint64) event     { return func(l *logs) { l.apply(begins(term)) } }
-func installed(term uint64) event { return func(l *logs) { l.caughtUp(7, term) } }
+func installed(term uint64) event { return func(l *logs) { l.installSnapshot(7, term) } }
 func applied(attempt int) event   { return func(l *logs) { l.apply(l.all()[attempt]) } }
 func firstAndBegun(l *logs)       { l.apply(l.all()[0], begins(2)) }
 func proposedOnce(l *logs) {
@@ -116,7 +116,7 @@ func TestWriteSurvivesLeaderChange(t *testing.T) {
 			benchCase(t, tt.name, func(t *testing.T, b *bench) {
 				l := b.keeps(t)
 				b.led(2, 1)
-				done := begin(func() error { return b.write(within(t, patienceTicks*b.cfg.TickInterval), key) })
+				done := begin(func() error { return b.write(within(t, retryTicks*b.cfg.TickInterval), key) })
 				require.Len(t, l.all(), 1)
 				for _, happens := range tt.then {
 					happens(l)
@@ -148,7 +148,7 @@ func TestWriteInSnapshot(t *testing.T) {
 			benchCase(t, tt.name, func(t *testing.T, b *bench) {
 				l := b.keeps(t)
 				b.led(2, 1)
-				done := begin(func() error { return b.write(within(t, patienceTicks*b.cfg.TickInterval), key) })
+				done := begin(func() error { return b.write(within(t, retryTicks*b.cfg.TickInterval), key) })
 				require.Len(t, l.all(), 1)
 				b.led(3, 2)
 				for _, happens := range tt.then {
@@ -178,7 +178,7 @@ func TestWriteAfterSnapshot(t *testing.T) {
 		b.led(2, 1)
 		done := begin(func() error { return b.Put(within(t, time.Minute), "a", nil) })
 		synctest.Wait()
-		l.caughtUp(7, 1)
+		l.installSnapshot(7, 1)
 		b.transport.away.set(0)
 		time.Sleep(retryPause)
 		require.Len(t, l.all(), 1)
@@ -222,7 +222,7 @@ func TestWriteWithoutAnswer(t *testing.T) {
 				require.Len(t, l.all(), 1)
 				return
 			}
-			time.Sleep(patienceTicks * b.cfg.TickInterval)
+			time.Sleep(retryTicks * b.cfg.TickInterval)
 			require.Len(t, l.all(), 2)
 			l.apply(l.all()[1])
 			require.NoError(t, <-done)

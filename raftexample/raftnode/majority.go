@@ -32,16 +32,16 @@ func (n *Node) requireMajority(ctx context.Context, change *raftpb.ConfChange) e
 		if err := n.mustLead(); err != nil {
 			return err
 		}
-		err := n.judge(change)
+		err := n.checkMajority(change)
 		if err == nil || time.Since(start) > electionTicks*n.cfg.TickInterval || !n.pause(ctx, changed) {
 			return err
 		}
 	}
 }
 
-// judge returns an error if the change may cost the cluster its majority. It only counts on voters
+// checkMajority returns an error if the change may cost the cluster its majority. It only counts on voters
 // that answer at the moment.
-func (n *Node) judge(change *raftpb.ConfChange) error {
+func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	before := n.voters()
 	after := slices.DeleteFunc(slices.Clone(before), func(id uint64) bool { return id == change.NodeId })
 	moved := change.Type == raftpb.ConfChangeUpdateNode && len(after) < len(before)

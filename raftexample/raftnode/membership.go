@@ -273,7 +273,7 @@ func (n *Node) TransferLeader(ctx context.Context, id uint64) error {
 }
 
 // transfer transfers leadership to the target. Meanwhile, proposals of other members are held
-// back. If ctx ends first, the transfer goes on for at most patienceTicks, and may still succeed.
+// back. If ctx ends first, the transfer goes on for at most retryTicks, and may still succeed.
 func (n *Node) transfer(ctx context.Context, target uint64) error {
 	n.forwarded.mu.Lock()
 	n.forwarded.handovers++
@@ -293,7 +293,7 @@ func (n *Node) transfer(ctx context.Context, target uint64) error {
 		}
 		return err
 	case <-ctx.Done():
-		time.AfterFunc(patienceTicks*n.cfg.TickInterval, giveUp)
+		time.AfterFunc(retryTicks*n.cfg.TickInterval, giveUp)
 		return fmt.Errorf("%w: %w", ErrUnknownOutcome, ctx.Err())
 	}
 }

@@ -17,9 +17,9 @@ const maxMergedBytes = 8 << 20
 // write is the part of a Ready that must be saved.
 type write struct {
 	raft.Ready
-	// handed is the index of the last entry that was passed to the state machine before this Ready.
+	// applyingIndex is the index of the last entry that was passed to the state machine before this Ready.
 	// A snapshot waits until that entry is applied.
-	handed uint64
+	applyingIndex uint64
 	// saved are closed after the write is durable.
 	saved []chan<- struct{}
 }

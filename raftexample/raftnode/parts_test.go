@@ -173,7 +173,7 @@ func TestWaitersEndWithTheirTerm(t *testing.T) {
 	id := kvstore.RequestID{Member: 1, Seq: 1}
 	type event func(w *waiters)
 	applied := func(term uint64) event { return func(w *waiters) { w.resolve(nil, term) } }
-	snapshot := func(term uint64) event { return func(w *waiters) { w.skip(term) } }
+	snapshot := func(term uint64) event { return func(w *waiters) { w.snapshotInstalled(term) } }
 	removed := func(term uint64) event { return func(w *waiters) { w.leave(term) } }
 	own := func(w *waiters) { w.resolve([]kvstore.Result{{ID: id}}, 4) }
 	for _, tt := range []struct {
@@ -188,9 +188,9 @@ func TestWaitersEndWithTheirTerm(t *testing.T) {
 		{"its entry is applied first", []event{own}, nil, true},
 		{"a snapshot of an earlier term does not contain it", []event{snapshot(2), applied(4)}, errLost, true},
 		{"a snapshot of its own term, or a later entry, may contain it", []event{snapshot(3)}, nil, false},
-		{"a snapshot of its own term, and then a later term: it may be in the snapshot", []event{snapshot(3), applied(4)}, errUnseen, true},
+		{"a snapshot of its own term, and then a later term: it may be in the snapshot", []event{snapshot(3), applied(4)}, errMaybeInSnapshot, true},
 		{"its entry follows the snapshot", []event{snapshot(3), own}, nil, true},
-		{"a snapshot of a later term may contain it", []event{snapshot(4)}, errUnseen, true},
+		{"a snapshot of a later term may contain it", []event{snapshot(4)}, errMaybeInSnapshot, true},
 		{"this member is removed in its term", []event{removed(3)}, errLeft, true},
 		{"this member is removed in an earlier term", []event{removed(2)}, nil, false},
 		{"this member is removed, and a snapshot may contain it", []event{snapshot(3), removed(3)}, nil, false},
@@ -251,8 +251,8 @@ func TestCompactionSections(t *testing.T) {
 		for index := uint64(1); index <= 100; index++ {
 			c, _ := trim.add(index, 0)
 			require.Equal(t, index-1, c.soft)
-			require.Equal(t, max(index, keptStretches)-keptStretches, c.hard)
-			require.LessOrEqual(t, len(trim.ends), keptStretches)
+			require.Equal(t, max(index, keptSections)-keptSections, c.hard)
+			require.LessOrEqual(t, len(trim.ends), keptSections)
 		}
 	})
 }
@@ -421,26 +421,26 @@ func TestStatsRoundTrips(t *testing.T) {
 		beat := []*raftpb.Message{{Type: raftpb.MsgApp, To: 3}, {Type: raftpb.MsgHeartbeat, To: 2}}
 		answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2}
 		trips.end(answer)
-		require.Zero(t, trips.of(2), "there was no heartbeat to answer")
+		require.Zero(t, trips.roundTrip(2), "there was no heartbeat to answer")
 		trips.begin(beat)
 		time.Sleep(3 * time.Millisecond)
 		trips.end(&raftpb.Message{Type: raftpb.MsgAppResp, From: 2})
-		require.Zero(t, trips.of(2), "this is no answer to a heartbeat")
+		require.Zero(t, trips.roundTrip(2), "this is no answer to a heartbeat")
 		trips.end(answer)
-		require.Equal(t, 3*time.Millisecond, trips.of(2))
-		require.Zero(t, trips.of(3))
+		require.Equal(t, 3*time.Millisecond, trips.roundTrip(2))
+		require.Zero(t, trips.roundTrip(3))
 
 		trips.begin(beat)
 		time.Sleep(time.Millisecond)
-		require.Equal(t, 3*time.Millisecond, trips.of(2), "the last round trip counts until the next one takes longer")
+		require.Equal(t, 3*time.Millisecond, trips.roundTrip(2), "the last round trip counts until the next one takes longer")
 		time.Sleep(time.Second)
 		trips.begin(beat)
-		require.Equal(t, 1001*time.Millisecond, trips.of(2), "the answer has been missing for this time")
+		require.Equal(t, 1001*time.Millisecond, trips.roundTrip(2), "the answer has been missing for this time")
 		trips.end(answer)
 		trips.end(answer)
-		require.Equal(t, 1001*time.Millisecond, trips.of(2))
+		require.Equal(t, 1001*time.Millisecond, trips.roundTrip(2))
 		trips.reset()
-		require.Zero(t, trips.of(2))
+		require.Zero(t, trips.roundTrip(2))
 	})
 }
 

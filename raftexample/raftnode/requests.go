@@ -15,9 +15,9 @@ import (
 const retryPause = 50 * time.Millisecond
 
 // A write with an idempotency key can safely be proposed again. The member does so if it has not
-// applied the write within patienceTicks, about the duration of an election. Each further attempt
+// applied the write within retryTicks, about the duration of an election. Each further attempt
 // waits twice as long.
-const patienceTicks = 10
+const retryTicks = 10
 
 // Write proposes a command, and returns its result after this member has applied it. It sets the id
 // of the command. An error matches ErrInvalid, ErrNotServed, ErrUnknownOutcome,
@@ -68,19 +68,19 @@ func (n *Node) propose(ctx context.Context, p proposal) (kvstore.Result, error) 
 // again. If it may be lost, await proposes it again only if p is repeatable. An error means that p
 // had no effect, or that its outcome is unknown.
 func (n *Node) await(ctx context.Context, p proposal) (kvstore.Result, error) {
-	patience := 0
+	timeoutTicks := 0
 	if p.repeatable {
-		patience = patienceTicks
+		timeoutTicks = retryTicks
 	}
-	open := false // whether an earlier attempt may still take effect
+	mayTakeEffect := false // whether an earlier attempt may still take effect
 	for {
-		res, err := n.attempt(ctx, p, patience)
+		res, err := n.attempt(ctx, p, timeoutTicks)
 		switch {
 		case err == errLost && ctx.Err() == nil && n.running.Err() == nil:
-		case p.repeatable && (err == errUnseen || err == errOverdue):
-			open = true
-			patience *= 2
-		case open && errors.Is(err, ErrNotServed):
+		case p.repeatable && (err == errMaybeInSnapshot || err == errOverdue):
+			mayTakeEffect = true
+			timeoutTicks *= 2
+		case mayTakeEffect && errors.Is(err, ErrNotServed):
 			return kvstore.Result{}, fmt.Errorf("%w: %v", ErrUnknownOutcome, err)
 		default:
 			return res, err
@@ -88,10 +88,10 @@ func (n *Node) await(ctx context.Context, p proposal) (kvstore.Result, error) {
 	}
 }
 
-// attempt proposes p, and returns the outcome. patience is the number of ticks after which it
+// attempt proposes p, and returns the outcome. timeoutTicks is the number of ticks after which it
 // returns errOverdue instead, or 0 for no limit.
-func (n *Node) attempt(ctx context.Context, p proposal, patience int) (kvstore.Result, error) {
-	ended, err := n.handOver(ctx, p, patience)
+func (n *Node) attempt(ctx context.Context, p proposal, timeoutTicks int) (kvstore.Result, error) {
+	ended, err := n.handOver(ctx, p, timeoutTicks)
 	if err != nil {
 		n.waiting.remove(p.id)
 		return kvstore.Result{}, err
@@ -113,19 +113,19 @@ func (n *Node) attempt(ctx context.Context, p proposal, patience int) (kvstore.R
 
 // handOver proposes p. If raft drops the proposal for a temporary reason, handOver tries again,
 // until ctx ends. The returned channel gets the outcome.
-func (n *Node) handOver(ctx context.Context, p proposal, patience int) (ended <-chan outcome, err error) {
+func (n *Node) handOver(ctx context.Context, p proposal, timeoutTicks int) (ended <-chan outcome, err error) {
 	for {
 		leader := n.leader.now()
 		// Each attempt needs a new waiter, because a snapshot that came before the attempt cannot
 		// contain its proposal.
-		ended = n.waiting.add(p.id, leader.term, patience)
+		ended = n.waiting.add(p.id, leader.term, timeoutTicks)
 		if n.running.Err() != nil {
 			// The member is stopping, and may have woken all waiting requests already. Do not
 			// propose: raft may still run for a moment, and the command could take effect without
 			// an answer.
 			return nil, fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
 		}
-		if err = n.reach(leader.id); err == nil {
+		if err = n.checkReachable(leader.id); err == nil {
 			err = p.handOver(ctx, leader.term)
 		}
 		if err == nil {
@@ -133,7 +133,7 @@ func (n *Node) handOver(ctx context.Context, p proposal, patience int) (ended <-
 		}
 		dropped, ok := errors.AsType[*raft.ProposalDroppedError](err)
 		switch {
-		case ok && !passes(dropped.Reason), errors.Is(err, errJoining):
+		case ok && !isTemporary(dropped.Reason), errors.Is(err, errJoining):
 			return nil, fmt.Errorf("%w: %w", ErrNotServed, err)
 		case errors.Is(err, raft.ErrStopped): // the proposal had no effect
 			return nil, fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
@@ -149,10 +149,10 @@ func (n *Node) handOver(ctx context.Context, p proposal, patience int) (ended <-
 	}
 }
 
-// reach returns an error if a proposal would not reach the leader, or if this member might not
+// checkReachable returns an error if a proposal would not reach the leader, or if this member might not
 // learn the outcome.
-func (n *Node) reach(leader uint64) error {
-	if err := n.caughtUp(); err != nil {
+func (n *Node) checkReachable(leader uint64) error {
+	if err := n.checkJoined(); err != nil {
 		return err
 	}
 	if leader == raft.None || leader == n.cfg.ID || n.transport.Connected(leader) {
@@ -166,11 +166,11 @@ var (
 	errJoining    = errors.New("this member joins the cluster, and has not caught up yet: ask another one")
 )
 
-// caughtUp returns an error until this member has applied a configuration that contains it. Before
+// checkJoined returns an error until this member has applied a configuration that contains it. Before
 // that, it may receive a snapshot that contains its own proposal, and then the outcome would be
 // unknown. Joining may take long, so a joining member refuses requests with errJoining, and clients
 // can use other members. In a new cluster, requests wait instead.
-func (n *Node) caughtUp() error {
+func (n *Node) checkJoined() error {
 	switch {
 	case n.hasJoined.Load():
 		return nil
@@ -183,8 +183,8 @@ func (n *Node) caughtUp() error {
 	return fmt.Errorf("%w: the cluster has not begun yet", errOutOfReach)
 }
 
-// passes reports whether the reason is temporary, so that raft may soon accept the proposal.
-func passes(reason raft.DropReason) bool {
+// isTemporary reports whether the reason is temporary, so that raft may soon accept the proposal.
+func isTemporary(reason raft.DropReason) bool {
 	return reason == raft.DropNoLeader || reason == raft.DropTransferring || reason == raft.DropOtherTerm
 }
 
@@ -242,7 +242,7 @@ func (n *Node) Barrier(ctx context.Context) error {
 }
 
 func (n *Node) barrier(ctx context.Context) error {
-	if err := n.caughtUp(); errors.Is(err, errJoining) {
+	if err := n.checkJoined(); errors.Is(err, errJoining) {
 		return fmt.Errorf("%w: %w", ErrNotServed, err)
 	}
 	index, err := n.raft.ReadIndex(ctx)

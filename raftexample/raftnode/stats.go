@@ -100,7 +100,7 @@ func (t *trips) end(m *raftpb.Message) {
 
 // The method returns the last round-trip time of the member, or the time since an unanswered
 // heartbeat if that is longer. It returns 0 if the member has not answered since the last reset.
-func (t *trips) of(id uint64) time.Duration {
+func (t *trips) roundTrip(id uint64) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last, answered := t.last[id]

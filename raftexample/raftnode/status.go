@@ -37,7 +37,7 @@ func (n *Node) Members() []Member {
 }
 
 // IsMember reports whether this member is in the configuration that it has applied.
-func (n *Node) IsMember() bool { return names(n.cfg.Machine.ConfState(), n.cfg.ID) }
+func (n *Node) IsMember() bool { return inConfiguration(n.cfg.Machine.ConfState(), n.cfg.ID) }
 
 // WasRemoved reports whether this member has applied the removal of the member with this id.
 func (n *Node) WasRemoved(id uint64) bool {
@@ -105,7 +105,7 @@ func (n *Node) Status() Status {
 		}
 		s.Peers = append(s.Peers, PeerProgress{
 			ID: p.ID, Match: p.Match, Next: p.Next, State: p.State.String(), Active: p.RecentActive,
-			Inflight: p.Inflight, InflightBytes: p.InflightBytes, RoundTrip: n.trips.of(p.ID).Seconds(),
+			Inflight: p.Inflight, InflightBytes: p.InflightBytes, RoundTrip: n.trips.roundTrip(p.ID).Seconds(),
 		})
 	}
 	return s

@@ -6,9 +6,9 @@ import (
 	"github.com/raft/raft"
 )
 
-// keptStretches limits the number of full sections of the log that are kept for members that are
+// keptSections limits the number of full sections of the log that are kept for members that are
 // catching up: see trimmer.
-const keptStretches = 8
+const keptSections = 8
 
 // trimmer decides when and how far to compact the log. It divides the applied log into sections of
 // maxEntries entries or maxBytes bytes, whichever is reached first. The current section and the
@@ -42,9 +42,9 @@ func (t *trimmer) add(index, size uint64) (cut, bool) {
 		return cut{}, false
 	}
 	c := cut{soft: t.ends[len(t.ends)-2]}
-	if len(t.ends) > keptStretches {
-		c.hard = t.ends[len(t.ends)-1-keptStretches]
-		t.ends = slices.Delete(t.ends, 0, len(t.ends)-keptStretches)
+	if len(t.ends) > keptSections {
+		c.hard = t.ends[len(t.ends)-1-keptSections]
+		t.ends = slices.Delete(t.ends, 0, len(t.ends)-keptSections)
 	}
 	return c, true
 }

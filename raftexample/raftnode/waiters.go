@@ -13,8 +13,8 @@ var (
 	errLost = fmt.Errorf("%w: lost with the leader that was to take it", ErrNotServed)
 	// errLeft: this member was removed, and the proposal will never take effect.
 	errLeft = fmt.Errorf("%w: %w", ErrNotServed, ErrRemoved)
-	// errUnseen: the outcome is unknown, because an installed snapshot may contain the proposal.
-	errUnseen = fmt.Errorf("%w: this member was caught up by a snapshot, which may hold it", ErrUnknownOutcome)
+	// errMaybeInSnapshot: the outcome is unknown, because an installed snapshot may contain the proposal.
+	errMaybeInSnapshot = fmt.Errorf("%w: this member was caught up by a snapshot, which may hold it", ErrUnknownOutcome)
 	// errOverdue: the proposal was not applied for a long time.
 	errOverdue = errors.New("not applied for long")
 	// errEnded: this member has stopped.
@@ -27,18 +27,18 @@ type waiters struct {
 	byID map[kvstore.RequestID]*waiter
 	// term is the term of the last applied entry.
 	term uint64
-	// left is the term in which this member was removed, or 0.
-	left uint64
+	// removedInTerm is the term in which this member was removed, or 0.
+	removedInTerm uint64
 }
 
 type waiter struct {
 	outcome chan outcome
 	// term is the only term whose leader can add the proposal to the log. 0 means any term.
 	term uint64
-	// unseen is the term of the last snapshot that was installed since the proposal, or 0.
-	unseen uint64
-	// patience is the number of remaining ticks to wait; 0 means without a limit.
-	patience int
+	// snapshotTerm is the term of the last snapshot that was installed since the proposal, or 0.
+	snapshotTerm uint64
+	// ticksLeft is the number of remaining ticks to wait; 0 means without a limit.
+	ticksLeft int
 }
 
 // outcome is the outcome of a proposal. err is nil if this member has applied the proposal.
@@ -50,10 +50,10 @@ type outcome struct {
 func newWaiters() *waiters { return &waiters{byID: map[kvstore.RequestID]*waiter{}} }
 
 // add registers a request. Call it before each attempt to propose the command. term is the term of
-// that attempt. patience is the number of ticks after which the outcome is errOverdue, or 0 for no
+// that attempt. timeoutTicks is the number of ticks after which the outcome is errOverdue, or 0 for no
 // limit. The channel gets one outcome. If you stop waiting before that, call remove.
-func (w *waiters) add(id kvstore.RequestID, term uint64, patience int) <-chan outcome {
-	one := &waiter{outcome: make(chan outcome, 1), term: term, patience: patience}
+func (w *waiters) add(id kvstore.RequestID, term uint64, timeoutTicks int) <-chan outcome {
+	one := &waiter{outcome: make(chan outcome, 1), term: term, ticksLeft: timeoutTicks}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.byID[id] = one
@@ -80,7 +80,7 @@ func (w *waiters) resolve(results []kvstore.Result, term uint64) {
 		woken[i] = w.byID[res.ID]
 		delete(w.byID, res.ID)
 	}
-	w.pass(term)
+	w.advanceTerm(term)
 	w.mu.Unlock()
 	// A woken request may call add at once, which needs mu. So mu is not held here.
 	for i, one := range woken {
@@ -90,20 +90,20 @@ func (w *waiters) resolve(results []kvstore.Result, term uint64) {
 	}
 }
 
-// skip records that a snapshot of this term was installed. The snapshot may contain proposals of
+// snapshotInstalled records that a snapshot of this term was installed. The snapshot may contain proposals of
 // this and earlier terms.
-func (w *waiters) skip(term uint64) {
+func (w *waiters) snapshotInstalled(term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, one := range w.byID {
-		one.unseen = term
+		one.snapshotTerm = term
 	}
-	w.pass(term)
+	w.advanceTerm(term)
 }
 
-// pass records that all entries of terms before this one are applied. It ends the requests whose
+// advanceTerm records that all entries of terms before this one are applied. It ends the requests whose
 // proposals can no longer be applied.
-func (w *waiters) pass(term uint64) {
+func (w *waiters) advanceTerm(term uint64) {
 	if term <= w.term {
 		return
 	}
@@ -118,7 +118,7 @@ func (w *waiters) pass(term uint64) {
 func (w *waiters) leave(term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.left = term
+	w.removedInTerm = term
 	for id, one := range w.byID {
 		w.settle(id, one)
 	}
@@ -129,10 +129,10 @@ func (w *waiters) tick(ticks int) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for id, one := range w.byID {
-		if one.patience == 0 {
+		if one.ticksLeft == 0 {
 			continue
 		}
-		if one.patience -= ticks; one.patience <= 0 {
+		if one.ticksLeft -= ticks; one.ticksLeft <= 0 {
 			w.end(id, one, outcome{err: errOverdue})
 		}
 	}
@@ -152,11 +152,11 @@ func (w *waiters) stop() {
 func (w *waiters) settle(id kvstore.RequestID, one *waiter) {
 	switch {
 	case one.term == 0:
-	case one.term >= w.term && one.term <= w.left && one.unseen < one.term:
+	case one.term >= w.term && one.term <= w.removedInTerm && one.snapshotTerm < one.term:
 		w.end(id, one, outcome{err: errLeft})
 	case one.term >= w.term:
-	case one.unseen >= one.term:
-		w.end(id, one, outcome{err: errUnseen})
+	case one.snapshotTerm >= one.term:
+		w.end(id, one, outcome{err: errMaybeInSnapshot})
 	default:
 		w.end(id, one, outcome{err: errLost})
 	}

@@ -20,13 +20,13 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// used is the disk of a member, and the data that an undamaged store reads from it.
-type used struct {
+// diskImage is the disk of a member, and the data that an undamaged store reads from it.
+type diskImage struct {
 	fs    *vfs.MemFS
 	state string
 }
 
-func (u used) copy() *vfs.MemFS {
+func (u diskImage) copy() *vfs.MemFS {
 	return u.fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: 100, RNG: rand.New(rand.NewPCG(0, 0))})
 }
 
@@ -35,7 +35,7 @@ func (u used) copy() *vfs.MemFS {
 func live(t *testing.T, mem *vfs.MemFS) (s *Store, state string) {
 	t.Helper()
 	s = mustOpen(t, testOptions(mem))
-	for _, o := range life() {
+	for _, o := range fullWorkload() {
 		require.NoError(t, o.run(s), o.name)
 	}
 	require.NoError(t, s.Save(ready(entriesOf(35, 6, 6, 7, 7, 7, 7, 7), 7, 40)))
@@ -52,17 +52,17 @@ func live(t *testing.T, mem *vfs.MemFS) (s *Store, state string) {
 
 // killed returns the disk of a member whose process was killed. The log is complete, but the
 // database lacks the last batch, which was not flushed.
-func killed(t *testing.T) used {
+func killed(t *testing.T) diskImage {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	live(t, mem)
-	return left(t, mem)
+	return imageOf(t, mem)
 }
 
-// left returns a copy of the disk, and the data that a store reads from it.
-func left(t *testing.T, mem *vfs.MemFS) used {
+// imageOf returns a copy of the disk, and the data that a store reads from it.
+func imageOf(t *testing.T, mem *vfs.MemFS) diskImage {
 	t.Helper()
-	u := used{fs: used{fs: mem}.copy()}
+	u := diskImage{fs: diskImage{fs: mem}.copy()}
 	var err error
 	u.state, err = readDamaged(t, u.copy())
 	require.NoError(t, err)
@@ -70,12 +70,12 @@ func left(t *testing.T, mem *vfs.MemFS) used {
 }
 
 // stopped returns the disk of a member that was closed properly.
-func stopped(t *testing.T) used {
+func stopped(t *testing.T) diskImage {
 	t.Helper()
 	mem := vfs.NewCrashableMem()
 	s, state := live(t, mem)
 	require.NoError(t, s.Close())
-	return used{used{fs: mem}.copy(), state}
+	return diskImage{diskImage{fs: mem}.copy(), state}
 }
 
 // files returns the paths of all files below the member's directory.
@@ -145,7 +145,7 @@ func readDamaged(t *testing.T, fs vfs.FS) (state string, err error) {
 
 // requireNoLie checks that a damaged store returns the right data or an error about the damage.
 // It reports whether there was an error.
-func requireNoLie(t *testing.T, u used, fs vfs.FS, what string) (refused bool) {
+func requireNoLie(t *testing.T, u diskImage, fs vfs.FS, what string) (refused bool) {
 	t.Helper()
 	state, err := readDamaged(t, fs)
 	if err != nil {
@@ -165,12 +165,12 @@ func requireNoLie(t *testing.T, u used, fs vfs.FS, what string) (refused bool) {
 func TestDamageOfFiles(t *testing.T) {
 	for _, c := range []struct {
 		name string
-		disk func(*testing.T) used
+		disk func(*testing.T) diskImage
 	}{
 		{"of a member that was killed", killed},
 		{"of a member that was stopped", stopped},
-		{"of a member of version 1", func(t *testing.T) used { return left(t, version1(t)) }},
-		{"of a member of version 2", func(t *testing.T) used { return left(t, version2(t)) }},
+		{"of a member of version 1", func(t *testing.T) diskImage { return imageOf(t, version1(t)) }},
+		{"of a member of version 2", func(t *testing.T) diskImage { return imageOf(t, version2(t)) }},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -244,7 +244,7 @@ func TestDamageOldBackup(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	s := mustOpen(t, testOptions(mem))
 	require.NoError(t, s.Save(ready(entriesOf(1, 1), 1, 0)))
-	backup := used{fs: mem}.copy()
+	backup := diskImage{fs: mem}.copy()
 	require.NoError(t, s.Save(raft.Ready{HardState: &raftpb.HardState{Term: 2, Vote: 3}, MustSync: true}))
 	require.NoError(t, s.Close())
 

@@ -51,8 +51,8 @@ func installOp(index, term uint64, entries ...*raftpb.Entry) op {
 	}}
 }
 
-// life returns a workload with every kind of write. Large entries fill several log files.
-func life() []op {
+// fullWorkload returns a workload with every kind of write. Large entries fill several log files.
+func fullWorkload() []op {
 	big := func(first, term uint64, size int) []*raftpb.Entry {
 		e := entriesOf(first, term)
 		e[0].Data = make([]byte, size)
@@ -237,7 +237,7 @@ func TestCrashAtEachOperation(t *testing.T) {
 		disk func(*testing.T) *vfs.MemFS
 		ops  []op
 	}{
-		{"of a new member", func(*testing.T) *vfs.MemFS { return vfs.NewCrashableMem() }, life()},
+		{"of a new member", func(*testing.T) *vfs.MemFS { return vfs.NewCrashableMem() }, fullWorkload()},
 		{"of a member of version 1", version1, upgraded()},
 		{"of a member of version 2", version2, upgraded()},
 	} {
@@ -291,7 +291,7 @@ func crashEverywhere(t *testing.T, disk *vfs.MemFS, ops []op, states []contents,
 
 // If a write fails, alone or with all later ones, the store must report it and keep durable data.
 func TestDiskFailureAtEachWrite(t *testing.T) {
-	ops := life()
+	ops := fullWorkload()
 	states := history(t, vfs.NewMem(), ops)
 	for _, forever := range []bool{true, false} {
 		t.Run(fmt.Sprintf("forever %v", forever), func(t *testing.T) {

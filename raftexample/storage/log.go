@@ -106,7 +106,7 @@ func (s *Store) writeLog(fill func(b *raftlog.Batch) error) error {
 		err = s.log.Write(&s.batch)
 	}
 	if err == nil {
-		err = s.mark.write(binary.LittleEndian.AppendUint64(nil, s.sequence))
+		err = s.watermark.write(binary.LittleEndian.AppendUint64(nil, s.sequence))
 	}
 	if err != nil {
 		return s.failure.set("save", logDamage(err))
@@ -121,7 +121,7 @@ func (s *Store) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	if err := s.enter(); err != nil {
 		return nil, nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	hard := proto.CloneOf(s.hard)
@@ -132,22 +132,22 @@ func (s *Store) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 }
 
 // FirstIndex implements raft.Storage.
-func (s *Store) FirstIndex() (uint64, error) { return s.number(s.entries.FirstIndex) }
+func (s *Store) FirstIndex() (uint64, error) { return s.readNumber(s.entries.FirstIndex) }
 
 // LastIndex implements raft.Storage.
-func (s *Store) LastIndex() (uint64, error) { return s.number(s.entries.LastIndex) }
+func (s *Store) LastIndex() (uint64, error) { return s.readNumber(s.entries.LastIndex) }
 
 // Term implements raft.Storage. It does not read the disk.
 func (s *Store) Term(i uint64) (uint64, error) {
-	return s.number(func() (uint64, error) { return s.entries.Term(i) })
+	return s.readNumber(func() (uint64, error) { return s.entries.Term(i) })
 }
 
-// number reads a number, if the store is open and has not failed.
-func (s *Store) number(read func() (uint64, error)) (uint64, error) {
+// readNumber reads a number, if the store is open and has not failed.
+func (s *Store) readNumber(read func() (uint64, error)) (uint64, error) {
 	if err := s.enter(); err != nil {
 		return 0, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	return read()
 }
 
@@ -160,7 +160,7 @@ func (s *Store) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	entries, err := s.entries.Entries(lo, hi, maxBytes)
 	if err != nil && !errors.Is(err, raft.ErrCompacted) && !errors.Is(err, raft.ErrUnavailable) {
 		return nil, s.failure.set("read entries", logDamage(err))
@@ -174,7 +174,7 @@ func (s *Store) Snapshot() (*raftpb.Snapshot, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	at := s.current()
 	if at.index == 0 || at.conf == nil {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable

@@ -52,12 +52,12 @@ func (s *Store) open() error {
 		return lockError(err)
 	}
 	s.opts, s.watch = s.opts.watched()
-	number, err := s.prepare()
+	watermark, err := s.prepare()
 	if err == nil {
 		err = s.openDatabase(databaseDir)
 	}
 	if err == nil {
-		err = s.failure.run(func() error { return s.recover(number) })
+		err = s.failure.run(func() error { return s.recover(watermark) })
 	}
 	if err == nil {
 		return nil
@@ -145,14 +145,14 @@ func lockError(err error) error {
 
 // prepare opens watermarkFile, and returns the number in it. It also empties incomingDir, and
 // creates the database if it does not exist.
-func (s *Store) prepare() (number uint64, err error) {
-	mark, content, err := openSlots(s.opts.FS, s.opts.path(watermarkFile), 8)
+func (s *Store) prepare() (watermark uint64, err error) {
+	file, content, err := openSlots(s.opts.FS, s.opts.path(watermarkFile), 8)
 	if err != nil {
 		return 0, err
 	}
-	s.mark = mark
+	s.watermark = file
 	if content != nil {
-		number = binary.LittleEndian.Uint64(content)
+		watermark = binary.LittleEndian.Uint64(content)
 	}
 	incoming := s.opts.path(incomingDir)
 	if err := s.opts.FS.RemoveAll(incoming); err != nil {
@@ -163,17 +163,17 @@ func (s *Store) prepare() (number uint64, err error) {
 	}
 	_, err = s.opts.FS.Stat(s.opts.path(databaseDir))
 	if !errors.Is(err, fs.ErrNotExist) {
-		return number, err
+		return watermark, err
 	}
-	if number == 0 {
+	if watermark == 0 {
 		// Create the log before the database. So a database without a log means that the log was
 		// lost.
 		if err := s.openLog(); err != nil {
 			return 0, err
 		}
-		number = s.sequence
+		watermark = s.sequence
 	}
-	if number > 0 {
+	if watermark > 0 {
 		return 0, corrupt(s.opts.path(databaseDir), "it does not exist, but this member has saved something", nil)
 	}
 	return 0, s.create()
@@ -264,7 +264,7 @@ func checkFormat(fs vfs.FS, dir string) error {
 
 // recover loads and checks the stored data, and finishes work that a crash has interrupted. The
 // given number comes from watermarkFile.
-func (s *Store) recover(number uint64) error {
+func (s *Store) recover(watermark uint64) error {
 	version, err := s.loadIdentity()
 	if err != nil {
 		return err
@@ -286,9 +286,9 @@ func (s *Store) recover(number uint64) error {
 	if err != nil {
 		return err
 	}
-	if s.sequence < number {
+	if s.sequence < watermark {
 		return corrupt(s.opts.Dir, fmt.Sprintf("the log ends with write %d, but write %d was acknowledged: "+
-			"it is damaged, or an old backup was restored", s.sequence, number), nil)
+			"it is damaged, or an old backup was restored", s.sequence, watermark), nil)
 	}
 	if err := s.checkLog(); err != nil {
 		return err

@@ -32,7 +32,7 @@ func (s *Store) Save(rd raft.Ready) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	s.saving.Lock()
 	defer s.saving.Unlock()
 	if rd.Snapshot != nil {
@@ -233,7 +233,7 @@ func (s *Store) Compact(index uint64) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	if applied := s.Applied(); index > applied {
 		return fmt.Errorf("storage: compact to %d: only %d is applied: %w", index, applied, raft.ErrUnavailable)
 	}

@@ -105,7 +105,7 @@ func (s *Store) Stage(meta *raftpb.SnapshotMetadata) (*Staging, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	if done := s.Applied(); meta.GetIndex() <= done {
 		return nil, fmt.Errorf("storage: snapshot at %d, but %d is applied: %w", meta.GetIndex(), done, raft.ErrSnapOutOfDate)
 	}
@@ -131,7 +131,7 @@ func (g *Staging) Set(key, value []byte) error {
 	if err := g.store.enter(); err != nil {
 		return err
 	}
-	defer g.store.life.RUnlock()
+	defer g.store.closeMu.RUnlock()
 	g.lastKey = append(g.lastKey[:0], key...)
 	err := g.store.failure.run(func() error { return g.add(key, value) })
 	if err != nil {
@@ -190,7 +190,7 @@ func (g *Staging) Finish() error {
 	if err := s.enter(); err != nil {
 		return errors.Join(err, g.Abort())
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	g.ended = true
 	err := s.failure.guard("stage", func() error {
 		if err := g.closeTable(); err != nil {
@@ -226,7 +226,7 @@ func (g *Staging) Abort() error {
 		// already use the directory. Open deletes them.
 		return s.failure.run(g.closeTable)
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	return s.failure.guard("abort staging", func() error {
 		if err := g.closeTable(); err != nil {
 			return err

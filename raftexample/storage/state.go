@@ -26,7 +26,7 @@ func (s *Store) NewStateBatch() (*StateBatch, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	return &StateBatch{store: s, batch: s.db.NewBatch(), gen: s.current().gen}, nil
 }
 
@@ -71,7 +71,7 @@ func (b *StateBatch) Commit(first, last uint64, conf *raftpb.ConfState) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	s.applying.Lock()
 	defer s.applying.Unlock()
 	next, err := s.advance(b.gen, first, last, conf)
@@ -135,7 +135,7 @@ func (s *Store) Read(key []byte, fn func(value []byte) error) error {
 	if err := s.enter(); err != nil {
 		return err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	return s.look(s.db, stateKey(s.current().gen, key), fn)
@@ -180,7 +180,7 @@ func (s *Store) View() (*View, error) {
 	if err := s.enter(); err != nil {
 		return nil, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	s.reading.RLock()
 	defer s.reading.RUnlock()
 	v := &View{store: s}
@@ -211,7 +211,7 @@ func (v *View) Scan(start, end []byte, fn func(key, value []byte) (more bool, er
 	if err := v.store.enter(); err != nil {
 		return err
 	}
-	defer v.store.life.RUnlock()
+	defer v.store.closeMu.RUnlock()
 	v.mu.Lock()
 	defer v.mu.Unlock()
 	if v.snap == nil {
@@ -264,8 +264,8 @@ func (s *Store) Scan(start, end []byte, fn func(key, value []byte) (more bool, e
 
 // Close ends the view. Further calls do nothing.
 func (v *View) Close() error {
-	v.store.life.RLock()
-	defer v.store.life.RUnlock()
+	v.store.closeMu.RLock()
+	defer v.store.closeMu.RUnlock()
 	v.store.views.Delete(v)
 	return v.close()
 }

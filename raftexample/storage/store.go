@@ -16,23 +16,23 @@ import (
 
 // Store has the log, hard state and state machine of a member. All methods can run concurrently.
 type Store struct {
-	opts    Options
-	failure *failure
-	db      *pebble.DB
-	dbOpts  *pebble.Options
-	cache   *pebble.Cache
-	lock    *pebble.Lock
-	log     *raftlog.Log
-	entries *raftlog.Group // the log and the hard state
-	writes  *raftlog.Group // has no entries; its commit index counts the writes of the log
-	mark    *slots         // see watermarkFile
-	watch   io.Closer
+	opts      Options
+	failure   *failure
+	db        *pebble.DB
+	dbOpts    *pebble.Options
+	cache     *pebble.Cache
+	lock      *pebble.Lock
+	log       *raftlog.Log
+	entries   *raftlog.Group // the log and the hard state
+	writes    *raftlog.Group // has no entries; its commit index counts the writes of the log
+	watermark *slots         // see watermarkFile
+	watch     io.Closer
 
 	// Lock the following mutexes in this order.
 
-	// life is read-locked during calls, and write-locked during Close.
-	life   sync.RWMutex
-	closed bool
+	// closeMu is read-locked during calls, and write-locked during Close.
+	closeMu sync.RWMutex
+	closed  bool
 
 	// saving is held during writes of the log.
 	saving sync.Mutex
@@ -67,16 +67,16 @@ type Store struct {
 
 var _ raft.AppliedStorage = (*Store)(nil)
 
-// enter begins a call: it read-locks life, and checks that the store is open and has not failed. If
-// enter returns no error, the caller must call life.RUnlock when its own work is done.
+// enter begins a call: it read-locks closeMu, and checks that the store is open and has not failed. If
+// enter returns no error, the caller must call closeMu.RUnlock when its own work is done.
 func (s *Store) enter() error {
-	s.life.RLock()
+	s.closeMu.RLock()
 	err := s.failure.get()
 	if s.closed {
 		err = ErrClosed
 	}
 	if err != nil {
-		s.life.RUnlock()
+		s.closeMu.RUnlock()
 	}
 	return err
 }
@@ -118,7 +118,7 @@ func (s *Store) WaitApplied(ctx context.Context, index uint64) error {
 			return err
 		}
 		advanced := s.untilApplied(index)
-		s.life.RUnlock()
+		s.closeMu.RUnlock()
 		if advanced == nil {
 			return nil
 		}
@@ -166,7 +166,7 @@ func (s *Store) DiskUsage() (bytes uint64, err error) {
 	if err := s.enter(); err != nil {
 		return 0, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	m, err := s.metrics()
 	if err != nil {
 		return 0, err
@@ -188,8 +188,8 @@ func (s *Store) metrics() (m *pebble.Metrics, err error) {
 // database stays open, and its directory locked, until the process ends. A second Close returns
 // nil.
 func (s *Store) Close() error {
-	s.life.Lock()
-	defer s.life.Unlock()
+	s.closeMu.Lock()
+	defer s.closeMu.Unlock()
 	if s.closed {
 		return nil
 	}
@@ -235,8 +235,8 @@ func (s *Store) release() error {
 	if s.log != nil {
 		err = cmp.Or(err, s.log.Close())
 	}
-	if s.mark != nil {
-		err = cmp.Or(err, s.mark.file.Close())
+	if s.watermark != nil {
+		err = cmp.Or(err, s.watermark.file.Close())
 	}
 	if err := cmp.Or(err, s.watch.Close(), s.lock.Close()); err != nil {
 		return s.failure.set("close", err)
@@ -258,7 +258,7 @@ func (s *Store) Room() (bytes uint64, err error) {
 	if err := s.enter(); err != nil {
 		return 0, err
 	}
-	defer s.life.RUnlock()
+	defer s.closeMu.RUnlock()
 	usage, err := s.opts.FS.GetDiskUsage(s.opts.Dir)
 	if err != nil {
 		return 0, err
