@@ -93,8 +93,8 @@ func (a *admission) evaluate() (done bool, why string) {
 	return false, why
 }
 
-// newsTicks is the least number of ticks between two log lines about members that cannot take part.
-const newsTicks = 100
+// logPauseTicks is the least number of ticks between two log lines about members that cannot take part.
+const logPauseTicks = 100
 
 // groupRecord is stored in the log when a member begins to take part in its group.
 type groupRecord struct {
@@ -171,8 +171,8 @@ func (g *group) takePart(founders map[uint64]string) {
 func (g *group) introduceAgain() {
 	a := g.joining
 	_, a.why = a.evaluate()
-	if e := g.engine; e.now >= e.newsAt {
-		e.newsAt = e.now + newsTicks
+	if e := g.engine; e.now >= e.nextLogAt {
+		e.nextLogAt = e.now + logPauseTicks
 		g.logger.Info("this new member waits for answers of a majority of the others", "why", a.why)
 	}
 	clear(a.answers)

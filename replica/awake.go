@@ -18,14 +18,14 @@ const (
 	// multiple of electionTicks, because group.tick does its periodic work only at multiples of
 	// electionTicks.
 	pausedTicks = 4 * electionTicks
-	// patienceTicks is how long a group's ticks pause while it waits for a disk or for other
+	// waitPauseTicks is how long a group's ticks pause while it waits for a disk or for other
 	// members. Usually the wait ends earlier, and no tick is needed.
-	patienceTicks = 2
+	waitPauseTicks = 2
 )
 
 // schedule adds a group to the groups that get ticks.
 func (e *engine) schedule(g *group) {
-	g.place = len(e.awake)
+	g.awakeIndex = len(e.awake)
 	e.awake = append(e.awake, awake{g: g})
 	if !g.used {
 		g.used = true
@@ -35,8 +35,8 @@ func (e *engine) schedule(g *group) {
 
 func (e *engine) unschedule(g *group) {
 	last := len(e.awake) - 1
-	e.awake[g.place] = e.awake[last]
-	e.awake[g.place].g.place = g.place
+	e.awake[g.awakeIndex] = e.awake[last]
+	e.awake[g.awakeIndex].g.awakeIndex = g.awakeIndex
 	e.awake[last] = awake{}
 	e.awake = e.awake[:last]
 }
@@ -44,12 +44,12 @@ func (e *engine) unschedule(g *group) {
 // pauseTicks chooses the group's next tick, after the group has done everything that it can do now.
 // New entries keep followers from campaigning, as heartbeats do. So after the last entry, the ticks
 // pause for restAfter ticks, which is less than an election timeout. If the group waits for
-// something, they pause only for patienceTicks.
+// something, they pause only for waitPauseTicks.
 func (g *group) pauseTicks() {
 	if !g.engine.rests || g.resting {
 		return
 	}
-	due := &g.engine.awake[g.place].due
+	due := &g.engine.awake[g.awakeIndex].due
 	if *due = g.wroteAt + restAfter; g.lead == raft.None {
 		*due = 0
 	}
@@ -60,7 +60,7 @@ func (g *group) pauseTicks() {
 	if g.waitsSince == 0 {
 		g.waitsSince = g.engine.now
 	}
-	*due = min(*due, g.waitsSince+patienceTicks)
+	*due = min(*due, g.waitsSince+waitPauseTicks)
 }
 
 // allHaveLog reports whether this leader's whole log is committed, and stored by all members.
@@ -79,8 +79,8 @@ func (g *group) allHaveLog() bool {
 // skipTicks moves the group's clock in package raft forward to the given tick. This makes up for
 // the ticks that the group did not get.
 func (g *group) skipTicks(last uint64) {
-	if g.told < last {
-		g.rn.Skip(int(last - g.told))
-		g.told = last
+	if g.raftTick < last {
+		g.rn.Skip(int(last - g.raftTick))
+		g.raftTick = last
 	}
 }

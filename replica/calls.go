@@ -130,10 +130,10 @@ type calls struct {
 	// applied or lost.
 	proposed []*call
 	first    uint64
-	// All proposals with numbers below leftTo were sent to a leader. Later ones may still wait in
+	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait in
 	// package raft: it sends proposals in order, but only when the term is durable.
-	leftTo uint64
-	fence  fence
+	firstUnsent uint64
+	fence       fence
 }
 
 // fence finds proposals that were lost on their way to a leader that still leads. This member asks
@@ -145,9 +145,9 @@ type fence struct {
 	// question went to the leader of the term in the field term. It is about the calls with smaller
 	// numbers than the field end. The number of the first question is random, so that after a
 	// restart, answers to older questions do not match.
-	number, askedAt, term, end uint64
+	number, askedAt, term, firstUnsent uint64
 	// last is the end of the leader's log according to the answer, or 0 before the answer.
-	last uint64
+	leaderLast uint64
 }
 
 // next returns the number of the next proposal. Each process starts at a random number, so numbers
@@ -314,38 +314,38 @@ func (q *calls) end(cause error) {
 // prepares the next question in q.fence, and the caller must send it.
 func (q *calls) askFence(term, now uint64) bool {
 	f := &q.fence
-	if f.term == term && (f.last > 0 || now < f.askedAt+electionTicks) {
+	if f.term == term && (f.leaderLast > 0 || now < f.askedAt+electionTicks) {
 		return false // the leader has not answered the last question yet, or the state machine has not reached the index in the answer
 	}
-	if q.leftTo <= q.first {
+	if q.firstUnsent <= q.first {
 		return false // the oldest call was not sent yet
 	}
-	*f = fence{number: f.number + 1, askedAt: now, term: term, end: q.leftTo}
+	*f = fence{number: f.number + 1, askedAt: now, term: term, firstUnsent: q.firstUnsent}
 	return true
 }
 
-// left records that the proposal with this tag was sent to the leader.
-func (q *calls) left(t tag) {
+// noteSent records that the proposal with this tag was sent to the leader.
+func (q *calls) noteSent(t tag) {
 	if t.origin == q.self {
-		q.leftTo = t.seq + 1
+		q.firstUnsent = t.seq + 1
 	}
 }
 
 // fenced handles the leader's answer to a question of askFence.
 func (q *calls) fenced(term, number, last uint64) {
 	if f := &q.fence; f.number == number && f.term == term {
-		f.last = last
+		f.leaderLast = last
 	}
 }
 
-// passed is called when the state machine was given all entries up to an index. If the fence shows
+// checkFence is called when the state machine was given all entries up to an index. If the fence shows
 // that proposals are lost, they are proposed again.
-func (q *calls) passed(index uint64) {
-	if f := &q.fence; f.last > 0 && index >= f.last {
-		f.last = 0
+func (q *calls) checkFence(index uint64) {
+	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
+		f.leaderLast = 0
 		// Leave out proposals of earlier terms: if this leader's log lacks such a proposal, the
 		// log of the next leader may still have it.
-		q.proposeAgain(f.end, func(term uint64) bool { return term == f.term })
+		q.proposeAgain(f.firstUnsent, func(term uint64) bool { return term == f.term })
 	}
 }
 

@@ -124,7 +124,7 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	case details.Force:
 		return accepted
 	case 2*silent < len(voters):
-		if g.yields(voters) {
+		if g.resignsFirst(voters) {
 			return tryAgain // this leader is handing over, and the next one will accept the change
 		}
 		return accepted
@@ -134,17 +134,17 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	return refusedMajority
 }
 
-// yields is called before a change, with the voters after it. If this leader is not one of them,
-// yields hands leadership over first, so that the others need not wait for an election timeout. If
-// a handover is not necessary, or does not succeed, yields returns false: then this leader accepts
+// resignsFirst is called before a change, with the voters after it. If this leader is not one of them,
+// resignsFirst hands leadership over first, so that the others need not wait for an election timeout. If
+// a handover is not necessary, or does not succeed, resignsFirst returns false: then this leader accepts
 // the change itself.
-func (g *group) yields(voters []uint64) bool {
+func (g *group) resignsFirst(voters []uint64) bool {
 	e := g.engine
-	tried := g.yieldedAt > 0 && e.now < g.yieldedAt+2*electionTicks
+	tried := g.resignedAt > 0 && e.now < g.resignedAt+2*electionTicks
 	if tried || slices.Contains(voters, e.self) || !e.resign(g) {
 		return false
 	}
-	g.yieldedAt = e.now
+	g.resignedAt = e.now
 	return true
 }
 

@@ -58,8 +58,8 @@ func (g *group) commitDeferred() error {
 func (g *group) commit(entries []*raftpb.Entry) error {
 	t := task{g: g, entries: entries}
 	for i, e := range entries {
-		if e.Term > g.handedTerm {
-			g.handedTerm = e.Term
+		if e.Term > g.applyingTerm {
+			g.applyingTerm = e.Term
 			g.calls.lost(g.calls.next(), e.Term)
 		}
 		g.snapshots.logged += int64(len(e.Data))
@@ -85,11 +85,11 @@ func (g *group) commit(entries []*raftpb.Entry) error {
 			t.calls[i] = c
 		}
 	}
-	g.handed = entries[len(entries)-1].Index
+	g.applyingIndex = entries[len(entries)-1].Index
 	g.noteReplay(entries)
 	g.compareMembers()
 	g.calls.held = false
-	g.calls.passed(g.handed)
+	g.calls.checkFence(g.applyingIndex)
 	t.save = g.saveSnapshot()
 	g.engine.out.tasks = append(g.engine.out.tasks, t)
 	return nil

@@ -30,10 +30,10 @@ type engine struct {
 	neighbour map[uint64]*neighbour // the neighbours by id
 	// If many is set, this engine hands groups over to hosts that lead fewer. The engines of this
 	// host do that in turn: turns is the number of engines, and turn is the index of this one.
-	many        bool
-	turn, turns uint64
-	load        *ownLoad
-	now         uint64 // in ticks
+	many                     bool
+	workerIndex, workerCount uint64
+	load                     *ownLoad
+	now                      uint64 // in ticks
 	// priorities holds the Config.Priority of each host.
 	priorities map[uint64]int
 	dirty      []*group
@@ -43,16 +43,16 @@ type engine struct {
 	// there was a write since spare memory was last released.
 	free      []*batch
 	wrote     bool
-	snapshots turns
+	snapshots snapshotTurns
 	// full says why the log cannot grow, or is nil. While it is set, this host still accepts a few
 	// entries: allowance is the number of bytes that are left for them.
 	full      error
 	allowance int
 	// anyFull: another host has a full disk.
 	anyFull bool
-	// newsAt is the earliest tick for the next log line about members that cannot take part.
-	newsAt uint64
-	out    output
+	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
+	nextLogAt uint64
+	out       output
 }
 
 // input is what has happened since the last step.
@@ -176,7 +176,7 @@ type view struct {
 }
 
 func newEngine(self uint64) *engine {
-	return &engine{self: self, snapshots: turns{most: mostSaving}, groups: map[uint64]*group{}, neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{}}
+	return &engine{self: self, snapshots: snapshotTurns{most: mostSaving}, groups: map[uint64]*group{}, neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{}}
 }
 
 // step takes what has happened since the last call, and returns what to do.
@@ -341,7 +341,7 @@ func (e *engine) tick() {
 }
 
 func (e *engine) add(g *group) {
-	g.engine, g.told = e, e.now
+	g.engine, g.raftTick = e, e.now
 	e.groups[g.id], e.regrouped = g, true
 	i, _ := slices.BinarySearchFunc(e.order, g.id, func(g *group, id uint64) int { return cmp.Compare(g.id, id) })
 	e.order = slices.Insert(e.order, i, g)

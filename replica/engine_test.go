@@ -158,7 +158,7 @@ func TestSnapshotArrivesDuringOwnSnapshot(t *testing.T) {
 	require.NotEmpty(t, m.batches)
 	m.runSlow() // now the member's own snapshot is durable
 	require.NoError(t, m.g.err)
-	require.EqualValues(t, 1000, m.g.handed)
+	require.EqualValues(t, 1000, m.g.applyingIndex)
 }
 
 // offer makes the member receive a snapshot. It returns before the log has written the batch that
@@ -199,10 +199,10 @@ func TestSnapshotArrivesBeforeTheLastOneIsRestored(t *testing.T) {
 	m.busy = true // a slow Apply
 	m.offer(1000)
 	m.settle()
-	require.EqualValues(t, 1000, m.g.handed)
+	require.EqualValues(t, 1000, m.g.applyingIndex)
 	m.offer(2000)
 	m.settle()
-	require.EqualValues(t, 2000, m.g.handed)
+	require.EqualValues(t, 2000, m.g.applyingIndex)
 	for _, e := range m.effects { // delete old files, as host.perform does
 		if e, ok := e.(dropSnapshots); ok {
 			require.NoError(t, m.g.runner.files.keepOnly(e.keep))
@@ -423,7 +423,7 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 		{10_000, 1, 8 << 20, minInterval},
 		{10_000, 1, 1000, 1000},
 	} {
-		e.order, e.turns = make([]*group, tt.groups), tt.workers
+		e.order, e.workerCount = make([]*group, tt.groups), tt.workers
 		require.Equal(t, tt.interval, e.snapshotInterval(tt.configured), "%+v", tt)
 	}
 }

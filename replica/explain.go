@@ -77,7 +77,7 @@ func (g *group) explain(tick time.Duration) string {
 	} else if g.majorityFull() {
 		reasons = append(reasons, g.fullDisks().Error())
 	}
-	if g.writing != 0 && g.engine.now >= g.writingAt+electionTicks/2 {
+	if g.writingMark != 0 && g.engine.now >= g.writingAt+electionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writingAt)))
 	}
 	if len(reasons) == 0 && !g.leads {
@@ -115,11 +115,11 @@ func (g *group) moved() string {
 // cluster, or its address has changed.
 func (g *group) reportOutside() {
 	e := g.engine
-	if e.now < max(e.newsAt, g.leadAt+newsTicks) {
+	if e.now < max(e.nextLogAt, g.leadAt+logPauseTicks) {
 		return
 	}
 	if why := cmp.Or(g.outside(), g.moved()); why != "" {
-		e.newsAt = e.now + newsTicks
+		e.nextLogAt = e.now + logPauseTicks
 		g.logger.Warn("this member cannot take part yet", "why", why)
 	}
 }
@@ -127,10 +127,10 @@ func (g *group) reportOutside() {
 // compareMembers logs once if the Config of this leader names members that the cluster never had.
 // It waits until this leader has applied an entry of its own term, and so knows all members.
 func (g *group) compareMembers() {
-	if g.compared || !g.leads || g.handedTerm < g.rn.BasicStatus().Term {
+	if g.membersCompared || !g.leads || g.applyingTerm < g.rn.BasicStatus().Term {
 		return
 	}
-	g.compared = true
+	g.membersCompared = true
 	strangers := maps.Clone(g.configured)
 	for _, known := range []map[uint64]string{g.members.addresses, g.members.removed} {
 		maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return known[id] != "" })

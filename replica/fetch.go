@@ -64,7 +64,7 @@ func (d *snapshotDir) serve(conn net.Conn, req *snapshotRequest) error {
 		if err := d.sending.wait(n, d.ended); err != nil {
 			return err
 		}
-		if err := conn.SetDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return err
 		}
 		if _, err := conn.Write(buf[:n]); err != nil {
@@ -170,7 +170,7 @@ func (f *fetcher) try(ctx context.Context, partial *os.File) (got int64, err err
 	w := &steadyWriter{w: pacedWriter{Writer: partial, pacer: f.files.writing, ended: f.files.ended}, sync: partial.Sync}
 	buf := make([]byte, copyPiece)
 	for left := offer.Size - offer.Offset; left > 0; {
-		if err := conn.SetDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return got, err
 		}
 		n, err := conn.Read(buf[:min(left, int64(f.files.writing.piece(copyPiece)))])

@@ -26,7 +26,7 @@ func (g *group) foreign(f *frame) bool {
 	if _, heard := g.heard.get(f.from); heard {
 		return false // an earlier frame was accepted
 	}
-	if _, known := g.members.addresses[f.from]; known || f.kind == frameRemoved || slices.Contains(g.kin, f.from) {
+	if _, known := g.members.addresses[f.from]; known || f.kind == frameRemoved || slices.Contains(g.sameCluster, f.from) {
 		return false
 	}
 	if _, spent := g.members.removed[f.from]; spent {
@@ -45,24 +45,24 @@ func (g *group) foreign(f *frame) bool {
 func (g *group) compareFounders(f *frame) {
 	var w welcome
 	record, err := g.record()
-	if err != nil || record == nil || json.Unmarshal(f.data, &w) != nil || !w.Begun || slices.Contains(g.kin, f.from) || slices.Contains(g.strangers, f.from) {
+	if err != nil || record == nil || json.Unmarshal(f.data, &w) != nil || !w.Begun || slices.Contains(g.sameCluster, f.from) || slices.Contains(g.foreignCandidates, f.from) {
 		return
 	}
 	ours, theirs := slices.Sorted(maps.Keys(record.Founders)), slices.Sorted(maps.Keys(w.Founders))
 	if slices.Equal(ours, theirs) {
-		g.kin = append(g.kin, f.from)
+		g.sameCluster = append(g.sameCluster, f.from)
 	} else if _, added := g.members.candidates[f.from]; added {
-		g.strangers = append(g.strangers, f.from)
-		g.logger.Error("a member that is being added has begun a cluster of its own, so it cannot join: "+anotherMember, "id", f.from, "founders", theirs, "own", ours)
-	} else if e := g.engine; e.now >= e.newsAt {
-		e.newsAt = e.now + newsTicks
+		g.foreignCandidates = append(g.foreignCandidates, f.from)
+		g.logger.Error("a member that is being added has begun a cluster of its own, so it cannot join: "+foreignAdvice, "id", f.from, "founders", theirs, "own", ours)
+	} else if e := g.engine; e.now >= e.nextLogAt {
+		e.nextLogAt = e.now + logPauseTicks
 		g.logger.Error("ignoring a member of another cluster: to join that one, start with an empty directory, a new id, and Members that name its members",
 			"from", f.from, "founders", theirs, "own", ours)
 	}
 }
 
-// anotherMember says what to do about a member that is being added, but belongs to another cluster.
-const anotherMember = "Remove it, and add one with a new id, an empty directory, and Members that name this cluster"
+// foreignAdvice says what to do about a member that is being added, but belongs to another cluster.
+const foreignAdvice = "Remove it, and add one with a new id, an empty directory, and Members that name this cluster"
 
 // askCandidates asks members that are being added for the founders of their groups, unless it is
 // known to which cluster they belong. If such a member belongs to another cluster, the error of Add
@@ -70,16 +70,16 @@ const anotherMember = "Remove it, and add one with a new id, an empty directory,
 func (g *group) askCandidates() {
 	for id := range g.members.candidates {
 		_, heard := g.heard.get(id)
-		if !heard && id != g.engine.self && !slices.Contains(g.kin, id) && !slices.Contains(g.strangers, id) {
+		if !heard && id != g.engine.self && !slices.Contains(g.sameCluster, id) && !slices.Contains(g.foreignCandidates, id) {
 			g.introduceTo(id)
 		}
 	}
 }
 
-// isStranger reports whether a member that is being added is known to belong to another cluster.
-func (m *member) isStranger(id uint64) bool {
+// isForeignCandidate reports whether a member that is being added is known to belong to another cluster.
+func (m *member) isForeignCandidate(id uint64) bool {
 	answer := make(chan bool, 1)
-	if !m.worker.event(func(*engine) { answer <- slices.Contains(m.group.strangers, id) }) {
+	if !m.worker.event(func(*engine) { answer <- slices.Contains(m.group.foreignCandidates, id) }) {
 		return false
 	}
 	select {

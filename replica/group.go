@@ -36,7 +36,7 @@ type group struct {
 	// new member has received from the others (admission.go).
 	started bool
 	// compared: compareMembers need not check the field configured any more.
-	compared bool
+	membersCompared bool
 	// used: the group is in engine.used. resting: it is not in engine.awake, and gets no ticks.
 	used, resting bool
 	joining       *admission
@@ -45,13 +45,13 @@ type group struct {
 	beganAt    uint64 // the tick at which this member began to take part
 	// place is the index in engine.awake. busyAt is the tick at which the group last had something
 	// to do. campaignAt is the tick at which this member will campaign, or 0.
-	place              int
+	awakeIndex         int
 	restedWith         uint64 // this leader's last log index when the group last began to rest
 	busyAt, campaignAt uint64
 	wroteAt            uint64 // the tick at which this member last got new entries
 	// If the group waits for disks or other members, waitsSince is the tick at which the wait
 	// began. Otherwise it is 0. told is the last tick that package raft has counted.
-	waitsSince, told uint64
+	waitsSince, raftTick uint64
 	// wokeAt is the tick at which the group last woke from its rest.
 	wokeAt uint64
 	// err says why the group has ended.
@@ -66,8 +66,8 @@ type group struct {
 	// last message from each other member.
 	leadsSince uint64
 	heard      ticks
-	// yieldedAt is the tick at which this leader last handed over because of its removal, or 0.
-	yieldedAt uint64
+	// resignedAt is the tick at which this leader last handed over because of its removal, or 0.
+	resignedAt uint64
 	// committedBefore is the commit index at the last periodic tick (see group.tick). A member that
 	// has stored the log up to this index has caught up.
 	committedBefore uint64
@@ -76,40 +76,40 @@ type group struct {
 	// includes it. Package raft numbers the writes (raft.Ready.Mark). mark is the number of the
 	// last write. writing is the number of the last write that needed a sync, or 0 if that write is
 	// durable.
-	hard          *raftpb.HardState
-	mark, writing uint64
+	hard                  *raftpb.HardState
+	lastMark, writingMark uint64
 	// While writes are in progress, writingAt is the tick at which the current one began.
 	writingAt uint64
 	// promise is the number of the last write that changed the term, vote or incarnation. The
 	// writes up to durableMark are durable. Those up to acked were acknowledged to package raft.
-	promise, durableMark, acked uint64
-	promised                    promised
-	counts                      groupCounts
+	termAndVoteMark, durableMark, ackedMark uint64
+	termAndVote                             termAndVote
+	counts                                  groupCounts
 
 	calls   calls
 	reads   reads
-	notices notices
+	notices commitNotices
 	// These fields are for followers whose writes may be delayed (spare.go). On a follower, needed
 	// is the index of the last entry that must be durable soon, and patient says that the last
 	// write may be delayed. On a leader, spares are the followers whose writes may be delayed.
-	needed  uint64
-	patient bool
-	spares  []uint64
+	urgentIndex uint64
+	syncDelayed bool
+	spares      []uint64
 
 	members *membership
 	// kin are members that are not in this member's log, but belong to the same cluster: they have
 	// named the same founders as this log (foreign.go).
-	kin []uint64
+	sameCluster []uint64
 	// expelled are members that Recover has removed.
 	expelled []uint64
 	// strangers are members that are being added, but belong to another cluster.
-	strangers []uint64
+	foreignCandidates []uint64
 	// removedAt is 1 plus the tick at which another member confirmed the removal of this one, or 0.
 	removedAt uint64
 
-	// handed is the index of the last entry that was given to the state machine, and handedTerm its
+	// handed is the index of the last entry that was given to the state machine, and applyingTerm its
 	// term.
-	handed, handedTerm uint64
+	applyingIndex, applyingTerm uint64
 	// applied is the index of the last entry that the state machine has applied. It is 0 if package
 	// raft knows this index already.
 	applied  uint64
@@ -118,19 +118,19 @@ type group struct {
 	// durable.
 	deferred  []deferred
 	snapshots snapshots
-	room      groupRoom
+	inline    inlineArrays
 }
 
-// groupRoom is the memory for the first elements of two slices. This saves two allocations.
-type groupRoom struct {
+// inlineArrays is the memory for the first elements of two slices. This saves two allocations.
+type inlineArrays struct {
 	heard  [2]heardAt
 	spares [2]uint64
 }
 
 // releaseMemory releases the arrays of empty slices.
 func (g *group) releaseMemory() {
-	g.heard = unlessEmpty(g.heard, g.room.heard[:0])
-	g.spares = unlessEmpty(g.spares, g.room.spares[:0])
+	g.heard = unlessEmpty(g.heard, g.inline.heard[:0])
+	g.spares = unlessEmpty(g.spares, g.inline.spares[:0])
 	g.calls.waiting = unlessEmpty(g.calls.waiting, nil)
 	g.calls.proposed = unlessEmpty(g.calls.proposed, nil)
 	g.deferred = unlessEmpty(g.deferred, nil)
@@ -146,7 +146,7 @@ func unlessEmpty[S ~[]E, E any](s, other S) S {
 
 // promised are the parts of a hard state that must be durable before this member sends messages
 // that depend on them.
-type promised struct{ term, vote, incarnation uint64 }
+type termAndVote struct{ term, vote, incarnation uint64 }
 
 // prefetchNode loads the state of package raft, which follows the RawNode in memory.
 func (g *group) prefetchNode() { prefetch.Object((*[512]byte)(unsafe.Pointer(g.rn))) }
@@ -188,7 +188,7 @@ func (g *group) settle() {
 		g.engine.remove(g, err)
 		return
 	}
-	g.waitsForDisk = g.writing != 0 && (len(g.deferred) > 0 || g.rn.NeedsAckAppend())
+	g.waitsForDisk = g.writingMark != 0 && (len(g.deferred) > 0 || g.rn.NeedsAckAppend())
 	g.pauseTicks()
 }
 
@@ -215,9 +215,9 @@ func (g *group) process() error {
 		if s := rd.SoftState; s != nil {
 			g.leadChanged(s)
 		}
-		mayWait := g.notices.mayWait(g.rn.BasicStatus().Commit)
+		mayOmit := g.notices.mayOmit(g.rn.BasicStatus().Commit)
 		for _, m := range rd.Messages {
-			if mayWait && g.onlyCommits(m) {
+			if mayOmit && g.onlyCommits(m) {
 				g.notices.knownBy = g.engine.now + restAfter + heartbeatTicks
 				continue
 			}
@@ -244,7 +244,7 @@ func (g *group) process() error {
 		g.reads.answer(rd.ReadStates)
 	}
 	g.finishReads()
-	g.hurry()
+	g.endSyncDelay()
 	g.askFence()
 	g.saveWanted()
 	return nil
@@ -288,25 +288,25 @@ func (g *group) viewChanged() {
 // save adds the hard state, the entries and the snapshot of a Ready to the batch. A new commit
 // index alone causes no write: it is stored together with the next write.
 func (g *group) save(rd *raft.Ready) error {
-	if rd.Mark == g.mark {
+	if rd.Mark == g.lastMark {
 		return nil
 	}
-	g.mark = rd.Mark
+	g.lastMark = rd.Mark
 	if hs := rd.HardState; hs != nil {
 		g.hard = hs
-		if p := (promised{term: hs.Term, vote: hs.Vote, incarnation: hs.Incarnation}); p != g.promised {
-			g.promised, g.promise = p, rd.Mark
+		if p := (termAndVote{term: hs.Term, vote: hs.Vote, incarnation: hs.Incarnation}); p != g.termAndVote {
+			g.termAndVote, g.termAndVoteMark = p, rd.Mark
 		}
 	}
 	if !rd.MustSync {
-		if g.writing == 0 {
-			g.durableMark = g.mark
+		if g.writingMark == 0 {
+			g.durableMark = g.lastMark
 		} // otherwise this write is acknowledged together with the one in progress
 		return nil
 	}
 	for _, e := range rd.Entries {
 		if e.Type != raftpb.EntryNormal {
-			g.notices.urgent(e.Index)
+			g.notices.noteUrgent(e.Index)
 		}
 	}
 	if len(rd.Entries) > 0 {
@@ -317,12 +317,12 @@ func (g *group) save(rd *raft.Ready) error {
 		return err
 	}
 	g.hard = nil
-	if g.writing == 0 {
+	if g.writingMark == 0 {
 		g.writingAt = g.engine.now
 	}
-	g.writing = rd.Mark
-	g.patient = g.mayWait(rd)
-	b.urgent = b.urgent || !g.patient
+	g.writingMark = rd.Mark
+	g.syncDelayed = g.mayDelaySync(rd)
+	b.urgent = b.urgent || !g.syncDelayed
 	b.acks = append(b.acks, ack{g: g, mark: rd.Mark})
 	for _, m := range g.rn.TakeAcks() {
 		if err := g.encode(&b.answers, frameMessage, m); err != nil {
@@ -335,9 +335,9 @@ func (g *group) save(rd *raft.Ready) error {
 // durable records that the group's writes up to the number mark are durable.
 func (g *group) durable(mark uint64) {
 	g.writingAt = g.engine.now
-	if mark == g.writing {
-		g.writing = 0
-		mark = g.mark // the later writes hold only commit indexes, and need no sync
+	if mark == g.writingMark {
+		g.writingMark = 0
+		mark = g.lastMark // the later writes hold only commit indexes, and need no sync
 	}
 	g.durableMark = mark
 }
@@ -346,9 +346,9 @@ func (g *group) durable(mark uint64) {
 // entries the state machine has applied.
 func (g *group) acknowledge() error {
 	g.skipTicks(g.engine.now)
-	if g.acked != g.durableMark {
-		g.acked = g.durableMark
-		if err := g.rn.AckAppend(g.acked); err != nil {
+	if g.ackedMark != g.durableMark {
+		g.ackedMark = g.durableMark
+		if err := g.rn.AckAppend(g.ackedMark); err != nil {
 			return err
 		}
 	}
@@ -402,7 +402,7 @@ func (g *group) received(f *frame) {
 		}
 	case frameFenced:
 		g.calls.fenced(n[0], n[1], n[2])
-		g.calls.passed(g.handed)
+		g.calls.checkFence(g.applyingIndex)
 	case frameFetching:
 		g.snapshots.alive(f.from, g.engine.now)
 	case frameFetchFailed:
@@ -410,7 +410,7 @@ func (g *group) received(f *frame) {
 			g.logger.Error("the receiver of a snapshot reports that it is damaged or missing", "index", n[0], "receiver", f.from)
 			g.snapshots.refused = append(g.snapshots.refused, n[0])
 		}
-		if g.snapshots.over(f.from) {
+		if g.snapshots.endTransfer(f.from) {
 			g.rn.ReportSnapshot(f.from, raft.SnapshotFailure)
 		}
 	case frameDropped:
@@ -458,7 +458,7 @@ func (g *group) forwarded(m *raftpb.Message) {
 		err = g.rn.Step(m)
 	}
 	if err == nil {
-		g.notices.urgent(g.rn.BasicStatus().LastIndex)
+		g.notices.noteUrgent(g.rn.BasicStatus().LastIndex)
 		return
 	}
 	for _, e := range m.Entries {
@@ -478,7 +478,7 @@ func (g *group) tick() {
 		return
 	}
 	g.skipTicks(g.engine.now - 1)
-	g.told = g.engine.now // rn.Tick below counts this tick
+	g.raftTick = g.engine.now // rn.Tick below counts this tick
 	if err := g.acknowledge(); err != nil {
 		g.engine.remove(g, err)
 		return

@@ -31,8 +31,8 @@ type host struct {
 	listener *listener
 	dialer   *dialer
 	running  sync.WaitGroup
-	// low receives a signal when the log may be full.
-	low chan struct{}
+	// maybeFull receives a signal when the log may be full.
+	maybeFull chan struct{}
 	// writing and sending limit how fast the snapshots of all groups together are written and sent.
 	writing, sending *pacer
 	// receiving holds an element for each snapshot that is being received.
@@ -103,7 +103,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 		l = tls.NewListener(l, cfg.TLS)
 	}
 	h = &host{
-		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*member{}, placement: placed, endings: map[uint64]error{}, low: make(chan struct{}, 1),
+		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
 		identity: me, dialer: &dialer{self: cfg.ID, dirID: me.get().DirID, address: cfg.Members[cfg.ID], priority: cfg.Priority, tls: cfg.TLS},
 	}
 	h.many, h.receiving = many, make(chan struct{}, mostReceived)
@@ -120,7 +120,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	}
 	for i := range workers {
 		w := newWorker(h)
-		w.engine.turn, w.engine.turns = uint64(i), uint64(workers)
+		w.engine.workerIndex, w.engine.workerCount = uint64(i), uint64(workers)
 		h.workers = append(h.workers, w)
 		h.running.Go(func() { w.run(h.ctx) })
 	}
@@ -302,7 +302,7 @@ func (h *host) perform(w *worker, e effect) {
 	case fetchSnapshot:
 		h.fetch(w, e)
 	case dropSnapshots:
-		e.g.runner.saving.Go(func() {
+		e.g.runner.background.Go(func() {
 			if err := e.g.runner.files.keepOnly(e.keep); err != nil {
 				h.logger.Warn("removing old snapshots failed", "err", err)
 			}
@@ -335,7 +335,7 @@ func (h *host) fetch(w *worker, e fetchSnapshot) {
 	}
 	done := make(chan struct{})
 	e.g.runner.fetch = fetching{cancel: cancel, done: done}
-	e.g.runner.saving.Go(func() {
+	e.g.runner.background.Go(func() {
 		defer close(done)
 		defer cancel()
 		if former.done != nil {

@@ -11,12 +11,12 @@ type limit struct {
 	places int64
 	// wanted counts callers that have a place and callers that wait for one.
 	wanted atomic.Int64
-	// turns receives one element for each waiting caller that gets a place.
-	turns chan struct{}
+	// granted receives one element for each waiting caller that gets a place.
+	granted chan struct{}
 }
 
 func newLimit(places int) *limit {
-	return &limit{places: int64(places), turns: make(chan struct{}, places)}
+	return &limit{places: int64(places), granted: make(chan struct{}, places)}
 }
 
 // enter takes a place. If none is free, it waits for one. It returns false if ctx ends or the given
@@ -26,7 +26,7 @@ func (l *limit) enter(ctx context.Context, ended <-chan struct{}) bool {
 		return true
 	}
 	select {
-	case <-l.turns:
+	case <-l.granted:
 		return true
 	case <-ctx.Done():
 	case <-ended:
@@ -38,7 +38,7 @@ func (l *limit) enter(ctx context.Context, ended <-chan struct{}) bool {
 	}
 	// This caller gives up, but a place is already reserved for it. Take the place and give it
 	// back.
-	<-l.turns
+	<-l.granted
 	l.leave()
 	return false
 }
@@ -46,6 +46,6 @@ func (l *limit) enter(ctx context.Context, ended <-chan struct{}) bool {
 // leave gives a place back. It never blocks.
 func (l *limit) leave() {
 	if l.wanted.Add(-1) >= l.places {
-		l.turns <- struct{}{}
+		l.granted <- struct{}{}
 	}
 }

@@ -66,5 +66,5 @@ func TestCallLimitCountsPlaces(t *testing.T) {
 	}
 	callers.Wait()
 	require.Zero(t, l.wanted.Load())
-	require.Empty(t, l.turns)
+	require.Empty(t, l.granted)
 }

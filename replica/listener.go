@@ -161,7 +161,7 @@ func ping(ctx context.Context, conn net.Conn) {
 		case <-ctx.Done():
 			return
 		case <-ticker.C:
-			if err := conn.SetWriteDeadline(time.Now().Add(silence)); err != nil {
+			if err := conn.SetWriteDeadline(time.Now().Add(silenceTimeout)); err != nil {
 				return
 			}
 			if _, err := conn.Write([]byte{0}); err != nil {

@@ -163,8 +163,8 @@ func (m *member) begun(id uint64, address string) bool {
 // obstacle returns the end of an error message: ", because" and the reason why a new member cannot
 // catch up. If it finds no reason quickly, it returns "".
 func (m *member) obstacle(id uint64, address string) string {
-	if m.isStranger(id) {
-		return ", because it has begun a cluster of its own: " + anotherMember
+	if m.isForeignCandidate(id) {
+		return ", because it has begun a cluster of its own: " + foreignAdvice
 	}
 	conn, err := net.DialTimeout("tcp", address, explainTimeout)
 	var slow net.Error

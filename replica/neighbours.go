@@ -67,12 +67,12 @@ func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 
 // If a single write takes at least this long, the disk counts as slow. Shorter delays of single
 // writes are common.
-const hanging = time.Second
+const hangingWrite = time.Second
 
 // waits is called with the time that the current write has taken so far. So a disk that hangs
 // counts as slow before the write ends.
 func (l *ownLoad) waits(d time.Duration) {
-	if d >= hanging {
+	if d >= hangingWrite {
 		l.write.Store(max(l.write.Load(), d.Microseconds()))
 	}
 }
@@ -156,7 +156,7 @@ func (e *engine) tickNeighbours() {
 			e.silenced(host.id)
 		}
 	}
-	if due && e.many && e.now/aliveTicks%e.turns == e.turn {
+	if due && e.many && e.now/aliveTicks%e.workerCount == e.workerIndex {
 		e.balance(e.load.get())
 	}
 }

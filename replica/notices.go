@@ -15,10 +15,10 @@ import (
 //
 // first and last are the indexes of the first and the last urgent entry whose commitment was not
 // announced yet, or 0.
-type notices struct {
-	first, last uint64
-	// announced is the commit index at the last call of mayWait.
-	announced uint64
+type commitNotices struct {
+	firstUrgent, lastUrgent uint64
+	// announced is the commit index at the last call of mayOmit.
+	lastCommit uint64
 	// By the tick knownBy, heartbeats have announced every commit index whose message was left out.
 	knownBy uint64
 }
@@ -27,25 +27,25 @@ type notices struct {
 // so that they can apply these entries while they wait for the next ones.
 const fewEntries = 8
 
-func (n *notices) urgent(index uint64) {
-	if n.first == 0 || index < n.first {
-		n.first = index
+func (n *commitNotices) noteUrgent(index uint64) {
+	if n.firstUrgent == 0 || index < n.firstUrgent {
+		n.firstUrgent = index
 	}
-	n.last = max(n.last, index)
+	n.lastUrgent = max(n.lastUrgent, index)
 }
 
-// mayWait reports whether it is enough if a heartbeat tells the followers this commit index. It
+// mayOmit reports whether it is enough if a heartbeat tells the followers this commit index. It
 // returns false if the index is not new: a message without entries then has another purpose, and
 // must be sent.
-func (n *notices) mayWait(commit uint64) bool {
-	few := n.announced < commit && commit <= n.announced+fewEntries
-	waited := n.first != 0 && n.first <= commit
-	n.announced = commit
+func (n *commitNotices) mayOmit(commit uint64) bool {
+	few := n.lastCommit < commit && commit <= n.lastCommit+fewEntries
+	waited := n.firstUrgent != 0 && n.firstUrgent <= commit
+	n.lastCommit = commit
 	switch {
-	case commit >= n.last:
-		n.first, n.last = 0, 0
-	case commit >= n.first:
-		n.first = commit + 1
+	case commit >= n.lastUrgent:
+		n.firstUrgent, n.lastUrgent = 0, 0
+	case commit >= n.firstUrgent:
+		n.firstUrgent = commit + 1
 	}
 	return few && !waited
 }

@@ -19,9 +19,9 @@ type pacer struct {
 }
 
 const (
-	// turnTime is roughly how long a user waits for its next piece, however many users there are.
-	turnTime = 250 * time.Millisecond
-	minTurn  = 256 // bytes
+	// pieceInterval is roughly how long a user waits for its next piece, however many users there are.
+	pieceInterval = 250 * time.Millisecond
+	minPiece      = 256 // bytes
 )
 
 // piece returns how many bytes a user should write at a time: at most the given number, and fewer
@@ -33,7 +33,7 @@ func (p *pacer) piece(most int) int {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return min(most, max(minTurn, int(float64(p.rate)*turnTime.Seconds())/(p.waiting+1)))
+	return min(most, max(minPiece, int(float64(p.rate)*pieceInterval.Seconds())/(p.waiting+1)))
 }
 
 func newPacer(ctx context.Context, rate int64) *pacer {

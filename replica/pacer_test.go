@@ -55,7 +55,7 @@ func TestSnapshotRateIsSharedByManyTransfers(t *testing.T) {
 				for left := 10_000; left > 0; {
 					start, n := time.Now(), p.piece(copyPiece)
 					require.NoError(t, p.wait(n, nil))
-					require.Less(t, time.Since(start), silence/2)
+					require.Less(t, time.Since(start), silenceTimeout/2)
 					left -= n
 				}
 			})

@@ -21,8 +21,8 @@ const (
 	maxPause = time.Second
 	// A receiver sends a sign of life every pingInterval. The constant silence is the time after
 	// which the sender closes the connection if none has come.
-	pingInterval = time.Second
-	silence      = 5 * pingInterval
+	pingInterval   = time.Second
+	silenceTimeout = 5 * pingInterval
 	// A connection is closed if nothing was sent to its host for as long as unusedAfter. Hosts that
 	// share a group send each other signs of life more often.
 	unusedAfter = time.Minute
@@ -231,7 +231,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		buf := p.take()
 		for rest := buf; len(rest) > 0; {
 			piece := rest[:min(len(rest), writePiece)]
-			if err := conn.SetWriteDeadline(time.Now().Add(silence)); err != nil {
+			if err := conn.SetWriteDeadline(time.Now().Add(silenceTimeout)); err != nil {
 				return err
 			}
 			if _, err := conn.Write(piece); err != nil {
@@ -265,7 +265,7 @@ func (p *peer) giveUp(sends uint64) bool {
 func listen(conn net.Conn) {
 	pings := make([]byte, 64)
 	for {
-		if err := conn.SetReadDeadline(time.Now().Add(silence)); err != nil {
+		if err := conn.SetReadDeadline(time.Now().Add(silenceTimeout)); err != nil {
 			return
 		}
 		if _, err := conn.Read(pings); err != nil {

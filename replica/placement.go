@@ -61,7 +61,7 @@ func (p *placement) claim(group uint64) (release func(), err error) {
 // checkSettled returns an error if a group cannot be started or removed now. The log may have
 // failed. Or the last writes of the group's former run still wait for room on the disk: then they
 // are among the refused batches of the group's worker. The group must be claimed.
-func (p *placement) checkSettled(group uint64, refused *refused) error {
+func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 	if err := p.log.Err(); err != nil {
 		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
 	}
@@ -92,7 +92,7 @@ func (p *placement) hasData(group uint64) bool {
 // remove removes the data of a claimed group, and stores that the group must not run here again.
 // Writes of the group that still wait for room on the disk are dropped from the refused batches of
 // its worker. The given function makes a batch durable. After an error, call remove again.
-func (p *placement) remove(group uint64, refused *refused, write func(*raftlog.Batch) error) error {
+func (p *placement) remove(group uint64, refused *refusedBatches, write func(*raftlog.Batch) error) error {
 	p.removing.Lock()
 	defer p.removing.Unlock()
 	if err := p.writeRemoval(write); err != nil {

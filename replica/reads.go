@@ -84,7 +84,7 @@ func (g *group) finishReads() {
 	if len(g.reads.due) == 0 {
 		return
 	}
-	if calls := g.reads.ready(g.handed); len(calls) > 0 {
+	if calls := g.reads.ready(g.applyingIndex); len(calls) > 0 {
 		g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, reads: calls})
 	}
 }

@@ -48,7 +48,7 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 			fs.Kill()
 			p = open()
 		}
-		require.NoError(t, p.remove(uint64(3*n), &refused{}, func(b *raftlog.Batch) error {
+		require.NoError(t, p.remove(uint64(3*n), &refusedBatches{}, func(b *raftlog.Batch) error {
 			require.Less(t, b.Size(), 10_000)
 			return p.log.Write(b)
 		}))
@@ -80,7 +80,7 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	}
 	p := open()
 	write := func(b *raftlog.Batch) error { return p.log.Write(b) }
-	require.NoError(t, p.remove(1, &refused{}, write))
+	require.NoError(t, p.remove(1, &refusedBatches{}, write))
 	var b raftlog.Batch
 	require.NoError(t, b.Save(p.log.Group(2), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))
@@ -92,7 +92,7 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 		require.NoError(t, p.checkKnown(2))
 		require.ErrorIs(t, p.log.Group(1).Err(), raft.ErrDataLoss, "its removal was in the same write")
 		require.ErrorIs(t, p.checkKnown(3), raft.ErrDataLoss)
-		require.NoError(t, p.remove(4, &refused{}, write))
+		require.NoError(t, p.remove(4, &refusedBatches{}, write))
 		require.NoError(t, p.log.Close())
 	}
 	p = open()
@@ -103,6 +103,6 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	b.Reset()
 	require.NoError(t, b.Save(p.log.Group(4), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))
-	require.NoError(t, p.remove(4, &refused{}, write))
+	require.NoError(t, p.remove(4, &refusedBatches{}, write))
 	require.False(t, p.hasData(4))
 }

@@ -8,19 +8,19 @@ type replay struct {
 	bytes int64  // since the last log line about the progress
 }
 
-// replayNews is the number of bytes after which a restarted member logs how far it is.
-const replayNews = 256 << 20
+// replayLogBytes is the number of bytes after which a restarted member logs how far it is.
+const replayLogBytes = 256 << 20
 
 func (g *group) noteReplay(entries []*raftpb.Entry) {
 	r := &g.replayed
-	if g.handed >= r.last {
+	if g.applyingIndex >= r.last {
 		return
 	}
 	for _, e := range entries {
 		r.bytes += int64(len(e.Data))
 	}
-	if r.bytes >= replayNews {
+	if r.bytes >= replayLogBytes {
 		r.bytes = 0
-		g.logger.Info("applying the log", "done", g.handed, "of", r.last)
+		g.logger.Info("applying the log", "done", g.applyingIndex, "of", r.last)
 	}
 }

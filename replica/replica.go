@@ -161,10 +161,10 @@ func (f *freshness) within(now, maxAge time.Duration) bool {
 // command is applied while f runs.
 func (m *Member[M, C, R]) see(f func(M)) error {
 	r := m.member.runner
-	r.state.RLock()
-	defer r.state.RUnlock()
-	if r.broken != nil {
-		return r.broken
+	r.stateMu.RLock()
+	defer r.stateMu.RUnlock()
+	if r.readErr != nil {
+		return r.readErr
 	}
 	f(m.typed.machine)
 	return nil

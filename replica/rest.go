@@ -68,7 +68,7 @@ func (g *group) restIfIdle() {
 	}
 	complete, last := true, s.LastIndex
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		complete = complete && (p.ID == e.self || p.Match == last && g.answers(p, last) || e.watch(p.ID).silent)
+		complete = complete && (p.ID == e.self || p.Match == last && g.seemsAlive(p, last) || e.watch(p.ID).silent)
 	})
 	if !complete || g.preferred(g.caughtUp()) != e.self {
 		return
@@ -86,10 +86,10 @@ func (g *group) restIfIdle() {
 	g.rest()
 }
 
-// answers reports whether a member seems to run. A member may have stopped although its host runs.
+// seemsAlive reports whether a member seems to run. A member may have stopped although its host runs.
 // Then the group must not rest: the leader of a resting group only notices if a whole host is
 // silent.
-func (g *group) answers(p raft.PeerStatus, last uint64) bool {
+func (g *group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 	at, ever := g.heard.get(p.ID)
 	return ever && at > g.busyAt || p.RecentActive && last > g.restedWith
 }
@@ -106,7 +106,7 @@ func (g *group) askToRest(p raft.PeerStatus, lastTerm, last uint64) {
 // machine may still apply commands.
 func (g *group) idle() bool {
 	s := g.rn.BasicStatus()
-	return s.Commit == s.LastIndex && s.Durable == s.LastIndex && g.writing == 0 && g.waitsForNothing()
+	return s.Commit == s.LastIndex && s.Durable == s.LastIndex && g.writingMark == 0 && g.waitsForNothing()
 }
 
 func (g *group) waitsForNothing() bool {

@@ -49,7 +49,7 @@ func (g *group) freeLog() {
 	g.compact()
 	s := &g.snapshots
 	// A snapshot of the same index would replace the file, which another member may be receiving.
-	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.handed) && !g.mustQueue() {
+	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.applyingIndex) && !g.mustQueue() {
 		g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, save: g.beginSnapshot()})
 	}
 }
@@ -129,7 +129,7 @@ func (h *host) watchRoom() {
 		select {
 		case <-h.ctx.Done():
 			return
-		case <-h.low:
+		case <-h.maybeFull:
 		}
 		why := h.log.Full()
 		if why == nil {
@@ -154,9 +154,9 @@ func (h *host) watchRoom() {
 	}
 }
 
-// refused keeps the batches for which the log had no room. Later batches of the same groups
+// refusedBatches keeps the batches for which the log had no room. Later batches of the same groups
 // would leave a gap in the log, so they wait here too.
-type refused struct {
+type refusedBatches struct {
 	mu      sync.Mutex
 	batches []*batch
 	// unwritten counts the refused batches that are not durable yet, even those submitted again.
@@ -164,7 +164,7 @@ type refused struct {
 }
 
 // If err says that a batch must wait for room on the disk, take keeps the batch and returns true.
-func (r *refused) take(b *batch, err error) bool {
+func (r *refusedBatches) take(b *batch, err error) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if !errors.Is(err, raftlog.ErrFull) && (r.unwritten == 0 || !errors.Is(err, raftlog.ErrOrder)) {
@@ -179,7 +179,7 @@ func (r *refused) take(b *batch, err error) bool {
 }
 
 // none reports whether all batches that were refused are durable.
-func (r *refused) none() bool {
+func (r *refusedBatches) none() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	return r.unwritten == 0
@@ -187,7 +187,7 @@ func (r *refused) none() bool {
 
 // written is called when a batch is durable. If the log had refused the batch before, it no longer
 // counts as unwritten.
-func (r *refused) written(b *batch) {
+func (r *refusedBatches) written(b *batch) {
 	if b.refused {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -198,7 +198,7 @@ func (r *refused) written(b *batch) {
 
 // drop removes the last writes of an ended group from the kept batches, so that the group can be
 // removed. It returns false if some of these batches are being written at the moment.
-func (r *refused) drop(log *raftlog.Log, group *raftlog.Group) bool {
+func (r *refusedBatches) drop(log *raftlog.Log, group *raftlog.Group) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.unwritten > len(r.batches) {

@@ -16,16 +16,16 @@ func TestDiskFullBatchIsKeptBeforeItIsReported(t *testing.T) {
 	log, err := raftlog.Open(t.TempDir(), raftlog.Options{Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	defer log.Close()
-	w := &worker{host: &host{log: log, low: make(chan struct{}, 1)}}
+	w := &worker{host: &host{log: log, maybeFull: make(chan struct{}, 1)}}
 	w.refused.mu.Lock()
 	go w.written(&batch{}, ErrFull)
 	select {
-	case <-w.host.low:
+	case <-w.host.maybeFull:
 		w.refused.mu.Unlock()
 		t.Fatal("the batch is not kept yet")
 	case <-time.After(50 * time.Millisecond):
 	}
 	w.refused.mu.Unlock()
-	<-w.host.low
+	<-w.host.maybeFull
 	require.Len(t, w.refused.batches, 1)
 }

@@ -64,8 +64,8 @@ type runner struct {
 	machine anyMachine
 	// disk is the state machine if it keeps its state on disk, or else nil. When this member
 	// started, that state included all entries up to skip.
-	disk Persistent
-	skip uint64
+	disk      Persistent
+	diskIndex uint64
 	// report tells the engine which entries were applied.
 	report func(applied)
 	// err says why the state machine cannot be used any more. unreported counts the bytes applied
@@ -75,10 +75,10 @@ type runner struct {
 
 	// state is locked for writing while the state machine changes, and for reading while callers
 	// read it.
-	state sync.RWMutex
+	stateMu sync.RWMutex
 	// broken is the error for reads after the state machine failed or the member ended. The mutex
 	// state guards it.
-	broken error
+	readErr error
 
 	files *snapshotDir
 	// event calls a method of the engine.
@@ -86,8 +86,8 @@ type runner struct {
 	// idle receives a signal when running becomes false.
 	idle sync.Cond
 	// spawn runs a slow function, usually in a goroutine that saving waits for.
-	spawn  func(func())
-	saving sync.WaitGroup
+	spawn      func(func())
+	background sync.WaitGroup
 	// fetch is the latest transfer of a snapshot to this member. Only the worker uses it until the
 	// group ends.
 	fetch fetching
@@ -102,7 +102,7 @@ type fetching struct {
 func newRunner(machine anyMachine, files *snapshotDir) *runner {
 	r := &runner{machine: machine, disk: machine.persistent(), files: files}
 	r.idle.L = &r.mu
-	r.spawn = r.saving.Go
+	r.spawn = r.background.Go
 	return r
 }
 
@@ -193,11 +193,11 @@ func (r *runner) releaseMemory() {
 	}
 }
 
-// spoil waits until the reads that use the state have ended. Later reads return this error.
-func (r *runner) spoil(why error) {
-	r.state.Lock()
-	defer r.state.Unlock()
-	r.broken = why
+// failReads waits until the reads that use the state have ended. Later reads return this error.
+func (r *runner) failReads(why error) {
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	r.readErr = why
 }
 
 func (r *runner) wait() {
@@ -206,7 +206,7 @@ func (r *runner) wait() {
 		r.idle.Wait()
 	}
 	r.mu.Unlock()
-	r.saving.Wait()
+	r.background.Wait()
 }
 
 func (r *runner) do(t *task) {
@@ -276,15 +276,15 @@ func commandIn(e *raftpb.Entry) []byte {
 // applyAll applies the entries and finishes their calls. After an error, the task still holds the
 // calls that were not finished.
 func (r *runner) applyAll(t *task) (err error) {
-	r.state.Lock()
-	defer r.state.Unlock()
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
 	var e *raftpb.Entry
 	applied := 0
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = &ApplyError{Index: e.Index, Command: commandIn(e), Reason: reason, Stack: debug.Stack()}
 		}
-		r.broken = err
+		r.readErr = err
 		if r.disk == nil || err == nil {
 			// Finish all calls together, so that their callers' next calls are handled together.
 			for i := range applied {
@@ -298,14 +298,14 @@ func (r *runner) applyAll(t *task) (err error) {
 		if t.calls != nil && t.calls[i] != nil {
 			result = t.calls[i].result
 		}
-		if e.Type == raftpb.EntryNormal && len(e.Data) >= tagSize && e.Index > r.skip {
+		if e.Type == raftpb.EntryNormal && len(e.Data) >= tagSize && e.Index > r.diskIndex {
 			if err := r.machine.apply(commandIn(e), result); err != nil {
 				return &ApplyError{Index: e.Index, Command: commandIn(e), Reason: err}
 			}
 		}
 		applied++
 	}
-	if r.disk == nil || e.Index <= r.skip {
+	if r.disk == nil || e.Index <= r.diskIndex {
 		return nil
 	}
 	if err := r.disk.Commit(e.Index); err != nil {
@@ -323,11 +323,11 @@ func (t *task) finish(i int) {
 }
 
 func (r *runner) restore(info *snapshotInfo) error {
-	r.state.Lock()
-	defer r.state.Unlock()
-	r.skip = 0
-	r.broken = restoreSnapshot(context.Background(), r.files, info, r.machine)
-	return r.broken
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	r.diskIndex = 0
+	r.readErr = restoreSnapshot(context.Background(), r.files, info, r.machine)
+	return r.readErr
 }
 
 // restoreSnapshot replaces the state machine's state by that of a snapshot.
@@ -359,9 +359,9 @@ func (r *runner) save(g *group, info *snapshotInfo) {
 	write := func(io.Writer) error { return nil }
 	if !info.stateless {
 		var err error
-		r.state.RLock()
+		r.stateMu.RLock()
 		write, err = takeSnapshot(r.machine)
-		r.state.RUnlock()
+		r.stateMu.RUnlock()
 		if err != nil {
 			r.event(func(e *engine) { e.saved(g, info, err) })
 			return

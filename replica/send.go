@@ -13,7 +13,7 @@ func (g *group) send(m *raftpb.Message) error {
 		g.snapshots.sent(m.To, m.Snapshot.GetMetadata().GetIndex(), g.engine.now)
 	case raftpb.MsgProp:
 		for _, e := range m.Entries {
-			g.calls.left(tagOf(e))
+			g.calls.noteSent(tagOf(e))
 		}
 	case raftpb.MsgReadIndexResp:
 		if err := g.tellReader(m); err != nil {

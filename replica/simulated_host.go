@@ -42,7 +42,7 @@ type simulatedHost struct {
 type simulatedWorker struct {
 	engine  *engine
 	in      input
-	refused refused
+	refused refusedBatches
 }
 
 func (w *simulatedWorker) event(f func(*engine)) { w.in.events = append(w.in.events, f) }
@@ -76,7 +76,7 @@ func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMa
 	for i := range workers {
 		e := newEngine(o.ID)
 		maps.Copy(e.priorities, o.Priorities)
-		e.rests, e.many, e.load, e.turn, e.turns = o.Rests, o.Many, &h.load, uint64(i), uint64(workers)
+		e.rests, e.many, e.load, e.workerIndex, e.workerCount = o.Rests, o.Many, &h.load, uint64(i), uint64(workers)
 		e.snapshots.most = 1 // so that some groups must wait for their turn, although a simulated host has only a few
 		h.workers = append(h.workers, &simulatedWorker{engine: e})
 	}
@@ -118,7 +118,7 @@ func (h *simulatedHost) Start(o replicasim.MemberOptions) (_ replicasim.Member, 
 	if err != nil {
 		return nil, err
 	}
-	m.applied = m.group.handed
+	m.applied = m.group.applyingIndex
 	r := m.group.runner
 	r.event = w.event
 	r.report = func(a applied) { w.in.applied = append(w.in.applied, a) }

@@ -96,7 +96,7 @@ func (m *simulatedMember) noteHanded() {
 		m.handed = append(m.handed, entry)
 	}
 	m.given, m.observed.ran = m.given[:0], m.observed.ran[:0]
-	m.applied = m.group.handed
+	m.applied = m.group.applyingIndex
 }
 
 func simulatedTag(t tag) replicasim.Tag { return replicasim.Tag{Origin: t.origin, Number: t.seq} }
@@ -107,7 +107,7 @@ func (m *simulatedMember) Handed() []replicasim.Entry {
 	return handed
 }
 
-func (m *simulatedMember) Applied() uint64 { return max(m.applied, m.group.runner.skip) }
+func (m *simulatedMember) Applied() uint64 { return max(m.applied, m.group.runner.diskIndex) }
 
 // Stop does the same as Member.Close.
 func (m *simulatedMember) Stop() {

@@ -86,7 +86,7 @@ func (s *snapshots) newestWhole() *snapshotInfo {
 
 // sent records that a snapshot was offered to a follower.
 func (s *snapshots) sent(to, index, now uint64) {
-	s.over(to)
+	s.endTransfer(to)
 	s.sending = append(s.sending, sending{to: to, index: index, heard: now})
 }
 
@@ -99,8 +99,8 @@ func (s *snapshots) alive(from, now uint64) {
 	}
 }
 
-// over ends the transfer to a follower. It returns whether there was one.
-func (s *snapshots) over(to uint64) bool {
+// endTransfer ends the transfer to a follower. It returns whether there was one.
+func (s *snapshots) endTransfer(to uint64) bool {
 	before := len(s.sending)
 	s.sending = slices.DeleteFunc(s.sending, func(f sending) bool { return f.to == to })
 	return len(s.sending) < before
@@ -127,7 +127,7 @@ func (g *group) beginSnapshot() *snapshotInfo {
 	s := &g.snapshots
 	s.logged = 0
 	g.setSaving()
-	return &snapshotInfo{Index: g.handed, Term: g.handedTerm, members: g.members, stateless: s.persistent}
+	return &snapshotInfo{Index: g.applyingIndex, Term: g.applyingTerm, members: g.members, stateless: s.persistent}
 }
 
 // saveWanted takes a snapshot that holds the state, for a member that lags.
@@ -136,15 +136,15 @@ func (g *group) saveWanted() {
 	if !s.wanted || s.saving || g.engine.now < s.retryAt {
 		return
 	}
-	if g.handed < s.stateAt {
-		return // the state includes entries after g.handed, which the receiver would apply again
+	if g.applyingIndex < s.stateAt {
+		return // the state includes entries after g.applyingIndex, which the receiver would apply again
 	}
 	if g.mustQueue() {
 		return
 	}
 	s.wanted = false
 	g.setSaving()
-	info := &snapshotInfo{Index: g.handed, Term: g.handedTerm, members: g.members}
+	info := &snapshotInfo{Index: g.applyingIndex, Term: g.applyingTerm, members: g.members}
 	g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, save: info})
 }
 
@@ -283,7 +283,7 @@ func (g *group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*snapshotInfo, 
 // install replaces the members and the state machine's state by those of a received snapshot.
 func (g *group) install(info *snapshotInfo) {
 	g.counts.received++
-	g.handed, g.handedTerm = info.Index, info.Term
+	g.applyingIndex, g.applyingTerm = info.Index, info.Term
 	g.calls.replaced(info.Term)
 	g.setMembers(info.members)
 	s := &g.snapshots
@@ -316,9 +316,9 @@ func (g *group) watchSnapshots(periodic bool) {
 	for _, f := range slices.Clone(g.snapshots.sending) {
 		switch {
 		case !pending[f.to]:
-			g.snapshots.over(f.to)
+			g.snapshots.endTransfer(f.to)
 		case now >= f.heard+fetchTicks:
-			g.snapshots.over(f.to)
+			g.snapshots.endTransfer(f.to)
 			g.rn.ReportSnapshot(f.to, raft.SnapshotFailure)
 		}
 	}

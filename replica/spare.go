@@ -13,17 +13,17 @@ import (
 // the spare one is needed again. The leader notices this when the spare follower acknowledges an
 // entry that is not committed yet.
 
-// mayWait reports whether the writes of this Ready may be delayed, because no caller waits for
+// mayDelaySync reports whether the writes of this Ready may be delayed, because no caller waits for
 // them. This is possible only on a follower, and only if all the entries came in a frameSpare.
-func (g *group) mayWait(rd *raft.Ready) bool {
-	return !g.leads && g.promise != rd.Mark && len(rd.Entries) > 0 && rd.Entries[0].Index > g.needed && !g.reads.pending()
+func (g *group) mayDelaySync(rd *raft.Ready) bool {
+	return !g.leads && g.termAndVoteMark != rd.Mark && len(rd.Entries) > 0 && rd.Entries[0].Index > g.urgentIndex && !g.reads.pending()
 }
 
-// hurry ends the delay of the last write if reads wait: the state machine applies only durable
+// endSyncDelay ends the delay of the last write if reads wait: the state machine applies only durable
 // entries.
-func (g *group) hurry() {
-	if g.patient && g.writing != 0 && g.reads.pending() {
-		g.patient = false
+func (g *group) endSyncDelay() {
+	if g.syncDelayed && g.writingMark != 0 && g.reads.pending() {
+		g.syncDelayed = false
 		g.engine.batch().urgent = true // even an empty batch ends the delay if it is urgent
 	}
 }
@@ -32,7 +32,7 @@ func (g *group) hurry() {
 // spare, and none of its callers waits for these entries. With many entries at a time, a delay
 // would save nothing.
 func (g *group) isSpare(m *raftpb.Message) bool {
-	return m.Type == raftpb.MsgApp && m.Index == g.handed && len(m.Entries) <= fewEntries && g.notices.first == 0 &&
+	return m.Type == raftpb.MsgApp && m.Index == g.applyingIndex && len(m.Entries) <= fewEntries && g.notices.firstUrgent == 0 &&
 		slices.Contains(g.spares, m.To)
 }
 
@@ -42,9 +42,9 @@ func (g *group) isSpare(m *raftpb.Message) bool {
 func (g *group) noteSpare(f *frame) {
 	switch m := f.message; {
 	case m.Type == raftpb.MsgApp && f.kind != frameSpare:
-		g.needed = max(g.needed, m.Index+uint64(len(m.Entries)))
+		g.urgentIndex = max(g.urgentIndex, m.Index+uint64(len(m.Entries)))
 	case m.Type != raftpb.MsgAppResp || m.Reject || !g.leads:
-	case m.Index > g.handed: // the entry may not be committed yet
+	case m.Index > g.applyingIndex: // the entry may not be committed yet
 		g.spares = slices.DeleteFunc(g.spares, func(id uint64) bool { return id == m.From })
 	case !slices.Contains(g.spares, m.From):
 		g.spares = append(g.spares, m.From)

@@ -9,7 +9,7 @@ import (
 )
 
 func TestLeaderFindsSpareFollowers(t *testing.T) {
-	g := &group{leads: true, handed: 5}
+	g := &group{leads: true, applyingIndex: 5}
 	next := &raftpb.Message{Type: raftpb.MsgApp, To: 2, Index: 5, Entries: make([]*raftpb.Entry, 1)}
 	for _, tt := range []struct {
 		name  string
@@ -23,9 +23,9 @@ func TestLeaderFindsSpareFollowers(t *testing.T) {
 		g.noteSpare(&frame{message: &raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Index: tt.index}})
 		require.Equal(t, tt.want, g.isSpare(next), tt.name)
 	}
-	g.notices.urgent(6)
+	g.notices.noteUrgent(6)
 	require.False(t, g.isSpare(next), "a caller waits on another member")
-	g.notices = notices{}
+	g.notices = commitNotices{}
 	next.Index++
 	require.False(t, g.isSpare(next), "earlier entries are not committed yet")
 }

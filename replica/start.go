@@ -16,9 +16,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// applyingOfMany limits the bytes of entries that each group of a host with many groups applies at a
+// maxApplyingPerGroup limits the bytes of entries that each group of a host with many groups applies at a
 // time. After a restart, all of them may have much to apply.
-const applyingOfMany = 4 * reportEvery
+const maxApplyingPerGroup = 4 * reportEvery
 
 // maxCalls limits the calls of a group that run at the same time. More calls wait.
 const maxCalls = 8192
@@ -50,7 +50,7 @@ func (m *member) finish() {
 		fetch.cancel()
 	}
 	m.runner.wait()
-	m.runner.spoil(m.err)
+	m.runner.failReads(m.err)
 	written := make(chan struct{})
 	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })
 	<-written
@@ -93,7 +93,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	files.writing, files.sending, files.ended = h.writing, h.sending, ended
 	applying := uint64(0)
 	if h.many {
-		applying = applyingOfMany
+		applying = maxApplyingPerGroup
 	}
 	g, err := openGroup(ctx, groupConfig{
 		self: h.cfg.ID, id: id, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
@@ -103,7 +103,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	if err != nil {
 		return nil, err
 	}
-	g.compared = h.many && group.Members == nil // Config.Members may name more hosts than the group has
+	g.membersCompared = h.many && group.Members == nil // Config.Members may name more hosts than the group has
 	w, r := h.worker(id), g.runner
 	m = &member{host: h, release: release, group: g, worker: w, view: view{members: g.members}, slots: newLimit(maxCalls), ended: ended, done: make(chan struct{})}
 	r.event = func(f func(*engine)) { w.event(f) }
@@ -135,7 +135,7 @@ func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine
 	if cfg.snapshots, err = r.begin(ctx, usable, cfg.log); err != nil {
 		return nil, err
 	}
-	cfg.persistent, cfg.stateAt = r.disk != nil, r.skip
+	cfg.persistent, cfg.stateAt = r.disk != nil, r.diskIndex
 	g, err := newGroup(cfg)
 	if err != nil {
 		return nil, err
@@ -159,7 +159,7 @@ func (r *runner) begin(ctx context.Context, usable []*snapshotInfo, log *raftlog
 			return nil, err
 		}
 		if len(reached) > 0 || first == 1 {
-			r.skip = applied
+			r.diskIndex = applied
 			return reached, nil
 		}
 		usable = slices.DeleteFunc(usable, func(info *snapshotInfo) bool { return info.stateless })
@@ -215,11 +215,11 @@ type groupConfig struct {
 
 func newGroup(cfg groupConfig) (*group, error) {
 	g := &group{id: cfg.id, logger: cfg.logger, log: cfg.log, members: &membership{}}
-	g.heard, g.spares = g.room.heard[:0], g.room.spares[:0]
+	g.heard, g.spares = g.inline.heard[:0], g.inline.spares[:0]
 	g.calls.judge = g.judge
 	g.snapshots = snapshots{kept: cfg.snapshots, interval: cfg.interval, persistent: cfg.persistent, stateAt: cfg.stateAt}
 	if newest := g.snapshots.newest(); newest != nil {
-		g.members, g.handed, g.handedTerm = newest.members, newest.Index, newest.Term
+		g.members, g.applyingIndex, g.applyingTerm = newest.members, newest.Index, newest.Term
 	}
 	g.calls.self, g.calls.first = cfg.self, cfg.random.Uint64()>>1 // so that the numbers never wrap around
 	g.calls.fence.number = cfg.random.Uint64()
@@ -232,7 +232,7 @@ func newGroup(cfg groupConfig) (*group, error) {
 		return nil, err
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
-		ID: cfg.self, Storage: &groupStorage{Group: g.log, group: g}, Applied: g.handed, ElectionTick: electionTicks,
+		ID: cfg.self, Storage: &groupStorage{Group: g.log, group: g}, Applied: g.applyingIndex, ElectionTick: electionTicks,
 		MaxProposalSize: maxCommand + tagSize, MaxCommittedSizePerReady: cfg.applying, Rand: cfg.random, Logger: cfg.coreLogger,
 	})
 	return g, err

@@ -24,12 +24,12 @@ const (
 
 // snapshotInterval returns the number of bytes of log after which a group takes a snapshot.
 func (e *engine) snapshotInterval(configured int64) int64 {
-	groups := max(1, int64(len(e.order))) * max(1, int64(e.turns))
+	groups := max(1, int64(len(e.order))) * max(1, int64(e.workerCount))
 	return min(configured, max(minInterval, sharedLog/groups))
 }
 
-// turns limits how many groups of an engine take a snapshot at the same time.
-type turns struct {
+// snapshotTurns limits how many groups of an engine take a snapshot at the same time.
+type snapshotTurns struct {
 	saving, most int // the number of groups that take a snapshot, and its limit
 	// stuck is the number of snapshots that have taken so long that they do not count towards the
 	// limit.
@@ -38,7 +38,7 @@ type turns struct {
 	last   uint64   // the tick at which a group last had its turn
 }
 
-func (t *turns) free() bool { return t.saving-t.stuck < t.most }
+func (t *snapshotTurns) free() bool { return t.saving-t.stuck < t.most }
 
 // mustQueue reports whether a snapshot must wait. If so, the group gets its turn later.
 func (g *group) mustQueue() bool {
@@ -71,7 +71,7 @@ func (g *group) endSaving() {
 	t.next()
 }
 
-func (t *turns) next() {
+func (t *snapshotTurns) next() {
 	for t.free() && len(t.queued) > 0 {
 		g := t.queued[0]
 		t.queued = slices.Delete(t.queued, 0, 1)

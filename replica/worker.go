@@ -32,7 +32,7 @@ type worker struct {
 	// once, so gather waits for these calls.
 	answered int
 
-	refused refused
+	refused refusedBatches
 }
 
 func newWorker(h *host) *worker {
@@ -276,11 +276,11 @@ func (w *worker) written(b *batch, err error) {
 		if !w.refused.take(b, err) {
 			w.event(func(e *engine) { e.removeAll(err) })
 		}
-		notify(w.host.low) // only after refused.take, so that host.watchRoom finds the batch
+		notify(w.host.maybeFull) // only after refused.take, so that host.watchRoom finds the batch
 		return
 	}
 	if w.host.log.Full() != nil {
-		notify(w.host.low)
+		notify(w.host.maybeFull)
 	}
 	w.refused.written(b)
 	w.post(func(in *input) { in.written = append(in.written, b) })

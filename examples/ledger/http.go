@@ -62,15 +62,15 @@ func handler[M book](member *replica.Member[M, Transfer, string]) http.Handler {
 		answer(w, "done", member.Remove(r.Context(), id))
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		mux.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 
-// patience is the longest time for a request. If there is no majority during that time, the
+// requestTimeout is the longest time for a request. If there is no majority during that time, the
 // answer says which members are missing.
-const patience = 30 * time.Second
+const requestTimeout = 30 * time.Second
 
 func answer(w http.ResponseWriter, value any, err error) {
 	switch {

@@ -135,7 +135,7 @@ func (c *chaos) recovered() {
 			if status != 0 {
 				c.t.Logf("after %v: host %d: %s", time.Since(began).Round(time.Millisecond), id, body)
 			}
-			require.Less(c.t, time.Since(began), 4*patience, "host %d: %s", id, body)
+			require.Less(c.t, time.Since(began), 4*requestTimeout, "host %d: %s", id, body)
 		}
 	}
 }

@@ -52,15 +52,15 @@ func handler(s *shards, address func(host uint64) string) http.Handler {
 		_ = page.Execute(w, overview(s.host)) // a write fails only if the client has gone
 	})
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		ctx, cancel := context.WithTimeout(r.Context(), patience)
+		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		mux.ServeHTTP(w, r.WithContext(ctx))
 	})
 }
 
-// patience limits the time for a request. If a group has no majority during that time, the answer
+// requestTimeout limits the time for a request. If a group has no majority during that time, the answer
 // names the missing hosts.
-const patience = 30 * time.Second
+const requestTimeout = 30 * time.Second
 
 func answer(w http.ResponseWriter, value any, err error) {
 	switch {

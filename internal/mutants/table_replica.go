@@ -6,7 +6,7 @@ var tableReplica = []Mutant{
 		Number: "35", Name: "replays-what-is-on-disk", File: "replica/runner.go",
 		Change:   "After a restart, a machine that keeps its state on disk gets the whole log. Entries are applied twice.",
 		Expected: rules(SingleCopy),
-		Old:      `len(e.Data) >= tagSize && e.Index > r.skip {`,
+		Old:      `len(e.Data) >= tagSize && e.Index > r.diskIndex {`,
 		New:      `len(e.Data) >= tagSize {`,
 	},
 	{
@@ -90,8 +90,8 @@ var tableReplica = []Mutant{
 		Number: "47", Name: "lost-before-the-end-of-the-log", File: "replica/calls.go",
 		Change:   "A proposal counts as lost before the machine has applied the log up to the end that the leader has named.",
 		Expected: rules(AppliedOnce),
-		Old:      "f.last > 0 && index >= f.last {",
-		New:      "f.last > 0 && index > 0 {",
+		Old:      "f.leaderLast > 0 && index >= f.leaderLast {",
+		New:      "f.leaderLast > 0 && index > 0 {",
 	},
 	{
 		Number: "48", Name: "snapshot-without-the-members", File: "replica/snapshots.go",
@@ -170,7 +170,7 @@ var tableReplica = []Mutant{
 			"acknowledged data.",
 		Expected: rules(Recovery, LeaderCompleteness, StateMachineSafety, AppliedOnce),
 		Old:      "	for _, a := range b.acks {\n",
-		New:      "	for _, g := range e.order {\n		if g.writing != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.durable(g.writing)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
+		New:      "	for _, g := range e.order {\n		if g.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.durable(g.writingMark)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
 	},
 	{
 		Number: "59a", Name: "removed-group-starts-again", File: "replica/removed.go",
@@ -198,7 +198,7 @@ var tableReplica = []Mutant{
 		Number: "60b", Name: "rest-of-one-group-stops-another", File: "replica/awake.go",
 		Change:   "If two groups have begun to rest, a third one may get no more ticks, although it is awake.",
 		Expected: rules(Recovery),
-		Old:      "	e.awake[g.place].g.place = g.place\n",
+		Old:      "	e.awake[g.awakeIndex].g.awakeIndex = g.awakeIndex\n",
 		New:      "",
 	},
 	{
