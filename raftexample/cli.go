@@ -40,10 +40,10 @@ type task func(ctx context.Context, args []string, s streams) error
 type command struct {
 	// usage is shown by -h. It begins with the syntax.
 	usage string
-	// The number of arguments must be in [least, most]. If it is not, the error is needs, or a
+	// The number of arguments must be in [least, most]. If it is not, the error is countMessage, or a
 	// common one if most is 0.
-	least, most int
-	needs       string
+	least, most  int
+	countMessage string
 	// flags declares the flags, and returns the task to run.
 	flags func(set *flag.FlagSet) task
 }
@@ -79,7 +79,7 @@ func (c command) run(ctx context.Context, name string, args []string, s streams)
 	case err == nil && len(rest) > 0 && c.most == 0:
 		err = usagef("unexpected argument %q", rest[0])
 	case err == nil && (len(rest) < c.least || len(rest) > c.most):
-		err = usagef("%s", c.needs)
+		err = usagef("%s", c.countMessage)
 	case err == nil:
 		err = work(ctx, rest, s)
 	case strings.HasPrefix(err.Error(), "flag provided but not defined"):

@@ -96,10 +96,10 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 		return nil
 	}
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrWrongStore) {
-		// The next start would read the same data and fail again, so this error matches errStays.
+		// The next start would read the same data and fail again, so this error matches errPermanent.
 		// Errors about damage that a running member finds do not match it: the memory of the
 		// machine may be at fault, and a restart may help.
-		return fmt.Errorf("%w: %w", err, errStays)
+		return fmt.Errorf("%w: %w", err, errPermanent)
 	}
 	if err != nil {
 		return err
@@ -118,12 +118,12 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 	return err
 }
 
-// errStays marks errors that would occur again at the next start.
-var errStays = errors.New("starting again does not help")
+// errPermanent marks errors that would occur again at the next start.
+var errPermanent = errors.New("starting again does not help")
 
 // memberStatus returns the exit status for members that end with err.
 func memberStatus(err error) int {
-	if exitStatus(err) == 2 || errors.Is(err, errStays) {
+	if exitStatus(err) == 2 || errors.Is(err, errPermanent) {
 		return statusMisused
 	}
 	return 1

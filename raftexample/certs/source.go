@@ -39,22 +39,22 @@ func (f Files) read() (c contents, err error) {
 	return c, err
 }
 
-// proof holds the parsed contents of Files. pool is nil if no CA is named.
-type proof struct {
+// credentials holds the parsed contents of Files. pool is nil if no CA is named.
+type credentials struct {
 	cert *tls.Certificate
 	pool *x509.CertPool
 	// The certificate can be used between these two times.
 	begins, ends time.Time
 }
 
-func (p *proof) valid(now time.Time) bool { return !now.Before(p.begins) && !now.After(p.ends) }
+func (p *credentials) valid(now time.Time) bool { return !now.Before(p.begins) && !now.After(p.ends) }
 
-func (f Files) parse(c contents) (*proof, error) {
+func (f Files) parse(c contents) (*credentials, error) {
 	cert, err := f.pair(c)
 	if err != nil {
 		return nil, err
 	}
-	p := &proof{cert: &cert, begins: cert.Leaf.NotBefore, ends: cert.Leaf.NotAfter}
+	p := &credentials{cert: &cert, begins: cert.Leaf.NotBefore, ends: cert.Leaf.NotAfter}
 	for _, der := range cert.Certificate[1:] {
 		between, err := x509.ParseCertificate(der)
 		if err != nil {
@@ -95,8 +95,8 @@ type Source struct {
 	mu      sync.Mutex
 	seen    contents // the last contents read, valid or not
 	problem string   // why these contents are not used
-	good    *proof
-	early   *proof // new contents that were accepted, but whose certificates are not valid at this time
+	good    *credentials
+	pending *credentials // new contents that were accepted, but whose certificates are not valid at this time
 }
 
 // Open reads the files. Certificate and key are required. It refuses damaged files, but accepts a
@@ -124,7 +124,7 @@ func open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*
 
 // judge parses the contents, or returns an error if they must not be used. It accepts expired
 // certificates. The method current decides whether to use them.
-func (s *Source) judge(c contents) (*proof, error) {
+func (s *Source) judge(c contents) (*credentials, error) {
 	p, err := s.files.parse(c)
 	if err != nil || s.check == nil {
 		return p, err
@@ -137,25 +137,25 @@ func (s *Source) judge(c contents) (*proof, error) {
 
 // current returns the certificates to use now. It reads the files for every handshake, which is
 // cheap, because they are small. So it never misses a change, and needs no goroutine.
-func (s *Source) current() *proof {
+func (s *Source) current() *credentials {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	contents, err := s.files.read()
 	if err == nil && contents != s.seen {
 		s.seen = contents
-		s.early, err = s.judge(contents)
+		s.pending, err = s.judge(contents)
 	}
 	if err == nil {
-		next, now := s.early, time.Now()
+		next, now := s.pending, time.Now()
 		if next == nil {
 			return s.good
 		}
 		if next.valid(now) || !s.good.valid(now) {
-			s.good, s.early, s.problem = next, nil, ""
+			s.good, s.pending, s.problem = next, nil, ""
 			s.log.Info("certificates were read again", "cert", s.files.Cert, "good until", next.ends)
 			return s.good
 		}
-		err = fmt.Errorf("%s %s", s.files.Cert, when(next, now))
+		err = fmt.Errorf("%s %s", s.files.Cert, whyInvalid(next, now))
 	}
 	if text := err.Error(); text != s.problem {
 		s.problem = text
@@ -164,8 +164,8 @@ func (s *Source) current() *proof {
 	return s.good
 }
 
-// when returns the reason why p is not valid at this time.
-func when(p *proof, now time.Time) string {
+// whyInvalid returns the reason why p is not valid at this time.
+func whyInvalid(p *credentials, now time.Time) string {
 	if now.Before(p.begins) {
 		return "is not good before " + p.begins.Format(time.RFC3339) + ": is the clock right?"
 	}
@@ -192,7 +192,7 @@ func (s *Source) WarnOfExpiry() {
 	switch {
 	case !p.valid(now):
 		s.log.Error("a certificate is not valid, so others refuse it: replace it, which needs no restart",
-			"cert", s.files.Cert, "why", when(p, now))
+			"cert", s.files.Cert, "why", whyInvalid(p, now))
 	case left < min(expiryNotice, p.ends.Sub(p.begins)/noticeOfLife):
 		s.log.Warn("a certificate expires soon: replace it, which needs no restart",
 			"cert", s.files.Cert, "expires", p.ends, "days", int(left.Hours()/24))

@@ -248,7 +248,7 @@ func TestWatchWaitsForOperations(t *testing.T) {
 }
 
 func TestCourseJoinsEqualAnswers(t *testing.T) {
-	var c course
+	var c attemptLog
 	for range 3 {
 		c.add("member 1: "+answer{body: []byte("connection refused")}.summary(), time.Millisecond)
 		c.add("member 2: "+answer{status: 503, body: []byte("no leader\n")}.summary(), time.Second)

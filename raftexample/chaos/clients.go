@@ -52,12 +52,12 @@ type clients struct {
 
 // counts are numbers of operations by outcome.
 type counts struct {
-	reads, writes    int
-	unserved         int // operations without effect
-	unknown          int // writes that may have taken effect
-	retried          int
-	batched          int           // operations that were sent in batches
-	slowest, overall time.Duration // the slowest operation since the last call of look, and the slowest of all
+	reads, writes        int
+	unserved             int // operations without effect
+	unknown              int // writes that may have taken effect
+	retried              int
+	batched              int           // operations that were sent in batches
+	slowest, slowestEver time.Duration // the slowest operation since the last call of look, and the slowest of all
 }
 
 // watch records the operations that begin during an attack.
@@ -167,7 +167,7 @@ func (w *clients) access(client int, in access, first int) (seen, outcome) {
 	if outcome != served {
 		op.Return, op.Output = math.MaxInt64, seen{unknown: true}
 	}
-	w.record(op, in, outcome, a.course)
+	w.record(op, in, outcome, a.attemptLog)
 	return out, outcome
 }
 
@@ -195,7 +195,7 @@ func (w *clients) listKeys(client int, prefix string, first int) {
 		}
 	}
 	if outcome != served {
-		w.record(op, access{}, outcome, a.course)
+		w.record(op, access{}, outcome, a.attemptLog)
 		return
 	}
 	shown, l := map[string]seen{}, list{index: body.Index, revisions: map[string]uint64{}}
@@ -206,7 +206,7 @@ func (w *clients) listKeys(client int, prefix string, first int) {
 		key := prefix + name
 		op.Input, op.Output = access{key: key}, shown[key]
 		l.revisions[key] = shown[key].revision
-		w.record(op, access{key: key}, served, a.course)
+		w.record(op, access{key: key}, served, a.attemptLog)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -234,8 +234,8 @@ type request struct {
 	neighbour string
 }
 
-// course lists the members that got a request, and their answers. Equal answers are listed once.
-type course []stage
+// attemptLog lists the members that got a request, and their answers. Equal answers are listed once.
+type attemptLog []stage
 
 type stage struct {
 	said  string
@@ -243,7 +243,7 @@ type stage struct {
 	took  time.Duration // the total time
 }
 
-func (c *course) add(said string, took time.Duration) {
+func (c *attemptLog) add(said string, took time.Duration) {
 	i := slices.IndexFunc(*c, func(s stage) bool { return s.said == said })
 	if i < 0 {
 		i = len(*c)
@@ -253,7 +253,7 @@ func (c *course) add(said string, took time.Duration) {
 	(*c)[i].took += took
 }
 
-func (c course) String() string {
+func (c attemptLog) String() string {
 	var stages []string
 	for _, s := range c {
 		times := ""
@@ -266,14 +266,14 @@ func (c course) String() string {
 }
 
 // attempts sends the request to one member after the other until one serves it or the time is over.
-// If the outcome is unknown, only a repeatable request is sent again. The field course of the
+// If the outcome is unknown, only a repeatable request is sent again. The field attemptLog of the
 // answer names these members and what they answered.
 func (w *clients) attempts(rq request, first int) (out answer, _ outcome) {
 	ctx, cancel := context.WithTimeout(context.Background(), opDeadline)
 	defer cancel()
 	last := unserved
-	var way course
-	defer func() { out.course = way.String() }()
+	var way attemptLog
+	defer func() { out.attemptLog = way.String() }()
 	for i := first; ; i++ {
 		nodes := w.c.all()
 		n, start := nodes[i%len(nodes)], time.Now()
@@ -322,7 +322,7 @@ func (w *clients) record(op porcupine.Operation, in access, o outcome, said stri
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	took := time.Duration(w.now() - op.Call)
-	w.counts.slowest, w.counts.overall = max(w.counts.slowest, took), max(w.counts.overall, took)
+	w.counts.slowest, w.counts.slowestEver = max(w.counts.slowest, took), max(w.counts.slowestEver, took)
 	if v := w.watch; v != nil && op.Call >= v.since && op.Call < v.until {
 		v.see(in, o, took, said)
 	}
@@ -473,5 +473,5 @@ func (w *clients) recordNeighbour(op porcupine.Operation, key string, a answer) 
 	in := access{key: key}
 	op.Input, op.Output = in, seen{value: string(a.neighbour.Value), revision: a.neighbour.Revision}
 	op.Return = w.now()
-	w.record(op, in, served, a.course)
+	w.record(op, in, served, a.attemptLog)
 }

@@ -249,8 +249,8 @@ type answer struct {
 	code     string // the code of an error
 	// neighbour is the result of the read that was sent in the same batch.
 	neighbour *httpapi.BatchResult
-	// course says which members the request was sent to.
-	course string
+	// attemptLog says which members the request was sent to.
+	attemptLog string
 }
 
 // summary describes the answer in a line. If there is no status, it gives the reason.

@@ -52,9 +52,9 @@ type seen struct {
 	unknown bool
 }
 
-// held is the state of a key. value is "" if the key does not exist. revision may be notKnown.
+// keyState is the state of a key. value is "" if the key does not exist. revision may be notKnown.
 // top is the highest revision so far.
-type held struct {
+type keyState struct {
 	value         string
 	revision, top uint64
 }
@@ -64,31 +64,31 @@ const notKnown = math.MaxUint64
 
 // matches reports whether the key can have the revision that a client has seen. It returns the
 // state with this revision.
-func (h held) matches(revision uint64) (bool, held) {
+func (h keyState) matches(revision uint64) (bool, keyState) {
 	if h.revision != notKnown {
 		return h.revision == revision, h
 	}
 	if revision <= h.top || revision == notKnown {
 		return false, h
 	}
-	return true, held{h.value, revision, revision}
+	return true, keyState{h.value, revision, revision}
 }
 
 // written reports whether a write can have this result, and returns the state after it. Each write
 // must have a higher revision than the one before.
-func (h held) written(value string, out seen) (bool, held) {
+func (h keyState) written(value string, out seen) (bool, keyState) {
 	switch {
 	case out.revision == 0 && out.unknown:
-		return true, held{value, notKnown, h.top}
+		return true, keyState{value, notKnown, h.top}
 	case out.revision <= h.top:
 		return false, h
 	}
-	return true, held{value, out.revision, out.revision}
+	return true, keyState{value, out.revision, out.revision}
 }
 
 // holds reports whether the condition of the operation is true. If the revision is notKnown, no
 // client has read it, so no condition can name it.
-func (h held) holds(in access) bool {
+func (h keyState) holds(in access) bool {
 	switch in.verb {
 	case create:
 		return h.value == ""
@@ -101,7 +101,7 @@ func (h held) holds(in access) bool {
 
 // step is the specification of a key. It reports whether an operation can have this result in state
 // h, and returns the next state.
-func (h held) step(in access, out seen) (bool, held) {
+func (h keyState) step(in access, out seen) (bool, keyState) {
 	switch {
 	case in.verb == get:
 		ok, next := h.matches(out.revision)
@@ -112,7 +112,7 @@ func (h held) step(in access, out seen) (bool, held) {
 	case !h.holds(in):
 		return out.unknown, h
 	case in.verb == del:
-		return true, held{top: h.top}
+		return true, keyState{top: h.top}
 	default:
 		return h.written(in.value, out)
 	}
@@ -120,9 +120,9 @@ func (h held) step(in access, out seen) (bool, held) {
 
 // register is the porcupine model of one key.
 var register = porcupine.Model{
-	Init: func() any { return held{} },
+	Init: func() any { return keyState{} },
 	Step: func(state, input, output any) (bool, any) {
-		ok, next := state.(held).step(input.(access), output.(seen))
+		ok, next := state.(keyState).step(input.(access), output.(seen))
 		return ok, next
 	},
 	DescribeOperation: func(input, output any) string {

@@ -90,7 +90,7 @@ func (r *run) finish() int {
 	if r.load != nil {
 		c, v := r.load.look(), r.verdict
 		fmt.Fprintf(&b, "%d clients: %d reads and %d writes served, slowest %v; %d without effect, %d writes of unknown outcome, %d attempts repeated; %d operations sent in batches\n",
-			r.o.clients, c.reads, c.writes, c.overall.Round(time.Millisecond), c.unserved, c.unknown, c.retried, c.batched)
+			r.o.clients, c.reads, c.writes, c.slowestEver.Round(time.Millisecond), c.unserved, c.unknown, c.retried, c.batched)
 		fmt.Fprintf(&b, "%d histories of %d operations: %d not linearizable, %d undecided; %d lists, %d of them torn\n",
 			v.keys, v.operations, len(v.wrong), len(v.undecided), len(r.load.lists), len(v.torn))
 	}

@@ -54,9 +54,9 @@ const defaultGather = 128
 // Client sends requests to the members of one cluster. It may be used from several goroutines.
 type Client struct {
 	cfg Config
-	// at counts up. Modulo the number of endpoints, it is the index of the endpoint that is asked
+	// endpointCursor counts up. Modulo the number of endpoints, it is the index of the endpoint that is asked
 	// first.
-	at atomic.Uint64
+	endpointCursor atomic.Uint64
 	// name is a unique name of this client. writes counts the idempotency keys made from this name.
 	name   string
 	writes atomic.Uint64
@@ -172,9 +172,9 @@ const (
 // can ever answer. The error is the refusal, or has the last error of each endpoint.
 func (c *Client) do(ctx context.Context, rq request) (answer, error) {
 	pause := firstPause
-	tried := attempts{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
+	tried := attemptsError{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
 	for attempt := 1; ; attempt++ {
-		at := c.at.Load()
+		at := c.endpointCursor.Load()
 		asked := at % uint64(len(c.cfg.Endpoints))
 		a, err := c.attempt(ctx, asked, rq)
 		if err == nil {
@@ -189,7 +189,7 @@ func (c *Client) do(ctx context.Context, rq request) (answer, error) {
 			return answer{}, tried
 		}
 		// Go on to the next endpoint, unless another request has done so already.
-		c.at.CompareAndSwap(at, at+1)
+		c.endpointCursor.CompareAndSwap(at, at+1)
 		if ctx.Err() != nil {
 			return answer{}, tried
 		}
@@ -282,23 +282,23 @@ func notAMember(status string, body []byte) error {
 
 var errNotAMember = errors.New("this is no member of a cluster")
 
-// attempts is the error of a request that no member has served. It has the last error of each
+// attemptsError is the error of a request that no member has served. It has the last error of each
 // endpoint. In the text, endpoints with the same error share a line.
-type attempts struct {
+type attemptsError struct {
 	endpoints []string
 	last      []error
 }
 
 // add records the last error of an endpoint. If the caller's time is over, err says only that, so
 // an earlier error stays.
-func (a attempts) add(endpoint uint64, err error, over bool) {
+func (a attemptsError) add(endpoint uint64, err error, over bool) {
 	if a.last[endpoint] == nil || !over {
 		a.last[endpoint] = err
 	}
 }
 
 // inVain reports whether every endpoint would fail again in the same way.
-func (a attempts) inVain() bool {
+func (a attemptsError) inVain() bool {
 	return !slices.ContainsFunc(a.last, func(err error) bool { return !lasting(err) })
 }
 
@@ -316,7 +316,7 @@ func alertIn(err error) (alert *net.OpError, ok bool) {
 	return alert, ok && alert.Op == "remote error"
 }
 
-func (a attempts) Error() string {
+func (a attemptsError) Error() string {
 	var reasons, lines []string
 	said := map[string][]string{} // the endpoints, by error
 	for i, err := range a.last {
@@ -339,7 +339,7 @@ func (a attempts) Error() string {
 }
 
 // Unwrap returns the errors of all endpoints.
-func (a attempts) Unwrap() []error {
+func (a attemptsError) Unwrap() []error {
 	return slices.DeleteFunc(slices.Clone(a.last), func(err error) bool { return err == nil })
 }
 
@@ -371,9 +371,9 @@ func excerpt(data []byte) string {
 	return ": " + text
 }
 
-// unserved reports whether to repeat a request after err. It is for requests that are safe to
+// mayRepeatIdempotent reports whether to repeat a request after err. It is for requests that are safe to
 // repeat: reads, and writes with an idempotency key. It returns false only after a final refusal.
-func unserved(err error) bool {
+func mayRepeatIdempotent(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
 		return true

@@ -29,22 +29,22 @@ const (
 	maxGatherKey = 16 << 10
 	// maxGatherBytes limits the body of a batch. It is well below the limit of a member.
 	maxGatherBytes = api.MaxBatchBytes / 4
-	// singlyFor is how long an endpoint gets no batches after it has refused one.
-	singlyFor = time.Minute
+	// noBatchesFor is how long an endpoint gets no batches after it has refused one.
+	noBatchesFor = time.Minute
 )
 
 // lanes combine the operations for one endpoint into batches. Reads and writes get separate batches,
 // because writes take longer.
 type lanes struct {
 	reads, writes lane
-	// singly is when the endpoint may get batches again, in nanoseconds since 1970.
-	singly atomic.Int64
+	// noBatchesUntil is when the endpoint may get batches again, in nanoseconds since 1970.
+	noBatchesUntil atomic.Int64
 }
 
 func newLanes(c *Client, endpoint string) *lanes {
 	ls := &lanes{}
-	ls.reads = lane{c: c, endpoint: endpoint, singly: &ls.singly}
-	ls.writes = lane{c: c, endpoint: endpoint, singly: &ls.singly}
+	ls.reads = lane{c: c, endpoint: endpoint, noBatchesUntil: &ls.noBatchesUntil}
+	ls.writes = lane{c: c, endpoint: endpoint, noBatchesUntil: &ls.noBatchesUntil}
 	return ls
 }
 
@@ -53,7 +53,7 @@ func (ls *lanes) of(op *api.BatchOp) *lane {
 	switch {
 	case op.Consistency != nil || len(op.Value) > maxGatherValue || len(op.Key) > maxGatherKey:
 		return nil // stale reads need not wait, and large values would delay others
-	case time.Now().UnixNano() < ls.singly.Load():
+	case time.Now().UnixNano() < ls.noBatchesUntil.Load():
 		return nil
 	case op.Op == api.BatchGet:
 		return &ls.reads
@@ -65,9 +65,9 @@ func (ls *lanes) of(op *api.BatchOp) *lane {
 // progress. While the limit is reached, operations wait. They are sent together when a request
 // ends, or as soon as they fill a whole request.
 type lane struct {
-	c        *Client
-	endpoint string
-	singly   *atomic.Int64
+	c              *Client
+	endpoint       string
+	noBatchesUntil *atomic.Int64
 
 	mu       sync.Mutex
 	underWay int
@@ -82,18 +82,18 @@ type lane struct {
 type waiter struct {
 	// encoded is the operation as part of a batch.
 	encoded []byte
-	// settled is closed after the fields alone, placed, answer and err are set.
+	// settled is closed after the fields alone, counted, answer and err are set.
 	settled chan struct{}
-	// alone: the waiting goroutine must send the operation itself. placed: this request already
+	// alone: the waiting goroutine must send the operation itself. counted: this request already
 	// counts as in progress. If alone is false, answer and err are the outcome.
-	alone, placed bool
-	answer        answer
-	err           error
+	alone, counted bool
+	answer         answer
+	err            error
 
-	// batch is the request that has the operation, or nil before it is sent. gone: the caller gave
-	// up. The lane's mu guards both.
-	batch *batch
-	gone  bool
+	// batch is the request that has the operation, or nil before it is sent. The lane's mu guards
+	// batch and callerGaveUp.
+	batch        *batch
+	callerGaveUp bool
 }
 
 // size returns the number of bytes that the operation adds to a batch.
@@ -132,7 +132,7 @@ func (l *lane) attempt(ctx context.Context, op *api.BatchOp) (answer, error) {
 		}
 	}
 	switch {
-	case w.placed:
+	case w.counted:
 		return l.alone(ctx, op)
 	case w.alone:
 		return l.c.alone(ctx, l.endpoint, single(op))
@@ -153,7 +153,7 @@ func (l *lane) alone(ctx context.Context, op *api.BatchOp) (answer, error) {
 
 // enter returns true if a new request may start, and counts this request as in progress. Otherwise,
 // it adds w to the waiting operations, unless w is nil.
-func (l *lane) enter(w *waiter) (placed bool) {
+func (l *lane) enter(w *waiter) (counted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.underWay < maxUnderWay {
@@ -183,13 +183,13 @@ func (l *lane) sendFull() {
 func (l *lane) abandon(w *waiter) (abandoned, sent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	w.gone = !w.alone
+	w.callerGaveUp = !w.alone
 	if w.batch != nil {
 		if w.batch.left--; w.batch.left == 0 {
 			w.batch.cancel()
 		}
 	}
-	return w.gone, w.batch != nil
+	return w.callerGaveUp, w.batch != nil
 }
 
 // leave ends a request in progress, with err as its result. A request with the waiting operations
@@ -199,7 +199,7 @@ func (l *lane) leave(err error) {
 	defer l.mu.Unlock()
 	_, answered := errors.AsType[*Error](err)
 	switch {
-	case time.Now().UnixNano() < l.singly.Load():
+	case time.Now().UnixNano() < l.noBatchesUntil.Load():
 		for _, w := range l.clear() {
 			w.sendAlone(false)
 		}
@@ -244,7 +244,7 @@ func (l *lane) take() []*waiter {
 	size := 0
 	for len(l.waiting) > 0 && len(next) < l.c.cfg.Gather {
 		w := l.waiting[0]
-		if !w.gone {
+		if !w.callerGaveUp {
 			if size += w.size(); size > maxGatherBytes {
 				break
 			}
@@ -265,8 +265,8 @@ func (l *lane) clear() []*waiter {
 }
 
 // sendAlone makes the waiting goroutine send its operation itself. The caller holds mu.
-func (w *waiter) sendAlone(placed bool) {
-	w.alone, w.placed = true, placed
+func (w *waiter) sendAlone(counted bool) {
+	w.alone, w.counted = true, counted
 	w.batch = nil
 	close(w.settled)
 }
@@ -312,7 +312,7 @@ func (l *lane) settle(b *batch, results []api.BatchResult, err error) {
 	defer l.mu.Unlock()
 	refused := refusesBatches(err)
 	if refused {
-		l.singly.Store(time.Now().Add(singlyFor).UnixNano())
+		l.noBatchesUntil.Store(time.Now().Add(noBatchesFor).UnixNano())
 	}
 	read := slices.ContainsFunc(results, func(r api.BatchResult) bool { return r.Status == http.StatusOK })
 	for i, w := range b.waiters {

@@ -37,7 +37,7 @@ func (c *Client) write(ctx context.Context, op api.BatchOp, condition api.Condit
 	if !c.cfg.AtMostOnce {
 		// Idempotency keys of one client differ only at the end, so that members store them side by
 		// side.
-		op.IdempotencyKey, again = new(fmt.Sprintf("%s-%08x", c.name, c.writes.Add(1))), unserved
+		op.IdempotencyKey, again = new(fmt.Sprintf("%s-%08x", c.name, c.writes.Add(1))), mayRepeatIdempotent
 	}
 	switch condition.Kind {
 	case api.IfAny:
@@ -105,7 +105,7 @@ func (c *Client) Get(ctx context.Context, key string, stale bool) (api.Value, er
 	if stale {
 		op.Consistency = new("stale")
 	}
-	a, err := c.operate(ctx, op, unserved)
+	a, err := c.operate(ctx, op, mayRepeatIdempotent)
 	if codeOf(err) == api.CodeNotFound {
 		return api.Value{}, ErrNotFound
 	}
@@ -146,7 +146,7 @@ func (c *Client) List(ctx context.Context, prefix string, values bool, each func
 }
 
 func (c *Client) getJSON(ctx context.Context, path string, into any) error {
-	a, err := c.do(ctx, request{method: http.MethodGet, path: path, again: unserved})
+	a, err := c.do(ctx, request{method: http.MethodGet, path: path, again: mayRepeatIdempotent})
 	if err != nil {
 		return err
 	}
@@ -226,7 +226,7 @@ func (c *Client) Health(ctx context.Context, endpoint string) error {
 func (c *Client) once(ctx context.Context, endpoint, path string) (answer, error) {
 	a, err := c.alone(ctx, endpoint, request{method: http.MethodGet, path: path})
 	if err != nil {
-		err = attempts{endpoints: []string{endpoint}, last: []error{err}}
+		err = attemptsError{endpoints: []string{endpoint}, last: []error{err}}
 	}
 	return a, err
 }
@@ -235,7 +235,7 @@ func (c *Client) once(ctx context.Context, endpoint, path string) (answer, error
 // before the call. If a member refuses, Backup tries the next one. If a member fails in the middle
 // of the backup, Backup returns the error, and w has only a part.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
-	tried := attempts{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
+	tried := attemptsError{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
 	for i, endpoint := range c.cfg.Endpoints {
 		resp, err := c.send(ctx, endpoint, request{method: http.MethodGet, path: "/backup"})
 		if err != nil {

@@ -33,8 +33,8 @@ const (
 	livesPath = peerPrefix + "/lives"
 	// introductionPause is the time between a new member's attempts to introduce itself.
 	introductionPause = 200 * time.Millisecond
-	// introductionNews is the time between log lines about members that have not answered.
-	introductionNews = 10 * time.Second
+	// introductionLogPause is the time between log lines about members that have not answered.
+	introductionLogPause = 10 * time.Second
 	// greetingPause is the time between a running member's attempts to introduce itself.
 	greetingPause = 10 * time.Second
 )
@@ -65,7 +65,7 @@ func (m *Member) begin(ctx context.Context, cfg *raftnode.Config) error {
 		m.log.Info("restarting", "applied", m.storage.Applied())
 		return nil
 	}
-	if err := m.admitted(ctx); err != nil {
+	if err := m.awaitAdmission(ctx); err != nil {
 		return err
 	}
 	if m.record.get().Joined {
@@ -77,9 +77,9 @@ func (m *Member) begin(ctx context.Context, cfg *raftnode.Config) error {
 	return nil
 }
 
-// admitted waits until this member may start. If the data directory is new, the member must first
+// awaitAdmission waits until this member may start. If the data directory is new, the member must first
 // introduce itself to the others: see the top of this file.
-func (m *Member) admitted(ctx context.Context) error {
+func (m *Member) awaitAdmission(ctx context.Context) error {
 	me := m.record.get()
 	if me.Admitted {
 		return nil // a majority of the others already knows this member's data directory
@@ -107,7 +107,7 @@ func (m *Member) admitted(ctx context.Context) error {
 			})
 		}
 		m.waitFor(in.missing())
-		if time.Since(told) >= introductionNews {
+		if time.Since(told) >= introductionLogPause {
 			told = time.Now()
 			m.logWaiting(&in)
 		}
@@ -135,20 +135,20 @@ type introduction struct {
 	// others are the members to which this one introduces itself. Their answers may add more
 	// members.
 	others []raftnode.Member
-	// noted is the number of members that know this new one. silent has the ids of those that do
+	// knownByCount is the number of members that know this new one. silent has the ids of those that do
 	// not know it yet. why is the error of one of these, if possible an errOtherCluster.
-	noted  int
-	silent []uint64
-	why    error
-	// begun is true after a running member has answered with the list of members.
-	begun bool
+	knownByCount int
+	silent       []uint64
+	why          error
+	// hasMemberList is true after a running member has answered with the list of members.
+	hasMemberList bool
 }
 
 // done reports whether the new member may start: a majority of the others must know it. If it joins
 // a cluster, it also needs the list of all members, because its command line may not name all of
 // them.
 func (in *introduction) done(joined bool) bool {
-	return 2*in.noted > len(in.others) && (in.begun || !joined) || len(in.others) == 0
+	return 2*in.knownByCount > len(in.others) && (in.hasMemberList || !joined) || len(in.others) == 0
 }
 
 // missing describes what the member waits for.
@@ -161,7 +161,7 @@ func (in *introduction) missing() string {
 
 // welcomed records the others' answers. It returns an error if this member must not start.
 func (m *Member) welcomed(in *introduction, answers []introduced) error {
-	in.noted, in.silent, in.why = 0, nil, nil
+	in.knownByCount, in.silent, in.why = 0, nil, nil
 	me := m.record.get()
 	for _, a := range answers {
 		switch {
@@ -177,8 +177,8 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 		case !me.Joined && len(a.Founders) > 0 && !slices.Contains(a.Founders, m.cfg.ID):
 			return usagef("cluster %q exists, and has begun without member %d: start it with --join", m.cfg.ClusterName, m.cfg.ID)
 		}
-		in.noted++
-		in.begun = in.begun || len(a.Members) > 0
+		in.knownByCount++
+		in.hasMemberList = in.hasMemberList || len(a.Members) > 0
 		for _, other := range a.Members {
 			if other.ID != m.cfg.ID && !contains(in.others, other.ID) {
 				in.others = append(in.others, other)
@@ -195,7 +195,7 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 // but --cluster may still list them. forgetRemoved needs the answer of a member that has started,
 // because other new members do not know the removed ones.
 func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
-	if !in.begun {
+	if !in.hasMemberList {
 		return
 	}
 	for _, id := range slices.Clone(in.silent) {

@@ -34,7 +34,7 @@ type identity struct {
 	// must not start, because the other members rely on the votes and entries that were in it.
 	Stored bool `json:"stored"`
 	// Life is the random number of this data directory. Lives has the numbers of the other members'
-	// directories, by member id. A member sends its number when it introduces itself: see admitted.
+	// directories, by member id. A member sends its number when it introduces itself: see awaitAdmission.
 	Life  string            `json:"life,omitempty"`
 	Lives map[uint64]string `json:"lives,omitempty"`
 	// Admitted: a majority of the others has stored the number in Life, so this member may start.

@@ -16,8 +16,8 @@ import (
 const (
 	// listenPause is the time between attempts to listen at an address that does not exist yet.
 	listenPause = 500 * time.Millisecond
-	// listenNews is the time between log lines about failed attempts.
-	listenNews = 10 * time.Second
+	// listenLogPause is the time between log lines about failed attempts.
+	listenLogPause = 10 * time.Second
 )
 
 // listen opens the listeners for peers and clients.
@@ -73,7 +73,7 @@ func (m *Member) listenAt(ctx context.Context, addr, flag string) (net.Listener,
 		if err == nil || !mayStillCome(err) {
 			return listener, err
 		}
-		if time.Since(told) >= listenNews {
+		if time.Since(told) >= listenLogPause {
 			told = time.Now()
 			m.log.Warn("this machine cannot listen at its own address yet, and tries again: if others reach it by another one than its own, give "+flag,
 				"address", addr, "why", err)

@@ -49,15 +49,14 @@ type Member struct {
 	store    *store                        // its Node is set after the member has started
 	failed   chan error                    // receives the error of an HTTP server that has failed
 
-	// watching stops the goroutines of watcher, which run until the member stops.
-	watching context.CancelFunc
-	watcher  sync.WaitGroup
+	stopWatchers context.CancelFunc
+	watchers     sync.WaitGroup // background goroutines that run until the member stops
 
-	stopOnce sync.Once
-	asked    chan struct{} // closed when a stop is requested
-	handover bool          // whether to transfer leadership before the stop; valid after asked is closed
-	done     chan struct{}
-	err      error
+	stopOnce      sync.Once
+	stopRequested chan struct{}
+	handover      bool // whether to transfer leadership first; set before stopRequested is closed
+	done          chan struct{}
+	err           error
 }
 
 // Start starts a member with its data directory. The member is part of a new cluster, joins an
@@ -68,10 +67,10 @@ type Member struct {
 // removed, and storage.ErrCorrupt if its data are damaged.
 func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	m := &Member{
-		activity: activity{now: time.Now},
-		failed:   make(chan error, 2),
-		asked:    make(chan struct{}),
-		done:     make(chan struct{}),
+		activity:      activity{now: time.Now},
+		failed:        make(chan error, 2),
+		stopRequested: make(chan struct{}),
+		done:          make(chan struct{}),
 	}
 	m.clientListener, m.peerListener = cfg.ClientListener, cfg.PeerListener
 	m.serving, m.cutShort = context.WithCancelCause(context.Background())
@@ -110,19 +109,19 @@ func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	if err := m.open(ctx); err != nil {
 		return nil, err
 	}
-	m.room.look()
+	m.room.measure()
 	m.serve()
 	watching, cancel := context.WithCancel(context.Background())
-	m.watching = cancel
-	m.watcher.Go(func() { m.watchForRemoval(watching) })
-	m.watcher.Go(func() { m.watchElections(watching) })
-	m.watcher.Go(func() { m.greetOthers(watching) })
-	m.watcher.Go(func() { m.checkURL(watching) })
-	m.watcher.Go(func() { every(watching, movedTicks*m.cfg.TickInterval, m.lookElsewhere) })
-	m.watcher.Go(func() { every(watching, roomPause, m.room.look) })
-	m.watcher.Go(func() { every(watching, roomPause, func() { m.askForRoom(watching) }) })
-	m.watcher.Go(func() { every(watching, expiryPause, m.security.warnOfExpiry) })
-	m.watcher.Go(func() { every(watching, strangerPause, m.forgetStrangers) })
+	m.stopWatchers = cancel
+	m.watchers.Go(func() { m.watchForRemoval(watching) })
+	m.watchers.Go(func() { m.watchElections(watching) })
+	m.watchers.Go(func() { m.greetOthers(watching) })
+	m.watchers.Go(func() { m.checkURL(watching) })
+	m.watchers.Go(func() { every(watching, movedTicks*m.cfg.TickInterval, m.lookElsewhere) })
+	m.watchers.Go(func() { every(watching, roomPause, m.room.measure) })
+	m.watchers.Go(func() { every(watching, roomPause, func() { m.askForRoom(watching) }) })
+	m.watchers.Go(func() { every(watching, expiryPause, m.security.warnOfExpiry) })
+	m.watchers.Go(func() { every(watching, strangerPause, m.forgetStrangers) })
 	go m.supervise()
 	return m, nil
 }
@@ -138,7 +137,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 	// exists.
 	stored, err := hasEntries(dir)
 	if err == nil && !stored {
-		err = m.admitted(ctx)
+		err = m.awaitAdmission(ctx)
 	}
 	if err != nil {
 		return err
@@ -205,7 +204,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 const maxPeerConns = 256
 
 // servePeers starts the server for peers. Until serve is called, this server only answers members
-// that introduce themselves: see admitted. All other requests get status 503.
+// that introduce themselves: see awaitAdmission. All other requests get status 503.
 func (m *Member) servePeers() {
 	starting := http.NewServeMux()
 	starting.Handle("POST "+livesPath, m.fromCluster(http.HandlerFunc(m.serveLives)))
@@ -239,7 +238,7 @@ func (m *Member) serve() {
 	mux.Handle(peerPrefix+"/", m.peerHandler())
 	m.forPeers.Store(mux)
 
-	m.store.Node, m.store.reached = m.node, m.reached
+	m.store.Node, m.store.membersAsReached = m.node, m.membersAsReached
 	m.starting.Store(nil)
 }
 

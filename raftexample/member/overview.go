@@ -199,7 +199,7 @@ func (m *Member) clientURL() string {
 func (m *Member) cluster(ctx context.Context) httpapi.Cluster {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	reached := m.reached()
+	reached := m.membersAsReached()
 	members := askAll(m.node.Members(), func(member raftnode.Member) httpapi.ClusterMember {
 		if member.ID == m.cfg.ID {
 			return httpapi.ClusterMember{Member: member, Report: m.report()}

@@ -38,22 +38,18 @@ type room struct {
 	left func() (uint64, error)
 	log  *slog.Logger
 
-	mu sync.Mutex
-	// looked is the time of the last measurement, bytes its result. known is false if the
-	// measurement failed.
-	looked time.Time
-	bytes  uint64
-	known  bool
-	low    bool
-	// writing is the total size of the writes in progress. taken is the total size of the writes
-	// that the last measurement may not include.
-	writing, taken uint64
+	mu         sync.Mutex
+	measuredAt time.Time
+	freeBytes  uint64
+	known      bool // false if the last measurement of freeBytes failed
+	low        bool
+	writing    uint64 // the total size of the writes in progress
+	unmeasured uint64 // the total size of the writes that freeBytes may not reflect yet
 	// refusing is true while the disk has no room for appends of the leader.
 	refusing bool
-	// missed is the index of the first entry that this member has refused and that is not committed
-	// yet, or 0. missedAt is the time of that refusal.
-	missed   uint64
-	missedAt time.Time
+	// refusedIndex is the index of the first uncommitted entry that this member has refused, or 0.
+	refusedIndex uint64
+	refusedAt    time.Time
 }
 
 // take reserves room for a write of this size. If ok is true, call done when the write has ended.
@@ -66,14 +62,14 @@ func (r *room) take(size int) (done func(), ok bool) {
 	n := uint64(size)
 	// Measure again if the last result is too old or leaves no room. But if writes are refused
 	// already, wait for the next regular measurement.
-	if !r.low && (!r.fits(n) || time.Since(r.looked) > roomAge) {
-		r.lookNow(n)
+	if !r.low && (!r.fits(n) || time.Since(r.measuredAt) > roomAge) {
+		r.measureLocked(n)
 	}
 	if r.low {
 		return nil, false
 	}
 	r.writing += n
-	r.taken += n
+	r.unmeasured += n
 	return func() {
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -84,7 +80,7 @@ func (r *room) take(size int) (done func(), ok bool) {
 // fits reports whether the reserve stays free after n more bytes. It returns true if the free space
 // is unknown.
 func (r *room) fits(n uint64) bool {
-	return !r.known || r.bytes >= r.reserve && (r.taken+n)*roomFactor <= r.bytes-r.reserve
+	return !r.known || r.freeBytes >= r.reserve && (r.unmeasured+n)*roomFactor <= r.freeBytes-r.reserve
 }
 
 // isLow reports whether writes that add data are refused.
@@ -94,20 +90,20 @@ func (r *room) isLow() bool {
 	return r.low
 }
 
-func (r *room) look() {
+func (r *room) measure() {
 	if r.reserve == 0 {
 		return
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.lookNow(0)
+	r.measureLocked(0)
 }
 
-// lookNow measures the free space, and checks whether there is room for a write of n bytes. The
+// measureLocked measures the free space, and checks whether there is room for a write of n bytes. The
 // caller holds mu.
-func (r *room) lookNow(n uint64) {
+func (r *room) measureLocked(n uint64) {
 	bytes, err := r.left()
-	r.looked, r.bytes, r.known, r.taken = time.Now(), bytes, err == nil, r.writing
+	r.measuredAt, r.freeBytes, r.known, r.unmeasured = time.Now(), bytes, err == nil, r.writing
 	was := r.low
 	if was {
 		// To accept writes again, a quarter more than the reserve must be free.
@@ -126,9 +122,9 @@ func (r *room) lookNow(n uint64) {
 // changes of the members, and the first entry of a new leader are that small.
 const smallAppend = 4 << 10
 
-// If a refused append is not committed within missedPause, the other members are probably no
+// If a refused append is not committed within refusedCommitWait, the other members are probably no
 // majority without this one. Then all appends may use as much of the reserve as small ones.
-const missedPause = time.Second
+const refusedCommitWait = time.Second
 
 // admitAppend reports whether there is room for the entries of an append. It gets the index of the
 // first entry, the commit index of the leader, and the total size of the entries in bytes.
@@ -139,13 +135,13 @@ const missedPause = time.Second
 func (r *room) admitAppend(first, commit uint64, size int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if commit >= r.missed {
-		r.missed = 0
+	if commit >= r.refusedIndex {
+		r.refusedIndex = 0
 	}
-	needed := r.missed != 0 && time.Since(r.missedAt) >= missedPause
+	needed := r.refusedIndex != 0 && time.Since(r.refusedAt) >= refusedCommitWait
 	ok := r.admit(size, needed || size <= smallAppend)
-	if !ok && first > commit && (r.missed == 0 || first < r.missed) {
-		r.missed, r.missedAt = first, time.Now()
+	if !ok && first > commit && (r.refusedIndex == 0 || first < r.refusedIndex) {
+		r.refusedIndex, r.refusedAt = first, time.Now()
 	}
 	return ok
 }
@@ -171,20 +167,20 @@ func (r *room) admit(size int, urgent bool) bool {
 	if urgent {
 		least = r.reserve / 8
 	}
-	enough := func() bool { return !r.known || r.bytes >= least+(r.taken+n)*roomFactor }
-	if !enough() || time.Since(r.looked) > roomAge {
-		r.lookNow(0)
+	enough := func() bool { return !r.known || r.freeBytes >= least+(r.unmeasured+n)*roomFactor }
+	if !enough() || time.Since(r.measuredAt) > roomAge {
+		r.measureLocked(0)
 	}
 	ok := enough()
 	if ok {
-		r.taken += n
+		r.unmeasured += n
 	}
 	if !urgent && ok == r.refusing {
 		r.refusing = !ok
 		if ok {
 			r.log.Info("the disk has room for what the leader sends again")
 		} else {
-			r.log.Error("the disk is full: this member falls behind until it has room", "left", r.bytes, "reserve", r.reserve)
+			r.log.Error("the disk is full: this member falls behind until it has room", "left", r.freeBytes, "reserve", r.reserve)
 		}
 	}
 	return ok
@@ -269,7 +265,7 @@ func (s *shortage) update(voters int, full []uint64, silent int) {
 func (m *Member) askForRoom(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportWait)
 	defer cancel()
-	voters := slices.DeleteFunc(m.reached(), func(o raftnode.Member) bool { return o.Role != raftnode.RoleVoter })
+	voters := slices.DeleteFunc(m.membersAsReached(), func(o raftnode.Member) bool { return o.Role != raftnode.RoleVoter })
 	var mu sync.Mutex
 	var full []uint64
 	silent := 0

@@ -23,7 +23,7 @@ func TestDiskFullIsNoticed(t *testing.T) {
 		}}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go every(ctx, roomPause, r.look)
+		go every(ctx, roomPause, r.measure)
 		for _, step := range []struct {
 			free int64
 			low  bool
@@ -52,12 +52,12 @@ func TestDiskFullCountsRunningWrites(t *testing.T) {
 
 		first()
 		second()
-		r.look()
+		r.measure()
 		take(10)()
 		free = 64
 		_, ok = r.take(2)
 		require.False(t, ok, "writes since the last check count, too")
-		r.look()
+		r.measure()
 		_, ok = r.take(1)
 		require.False(t, ok, "the disk is still nearly full")
 	})
@@ -65,7 +65,7 @@ func TestDiskFullCountsRunningWrites(t *testing.T) {
 
 func TestDiskFullNeedsReserve(t *testing.T) {
 	r := room{left: func() (uint64, error) { return 0, nil }}
-	r.look()
+	r.measure()
 	_, ok := r.take(1 << 20)
 	require.True(t, ok)
 }
@@ -77,11 +77,11 @@ func TestDiskFullAcceptsNeededAppends(t *testing.T) {
 		require.True(t, r.admitAppend(7, 6, smallAppend))
 		require.False(t, r.admitAppend(8, 7, large))
 		require.False(t, r.admitAppend(9, 7, large))
-		time.Sleep(missedPause)
+		time.Sleep(refusedCommitWait)
 		require.False(t, r.admitAppend(8, 8, large), "the other members have committed the entry, so this one can wait")
 
 		require.False(t, r.admitAppend(9, 8, large))
-		time.Sleep(missedPause)
+		time.Sleep(refusedCommitWait)
 		require.True(t, r.admitAppend(9, 8, large))
 		require.False(t, r.admitAppend(10, 9, large), "each entry waits separately")
 	})

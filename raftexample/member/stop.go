@@ -29,7 +29,7 @@ func (m *Member) Close() error { return m.end(false) }
 func (m *Member) end(handover bool) error {
 	m.stopOnce.Do(func() {
 		m.handover = handover
-		close(m.asked)
+		close(m.stopRequested)
 	})
 	<-m.done
 	return m.err
@@ -40,7 +40,7 @@ func (m *Member) supervise() {
 	defer close(m.done)
 	var err error
 	select {
-	case <-m.asked:
+	case <-m.stopRequested:
 		m.log.Info("shutting down")
 		if m.handover {
 			m.handOver()
@@ -96,9 +96,9 @@ func (m *Member) markRemoved() error {
 // release releases everything that Start has opened, even if Start has failed halfway.
 func (m *Member) release() error {
 	m.cutShort(raftnode.ErrShuttingDown)
-	if m.watching != nil {
-		m.watching()
-		m.watcher.Wait()
+	if m.stopWatchers != nil {
+		m.stopWatchers()
+		m.watchers.Wait()
 	}
 	if m.transport != nil {
 		m.transport.Stop()

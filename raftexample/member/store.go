@@ -18,9 +18,9 @@ import (
 const forwardPause = 50 * time.Millisecond
 
 // A member forwards changes of the membership to the leader. When the leader has made the change,
-// the member waits until it has applied the change itself, but at most for courtesyWait. Then it
+// the member waits until it has applied the change itself, but at most for localApplyWait. Then it
 // answers its client.
-const courtesyWait = time.Second
+const localApplyWait = time.Second
 
 // store is the httpapi.Store for clients. It uses the local node, and the leader for requests
 // that only the leader can serve.
@@ -31,8 +31,8 @@ type store struct {
 	room     *room
 	shortage *shortage
 	peers    *peerClient
-	// reached is the method Member.reached.
-	reached func() []raftnode.Member
+	// membersAsReached is the method of Member with the same name.
+	membersAsReached func() []raftnode.Member
 }
 
 func (s *store) Write(ctx context.Context, cmd kvstore.Command) (kvstore.Result, error) {
@@ -113,7 +113,7 @@ func (s *store) attempt(ctx context.Context, leader uint64, here func() error, m
 	case s.id:
 		return here()
 	}
-	leaderURL := find(s.reached(), leader).URL
+	leaderURL := find(s.membersAsReached(), leader).URL
 	if leaderURL == "" {
 		return fmt.Errorf("%w, and the URL of the leader, %d, is not known", raft.ErrNotLeader, leader)
 	}
@@ -123,7 +123,7 @@ func (s *store) attempt(ctx context.Context, leader uint64, here func() error, m
 	// The change has taken effect. Wait until this member has applied it, too, so that the client's
 	// next request here sees the change. An error does not matter: if the change has removed this
 	// member, the wait cannot succeed.
-	ctx, cancel := context.WithTimeout(ctx, courtesyWait)
+	ctx, cancel := context.WithTimeout(ctx, localApplyWait)
 	defer cancel()
 	_ = s.Barrier(ctx)
 	return nil

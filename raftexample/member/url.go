@@ -78,9 +78,9 @@ func (m *Member) lookElsewhere() {
 	}
 }
 
-// reached returns the members. For a connected member, the URL is the one in use, otherwise the one
+// membersAsReached returns the members. For a connected member, the URL is the one in use, otherwise the one
 // in the log.
-func (m *Member) reached() []raftnode.Member {
+func (m *Member) membersAsReached() []raftnode.Member {
 	members := m.node.Members()
 	for _, p := range m.transport.Stats().Peers {
 		for i := range members {
