@@ -99,12 +99,12 @@ func withoutFirst[T any](queue []T, n int) []T {
 	return queue[:copy(queue, queue[n:])]
 }
 
-// calm makes the next array small again. It is called at every tick, so arrays grow only if many
+// resetGrowth makes the next array small again. It is called at every tick, so arrays grow only if many
 // values are added between two ticks.
-func (b *batch[T]) calm() { b.size = min(b.size, 4) }
+func (b *batch[T]) resetGrowth() { b.size = min(b.size, 4) }
 
-// rest frees the array if no value is pending.
-func (b *batch[T]) rest() {
+// freeSpareMemory frees the array if no value is pending.
+func (b *batch[T]) freeSpareMemory() {
 	if len(b.pending) == 0 {
 		*b = batch[T]{}
 	}

@@ -23,7 +23,7 @@ func (rn *RawNode) Bootstrap(peers []Peer) error {
 	// the log, because no other member relies on this one yet: there is no leader before term 2,
 	// and this member has not voted.
 	interrupted := r.log.last() > 0 && r.term <= 1 && r.vote == None
-	if r.log.committed > 0 || r.stored && !interrupted {
+	if r.log.committed > 0 || r.hasHardState && !interrupted {
 		return errNotEmpty()
 	}
 	if r.term > 1 {

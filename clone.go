@@ -75,7 +75,7 @@ func (rd *reads) detach() {
 	rd.states.detach()
 	rd.arrived = withoutRoom(rd.arrived)
 	rd.rounds = owned(rd.rounds)
-	rd.sent = withoutRoom(rd.sent)
+	rd.roundStarts = withoutRoom(rd.roundStarts)
 	rd.asked = owned(rd.asked)
 	for i := range rd.asked {
 		rd.asked[i].keys = owned(rd.asked[i].keys)

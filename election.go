@@ -55,7 +55,7 @@ func (r *raft) tick() {
 	if r.failed != nil {
 		return
 	}
-	r.pass(1)
+	r.advanceClock(1)
 	r.clock.election++
 	if r.state == StateLeader {
 		r.tickLeader()
@@ -76,29 +76,29 @@ func (r *raft) tick() {
 	}
 }
 
-// A member frees spare memory every restTicks ticks: rarely enough to cost nothing under load, and
+// A member frees spare memory every freeMemoryTicks ticks: rarely enough to cost nothing under load, and
 // often enough to keep thousands of idle groups small. A power of two makes the division cheap.
-const restTicks = 64
+const freeMemoryTicks = 64
 
-// pass advances the clock. Every restTicks ticks, it also frees spare memory.
-func (r *raft) pass(ticks int) {
-	r.out.ready.calm()
+// advanceClock advances the clock. Every freeMemoryTicks ticks, it also frees spare memory.
+func (r *raft) advanceClock(ticks int) {
+	r.out.ready.resetGrowth()
 	before := r.clock.now
 	r.clock.now += uint64(ticks)
-	if r.clock.now/restTicks != before/restTicks {
-		r.rest()
+	if r.clock.now/freeMemoryTicks != before/freeMemoryTicks {
+		r.freeSpareMemory()
 	}
 }
 
-// rest frees the memory that is kept for the next messages and entries.
-func (r *raft) rest() {
+// freeSpareMemory frees the memory that is kept for the next messages and entries.
+func (r *raft) freeSpareMemory() {
 	r.lastHeartbeatResp = nil
 	if r.leader != nil {
 		r.leader.table.Rest()
 		r.leader.entries = slab[raftpb.Entry]{}
 	}
-	r.out.rest()
-	r.log.rest()
+	r.out.freeSpareMemory()
+	r.log.freeSpareMemory()
 }
 
 func (r *raft) tickLeader() {
@@ -128,7 +128,7 @@ func (r *raft) skip(late int) {
 		// skipped ticks may have passed before the promise, so they must not shorten it.
 		r.clock.noVoteUntil += uint64(late)
 	}
-	r.pass(late)
+	r.advanceClock(late)
 }
 
 // tickN counts n ticks at once, for a late caller. The caller may still have to deliver messages
@@ -474,13 +474,13 @@ func (r *raft) becomeLeader() {
 	}
 	last := r.log.last()
 	r.leader = leadership{
-		table:       progress.Table(nil).Configure(r.conf, last+1, 1),
-		epochs:      1,
-		termStart:   last + 1,
-		settled:     last + 1,
-		pendingConf: last,
-		uncommitted: uncommitted,
-		checkedLast: r.log.durable,
+		table:             progress.Table(nil).Configure(r.conf, last+1, 1),
+		lastEpoch:         1,
+		termStart:         last + 1,
+		settleIndex:       last + 1,
+		pendingConf:       last,
+		uncommitted:       uncommitted,
+		lastAtQuorumCheck: r.log.durable,
 	}.inOneBlock()
 	r.countSelf()
 	r.setLeader(r.id)
@@ -509,10 +509,10 @@ func (r *raft) stopLeading() {
 // own disk has kept up. If not, the leader steps down, and holdsQuorum returns false (thesis §6.2).
 func (r *raft) holdsQuorum() bool {
 	l := r.leader
-	stalled := r.log.durable < l.checkedLast
+	stalled := r.log.durable < l.lastAtQuorumCheck
 	active := l.table.QuorumActive(r.id)
 	l.table.ForgetActivity()
-	l.checkedLast = r.log.last()
+	l.lastAtQuorumCheck = r.log.last()
 	if active && !stalled {
 		return true
 	}

@@ -177,7 +177,7 @@ func (e *encoder) log(l *raftLog) {
 	e.number(l.applied)
 	e.number(l.writingIndex)
 	e.number(l.durable)
-	applying := l.applying.now()
+	applying := l.applying.orEmpty()
 	e.count(len(applying.batches))
 	for _, a := range applying.batches {
 		e.number(a.last)
@@ -218,9 +218,9 @@ func (e *encoder) outbox(r *raft) {
 	e.number(uint64(o.soft.RaftState))
 	// A hard state never recurs, so it is enough to say whether it changed since the last Ready.
 	e.flag(r.hardStateChanged())
-	e.flag(r.stored) // only Bootstrap reads it
-	e.count(o.awaited(o.version))
-	writes := o.now().writes
+	e.flag(r.hasHardState) // only Bootstrap reads it
+	e.count(o.writePosition(o.version))
+	writes := o.waitingOrEmpty().writes
 	e.count(len(writes))
 	for _, w := range writes {
 		e.beyond(w.last, r.log.durable)
@@ -232,13 +232,13 @@ func (e *encoder) outbox(r *raft) {
 	e.byName(len(ready), func(i int) uint64 { return ready[i].To }, func(i int) { e.message(ready[i]) })
 }
 
-// awaited returns which pending write makes this version of the hard state durable: 1 for the
+// writePosition returns which pending write makes this version of the hard state durable: 1 for the
 // oldest, 0 if the version is durable already, and the number of writes plus 1 if none contains it.
-func (o *outbox) awaited(version uint64) int {
+func (o *outbox) writePosition(version uint64) int {
 	if version <= o.durableVersion {
 		return 0
 	}
-	writes := o.now().writes
+	writes := o.waitingOrEmpty().writes
 	n := slices.IndexFunc(writes, func(w write) bool { return w.version >= version })
 	if n < 0 {
 		n = len(writes)
@@ -250,11 +250,11 @@ func (o *outbox) awaited(version uint64) int {
 // replace earlier ones. Other messages are sorted by receiver, because one write releases them
 // together.
 func (e *encoder) held(o *outbox) {
-	held := o.now().held
+	held := o.waitingOrEmpty().held
 	e.count(len(held))
 	for rest := held; len(rest) > 0; {
-		write, n := o.awaited(rest[0].version), 1
-		for !isAck(rest[0].Message) && n < len(rest) && !isAck(rest[n].Message) && o.awaited(rest[n].version) == write {
+		write, n := o.writePosition(rest[0].version), 1
+		for !isAck(rest[0].Message) && n < len(rest) && !isAck(rest[n].Message) && o.writePosition(rest[n].version) == write {
 			n++
 		}
 		e.byName(n, func(i int) uint64 { return rest[i].To }, func(i int) {
@@ -283,7 +283,7 @@ func (e *encoder) transfer(r *raft) {
 		e.number(r.clock.now - t.began)
 	}
 	e.flag(t.timeoutNowSent)
-	e.id(t.awaited)
+	e.id(t.awaitedTarget)
 	e.count(len(t.results.pending))
 	for _, result := range t.results.pending {
 		e.id(result.Target)
@@ -297,7 +297,7 @@ func (e *encoder) reads(r *raft) {
 		rd = &reads{}
 	}
 	e.number(rd.sequence)
-	e.flag(rd.claimed)
+	e.flag(rd.incarnationRaised)
 	e.count(rd.pending)
 	e.readList(r, rd.arrived)
 	e.number(rd.round)
@@ -346,8 +346,8 @@ func (e *encoder) lease(r *raft, rd *reads) {
 		end = rd.leaseStart + r.leaseTicks()
 	}
 	e.until(end, r.clock.now)
-	e.count(len(rd.sent))
-	for _, s := range rd.sent {
+	e.count(len(rd.roundStarts))
+	for _, s := range rd.roundStarts {
 		e.number(s.round)
 		e.until(s.tick+r.leaseTicks(), r.clock.now)
 	}
@@ -355,16 +355,16 @@ func (e *encoder) lease(r *raft, rd *reads) {
 
 func (e *encoder) leadership(r *raft) {
 	l := r.leader
-	e.number(l.epochs)
+	e.number(l.lastEpoch)
 	e.count(int(l.heartbeat))
 	e.flag(r.committedInTerm())
 	if !r.committedInTerm() {
 		e.number(l.termStart)
 	}
-	e.beyond(l.settled, r.log.committed)
+	e.beyond(l.settleIndex, r.log.committed)
 	e.beyond(l.pendingConf, r.log.applied)
 	e.number(l.uncommitted)
-	e.beyond(l.checkedLast, r.log.durable)
+	e.beyond(l.lastAtQuorumCheck, r.log.durable)
 	e.flag(l.replicate)
 	e.flag(l.noSnapshot)
 	e.count(len(l.table))

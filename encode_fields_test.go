@@ -26,7 +26,7 @@ var notEncoded = []struct {
 		r.clock.noVoteUntil += 50
 		r.transfer.began += 50
 		r.reads.leaseStart += 50
-		r.reads.sent[0].tick += 50
+		r.reads.roundStarts[0].tick += 50
 		r.reads.asked[0].at += 50
 		for i := range r.leader.table {
 			r.leader.table[i].RepeatAt += 50
@@ -59,15 +59,15 @@ var notEncoded = []struct {
 	{"the last heartbeat response is only kept for reuse", "lastHeartbeatResp", nil, func(r *raft) { r.lastHeartbeatResp = nil }},
 	{"the log has all committed entries", "catchUp", func(r *raft) { r.catchUp = 23 }, func(r *raft) { r.catchUp = 4 }},
 	{"an entry of this term is committed", "leader.termStart", func(r *raft) { r.leader.termStart = 23 }, func(r *raft) { r.leader.termStart = 20 }},
-	{"a majority has the configuration", "leader.settled", func(r *raft) { r.leader.settled = 23 }, func(r *raft) { r.leader.settled = 20 }},
+	{"a majority has the configuration", "leader.settleIndex", func(r *raft) { r.leader.settleIndex = 23 }, func(r *raft) { r.leader.settleIndex = 20 }},
 	{"the change is applied", "leader.pendingConf", func(r *raft) { r.leader.pendingConf = 18 }, func(r *raft) { r.leader.pendingConf = 3 }},
-	{"the entries up to this one are durable", "leader.checkedLast", func(r *raft) { r.leader.checkedLast = 21 }, func(r *raft) { r.leader.checkedLast = 3 }},
+	{"the entries up to this one are durable", "leader.lastAtQuorumCheck", func(r *raft) { r.leader.lastAtQuorumCheck = 21 }, func(r *raft) { r.leader.lastAtQuorumCheck = 3 }},
 	{"the pending snapshot replaces the stored log", "log.first", nil, func(r *raft) { r.log.first++ }},
 	{"the entries contain the same terms", "log.terms.last", nil, func(r *raft) { r.log.terms.last = entryID{term: 10, index: 25} }},
-	{"released entries do not matter", "log.unstable.dead", nil, func(r *raft) { r.log.dead++ }},
+	{"released entries do not matter", "log.unstable.released", nil, func(r *raft) { r.log.released++ }},
 	{"it follows from the messages", "out.waiting.forwarded", nil, func(r *raft) { r.out.forwarded++ }},
 	{"it follows from the messages", "out.waiting.forwardedBytes", nil, func(r *raft) { r.out.forwardedBytes++ }},
-	{"the message has the same data", "reads.asked[].question", nil, func(r *raft) { r.reads.asked[0].question = &raftpb.Message{} }},
+	{"the message has the same data", "reads.asked[].lastRequest", nil, func(r *raft) { r.reads.asked[0].lastRequest = &raftpb.Message{} }},
 	{"it is only a copy of entries in the storage", "log.applying.page", nil, func(r *raft) { r.log.applying.page = page{} }},
 	{"it only saves a search", "log.applying.scanned", nil, func(r *raft) { r.log.applying.scanned = 0 }},
 	{"it only saves a search", "log.applying.change", nil, func(r *raft) { r.log.applying.change = 0 }},

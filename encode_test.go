@@ -300,8 +300,8 @@ type walks struct {
 	// the steps in each role.
 	met, renamed int
 	roles        [4]int
-	// sent holds the messages of this walk, by receiver. The method due delivers them in order.
-	// delivered is the number of messages that due has delivered to each receiver.
+	// sent holds the messages of this walk, by receiver. The method nextCall delivers them in order.
+	// delivered is the number of messages that nextCall has delivered to each receiver.
 	sent      map[uint64][]*raftpb.Message
 	delivered map[uint64]int
 }
@@ -315,9 +315,9 @@ func (w *walks) draw(to uint64, kinds []string) call {
 	return c
 }
 
-// due returns the call that handles the member's next piece of work or its next message. If nothing
-// waits, due returns a random event.
-func (w *walks) due(b *body) call {
+// nextCall returns the call that handles the member's next piece of work or its next message. If nothing
+// waits, nextCall returns a random event.
+func (w *walks) nextCall(b *body) call {
 	id := b.config.ID
 	switch {
 	case b.rn.HasReady():
@@ -341,7 +341,7 @@ func (w *walks) walk(steps int, change func(*raft.Config)) {
 	faults := w.rng.IntN(6)
 	for range steps {
 		b := bodies[w.rng.IntN(len(bodies))]
-		next := w.due(b)
+		next := w.nextCall(b)
 		if w.rng.IntN(10) < faults {
 			next = w.draw(b.config.ID, kinds)
 		}

@@ -37,14 +37,14 @@ func (r *raft) appendEntries(m *raftpb.Message) error {
 	if err := r.takeEntries(m); err != nil {
 		return err
 	}
-	r.lacksCommitted(m.Commit)
+	r.updateCatchUp(m.Commit)
 	return nil
 }
 
-// lacksCommitted sets catchUp if the leader's commit index lies after the end of this log. Then
+// updateCatchUp sets catchUp if the leader's commit index lies after the end of this log. Then
 // this member may not campaign until its log has reached catchUp. No message depends on catchUp, so
 // the write that stores it need not be synced.
-func (r *raft) lacksCommitted(commit uint64) {
+func (r *raft) updateCatchUp(commit uint64) {
 	if last := r.log.last(); last < commit && r.catchUp <= last {
 		r.catchUp = commit
 		r.out.handedCommit = NoLimit
@@ -60,7 +60,7 @@ func (r *raft) takeEntries(m *raftpb.Message) error {
 	}
 	s := logSlice{prev: entryID{term: m.LogTerm, index: m.Index}, entries: m.Entries}
 	if m.Index < r.log.committed {
-		s = s.behind(r.log.committed)
+		s = s.after(r.log.committed)
 	}
 	matched, err := r.log.matches(s.prev)
 	switch {
@@ -78,7 +78,7 @@ func (r *raft) takeEntries(m *raftpb.Message) error {
 		return r.fail(err)
 	}
 	if first <= s.lastIndex() {
-		r.out.cut(first - 1)
+		r.out.truncateWrites(first - 1)
 		r.log.replace(s, first)
 	}
 	// Only entries up to the end of this append are known to match the leader's log (figure 2).
@@ -127,13 +127,13 @@ func (r *raft) heartbeat(m *raftpb.Message) error {
 	if r.log.lastID().term == r.term {
 		r.log.commitTo(m.Commit)
 	}
-	r.heartbeatAnswer(m)
+	r.answerHeartbeat(m)
 	return nil
 }
 
-// heartbeatAnswer answers a heartbeat. If the new response is equal to the last one, it sends the
+// answerHeartbeat answers a heartbeat. If the new response is equal to the last one, it sends the
 // last one again, to save an allocation.
-func (r *raft) heartbeatAnswer(m *raftpb.Message) {
+func (r *raft) answerHeartbeat(m *raftpb.Message) {
 	last := r.lastHeartbeatResp
 	if last == nil || last.To != m.From || last.Term != r.term || last.Epoch != m.Epoch ||
 		string(last.Context) != string(m.Context) {
@@ -151,7 +151,7 @@ func (r *raft) installSnapshot(m *raftpb.Message) error {
 	if err := r.heardFrom(m); err != nil {
 		return err
 	}
-	defer r.lacksCommitted(m.Commit)
+	defer r.updateCatchUp(m.Commit)
 	meta := m.Snapshot.GetMetadata()
 	id := entryID{term: meta.GetTerm(), index: meta.GetIndex()}
 	if id.index <= r.log.committed {
@@ -173,7 +173,7 @@ func (r *raft) installSnapshot(m *raftpb.Message) error {
 		return malformed(m, err.Error())
 	}
 	r.logger().Info("installing a snapshot", "term", r.term, "index", id.index, "from", m.From)
-	r.out.cut(r.log.committed)
+	r.out.truncateWrites(r.log.committed)
 	r.log.restore(m.Snapshot)
 	r.restored = &restoredConf{index: id.index, conf: conf}
 	r.acknowledge(m, id.index)

@@ -59,7 +59,7 @@ func (r *raft) writesAscend() (string, bool) {
 	const rule = "unfinished writes follow each other and cover only entries in the log"
 	o := &r.out
 	mark, version := o.acked(), o.durableVersion
-	for _, w := range o.now().writes {
+	for _, w := range o.waitingOrEmpty().writes {
 		if w.mark != mark+1 || w.version < version || w.last > r.log.last() {
 			return rule, false
 		}
@@ -69,7 +69,7 @@ func (r *raft) writesAscend() (string, bool) {
 }
 
 func (r *raft) heldMessagesAreOfThisTerm() (string, bool) {
-	for _, m := range r.out.now().held {
+	for _, m := range r.out.waitingOrEmpty().held {
 		if m.Term != r.term && m.Term != 0 {
 			return "held messages are of this term", false
 		}

@@ -89,10 +89,10 @@ func TestInvariantsAreNamed(t *testing.T) {
 		{"a write of an older version", func(r *raft) { r.out.durableVersion = 99 }, writes},
 
 		{"a held message of an older term", func(r *raft) {
-			r.out.waits().held = []heldMessage{{Message: &raftpb.Message{Type: raftpb.MsgVoteResp, Term: 1}, version: 99}}
+			r.out.ensureWaiting().held = []heldMessage{{Message: &raftpb.Message{Type: raftpb.MsgVoteResp, Term: 1}, version: 99}}
 		}, held},
 		{"a held message that could be sent", func(r *raft) {
-			r.out.waits().held = []heldMessage{{Message: &raftpb.Message{Type: raftpb.MsgVoteResp, Term: 2}}}
+			r.out.ensureWaiting().held = []heldMessage{{Message: &raftpb.Message{Type: raftpb.MsgVoteResp, Term: 2}}}
 		}, needless},
 
 		{"a leader that follows another member", func(r *raft) { r.lead = 2 }, leads},

@@ -24,8 +24,8 @@ type logSlice struct {
 
 func (s logSlice) lastIndex() uint64 { return s.prev.index + uint64(len(s.entries)) }
 
-// behind returns the entries of s after index. index is at most the last index of s.
-func (s logSlice) behind(index uint64) logSlice {
+// after returns the entries of s after index. index is at most the last index of s.
+func (s logSlice) after(index uint64) logSlice {
 	if index <= s.prev.index {
 		return s
 	}
@@ -86,8 +86,8 @@ func (a *applying) mayGrow(maxBytes uint64) bool {
 	return a == nil || len(a.batches) == 0 || a.bytes < maxBytes
 }
 
-// now returns a copy of the struct that a points to, or an empty struct if a is nil.
-func (a *applying) now() applying {
+// orEmpty returns a copy of the struct that a points to, or an empty struct if a is nil.
+func (a *applying) orEmpty() applying {
 	if a == nil {
 		return applying{}
 	}
@@ -458,7 +458,7 @@ func (l *raftLog) nextCommitted(maxBytes uint64) ([]*raftpb.Entry, error) {
 	}
 	room := maxBytes
 	if room != NoLimit {
-		room -= min(room, l.applying.now().bytes)
+		room -= min(room, l.applying.orEmpty().bytes)
 	}
 	lo, hi := l.applyingIndex+1, min(l.committed, l.durable)+1
 	hi = min(hi, l.applied+1+maxEntries(maxBytes))
@@ -544,10 +544,10 @@ func (a *applying) doneTo(index uint64) {
 	a.batches = withoutFirst(a.batches, n)
 }
 
-// rest frees spare memory.
-func (l *raftLog) rest() {
+// freeSpareMemory frees spare memory.
+func (l *raftLog) freeSpareMemory() {
 	if len(l.entries) == 0 {
-		l.entries, l.dead = nil, 0
+		l.entries, l.released = nil, 0
 	}
 	if l.applied == l.committed {
 		l.applying = nil

@@ -160,8 +160,8 @@ func (m *logModel) Write(t *rapid.T) {
 
 func (m *logModel) Apply(t *rapid.T) {
 	m.l.appliedTo(rapid.Uint64Range(m.l.applied, m.l.applyingIndex).Draw(t, "applied"))
-	if len(m.l.applying.now().batches) == 0 {
-		require.Zero(t, m.l.applying.now().bytes)
+	if len(m.l.applying.orEmpty().batches) == 0 {
+		require.Zero(t, m.l.applying.orEmpty().bytes)
 	}
 }
 

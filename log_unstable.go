@@ -16,8 +16,8 @@ type unstable struct {
 	offset  uint64
 	// bytes is the size of entries.
 	bytes uint64
-	// dead counts released entries that the array of entries may still hold in memory.
-	dead uint32
+	// released counts released entries that the array of entries may still hold in memory.
+	released uint32
 	// snapshotHanded is set if the snapshot was handed out in a Ready.
 	snapshotHanded bool
 	// writingIndex is the index of the last entry that was handed out to be written.
@@ -55,7 +55,7 @@ func (u *unstable) sizeOf(ents []*raftpb.Entry) uint64 {
 // append adds entries that follow the last one.
 func (u *unstable) append(ents ...*raftpb.Entry) {
 	if len(u.entries) == 0 && len(ents) > cap(u.entries) {
-		u.entries, u.dead = make([]*raftpb.Entry, 0, max(smallTail, len(ents))), 0
+		u.entries, u.released = make([]*raftpb.Entry, 0, max(smallTail, len(ents))), 0
 	}
 	u.entries = append(u.entries, ents...)
 	u.bytes += uint64(raftpb.EntriesSize(ents))
@@ -109,9 +109,9 @@ func (u *unstable) release(index uint64) {
 		u.bytes -= uint64(raftpb.EntriesSize(u.entries[:n]))
 	}
 	u.entries, u.offset = u.entries[n:], index+1
-	u.dead += uint32(n)
-	if int(u.dead) > max(smallTail, len(u.entries)) {
+	u.released += uint32(n)
+	if int(u.released) > max(smallTail, len(u.entries)) {
 		// Released entries fill most of the array. Copy the others, so that the array can be freed.
-		u.entries, u.dead = append([]*raftpb.Entry(nil), u.entries...), 0
+		u.entries, u.released = append([]*raftpb.Entry(nil), u.entries...), 0
 	}
 }

@@ -191,7 +191,7 @@ func TestLogLimitsEntriesToApply(t *testing.T) {
 		require.Equal(t, []entryID{{1, 1}}, handOut(l, size))
 		require.Equal(t, []entryID{{1, 2}}, handOut(l, 2*size))
 		l.appliedTo(2)
-		require.Zero(t, l.applying.now().bytes)
+		require.Zero(t, l.applying.orEmpty().bytes)
 	})
 	t.Run("at least one entry, of any size", func(t *testing.T) {
 		l := newLog()

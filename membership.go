@@ -84,13 +84,13 @@ func (r *raft) applyConfChange(cc raftpb.ConfChangeI) error {
 
 func (r *raft) confChangedAsLeader() {
 	l := r.leader
-	l.epochs++
+	l.lastEpoch++
 	former := l.table
-	l.table = former.Configure(r.conf, r.log.last()+1, l.epochs)
+	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
 	clear(former) // its array may be a part of l, and would keep old messages in memory
 	l.replicate = true
 	r.countSelf()
-	l.settled = r.log.last() + 1
+	l.settleIndex = r.log.last() + 1
 	if target := r.transfer.to(); target != None {
 		if pr := l.table.Get(target); pr == nil || pr.Learner() {
 			r.endTransfer("the target is no longer a voter")
@@ -102,7 +102,7 @@ func (r *raft) confChangedAsLeader() {
 	// renews it.
 	if r.reads != nil {
 		r.reads.leased = false
-		r.reads.sent = nil
+		r.reads.roundStarts = nil
 		r.answerReads()
 	}
 }

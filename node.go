@@ -27,13 +27,13 @@ import (
 // A caller that does these steps in parallel calls AckAppend and AckApply instead of Advance.
 type Node struct {
 	// mu protects rn. The node's goroutine releases mu only while it waits. During that time,
-	// callers may propose directly: see proposeHere.
+	// callers may propose directly: see proposeDirectly.
 	mu sync.Mutex
 	rn *RawNode
 	// yield is Config.Yield. It does nothing if that is nil.
 	yield func()
-	// over is set when the node's goroutine has ended.
-	over bool
+	// exited is set when the node's goroutine has ended.
+	exited bool
 	// proposed wakes the node's goroutine after a direct proposal.
 	proposed chan struct{}
 
@@ -85,7 +85,7 @@ const (
 )
 
 // inboxSize is the number of calls that can be queued. Further calls wait. While this many entries
-// wait to be handed out, proposeHere appends no more.
+// wait to be handed out, proposeDirectly appends no more.
 const inboxSize = 1024
 
 // StartNode starts a member of a new cluster. Start every member with the same peers. This
@@ -136,7 +136,7 @@ func startNode(rn *RawNode, yield func()) *Node {
 func (n *Node) run() {
 	n.mu.Lock()
 	defer func() {
-		n.over = true
+		n.exited = true
 		n.mu.Unlock()
 		close(n.ready)
 		close(n.done)
@@ -184,16 +184,16 @@ func (n *Node) await(offer chan Ready, rd *Ready) (stop bool) {
 	return false
 }
 
-// proposeHere appends data to this leader's log without waiting for the node's goroutine. It
+// proposeDirectly appends data to this leader's log without waiting for the node's goroutine. It
 // returns false, and does nothing, if mu is held, the node has stopped, this member does not lead,
 // or too many entries are pending.
-func (n *Node) proposeHere(term uint64, data []byte) (done bool, err error) {
+func (n *Node) proposeDirectly(term uint64, data []byte) (done bool, err error) {
 	if !n.mu.TryLock() {
 		return false, nil
 	}
 	defer n.mu.Unlock()
 	r := n.rn.raft
-	if n.over || r.state != StateLeader || r.log.last()-r.log.writingIndex >= inboxSize {
+	if n.exited || r.state != StateLeader || r.log.last()-r.log.writingIndex >= inboxSize {
 		return false, nil
 	}
 	// The Ready that is being offered does not include this entry: see accept.
@@ -239,7 +239,7 @@ func (n *Node) tick() {
 	if k := n.ticks.Swap(0); k > 0 {
 		n.rn.TickN(int(min(k, maxTicks)))
 		n.reads.retry(n.rn)
-		n.transfers = slices.DeleteFunc(n.transfers, func(w *transferWaiter) bool { return w.gone.Load() })
+		n.transfers = slices.DeleteFunc(n.transfers, func(w *transferWaiter) bool { return w.abandoned.Load() })
 	}
 }
 
@@ -303,8 +303,8 @@ func (n *Node) call(ctx context.Context, f func(*RawNode) error) error {
 	return n.wait(ctx, task{kind: taskCall, call: f})
 }
 
-// tell queues a call without waiting for its result.
-func (n *Node) tell(f func(*RawNode)) {
+// callAsync queues a call without waiting for its result.
+func (n *Node) callAsync(f func(*RawNode)) {
 	// The error is ignored: it can only say that the node has stopped.
 	_ = n.post(context.Background(), task{kind: taskCall, call: func(rn *RawNode) error {
 		f(rn)
@@ -353,7 +353,7 @@ func (n *Node) ProposeIn(ctx context.Context, term uint64, data []byte) error {
 
 // propose proposes data. If term is not 0, only the leader of that term may append data.
 func (n *Node) propose(ctx context.Context, term uint64, data []byte) error {
-	if done, err := n.proposeHere(term, data); done {
+	if done, err := n.proposeDirectly(term, data); done {
 		return err
 	}
 	return n.wait(ctx, task{kind: taskPropose, term: term, data: data})
@@ -405,12 +405,12 @@ func (n *Node) Advance() {
 
 // AckAppend is like RawNode.AckAppend, but a mark that no Ready had is logged and ignored.
 func (n *Node) AckAppend(mark uint64) {
-	n.tell(func(rn *RawNode) { rn.raft.logMisuse(rn.AckAppend(mark)) })
+	n.callAsync(func(rn *RawNode) { rn.raft.logMisuse(rn.AckAppend(mark)) })
 }
 
 // AckApply is like RawNode.AckApply, but an index that no Ready had is logged and ignored.
 func (n *Node) AckApply(index uint64) {
-	n.tell(func(rn *RawNode) { rn.raft.logMisuse(rn.AckApply(index)) })
+	n.callAsync(func(rn *RawNode) { rn.raft.logMisuse(rn.AckApply(index)) })
 }
 
 func (r *raft) logMisuse(err error) {
@@ -432,7 +432,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	case <-w.done:
 		return w.index, w.err
 	case <-ctx.Done():
-		w.gone.Store(true)
+		w.abandoned.Store(true)
 		return 0, fmt.Errorf("raft: no index for a read: %s: %w", n.readsWaitFor(), ctx.Err())
 	case <-n.done:
 		return 0, n.stopped()
@@ -455,14 +455,14 @@ func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 		return nil
 	})
 	if err != nil {
-		w.gone.Store(true) // the goroutine may still handle the call
+		w.abandoned.Store(true) // the goroutine may still handle the call
 		return err
 	}
 	select {
 	case err := <-w.result:
 		return err
 	case <-ctx.Done():
-		w.gone.Store(true)
+		w.abandoned.Store(true)
 		return fmt.Errorf("raft: %d does not lead yet: %s: %w", target, n.transferWaitsFor(), ctx.Err())
 	case <-n.done:
 		return n.stopped()
@@ -474,12 +474,12 @@ func (n *Node) ForgetLeader(ctx context.Context) error { return n.call(ctx, (*Ra
 
 // ReportUnreachable reports that messages to a member may have been lost.
 func (n *Node) ReportUnreachable(id uint64) {
-	n.tell(func(rn *RawNode) { rn.ReportUnreachable(id) })
+	n.callAsync(func(rn *RawNode) { rn.ReportUnreachable(id) })
 }
 
 // ReportSnapshot reports how the transfer of a snapshot ended. See RawNode.ReportSnapshot.
 func (n *Node) ReportSnapshot(id uint64, status SnapshotStatus) {
-	n.tell(func(rn *RawNode) { rn.ReportSnapshot(id, status) })
+	n.callAsync(func(rn *RawNode) { rn.ReportSnapshot(id, status) })
 }
 
 // Status returns the state of this member, or its last state if the node has stopped.

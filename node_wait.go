@@ -17,8 +17,8 @@ type nodeReads struct {
 }
 
 type readWaiter struct {
-	// gone is set when the caller does not wait any more.
-	gone atomic.Bool
+	// abandoned is set when the caller does not wait any more.
+	abandoned atomic.Bool
 	// index and err are written before done is closed.
 	index uint64
 	err   error
@@ -32,7 +32,7 @@ func (w *readWaiter) finish(index uint64, err error) {
 
 func (nr *nodeReads) add(w *readWaiter) {
 	if nr.count >= nr.limit {
-		nr.dropGone()
+		nr.dropAbandoned()
 	}
 	if nr.count >= nr.limit {
 		w.finish(0, &ReadDroppedError{Reason: "too many reads are pending"})
@@ -42,8 +42,8 @@ func (nr *nodeReads) add(w *readWaiter) {
 	nr.waiting = append(nr.waiting, w)
 }
 
-// dropGone removes the calls whose callers do not wait any more.
-func (nr *nodeReads) dropGone() {
+// dropAbandoned removes the calls whose callers do not wait any more.
+func (nr *nodeReads) dropAbandoned() {
 	nr.waiting = nr.alive(nr.waiting)
 	for id, ws := range nr.asked {
 		nr.asked[id] = nr.alive(ws)
@@ -53,7 +53,7 @@ func (nr *nodeReads) dropGone() {
 func (nr *nodeReads) alive(ws []*readWaiter) []*readWaiter {
 	alive := ws[:0]
 	for _, w := range ws {
-		if w.gone.Load() {
+		if w.abandoned.Load() {
 			nr.count--
 			continue
 		}
@@ -136,9 +136,9 @@ func (nr *nodeReads) settle(states []ReadState) {
 
 // transferWaiter is a call of Node.TransferLeadership.
 type transferWaiter struct {
-	// gone is set when the caller does not wait any more.
-	gone   atomic.Bool
-	target uint64
+	// abandoned is set when the caller does not wait any more.
+	abandoned atomic.Bool
+	target    uint64
 	// lead is the member that led when the call was made.
 	lead   uint64
 	result chan error

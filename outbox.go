@@ -56,9 +56,9 @@ type waiting struct {
 	forwarded, forwardedBytes uint64
 }
 
-// waits returns o.waiting. If that is nil, it allocates one, with room for the first message and
+// ensureWaiting returns o.waiting. If that is nil, it allocates one, with room for the first message and
 // the first writes in the same block of memory.
-func (o *outbox) waits() *waiting {
+func (o *outbox) ensureWaiting() *waiting {
 	if o.waiting == nil {
 		w := &struct {
 			waiting
@@ -71,9 +71,9 @@ func (o *outbox) waits() *waiting {
 	return o.waiting
 }
 
-// now returns a copy of the struct that o.waiting points to, or an empty struct if o.waiting is
+// waitingOrEmpty returns a copy of the struct that o.waiting points to, or an empty struct if o.waiting is
 // nil.
-func (o *outbox) now() waiting {
+func (o *outbox) waitingOrEmpty() waiting {
 	if o.waiting == nil {
 		return waiting{}
 	}
@@ -97,10 +97,10 @@ type write struct {
 	snapshot uint64
 }
 
-// rest frees spare memory.
-func (o *outbox) rest() {
-	o.ready.rest()
-	if w := o.now(); len(w.held)+len(w.writes) == 0 && w.forwarded == 0 {
+// freeSpareMemory frees spare memory.
+func (o *outbox) freeSpareMemory() {
+	o.ready.freeSpareMemory()
+	if w := o.waitingOrEmpty(); len(w.held)+len(w.writes) == 0 && w.forwarded == 0 {
 		o.waiting = nil
 	}
 }
@@ -109,7 +109,7 @@ func (o *outbox) rest() {
 // arguments are the index of the last durable entry, and that of the last entry that was handed out
 // to be written.
 func (o *outbox) send(m *raftpb.Message, durable, writing uint64) {
-	if m.Type == raftpb.MsgReadIndexResp && m.Reject && len(o.ready.pending)+len(o.now().held) >= maxHeld {
+	if m.Type == raftpb.MsgReadIndexResp && m.Reject && len(o.ready.pending)+len(o.waitingOrEmpty().held) >= maxHeld {
 		return // drop this refusal: the follower asks again anyway
 	}
 	held := heldMessage{Message: m, version: o.version}
@@ -117,7 +117,7 @@ func (o *outbox) send(m *raftpb.Message, durable, writing uint64) {
 		o.addReady(m)
 		return
 	}
-	w := o.waits()
+	w := o.ensureWaiting()
 	replaced := slices.IndexFunc(w.held, func(h heldMessage) bool { return replaces(m, h.Message) })
 	switch {
 	case replaced >= 0:
@@ -138,9 +138,9 @@ func (o *outbox) addReady(m *raftpb.Message) {
 		o.ready.add(m) // none of these replaces another
 		return
 	}
-	const looked = 64 // only the newest messages are compared, which is enough for a few members
+	const maxCompared = 64 // only the newest messages are compared, which is enough for a few members
 	ready := o.ready.pending
-	for i := len(ready) - 1; i >= max(0, len(ready)-looked); i-- {
+	for i := len(ready) - 1; i >= max(0, len(ready)-maxCompared); i-- {
 		if replaces(m, ready[i]) || sameAck(m, ready[i]) {
 			// A clone may share the array, so change a copy.
 			o.ready.pending = slices.Clone(ready)
@@ -170,7 +170,7 @@ func replaces(m, older *raftpb.Message) bool {
 // unsent reports whether m is still in the outbox.
 func (o *outbox) unsent(m *raftpb.Message) bool {
 	return slices.Contains(o.ready.pending, m) ||
-		slices.ContainsFunc(o.now().held, func(h heldMessage) bool { return h.Message == m })
+		slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return h.Message == m })
 }
 
 // durable reports whether everything that m promises is durable. The second argument is the index
@@ -199,7 +199,7 @@ const maxHeld = 1024
 // and returns false. This happens if the caller takes no messages, or the disk has stalled.
 func (o *outbox) forward(m *raftpb.Message, maxBytes uint64) bool {
 	n, size := uint64(len(m.Entries)), payloadBytes(m.Entries)
-	w := o.waits()
+	w := o.ensureWaiting()
 	held := m.Term != 0 && o.version != o.durableVersion
 	if (held && len(w.held) >= maxHeld) ||
 		(w.forwarded > 0 && (w.forwarded+n > maxEntries(maxBytes) || w.forwardedBytes+size > maxBytes)) {
@@ -211,8 +211,8 @@ func (o *outbox) forward(m *raftpb.Message, maxBytes uint64) bool {
 	return true
 }
 
-// gone updates the counts of forwarded proposals when messages were handed out or dropped.
-func (o *outbox) gone(messages ...*raftpb.Message) {
+// uncountForwarded updates the counts of forwarded proposals when messages were handed out or dropped.
+func (o *outbox) uncountForwarded(messages ...*raftpb.Message) {
 	for _, m := range messages {
 		if m.Type == raftpb.MsgProp {
 			o.forwarded -= uint64(len(m.Entries))
@@ -224,7 +224,7 @@ func (o *outbox) gone(messages ...*raftpb.Message) {
 // take removes messages that were handed out.
 func (o *outbox) take(messages []*raftpb.Message) {
 	if o.waiting != nil && o.forwarded > 0 {
-		o.gone(messages...)
+		o.uncountForwarded(messages...)
 	}
 	o.ready.take(len(messages))
 }
@@ -232,11 +232,11 @@ func (o *outbox) take(messages []*raftpb.Message) {
 // repeats reports whether an equal acknowledgement is already held back. Leaders repeat appends, so
 // followers repeat acknowledgements.
 func (o *outbox) repeats(m *raftpb.Message) bool {
-	return slices.ContainsFunc(o.now().held, func(h heldMessage) bool { return sameAck(m, h.Message) })
+	return slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return sameAck(m, h.Message) })
 }
 
 // sameAck reports whether both acknowledge the same entry to the same leader.
-func sameAck(a, b *raftpb.Message) bool { return sameLog(a, b) && a.Index == b.Index }
+func sameAck(a, b *raftpb.Message) bool { return acksToSameLeader(a, b) && a.Index == b.Index }
 
 // supersedes reports whether m can take the place of the last held message: both acknowledge
 // entries to the same leader, and wait for a write that has not begun.
@@ -245,11 +245,11 @@ func (o *outbox) supersedes(m *raftpb.Message, writing uint64) bool {
 		return false
 	}
 	last := o.held[len(o.held)-1]
-	return sameLog(m, last.Message) && m.Index >= last.Index && last.Index > writing
+	return acksToSameLeader(m, last.Message) && m.Index >= last.Index && last.Index > writing
 }
 
-// sameLog reports whether both acknowledge entries to one leader in one epoch (see Progress.Epoch).
-func sameLog(a, b *raftpb.Message) bool {
+// acksToSameLeader reports whether both acknowledge entries to one leader in one epoch (see Progress.Epoch).
+func acksToSameLeader(a, b *raftpb.Message) bool {
 	return isAck(a) && isAck(b) && a.To == b.To && a.Epoch == b.Epoch
 }
 
@@ -295,17 +295,17 @@ func (o *outbox) takeAcks(writing uint64) (acks []*raftpb.Message) {
 func (o *outbox) dropHeld() {
 	if o.waiting != nil {
 		for _, m := range o.held {
-			o.gone(m.Message)
+			o.uncountForwarded(m.Message)
 		}
 		clear(o.held)
 		o.held = o.held[:0]
 	}
 }
 
-// cut limits the pending writes to entries up to index, because the log is truncated there. So
+// truncateWrites limits the pending writes to entries up to index, because the log is truncated there. So
 // their acknowledgement does not count for entries that are appended later.
-func (o *outbox) cut(index uint64) {
-	for i := range o.now().writes {
+func (o *outbox) truncateWrites(index uint64) {
+	for i := range o.waitingOrEmpty().writes {
 		o.writes[i].last = min(o.writes[i].last, index)
 	}
 }

@@ -47,15 +47,15 @@ func TestOutboxHoldsMessagesUntilDurable(t *testing.T) {
 			o.send(tt.m, durableIndex, durableIndex)
 			if tt.leaves {
 				require.Equal(t, []*raftpb.Message{tt.m}, o.ready.peek())
-				require.Empty(t, o.now().held)
+				require.Empty(t, o.waitingOrEmpty().held)
 				return
 			}
 			require.Empty(t, o.ready.peek())
-			o.waits().writes = []write{{mark: 1, version: tt.version, last: 11}}
+			o.ensureWaiting().writes = []write{{mark: 1, version: tt.version, last: 11}}
 			done := o.ack(1)
 			o.release(done.last)
 			require.Equal(t, []*raftpb.Message{tt.m}, o.ready.peek(), "the message is sent when the write is durable")
-			require.Empty(t, o.now().held)
+			require.Empty(t, o.waitingOrEmpty().held)
 		})
 	}
 }
@@ -110,7 +110,7 @@ func TestOutboxReplacesOlderAcks(t *testing.T) {
 			for _, m := range tt.sent {
 				o.send(m, 10, tt.handed)
 			}
-			require.Len(t, o.now().held, len(tt.want))
+			require.Len(t, o.waitingOrEmpty().held, len(tt.want))
 			o.durableVersion = 1
 			o.release(20)
 			var want []*raftpb.Message
@@ -167,10 +167,10 @@ func TestOutboxAckCoversRemainingEntries(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			o := outbox{waiting: &waiting{writes: writes()}, mark: 3, version: 2}
-			o.cut(tt.cut)
+			o.truncateWrites(tt.cut)
 			done := o.ack(tt.ack)
 			require.Equal(t, tt.want, write{last: done.last, snapshot: done.snapshot})
-			require.Len(t, o.now().writes, tt.left)
+			require.Len(t, o.waitingOrEmpty().writes, tt.left)
 			require.Equal(t, tt.ack, o.acked())
 		})
 	}
@@ -384,7 +384,7 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
 		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}
-		r.takesReads().arrive(read{id: 1})
+		r.ensureReads().arrive(read{id: 1})
 		r.flushReads()
 		return r.reads.asked[0].keys[0]
 	}

@@ -25,8 +25,8 @@ type raft struct {
 	catchUp uint64
 
 	state StateType
-	// stored is set if a HardState is in the storage, or was handed out in a Ready.
-	stored bool
+	// hasHardState is set if a HardState is in the storage, or was handed out in a Ready.
+	hasHardState bool
 	// confVersion counts how often the configuration was set.
 	confVersion uint32
 	lead        uint64
@@ -86,22 +86,22 @@ type clock struct {
 // leadership is the state of a leader. A member gets a new one each time it becomes leader.
 type leadership struct {
 	table progress.Table
-	// epochs is the last epoch that was assigned: see Progress.Epoch.
-	epochs uint64
+	// lastEpoch is the last epoch that was assigned: see Progress.Epoch.
+	lastEpoch uint64
 	// termStart is the index of the first entry of this term.
 	termStart uint64
-	// settled is the index of the first entry that this leader appends after it applied the current
+	// settleIndex is the index of the first entry that this leader appends after it applied the current
 	// configuration. An append with this entry also tells the follower that the configuration is
 	// committed. Once the entry is committed, a majority has stored this fact.
-	settled uint64
+	settleIndex uint64
 	// pendingConf is the highest index that may hold a configuration change which is not
 	// applied yet. The next change waits until pendingConf is applied (thesis §4.1).
 	pendingConf uint64
 	// uncommitted is the size of the data in all uncommitted entries, in bytes.
 	uncommitted uint64
-	// checkedLast is the index of the last entry at the last quorum check. If this entry is not
+	// lastAtQuorumCheck is the index of the last entry at the last quorum check. If this entry is not
 	// durable by the next check, the disk has stalled.
-	checkedLast uint64
+	lastAtQuorumCheck uint64
 	// heartbeat counts the ticks since the last heartbeat.
 	heartbeat int32
 	// replicate is set if flush may have appends to send.
@@ -163,7 +163,7 @@ func newRaft(cfg *Config) (*raft, error) {
 		confIndex:   log.applied,
 	}
 	stored := hardStateOf(hs)
-	r.stored, r.out.handedCommit = stored != hardState{}, stored.commit
+	r.hasHardState, r.out.handedCommit = stored != hardState{}, stored.commit
 	// A crash may have lost the HardState that was written with the last entry. Then this member
 	// has sent no vote and no acknowledgement in the term of that entry, so it may still vote in
 	// that term.

@@ -235,7 +235,7 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 
 // ReleaseMemory frees the memory that is kept for the next messages. Ticks do the same now and
 // then. So call it only if you stop the ticks of an idle group.
-func (rn *RawNode) ReleaseMemory() { rn.raft.rest() }
+func (rn *RawNode) ReleaseMemory() { rn.raft.freeSpareMemory() }
 
 // Status returns a copy of this member's state.
 func (rn *RawNode) Status() Status { return rn.raft.status() }

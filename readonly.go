@@ -27,24 +27,24 @@ type reads struct {
 	// round is the number of this term's last heartbeat round. confirmed is the number of the last
 	// round that a quorum has answered.
 	round, confirmed uint64
-	// If leases are used, sent holds the start of each round that is not confirmed yet. If leased
+	// If leases are used, roundStarts holds the start of each round that is not confirmed yet. If leased
 	// is true, leaseStart is the tick at which the last confirmed round began.
-	sent       []roundStart
-	leaseStart uint64
-	leased     bool
+	roundStarts []roundStart
+	leaseStart  uint64
+	leased      bool
 
 	// asked holds reads that wait for the leader's answer, oldest first.
 	asked []askedReads
 	// sequence is the number of requests that this member has sent to leaders since its start.
-	// claimed is set after the first request has raised the incarnation.
-	sequence uint64
-	claimed  bool
+	// incarnationRaised is set after the first request has raised the incarnation.
+	sequence          uint64
+	incarnationRaised bool
 	// retryAt is the tick at which the oldest request is sent again.
 	retryAt uint64
 }
 
-// takesReads returns the read state, allocating it if nil.
-func (r *raft) takesReads() *reads {
+// ensureReads returns the read state, allocating it if nil.
+func (r *raft) ensureReads() *reads {
 	if r.reads == nil {
 		r.reads = &reads{retryAt: never}
 	}
@@ -106,8 +106,8 @@ type askedReads struct {
 	keys  [][]byte
 	reads []read
 	at    uint64
-	// question is the last request.
-	question *raftpb.Message
+	// lastRequest is the last request.
+	lastRequest *raftpb.Message
 }
 
 // readIndex begins a read of this member.
@@ -120,7 +120,7 @@ func (r *raft) readIndex() (id uint64, err error) {
 	case r.reads.waiting() >= r.cfg.MaxPendingReads:
 		return 0, &ReadDroppedError{Reason: "too many reads are pending"}
 	}
-	rd := r.takesReads()
+	rd := r.ensureReads()
 	rd.nextID++
 	rd.arrive(read{id: rd.nextID})
 	return rd.nextID, nil
@@ -136,7 +136,7 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	if r.reads.waiting() >= r.cfg.MaxPendingReads {
 		return r.refuseRead(m)
 	}
-	r.takesReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch})
+	r.ensureReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch})
 	return nil
 }
 
@@ -167,7 +167,7 @@ func (r *raft) flushReads() {
 	switch {
 	case r.state == StateFollower && r.lead != None:
 		last := len(r.reads.asked) - 1
-		if last >= 0 && len(r.reads.asked[last].keys) == 1 && r.questionWaits(&r.reads.asked[last]) {
+		if last >= 0 && len(r.reads.asked[last].keys) == 1 && r.requestUnsent(&r.reads.asked[last]) {
 			// The request has not been sent yet, so its answer is valid for these reads too.
 			r.reads.asked[last].reads = append(r.reads.asked[last].reads, r.reads.arrived...)
 		} else {
@@ -193,18 +193,20 @@ func (r *raft) flushReads() {
 
 // beginRound begins a heartbeat round. This leader's own answer counts at once.
 func (r *raft) beginRound() {
-	rd := r.takesReads()
+	rd := r.ensureReads()
 	rd.round++
 	if self := r.leader.table.Get(r.id); self != nil {
 		self.AckedRound = rd.round
 	}
 	if r.cfg.LeaseReads {
-		rd.sent = append(rd.sent, roundStart{round: rd.round, tick: r.clock.now})
+		rd.roundStarts = append(rd.roundStarts, roundStart{round: rd.round, tick: r.clock.now})
 	}
 }
 
 // roundPending reports whether a round waits for its quorum.
-func (rd *reads) roundPending() bool { return rd != nil && (len(rd.rounds) > 0 || len(rd.sent) > 0) }
+func (rd *reads) roundPending() bool {
+	return rd != nil && (len(rd.rounds) > 0 || len(rd.roundStarts) > 0)
+}
 
 // answerReads answers the reads whose round a quorum has confirmed.
 func (r *raft) answerReads() {
@@ -213,10 +215,10 @@ func (r *raft) answerReads() {
 		return
 	}
 	rd.confirmed = max(rd.confirmed, min(r.leader.table.AckedRound(), rd.round))
-	for len(rd.sent) > 0 && rd.sent[0].round <= rd.confirmed {
+	for len(rd.roundStarts) > 0 && rd.roundStarts[0].round <= rd.confirmed {
 		// The lease runs from when the round was sent, not from when it was answered.
-		rd.leaseStart, rd.leased = rd.sent[0].tick, true
-		rd.sent = rd.sent[1:]
+		rd.leaseStart, rd.leased = rd.roundStarts[0].tick, true
+		rd.roundStarts = rd.roundStarts[1:]
 	}
 	for len(rd.rounds) > 0 && rd.rounds[0].round <= rd.confirmed {
 		r.answer(rd.rounds[0])
@@ -242,7 +244,7 @@ func (r *raft) answer(batch readRound) {
 // quorum has answered a heartbeat, and thereby promised to grant no votes for an election timeout
 // after the heartbeat was sent. A leadership transfer overrides this promise.
 func (r *raft) leaseHolds() bool {
-	if r.reads == nil || !r.reads.leased || r.transfer.mayElect() {
+	if r.reads == nil || !r.reads.leased || r.transfer.targetMayCampaign() {
 		return false
 	}
 	return r.clock.now < r.reads.leaseStart+r.leaseTicks()
@@ -258,7 +260,7 @@ func (rd *reads) endRounds() {
 		return
 	}
 	rd.round, rd.confirmed, rd.leased = 0, 0, false
-	rd.sent = nil
+	rd.roundStarts = nil
 }
 
 // failAll fails this member's pending reads. Reads of other members are dropped without an answer:
@@ -297,10 +299,10 @@ const never = ^uint64(0)
 
 // askLeader sends one request to the leader, with a new key, for all these reads.
 func (r *raft) askLeader(all ...askedReads) {
-	if !r.reads.claimed {
+	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The
 		// request waits until the new incarnation is durable.
-		r.reads.claimed = true
+		r.reads.incarnationRaised = true
 		r.incarnation++
 		r.out.version++
 	}
@@ -312,17 +314,17 @@ func (r *raft) askLeader(all ...askedReads) {
 		if len(a.keys) == maxReadKeys {
 			a.keys = slices.Delete(a.keys, 0, 1)
 		}
-		a.keys, a.at, a.question = append(a.keys, key), r.clock.now, m
+		a.keys, a.at, a.lastRequest = append(a.keys, key), r.clock.now, m
 		r.reads.asked = append(r.reads.asked, a)
 	}
 	r.reads.retryAt = min(r.reads.retryAt, r.clock.now+r.readRetryTicks())
 	r.send(m)
 }
 
-// questionWaits reports whether the last request is not sent yet, because the disk has stalled or
+// requestUnsent reports whether the last request is not sent yet, because the disk has stalled or
 // the caller is busy.
-func (r *raft) questionWaits(a *askedReads) bool {
-	return a.question.Epoch == r.leaderEpoch && r.out.unsent(a.question)
+func (r *raft) requestUnsent(a *askedReads) bool {
+	return a.lastRequest.Epoch == r.leaderEpoch && r.out.unsent(a.lastRequest)
 }
 
 const readKeyBytes = 40
@@ -364,7 +366,7 @@ func (r *raft) retryReads() {
 	rd.asked = slices.Delete(rd.asked, 0, due)
 	switch {
 	case due == 0:
-	case r.questionWaits(&late[due-1]):
+	case r.requestUnsent(&late[due-1]):
 		for i := range late {
 			late[i].at = r.clock.now
 		}

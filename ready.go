@@ -145,12 +145,12 @@ func (r *raft) accept(rd *Ready) {
 	last := r.log.writingIndex + uint64(len(rd.Entries))
 	if rd.Mark != r.out.mark {
 		w := write{mark: rd.Mark, version: r.out.version, last: last, snapshot: rd.Snapshot.GetMetadata().GetIndex()}
-		waits := r.out.waits()
+		waits := r.out.ensureWaiting()
 		waits.writes = append(waits.writes, w)
 		r.out.mark = rd.Mark
 	}
 	r.out.soft, r.out.handedVersion, r.out.handedCommit = r.softState(), r.out.version, r.log.committed
-	r.stored = r.stored || rd.HardState != nil
+	r.hasHardState = r.hasHardState || rd.HardState != nil
 	if len(rd.Messages) > 0 {
 		r.out.take(rd.Messages)
 	}
@@ -194,7 +194,7 @@ func (r *raft) ackAppend(mark uint64) error {
 // RawNode.NeedsAckAppend.
 func (r *raft) needsAckAppend() bool {
 	switch {
-	case r.failed != nil || len(r.out.now().held) > 0 || r.log.snapshot != nil || r.log.durable < r.log.committed:
+	case r.failed != nil || len(r.out.waitingOrEmpty().held) > 0 || r.log.snapshot != nil || r.log.durable < r.log.committed:
 		return true
 	case r.state != StateLeader:
 		return r.state != StateFollower

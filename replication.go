@@ -39,7 +39,7 @@ func (r *raft) proposeData(data []byte) error {
 
 func (r *raft) checkProposal(ents []*raftpb.Entry) error {
 	switch {
-	case r.withoutVote():
+	case r.mustStepDown():
 		return dropped(DropNotMember)
 	case r.transfer.to() != None:
 		return &ProposalDroppedError{Reason: DropTransferring, Target: r.transfer.to()}
@@ -125,8 +125,8 @@ func (r *raft) maybeCommit() (advanced bool) {
 func (r *raft) committedInTerm() bool { return r.log.committed >= r.leader.termStart }
 
 // configSettled reports whether a majority knows that the configuration is committed: see
-// leadership.settled.
-func (r *raft) configSettled() bool { return r.log.committed >= r.leader.settled }
+// leadership.settleIndex.
+func (r *raft) configSettled() bool { return r.log.committed >= r.leader.settleIndex }
 
 // flush creates the appends and read requests that are due. It runs when the caller asks for a
 // Ready, so that proposals which arrive together travel in one append.
@@ -155,14 +155,14 @@ func (r *raft) flushAll() {
 	r.resignIfRemoved()
 }
 
-// withoutVote reports whether this leader must step down because it is no longer a voter.
-func (r *raft) withoutVote() bool { return !r.conf.IsVoter(r.id) && !r.cfg.DisableStepDownOnRemoval }
+// mustStepDown reports whether this leader must step down because it is no longer a voter.
+func (r *raft) mustStepDown() bool { return !r.conf.IsVoter(r.id) && !r.cfg.DisableStepDownOnRemoval }
 
 // settleRemoval appends an empty entry after this leader lost its vote. Appends with that entry
-// tell the followers that the configuration is committed: see leadership.settled. The leader takes
+// tell the followers that the configuration is committed: see leadership.settleIndex. The leader takes
 // no more proposals, so there would be no other entry to do this.
 func (r *raft) settleRemoval() {
-	if r.log.last() < r.leader.settled && r.withoutVote() && r.transfer.to() == None {
+	if r.log.last() < r.leader.settleIndex && r.mustStepDown() && r.transfer.to() == None {
 		r.appendOwn([]*raftpb.Entry{{}})
 	}
 }
@@ -170,7 +170,7 @@ func (r *raft) settleRemoval() {
 // resignIfRemoved makes a leader without a vote step down, once a majority of the configuration
 // knows that the configuration is committed. That majority can elect another leader.
 func (r *raft) resignIfRemoved() {
-	if r.failed == nil && r.withoutVote() && r.configSettled() {
+	if r.failed == nil && r.mustStepDown() && r.configSettled() {
 		r.logger().Info("leader steps down", "term", r.term, "voter", false)
 		r.becomeFollower(r.term, None)
 	}

@@ -26,19 +26,19 @@ func everything(t *testing.T) *raft {
 		Outgoing: &confchange.Outgoing{Voters: []uint64{1, 2, 4}, LearnersNext: []uint64{4}, AutoLeave: true},
 	}
 	r.term, r.vote, r.incarnation, r.state, r.lead = 9, 1, 3, StateLeader, 1
-	r.leaderEpoch, r.catchUp, r.stored = 4, 30, true
+	r.leaderEpoch, r.catchUp, r.hasHardState = 4, 30, true
 	r.conf, r.confVersion, r.restored = conf, 7, &restoredConf{index: 40, conf: conf}
 	r.clock = clock{now: 100, election: 9, timeout: 13, noVoteUntil: 104, timeoutDeferredAt: 0}
 	r.tally = &tally{votes: append(roomFor[ballot](), ballot{id: 2, granted: true}, ballot{id: 3})}
 	r.lastHeartbeatResp = &raftpb.Message{}
-	r.transfer = &transfer{target: 2, began: 95, timeoutNowSent: true, awaited: 3}
+	r.transfer = &transfer{target: 2, began: 95, timeoutNowSent: true, awaitedTarget: 3}
 	r.transfer.results.add(TransferResult{Target: 5})
 	fillLog(&r.log)
 	fillOutbox(&r.out)
-	fillReads(r.takesReads())
+	fillReads(r.ensureReads())
 	r.leader = &leadership{
-		table: progress.Table(nil).Configure(conf, 20, 1), epochs: 6, termStart: 25, settled: 26, pendingConf: 21, uncommitted: 11,
-		checkedLast: 24, heartbeat: 1, replicate: true,
+		table: progress.Table(nil).Configure(conf, 20, 1), lastEpoch: 6, termStart: 25, settleIndex: 26, pendingConf: 21, uncommitted: 11,
+		lastAtQuorumCheck: 24, heartbeat: 1, replicate: true,
 	}
 	r.leader.entries.next(0)
 	for i := range r.leader.table {
@@ -59,7 +59,7 @@ func fillLog(l *raftLog) {
 		snapshot:       &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 15, Term: 3}},
 		snapshotHanded: true,
 		entries:        append(roomFor[*raftpb.Entry](), &raftpb.Entry{Term: 8, Index: 20, Data: []byte("x")}),
-		offset:         20, bytes: 5, dead: 2, writingIndex: 22, durable: 21,
+		offset:         20, bytes: 5, released: 2, writingIndex: 22, durable: 21,
 	}
 	l.terms.older = append(roomFor[entryID](), entryID{term: 3, index: 10}, entryID{term: 8, index: 19})
 	l.terms.last = entryID{term: 9, index: 24}
@@ -73,7 +73,7 @@ func fillLog(l *raftLog) {
 
 func fillOutbox(o *outbox) {
 	o.ready.add(&raftpb.Message{To: 2})
-	o.waits().held = append(roomFor[heldMessage](), heldMessage{Message: &raftpb.Message{Type: raftpb.MsgVote, To: 3}, version: 6})
+	o.ensureWaiting().held = append(roomFor[heldMessage](), heldMessage{Message: &raftpb.Message{Type: raftpb.MsgVote, To: 3}, version: 6})
 	o.version, o.durableVersion, o.handedVersion = 7, 5, 6
 	o.handedCommit = 20
 	o.forwarded, o.forwardedBytes = 2, 10
@@ -84,21 +84,21 @@ func fillOutbox(o *outbox) {
 
 func fillReads(rd *reads) {
 	*rd = reads{
-		nextID: 20, pending: 4, round: 9, confirmed: 7, leaseStart: 95, leased: true, sequence: 5, claimed: true, retryAt: 103,
+		nextID: 20, pending: 4, round: 9, confirmed: 7, leaseStart: 95, leased: true, sequence: 5, incarnationRaised: true, retryAt: 103,
 	}
 	rd.states.add(ReadState{ID: 18, Index: 20})
 	foreign := read{from: 2, key: readKey(2, 1, 1, 1, 1), epoch: 2}
 	local := func(id uint64) read { return read{id: id, key: []byte("none")} }
 	rd.arrived = append(roomFor[read](), local(19), foreign)
 	rd.rounds = append(roomFor[readRound](), readRound{round: 8, index: 20, reads: []read{foreign, local(17)}})
-	rd.sent = append(roomFor[roundStart](), roundStart{round: 8, tick: 96})
+	rd.roundStarts = append(roomFor[roundStart](), roundStart{round: 8, tick: 96})
 	keys := append(roomFor[[]byte](), readKey(1, 3, 4, 2, 4))
 	reads := append(roomFor[read](), local(16), foreign)
 	rd.asked = append(roomFor[askedReads](), askedReads{keys: keys, reads: reads, at: 98})
 }
 
-// outside lists types that walk does not enter: their values never change, or the caller owns them.
-var outside = map[reflect.Type]bool{
+// opaqueTypes lists types that walk does not enter: their values never change, or the caller owns them.
+var opaqueTypes = map[reflect.Type]bool{
 	reflect.TypeFor[*raftpb.Message]():  true,
 	reflect.TypeFor[*raftpb.Entry]():    true,
 	reflect.TypeFor[*raftpb.Snapshot](): true,
@@ -121,7 +121,7 @@ func walk(path string, a, b reflect.Value, visit func(path string, a, b reflect.
 	}
 	visit(path, a, b)
 	switch {
-	case outside[a.Type()]:
+	case opaqueTypes[a.Type()]:
 	case a.Kind() == reflect.Slice:
 		for i := range min(a.Len(), b.Len()) {
 			walk(path+"[]", a.Index(i), b.Index(i), visit)
@@ -137,7 +137,7 @@ func fieldsOf(r *raft) map[string]bool {
 	fields := map[string]bool{}
 	v := reflect.ValueOf(*r)
 	walk("", v, v, func(path string, a, _ reflect.Value) {
-		owned := a.Kind() == reflect.Pointer && !outside[a.Type()]
+		owned := a.Kind() == reflect.Pointer && !opaqueTypes[a.Type()]
 		if !owned && !strings.HasSuffix(path, "[]") {
 			fields[strings.TrimPrefix(path, ".")] = true
 		}
@@ -161,18 +161,18 @@ func TestLimitsStructSizes(t *testing.T) {
 	require.LessOrEqual(t, unsafe.Sizeof(leadership{}), uintptr(128))
 }
 
-// appended lists slices whose arrays a member and its clone may share. Their elements never change,
+// appendOnly lists slices whose arrays a member and its clone may share. Their elements never change,
 // and the clone has no spare capacity in the shared array, so its appends go elsewhere.
-var appended = map[string]bool{
+var appendOnly = map[string]bool{
 	".log.unstable.entries": true,
 	".out.ready.pending":    true, ".transfer.results.pending": true, ".reads.states.pending": true,
-	".reads.arrived": true, ".reads.sent": true, ".reads.asked[].reads": true,
+	".reads.arrived": true, ".reads.roundStarts": true, ".reads.asked[].reads": true,
 	".log.applying.page.entries": true,
 }
 
-// values lists fields that a member and its clone may share, because they are only replaced as a
+// replacedWhole lists fields that a member and its clone may share, because they are only replaced as a
 // whole.
-var values = map[string]bool{
+var replacedWhole = map[string]bool{
 	".conf.Voters": true, ".conf.Learners": true, ".conf.Outgoing": true,
 	".conf.Outgoing.Voters": true, ".conf.Outgoing.LearnersNext": true,
 	".restored.conf.Voters": true, ".restored.conf.Learners": true, ".restored.conf.Outgoing": true,
@@ -196,14 +196,14 @@ func TestCloneSharesOnlyConstantFields(t *testing.T) {
 			require.True(t, b.IsZero(), path)
 		case kind == reflect.Slice:
 			require.Equal(t, a.Len(), b.Len(), path)
-			if appended[path] {
+			if appendOnly[path] {
 				require.Less(t, a.Len(), a.Cap(), "%s has no free capacity, so the test checks nothing", path)
 				require.Equal(t, b.Len(), b.Cap(), "%s: both copies would append to one array", path)
-			} else if !values[path] && a.Len() > 0 {
+			} else if !replacedWhole[path] && a.Len() > 0 {
 				require.NotEqual(t, a.Pointer(), b.Pointer(), "%s is shared: copy it in detach, or name it above", path)
 			}
-		case kind == reflect.Pointer && values[path]:
-		case kind == reflect.Pointer && !outside[a.Type()]:
+		case kind == reflect.Pointer && replacedWhole[path]:
+		case kind == reflect.Pointer && !opaqueTypes[a.Type()]:
 			require.NotEqual(t, a.Pointer(), b.Pointer(), "%s points to the same state in both copies", path)
 		case kind == reflect.Map || kind == reflect.Func || kind == reflect.Chan:
 			t.Fatalf("%s: this test does not know how to compare a clone of this kind", path)

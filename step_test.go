@@ -300,21 +300,21 @@ ReadIndexResp!
 
 func parseDecisions(t *testing.T) map[decision]string {
 	res := map[decision]string{}
-	var messages, open []string // open are the roles without a decision yet
+	var messages, undecided []string // undecided are the roles without a decision yet
 	for line := range strings.Lines(strings.Trim(decisions, "\n")) {
 		if !strings.HasPrefix(line, " ") {
-			messages, open = strings.Split(strings.TrimSpace(line), ", "), slices.Clone(stepRoles)
+			messages, undecided = strings.Split(strings.TrimSpace(line), ", "), slices.Clone(stepRoles)
 			continue
 		}
 		cells := strings.Split(line, "|")
 		require.Len(t, cells, 1+len(stepTerms), line)
-		roles := slices.Clone(open)
+		roles := slices.Clone(undecided)
 		if list := strings.TrimSpace(cells[0]); list != "others" {
 			roles = strings.Split(list, ", ")
 		}
 		for _, role := range roles {
-			require.Contains(t, open, role, "unknown, or decided twice: %v", messages)
-			open = slices.DeleteFunc(open, func(r string) bool { return r == role })
+			require.Contains(t, undecided, role, "unknown, or decided twice: %v", messages)
+			undecided = slices.DeleteFunc(undecided, func(r string) bool { return r == role })
 			for i, term := range stepTerms {
 				for _, message := range messages {
 					res[decision{role: role, message: message, term: term}] = strings.TrimSpace(cells[1+i])

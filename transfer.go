@@ -17,10 +17,10 @@ type transfer struct {
 	// timeoutNowSent is set if this leader has sent MsgTimeoutNow in this term. The receiver may
 	// campaign at any later time, even if the transfer has failed.
 	timeoutNowSent bool
-	// awaited is the target of a transfer during which this leader stepped down. It is None again
+	// awaitedTarget is the target of a transfer during which this leader stepped down. It is None again
 	// when the next leader is known.
-	awaited uint64
-	results batch[TransferResult]
+	awaitedTarget uint64
+	results       batch[TransferResult]
 }
 
 // to returns the target of the current transfer, or None.
@@ -31,8 +31,10 @@ func (t *transfer) to() uint64 {
 	return t.target
 }
 
-// mayElect reports whether a target may campaign in this term because of a transfer.
-func (t *transfer) mayElect() bool { return t != nil && (t.target != None || t.timeoutNowSent) }
+// targetMayCampaign reports whether a target may campaign in this term because of a transfer.
+func (t *transfer) targetMayCampaign() bool {
+	return t != nil && (t.target != None || t.timeoutNowSent)
+}
 
 // ended returns the results that were not handed out yet.
 func (t *transfer) ended() []TransferResult {
@@ -118,17 +120,17 @@ func (r *raft) endTransfer(reason string) {
 // transfer has succeeded if the target is the next leader.
 func (r *raft) awaitSuccessor() {
 	if t := r.transfer; t != nil {
-		t.awaited, t.target, t.timeoutNowSent = t.target, None, false
+		t.awaitedTarget, t.target, t.timeoutNowSent = t.target, None, false
 	}
 }
 
 // settleTransfer ends a transfer during which this leader stepped down. lead is the next leader.
 func (r *raft) settleTransfer(lead uint64) {
-	if r.transfer == nil || r.transfer.awaited == None {
+	if r.transfer == nil || r.transfer.awaitedTarget == None {
 		return
 	}
-	target := r.transfer.awaited
-	r.transfer.awaited = None
+	target := r.transfer.awaitedTarget
+	r.transfer.awaitedTarget = None
 	result := TransferResult{Target: target}
 	if lead != target {
 		result.Err = &TransferError{Target: target, Reason: fmt.Sprintf("%d leads instead", lead)}

@@ -17,8 +17,8 @@ import (
 	"github.com/raft/raft/internal/ci"
 )
 
-// patience is how long a test waits for a page. Other tests may keep the processors busy.
-const patience = 3 * time.Minute
+// pageTimeout is how long a test waits for a page. Other tests may keep the processors busy.
+const pageTimeout = 3 * time.Minute
 
 // Window says how a page is shown. Its zero value is a light window of 1280 by 800 pixels.
 type Window struct {
@@ -48,9 +48,9 @@ func Find(t *testing.T) string {
 	return ""
 }
 
-// watching collects the errors of a page from its first script on. It ignores refused requests,
+// errorCollector collects the errors of a page from its first script on. It ignores refused requests,
 // because tests expect them.
-const watching = `window.faults = [];
+const errorCollector = `window.faults = [];
 addEventListener('error', (e) => faults.push(e.message));
 addEventListener('unhandledrejection', (e) => faults.push(String(e.reason)));
 addEventListener('securitypolicyviolation', (e) => faults.push('blocked ' + e.blockedURI));
@@ -71,7 +71,7 @@ func Open(t *testing.T, address string, w Window) *Page {
 		"features": []map[string]string{{"name": "prefers-color-scheme", "value": scheme}},
 	}, nil)
 	p.call("Page.enable", nil, nil)
-	p.call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": watching}, nil)
+	p.call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": errorCollector}, nil)
 	var opened struct{ ErrorText string }
 	p.call("Page.navigate", map[string]any{"url": address}, &opened)
 	require.Empty(t, opened.ErrorText, address)
@@ -104,7 +104,7 @@ func start(t *testing.T) *Page {
 	})
 	require.NoError(t, commands.Close())
 	require.NoError(t, answers.Close())
-	require.NoError(t, out.SetReadDeadline(time.Now().Add(patience)))
+	require.NoError(t, out.SetReadDeadline(time.Now().Add(pageTimeout)))
 	p := &Page{t: t, in: in, out: bufio.NewReader(out)}
 	var target struct{ TargetID string }
 	p.call("Target.createTarget", map[string]any{"url": "about:blank"}, &target)
@@ -189,7 +189,7 @@ func (p *Page) See(expression string) string {
 // Until waits until a JavaScript expression is true.
 func (p *Page) Until(expression string) {
 	p.t.Helper()
-	require.Eventually(p.t, func() bool { return p.See(expression) == "true" }, patience, 20*time.Millisecond, expression)
+	require.Eventually(p.t, func() bool { return p.See(expression) == "true" }, pageTimeout, 20*time.Millisecond, expression)
 }
 
 // Reload loads the page again.

@@ -188,21 +188,21 @@ func (c Config) apply(changes []*raftpb.ConfChangeSingle) (Config, error) {
 func (c Config) remove(id uint64) Config {
 	c.Voters = without(c.Voters, id)
 	c.Learners = without(c.Learners, id)
-	return c.learnNext(without(c.LearnersNext(), id))
+	return c.withLearnersNext(without(c.LearnersNext(), id))
 }
 
 // addLearner adds a learner. Call remove first. An outgoing voter keeps its vote until the joint
 // configuration ends, and then becomes a learner.
 func (c Config) addLearner(id uint64) Config {
 	if slices.Contains(c.VotersOutgoing(), id) {
-		return c.learnNext(with(c.LearnersNext(), id))
+		return c.withLearnersNext(with(c.LearnersNext(), id))
 	}
 	c.Learners = with(c.Learners, id)
 	return c
 }
 
-// learnNext replaces LearnersNext. If the configuration is not joint, it does nothing.
-func (c Config) learnNext(ids []uint64) Config {
+// withLearnersNext replaces LearnersNext. If the configuration is not joint, it does nothing.
+func (c Config) withLearnersNext(ids []uint64) Config {
 	if c.Outgoing != nil {
 		out := *c.Outgoing
 		out.LearnersNext = ids

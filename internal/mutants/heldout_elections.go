@@ -316,7 +316,7 @@ var heldOutElections = []Mutant{
 		Change:   "Late ticks do not count for the lease. A leader that was suspended serves reads by a lease that has ended.",
 		Expected: rules(Linearizability),
 		Old:      "r.skip(int(late))\n",
-		New:      "r.pass(0)\n",
+		New:      "r.advanceClock(0)\n",
 	},
 	{
 		Number: "H127", Name: "late-ticks-end-timeouts", File: "election.go",

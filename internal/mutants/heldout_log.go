@@ -78,8 +78,8 @@ var heldOutLog = []Mutant{
 		Number: "H42", Name: "cut-one-late", File: "follower.go",
 		Change:   "An unfinished write still covers the first entry that was replaced.",
 		Expected: rules(CommittedIsDurable, MatchTruth),
-		Old:      `r.out.cut(first - 1)`,
-		New:      `r.out.cut(first)`,
+		Old:      `r.out.truncateWrites(first - 1)`,
+		New:      `r.out.truncateWrites(first)`,
 	},
 	{
 		Number: "H43", Name: "replaced-entries-count-as-durable", File: "log_unstable.go",
@@ -192,7 +192,7 @@ var heldOutLog = []Mutant{
 		Change: "After a snapshot has replaced the log, unfinished writes still cover the old entries. When they end, entries " +
 			"after the snapshot count as durable.",
 		Expected: rules(CommittedIsDurable, MatchTruth),
-		Old:      "r.out.cut(r.log.committed)\n",
+		Old:      "r.out.truncateWrites(r.log.committed)\n",
 		New:      "",
 	},
 	{
@@ -208,7 +208,7 @@ var heldOutLog = []Mutant{
 		Change: "If an append begins below the commit index, the entry there is compared. It may be compacted, and then the " +
 			"member stops.",
 		Expected: rules(Liveness),
-		Old:      "s = s.behind(r.log.committed)\n",
+		Old:      "s = s.after(r.log.committed)\n",
 		New:      "",
 	},
 	{
@@ -226,7 +226,7 @@ var heldOutLog = []Mutant{
 		Old:      `l.applying.mayGrow(maxBytes)`,
 		New:      `l.applying.mayGrow(NoLimit)`,
 		Also: []Replacement{
-			{File: "log.go", Old: `room -= min(room, l.applying.now().bytes)`, New: `room -= 0`},
+			{File: "log.go", Old: `room -= min(room, l.applying.orEmpty().bytes)`, New: `room -= 0`},
 		},
 	},
 	{

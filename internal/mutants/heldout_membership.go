@@ -29,9 +29,9 @@ var heldOutMembership = []Mutant{
 		Number: "H55", Name: "outgoing-half-shrinks", File: "internal/confchange/next.go",
 		Change:   "A removed member leaves the outgoing half at once, too.",
 		Expected: rules(AdjacentQuorums, CommittedOnBoth),
-		Old:      "return c.learnNext(without(c.LearnersNext(), id))",
+		Old:      "return c.withLearnersNext(without(c.LearnersNext(), id))",
 		New: "if c.Outgoing != nil {\n\t\tout := *c.Outgoing\n\t\tout.Voters = without(out.Voters, id)\n" +
-			"\t\tc.Outgoing = &out\n\t}\n\treturn c.learnNext(without(c.LearnersNext(), id))",
+			"\t\tc.Outgoing = &out\n\t}\n\treturn c.withLearnersNext(without(c.LearnersNext(), id))",
 	},
 	{
 		Number: "H56", Name: "demoted-voters-vanish", File: "internal/confchange/next.go",
@@ -56,7 +56,7 @@ var heldOutMembership = []Mutant{
 		Number: "H113", Name: "epochs-stand-still", File: "membership.go",
 		Change:   "A member that is removed and added again in one term gets the same epoch as before.",
 		Expected: rules(MatchTruth),
-		Old:      "l.epochs++\n",
+		Old:      "l.lastEpoch++\n",
 		New:      "\n",
 	},
 	{
@@ -99,7 +99,7 @@ var heldOutMembership = []Mutant{
 		Change: "A configuration change does not end the lease, although the members that gave the promises may not count any " +
 			"more.",
 		Expected: rules(Linearizability),
-		Old:      "r.reads.leased = false\n\t\tr.reads.sent = nil\n",
+		Old:      "r.reads.leased = false\n\t\tr.reads.roundStarts = nil\n",
 		New:      "",
 	},
 	{

@@ -91,8 +91,8 @@ var heldOutReads = []Mutant{
 		Number: "H148", Name: "lease-from-the-newest-round", File: "readonly.go",
 		Change:   "The lease begins with the last round that was sent, not with the last one that was answered.",
 		Expected: rules(Linearizability),
-		Old:      "rd.leaseStart, rd.leased = rd.sent[0].tick, true",
-		New:      "rd.leaseStart, rd.leased = rd.sent[len(rd.sent)-1].tick, true",
+		Old:      "rd.leaseStart, rd.leased = rd.roundStarts[0].tick, true",
+		New:      "rd.leaseStart, rd.leased = rd.roundStarts[len(rd.roundStarts)-1].tick, true",
 	},
 	{
 		Number: "H151", Name: "passed-on-reads-without-bound", File: "readonly.go",

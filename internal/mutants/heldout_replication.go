@@ -119,8 +119,8 @@ var heldOutReplication = []Mutant{
 		Number: "H85", Name: "resigns-before-it-has-helped", File: "replication.go",
 		Change:   "A removed leader steps down before a majority knows that the change is committed.",
 		Expected: rules(Liveness),
-		Old:      `r.withoutVote() && r.configSettled() {`,
-		New:      `r.withoutVote() {`,
+		Old:      `r.mustStepDown() && r.configSettled() {`,
+		New:      `r.mustStepDown() {`,
 	},
 	{
 		Number: "H86", Name: "rejection-goes-below-match", File: "progress/progress.go",

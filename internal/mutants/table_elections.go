@@ -69,8 +69,8 @@ var tableElections = []Mutant{
 		Number: "27", Name: "torn-bootstrap-refused", File: "bootstrap.go",
 		Change:   "After an interrupted first write, a member cannot be bootstrapped again, because its storage is not empty.",
 		Expected: rules(NoFalseAlarm),
-		Old:      `if r.log.committed > 0 || r.stored && !interrupted {`,
-		New:      `if r.log.last() > 0 || r.stored && !interrupted {`,
+		Old:      `if r.log.committed > 0 || r.hasHardState && !interrupted {`,
+		New:      `if r.log.last() > 0 || r.hasHardState && !interrupted {`,
 	},
 	{
 		Number: "28", Name: "late-caller-never-campaigns", File: "election.go",

@@ -14,7 +14,7 @@ var tableReads = []Mutant{
 		Number: "20", Name: "lease-while-transferring", File: "readonly.go",
 		Change:   "The lease continues during a transfer, although the target may be elected.",
 		Expected: rules(Linearizability),
-		Old:      `if r.reads == nil || !r.reads.leased || r.transfer.mayElect() {`,
+		Old:      `if r.reads == nil || !r.reads.leased || r.transfer.targetMayCampaign() {`,
 		New:      `if r.reads == nil || !r.reads.leased {`,
 	},
 	{
@@ -22,7 +22,7 @@ var tableReads = []Mutant{
 		Change: "The lease begins when the answers arrive, and lasts until the promises end by the leader's own clock. So it " +
 			"lasts longer than the promises.",
 		Expected: rules(Linearizability),
-		Old:      `rd.leaseStart, rd.leased = rd.sent[0].tick, true`,
+		Old:      `rd.leaseStart, rd.leased = rd.roundStarts[0].tick, true`,
 		New:      `rd.leaseStart, rd.leased = r.clock.now, true`,
 		Also: []Replacement{
 			{
