@@ -223,7 +223,7 @@ func TestUpgradeServesOldDataAndBackup(t *testing.T) {
 	require.Equal(t, 404, status)
 }
 
-// requireFormerState checks the part of the state that is in both the data and the backup.
+// requireFormerState checks the state that both the data and the backup in testdata/format2 have.
 func requireFormerState(t *testing.T, client string) {
 	t.Helper()
 	want := map[string]string{"greeting": "hello again", "keyed": "first"}

@@ -110,7 +110,7 @@ func (b *bench) work(ctx context.Context, c *client.Client, timeout time.Duratio
 	for ctx.Err() == nil {
 		key := fmt.Sprint("bench/", rand.IntN(b.keys))
 		start := time.Now()
-		// Requests may finish after the end of the bench, so that they do not count as failed.
+		// Do not cancel a request at the end of the benchmark: it would count as failed.
 		err := b.request(context.WithoutCancel(ctx), c, timeout, key, value)
 		for _, l := range sinks {
 			l.add(time.Since(start), err)
@@ -149,7 +149,7 @@ func (b *bench) report(ctx context.Context, start time.Time, recent *latencies, 
 	}
 }
 
-// latencies counts requests by their duration, rounded to three digits.
+// latencies counts requests by their duration, rounded to three significant digits.
 type latencies struct {
 	mu sync.Mutex
 	counts

@@ -39,11 +39,9 @@ type task func(ctx context.Context, args []string, s streams) error
 // command is a subcommand with its own flags.
 type command struct {
 	// usage is shown by -h. It begins with the syntax.
-	usage string
-	// The number of arguments must be in [least, most]. If it is not, the error is countMessage, or a
-	// common one if most is 0.
-	least, most  int
-	countMessage string
+	usage        string
+	least, most  int    // the allowed number of arguments
+	countMessage string // the error for a wrong number of arguments; unused if most is 0
 	// flags declares the flags, and returns the task to run.
 	flags func(set *flag.FlagSet) task
 }
@@ -212,8 +210,8 @@ func (r *remote) config() (client.Config, error) {
 	return cfg, nil
 }
 
-// clientTLS returns a TLS configuration. Without files, it is nil, so that the system's authorities
-// apply.
+// clientTLS returns the TLS configuration of a client. If no files are named, it returns nil, so
+// that the system's authorities apply.
 func clientTLS(files certs.Files) (*tls.Config, error) {
 	if !files.Enabled() {
 		return nil, nil

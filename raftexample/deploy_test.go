@@ -141,7 +141,7 @@ func TestDeployComposeStartsMembers(t *testing.T) {
 	}
 }
 
-// told returns the metrics of a leader.
+// told returns the text of /metrics for a fake leader.
 func told(t *testing.T) string {
 	t.Helper()
 	reg := prometheus.NewRegistry()
@@ -174,8 +174,8 @@ type alertRules struct {
 	}
 }
 
-// requireTold checks that the exported metrics include each metric in the query, and each label in
-// the query and in the text that belongs to it.
+// requireTold checks that the exported metrics have every metric and label that the query expr
+// uses, and every label that its legend or summary uses.
 func requireTold(t *testing.T, all, expr, text string) {
 	t.Helper()
 	for _, name := range regexp.MustCompile(`raftexample_\w+`).FindAllString(expr, -1) {

@@ -58,9 +58,8 @@ Ctrl-C ends it. raftexample help tells of put, get, status, bench and more.
 
 // way says how clients on this machine reach a member.
 type way struct {
-	// flags has flags for curl, each followed by a space. browser says what a browser needs, if
-	// anything.
-	flags, browser string
+	flags   string // flags for curl, each followed by a space
+	browser string // text for the greeting if a browser needs a certificate or the token
 	// leaf is the certificate of the member, or nil without TLS.
 	leaf *x509.Certificate
 }

@@ -23,8 +23,9 @@ const putUsage = `raftexample put KEY [VALUE] puts a value or standard input; pr
   --if-revision N    only if the key has that revision
 ` + encodedUsage + remoteUsage
 
-// revisionFlag declares --if-revision, and returns its condition. A script that found no key may
-// pass 0, which must not mean "no condition". So 0 causes an error that ends with notZero.
+// revisionFlag declares --if-revision, and returns its condition. Revision 0 is an error: a script
+// that found no key may pass 0, which must not mean "no condition". notZero is appended to the
+// message of that error.
 func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
 	condition := &kvstore.Condition{}
 	set.Func("if-revision", "", func(text string) error {

@@ -77,7 +77,7 @@ func residentKiB(t *testing.T, p *process) int {
 	return 0
 }
 
-// door is an address of a member, and the TLS configuration of its clients.
+// door is one address of a member, with the HTTP client and TLS configuration to reach it.
 type door struct {
 	addr string
 	tls  *tls.Config // nil without TLS
@@ -104,8 +104,8 @@ func (d door) enter(t *testing.T, send string) net.Conn {
 	return conn
 }
 
-// stuckAt returns a function for each way to get stuck in the TLS handshake. Each function opens a
-// connection that gets stuck in this way. Without TLS, there are no functions.
+// stuckAt returns functions that each open a connection and stop at a different point of the TLS
+// handshake. Without TLS, it returns none.
 func (d door) stuckAt(t *testing.T) []func() {
 	t.Helper()
 	if d.tls == nil {

@@ -17,8 +17,8 @@ import (
 // If a flag with a list is given several times, its lists are joined. A list may come from a file
 // with one item on each line.
 
-// items splits a list at commas, semicolons and white space. It also accepts what some shells make
-// of a file in UTF-16: a byte-order mark, and ASCII text without the zero bytes.
+// items splits a list at commas, semicolons and white space. It ignores byte-order marks: if the
+// list comes from a UTF-16 file, some shells drop the zero bytes but keep the mark.
 func items(list string) []string {
 	list = strings.TrimPrefix(strings.TrimPrefix(list, "\xff\xfe"), "\xfe\xff")
 	return strings.FieldsFunc(list, func(r rune) bool {

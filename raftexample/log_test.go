@@ -74,7 +74,7 @@ func TestCrashExitStatus(t *testing.T) {
 }
 
 func TestSIGHUPReloadsService(t *testing.T) {
-	// Under nohup, tests ignore SIGHUP, and so would the member. signal.Notify prevents that.
+	// Under nohup, the test ignores SIGHUP, and the member would inherit that. Notify prevents it.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	defer signal.Stop(signals)

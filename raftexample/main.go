@@ -36,9 +36,9 @@ func program(stdout io.Writer) int {
 	return run(ctx, os.Args[1:], stdout, os.Stderr)
 }
 
-// run runs the command in args, or members if there is no command. It returns the exit status: 0
-// for success, 1 for a failure. For errors that would occur again at the next attempt, the exit
-// status is 2 for a command, and statusMisused for members.
+// run runs the subcommand in args. Without a subcommand, it runs members. It returns the exit
+// status: 0 for success, 1 for a failure. If the next attempt would fail in the same way, the
+// status is 2 for a subcommand, and statusMisused for members.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	s := streams{in: os.Stdin, out: stdout, err: stderr}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
@@ -61,9 +61,9 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return serve(ctx, opts, stdout, stderr)
 }
 
-// statusMisused is the exit status of members with an invalid configuration or damaged data.
-// Starting them again does not help. It is EX_CONFIG of sysexits.h. The status 2 would look like a
-// crash of a Go program.
+// statusMisused is the exit status of members with an invalid configuration or damaged data, for
+// which a restart does not help. The value is EX_CONFIG of sysexits.h. It is not 2, because a Go
+// program that crashes exits with 2.
 const statusMisused = 78
 
 // serve runs members until ctx ends or they have stopped. It returns the exit status.
@@ -96,9 +96,8 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 		return nil
 	}
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrWrongStore) {
-		// The next start would read the same data and fail again, so this error matches errPermanent.
-		// Errors about damage that a running member finds do not match it: the memory of the
-		// machine may be at fault, and a restart may help.
+		// The next start would read the same data and fail again. Damage that a running member
+		// finds is not marked as permanent: it may come from faulty memory, so a restart may help.
 		return fmt.Errorf("%w: %w", err, errPermanent)
 	}
 	if err != nil {
@@ -130,8 +129,8 @@ func memberStatus(err error) int {
 }
 
 // exitStatus returns the exit status for a command that fails with err: 2 for wrong use and for a
-// removed member, otherwise 1. Errors of files also get 1, because a file may be changed before the
-// next attempt.
+// removed member, otherwise 1. A missing or invalid file always gives 1, because the file may be
+// fixed before the next attempt.
 func exitStatus(err error) int {
 	if _, file := errors.AsType[*fs.PathError](err); file || errors.Is(err, member.ErrFile) {
 		return 1

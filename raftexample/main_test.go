@@ -32,8 +32,8 @@ import (
 // patience is how long a test waits for a condition.
 const patience = time.Minute
 
-// asProgram is an environment variable that makes the test binary run as the program. So
-// processes in tests are built like the tests, for example with the race detector.
+// asProgram is an environment variable that makes the test binary run as the program. So the
+// processes that tests start share the tests' build flags, such as -race.
 const asProgram = "RAFTEXAMPLE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -101,7 +101,7 @@ func launchAs(t *testing.T, edit func(*exec.Cmd), args ...string) *process {
 	require.NoError(t, p.cmd.Start())
 	go func() {
 		defer close(p.exited)
-		_ = p.cmd.Wait() // wait reads the result from ProcessState
+		_ = p.cmd.Wait() // process.wait reads the result from ProcessState
 	}()
 	t.Cleanup(func() {
 		_ = p.cmd.Process.Kill() // it may have ended already
@@ -204,7 +204,7 @@ func askWith(client *http.Client, method, url, body string) (int, string) {
 	return resp.StatusCode, string(data)
 }
 
-// eventually repeats the request until the answer has the status. It returns the body.
+// eventually repeats the request until the answer has the given status. It returns the body.
 func eventually(t *testing.T, status int, addr, method, path, body string) (said string) {
 	t.Helper()
 	require.Eventually(t, func() bool {

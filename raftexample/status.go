@@ -105,8 +105,8 @@ func roleOf(st *client.MemberStatus) string {
 	return st.Role
 }
 
-// printOthers names the members without a status. They are down, were never started, or serve
-// clients at an address that was not given.
+// printOthers prints the members for which no endpoint has answered. They are down, were never
+// started, or serve clients at an address that is not in --endpoints.
 func printOthers(states []*client.MemberStatus, s streams) {
 	latest := slices.MaxFunc(states, func(a, b *client.MemberStatus) int { return cmp.Compare(a.Applied, b.Applied) })
 	heard := map[uint64]string{}

@@ -15,10 +15,10 @@ func ownStderr() io.Writer {
 	if err != nil || info.Mode()&(fs.ModeNamedPipe|fs.ModeCharDevice|fs.ModeSocket) == 0 {
 		return os.Stderr // writes to a file do not block
 	}
-	// Other processes may share the file description of this pipe or terminal, so it must not
-	// change. Open the pipe or terminal again, to get a separate description that does not block. A
-	// socket, or a pipe of another user, cannot be opened again. But usually only this service uses
-	// such an output, so SetNonblock is safe.
+	// Other processes may share the file description of this pipe or terminal, so do not make it
+	// non-blocking. Open a separate, non-blocking description instead. That fails for a socket, and
+	// for a pipe of another user. Usually no other process shares those, so SetNonblock is a safe
+	// fallback.
 	fresh, err := syscall.Open("/proc/self/fd/2", syscall.O_WRONLY|syscall.O_NONBLOCK|syscall.O_NOCTTY|syscall.O_CLOEXEC, 0)
 	if err != nil && syscall.SetNonblock(2, true) != nil {
 		return os.Stderr

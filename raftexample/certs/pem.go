@@ -65,9 +65,9 @@ func (f Files) pair(c contents) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// authorities parses all certificates of a file, which must have at least one. If a part is
-// damaged, the whole file is refused, because a missing authority would only be noticed when its
-// members are refused.
+// authorities parses all certificates of a file, which must have at least one. One damaged
+// certificate fails the whole file. If it were skipped, the loss would show only later, when
+// members signed by that authority are refused.
 func authorities(file string, data []byte) ([]*x509.Certificate, error) {
 	_, parts, err := blocks(file, data)
 	if err != nil {

@@ -89,14 +89,14 @@ func earlier(a, b time.Time) time.Time {
 type Source struct {
 	files Files
 	log   *slog.Logger
-	// check returns an error if this process must not use the certificate. If nil, all are allowed.
+	// check returns an error if this process must not use the certificate. check may be nil.
 	check func(*x509.Certificate) error
 
 	mu      sync.Mutex
 	seen    contents // the last contents read, valid or not
-	problem string   // why these contents are not used
+	problem string   // the last logged reason why the files cannot be used
 	good    *credentials
-	pending *credentials // new contents that were accepted, but whose certificates are not valid at this time
+	pending *credentials // parsed from changed files, but expired or not valid yet
 }
 
 // Open reads the files. Certificate and key are required. It refuses damaged files, but accepts a
@@ -122,8 +122,8 @@ func open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*
 	return s, err
 }
 
-// judge parses the contents, or returns an error if they must not be used. It accepts expired
-// certificates. The method current decides whether to use them.
+// judge parses the contents, or returns an error if they must not be used. It does not check
+// whether the certificates have expired; Source.current does that.
 func (s *Source) judge(c contents) (*credentials, error) {
 	p, err := s.files.parse(c)
 	if err != nil || s.check == nil {
@@ -175,12 +175,13 @@ func whyInvalid(p *credentials, now time.Time) string {
 // Leaf returns the current certificate.
 func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
 
-// Ends returns when the current certificate expires, or the last authority if that is earlier.
+// Ends returns when the current certificate expires. If all authorities expire before it, Ends
+// returns the latest expiry among them.
 func (s *Source) Ends() time.Time { return s.current().ends }
 
 const (
-	// Warnings begin expiryNotice before the expiry, but not before the last third of the lifetime.
-	// So a certificate for a few hours does not cause warnings all the time.
+	// Warnings begin 14 days before a certificate expires, but only in the last third of its
+	// lifetime. Otherwise, a short-lived certificate would cause warnings all the time.
 	expiryNotice = 14 * 24 * time.Hour
 	noticeOfLife = 3
 )

@@ -240,7 +240,7 @@ func TestWatchWaitsForOperations(t *testing.T) {
 		}
 		go hang()
 		time.Sleep(time.Second)
-		time.AfterFunc(time.Second, hang) // begins after the call of stop, which must not wait for it
+		time.AfterFunc(time.Second, hang) // stop() must not wait for this later operation
 		require.Equal(t, time.Minute, stop().slowestRead)
 		require.Equal(t, time.Minute, time.Since(w.start))
 		time.Sleep(time.Minute) // let the second operation end

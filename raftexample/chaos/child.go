@@ -91,8 +91,8 @@ func runMember(text string, commands io.Reader) error {
 
 // diskFaults makes file operations fail on command.
 type diskFaults struct {
-	// These are the numbers of operations that fail next: writes, fsyncs, and those that need disk
-	// space. Zero or a negative number means none.
+	// Each counter says how many of the next operations of its kind fail: writes, fsyncs, and
+	// operations that need disk space. Zero or a negative number means none.
 	writes, syncs, space atomic.Int64
 }
 
@@ -103,7 +103,7 @@ const (
 	failSpace = "space"
 )
 
-// obey reads one command from each line. It ends the process when the input ends.
+// obey executes one fault command per input line. It ends the process when the input ends.
 func (d *diskFaults) obey(commands io.Reader) {
 	lines := bufio.NewScanner(commands)
 	for lines.Scan() {

@@ -24,8 +24,8 @@ import (
 const (
 	groupSize = 8
 	opsPerKey = 120
-	// opAttempt limits the duration of one attempt. The members' own limit is lower, so that their
-	// answers still arrive.
+	// opAttempt limits one attempt. It exceeds the members' request timeout, so that a client still
+	// gets the answer that reports such a timeout.
 	opAttempt  = requestTimeout + 500*time.Millisecond
 	opDeadline = 15 * time.Second
 )
@@ -52,17 +52,18 @@ type clients struct {
 
 // counts are numbers of operations by outcome.
 type counts struct {
-	reads, writes        int
-	unserved             int // operations without effect
-	unknown              int // writes that may have taken effect
-	retried              int
-	batched              int           // operations that were sent in batches
-	slowest, slowestEver time.Duration // the slowest operation since the last call of look, and the slowest of all
+	reads, writes int
+	unserved      int // operations without effect
+	unknown       int // writes that may have taken effect
+	retried       int
+	batched       int           // operations that were sent in batches
+	slowest       time.Duration // the longest operation since clients.look was last called
+	slowestEver   time.Duration
 }
 
 // watch records the operations that begin during an attack.
 type watch struct {
-	since, until                int64          // until is in the far future as long as the watch runs
+	since, until                int64          // in ns since clients.start; until is MaxInt64 while recording
 	open                        sync.WaitGroup // operations that have not ended
 	slowestRead, slowestWrite   time.Duration
 	failedReads, unknownOutcome int
@@ -98,7 +99,8 @@ func (w *clients) finish() {
 
 func (w *clients) now() int64 { return time.Since(w.start).Nanoseconds() }
 
-// prefixOf returns the prefix of the group's current keys. It changes after a number of calls.
+// prefixOf counts an operation of the group, and returns the prefix of the group's current keys.
+// The prefix changes after about opsPerKey operations per key.
 func (w *clients) prefixOf(group int) string {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -234,7 +236,7 @@ type request struct {
 	neighbour string
 }
 
-// attemptLog lists the members that got a request, and their answers. Equal answers are listed once.
+// attemptLog lists the members that got a request, and their answers. Repeated answers are merged.
 type attemptLog []stage
 
 type stage struct {
@@ -266,8 +268,8 @@ func (c attemptLog) String() string {
 }
 
 // attempts sends the request to one member after the other until one serves it or the time is over.
-// If the outcome is unknown, only a repeatable request is sent again. The field attemptLog of the
-// answer names these members and what they answered.
+// After an unknown outcome, only a repeatable request is sent again. out.attemptLog names the
+// members that were tried, and their answers.
 func (w *clients) attempts(rq request, first int) (out answer, _ outcome) {
 	ctx, cancel := context.WithTimeout(context.Background(), opDeadline)
 	defer cancel()
@@ -370,8 +372,8 @@ func (w *clients) begin() (call int64, done func()) {
 	return call, func() {}
 }
 
-// startWatch starts to record operations. The function stop ends the watch. It waits for the
-// operations that have begun, so that the watch also shows operations that hang.
+// startWatch starts to record operations. The returned function ends the recording. It first waits
+// for the operations in progress, so that the result includes those that hang.
 func (w *clients) startWatch() (stop func() *watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -411,8 +413,8 @@ func neighbourOf(key string) string {
 	panic("the key belongs to no group: " + key)
 }
 
-// batchOf returns the body of a batch with two operations: that of the request, and the read of its
-// neighbour.
+// batchOf returns the body of a batch with two operations: the given one, and a read of the key
+// rq.neighbour.
 func batchOf(in access, rq request) string {
 	op := httpapi.BatchOp{Op: httpapi.BatchPut, Key: in.key, Value: []byte(in.value)}
 	switch in.verb {
@@ -437,9 +439,8 @@ func batchOf(in access, rq request) string {
 	return string(body)
 }
 
-// firstOf returns the result of the first operation in a batch. The field neighbour of this result
-// has the result of the second operation. If the whole batch was refused, firstOf returns the
-// refusal.
+// firstOf returns the result of the first operation in a batch, with the result of the second in
+// answer.neighbour. If the whole batch was refused, firstOf returns the refusal.
 func firstOf(a answer) (answer, error) {
 	if a.status != http.StatusOK {
 		if a.code == httpapi.CodeNotFound {

@@ -27,8 +27,8 @@ import (
 // node is one member, with or without a running process.
 type node struct {
 	spec memberSpec
-	peer raftnode.Member // with the URL for peers
-	// within is the command that runs a process in the member's network, or empty.
+	peer raftnode.Member // the id and URL by which other members know this one
+	// within is a command prefix that runs a process in the member's network namespace, or empty.
 	within []string
 	// log is the file with the output of all processes of this member.
 	log string
@@ -88,8 +88,8 @@ type cluster struct {
 	tick time.Duration
 	net  fabric
 	http *http.Client
-	// fresh uses each connection only once. It sends the writes that must not be repeated: a member
-	// may close a used connection at any time, and then the outcome of the write is unknown.
+	// fresh opens a new connection for each request. It sends the writes that must not be repeated.
+	// A member may close a reused connection at any time, which would leave their outcome unknown.
 	fresh *http.Client
 
 	mu    sync.Mutex

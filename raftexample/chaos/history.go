@@ -48,10 +48,9 @@ func (w *clients) readAll(ctx context.Context) error {
 // verdict is the result of checking the histories.
 type verdict struct {
 	keys, operations int
-	// wrong has the keys without a linearizable history, undecided those whose check took too long.
-	wrong, undecided []string
-	// torn describes the lists that mix the states of different moments.
-	torn []string
+	wrong            []string // the keys whose history is not linearizable
+	undecided        []string // the keys whose check took too long
+	torn             []string // descriptions of list answers that are not consistent snapshots
 }
 
 func (w *clients) check(limit time.Duration) verdict {

@@ -229,8 +229,8 @@ func (r *run) all(ctx context.Context) (err error) {
 	return r.load.readAll(ctx)
 }
 
-// goesOn reports whether another attack follows after n attacks. The attacks end when the time is
-// over and all requested ones were made, or when a promise is broken.
+// goesOn reports whether another attack follows after n attacks. The run ends when a promise is
+// broken, or when the time is over and every attack named by -attacks has run.
 func (r *run) goesOn(n int, since time.Duration) bool {
 	return len(r.broken) == 0 && (since < r.o.length || r.o.attacks != "" && n < len(r.chosen))
 }

@@ -52,14 +52,15 @@ type seen struct {
 	unknown bool
 }
 
-// keyState is the state of a key. value is "" if the key does not exist. revision may be notKnown.
-// top is the highest revision so far.
+// keyState is the state of a key in the model.
 type keyState struct {
-	value         string
-	revision, top uint64
+	value    string // "" if the key does not exist
+	revision uint64 // may be notKnown
+	top      uint64 // the highest revision that the key has had
 }
 
-// notKnown is the revision of a write whose answer was lost, if no client has read the value.
+// notKnown stands for a revision that no client has seen: the answer to the write was lost, and its
+// value was never read.
 const notKnown = math.MaxUint64
 
 // matches reports whether the key can have the revision that a client has seen. It returns the
@@ -86,8 +87,8 @@ func (h keyState) written(value string, out seen) (bool, keyState) {
 	return true, keyState{value, out.revision, out.revision}
 }
 
-// holds reports whether the condition of the operation is true. If the revision is notKnown, no
-// client has read it, so no condition can name it.
+// holds reports whether the condition of the operation is true in state h. A swap never matches
+// notKnown: it expects a revision that a client has read.
 func (h keyState) holds(in access) bool {
 	switch in.verb {
 	case create:
@@ -146,8 +147,8 @@ var register = porcupine.Model{
 	},
 }
 
-// withRevisions adds the revisions of writes whose outcome is unknown, if a client has read their
-// values.
+// withRevisions returns a copy of the history. In the copy, a write with an unknown outcome has the
+// revision at which a client read its value, if any client did.
 func withRevisions(history []porcupine.Operation) []porcupine.Operation {
 	read := map[string]uint64{}
 	for _, op := range history {
@@ -172,8 +173,9 @@ type list struct {
 	revisions map[string]uint64
 }
 
-// tornLists returns the lists that mix the states of different moments: they show a write after
-// their index, or miss a write before it. The histories of single keys would not reveal that.
+// tornLists describes the list answers that are not consistent snapshots. Such a list shows a write
+// after its log index, or misses a write before it. The histories of single keys would not reveal
+// that.
 func (w *clients) tornLists() []string {
 	known, deleted := w.knownRevisions()
 	var torn []string

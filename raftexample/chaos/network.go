@@ -31,7 +31,7 @@ type fabric interface {
 	// set sets the fault of the links. heal ends all faults.
 	set(f fault, links ...link)
 	heal()
-	// err returns an error of the fabric itself.
+	// err reports a failure of the test's own network setup, as opposed to an injected fault.
 	err() error
 	close() error
 }
@@ -41,16 +41,16 @@ type place struct {
 	peer, client string // the addresses for peers and clients
 	// proxy is the proxy for connections to other members, or "".
 	proxy string
-	// within is the command that runs a process in the member's network, or empty.
+	// within is a command prefix that runs a process in the member's network namespace, or empty.
 	within []string
 }
 
-// network is a fabric that works on every machine. It is a proxy for the connections between
-// members. Each member has its own port there and names the address that it wants to reach, so
-// the proxy knows both ends.
+// network is a proxy between the members that injects faults. Unlike namespaces, it works on every
+// machine. Each member connects to its own port of the proxy and sends the address that it wants to
+// reach, so the proxy knows both ends.
 type network struct {
 	mu      sync.Mutex
-	members map[string]uint64 // by their addresses for peers
+	members map[string]uint64 // member ids, by peer address
 	faults  map[link]fault
 	changed chan struct{} // closed when a fault changes
 	pipes   map[*pipe]bool

@@ -19,7 +19,7 @@ const (
 // stalls measures how long the machine needs to wake a goroutine, and to sync a small file next to
 // the members' data. Long times help to explain exceeded limits, but do not excuse them: the
 // members may cause the long times.
-type stalls struct{ longest atomic.Int64 } // since the last reset
+type stalls struct{ longest atomic.Int64 } // the longest stall since the last reset
 
 // watchStalls starts the measurements, with a file in dir. They go on until stop is called.
 func watchStalls(dir string) (s *stalls, stop func() error, err error) {

@@ -37,7 +37,8 @@ type Config struct {
 	// path can then read it.
 	InsecureToken bool
 	// AttemptTimeout is how long a request waits for one member before it goes to the next. It
-	// should be longer than 5 s, after which members return the reason of a failure. Default 6 s.
+	// should exceed 5 s, because after 5 s a member gives up and answers with the reason. Default 6
+	// s.
 	AttemptTimeout time.Duration
 	// Gather is the largest number of waiting reads or writes that are sent as one request, at most
 	// api.MaxBatchOps. Default 128. If Gather is 1, every read or write is a separate request.
@@ -48,18 +49,16 @@ type Config struct {
 	AtMostOnce bool
 }
 
-// defaultGather is large enough that the cost of the request itself hardly matters.
+// defaultGather is large enough that the HTTP overhead per operation hardly matters.
 const defaultGather = 128
 
 // Client sends requests to the members of one cluster. It may be used from several goroutines.
 type Client struct {
 	cfg Config
-	// endpointCursor counts up. Modulo the number of endpoints, it is the index of the endpoint that is asked
-	// first.
+	// endpointCursor % len(cfg.Endpoints) is the index of the endpoint to try first. It only grows.
 	endpointCursor atomic.Uint64
-	// name is a unique name of this client. writes counts the idempotency keys made from this name.
-	name   string
-	writes atomic.Uint64
+	name           string        // random; the prefix of this client's idempotency keys
+	writes         atomic.Uint64 // the number of idempotency keys made so far
 	// lanes combine operations into batches, separately for each endpoint. The slice is nil if
 	// Gather is 1.
 	lanes []*lanes
@@ -168,8 +167,8 @@ const (
 )
 
 // do sends a request to one endpoint after the other, until a member answers with success or a
-// final refusal. It gives up if ctx ends, if the request must not be repeated, or if no endpoint
-// can ever answer. The error is the refusal, or has the last error of each endpoint.
+// final refusal, which is returned as the error. It gives up if ctx ends, if the request must not
+// be repeated, or if no endpoint can ever answer. It then returns an attemptsError.
 func (c *Client) do(ctx context.Context, rq request) (answer, error) {
 	pause := firstPause
 	tried := attemptsError{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
@@ -230,8 +229,8 @@ func (c *Client) alone(ctx context.Context, endpoint string, rq request) (answer
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return answer{}, err
 	}
-	// A member answers these requests without a body, so an answer with a body comes from another
-	// server. For other requests, the caller checks the body.
+	// A member answers a DELETE, and a POST other than a batch, without a body. So a body means
+	// that another kind of server has answered. For other requests, the caller checks the body.
 	bodiless := rq.method == http.MethodDelete || rq.method == http.MethodPost && rq.path != batchPath
 	if bodiless && len(body) > 0 {
 		return answer{}, notAMember(resp.Status, body)
@@ -274,8 +273,8 @@ func (c *Client) send(ctx context.Context, endpoint string, rq request) (*http.R
 	return nil, refusal
 }
 
-// notAMember returns the error for an answer that does not come from a member, but for example from
-// the login page of a network.
+// notAMember returns the error for an answer from another kind of server, such as the login page of
+// a network.
 func notAMember(status string, body []byte) error {
 	return fmt.Errorf("%w: it answers %s%s", errNotAMember, status, excerpt(body))
 }
@@ -289,8 +288,8 @@ type attemptsError struct {
 	last      []error
 }
 
-// add records the last error of an endpoint. If the caller's time is over, err says only that, so
-// an earlier error stays.
+// add records the last error of an endpoint. If over is true, the caller's context has ended. Then
+// err says nothing about the endpoint, so it does not replace an earlier error.
 func (a attemptsError) add(endpoint uint64, err error, over bool) {
 	if a.last[endpoint] == nil || !over {
 		a.last[endpoint] = err
@@ -343,8 +342,8 @@ func (a attemptsError) Unwrap() []error {
 	return slices.DeleteFunc(slices.Clone(a.last), func(err error) bool { return err == nil })
 }
 
-// reason returns the text of an error without the parts that net/http adds: the request, and
-// the place in net/http where an alert was noticed, which varies.
+// reason returns the text of err without the parts that net/http adds: the method and URL, and, for
+// a TLS alert, the step at which net/http noticed it. That step varies between attempts.
 func reason(err error) string {
 	if alert, ok := alertIn(err); ok {
 		return alert.Error()
@@ -371,8 +370,8 @@ func excerpt(data []byte) string {
 	return ": " + text
 }
 
-// mayRepeatIdempotent reports whether to repeat a request after err. It is for requests that are safe to
-// repeat: reads, and writes with an idempotency key. It returns false only after a final refusal.
+// mayRepeatIdempotent reports whether to repeat a read, or a write with an idempotency key, after
+// err. It returns false only after a final refusal.
 func mayRepeatIdempotent(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	if !ok {
@@ -380,7 +379,7 @@ func mayRepeatIdempotent(err error) bool {
 	}
 	switch refusal.Status {
 	case http.StatusInsufficientStorage:
-		return false // another member would also store the data, and its disk may be as full
+		return false // every member stores the data, so asking another one is unlikely to help
 	case http.StatusRequestTimeout:
 		return true
 	}

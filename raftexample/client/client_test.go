@@ -26,7 +26,7 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// script is a member that gives a list of answers, and then repeats the last one.
+// script is a fake member. It gives prepared answers in order, and then repeats the last one.
 type script struct {
 	mu       sync.Mutex
 	answers  []func(w http.ResponseWriter)
@@ -329,7 +329,7 @@ func TestTimeoutLeavesTimeForAnswer(t *testing.T) {
 	})
 }
 
-// late is a member without a leader. It answers after 5 s that no leader is known.
+// late is a fake member that waits 5 s, and then answers that no leader is known.
 type late struct{}
 
 func (late) RoundTrip(r *http.Request) (*http.Response, error) {

@@ -20,8 +20,8 @@ import (
 const (
 	batchPath = "/batch"
 	// maxUnderWay limits the requests in progress for one endpoint, separately for reads and
-	// writes. Full batches are sent even beyond this limit. With two requests, one can travel while
-	// the member serves the other. With more, each would have fewer operations.
+	// writes. Full batches are sent even beyond this limit. Two requests keep the member busy: one
+	// travels while the other is served. A higher limit would only make the batches smaller.
 	maxUnderWay = 2
 	// maxGatherValue is the largest value in a batch. Larger ones are sent separately.
 	maxGatherValue = 16 << 10
@@ -37,7 +37,7 @@ const (
 // because writes take longer.
 type lanes struct {
 	reads, writes lane
-	// noBatchesUntil is when the endpoint may get batches again, in nanoseconds since 1970.
+	// noBatchesUntil is a Unix time in nanoseconds.
 	noBatchesUntil atomic.Int64
 }
 
@@ -48,7 +48,7 @@ func newLanes(c *Client, endpoint string) *lanes {
 	return ls
 }
 
-// of returns the lane of an operation, or nil if it is sent alone.
+// of returns the lane for op, or nil if op must be sent as a separate request.
 func (ls *lanes) of(op *api.BatchOp) *lane {
 	switch {
 	case op.Consistency != nil || len(op.Value) > maxGatherValue || len(op.Key) > maxGatherKey:
@@ -61,9 +61,9 @@ func (ls *lanes) of(op *api.BatchOp) *lane {
 	return &ls.writes
 }
 
-// lane sends the reads or the writes for one endpoint, and limits the number of its requests in
-// progress. While the limit is reached, operations wait. They are sent together when a request
-// ends, or as soon as they fill a whole request.
+// A lane sends either the reads or the writes for one endpoint, with at most maxUnderWay requests
+// in progress. At this limit, further operations wait. They are sent as one batch when a request
+// ends, or as soon as the batch is full.
 type lane struct {
 	c              *Client
 	endpoint       string
@@ -71,24 +71,22 @@ type lane struct {
 
 	mu       sync.Mutex
 	underWay int
-	// waiting holds the waiting operations, at most one full request. It is empty if fewer than
-	// maxUnderWay requests are in progress. size is the number of bytes that these operations add
-	// to a body.
+	// waiting holds the operations for the next batch, at most one full batch. It is empty if fewer
+	// than maxUnderWay requests are in progress.
 	waiting []*waiter
-	size    int
+	size    int // the bytes that the waiting operations add to the body of a batch
 }
 
 // waiter is an operation that waits to be sent or answered.
 type waiter struct {
-	// encoded is the operation as part of a batch.
+	// encoded is the operation in JSON, for the body of a batch.
 	encoded []byte
-	// settled is closed after the fields alone, counted, answer and err are set.
+	// settled is closed after the next four fields are set.
 	settled chan struct{}
-	// alone: the waiting goroutine must send the operation itself. counted: this request already
-	// counts as in progress. If alone is false, answer and err are the outcome.
-	alone, counted bool
-	answer         answer
-	err            error
+	alone   bool   // true if the waiting goroutine must send the operation as a separate request
+	counted bool   // true if lane.underWay already includes that separate request
+	answer  answer // with err, the outcome of the operation, unless alone is true
+	err     error
 
 	// batch is the request that has the operation, or nil before it is sent. The lane's mu guards
 	// batch and callerGaveUp.
@@ -151,7 +149,7 @@ func (l *lane) alone(ctx context.Context, op *api.BatchOp) (answer, error) {
 	return a, err
 }
 
-// enter returns true if a new request may start, and counts this request as in progress. Otherwise,
+// If the limit allows another request, enter counts one as in progress and returns true. Otherwise,
 // it adds w to the waiting operations, unless w is nil.
 func (l *lane) enter(w *waiter) (counted bool) {
 	l.mu.Lock()
@@ -176,10 +174,10 @@ func (l *lane) sendFull() {
 	}
 }
 
-// abandon gives up an operation whose context has ended. If the operation still waits, it is not
-// sent. If its batch was already sent, its result is ignored. If the lane has just chosen the
-// operation to be sent alone, abandoned is false: the caller must still send it, because the lane
-// may count this request as in progress.
+// abandon gives up an operation whose context has ended. A waiting operation is never sent, and the
+// result of a sent one is ignored. There is one exception: if the lane has already told the caller
+// to send the operation itself, abandoned is false. The caller must then send it, because the lane
+// may already count that request as in progress.
 func (l *lane) abandon(w *waiter) (abandoned, sent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -192,8 +190,8 @@ func (l *lane) abandon(w *waiter) (abandoned, sent bool) {
 	return w.callerGaveUp, w.batch != nil
 }
 
-// leave ends a request in progress, with err as its result. A request with the waiting operations
-// takes its place, unless more than maxUnderWay requests are in progress.
+// leave records that a request has ended with err. It then sends the waiting operations, unless
+// maxUnderWay other requests are still in progress.
 func (l *lane) leave(err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -224,11 +222,10 @@ func (l *lane) next() {
 	case 0:
 		l.underWay--
 	case 1:
-		// The only operation is sent by its own goroutine, so that its context applies.
+		// A single operation needs no batch. Its caller sends it, with its own context.
 		next[0].sendAlone(true)
 	default:
-		// The batch gets the time of a whole attempt. The contexts of its operations do not limit
-		// it.
+		// The batch gets the full AttemptTimeout, whatever the deadlines of its operations.
 		ctx, cancel := context.WithTimeout(context.Background(), l.c.cfg.AttemptTimeout)
 		b := &batch{waiters: next, left: len(next), cancel: cancel}
 		for _, w := range next {
@@ -329,9 +326,9 @@ func (l *lane) settle(b *batch, results []api.BatchResult, err error) {
 	}
 }
 
-// refusesBatches reports whether the endpoint accepts no batches, but may accept separate requests.
-// Such an endpoint may be an older member, or a proxy with another limit. It has executed no
-// operation.
+// refusesBatches reports whether err means that the endpoint accepts no batches, though it may
+// accept separate requests. The endpoint may be an older member, or a proxy with a lower size
+// limit. It has executed no operation of the batch.
 func refusesBatches(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains([]int{
@@ -340,8 +337,8 @@ func refusesBatches(err error) bool {
 	}, refusal.Status)
 }
 
-// resultsIn returns the results in an answer to a batch. If the answer is invalid or has
-// another number of results, the outcome is unknown, as after a broken connection.
+// resultsIn decodes the answer to a batch, which must have count results. After an error, the
+// outcome of the operations is unknown, as after a broken connection.
 func resultsIn(body []byte, count int) ([]api.BatchResult, error) {
 	var answer api.BatchAnswer
 	if err := json.Unmarshal(body, &answer); err != nil {
@@ -358,7 +355,7 @@ func resultsIn(body []byte, count int) ([]api.BatchResult, error) {
 	return answer.Results, nil
 }
 
-// outcomeOf returns what a separate request with this result would have returned.
+// outcomeOf converts one result of a batch to the answer or error of a separate request.
 func outcomeOf(r api.BatchResult) (answer, error) {
 	etag := ""
 	if r.Revision != 0 {

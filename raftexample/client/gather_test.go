@@ -32,7 +32,8 @@ type sent struct {
 	reply chan func() (*http.Response, error)
 }
 
-// gathering is a client and its http.RoundTripper. Each request waits until the test answers it.
+// gathering holds the client under test, and is its http.RoundTripper. Each request waits until the
+// test answers it.
 type gathering struct {
 	t   *testing.T
 	c   *client.Client
@@ -99,7 +100,7 @@ func (g *gathering) underWay() []*sent {
 	return slices.Clone(g.held)
 }
 
-// lines returns the line of each unanswered request, sorted.
+// lines returns the method, host and path of each unanswered request, sorted.
 func (g *gathering) lines() []string {
 	lines := []string{}
 	for _, s := range g.underWay() {
@@ -109,7 +110,7 @@ func (g *gathering) lines() []string {
 	return lines
 }
 
-// one returns the only waiting request whose line has this prefix.
+// one returns the only unanswered request whose "METHOD host/path" has this prefix.
 func (g *gathering) one(prefix string) *sent {
 	g.t.Helper()
 	found := slices.DeleteFunc(g.underWay(), func(s *sent) bool { return !strings.HasPrefix(s.line, prefix) })

@@ -35,8 +35,8 @@ func (c *Client) Delete(ctx context.Context, key string, condition api.Condition
 func (c *Client) write(ctx context.Context, op api.BatchOp, condition api.Condition) (answer, error) {
 	again := withoutEffect
 	if !c.cfg.AtMostOnce {
-		// Idempotency keys of one client differ only at the end, so that members store them side by
-		// side.
+		// The idempotency keys of one client share a prefix, so that they are adjacent in the
+		// members' databases.
 		op.IdempotencyKey, again = new(fmt.Sprintf("%s-%08x", c.name, c.writes.Add(1))), mayRepeatIdempotent
 	}
 	switch condition.Kind {
@@ -53,11 +53,11 @@ func (c *Client) write(ctx context.Context, op api.BatchOp, condition api.Condit
 	return c.operate(ctx, op, again)
 }
 
-// operate sends op to the cluster, with its key percent-encoded. The given function reports whether
-// to repeat op after an error.
+// operate sends op to the cluster, with its key percent-encoded. After an error, it repeats op if
+// again(err) is true.
 func (c *Client) operate(ctx context.Context, op api.BatchOp, again func(error) bool) (answer, error) {
 	if op.Key == "" {
-		// Without a key, a member would refuse a write, but answer a read with a list.
+		// Do not send an empty key: a member would treat a read of it as a request for a list.
 		return answer{}, &Error{Status: http.StatusBadRequest, Code: api.CodeInvalid, Message: "the key is empty"}
 	}
 	op.Key = url.PathEscape(op.Key)
@@ -117,7 +117,8 @@ func (c *Client) Get(ctx context.Context, key string, stale bool) (api.Value, er
 }
 
 // List calls the given function for every key with this prefix, in order. The items have values
-// only if values is true. A long list is read in several parts, which show different moments.
+// only if values is true. A long list takes several requests, and the store may change between
+// them.
 func (c *Client) List(ctx context.Context, prefix string, values bool, each func(api.Item) error) error {
 	query := url.Values{"prefix": {prefix}, "limit": {strconv.Itoa(api.MaxListKeys)}}
 	if values {

@@ -25,11 +25,12 @@ type Writer struct {
 	waiting chan item
 	bytes   atomic.Int64 // the total size of the waiting lines
 	dropped atomic.Uint64
-	open    context.Context // ends with Close
+	open    context.Context // cancelled by Close
 	close   context.CancelFunc
 }
 
-// item is a line, or a call of Flush, which waits until passed is closed.
+// item is either a line to write, or a marker from Flush. The goroutine closes item.passed when it
+// reaches the marker.
 type item struct {
 	line   []byte
 	passed chan struct{}
@@ -86,7 +87,7 @@ func (q *Writer) Close(limit time.Duration) {
 
 // run passes lines on until Close is called.
 func (q *Writer) run() {
-	told := uint64(0) // the number of dropped lines that the log mentions
+	told := uint64(0) // how many dropped lines were already reported in the log
 	for {
 		select {
 		case <-q.open.Done():

@@ -15,7 +15,7 @@ import (
 	"github.com/raft/raft/raftexample/logqueue"
 )
 
-// reader accepts lines unless it has stalled or gone.
+// reader is a fake destination of the log. A test can make its writes block or fail.
 type reader struct {
 	mu      sync.Mutex
 	lines   []string

@@ -77,8 +77,8 @@ func (m *Member) begin(ctx context.Context, cfg *raftnode.Config) error {
 	return nil
 }
 
-// awaitAdmission waits until this member may start. If the data directory is new, the member must first
-// introduce itself to the others: see the top of this file.
+// awaitAdmission waits until this member may start. If the data directory is new, the member must
+// first introduce itself to the others: see the top of this file.
 func (m *Member) awaitAdmission(ctx context.Context) error {
 	me := m.record.get()
 	if me.Admitted {
@@ -134,19 +134,16 @@ func (m *Member) logWaiting(in *introduction) {
 type introduction struct {
 	// others are the members to which this one introduces itself. Their answers may add more
 	// members.
-	others []raftnode.Member
-	// knownByCount is the number of members that know this new one. silent has the ids of those that do
-	// not know it yet. why is the error of one of these, if possible an errOtherCluster.
-	knownByCount int
-	silent       []uint64
-	why          error
+	others       []raftnode.Member
+	knownByCount int      // the number of other members that know this new one
+	silent       []uint64 // the ids of the members that do not know it yet
+	why          error    // the error of one of the silent members, preferably errOtherCluster
 	// hasMemberList is true after a running member has answered with the list of members.
 	hasMemberList bool
 }
 
-// done reports whether the new member may start: a majority of the others must know it. If it joins
-// a cluster, it also needs the list of all members, because its command line may not name all of
-// them.
+// done reports whether the new member may start: a majority of the others must know it. A joining
+// member must also have received the list of members, because its command line may omit some.
 func (in *introduction) done(joined bool) bool {
 	return 2*in.knownByCount > len(in.others) && (in.hasMemberList || !joined) || len(in.others) == 0
 }
@@ -192,8 +189,8 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 }
 
 // forgetRemoved ends the wait for members that were removed from the cluster. They never answer,
-// but --cluster may still list them. forgetRemoved needs the answer of a member that has started,
-// because other new members do not know the removed ones.
+// but --cluster may still list them. forgetRemoved does nothing until a running member has
+// answered, because only running members know of removals.
 func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
 	if !in.hasMemberList {
 		return
@@ -209,7 +206,7 @@ func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
 // checkMembership returns an error if this member was removed, or if it is not in the cluster and
 // was started without --join.
 func (m *Member) checkMembership(ctx context.Context, joined bool) error {
-	// Without an answer, this member may go on: the others may all be down.
+	// If no other member answers, this one may go on: the others may all be down.
 	members, err := m.peers.anyMembership(ctx, m.cfg.others(), m.cfg.ID)
 	switch {
 	case errors.Is(err, raftnode.ErrRemoved):

@@ -190,8 +190,8 @@ func (c *Config) checkPeerURL(m raftnode.Member) error {
 	case !errors.Is(err, raftnode.ErrUnspecified):
 		return err
 	case c.hasData():
-		// Only warn: earlier versions accepted such a URL, and the only member of a cluster needs
-		// none.
+		// Only warn: earlier versions accepted such a URL, and it does no harm in a cluster of one
+		// member.
 		c.Logger.Warn("others cannot reach a member at its URL", "member", m.ID, "why", err)
 		return nil
 	}

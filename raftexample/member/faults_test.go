@@ -122,8 +122,8 @@ func TestWriteSucceedsWhileLeaderChanges(t *testing.T) {
 		more()
 		old, rest := c.leader(), others()
 		c.isolate(old, true)
-		// Reconnect only after an election. If the same leader stayed, the members would not notice
-		// that proposals to it were lost.
+		// Reconnect only after an election. Without a new leader, the members would not notice that
+		// their forwarded proposals were lost.
 		c.eventually(func() bool {
 			leader := c.members[rest[0]].Status().Leader
 			return leader != 0 && leader != old

@@ -13,9 +13,9 @@ const (
 	defaultConns = 1024
 )
 
-// limitFiles lowers the limits of connections if the process may open only few files, so that
-// clients leave some for the database and the peers. It gets the number of files that the process
-// may open, or 0 if no limit is known.
+// limitFiles lowers the connection limits if the process may open only few files, so that clients
+// cannot use up the files that the database and the peers need. The argument is the process's limit
+// of open files, or 0 if that is unknown.
 func (m *Member) limitFiles(allowed uint64) {
 	if m.cfg.MaxConns == 0 {
 		m.cfg.MaxConns = defaultConns

@@ -33,11 +33,11 @@ type identity struct {
 	// Stored: the member has created its database. If the database is missing later, the member
 	// must not start, because the other members rely on the votes and entries that were in it.
 	Stored bool `json:"stored"`
-	// Life is the random number of this data directory. Lives has the numbers of the other members'
-	// directories, by member id. A member sends its number when it introduces itself: see awaitAdmission.
+	// Life is a random number that identifies this data directory. Lives has the same for the other
+	// members, by id. Members exchange these numbers before their first start: see awaitAdmission.
 	Life  string            `json:"life,omitempty"`
 	Lives map[uint64]string `json:"lives,omitempty"`
-	// Admitted: a majority of the others has stored the number in Life, so this member may start.
+	// Admitted: a majority of the other members knows this data directory, so the member may start.
 	Admitted bool `json:"admitted,omitempty"`
 	// Founders are the first members of the cluster, if they are known.
 	Founders []uint64 `json:"founders,omitempty"`
@@ -52,9 +52,8 @@ const databaseDir = "db"
 func claim(dir string, id uint64, cluster string, join bool) (identity, error) {
 	me, err := readIdentity(dir)
 	stored, readErr := hasEntries(filepath.Join(dir, databaseDir))
-	// The name of the cluster in the file may be a mistake. If the member has never started, no
-	// other member relies on this member yet, so the operator may start it with another cluster
-	// name.
+	// The operator may correct a wrong cluster name if the member has never started, because no
+	// other member relies on it yet.
 	misnamed := err == nil && me.ID == id && me.Cluster != cluster && !me.Admitted && !me.Stored && !stored
 	isNew := errors.Is(err, fs.ErrNotExist) || misnamed
 	switch {

@@ -65,7 +65,8 @@ func hostOf(m raftnode.Member) string {
 }
 
 // listenAt listens at addr. If a machine or pod has just started, its name or address may not exist
-// yet. Then listenAt retries until ctx ends, and logs that the given flag can set another address.
+// yet. Then listenAt retries until ctx ends. Its log lines name the given command-line flag as the
+// way to choose another address.
 func (m *Member) listenAt(ctx context.Context, addr, flag string) (net.Listener, error) {
 	var told time.Time
 	for {

@@ -5,7 +5,7 @@ import (
 	"log/slog"
 )
 
-// routine turns Info into Debug in the log of the transport, which logs every connection at Info.
+// routine is a log handler that lowers Info to Debug. The transport logs every connection at Info.
 type routine struct{ slog.Handler }
 
 func demoted(level slog.Level) slog.Level {

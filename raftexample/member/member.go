@@ -60,11 +60,11 @@ type Member struct {
 }
 
 // Start starts a member with its data directory. The member is part of a new cluster, joins an
-// existing one, or goes on from its data. With a new data directory, Start waits until a
-// majority of the others knows the member. It also waits until the member can listen at its own
-// address. ctx only limits these waits. After an error, nothing is left running. The error
-// matches ErrUsage if the configuration must be changed, raftnode.ErrRemoved if the member was
-// removed, and storage.ErrCorrupt if its data are damaged.
+// existing one, or restarts from its data. Start waits until the member can listen at its address.
+// With a new data directory, it also waits until a majority of the others knows the member. ctx
+// limits only these waits. After an error, nothing is left running. The error matches ErrUsage if
+// the configuration must be changed, raftnode.ErrRemoved if the member was removed, and
+// storage.ErrCorrupt if its data are damaged.
 func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	m := &Member{
 		activity:      activity{now: time.Now},
@@ -102,8 +102,8 @@ func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	}
 	m.record = &record{dir: m.cfg.Dir, me: me}
 	m.room = &room{reserve: m.cfg.DiskReserve, left: func() (uint64, error) { return m.storage.Room() }, log: m.log}
-	// Start the servers before open, which may wait for other members. Meanwhile, clients get
-	// status 503, and other new members get the answers that they wait for.
+	// Start the servers before calling m.open, which may wait for other members. Meanwhile, clients
+	// get status 503, and other new members can introduce themselves.
 	m.servePeers()
 	m.serveClients()
 	if err := m.open(ctx); err != nil {
@@ -276,9 +276,8 @@ func (m *Member) WaitLeader(ctx context.Context) (uint64, error) { return m.node
 // Status returns this member's own state.
 func (m *Member) Status() raftnode.Status { return m.node.Status() }
 
-// Reload reads the certificates again. It logs if they have changed, are not valid or expire soon.
-// This is only for information, because every connection and request uses the current certificates
-// and tokens anyway.
+// Reload reads the certificates again, and logs if they have changed, are not valid or expire soon.
+// Its only purpose is that log: new certificates and tokens take effect without Reload.
 func (m *Member) Reload() { m.security.warnOfExpiry() }
 
 // Done returns a channel that is closed when the member has stopped, for any reason.

@@ -34,7 +34,7 @@ type activity struct {
 	mu sync.Mutex
 	// seconds is a ring buffer: the activity at Unix time s is at index s % len(seconds).
 	seconds   [activitySeconds + 1]second
-	elections []httpapi.Election // the oldest is the first one
+	elections []httpapi.Election // oldest first
 }
 
 // second is the activity within one second.
@@ -47,7 +47,7 @@ type second struct {
 	syncTotal, slowestFsync time.Duration
 }
 
-// current returns the entry of seconds for the current time. The caller holds mu.
+// current returns the record of the current second. The caller holds mu.
 func (a *activity) current() *second {
 	at := a.now().Unix()
 	s := &a.seconds[at%int64(len(a.seconds))]

@@ -207,8 +207,8 @@ func (c *peerClient) anyMembership(ctx context.Context, peers []raftnode.Member,
 	return nil, err
 }
 
-// remoteError says that the leader has refused a forwarded request. errors.Is matches the error in
-// the field kind, as if this member had refused the request itself.
+// remoteError is the leader's refusal of a forwarded request. It wraps the same error as a local
+// refusal, so errors.Is works for both.
 type remoteError struct {
 	msg  string
 	kind error

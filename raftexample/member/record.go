@@ -9,9 +9,9 @@ import (
 )
 
 const (
-	// maxLives limits the number of stored lives: the random numbers of members' data directories.
+	// maxLives limits the number of members in identity.Lives.
 	maxLives = 4096
-	// maxLife limits the length of the random number of a data directory, in bytes.
+	// maxLife limits the length of identity.Life, the random id of a data directory, in bytes.
 	maxLife = 64
 )
 
@@ -84,8 +84,8 @@ func (r *record) note(id uint64, life string) error {
 	return r.replace(func(me *identity) { me.Lives = lives })
 }
 
-// learn stores information from another member that this one lacks: the random numbers of data
-// directories (lives), and the first members of the cluster (founders).
+// learn merges what another member knows into this member's identity: the random numbers of data
+// directories (lives), and the first members of the cluster (founders). Known values stay.
 func (r *record) learn(lives map[uint64]string, founders []uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()

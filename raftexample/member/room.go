@@ -21,8 +21,8 @@ import (
 const (
 	// roomPause is the time between measurements of the free space.
 	roomPause = time.Second
-	// Before a write, the last measurement must not be older than roomAge, because other members
-	// may use the same disk.
+	// roomAge is how long a measurement of the free space may be used for writes. It is short,
+	// because other members may fill the same disk.
 	roomAge = 50 * time.Millisecond
 	// One byte of a value may need up to roomFactor bytes on disk: in the log, in the state, and
 	// again while the database merges files.
@@ -99,14 +99,15 @@ func (r *room) measure() {
 	r.measureLocked(0)
 }
 
-// measureLocked measures the free space, and checks whether there is room for a write of n bytes. The
-// caller holds mu.
+// measureLocked measures the free space, and checks whether there is room for a write of n bytes.
+// The caller holds mu.
 func (r *room) measureLocked(n uint64) {
 	bytes, err := r.left()
 	r.measuredAt, r.freeBytes, r.known, r.unmeasured = time.Now(), bytes, err == nil, r.writing
 	was := r.low
 	if was {
-		// To accept writes again, a quarter more than the reserve must be free.
+		// Accept writes again only when 1.25 times the reserve is free. fits multiplies n by
+		// roomFactor.
 		n += r.reserve / (4 * roomFactor)
 	}
 	r.low = !r.fits(n)
@@ -122,16 +123,17 @@ func (r *room) measureLocked(n uint64) {
 // changes of the members, and the first entry of a new leader are that small.
 const smallAppend = 4 << 10
 
-// If a refused append is not committed within refusedCommitWait, the other members are probably no
-// majority without this one. Then all appends may use as much of the reserve as small ones.
+// refusedCommitWait is how long the other members get to commit an entry that this one refused. If
+// they fail, they probably need this member for a majority. Then even large appends may use as much
+// of the disk reserve as small ones.
 const refusedCommitWait = time.Second
 
 // admitAppend reports whether there is room for the entries of an append. It gets the index of the
 // first entry, the commit index of the leader, and the total size of the entries in bytes.
 //
-// With a full disk, the member would stop, and could not start again. If it refuses entries, it
-// only falls behind, and catches up when there is room. But if the others are no majority, nothing
-// is committed until this member accepts entries.
+// Refusing entries is better than filling the disk. With a full disk, the member would stop, and
+// could not start again. After a refusal, it only falls behind until there is room. But if the
+// others need this member for a majority, nothing is committed meanwhile.
 func (r *room) admitAppend(first, commit uint64, size int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -233,9 +235,9 @@ type roomAnswer struct {
 	Full bool `json:"full"`
 }
 
-// shortage records whether the members with room on their disks are too few for a majority. If so,
-// this member refuses all new values. If a value entered the log, too few members would accept it,
-// and no later entry could be committed, not even a delete.
+// shortage records whether so many disks are full that no majority has room. If so, this member
+// refuses all puts. A put in the log could not be committed, and would block all later entries,
+// even deletes.
 type shortage struct {
 	// full has the ids of members with a full disk, or nil while enough others have room.
 	full atomic.Pointer[[]uint64]

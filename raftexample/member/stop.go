@@ -14,8 +14,8 @@ import (
 // Time limits for a shutdown.
 const (
 	handoverWait = 3 * time.Second
-	// After Config.DrainTimeout, unfinished requests are answered with an error. refusalWait limits
-	// the time for this.
+	// refusalWait limits the time for sending errors to the requests that are still unfinished
+	// after Config.DrainTimeout.
 	refusalWait = time.Second
 )
 

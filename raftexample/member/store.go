@@ -17,9 +17,9 @@ import (
 // forwardPause is the time between attempts to reach the leader. A new leader is tried at once.
 const forwardPause = 50 * time.Millisecond
 
-// A member forwards changes of the membership to the leader. When the leader has made the change,
-// the member waits until it has applied the change itself, but at most for localApplyWait. Then it
-// answers its client.
+// localApplyWait limits how long a member waits to apply a membership change that it has forwarded
+// to the leader. The wait begins when the leader has made the change, and delays the answer to the
+// client.
 const localApplyWait = time.Second
 
 // store is the httpapi.Store for clients. It uses the local node, and the leader for requests
@@ -82,9 +82,8 @@ func (s *store) TransferLeader(ctx context.Context, id uint64) error {
 		http.MethodPost, memberPath(id, "/leader", nil), "")
 }
 
-// atLeader executes a request on the leader. If this member leads, atLeader calls the given
-// function. Otherwise, it forwards the request. If the receiver has lost leadership, atLeader tries
-// again.
+// atLeader executes a request on the leader. If this member leads, atLeader calls here().
+// Otherwise, it forwards the request, and tries again if the receiver has lost leadership.
 func (s *store) atLeader(ctx context.Context, here func() error, method, path, body string) error {
 	for {
 		leader, changed := s.Leader()

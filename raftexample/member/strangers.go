@@ -25,8 +25,8 @@ type strangers struct {
 	seen map[uint64]time.Time
 }
 
-// admit reports whether the member with this id may connect. Unknown members may, too, up to a
-// limit: a new member may need this member's vote before this member learns of the new one.
+// admit reports whether the member with this id may connect. Up to maxStrangers unknown members may
+// connect: a newly added member may need our vote before we learn that it was added.
 func (s *strangers) admit(id uint64, members []raftnode.Member) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -44,7 +44,7 @@ func (s *strangers) admit(id uint64, members []raftnode.Member) bool {
 	return true
 }
 
-// meet removes those members from seen that are in the configuration by now. The caller holds mu.
+// meet forgets the strangers that have since joined the configuration. The caller holds mu.
 func (s *strangers) meet(members []raftnode.Member) {
 	for _, m := range members {
 		delete(s.seen, m.ID)

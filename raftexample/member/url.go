@@ -11,12 +11,12 @@ import (
 // urlPause is the time between attempts to get the current list of members.
 const urlPause = time.Second
 
-// checkURL logs a warning if this member has another URL in the cluster than in its Config. It
-// first checks the member's own data, which may be out of date, and later the current list of
-// members.
+// checkURL logs a warning if the cluster knows this member by another URL than the one in Config.
+// It checks twice: at once against the local data, which may be out of date, and again when there
+// is a leader.
 func (m *Member) checkURL(ctx context.Context) {
 	if raftnode.CheckPeerURL(m.cfg.self().URL) != nil {
-		return // this URL does not work for others, which was logged already
+		return // others cannot reach this URL; Config.checkPeerURL has logged that
 	}
 	if stored := find(m.node.Members(), m.cfg.ID).URL; stored != "" && stored != m.cfg.self().URL {
 		m.log.Warn("this member has another URL than in its data: if others have moved too, start all with the new URLs in --cluster, so that they find each other; then this member logs how to make the URLs known",
@@ -78,8 +78,8 @@ func (m *Member) lookElsewhere() {
 	}
 }
 
-// membersAsReached returns the members. For a connected member, the URL is the one in use, otherwise the one
-// in the log.
+// membersAsReached returns all members. A connected member has the URL that the transport uses for
+// it. Any other member has its URL from the log.
 func (m *Member) membersAsReached() []raftnode.Member {
 	members := m.node.Members()
 	for _, p := range m.transport.Stats().Peers {

@@ -250,10 +250,10 @@ func (s sink) stream(st rafthttp.StreamStats, labels ...string) {
 	}
 }
 
-// Surroundings reports on certificates and on the log, even before the member has started.
+// Surroundings exports the metrics that exist even before the member has started: the expiry of
+// certificates, and the number of dropped log lines.
 type Surroundings struct {
-	// Expiry returns when the current certificates expire. The keys are "peers" and "clients": the
-	// connections for which a certificate is used.
+	// Expiry returns when the current certificates expire, under the keys "peers" and "clients".
 	Expiry func() map[string]time.Time
 	// LogDropped returns the number of dropped log lines. It is nil if that is unknown.
 	LogDropped func() uint64

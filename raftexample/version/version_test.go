@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The Dockerfile tells the linker to set the variable revision. The linker does not report a wrong
-// name.
+// The Dockerfile sets version.revision with a linker flag. The linker silently ignores a wrong
+// name, so this test checks the name.
 func TestVersionWithoutRepository(t *testing.T) {
 	dockerfile, err := os.ReadFile(filepath.Join("..", "deploy", "Dockerfile"))
 	require.NoError(t, err)
