@@ -140,8 +140,8 @@ var heldOutElections = []Mutant{
 		Number: "H22", Name: "term-starts-one-early", File: "election.go",
 		Change:   "The last entry of an earlier term counts as the first of this one. A leader commits it on its own.",
 		Expected: rules(LeaderCompleteness, StateMachineSafety),
-		Old:      `termStart:   last + 1,`,
-		New:      `termStart:   max(last, 1),`,
+		Old:      `termStart:         last + 1,`,
+		New:      `termStart:         max(last, 1),`,
 	},
 	{
 		Number: "H45", Name: "promises-outlive-their-term", File: "raft.go",
@@ -155,8 +155,8 @@ var heldOutElections = []Mutant{
 		Number: "H51", Name: "new-leader-forgets-pending-change", File: "election.go",
 		Change:   "A new leader proposes a change although an earlier one in its log may not be applied.",
 		Expected: rules(AdjacentQuorums, NoConfigGap),
-		Old:      `pendingConf: last,`,
-		New:      `pendingConf: 0,`,
+		Old:      `pendingConf:       last,`,
+		New:      `pendingConf:       0,`,
 	},
 	{
 		Number: "H68", Name: "stale-append-unanswered", File: "raft.go",
@@ -236,8 +236,8 @@ var heldOutElections = []Mutant{
 		Change: "A new leader does not add up the uncommitted entries in its log. The sum falls below zero, and every proposal is " +
 			"refused.",
 		Expected: rules(Liveness),
-		Old:      `uncommitted: uncommitted,`,
-		New:      `uncommitted: 0 * uncommitted,`,
+		Old:      `uncommitted:       uncommitted,`,
+		New:      `uncommitted:       0 * uncommitted,`,
 	},
 	{
 		Number: "H81", Name: "no-entry-of-its-own", File: "election.go",
