@@ -7,9 +7,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// All members of a process take small messages and hard states from the same blocks. A process may
-// have thousands of members: blocks of their own would take more memory, and would rarely be in the
-// processor's cache.
+// All members of a process allocate small messages and hard states from shared blocks. A process
+// may have thousands of members. Separate blocks for each would take more memory, and would rarely
+// be in the processor's cache.
 var (
 	sharedMessages   shared[raftpb.Message]
 	sharedHardStates shared[raftpb.HardState]
@@ -29,8 +29,8 @@ func (s *shared[T]) next() *T {
 }
 
 // maxSlab is the largest number of elements in a block. 53 messages almost fill 9472 bytes, a size
-// class of Go's allocator. With half as many messages in a block, the allocator would need more
-// than twice as many memory spans.
+// class of Go's allocator. With blocks of half that size, the allocator would need more than twice
+// as many memory spans.
 const maxSlab = 53
 
 // nextSlab returns the size of the next block, given the size of the last one. Blocks begin with 4
@@ -45,9 +45,9 @@ type slab[T any] struct {
 	begunAt uint64
 }
 
-// next returns an unused element. If the last block lasted for more than a tick, this member
-// allocates little, so the next block is small again. Large blocks would waste memory in a process
-// with thousands of members.
+// next returns an unused element. If the last block took more than a tick to fill, the load is low,
+// and the next block is small again. Large blocks would waste memory in a process with thousands of
+// members.
 func (s *slab[T]) next(now uint64) *T {
 	if s.used == len(s.block) {
 		size := nextSlab(len(s.block))
@@ -99,8 +99,8 @@ func withoutFirst[T any](queue []T, n int) []T {
 	return queue[:copy(queue, queue[n:])]
 }
 
-// resetGrowth makes the next array small again. It is called at every tick, so arrays grow only if many
-// values are added between two ticks.
+// resetGrowth makes the next array that add allocates small again. It is called at every tick, so
+// arrays grow only if many values are added between two ticks.
 func (b *batch[T]) resetGrowth() { b.size = min(b.size, 4) }
 
 // freeSpareMemory frees the array if no value is pending.

@@ -18,10 +18,10 @@ import (
 // used.
 func (rn *RawNode) Bootstrap(peers []Peer) error {
 	r := rn.raft
-	// If a crash interrupted the first write of Bootstrap, the log has only some of the first
-	// entries, and a HardState may have been stored after a restart. Bootstrap can still complete
-	// the log, because no other member relies on this one yet: there is no leader before term 2,
-	// and this member has not voted.
+	// A crash may have interrupted the first write of Bootstrap. Then the log has only some of the
+	// first entries, and the restarted member may have stored a HardState. Bootstrap can still
+	// complete the log, because no other member relies on this one yet: there is no leader before
+	// term 2, and this member has not voted.
 	interrupted := r.log.last() > 0 && r.term <= 1 && r.vote == None
 	if r.log.committed > 0 || r.hasHardState && !interrupted {
 		return errNotEmpty()

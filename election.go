@@ -76,11 +76,11 @@ func (r *raft) tick() {
 	}
 }
 
-// A member frees spare memory every freeMemoryTicks ticks: rarely enough to cost nothing under load, and
-// often enough to keep thousands of idle groups small. A power of two makes the division cheap.
+// A member frees spare memory every freeMemoryTicks ticks. That is rare enough to cost nothing under
+// load, and often enough to keep thousands of idle groups small. A power of two divides cheaply.
 const freeMemoryTicks = 64
 
-// advanceClock advances the clock. Every freeMemoryTicks ticks, it also frees spare memory.
+// advanceClock also frees spare memory, once every freeMemoryTicks ticks.
 func (r *raft) advanceClock(ticks int) {
 	r.out.ready.resetGrowth()
 	before := r.clock.now
@@ -124,15 +124,15 @@ const maxTicks = maxElectionTick
 // skip advances the clock, but brings no election, heartbeat or quorum check closer.
 func (r *raft) skip(late int) {
 	if r.clock.noVoteUntil == r.clock.now+uint64(r.cfg.ElectionTick) {
-		// Since its last tick, this member has promised a leader to grant no votes. Some of the
-		// skipped ticks may have passed before the promise, so they must not shorten it.
+		// This member has promised a leader, since the last tick, to grant no votes. Some of the
+		// skipped ticks may have passed before that promise, so they must not shorten it.
 		r.clock.noVoteUntil += uint64(late)
 	}
 	r.advanceClock(late)
 }
 
-// tickN counts n ticks at once, for a late caller. The caller may still have to deliver messages
-// that arrived during these ticks. So if a timeout ends meanwhile, it takes effect only at the next
+// tickN counts n ticks at once, for a caller that was late. Messages that arrived during these
+// ticks may still be undelivered. So a timeout that ends during them takes effect only at the next
 // tick: no election starts now, and no leader steps down.
 func (r *raft) tickN(n int) {
 	if n <= 1 {
@@ -227,7 +227,7 @@ func (r *raft) mayCampaign(transfer bool) error {
 		return r.fail(err)
 	}
 	if pending != 0 {
-		// The leader may have proposed another change since. Then this member's configuration is
+		// The leader may already have proposed the next change. Then this member's configuration is
 		// two changes old, and its majorities need not intersect those of the current one. So a
 		// term could have two leaders (thesis §4.1).
 		return &CampaignError{Reason: fmt.Sprintf("the configuration change at %d is committed and not applied", pending)}
@@ -290,10 +290,10 @@ func (r *raft) becomeCandidate(transfer bool) {
 	r.requestVotes(raftpb.MsgVote, r.term, context)
 }
 
-// announceCommitted tells the other voters, in pre-vote requests, that the last configuration
-// change is committed. The change may have made this member a voter. Then the others may need its
-// vote, but they ask for it only when they know that the change is committed. This member cannot
-// campaign itself, because its log lacks committed entries. So it ignores the answers.
+// announceCommitted tells the other voters that the last configuration change is committed. That
+// change may have made this member a voter. The others may need its vote, but do not ask for it
+// until they know that the change is committed. This member lacks committed entries, so it cannot
+// campaign. It sends pre-vote requests only to carry the news, and ignores the answers.
 func (r *raft) announceCommitted() {
 	if r.confIndex > 0 && r.conf.IsVoter(r.id) && r.log.last() < r.catchUp {
 		r.requestVotes(raftpb.MsgPreVote, r.term+1, nil)
@@ -316,8 +316,8 @@ func (r *raft) requestVotes(t raftpb.MessageType, term uint64, context []byte) {
 // tellCommitted adds the index and term of the last committed configuration change to a vote
 // message. The old leader may have failed before it told all members that the change is committed.
 // Until members know this, they count votes by the old configuration, and may be unable to elect a
-// leader. If the receiver itself has named a committed entry, known is the index of that entry,
-// otherwise 0. Nothing is added if that entry is the change or a later one.
+// leader. The argument known is the committed index that the receiver has named in its request, or
+// 0. If that index already covers the change, nothing is added.
 func (r *raft) tellCommitted(m *raftpb.Message, known uint64) {
 	if r.confIndex <= known {
 		return
@@ -344,8 +344,8 @@ func (r *raft) learnCommitted(m *raftpb.Message) error {
 		return nil
 	}
 	id := entryID{term: m.RejectHint, index: m.Commit}
-	// If this log ends before id, but in the same term, one leader appended id and the last entry
-	// of this log. So this last entry is committed, too.
+	// If this log ends before the committed entry, but in the same term, one leader appended both
+	// that entry and this log's last entry. So the last entry is committed, too.
 	if last := r.log.lastID(); last.term == id.term {
 		id.index = min(id.index, last.index)
 	}
@@ -353,7 +353,7 @@ func (r *raft) learnCommitted(m *raftpb.Message) error {
 	case id.term == 0 || id.index <= r.log.committed || r.state == StateLeader:
 		return nil
 	case r.log.committed == 0 && len(r.conf.Voters) == 0:
-		return nil // the log may have only some of the entries that Bootstrap writes
+		return nil // a crash may have interrupted Bootstrap, so the log may lack some voters
 	}
 	matched, err := r.log.matches(id)
 	if err != nil {
@@ -434,9 +434,9 @@ func (r *raft) voteAnswered(m *raftpb.Message) error {
 	pre := m.Type == raftpb.MsgPreVoteResp
 	switch {
 	case pre != (r.state == StatePreCandidate):
-		return nil // late: a vote for a pre-candidate, or a pre-vote for a candidate
+		return nil // a late answer: a pre-candidate got a vote, or a candidate got a pre-vote
 	case pre && !m.Reject && m.Term != r.term+1:
-		return nil // from an earlier pre-vote
+		return nil // this grant answers an earlier pre-vote
 	}
 	r.countVote(m.From, !m.Reject)
 	return nil

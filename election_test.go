@@ -202,7 +202,7 @@ func TestElectionRestriction(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		log         []uint64
-		term, index uint64 // of the candidate's last entry
+		term, index uint64 // the term and index of the candidate's last entry
 		granted     bool
 	}{
 		{"equal logs", []uint64{1, 2, 2}, 2, 3, true},

@@ -189,7 +189,7 @@ func (e *encoder) log(l *raftLog) {
 		e.flag(l.snapshotHanded)
 	}
 	e.terms(l)
-	// offset affects which messages are sent: entries before and after it never share an append.
+	// l.offset affects which messages are sent: no append has entries from both sides of it.
 	e.number(l.offset)
 	e.count(len(l.unstable.entries))
 	for _, entry := range l.unstable.entries {
@@ -216,9 +216,9 @@ func (e *encoder) outbox(r *raft) {
 	o := &r.out
 	e.id(o.soft.Lead)
 	e.number(uint64(o.soft.RaftState))
-	// A hard state never recurs, so it is enough to say whether it changed since the last Ready.
+	// A hard state never returns to an earlier value. So it is enough to encode whether it changed.
 	e.flag(r.hardStateChanged())
-	e.flag(r.hasHardState) // only Bootstrap reads it
+	e.flag(r.hasHardState) // encoded because Bootstrap depends on it
 	e.count(o.writePosition(o.version))
 	writes := o.waitingOrEmpty().writes
 	e.count(len(writes))
@@ -232,8 +232,8 @@ func (e *encoder) outbox(r *raft) {
 	e.byName(len(ready), func(i int) uint64 { return ready[i].To }, func(i int) { e.message(ready[i]) })
 }
 
-// writePosition returns which pending write makes this version of the hard state durable: 1 for the
-// oldest, 0 if the version is durable already, and the number of writes plus 1 if none contains it.
+// writePosition returns the position, from 1, of the pending write that makes this version of the
+// hard state durable. It is 0 if the version is durable, and len(writes)+1 if no write has it yet.
 func (o *outbox) writePosition(version uint64) int {
 	if version <= o.durableVersion {
 		return 0
@@ -246,9 +246,9 @@ func (o *outbox) writePosition(version uint64) int {
 	return n + 1
 }
 
-// held encodes messages that wait for a write. Acknowledgements keep their order: later ones may
-// replace earlier ones. Other messages are sorted by receiver, because one write releases them
-// together.
+// held encodes the messages that wait for a write. Acknowledgements keep their order, because later
+// ones may replace earlier ones. Other messages that wait for the same write are released together,
+// so they are sorted by receiver.
 func (e *encoder) held(o *outbox) {
 	held := o.waitingOrEmpty().held
 	e.count(len(held))

@@ -16,9 +16,9 @@ import (
 // notEncoded lists changes of fields that must not change the encoding, with the reasons.
 var notEncoded = []struct {
 	because string
-	field   string // the path of a field, or of a struct: then all its fields are meant
-	// The test calls two functions. The first one, if not nil, prepares the member. The second one
-	// changes the field. The encoding must be the same before and after this change.
+	field   string // the path of a field; the path of a struct stands for all its fields
+	// The function from prepares the member, and may be nil. The function to changes the field. The
+	// encoding must be the same before and after this change.
 	from, to func(r *raft)
 }{
 	{"times are encoded relative to the current tick", "clock.now", nil, func(r *raft) {

@@ -274,9 +274,9 @@ type call struct {
 	m      *raftpb.Message
 }
 
-// events are the kinds of calls that may happen at any time. kinds also has the calls that save,
-// apply, take a Ready and deliver a message. Some kinds are listed several times, so that they are
-// drawn more often.
+// events are the kinds of calls that may happen at any time. The list kinds adds the calls that
+// save, apply, take a Ready and deliver a message. A kind that is listed several times is drawn
+// more often.
 var (
 	events = []string{
 		"tick", "tick", "tick", "tick", "tick", "tick", "ticks", "propose", "propose", "propose", "read", "read",
@@ -295,13 +295,13 @@ type walks struct {
 	t    require.TestingT
 	rng  *rand.Rand
 	seen map[string]*body
-	// met counts comparisons of two members that reached the same state on different paths. renamed
-	// counts comparisons of two members whose states are equal after a change of ids. roles counts
-	// the steps in each role.
+	// met counts compared members that reached the same state on different paths. The field renamed
+	// counts those whose states are equal after a change of ids. roles counts the steps in each
+	// role.
 	met, renamed int
 	roles        [4]int
-	// sent holds the messages of this walk, by receiver. The method nextCall delivers them in order.
-	// delivered is the number of messages that nextCall has delivered to each receiver.
+	// These maps are keyed by the receiver's id. They hold the messages that were sent in this
+	// walk, and the number of them that nextCall has delivered, in order.
 	sent      map[uint64][]*raftpb.Message
 	delivered map[uint64]int
 }
@@ -315,8 +315,8 @@ func (w *walks) draw(to uint64, kinds []string) call {
 	return c
 }
 
-// nextCall returns the call that handles the member's next piece of work or its next message. If nothing
-// waits, nextCall returns a random event.
+// nextCall returns the call that handles the member's next piece of work or its next message. If
+// there is none, it returns a random event.
 func (w *walks) nextCall(b *body) call {
 	id := b.config.ID
 	switch {
@@ -373,8 +373,8 @@ func (w *walks) compareKnown(b *body) {
 	}
 }
 
-// compare checks that two members in equal states stay equal when they get the same calls. Their
-// ids may differ: n turns the ids that a uses into those that b uses.
+// compare checks that two members in equal states stay equal when they get the same calls. The
+// members may use different ids: the naming n maps the ids of member a to those of member b.
 func (w *walks) compare(a, b *body, n naming) {
 	require.Equal(w.t, a.state(n), b.state(namings[0]), "a clone must not change with its original")
 	a, b = a.clone(), b.clone()

@@ -41,9 +41,9 @@ func (r *raft) appendEntries(m *raftpb.Message) error {
 	return nil
 }
 
-// updateCatchUp sets catchUp if the leader's commit index lies after the end of this log. Then
-// this member may not campaign until its log has reached catchUp. No message depends on catchUp, so
-// the write that stores it need not be synced.
+// updateCatchUp sets catchUp if the leader's commit index lies after the end of this log. This
+// member then does not campaign until its log has reached catchUp. No message depends on catchUp,
+// so the write that stores it need not be synced.
 func (r *raft) updateCatchUp(commit uint64) {
 	if last := r.log.last(); last < commit && r.catchUp <= last {
 		r.catchUp = commit
@@ -112,8 +112,8 @@ func (r *raft) rejectAppend(m *raftpb.Message) error {
 	return nil
 }
 
-// heartbeat handles MsgHeartbeat. Its commit index never lies after the last entry that this member
-// has acknowledged. So if the log ends before that index, this member has lost entries.
+// heartbeat handles MsgHeartbeat. The leader limits m.Commit to the last entry that this member has
+// acknowledged. So if the log ends before m.Commit, this member has lost entries.
 func (r *raft) heartbeat(m *raftpb.Message) error {
 	if err := r.heardFrom(m); err != nil {
 		return err
@@ -131,8 +131,8 @@ func (r *raft) heartbeat(m *raftpb.Message) error {
 	return nil
 }
 
-// answerHeartbeat answers a heartbeat. If the new response is equal to the last one, it sends the
-// last one again, to save an allocation.
+// answerHeartbeat sends a MsgHeartbeatResp. To save an allocation, it reuses the last response if
+// the contents are the same.
 func (r *raft) answerHeartbeat(m *raftpb.Message) {
 	last := r.lastHeartbeatResp
 	if last == nil || last.To != m.From || last.Term != r.term || last.Epoch != m.Epoch ||

@@ -10,7 +10,7 @@ import (
 // checkInvariants returns an error that names the first invariant that does not hold.
 func (r *raft) checkInvariants() error {
 	if r.failed != nil {
-		return nil // stopped: the state is no longer used
+		return nil // the member has stopped, so its state is no longer used
 	}
 	for _, check := range []func() (rule string, holds bool){
 		r.logIndexesAscend, r.tailIsContiguous, r.writesAscend, r.heldMessagesAreOfThisTerm, r.rolesFit, r.rolesHaveTheirState,

@@ -15,8 +15,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// allocsOf returns the number of allocations in n calls of f. AllocsPerRun rounds its average down.
-// So if it measured single calls, it would miss allocations that only happen from time to time.
+// allocsOf returns the number of allocations in n calls of f. It measures all n calls as one run,
+// because AllocsPerRun rounds its average down, which would hide rare allocations.
 func allocsOf(n int, f func()) float64 {
 	return testing.AllocsPerRun(10, func() {
 		for range n {
@@ -53,9 +53,9 @@ func TestLimitsTickAllocatesNothing(t *testing.T) {
 	}
 }
 
-// In a round, the leader gets a tick and returns a Ready, each follower handles the heartbeat and
-// returns a Ready, and the leader handles the answers. The messages are reused from the round
-// before. Only the slices that hold them are allocated: at most one for every 8 messages.
+// In one heartbeat round, the leader ticks, each follower handles the heartbeat, and the leader
+// handles the answers. The messages of the previous round are reused. Only the slices that hold
+// them are allocated: at most one slice for every 8 messages.
 func TestLimitsHeartbeatAllocations(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		t.Run(fmt.Sprintf("%d members", n), func(t *testing.T) {
@@ -307,8 +307,8 @@ func TestLimitsSmallCommittedEntries(t *testing.T) {
 	assert.Len(t, rd.CommittedEntries, 10)
 }
 
-// While the leader's caller is busy, followers repeat their read requests, and the leader refuses
-// them. The number of refusals that wait for the caller must stay limited.
+// While the application takes no Ready from the leader, followers repeat their read requests, and
+// the leader refuses them. The number of queued refusals must stay limited.
 func TestLimitsRefusedReads(t *testing.T) {
 	l := startLeader(t, stored{config: func(c *raft.Config) { c.MaxPendingReads = 1 }})
 	for i := range byte(200) {

@@ -24,7 +24,7 @@ type logSlice struct {
 
 func (s logSlice) lastIndex() uint64 { return s.prev.index + uint64(len(s.entries)) }
 
-// after returns the entries of s after index. index is at most the last index of s.
+// after returns the part of s that follows index. index must not exceed s.lastIndex().
 func (s logSlice) after(index uint64) logSlice {
 	if index <= s.prev.index {
 		return s
@@ -42,8 +42,7 @@ type raftLog struct {
 	unstable
 	terms termRuns
 
-	// first is the Storage's first index, as last read. The caller may have compacted entries
-	// since.
+	// first is a cached copy of Storage.FirstIndex. The caller may have compacted entries since.
 	first uint64
 	// committed is the highest index known to be committed.
 	committed uint64
@@ -60,14 +59,14 @@ type raftLog struct {
 type applying struct {
 	// Each of the batches describes entries that were handed out together. The oldest comes first.
 	batches []appliedBatch
-	// bytes is the size of all batches.
+	// bytes is the encoded size of the entries in all batches.
 	bytes uint64
 	// page holds entries that were read from the Storage, but not handed out yet. While its caller
 	// is busy, a Node may prepare the same Ready many times. With page, it reads the entries only
 	// once.
 	page page
-	// scanned is the index up to which entries were searched for configuration changes, and change
-	// is the index of the last change that was found. See unappliedConfChange.
+	// These two fields cache the search of unappliedConfChange: the last index that it has scanned,
+	// and the index of the last configuration change that it has found.
 	scanned, change uint64
 }
 
@@ -75,8 +74,8 @@ type applying struct {
 type page struct {
 	entries []*raftpb.Entry
 	limit   uint64
-	// bytes is the encoded size of entries. full is set if nothing can be added: the next entry
-	// does not fit, or the last read returned fewer entries than requested.
+	// bytes is the encoded size of the entries. The page is full if nothing can be added: the next
+	// entry does not fit, or the last read returned fewer entries than requested.
 	bytes uint64
 	full  bool
 }
@@ -86,7 +85,7 @@ func (a *applying) mayGrow(maxBytes uint64) bool {
 	return a == nil || len(a.batches) == 0 || a.bytes < maxBytes
 }
 
-// orEmpty returns a copy of the struct that a points to, or an empty struct if a is nil.
+// orEmpty returns *a, or the zero value if a is nil.
 func (a *applying) orEmpty() applying {
 	if a == nil {
 		return applying{}
@@ -157,10 +156,10 @@ func (l *raftLog) resume(cfg *Config) error {
 	return nil
 }
 
-// checkConfig returns an error if the stored configuration lacks changes that are applied. With an
-// old configuration, a member could elect itself while the others have another leader. If
-// Config.Applied is set, the configuration must contain all changes in the log up to that index. An
-// AppliedStorage reports index and configuration together, so it needs no such check.
+// checkConfig returns an error if the stored configuration lacks a change that is already applied.
+// With such an old configuration, a member could elect itself while the others have another leader.
+// So conf must contain all changes in the log up to Config.Applied, if that is set. An
+// AppliedStorage needs no such check, because it reports index and configuration together.
 func (l *raftLog) checkConfig(conf confchange.Config, cfg *Config) error {
 	if l.applied > 0 && len(conf.Voters) == 0 {
 		return fmt.Errorf("%w: Storage: entries up to %d are applied, and InitialState returned no voters: "+
@@ -367,9 +366,8 @@ const startPageBytes = 1 << 20
 
 // commitKnownChanges raises the commit index to the second to last configuration change in the log.
 // That change is committed, because a leader proposes a change only after it applied the one
-// before. A crash may have lost the commit index. With an older commit index, this member could
-// campaign in a configuration that is two changes old. Its majorities need not intersect those of
-// the current one.
+// before. But a crash may have lost this commit index. Without it, this member could campaign in a
+// configuration that is two changes old, whose majorities need not intersect the current ones.
 func (l *raftLog) commitKnownChanges() error {
 	var last, known uint64
 	err := l.scan(l.committed+1, l.last()+1, startPageBytes, func(ents []*raftpb.Entry) {
@@ -486,7 +484,7 @@ func (l *raftLog) readPage(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 		return nil, err
 	}
 	if size := uint64(raftpb.EntriesSize(more)); len(p.entries) > 0 && size > maxBytes-min(maxBytes, p.bytes) {
-		p.full = true // slice always returns an entry, but this one does not fit
+		p.full = true // l.slice returns at least one entry, even if it does not fit
 		return p.entries, nil
 	}
 	p.bytes += uint64(raftpb.EntriesSize(more))
@@ -504,8 +502,8 @@ func (l *raftLog) hasCommitted(maxBytes uint64) bool {
 		l.applyingIndex-l.applied < maxEntries(maxBytes)
 }
 
-// snapshotApplied reports whether the state machine has applied the last received snapshot. Later
-// entries are handed out only then, so that configurations are applied in the order of the log.
+// snapshotApplied reports whether the state machine has applied the last received snapshot. Until
+// it has, no later entries are handed out. So configurations are applied in the order of the log.
 func (l *raftLog) snapshotApplied() bool { return l.snapshot == nil && l.applied+1 >= l.first }
 
 // handOut records that entries were handed out to be applied, and releases them from memory.
@@ -544,7 +542,6 @@ func (a *applying) doneTo(index uint64) {
 	a.batches = withoutFirst(a.batches, n)
 }
 
-// freeSpareMemory frees spare memory.
 func (l *raftLog) freeSpareMemory() {
 	if len(l.entries) == 0 {
 		l.entries, l.released = nil, 0

@@ -14,7 +14,7 @@ type termRuns struct {
 	older []entryID // the runs before it, ascending
 }
 
-// maxTermRuns limits the older runs. The terms of the entries before them are read from the storage.
+// maxTermRuns limits len(termRuns.older). The terms of earlier entries are read from the storage.
 const maxTermRuns = 64
 
 // runs calls yield for each run, in ascending order.

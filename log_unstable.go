@@ -14,9 +14,9 @@ type unstable struct {
 
 	entries []*raftpb.Entry
 	offset  uint64
-	// bytes is the size of entries.
+	// bytes is the encoded size of u.entries.
 	bytes uint64
-	// released counts released entries that the array of entries may still hold in memory.
+	// released counts entries that were removed from the slice, but may still be in its array.
 	released uint32
 	// snapshotHanded is set if the snapshot was handed out in a Ready.
 	snapshotHanded bool
@@ -27,7 +27,7 @@ type unstable struct {
 }
 
 const (
-	// smallTail is the number of released entries that may stay in memory.
+	// smallTail is how many released entries may stay in the array before the array is replaced.
 	smallTail = 16
 	// maxTailBytes limits the memory for entries. If they take more, the durable ones are released.
 	maxTailBytes = 8 << 20
@@ -43,8 +43,8 @@ func (u *unstable) slice(lo, hi uint64) []*raftpb.Entry {
 // unwritten returns the entries that were not handed out to be written yet.
 func (u *unstable) unwritten() []*raftpb.Entry { return u.slice(u.writingIndex+1, u.last()+1) }
 
-// sizeOf returns the size of ents, which are entries of this log. Usually they are the whole tail,
-// whose size is known.
+// sizeOf returns the encoded size of ents, which are entries of this log. Usually ents is all of
+// u.entries, whose size is already known.
 func (u *unstable) sizeOf(ents []*raftpb.Entry) uint64 {
 	if n := len(ents); n > 0 && n == len(u.entries) && ents[0] == u.entries[0] {
 		return u.bytes
@@ -61,8 +61,8 @@ func (u *unstable) append(ents ...*raftpb.Entry) {
 	u.bytes += uint64(raftpb.EntriesSize(ents))
 }
 
-// truncate drops the entries after index. Slices that were handed out may still contain them. So
-// the next append does not overwrite them, but copies the remaining entries to a new array.
+// truncate drops the entries after index. Slices that were handed out may still contain them, so
+// they must not be overwritten. Therefore the next append copies u.entries to a new array.
 func (u *unstable) truncate(index uint64) {
 	if index < u.offset-1 {
 		u.entries, u.offset, u.bytes = nil, index+1, 0
@@ -84,9 +84,8 @@ func (u *unstable) durableTo(index uint64) {
 	}
 }
 
-// restore replaces the whole log by a snapshot. The snapshot contains all entries up to the old
-// commit index, which is the second argument. So those of them that were durable still count as
-// durable.
+// restore replaces the whole log by a snapshot. keep is the old commit index. The snapshot contains
+// the entries up to keep, so those that were durable still count as durable.
 func (u *unstable) restore(s *raftpb.Snapshot, keep uint64) {
 	index := s.GetMetadata().GetIndex()
 	*u = unstable{

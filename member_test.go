@@ -231,8 +231,8 @@ func (l *testMember) ticks(n int) []string {
 	return l.takeSent()
 }
 
-// become gives the member this role. Only a candidate or leader enters the next term. Messages that
-// the member sends meanwhile are dropped.
+// become brings the member into the given role. The term grows only for the roles candidate and
+// leader. Messages that the member sends meanwhile are dropped.
 func (l *testMember) become(role raft.StateType) *testMember {
 	l.t.Helper()
 	cs := l.Status().Config

@@ -22,9 +22,9 @@ func (r *raft) proposeConfChange(term uint64, cc raftpb.ConfChangeI) error {
 	})
 }
 
-// checkConfChange returns an error if e is a configuration change that is not allowed now. A change
-// must be proposed alone, so the function also gets the number of entries in the proposal. Only one
-// change may be pending, so e is always checked against the latest configuration in the log.
+// checkConfChange returns an error if e is a configuration change that is not allowed now. proposed
+// is the number of entries in the proposal: a change must be proposed alone. Only one change may be
+// pending, so r.conf is the latest configuration in the log when e is checked against it.
 func (r *raft) checkConfChange(e *raftpb.Entry, proposed int) error {
 	if e.GetType() == raftpb.EntryNormal {
 		return nil
@@ -87,7 +87,7 @@ func (r *raft) confChangedAsLeader() {
 	l.lastEpoch++
 	former := l.table
 	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
-	clear(former) // its array may be a part of l, and would keep old messages in memory
+	clear(former) // the old table may be allocated inside l, and would keep old messages in memory
 	l.replicate = true
 	r.countSelf()
 	l.settleIndex = r.log.last() + 1

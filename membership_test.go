@@ -320,10 +320,10 @@ func TestMembershipRemovalIsLearnedFromEarlierTerm(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, c.members[2].Status().RaftState)
 }
 
-// The last entry of a pre-candidate is its own removal, but the pre-candidate does not know that
-// this entry is committed. Another member refuses a pre-vote, and names a committed entry at the
-// same index or later. If both entries have the same term, the same leader appended them. Then the
-// removal is committed, too, and the pre-candidate must become a follower.
+// A pre-candidate's last entry is its own removal, and it does not know that this entry is
+// committed. A refusal of its pre-vote names a committed entry at the same index or later. If both
+// entries have the same term, the same leader appended them. Then the removal is committed, too,
+// and the pre-candidate must become a follower.
 func TestMembershipRemovedCandidateStops(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -346,9 +346,9 @@ func TestMembershipRemovedCandidateStops(t *testing.T) {
 	}
 }
 
-// A member that lacks committed entries does not campaign. But perhaps only this member knows that
-// a change is committed, and the others need its vote in the new configuration. So this member
-// sends pre-vote requests that name the change, and ignores the answers.
+// A member that lacks committed entries does not campaign. But it may be the only one to know that
+// a configuration change is committed, and the others may need its vote after that change. So it
+// announces the change in pre-vote requests, and ignores the answers.
 func TestMembershipLaggingMemberAnnouncesChange(t *testing.T) {
 	l := startMember(t, stored{voters: []uint64{2, 3}, log: []uint64{1}})
 	added := changeEntry(t, 2, 1, changeOf(single(raftpb.ConfChangeAddNode, 1)))

@@ -30,9 +30,8 @@ type Node struct {
 	// callers may propose directly: see proposeDirectly.
 	mu sync.Mutex
 	rn *RawNode
-	// yield is Config.Yield. It does nothing if that is nil.
-	yield func()
-	// exited is set when the node's goroutine has ended.
+	// yield is Config.Yield, or a function that does nothing.
+	yield  func()
 	exited bool
 	// proposed wakes the node's goroutine after a direct proposal.
 	proposed chan struct{}
@@ -49,8 +48,8 @@ type Node struct {
 	ticks  atomic.Int64
 	ticked chan struct{}
 
-	// results holds channels of earlier calls, for reuse. Each node has its own pool, because a
-	// channel from a synctest bubble must not be used outside that bubble.
+	// results is a pool of channels for task.result. Each node has its own pool, because a channel
+	// from a synctest bubble must not be used outside that bubble.
 	results sync.Pool
 
 	stop     chan struct{}
@@ -67,7 +66,7 @@ type Node struct {
 type task struct {
 	kind taskKind
 	data []byte
-	term uint64 // the term that data is bound to, or 0
+	term uint64 // if not 0, only the leader of this term may append data
 	msg  *raftpb.Message
 	call func(*RawNode) error
 	read *readWaiter
@@ -84,8 +83,8 @@ const (
 	taskRead
 )
 
-// inboxSize is the number of calls that can be queued. Further calls wait. While this many entries
-// wait to be handed out, proposeDirectly appends no more.
+// inboxSize is the number of calls that can be queued. Further calls wait. It also limits the
+// entries that proposeDirectly lets pile up before the next Ready.
 const inboxSize = 1024
 
 // StartNode starts a member of a new cluster. Start every member with the same peers. This
@@ -185,8 +184,8 @@ func (n *Node) await(offer chan Ready, rd *Ready) (stop bool) {
 }
 
 // proposeDirectly appends data to this leader's log without waiting for the node's goroutine. It
-// returns false, and does nothing, if mu is held, the node has stopped, this member does not lead,
-// or too many entries are pending.
+// does nothing and returns false if mu is held, the node has stopped, this member does not lead, or
+// too many entries are pending.
 func (n *Node) proposeDirectly(term uint64, data []byte) (done bool, err error) {
 	if !n.mu.TryLock() {
 		return false, nil
@@ -207,7 +206,7 @@ func (n *Node) proposeDirectly(term uint64, data []byte) (done bool, err error) 
 
 // handleAll handles t and all other queued calls, so that they share one Ready.
 func (n *Node) handleAll(t task) {
-	n.tick() // these ticks are older than the calls
+	n.tick() // count the pending ticks first: they are older than the calls
 	n.handle(t)
 	for range len(n.inbox) {
 		n.handle(<-n.inbox)
@@ -303,7 +302,6 @@ func (n *Node) call(ctx context.Context, f func(*RawNode) error) error {
 	return n.wait(ctx, task{kind: taskCall, call: f})
 }
 
-// callAsync queues a call without waiting for its result.
 func (n *Node) callAsync(f func(*RawNode)) {
 	// The error is ignored: it can only say that the node has stopped.
 	_ = n.post(context.Background(), task{kind: taskCall, call: func(rn *RawNode) error {
@@ -446,7 +444,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 	w := &transferWaiter{target: target, result: make(chan error, 1)}
 	err := n.call(ctx, func(rn *RawNode) error {
-		n.settle() // so that the result of an earlier transfer does not end this call
+		n.settle() // deliver results of earlier transfers now, so that they do not end this call
 		if err := rn.TransferLeader(target); err != nil {
 			return err
 		}
@@ -488,7 +486,7 @@ func (n *Node) Status() (s Status) {
 		s = rn.Status()
 		return nil
 	})
-	if err != nil { // stopped: the goroutine no longer uses the RawNode
+	if err != nil { // the node has stopped, so its goroutine no longer uses the RawNode
 		return n.rn.Status()
 	}
 	return s

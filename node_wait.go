@@ -99,9 +99,8 @@ func (n *Node) transferWaitsFor() string {
 	return n.waitsFor("%d still leads", func(*raft) string { return "it has not caught up, or does not answer" })
 }
 
-// waitsFor returns the reason why a call has not ended. On a follower, the reason is the first
-// argument, a format string for the leader's id. On the leader, it is the result of the second
-// argument.
+// waitsFor says why a call has not ended. On a follower, it puts the leader's id into the format
+// string. On the leader, it returns the result of the function.
 func (n *Node) waitsFor(other string, own func(*raft) string) string {
 	if !n.mu.TryLock() {
 		return "this member is busy"

@@ -71,8 +71,7 @@ func (o *outbox) ensureWaiting() *waiting {
 	return o.waiting
 }
 
-// waitingOrEmpty returns a copy of the struct that o.waiting points to, or an empty struct if o.waiting is
-// nil.
+// waitingOrEmpty returns *o.waiting, or the zero value if o.waiting is nil.
 func (o *outbox) waitingOrEmpty() waiting {
 	if o.waiting == nil {
 		return waiting{}
@@ -97,7 +96,6 @@ type write struct {
 	snapshot uint64
 }
 
-// freeSpareMemory frees spare memory.
 func (o *outbox) freeSpareMemory() {
 	o.ready.freeSpareMemory()
 	if w := o.waitingOrEmpty(); len(w.held)+len(w.writes) == 0 && w.forwarded == 0 {
@@ -105,9 +103,8 @@ func (o *outbox) freeSpareMemory() {
 	}
 }
 
-// send queues m, and holds it back until everything that it promises is durable. The other
-// arguments are the index of the last durable entry, and that of the last entry that was handed out
-// to be written.
+// send queues m, and holds it back until everything that it promises is durable. The two numbers
+// are log indexes: the last durable entry, and the last entry that was handed out to be written.
 func (o *outbox) send(m *raftpb.Message, durable, writing uint64) {
 	if m.Type == raftpb.MsgReadIndexResp && m.Reject && len(o.ready.pending)+len(o.waitingOrEmpty().held) >= maxHeld {
 		return // drop this refusal: the follower asks again anyway
@@ -130,15 +127,15 @@ func (o *outbox) send(m *raftpb.Message, durable, writing uint64) {
 	}
 }
 
-// addReady adds m to the messages that may be sent. If m makes an older message superfluous, it
-// takes the place of that message. So few messages pile up while the caller takes none.
+// addReady adds m to the messages that may be sent. If m makes an older message superfluous, m
+// replaces it. This keeps the queue short while the caller takes no Ready.
 func (o *outbox) addReady(m *raftpb.Message) {
 	switch m.Type {
 	case raftpb.MsgApp, raftpb.MsgProp, raftpb.MsgSnap, raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
-		o.ready.add(m) // none of these replaces another
+		o.ready.add(m) // messages of these types never replace each other
 		return
 	}
-	const maxCompared = 64 // only the newest messages are compared, which is enough for a few members
+	const maxCompared = 64 // search only the newest messages: that is enough for a few members
 	ready := o.ready.pending
 	for i := len(ready) - 1; i >= max(0, len(ready)-maxCompared); i-- {
 		if replaces(m, ready[i]) || sameAck(m, ready[i]) {
@@ -173,8 +170,8 @@ func (o *outbox) unsent(m *raftpb.Message) bool {
 		slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return h.Message == m })
 }
 
-// durable reports whether everything that m promises is durable. The second argument is the index
-// of the last durable log entry.
+// durable reports whether everything that m promises is durable. The log is durable up to the index
+// in the second argument.
 func (o *outbox) durable(m heldMessage, durable uint64) bool {
 	switch m.Type {
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
@@ -191,8 +188,8 @@ func (o *outbox) durable(m heldMessage, durable uint64) bool {
 	return m.version <= o.durableVersion
 }
 
-// maxHeld limits how many proposals are held back, whatever their size. While this many messages
-// wait, refusals of reads are dropped.
+// maxHeld limits the number of proposals that are held back, whatever their size. Also, if this
+// many messages are in the outbox, new refusals of read requests are dropped.
 const maxHeld = 1024
 
 // forward sends a proposal to the leader. If too many proposals are still pending, it does nothing
@@ -211,7 +208,7 @@ func (o *outbox) forward(m *raftpb.Message, maxBytes uint64) bool {
 	return true
 }
 
-// uncountForwarded updates the counts of forwarded proposals when messages were handed out or dropped.
+// uncountForwarded subtracts the proposals in messages from o.forwarded and o.forwardedBytes.
 func (o *outbox) uncountForwarded(messages ...*raftpb.Message) {
 	for _, m := range messages {
 		if m.Type == raftpb.MsgProp {
@@ -235,11 +232,11 @@ func (o *outbox) repeats(m *raftpb.Message) bool {
 	return slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return sameAck(m, h.Message) })
 }
 
-// sameAck reports whether both acknowledge the same entry to the same leader.
+// sameAck reports whether a and b acknowledge the same entry to the same leader.
 func sameAck(a, b *raftpb.Message) bool { return acksToSameLeader(a, b) && a.Index == b.Index }
 
-// supersedes reports whether m can take the place of the last held message: both acknowledge
-// entries to the same leader, and wait for a write that has not begun.
+// supersedes reports whether m can replace the last held message. Both must acknowledge entries to
+// the same leader, and must wait for a write that has not begun.
 func (o *outbox) supersedes(m *raftpb.Message, writing uint64) bool {
 	if o.waiting == nil || len(o.held) == 0 {
 		return false
@@ -248,7 +245,7 @@ func (o *outbox) supersedes(m *raftpb.Message, writing uint64) bool {
 	return acksToSameLeader(m, last.Message) && m.Index >= last.Index && last.Index > writing
 }
 
-// acksToSameLeader reports whether both acknowledge entries to one leader in one epoch (see Progress.Epoch).
+// acksToSameLeader reports whether a and b acknowledge entries to the same leader in the same epoch.
 func acksToSameLeader(a, b *raftpb.Message) bool {
 	return isAck(a) && isAck(b) && a.To == b.To && a.Epoch == b.Epoch
 }
@@ -272,8 +269,8 @@ func (o *outbox) release(durable uint64) {
 	o.held = kept
 }
 
-// takeAcks removes and returns the held acknowledgements that only wait for writes that were handed
-// out. The argument is the index of the last entry in these writes.
+// takeAcks removes and returns the held acknowledgements whose writes were all handed out. The
+// argument is the index of the last entry in those writes.
 func (o *outbox) takeAcks(writing uint64) (acks []*raftpb.Message) {
 	if o.waiting == nil || len(o.held) == 0 {
 		return nil
@@ -302,8 +299,8 @@ func (o *outbox) dropHeld() {
 	}
 }
 
-// truncateWrites limits the pending writes to entries up to index, because the log is truncated there. So
-// their acknowledgement does not count for entries that are appended later.
+// truncateWrites is called when the log is truncated after index. It limits the pending writes to
+// entries up to index, so that their acknowledgement does not cover entries appended later.
 func (o *outbox) truncateWrites(index uint64) {
 	for i := range o.waitingOrEmpty().writes {
 		o.writes[i].last = min(o.writes[i].last, index)

@@ -378,9 +378,9 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 	require.Equal(t, "a", data(next.CommittedEntries), "only entries of the first Ready are durable")
 }
 
-// Each leader numbers epochs from 1 on, so a member that lost its disk may have the same epoch
-// under another leader. Read keys contain the term, so that they still differ from those before the
-// loss.
+// Each leader numbers epochs from 1. So a member that lost its disk may get its old epoch again
+// from another leader. Its read keys must still differ from those before the loss. That is why they
+// contain the term.
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
 		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}

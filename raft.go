@@ -20,8 +20,8 @@ type raft struct {
 	term        uint64
 	vote        uint64
 	incarnation uint64
-	// catchUp is a commit index that a leader sent when this log ended before it. This member does
-	// not campaign until its log reaches catchUp.
+	// catchUp is a leader's commit index that lay after the end of this log when it was received.
+	// This member does not campaign until its log reaches catchUp.
 	catchUp uint64
 
 	state StateType
@@ -37,7 +37,8 @@ type raft struct {
 	// confIndex is the index of a committed entry: the last configuration change that was handed
 	// out to be applied, or a later entry. See tellCommitted.
 	confIndex uint64
-	// restored, if not nil, replaces conf when the received snapshot is applied.
+	// restored is the configuration of a received snapshot, or nil. It replaces conf once the
+	// snapshot is applied.
 	restored *restoredConf
 
 	clock clock
@@ -53,8 +54,8 @@ type raft struct {
 	// reads holds the pending reads. It is nil until the first read.
 	reads *reads
 
-	// lastHeartbeatResp is the last heartbeat response. If the next one is equal, this one is sent
-	// again.
+	// lastHeartbeatResp is the last heartbeat response. It is reused if the next response has the
+	// same contents.
 	lastHeartbeatResp *raftpb.Message
 
 	// failed is the error that stopped this member. Every later call returns it.
@@ -79,7 +80,7 @@ type clock struct {
 	// With LeaseReads, this member has promised a leader to grant no votes before tick noVoteUntil.
 	// A new term or leader does not end the promise. 0 means no promise.
 	noVoteUntil uint64
-	// timeoutDeferredAt is the tick at which tickN last deferred a timeout: see tickN.
+	// timeoutDeferredAt is the tick at which tickN last deferred a timeout.
 	timeoutDeferredAt uint64
 }
 
@@ -91,8 +92,8 @@ type leadership struct {
 	// termStart is the index of the first entry of this term.
 	termStart uint64
 	// settleIndex is the index of the first entry that this leader appends after it applied the current
-	// configuration. An append with this entry also tells the follower that the configuration is
-	// committed. Once the entry is committed, a majority has stored this fact.
+	// configuration. Any append with this entry has a commit index that covers the configuration. So
+	// once the entry is committed, a majority has stored that the configuration is committed.
 	settleIndex uint64
 	// pendingConf is the highest index that may hold a configuration change which is not
 	// applied yet. The next change waits until pendingConf is applied (thesis §4.1).
@@ -104,7 +105,7 @@ type leadership struct {
 	lastAtQuorumCheck uint64
 	// heartbeat counts the ticks since the last heartbeat.
 	heartbeat int32
-	// replicate is set if flush may have appends to send.
+	// The flag replicate is set if the next flush may have to send appends.
 	replicate bool
 	// noSnapshot is set if the storage had no snapshot to send. The leader retries after a tick.
 	noSnapshot bool
@@ -112,8 +113,8 @@ type leadership struct {
 	entries slab[raftpb.Entry]
 }
 
-// inOneBlock returns a copy of l. The copy and its table are one block of memory if the cluster has
-// at most three members, as usual. This is faster.
+// inOneBlock returns a copy of l. If the cluster has at most three members, the copy and its table
+// share one allocation, which makes them faster to access.
 func (l leadership) inOneBlock() *leadership {
 	block := &struct {
 		leadership
@@ -137,8 +138,8 @@ func newRaft(cfg *Config) (*raft, error) {
 		return nil, err
 	}
 	// If there are neither committed entries nor voters, a crash may have interrupted the first
-	// write of Bootstrap. Then the log may lack some of the first voters, so no changes in it count
-	// as committed.
+	// write of Bootstrap. Then the log may lack some of the first voters, so its configuration
+	// changes must not count as committed.
 	if log.committed > 0 || len(conf.Voters) > 0 {
 		if err := log.commitKnownChanges(); err != nil {
 			return nil, err
@@ -164,9 +165,9 @@ func newRaft(cfg *Config) (*raft, error) {
 	}
 	stored := hardStateOf(hs)
 	r.hasHardState, r.out.handedCommit = stored != hardState{}, stored.commit
-	// A crash may have lost the HardState that was written with the last entry. Then this member
-	// has sent no vote and no acknowledgement in the term of that entry, so it may still vote in
-	// that term.
+	// A crash may have lost the HardState that was written with the last entry. In that case, this
+	// member has sent no vote and no acknowledgement in the entry's term. So it enters that term,
+	// and is free to vote in it.
 	if last := log.lastID().term; last > r.term {
 		r.term, r.vote = last, None
 		r.out.version++
@@ -239,7 +240,7 @@ func (r *raft) Step(m *raftpb.Message) error {
 		return nil
 	case m.Type == raftpb.MsgProp && m.Term != 0 && m.Term != r.term: // see ProposeIn
 		return dropped(DropOtherTerm)
-	case isRequest(m): // valid in any term
+	case isRequest(m): // forwarded client requests are valid in any term
 	case m.Term > r.term && raisesTerm(m):
 		if m.Type == raftpb.MsgVote && r.ignoresCampaign(m) {
 			return nil
@@ -278,7 +279,7 @@ func stepLeader(r *raft, m *raftpb.Message) error {
 	case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap:
 		return r.secondLeader(m)
 	case raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgTimeoutNow, raftpb.MsgReadIndexResp:
-		return nil // late: sent before this member became leader
+		return nil // a late message, from before this member became leader
 	}
 	return r.impossible(m)
 }
@@ -303,7 +304,7 @@ func stepFollower(r *raft, m *raftpb.Message) error {
 		return r.readAnswered(m)
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp,
 		raftpb.MsgTimeoutNowRefused:
-		return nil // late: sent while this member led or campaigned
+		return nil // a late response, from when this member was leader or candidate
 	}
 	return r.impossible(m)
 }
@@ -322,7 +323,7 @@ func stepCandidate(r *raft, m *raftpb.Message) error {
 	case raftpb.MsgReadIndex:
 		return r.refuseRead(m)
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNowRefused, raftpb.MsgReadIndexResp:
-		return nil // late: sent before this campaign
+		return nil // a late response, from before this campaign
 	}
 	return r.impossible(m)
 }
@@ -459,8 +460,8 @@ func (r *raft) newMessageWith(t raftpb.MessageType, to, size uint64) *raftpb.Mes
 	return m
 }
 
-// largeData is the size in bytes from which an entry or message is allocated alone. In a block, its
-// data would stay in memory as long as anything else in the block.
+// An entry or message with at least largeData bytes of data is allocated alone, not in a slab. In a
+// slab, its data would stay in memory as long as any other element of the slab.
 const largeData = 1 << 10
 
 func (r *raft) newEntry(t raftpb.EntryType, data []byte) *raftpb.Entry {

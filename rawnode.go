@@ -50,8 +50,8 @@ func NewRawNode(cfg *Config) (*RawNode, error) {
 	return rawNode(r), nil
 }
 
-// rawNode returns a RawNode with a copy of this state. Both are one block of memory, which is faster
-// in a process with many members.
+// rawNode returns a RawNode with a copy of r. The two share one allocation, which is faster in a
+// process with many members.
 func rawNode(r *raft) *RawNode {
 	block := &struct {
 		RawNode

@@ -31,7 +31,7 @@ func TestReadIndexNeedsQuorum(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
 		p           stored
-		first, then []uint64 // the members that answer, in two steps; the first ones are no quorum
+		first, then []uint64 // the members that answer, in two groups; the first group is no quorum
 	}{
 		{"five voters and a learner", stored{voters: []uint64{1, 2, 3, 4, 5}, learners: []uint64{6}}, []uint64{2, 6}, []uint64{3}},
 		{"a joint configuration", stored{voters: []uint64{1, 2, 3}, outgoing: []uint64{1, 4, 5}}, []uint64{2, 3}, []uint64{5}},
@@ -78,7 +78,7 @@ func TestReadIndexIgnoresEarlierHeartbeats(t *testing.T) {
 	// An answer without the number of a round belongs to a heartbeat that was sent while no read
 	// waited.
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, Term: 1})
-	// No round has this number.
+	// This answer has a round number that the leader never used.
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, Term: 1, Context: []byte{0, 0, 0, 0, 0, 0, 0, 99}})
 	assert.Empty(t, l.takeReadStates())
 	l.ackHeartbeats(3)
@@ -300,10 +300,9 @@ func TestReadIndexKeysDifferAfterRestart(t *testing.T) {
 	require.NotEmpty(t, early)
 }
 
-// A member was removed, lost its disk and was added again, with a new epoch. An old message makes
-// it believe that it has its former epoch. So its read requests may have keys that it has used
-// before. Once it learns its present epoch, it ignores late answers to those keys, and sends new
-// requests.
+// A member was removed, lost its disk and was added again, with a new epoch. An old message gives
+// it its former epoch back, so it may reuse keys of read requests from before the removal. Once it
+// learns its present epoch, it must ignore late answers to those keys, and send new requests.
 func TestReadIndexForgetsKeysOfEarlierEpoch(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Epoch: 2})
@@ -403,7 +402,7 @@ func TestLeaseConditions(t *testing.T) {
 		}, true},
 		{"the lease is of an earlier term", three, quorum, func(l *testMember) {
 			l.receive(&raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Term: 2, Reject: true})
-			l.conf.LeaseReads = false // this member has made no promise, so become need not wait
+			l.conf.LeaseReads = false // l.become need not wait: this member has made no promise about votes
 			l.become(raft.StateLeader)
 			l.ackAppends(l.Status().LastIndex, 2)
 		}, false},
@@ -489,9 +488,9 @@ func TestLeasePromise(t *testing.T) {
 	})
 }
 
-// The leader is cut off right after a round of heartbeats. The clocks of the others are faster by
-// the largest difference that LeaseDriftTicks allows, and their first tick comes right after the
-// heartbeat. When they elect another leader, the lease of the old one must have ended.
+// The leader is cut off right after a round of heartbeats. The followers' clocks run as fast as
+// LeaseDriftTicks allows, and tick for the first time right after the heartbeat. When the followers
+// elect a new leader, the old leader's lease must have ended.
 func TestLeaseWithClockDrift(t *testing.T) {
 	for _, election := range []int{2, 3, 5, 10, 25} {
 		for _, drift := range []int{1, election / 5, election / 2, election - 1} {
@@ -507,8 +506,8 @@ func TestLeaseWithClockDrift(t *testing.T) {
 				c.tick(3)
 				old := c.members[1]
 				c.isolate(1)
-				// While the old leader counts an election timeout minus the drift, the others
-				// count almost a whole election timeout.
+				// The followers' clocks are faster. They count almost a whole election timeout
+				// while the old leader counts an election timeout minus the drift.
 				own, others := 1.0, 0.001
 				pace := 1.001 * float64(election-drift) / float64(election)
 				for c.leader() == old {

@@ -27,23 +27,23 @@ type reads struct {
 	// round is the number of this term's last heartbeat round. confirmed is the number of the last
 	// round that a quorum has answered.
 	round, confirmed uint64
-	// If leases are used, roundStarts holds the start of each round that is not confirmed yet. If leased
-	// is true, leaseStart is the tick at which the last confirmed round began.
+	// With LeaseReads, roundStarts holds the start of each heartbeat round that is not confirmed yet.
+	// leaseStart is the tick at which the last confirmed round began. It is valid if leased is set.
 	roundStarts []roundStart
 	leaseStart  uint64
 	leased      bool
 
 	// asked holds reads that wait for the leader's answer, oldest first.
 	asked []askedReads
-	// sequence is the number of requests that this member has sent to leaders since its start.
-	// incarnationRaised is set after the first request has raised the incarnation.
+	// sequence is the number of read requests that this member has sent since its start. The first
+	// request raises the incarnation, and sets incarnationRaised.
 	sequence          uint64
 	incarnationRaised bool
 	// retryAt is the tick at which the oldest request is sent again.
 	retryAt uint64
 }
 
-// ensureReads returns the read state, allocating it if nil.
+// ensureReads returns r.reads, allocating it if nil.
 func (r *raft) ensureReads() *reads {
 	if r.reads == nil {
 		r.reads = &reads{retryAt: never}
@@ -81,8 +81,8 @@ func (rd *reads) confirmedRound() uint64 {
 	return rd.confirmed
 }
 
-// read is one pending read. If this member began the read, id is set. If another member did, from
-// is the id of that member, and the answer must repeat key and epoch.
+// read is one pending read. A read of this member has only an id. For a read of another member, the
+// field from names that member, and the answer must repeat key and epoch.
 type read struct {
 	id    uint64
 	from  uint64
@@ -103,10 +103,9 @@ type roundStart struct {
 // the member sends another request with a new key. The answer to any of these requests is valid,
 // because the reads began before all of them. Only the last maxReadKeys keys are kept.
 type askedReads struct {
-	keys  [][]byte
-	reads []read
-	at    uint64
-	// lastRequest is the last request.
+	keys        [][]byte
+	reads       []read
+	at          uint64
 	lastRequest *raftpb.Message
 }
 
@@ -140,9 +139,9 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	return nil
 }
 
-// ownRead reports whether m is a read request that this member itself has sent. It comes back if the
-// former leader runs etcd's raft, which forwards the request unchanged to the new leader: this
-// member. The read failed when the old term ended, so the request is ignored.
+// ownRead reports whether m is a read request that this member itself has sent. That happens if it
+// became leader since, and the former leader runs etcd's raft, which forwards requests unchanged.
+// The read failed when the old term ended, so the request is ignored.
 func (r *raft) ownRead(m *raftpb.Message) bool {
 	return m.Type == raftpb.MsgReadIndex && m.From == r.id
 }
@@ -250,8 +249,8 @@ func (r *raft) leaseHolds() bool {
 	return r.clock.now < r.reads.leaseStart+r.leaseTicks()
 }
 
-// leaseTicks returns how long a lease lasts. A follower's promise begins between two of its ticks,
-// so it may be one tick shorter than ElectionTick.
+// leaseTicks returns how long a lease lasts. It subtracts one tick because a follower's promise to
+// grant no votes begins between two ticks, and so may be one tick shorter than ElectionTick.
 func (r *raft) leaseTicks() uint64 { return uint64(r.cfg.ElectionTick - 1 - r.cfg.LeaseDriftTicks) }
 
 // endRounds drops the heartbeat rounds and the lease of the term that has ended.
@@ -291,13 +290,13 @@ func (rd *reads) failAll(reason string) {
 	rd.asked, rd.rounds, rd.arrived, rd.pending, rd.retryAt = nil, nil, nil, 0, never
 }
 
-// maxReadKeys limits how many requests for the same read can still be answered.
+// maxReadKeys limits how many keys of repeated requests are remembered for one read.
 const maxReadKeys = 8
 
 // never is a tick in the infinite future.
 const never = ^uint64(0)
 
-// askLeader sends one request to the leader, with a new key, for all these reads.
+// askLeader sends the leader one MsgReadIndex, with a new key, for all the given reads.
 func (r *raft) askLeader(all ...askedReads) {
 	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The
@@ -321,16 +320,16 @@ func (r *raft) askLeader(all ...askedReads) {
 	r.send(m)
 }
 
-// requestUnsent reports whether the last request is not sent yet, because the disk has stalled or
-// the caller is busy.
+// requestUnsent reports whether the last request for these reads is still in the outbox, because
+// the disk has stalled or the caller is busy.
 func (r *raft) requestUnsent(a *askedReads) bool {
 	return a.lastRequest.Epoch == r.leaderEpoch && r.out.unsent(a.lastRequest)
 }
 
 const readKeyBytes = 40
 
-// readKey returns a unique key. The sequence differs between requests, the incarnation between
-// restarts, and term and epoch between members that had the same id.
+// readKey returns a unique key for a read request. The sequence number separates requests, and the
+// incarnation separates restarts. Term and epoch separate members that had the same id.
 func readKey(id, incarnation, sequence, term, epoch uint64) []byte {
 	key := make([]byte, 0, readKeyBytes)
 	for _, n := range [...]uint64{id, incarnation, sequence, term, epoch} {
@@ -383,7 +382,7 @@ func (r *raft) retryReads() {
 // readAnswered handles MsgReadIndexResp.
 func (r *raft) readAnswered(m *raftpb.Message) error {
 	if r.reads == nil {
-		return nil // late: the request was sent before a restart
+		return nil // this answers a request from before a restart
 	}
 	key := m.Entries[0].GetData()
 	answered := func(a askedReads) bool {
@@ -397,7 +396,7 @@ func (r *raft) readAnswered(m *raftpb.Message) error {
 	if m.Reject {
 		state = ReadState{Err: &ReadDroppedError{Reason: "the member that it was sent to refused it: it leads no more, or too many reads are pending there"}}
 	}
-	end := first // reads of one request are stored together
+	end := first // reads that share a request are next to each other in r.reads.asked
 	for ; end < len(r.reads.asked) && answered(r.reads.asked[end]); end++ {
 		for _, x := range r.reads.asked[end].reads {
 			state.ID = x.id

@@ -82,8 +82,8 @@ func (r *raft) hasReady() bool {
 		r.log.hasCommitted(r.cfg.MaxCommittedSizePerReady)
 }
 
-// nextReady fills an empty Ready with the pending work. Until accept is called, it gives the same
-// work again. The Ready is a parameter and not a result, because copying it is slow.
+// nextReady fills the empty rd with the pending work. Until accept is called, each call gives the
+// same work. rd is a parameter and not a result, because copying a Ready is slow.
 func (r *raft) nextReady(rd *Ready) error {
 	r.flush()
 	if r.failed != nil {
@@ -139,8 +139,8 @@ func lastConfChange(ents []*raftpb.Entry) uint64 {
 	return 0
 }
 
-// accept records that a Ready was handed out. It must be the result of the last call of nextReady.
-// Since that call, only proposals may have been appended.
+// accept records that rd was handed out. rd must come from the last call of nextReady. Since that
+// call, the only allowed change is that proposals were appended to the log.
 func (r *raft) accept(rd *Ready) {
 	last := r.log.writingIndex + uint64(len(rd.Entries))
 	if rd.Mark != r.out.mark {

@@ -55,9 +55,9 @@ func (r *raft) checkProposal(ents []*raftpb.Entry) error {
 	return nil
 }
 
-// maxEntries returns how many entries are allowed if their data are limited to maxBytes. Each entry
-// takes memory besides its data, so without this second limit, there could be too many small
-// entries.
+// maxEntries returns a limit on the number of entries, to be used together with the limit maxBytes
+// on their data. Each entry takes memory besides its data, so maxBytes alone would allow too many
+// small entries.
 func maxEntries(maxBytes uint64) uint64 { return max(maxBytes/entryOverhead, 1024) }
 
 // entryOverhead is the memory of an entry without its data: the struct and a pointer to it.
@@ -158,17 +158,17 @@ func (r *raft) flushAll() {
 // mustStepDown reports whether this leader must step down because it is no longer a voter.
 func (r *raft) mustStepDown() bool { return !r.conf.IsVoter(r.id) && !r.cfg.DisableStepDownOnRemoval }
 
-// settleRemoval appends an empty entry after this leader lost its vote. Appends with that entry
-// tell the followers that the configuration is committed: see leadership.settleIndex. The leader takes
-// no more proposals, so there would be no other entry to do this.
+// settleRemoval appends an empty entry after this leader has stopped being a voter. The followers
+// learn with that entry that the configuration is committed: see leadership.settleIndex. No other
+// entry would tell them, because the leader accepts no more proposals.
 func (r *raft) settleRemoval() {
 	if r.log.last() < r.leader.settleIndex && r.mustStepDown() && r.transfer.to() == None {
 		r.appendOwn([]*raftpb.Entry{{}})
 	}
 }
 
-// resignIfRemoved makes a leader without a vote step down, once a majority of the configuration
-// knows that the configuration is committed. That majority can elect another leader.
+// resignIfRemoved makes a leader step down if it is no longer a voter. It waits until a majority
+// knows that the new configuration is committed, because that majority can elect another leader.
 func (r *raft) resignIfRemoved() {
 	if r.failed == nil && r.mustStepDown() && r.configSettled() {
 		r.logger().Info("leader steps down", "term", r.term, "voter", false)
@@ -180,8 +180,8 @@ func (r *raft) limits() progress.Limits {
 	return progress.Limits{Msgs: r.cfg.MaxInflightMsgs, Bytes: r.cfg.MaxInflightBytes}
 }
 
-// replicateTo sends one append to a follower if one is due, or a snapshot if the next entries
-// are compacted. It returns whether another append may be due.
+// replicateTo sends a follower one append if it needs one, or a snapshot if the next entries are
+// compacted. It returns true if the follower may need another append.
 func (r *raft) replicateTo(pr *progress.Progress) (again bool) {
 	paused := pr.Paused(r.limits()) || (pr.Inflights.Count() > 0 && pr.Next-pr.Match > maxEntries(r.cfg.MaxInflightBytes))
 	news := pr.Next <= r.log.last() || min(r.log.committed, pr.Next-1) > pr.SentCommit
@@ -296,7 +296,7 @@ func (r *raft) appendAcked(m *raftpb.Message) error {
 // appendRejected handles a MsgAppResp that rejects an append. It goes on searching for the last
 // entry that both logs share, and skips whole terms (§5.3).
 func (r *raft) appendRejected(pr *progress.Progress, m *raftpb.Message) error {
-	if pr.SearchedFrom > 0 { // from the second rejection on, pr.Rejected needs the current first index
+	if pr.SearchedFrom > 0 { // from the second rejection on, pr.Rejected needs an up-to-date firstIndex
 		if err := r.log.refreshFirst(); err != nil {
 			return r.fail(err)
 		}
@@ -354,8 +354,8 @@ func (r *raft) broadcastHeartbeat() {
 }
 
 // sendHeartbeat sends a heartbeat. Its commit index is at most Match, because only entries up to
-// Match are known to match the leader's log. If the last heartbeat was equal, it is sent again, to
-// save an allocation.
+// Match are known to match the leader's log. To save an allocation, it reuses the last heartbeat if
+// the contents are the same.
 func (r *raft) sendHeartbeat(pr *progress.Progress, context []byte) {
 	commit := min(pr.Match, r.log.committed)
 	if last := pr.LastHeartbeat; last != nil && last.Commit == commit && slices.Equal(last.Context, context) {

@@ -83,7 +83,7 @@ func TestReplicationConsistencyCheck(t *testing.T) {
 	}
 }
 
-// The term of a compacted entry is unknown. It must not count as 0.
+// The term of a compacted entry is unknown. It must not be treated as term 0.
 func TestReplicationCompactedEntryMatchesNoTerm(t *testing.T) {
 	t.Run("on a follower", func(t *testing.T) {
 		l := startMember(t, stored{log: []uint64{1, 1, 1, 2, 2}, compacted: 3})
@@ -217,8 +217,8 @@ type repair struct {
 	disturb func(m *raftpb.Message)
 }
 
-// newRepair returns a repair in which all logs begin with the same terms. After these, members 1
-// and 2 have the leader's terms, and member 3 has those of the follower.
+// newRepair returns a cluster in which member 3 needs its log repaired. The slices hold terms of
+// entries. Members 1 and 2 have the log shared+leader, and member 3 has shared+follower.
 func newRepair(t *testing.T, shared, leader, follower []uint64, term uint64) *repair {
 	t.Helper()
 	own, other := slices.Concat(shared, leader), slices.Concat(shared, follower)

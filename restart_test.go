@@ -325,9 +325,9 @@ func TestRestartConfigurationMatchesApplied(t *testing.T) {
 	}
 }
 
-// The last change only leaves a joint configuration, so it does not show that the stored
-// configuration is too old. The change before it shows that: it adds voters 2 and 3, which the
-// stored configuration lacks. So the member must not start.
+// The stored configuration is too old, so the member must not start. The last change in the log
+// does not reveal this, because it only leaves a joint configuration. The change before it does: it
+// adds voters 2 and 3, which the stored configuration lacks.
 func TestRestartConfigurationLacksOlderChange(t *testing.T) {
 	s := storageOf(t, &raftpb.HardState{Term: 3, Commit: 12}, []uint64{1},
 		changeEntry(t, 11, 3, changeOf(single(addVoter, 2), single(addVoter, 3))), leaveJoint(12, 3))

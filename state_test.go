@@ -15,8 +15,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// everything returns a leader with values in all parts of its state, for tests that go through all
-// fields. The values do not fit together. Slices that the core appends to have free capacity.
+// everything returns a leader with all parts of its state filled in, for tests that visit all
+// fields. The values are not consistent. Slices that the core appends to have free capacity.
 func everything(t *testing.T) *raft {
 	rn, err := NewRawNode(&Config{ID: 1, Storage: NewMemoryStorage(), LeaseReads: true, Rand: rand.New(rand.NewPCG(1, 2))})
 	require.NoError(t, err)

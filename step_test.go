@@ -21,8 +21,8 @@ type decision struct {
 	term    string
 }
 
-// stepRoles are the roles of member 1. Members 2 and 3 are voters. Member 2 leads the followers
-// and learners, except for the lone ones, which know no leader.
+// stepRoles are the roles that member 1 can have. Members 2 and 3 are voters. A "lone" follower or
+// learner knows no leader. For any other follower or learner, the leader is member 2.
 var stepRoles = []string{"follower", "lone follower", "learner", "lone learner", "pre-candidate", "candidate", "leader"}
 
 // stepTerms are the terms of the message, compared with the member's term.
@@ -74,8 +74,8 @@ func (d decision) member(t *testing.T) *testMember {
 	return l
 }
 
-// newMessage returns a message of the decision's type and term. Its other fields are valid. It
-// comes from member 2, or from member 3 if it asks for a vote or for leadership.
+// newMessage returns a valid message with the type and term of d. The sender is member 2. Requests
+// for a vote or for a leadership transfer come from member 3.
 func (d decision) newMessage(s raft.Status) *raftpb.Message {
 	name, refuses := strings.CutSuffix(d.message, "!")
 	types := messageTypes()
@@ -93,9 +93,9 @@ func (d decision) newMessage(s raft.Status) *raftpb.Message {
 	case raftpb.MsgProp:
 		m.Entries = []*raftpb.Entry{{Data: []byte("x")}}
 	case raftpb.MsgApp:
-		// The append follows the member's last entry. On a leader, that entry has the member's own
-		// term, on others term 1. A sender of a lower term cannot know the leader's entry, and
-		// names term 1.
+		// The append follows the member's last entry. That entry has term 1, except on a leader,
+		// where it has the leader's term. A sender of a lower term cannot know such an entry, so it
+		// always names term 1.
 		m.Index, m.LogTerm = s.LastIndex, 1
 		if s.RaftState == raft.StateLeader && m.Term >= s.Term {
 			m.LogTerm = s.Term
@@ -121,7 +121,7 @@ func (d decision) newMessage(s raft.Status) *raftpb.Message {
 	return m
 }
 
-// expect starts the read or the transfer that m answers, if the member's role allows it.
+// expect makes the member expect the response m: it starts a read or a transfer, if its role allows.
 func (d decision) expect(l *testMember, m *raftpb.Message) {
 	switch {
 	case m.Type == raftpb.MsgReadIndexResp && (d.role == "follower" || d.role == "learner"):
@@ -300,7 +300,7 @@ ReadIndexResp!
 
 func parseDecisions(t *testing.T) map[decision]string {
 	res := map[decision]string{}
-	var messages, undecided []string // undecided are the roles without a decision yet
+	var messages, undecided []string
 	for line := range strings.Lines(strings.Trim(decisions, "\n")) {
 		if !strings.HasPrefix(line, " ") {
 			messages, undecided = strings.Split(strings.TrimSpace(line), ", "), slices.Clone(stepRoles)

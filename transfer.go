@@ -31,7 +31,7 @@ func (t *transfer) to() uint64 {
 	return t.target
 }
 
-// targetMayCampaign reports whether a target may campaign in this term because of a transfer.
+// targetMayCampaign reports whether the target of a transfer in this term may still campaign.
 func (t *transfer) targetMayCampaign() bool {
 	return t != nil && (t.target != None || t.timeoutNowSent)
 }
@@ -111,8 +111,8 @@ func (r *raft) endTransfer(reason string) {
 	r.logger().Info("transfer ended", "term", r.term, "err", err)
 	r.transfer.results.add(TransferResult{Target: r.transfer.target, Err: err})
 	r.transfer.target = None
-	// During a transfer, settleRemoval appends no entry. Set replicate, so that the leader calls
-	// settleRemoval again.
+	// settleRemoval appends no entry while a transfer runs. This flag makes the next flush call it
+	// again.
 	r.leader.replicate = true
 }
 

@@ -152,15 +152,14 @@ func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
 	return true
 }
 
-// leapFactor makes a search short. If the last n entries of the logs differ, the leader finds a
-// matching entry after about log₄(n) round trips. It then sends at most 3*n entries that the
-// follower already has.
+// leapFactor is the factor by which the searched range grows after each rejection. If the last n
+// entries of the logs differ, the leader finds a matching entry after about log₄(n) round trips. It
+// then sends at most 3*n entries that the follower already has.
 const leapFactor = 4
 
 // leap moves Next back faster than the follower's hints do. A hint skips the entries of only one
-// term. So if the terms of both logs alternate, a search by hints takes many round trips. leap does
-// not go back beyond the first entry that is not compacted, because the leader can send earlier
-// entries only in a snapshot.
+// term. So if the terms of both logs alternate, a search by hints takes many round trips. leap
+// stops at the first entry that is not compacted, because earlier entries need a snapshot.
 func (p *Progress) leap(rejected, first uint64) {
 	searched := p.SearchedFrom - rejected + 1
 	next := p.SearchedFrom - min(p.SearchedFrom, leapFactor*searched)

@@ -22,7 +22,7 @@ func UnmarshalMessage(b []byte, m *Message) error {
 		tag, n := binary.Uvarint(rest)
 		v, k := binary.Uvarint(rest[max(n, 0):])
 		if n <= 0 || k <= 0 {
-			return proto.Unmarshal(b, m) // for a helpful error
+			return proto.Unmarshal(b, m) // package proto gives a more helpful error
 		}
 		rest = rest[n+k:]
 		switch {
@@ -110,7 +110,7 @@ func UnmarshalEntry(b []byte, e *Entry) error {
 		tag := rest[0]
 		v, n := binary.Uvarint(rest[1:])
 		if n <= 0 {
-			return proto.Unmarshal(b, e) // for a helpful error
+			return proto.Unmarshal(b, e) // package proto gives a more helpful error
 		}
 		rest = rest[1+n:]
 		switch {

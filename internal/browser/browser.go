@@ -48,7 +48,7 @@ func Find(t *testing.T) string {
 	return ""
 }
 
-// errorCollector collects the errors of a page from its first script on. It ignores refused requests,
+// errorCollector is a script that collects all errors of a page. It ignores refused requests,
 // because tests expect them.
 const errorCollector = `window.faults = [];
 addEventListener('error', (e) => faults.push(e.message));

@@ -38,9 +38,9 @@ func (c Config) Next(cc *raftpb.ConfChangeV2) (Config, error) {
 	return next, nil
 }
 
-// follows reports whether c can be the configuration right after the change cc. If cc begins a
-// joint configuration, c must be joint. After any other change, c must not be joint. If cc changes
-// one member in one step, applying it to c again must also change nothing, or be illegal: an
+// follows reports whether c can be the configuration right after the change cc. c must be joint if
+// cc begins a joint configuration, and otherwise must not be. If cc changes one member in one step,
+// follows also applies cc to c again. That must either change nothing or be illegal, because an
 // illegal change has no effect.
 func (c Config) follows(cc *raftpb.ConfChangeV2) bool {
 	simple := cc.GetTransition() == raftpb.ConfChangeTransitionAuto && len(cc.GetChanges()) == 1
@@ -74,8 +74,8 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	if slices.Equal(again.Voters, c.Voters) && slices.Equal(again.learners(), c.learners()) {
 		return -1
 	}
-	// Even if c lacks no change, applying the changes again can change its members. So check
-	// whether each member has the role in c that the last change gave it.
+	// The members have changed, but that can also happen if c lacks no change. So check whether
+	// each member has the role in c that its last change gave it.
 	judged := map[uint64]bool{}
 	for i := last; i >= 0; i-- {
 		for _, part := range slices.Backward(changes[i].GetChanges()) {
@@ -92,7 +92,7 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	return -1
 }
 
-// has reports whether a member has the role in c that this change gives it.
+// has reports whether the member that part names has the role in c that part gives it.
 func (c Config) has(part *raftpb.ConfChangeSingle) bool {
 	id := part.GetNodeId()
 	votes, learns := slices.Contains(c.Voters, id), slices.Contains(c.learners(), id)
@@ -201,7 +201,7 @@ func (c Config) addLearner(id uint64) Config {
 	return c
 }
 
-// withLearnersNext replaces LearnersNext. If the configuration is not joint, it does nothing.
+// withLearnersNext returns c with ids as its LearnersNext. If c is not joint, it is returned as it is.
 func (c Config) withLearnersNext(ids []uint64) Config {
 	if c.Outgoing != nil {
 		out := *c.Outgoing

@@ -23,8 +23,8 @@ const (
 	// module is the import path of the repository's root.
 	module = "github.com/raft/raft"
 	source = "raftpb/raft.proto"
-	// registered is the name under which each program with this package registers the file.
-	// Protobuf allows a program to register only one file with this name.
+	// registered is the file's name in the protobuf registry of a program. No other file in the
+	// program may have the same name.
 	registered = "raft/raft/raftpb/raft.proto"
 )
 
