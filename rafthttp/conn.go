@@ -38,11 +38,11 @@ type conn struct {
 // newConn wraps c after the handshake. r reads from c, possibly through a buffer. limit is the
 // largest frame that is accepted. Each 64 KiB must arrive within readTimeout.
 func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.Duration) *conn {
-	arm := func() {
+	resetDeadline := func() {
 		// Ignore the error: on a closed connection, the next read returns one, too.
 		_ = c.SetReadDeadline(time.Now().Add(readTimeout))
 	}
-	return &conn{Conn: c, in: newFrameReader(r, limit, arm), writeTimeout: writeTimeout}
+	return &conn{Conn: c, in: newFrameReader(r, limit, resetDeadline), writeTimeout: writeTimeout}
 }
 
 // abort closes the connection at once. A normal close of a TLS connection first sends an alert,
@@ -152,20 +152,20 @@ func (c *conn) readVerdict(by uint64) error {
 type outgoing struct {
 	*conn
 	// ctx ends with the connection. Its cause says why the connection ended.
-	ctx      context.Context
-	end      context.CancelCauseFunc
-	listened chan struct{}
-	// verdict is the error with which the goroutine ended. It is valid after listened is closed.
+	ctx        context.Context
+	end        context.CancelCauseFunc
+	readerDone chan struct{}
+	// verdict is the error with which the goroutine ended. It is valid after readerDone is closed.
 	verdict error
 }
 
 // listen starts the goroutine that reads from c. The connection is closed when ctx ends.
 func listen(ctx context.Context, c *conn, by uint64) *outgoing {
-	o := &outgoing{conn: c, listened: make(chan struct{})}
+	o := &outgoing{conn: c, readerDone: make(chan struct{})}
 	o.ctx, o.end = context.WithCancelCause(ctx)
 	context.AfterFunc(o.ctx, func() { abort(c.Conn) })
 	go func() {
-		defer close(o.listened)
+		defer close(o.readerDone)
 		o.verdict = c.readVerdict(by)
 		o.end(o.verdict)
 	}()
@@ -175,7 +175,7 @@ func listen(ctx context.Context, c *conn, by uint64) *outgoing {
 // failed returns why a write failed: the receiver's reason if it arrives soon, otherwise err.
 func (o *outgoing) failed(err error) error {
 	select {
-	case <-o.listened:
+	case <-o.readerDone:
 	case <-time.After(verdictWait):
 		return err
 	}
@@ -188,5 +188,5 @@ func (o *outgoing) failed(err error) error {
 // close ends the connection and its goroutine.
 func (o *outgoing) close() {
 	o.end(net.ErrClosed)
-	<-o.listened
+	<-o.readerDone
 }

@@ -26,7 +26,7 @@ func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	c, err := t.shake(ctx, raw, base, h)
+	c, err := t.handshake(ctx, raw, base, h)
 	if err != nil {
 		abort(raw)
 		p.refusedUs(err)
@@ -51,9 +51,9 @@ func dialAddress(base *url.URL) string {
 	return net.JoinHostPort(base.Hostname(), port)
 }
 
-// shake runs the TLS handshake and the stream's handshake. If ctx ends meanwhile, it closes the
+// handshake runs the TLS handshake and the stream's handshake. If ctx ends meanwhile, it closes the
 // connection, which ends every pending read and write.
-func (t *Transport) shake(ctx context.Context, raw net.Conn, base *url.URL, h hello) (*conn, error) {
+func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, h hello) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { abort(raw) })
 	defer stop()
 	c, err := t.secure(ctx, raw, h.to, base.Hostname())

@@ -96,8 +96,8 @@ func (e *RefusedError) Is(target error) bool {
 		target == ErrTooLarge && (e.Reason == ReasonFrameTooLarge || e.Reason == ReasonSnapshotTooLarge)
 }
 
-// lasting returns whether further attempts will fail until an operator changes a configuration.
-func (e *RefusedError) lasting() bool {
+// permanent returns whether further attempts will fail until an operator changes a configuration.
+func (e *RefusedError) permanent() bool {
 	switch e.Reason {
 	case ReasonVersion, ReasonWrongCluster, ReasonWrongReceiver, ReasonUnverified, ReasonRemoved:
 		return true

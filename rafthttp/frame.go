@@ -48,8 +48,8 @@ func appendPayload(b, payload []byte) []byte {
 // arrive, and reuses its buffer.
 type frameReader struct {
 	br *bufio.Reader
-	// arm restarts the timeout for the next piece of a frame.
-	arm func()
+	// resetDeadline restarts the timeout for the next piece of a frame.
+	resetDeadline func()
 	// max is the largest payload accepted.
 	max int
 	// unread is the number of bytes in br that belong to the payload returned last. The method next
@@ -58,8 +58,8 @@ type frameReader struct {
 	large  []byte
 }
 
-func newFrameReader(r io.Reader, limit int, arm func()) *frameReader {
-	return &frameReader{br: bufio.NewReaderSize(r, min(limit, pieceBytes)), arm: arm, max: limit}
+func newFrameReader(r io.Reader, limit int, resetDeadline func()) *frameReader {
+	return &frameReader{br: bufio.NewReaderSize(r, min(limit, pieceBytes)), resetDeadline: resetDeadline, max: limit}
 }
 
 // next returns the payload of the next frame, or nil for a ping. The payload is valid until the
@@ -82,7 +82,7 @@ func (f *frameReader) next() ([]byte, error) {
 		return f.readLarge(size)
 	}
 	if f.br.Buffered() < size {
-		f.arm()
+		f.resetDeadline()
 	}
 	payload, err := f.br.Peek(size)
 	if err != nil {
@@ -94,7 +94,7 @@ func (f *frameReader) next() ([]byte, error) {
 
 func (f *frameReader) length() (int, error) {
 	if f.br.Buffered() < binary.MaxVarintLen64 {
-		f.arm()
+		f.resetDeadline()
 	}
 	size, err := f.uvarint()
 	if err != nil {
@@ -133,7 +133,7 @@ func (f *frameReader) readLarge(size int) ([]byte, error) {
 	for len(buf) < size {
 		n := min(size-len(buf), pieceBytes)
 		buf = withRoom(buf, n, size)
-		f.arm()
+		f.resetDeadline()
 		if _, err := io.ReadFull(f.br, buf[len(buf):len(buf)+n]); err != nil {
 			return nil, withinFrame(err)
 		}

@@ -64,10 +64,10 @@ func (t *Transport) serveHandshake(w http.ResponseWriter, r *http.Request) {
 	defer stop()
 	c, err := t.greet(raw, buffered.Reader, in)
 	if err != nil {
-		t.lost(in, t.refuse(err, in.from, r.RemoteAddr))
+		t.logConnectionEnd(in, t.refuse(err, in.from, r.RemoteAddr))
 		return
 	}
-	in.peer.heard()
+	in.peer.endPauses()
 	if in.kind == kindSnapshot {
 		t.receiveSnapshot(in, c)
 	} else {
@@ -170,7 +170,7 @@ func (t *Transport) acquire(ctx context.Context, h hello) (*inbound, error) {
 		if earlier == nil {
 			return in, err
 		}
-		t.log.each(slog.LevelWarn, "replaced", "a peer opened a connection while its earlier one was open; if this repeats, two processes use its id",
+		t.log.logByKey(slog.LevelWarn, "replaced", "a peer opened a connection while its earlier one was open; if this repeats, two processes use its id",
 			"peer", h.from, "stream", h.kind.String())
 		earlier.end(errReplaced)
 		select {
@@ -236,8 +236,8 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	return c, nil
 }
 
-// lost logs how a connection from a peer ended.
-func (t *Transport) lost(in *inbound, err error) {
+// logConnectionEnd logs how a connection from a peer ended.
+func (t *Transport) logConnectionEnd(in *inbound, err error) {
 	if cause := context.Cause(in.ctx); cause != nil {
 		err = cause
 	}

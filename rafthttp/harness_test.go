@@ -31,12 +31,12 @@ import (
 
 const testCluster = 77
 
-// patience is how long a test waits for a condition. It is long, because the machine may be busy.
-const patience = time.Minute
+// waitTimeout is how long a test waits for a condition. It is long, because the machine may be busy.
+const waitTimeout = time.Minute
 
 func eventually(t testing.TB, what string, cond func() bool) {
 	t.Helper()
-	require.Eventually(t, cond, patience, time.Millisecond, what)
+	require.Eventually(t, cond, waitTimeout, time.Millisecond, what)
 }
 
 // fakeRaft records the calls of a Transport.
@@ -317,7 +317,7 @@ func dialHello(t *testing.T, m *member, h hello) *rawStream {
 	c, err := net.Dial("tcp", m.addr)
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = c.Close() })
-	require.NoError(t, c.SetDeadline(time.Now().Add(patience)))
+	require.NoError(t, c.SetDeadline(time.Now().Add(waitTimeout)))
 	base, err := url.Parse(m.url)
 	require.NoError(t, err)
 	br := bufio.NewReader(c)
@@ -411,7 +411,7 @@ func withSink(s SnapshotSink) option {
 func checkGoroutines(t testing.TB) {
 	t.Cleanup(func() {
 		var left string
-		for start := time.Now(); time.Since(start) < patience; runtime.Gosched() {
+		for start := time.Now(); time.Since(start) < waitTimeout; runtime.Gosched() {
 			if left = ourGoroutines(); left == "" {
 				return
 			}

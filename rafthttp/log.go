@@ -24,8 +24,8 @@ type line struct {
 	skipped uint64 // similar lines that were not logged after this one
 }
 
-// each logs at most one line per logInterval and key. Keys are never freed, so there must be few.
-func (l *limitedLog) each(level slog.Level, key, msg string, attrs ...any) {
+// logByKey logs at most one line per logInterval and key. Keys are never freed, so there must be few.
+func (l *limitedLog) logByKey(level slog.Level, key, msg string, attrs ...any) {
 	if skipped, due := l.due(key); due {
 		l.log.With("skipped", skipped).Log(context.Background(), level, msg, attrs...)
 	}

@@ -43,7 +43,7 @@ func newPeer(t *Transport, id uint64, u *url.URL) *peer {
 	p := &peer{t: t, id: id, url: u}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	p.maxFrame.Store(int64(t.cfg.MaxFrameSize))
-	p.snapshots.kick, p.snapshots.backoff = newWakeup(), newBackoff(&t.cfg)
+	p.snapshots.retryNow, p.snapshots.backoff = newWakeup(), newBackoff(&t.cfg)
 	for kind := range kindSnapshot {
 		p.writers[kind] = newStreamWriter(p, kind)
 	}
@@ -85,12 +85,12 @@ func (p *peer) setURL(u *url.URL) {
 	}
 }
 
-// heard ends all pauses before the next attempt to connect, because the peer has just shown that it
+// endPauses ends all pauses before the next attempt to connect, because the peer has just shown that it
 // is running.
-func (p *peer) heard() {
-	p.snapshots.kick.signal()
+func (p *peer) endPauses() {
+	p.snapshots.retryNow.signal()
 	for _, w := range p.writers {
-		w.kick.signal()
+		w.retryNow.signal()
 	}
 }
 

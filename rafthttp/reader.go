@@ -15,7 +15,7 @@ func (t *Transport) receiveStream(in *inbound, c *conn) {
 	if errors.Is(err, ErrRefused) && in.ctx.Err() == nil {
 		t.sendVerdict(in, c, t.refuse(err, in.from, c.RemoteAddr().String()))
 	}
-	t.lost(in, err)
+	t.logConnectionEnd(in, err)
 }
 
 // startPings sends pings until the function stop is called. The pings go on while Raft or the sink
@@ -39,7 +39,7 @@ func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 func (t *Transport) sendVerdict(in *inbound, c *conn, verdict error) {
 	refused, _ := errors.AsType[*RefusedError](verdict)
 	if err := c.writeVerdict(refused); err != nil {
-		t.lost(in, err)
+		t.logConnectionEnd(in, err)
 		return
 	}
 	c.linger()

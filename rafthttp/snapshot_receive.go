@@ -20,7 +20,7 @@ func (t *Transport) receiveSnapshot(in *inbound, c *conn) {
 	if in.ctx.Err() == nil {
 		t.sendVerdict(in, c, t.refuse(err, in.from, c.RemoteAddr().String()))
 	}
-	t.lost(in, err)
+	t.logConnectionEnd(in, err)
 }
 
 // takeSnapshot reads a snapshot, stores its body, and then passes its message to Raft.

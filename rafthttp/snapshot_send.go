@@ -19,8 +19,8 @@ var errBusy = errors.New("rafthttp: another snapshot is being sent to the peer")
 
 // transfers holds the snapshot transfer to a peer, if any, and counts transfers in both directions.
 type transfers struct {
-	// kick ends the wait before the next transfer. It is signalled when the peer itself connects.
-	kick wakeup
+	// retryNow ends the wait before the next transfer. It is signalled when the peer itself connects.
+	retryNow wakeup
 
 	mu     sync.Mutex
 	end    context.CancelCauseFunc // nil if there is no transfer
@@ -37,7 +37,7 @@ func (s *transfers) pause(ctx context.Context) {
 	wait := time.Until(s.notBefore)
 	s.mu.Unlock()
 	if wait > 0 {
-		s.kick.await(ctx, wait)
+		s.retryNow.await(ctx, wait)
 	}
 }
 
@@ -180,7 +180,7 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	if err := s.send(out.snapshotHeader, out.body); err != nil {
 		return err
 	}
-	<-o.listened // until there is a verdict, or the receiver sends no more pings
+	<-o.readerDone // until there is a verdict, or the receiver sends no more pings
 	if errors.Is(o.verdict, errAccepted) {
 		return nil
 	}

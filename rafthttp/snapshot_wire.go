@@ -92,10 +92,10 @@ type snapshotBody struct {
 	// size counts the bytes read so far. chunk holds those that Read has not returned yet.
 	size  int64
 	chunk []byte
-	// short is set when a chunk was not full. Then no other chunk may follow: the timeout applies
+	// sawShortChunk is set when a chunk was not full. Then no other chunk may follow: the timeout applies
 	// to each chunk, so many small ones would allow a very slow transfer.
-	short bool
-	err   error
+	sawShortChunk bool
+	err           error
 }
 
 func newSnapshotBody(f *frameReader, h snapshotHeader, sum hash.Hash, limit int64) *snapshotBody {
@@ -125,10 +125,10 @@ func (b *snapshotBody) nextChunk() ([]byte, error) {
 		return nil, snapshotCut(b.size, err)
 	case len(chunk) == 0:
 		return nil, b.finish()
-	case b.short:
+	case b.sawShortChunk:
 		return nil, refusal(ReasonSnapshotCorrupt, "a chunk follows a short one")
 	}
-	b.short = len(chunk) < chunkBytes
+	b.sawShortChunk = len(chunk) < chunkBytes
 	b.size += int64(len(chunk))
 	switch {
 	case b.size > b.limit:

@@ -390,7 +390,7 @@ func TestStreamLossEndsProcessContext(t *testing.T) {
 	a.stop()
 	select {
 	case <-released:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Fatal("the context of Process has not ended")
 	}
 	require.Zero(t, b.Stats().Refused[ReasonProcess], "a lost connection is no refusal")

@@ -254,7 +254,7 @@ func shakePipe(t *testing.T, n *pipeNet, m *member, kind streamKind) (c *conn, r
 	tr := &Transport{cfg: Config{ID: 1, ClusterID: testCluster, IdleTimeout: time.Hour, WriteTimeout: time.Hour}}
 	u, err := parseURL(m.url, false)
 	require.NoError(t, err)
-	c, err = tr.shake(t.Context(), raw, u, hello{cluster: testCluster, from: 1, to: m.id, kind: kind})
+	c, err = tr.handshake(t.Context(), raw, u, hello{cluster: testCluster, from: 1, to: m.id, kind: kind})
 	return c, raw, err
 }
 

@@ -291,7 +291,7 @@ func (t *Transport) refuse(err error, from uint64, remote string) error {
 	t.mu.Lock()
 	t.refused[refused.Reason]++
 	t.mu.Unlock()
-	t.log.each(slog.LevelWarn, "refused "+string(refused.Reason), "refused a peer", "reason", string(refused.Reason),
+	t.log.logByKey(slog.LevelWarn, "refused "+string(refused.Reason), "refused a peer", "reason", string(refused.Reason),
 		"peer", from, "remote", remote, "detail", refused.Message)
 	return refused
 }

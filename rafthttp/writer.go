@@ -25,9 +25,9 @@ type streamWriter struct {
 	kind streamKind
 	*queue
 
-	// kick ends the wait before the next attempt to connect, for example when the peer itself
+	// retryNow ends the wait before the next attempt to connect, for example when the peer itself
 	// connects.
-	kick wakeup
+	retryNow wakeup
 
 	mu      sync.Mutex
 	attempt context.CancelCauseFunc // ends the connection, or the attempt to connect
@@ -39,8 +39,8 @@ func newStreamWriter(p *peer, kind streamKind) *streamWriter {
 	cfg := &p.t.cfg
 	return &streamWriter{
 		t: p.t, p: p, kind: kind,
-		queue: newQueue(cfg.QueueLength, cfg.QueueBytes),
-		kick:  newWakeup(),
+		queue:    newQueue(cfg.QueueLength, cfg.QueueBytes),
+		retryNow: newWakeup(),
 	}
 }
 
@@ -68,7 +68,7 @@ func (w *streamWriter) run(ctx context.Context) {
 			told = kind
 			logFailure(log, err)
 		}
-		if w.kick.await(ctx, wait.after(err)) {
+		if w.retryNow.await(ctx, wait.after(err)) {
 			wait.reset() // the peer may still be starting, so try again soon
 		}
 		if ctx.Err() != nil {
@@ -147,7 +147,7 @@ func (w *streamWriter) reconnect() {
 	if w.attempt != nil {
 		w.attempt(errURLChanged)
 	}
-	w.kick.signal()
+	w.retryNow.signal()
 }
 
 // retire ends the stream after the queued messages are written, or at once if there is no
@@ -159,7 +159,7 @@ func (w *streamWriter) retire() {
 	if !w.serving && w.attempt != nil {
 		w.attempt(errRetired)
 	}
-	w.kick.signal()
+	w.retryNow.signal()
 }
 
 // write writes the queued messages, a batch at a time, until the connection ends.
@@ -202,7 +202,7 @@ func (w *streamWriter) finish(o *outgoing) error {
 		return errRetired
 	}
 	select {
-	case <-o.listened:
+	case <-o.readerDone:
 	case <-time.After(w.t.cfg.WriteTimeout):
 	case <-o.ctx.Done():
 	}
@@ -287,7 +287,7 @@ func (w *streamWriter) refuseLarge(m *raftpb.Message, err error) {
 		s.DroppedTooLarge++
 		s.LastTooLarge = err
 	})
-	w.t.log.each(slog.LevelError, fmt.Sprintf("too large for %d", w.p.id), "dropped a message that can never be delivered: "+
+	w.t.log.logByKey(slog.LevelError, fmt.Sprintf("too large for %d", w.p.id), "dropped a message that can never be delivered: "+
 		"raft.Config.MaxProposalSize and MaxSizePerMsg must fit MaxFrameSize of all members",
 		"peer", w.p.id, "err", err)
 	w.t.reports.unreachable(w.p.id)
@@ -306,7 +306,7 @@ func (b *backoff) reset() { b.last = 0 }
 // help, the wait is at least half of BackoffMax.
 func (b *backoff) after(err error) time.Duration {
 	b.last = min(max(2*b.last, b.min), b.max)
-	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.lasting() {
+	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.permanent() {
 		b.last = b.max
 	}
 	return b.last/2 + rand.N(b.last/2+1)

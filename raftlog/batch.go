@@ -20,9 +20,9 @@ type Batch struct {
 type batchRecord struct {
 	record
 	owner *Group
-	// number counts the records that a group must write in order: it is 1 for the first one, 2 for
+	// sequence counts the records that a group must write in order: it is 1 for the first one, 2 for
 	// the next, and so on. It is 0 for a record whose order does not matter.
-	number uint64
+	sequence uint64
 }
 
 // Size returns the size of the records in bytes. It is 0 for an empty batch.
@@ -176,13 +176,13 @@ func (b *Batch) Remove(g *Group) {
 }
 
 // drop removes a group's records from the batch. It returns the number of removed records whose
-// order matters: see batchRecord.number.
+// order matters: see batchRecord.sequence.
 func (b *Batch) drop(g *Group) (ordered uint64) {
 	buf, records, at := b.buf[:0], b.records[:0], 0
 	for _, r := range b.records {
 		if r.owner != g {
 			buf, records = append(buf, b.buf[at:at+r.size]...), append(records, r)
-		} else if r.number > 0 {
+		} else if r.sequence > 0 {
 			ordered++
 		}
 		at += r.size
@@ -209,7 +209,7 @@ func (b *Batch) add(g *Group, r *record) error {
 	}
 	if r.kind.ordered() {
 		g.added++
-		b.records[len(b.records)-1].number = g.added
+		b.records[len(b.records)-1].sequence = g.added
 	}
 	return nil
 }

@@ -54,10 +54,10 @@ func (c *cache) trim(limit int64) {
 // sweep takes removed groups out of the queue. Otherwise, the queue would keep them in memory.
 func (c *cache) sweep() {
 	c.queue = slices.DeleteFunc(c.queue[c.next:], func(e cached) bool {
-		if e.group.gone {
+		if e.group.removalWritten {
 			c.size -= int64(e.size)
 		}
-		return e.group.gone
+		return e.group.removalWritten
 	})
 	c.next = 0
 }

@@ -98,7 +98,7 @@ func (d *dump) file(i int) error {
 		return err
 	}
 	d.log.id = h.log
-	content, err := readWritten(f)
+	content, err := readLiveFile(f)
 	if err := errors.Join(err, f.file.Close()); err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
@@ -117,15 +117,15 @@ func (d *dump) file(i int) error {
 	return d.err
 }
 
-// readWritten reads a file to which the log may write meanwhile. If a frame is missing, but a later
+// readLiveFile reads a file to which the log may write meanwhile. If a frame is missing, but a later
 // one is there, it reads the file again. It stops if the same frame is missing twice.
-func readWritten(f *file) (content []byte, err error) {
+func readLiveFile(f *file) (content []byte, err error) {
 	for before := int64(0); ; {
 		if content, err = readFile(f.file, f.size, content[:0]); err != nil {
 			return nil, err
 		}
 		stop, _, _ := f.seal.frames(content, firstFrame, int64(len(content)), func(int64, []byte) error { return nil })
-		if stop == before || f.seal.headerBehind(content, stop) == 0 {
+		if stop == before || f.seal.nextFrameHeader(content, stop) == 0 {
 			return content, nil
 		}
 		before = stop
@@ -141,7 +141,7 @@ func (d *dump) frames(f *file, content []byte, end int64, last bool) {
 				return nil
 			})
 		})
-		later := f.seal.headerBehind(content[:end], stop)
+		later := f.seal.nextFrameHeader(content[:end], stop)
 		var damage *DamageError
 		switch {
 		case errors.As(err, &damage):

@@ -17,10 +17,10 @@ type file struct {
 	file   File
 	end    int64 // where the last frame ends
 	size   int64
-	// unread describes the last page that Open could not read. It is nil if there was none.
-	unread *DamageError
-	// held counts the references to the file from the indexes and the states of all groups.
-	held int
+	// unreadablePage describes the last page that Open could not read. It is nil if there was none.
+	unreadablePage *DamageError
+	// references counts the references to the file from the indexes and the states of all groups.
+	references int
 }
 
 // files are the log's files, the oldest first, numbered without gaps. New frames go to the last
@@ -30,9 +30,9 @@ type files struct {
 	mu   sync.RWMutex // guards list; the writing goroutine may read list without it
 	list []*file
 	// needed is the number of the oldest file that Open reads after a restart.
-	needed uint32
-	held   int    // the sum of file.held
-	live   uint64 // roughly the bytes of all entries in the groups
+	needed     uint32
+	references int    // the sum of file.references
+	live       uint64 // roughly the bytes of all entries in the groups
 }
 
 func (fs *files) current() *file { return fs.list[len(fs.list)-1] }
@@ -53,8 +53,8 @@ func (fs *files) at(number uint32) *file {
 
 func (fs *files) hold(number uint32) {
 	if number > 0 {
-		fs.at(number).held++
-		fs.held++
+		fs.at(number).references++
+		fs.references++
 	}
 }
 
@@ -63,10 +63,10 @@ func (fs *files) drop(number uint32) {
 		return
 	}
 	f := fs.at(number)
-	f.held--
-	fs.held--
-	if f.held < 0 {
-		panic(fmt.Sprintf("raftlog: file %d has %d references", number, f.held))
+	f.references--
+	fs.references--
+	if f.references < 0 {
+		panic(fmt.Sprintf("raftlog: file %d has %d references", number, f.references))
 	}
 }
 
@@ -83,7 +83,7 @@ func (fs *files) add(f *file) {
 // returns the number of the current file.
 func (fs *files) oldestHeld() uint32 {
 	for _, f := range fs.list {
-		if f.held > 0 {
+		if f.references > 0 {
 			return f.number
 		}
 	}
@@ -96,8 +96,8 @@ func (fs *files) retire() *file {
 	if old.number >= fs.needed {
 		return nil
 	}
-	if old.held > 0 {
-		panic(fmt.Sprintf("raftlog: file %d is released, but still has %d references", old.number, old.held))
+	if old.references > 0 {
+		panic(fmt.Sprintf("raftlog: file %d is released, but still has %d references", old.number, old.references))
 	}
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -123,7 +123,7 @@ const minGap = 32 << 10
 
 // near reports whether the index can add entries of this term at this position to the span s.
 func (fs *files) near(s span, term uint64, at position) bool {
-	gap := uint64(minGap) << min(fs.held>>20, 16)
+	gap := uint64(minGap) << min(fs.references>>20, 16)
 	return !s.closed && s.term == term && s.at.file == at.file && uint64(at.offset-s.at.offset) < gap
 }
 

@@ -114,8 +114,8 @@ func (f osFile) syncInBackground() error { return syncInBackground(f.File) }
 // Sync, but leaves the processor to other goroutines.
 type backgroundFile interface{ syncInBackground() error }
 
-// syncBusy syncs a file on a busy host: in the background, if the file can do that.
-func syncBusy(f File) error {
+// syncOnBusyHost syncs a file on a busy host: in the background, if the file can do that.
+func syncOnBusyHost(f File) error {
 	if b, ok := f.(backgroundFile); ok {
 		return b.syncInBackground()
 	}

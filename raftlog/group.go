@@ -21,9 +21,9 @@ type Group struct {
 	removed bool
 	// The current write owns these fields. written is like added, but counts only written records.
 	// gone is true once the removal of the group was written.
-	written uint64
-	gone    bool
-	tallied tallied
+	written        uint64
+	removalWritten bool
+	tallied        tallied
 
 	// mu guards the fields below. Only writes change them, except for recent and applied. So a
 	// write may read the other fields without mu.

@@ -72,9 +72,9 @@ type Log struct {
 	groups map[uint64]*Group
 	err    error // the first failure, or ErrClosed
 
-	writing sync.Mutex // held during a write; guards the fields below
-	frame   []byte
-	own     Batch // records that the log itself adds to the next frame
+	writing  sync.Mutex // held during a write; guards the fields below
+	frame    []byte
+	ownBatch Batch // records that the log itself adds to the next frame
 	// unconfirmed is true until something is written after the last frame: see confirm.
 	unconfirmed bool
 	cache       cache
@@ -190,7 +190,7 @@ func (l *Log) write(batches []*Batch) error {
 	if err := claim(batches); err != nil {
 		return err
 	}
-	if err := l.tidyBeside(size); err != nil {
+	if err := l.addOwnRecords(size); err != nil {
 		return l.fail(err)
 	}
 	if err := l.writeFrame(batches); err != nil {
@@ -207,19 +207,19 @@ func claim(batches []*Batch) error {
 	for _, b := range batches {
 		for i := range b.records {
 			r := &b.records[i]
-			if r.owner.gone {
+			if r.owner.removalWritten {
 				unclaim(batches, done)
 				return fmt.Errorf("%w: group %d was removed", ErrOrder, r.group)
 			}
-			if r.number == 0 {
+			if r.sequence == 0 {
 				continue
 			}
-			if r.number != r.owner.written+1 {
+			if r.sequence != r.owner.written+1 {
 				unclaim(batches, done)
-				return fmt.Errorf("%w: group %d: a record is number %d, want %d", ErrOrder, r.group, r.number, r.owner.written+1)
+				return fmt.Errorf("%w: group %d: a record is number %d, want %d", ErrOrder, r.group, r.sequence, r.owner.written+1)
 			}
 			r.owner.written++
-			r.owner.gone = r.kind == kindRemove
+			r.owner.removalWritten = r.kind == kindRemove
 			done++
 		}
 	}
@@ -229,21 +229,21 @@ func claim(batches []*Batch) error {
 func unclaim(batches []*Batch, n int) {
 	for _, b := range batches {
 		for i := range b.records {
-			if b.records[i].number > 0 && n > 0 {
+			if b.records[i].sequence > 0 && n > 0 {
 				b.records[i].owner.written--
-				b.records[i].owner.gone = false
+				b.records[i].owner.removalWritten = false
 				n--
 			}
 		}
 	}
 }
 
-// writeFrame writes the records of l.own and of the batches as one frame, and syncs the file. The
+// writeFrame writes the records of l.ownBatch and of the batches as one frame, and syncs the file. The
 // current file must have room for the frame. After the sync, writeFrame updates the groups.
 func (l *Log) writeFrame(batches []*Batch) error {
 	f := l.files.current()
 	var header [frameHeaderSize]byte
-	all, size := append([]*Batch{&l.own}, batches...), 0
+	all, size := append([]*Batch{&l.ownBatch}, batches...), 0
 	for _, b := range all {
 		size += len(b.buf)
 	}
@@ -267,7 +267,7 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	}
 	sync := File.Sync
 	if severalGroups(batches) {
-		sync = syncBusy
+		sync = syncOnBusyHost
 	}
 	if err := sync(f.file); err != nil {
 		return err
@@ -279,7 +279,7 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	for _, b := range all {
 		at = l.publish(b, at)
 	}
-	l.own.Reset()
+	l.ownBatch.Reset()
 	l.unconfirmed = true
 	l.cache.trim(l.opts.CacheSize)
 	return l.retire()
@@ -378,7 +378,7 @@ func (l *Log) apply(g *Group, r *record, at position) {
 		l.cache.add(g, r.last, r.size+len(r.entries)*entryOverhead)
 	}
 	if r.kind == kindRemove {
-		g.gone = true
+		g.removalWritten = true
 		l.mu.Lock()
 		if l.groups[g.id] == g {
 			delete(l.groups, g.id)

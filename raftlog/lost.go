@@ -56,11 +56,11 @@ func (t *tally) add(g *Group) {
 // dropRemoved drops removed groups, but keeps the numbers of their records.
 func (t *tally) dropRemoved() {
 	t.groups = slices.DeleteFunc(t.groups, func(g *Group) bool {
-		if g.gone {
+		if g.removalWritten {
 			t.addOthers(g.id, g.tallied.records)
 			g.tallied = tallied{}
 		}
-		return g.gone
+		return g.removalWritten
 	})
 }
 
@@ -128,7 +128,7 @@ func (l *Log) beginTally(file uint32) {
 	l.tally = next
 }
 
-// addTally adds a record of kindCount to l.own if one is due, and if there is room for it. On a
+// addTally adds a record of kindCount to l.ownBatch if one is due, and if there is room for it. On a
 // full disk it adds none, because other records need the room.
 func (l *Log) addTally(room int) {
 	if l.opts.OnDamage == nil || len(l.spares.names) == 0 {
@@ -141,9 +141,9 @@ func (l *Log) addTally(room int) {
 		}
 		body = l.countRecords()
 	}
-	l.own.mustAdd(&Group{}, &record{kind: kindCount, note: body})
-	if l.own.Size() > room {
-		l.own.Reset()
+	l.ownBatch.mustAdd(&Group{}, &record{kind: kindCount, note: body})
+	if l.ownBatch.Size() > room {
+		l.ownBatch.Reset()
 	}
 }
 
@@ -183,11 +183,11 @@ func (l *Log) lastTally() error {
 	if l.opts.OnDamage == nil || len(l.spares.names) == 0 || f.end <= max(l.tally.at, firstFrame) {
 		return nil
 	}
-	l.own.Reset()
+	l.ownBatch.Reset()
 	l.tally.former = nil
-	l.own.mustAdd(&Group{}, &record{kind: kindCount, note: l.countRecords()})
-	if f.end+int64(frameHeaderSize+l.own.Size()+alignment+releaseRoom) > f.size {
-		l.own.Reset()
+	l.ownBatch.mustAdd(&Group{}, &record{kind: kindCount, note: l.countRecords()})
+	if f.end+int64(frameHeaderSize+l.ownBatch.Size()+alignment+releaseRoom) > f.size {
+		l.ownBatch.Reset()
 		return nil
 	}
 	if err := l.writeFrame(nil); err != nil {
@@ -196,10 +196,10 @@ func (l *Log) lastTally() error {
 	return l.confirm()
 }
 
-// endLost finds the groups that had records in a damaged place, and marks them as lost. The caller
-// must have applied all records before this place. If endLost cannot tell which groups these are,
+// markLostGroups finds the groups that had records in a damaged place, and marks them as lost. The caller
+// must have applied all records before this place. If markLostGroups cannot tell which groups these are,
 // it returns the damage as an error.
-func (l *Log) endLost(f *file, content []byte, damage *DamageError) error {
+func (l *Log) markLostGroups(f *file, content []byte, damage *DamageError) error {
 	if l.opts.OnDamage == nil {
 		return damage
 	}
@@ -238,7 +238,7 @@ func (l *Log) findLost(f *file, content []byte, damage *DamageError) (lost []uin
 	if err := f.salvage(content, damage.Offset, count); err != nil {
 		return nil, err
 	}
-	stop, err := f.visit(content, f.seal.headerBehind(content, damage.Offset), func(r *record, at position) error {
+	stop, err := f.visit(content, f.seal.nextFrameHeader(content, damage.Offset), func(r *record, at position) error {
 		return errors.Join(count(r, at), compare(r, at))
 	})
 	if err == nil && !known && stop > 0 {
@@ -265,7 +265,7 @@ func (l *Log) read(f *file, b []byte) ([]byte, error) {
 	}
 	b, last, why := readPages(f.file, f.size)
 	if why != nil {
-		f.unread = &DamageError{File: f.name, Offset: last, Reason: why.Error()}
+		f.unreadablePage = &DamageError{File: f.name, Offset: last, Reason: why.Error()}
 	}
 	return b, nil
 }
@@ -278,7 +278,7 @@ func (f *file) visit(content []byte, at int64, visit func(r *record, at position
 		if stop, _, err = f.frames(content, at, visit); err != nil {
 			return stop, err
 		}
-		if at = f.seal.headerBehind(content, stop); at > 0 {
+		if at = f.seal.nextFrameHeader(content, stop); at > 0 {
 			if err := f.salvage(content, stop, visit); err != nil {
 				return stop, err
 			}

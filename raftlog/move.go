@@ -49,46 +49,46 @@ func (l *Log) startMoving() {
 	slices.SortFunc(l.moving.groups, func(a, b *Group) int { return cmp.Compare(b.id, a.id) })
 }
 
-// tidyBeside calls addTally and tidy before batches of this size are written. Both add records to
-// l.own, which go into the same frame as the batches. If the current file has too little room for
-// all, tidyBeside removes the records from l.own again.
-func (l *Log) tidyBeside(size int) error {
+// addOwnRecords calls addTally and addReuseRecords before batches of this size are written. Both add records to
+// l.ownBatch, which go into the same frame as the batches. If the current file has too little room for
+// all, addOwnRecords removes the records from l.ownBatch again.
+func (l *Log) addOwnRecords(size int) error {
 	f := l.files.current()
 	room := int(f.size-f.end) - frameHeaderSize - size - alignment
 	if len(l.spares.names) == 0 {
 		room -= releaseRoom
 	}
 	l.addTally(room)
-	if err := l.tidy(min(2*size+minPiece, room)); err != nil {
+	if err := l.addReuseRecords(min(2*size+minPiece, room)); err != nil {
 		return err
 	}
-	if l.own.Size() > max(room, 0) {
-		l.own.Reset()
+	if l.ownBatch.Size() > max(room, 0) {
+		l.ownBatch.Reset()
 		l.moving = moving{} // start again when the log begins its next file
 	}
 	return nil
 }
 
-// tidy adds records to l.own so that the log can reuse its oldest files. If the oldest files are
+// addReuseRecords adds records to l.ownBatch so that the log can reuse its oldest files. If the oldest files are
 // not needed any more, a record names the first file that is still needed. Other records are copies
 // of needed data in the oldest file. The copies take up to about piece bytes.
-func (l *Log) tidy(piece int) error {
+func (l *Log) addReuseRecords(piece int) error {
 	if first := l.files.oldestHeld(); first > l.files.list[0].number {
-		if err := l.own.append(&Group{}, &record{kind: kindRelease, file: first}); err != nil {
+		if err := l.ownBatch.append(&Group{}, &record{kind: kindRelease, file: first}); err != nil {
 			return err
 		}
 	}
 	if oldest := l.files.list[0]; l.moving.file != oldest.number {
 		l.moving = moving{}
-	} else if len(l.moving.groups) == 0 && oldest.held > 0 {
-		panic(fmt.Sprintf("raftlog: file %d was emptied, but still has %d references", oldest.number, oldest.held))
+	} else if len(l.moving.groups) == 0 && oldest.references > 0 {
+		panic(fmt.Sprintf("raftlog: file %d was emptied, but still has %d references", oldest.number, oldest.references))
 	}
-	for len(l.moving.groups) > 0 && l.own.Size() < piece {
+	for len(l.moving.groups) > 0 && l.ownBatch.Size() < piece {
 		n := len(l.moving.groups) - 1
 		g := l.moving.groups[n]
-		done, err := g.move(&l.own, l.moving.file, piece)
+		done, err := g.move(&l.ownBatch, l.moving.file, piece)
 		if damage := (*DamageError)(nil); errors.As(err, &damage) && l.opts.OnDamage != nil {
-			done, err = true, l.own.append(g, &record{kind: kindLost, note: appendDamage(l.moving.file, damage)})
+			done, err = true, l.ownBatch.append(g, &record{kind: kindLost, note: appendDamage(l.moving.file, damage)})
 		}
 		if err != nil || !done {
 			return err
@@ -106,13 +106,13 @@ func (l *Log) emptyOldest() (bool, error) {
 	}
 	for {
 		l.startMoving()
-		if err := l.tidy(math.MaxInt); err != nil {
+		if err := l.addReuseRecords(math.MaxInt); err != nil {
 			return false, l.fail(err)
 		}
-		if f := l.files.current(); f.end+int64(frameHeaderSize+l.own.Size()+alignment+releaseRoom) <= f.size {
+		if f := l.files.current(); f.end+int64(frameHeaderSize+l.ownBatch.Size()+alignment+releaseRoom) <= f.size {
 			break
 		}
-		l.own.Reset()
+		l.ownBatch.Reset()
 		l.moving = moving{}
 		if len(l.spares.names) == 0 {
 			return false, nil

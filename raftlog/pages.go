@@ -43,13 +43,13 @@ func writeNew(fs FS, name string, size int64) error {
 	if err = writeZeros(f, 0, size); err == nil {
 		err = f.Sync()
 	}
-	forget(f)
+	dropPageCache(f)
 	return errors.Join(err, f.Close())
 }
 
 func writeZeros(f File, offset, end int64) (err error) {
 	zeros := make([]byte, pageSize)
-	if forget(f) {
+	if dropPageCache(f) {
 		zeros = make([]byte, zeroPiece)
 	}
 	for ; offset < end && err == nil; offset += int64(len(zeros)) {
@@ -58,8 +58,8 @@ func writeZeros(f File, offset, end int64) (err error) {
 	return err
 }
 
-// forget removes a file's durable data from the system's cache. It returns false if it cannot.
-func forget(f File) bool { return advise(f, adviceDontNeed) }
+// dropPageCache removes a file's durable data from the system's cache. It returns false if it cannot.
+func dropPageCache(f File) bool { return advise(f, adviceDontNeed) }
 
 // These are POSIX_FADV_NORMAL, POSIX_FADV_RANDOM and POSIX_FADV_DONTNEED of Linux.
 const (

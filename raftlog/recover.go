@@ -141,14 +141,14 @@ func (l *Log) readFrames(f *file, b []byte) (stop, last int64, err error) {
 		}
 		stop, last = end, cmp.Or(begin, last)
 		damage := &DamageError{File: f.name, Offset: stop}
-		if at = f.seal.headerBehind(b, stop); at > 0 {
+		if at = f.seal.nextFrameHeader(b, stop); at > 0 {
 			damage.Reason = fmt.Sprintf("no valid frame is here, but there was a durable one before the frame at %d was written", at)
 		} else if f != l.files.current() && stop != f.end {
 			damage.Reason = fmt.Sprintf("the file ends at %d, and no frame is here", f.end)
 		} else {
 			return stop, last, nil
 		}
-		if err := l.endLost(f, b, damage); err != nil {
+		if err := l.markLostGroups(f, b, damage); err != nil {
 			return 0, 0, err
 		}
 		if err := f.salvage(b, stop, l.replay); err != nil || at == 0 {
@@ -191,25 +191,25 @@ func (l *Log) readLast(f *file, b []byte) error {
 	if err != nil {
 		return err
 	}
-	if f.unread != nil && f.unread.Offset+pageSize > stop {
-		return f.unread // the unreadable page may hold the last records
+	if f.unreadablePage != nil && f.unreadablePage.Offset+pageSize > stop {
+		return f.unreadablePage // the unreadable page may hold the last records
 	}
 	f.end = stop
 	if err := l.checkGroups(); err != nil {
 		return err
 	}
-	if err := l.settle(f, b, last); err != nil {
+	if err := l.syncRecovered(f, b, last); err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
 	l.prepareSpare()
 	return nil
 }
 
-// settle makes sure that all records that Open has read are durable, and that no later Open reads
+// syncRecovered makes sure that all records that Open has read are durable, and that no later Open reads
 // an incomplete frame that this Open has ignored. An empty frame at the end proves that the last
 // sync succeeded. If it is missing, the file system may wrongly believe that the last frame is on
-// disk. So settle writes that frame again.
-func (l *Log) settle(f *file, b []byte, last int64) error {
+// disk. So syncRecovered writes that frame again.
+func (l *Log) syncRecovered(f *file, b []byte, last int64) error {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return err
 	}

@@ -41,8 +41,8 @@ const (
 	needCompaction
 )
 
-// kept returns the number of bytes in the last file that must stay free.
-func (n need) kept(size int64) int64 {
+// reserved returns the number of bytes in the last file that must stay free.
+func (n need) reserved(size int64) int64 {
 	switch n {
 	case needEntries:
 		return size / 2
@@ -77,7 +77,7 @@ func (l *Log) hasRoom(frame int64, n need) bool {
 	f := l.files.current()
 	room := f.size - f.end
 	if len(l.spares.names) == 0 {
-		room -= n.kept(f.size)
+		room -= n.reserved(f.size)
 	}
 	return frame <= room
 }
@@ -90,12 +90,12 @@ func (l *Log) makeRoom(size int, n need) error {
 		return nil
 	}
 	defer l.stats.stop()
-	for steps := l.stepsToEmpty(); !l.hasRoom(frame, n); steps-- {
+	for steps := l.maxRoomSteps(); !l.hasRoom(frame, n); steps-- {
 		l.stats.begin() // count each step as waiting, because the disk may hang here, too
 		f, spares := l.files.current(), len(l.spares.names)
 		switch {
 		case steps == 0:
-			return l.spares.failed(l.dir, errNoGain)
+			return l.spares.setFull(l.dir, errNoGain)
 		case f.end == firstFrame && spares > 0:
 			return l.extend(f, f.end+frame)
 		case spares > 0:
@@ -111,10 +111,10 @@ func (l *Log) makeRoom(size int, n need) error {
 	return nil
 }
 
-// stepsToEmpty returns the largest number of steps in one search for room. On a full disk, the log
+// maxRoomSteps returns the largest number of steps in one search for room. On a full disk, the log
 // copies records from one file to another, which could go on forever. After three steps for each
 // file, copying frees no more room.
-func (l *Log) stepsToEmpty() int { return 3 * (len(l.files.list) + 2) }
+func (l *Log) maxRoomSteps() int { return 3 * (len(l.files.list) + 2) }
 
 var errNoGain = errors.New("the disk is full, and moving records within the log frees no more room")
 
@@ -122,7 +122,7 @@ var errNoGain = errors.New("the disk is full, and moving records within the log 
 // disk is full, it copies the needed records out of the oldest file, and takes that file.
 func (l *Log) findSpare() error {
 	if l.files.oldestHeld() > l.files.list[0].number {
-		if err := l.tidy(0); err != nil {
+		if err := l.addReuseRecords(0); err != nil {
 			return l.fail(err)
 		}
 		if err := l.writeFrame(nil); err != nil {
@@ -138,13 +138,13 @@ func (l *Log) findSpare() error {
 	if emptied, err := l.emptyOldest(); emptied || err != nil {
 		return err
 	}
-	return l.spares.failed(l.dir, err)
+	return l.spares.setFull(l.dir, err)
 }
 
 // extend enlarges a file that has no frames yet, for a frame that does not fit into it.
 func (l *Log) extend(f *file, size int64) error {
 	if err := writeZeros(f.file, f.size, size); err != nil {
-		return l.spares.failed(l.dir, err)
+		return l.spares.setFull(l.dir, err)
 	}
 	f.size = size
 	return nil
@@ -160,15 +160,15 @@ func (e *fullError) Error() string { return fmt.Sprintf("%v: %s: %v", ErrFull, e
 
 func (e *fullError) Unwrap() []error { return []error{ErrFull, e.cause} }
 
-// failed stores the reason why the log cannot grow.
-func (s *spares) failed(dir string, err error) error {
+// setFull stores the reason why the log cannot grow.
+func (s *spares) setFull(dir string, err error) error {
 	full := &fullError{dir: dir, cause: err}
 	s.full.Store(full)
 	return full
 }
 
-// enough clears the error that failed has stored, because the log can grow.
-func (s *spares) enough() {
+// clearFull clears the error that failed has stored, because the log can grow.
+func (s *spares) clearFull() {
 	s.full.Store(nil)
 	s.pause = 0
 }
@@ -191,15 +191,15 @@ func (l *Log) MakeRoom() error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	for steps := l.stepsToEmpty(); len(l.spares.names) < l.wantedSpares(); steps-- {
+	for steps := l.maxRoomSteps(); len(l.spares.names) < l.wantedSpares(); steps-- {
 		if steps == 0 {
-			return l.spares.failed(l.dir, errNoGain)
+			return l.spares.setFull(l.dir, errNoGain)
 		}
 		if err := l.findSpare(); err != nil {
 			return err
 		}
 	}
-	l.spares.enough()
+	l.spares.clearFull()
 	return nil
 }
 
@@ -271,7 +271,7 @@ func (l *Log) openFile(h fileHeader, name string) (*file, error) {
 func (l *Log) retire() error {
 	removed := false
 	for old := l.files.retire(); old != nil; old = l.files.retire() {
-		forget(old.file)
+		dropPageCache(old.file)
 		if err := old.file.Close(); err != nil {
 			return err
 		}
@@ -301,7 +301,7 @@ func (l *Log) wantedSpares() int {
 // prepareSpare makes sure that a spare file is ready before it is needed.
 func (l *Log) prepareSpare() {
 	if len(l.spares.names) >= l.wantedSpares() {
-		l.spares.enough()
+		l.spares.clearFull()
 	} else if l.spares.pause > 0 {
 		l.spares.pause--
 	} else {
@@ -312,7 +312,7 @@ func (l *Log) prepareSpare() {
 		if err := l.spares.take(made); err != nil {
 			l.opts.Logger.Warn("The log cannot prepare a spare file", "dir", l.dir, "error", err)
 			l.spares.pause = pauseAfterFailure
-			_ = l.spares.failed(l.dir, err) // so that Full returns it
+			_ = l.spares.setFull(l.dir, err) // so that Full returns it
 		}
 	default:
 	}

@@ -48,7 +48,7 @@ func (c countingFS) Open(name string, create bool) (File, error) {
 
 func (f countingFile) syncInBackground() error {
 	*f.count++
-	return syncBusy(f.File)
+	return syncOnBusyHost(f.File)
 }
 
 // A sync in the background takes longer, so only writes for several groups use it.

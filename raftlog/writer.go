@@ -14,11 +14,11 @@ type Writer struct {
 	mu      sync.Mutex
 	wake    sync.Cond
 	waiting []submitted
-	// hurry is set if the waiting batches must be written now. If not, a timer sets it soon.
-	hurry  bool
-	later  *time.Timer
-	closed bool
-	done   chan struct{}
+	// writeNow is set if the waiting batches must be written now. If not, a timer sets it soon.
+	writeNow bool
+	later    *time.Timer
+	closed   bool
+	done     chan struct{}
 
 	// confirming is true while a timer runs that will call Log.confirmLast.
 	confirming atomic.Bool
@@ -33,7 +33,7 @@ type submitted struct {
 func NewWriter(log *Log) *Writer {
 	w := &Writer{log: log, done: make(chan struct{})}
 	w.wake.L = &w.mu
-	w.later = time.AfterFunc(patience, w.patienceEnds)
+	w.later = time.AfterFunc(maxSubmitDelay, w.submitDelayEnds)
 	go w.run()
 	return w
 }
@@ -43,13 +43,13 @@ func NewWriter(log *Log) *Writer {
 // be quick, because the next write waits for it. The batch may be used again once done is called.
 func (w *Writer) Submit(b *Batch, done func(error)) { w.submit(b, done, true) }
 
-// patience is how long a batch from SubmitLater waits for other batches.
-const patience = 2 * time.Millisecond
+// maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
+const maxSubmitDelay = 2 * time.Millisecond
 
 // SubmitLater is like Submit, but the batch waits for the next Submit, or at most two milliseconds.
 func (w *Writer) SubmitLater(b *Batch, done func(error)) { w.submit(b, done, false) }
 
-func (w *Writer) submit(b *Batch, done func(error), hurry bool) {
+func (w *Writer) submit(b *Batch, done func(error), writeNow bool) {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
@@ -58,18 +58,18 @@ func (w *Writer) submit(b *Batch, done func(error), hurry bool) {
 	}
 	defer w.mu.Unlock()
 	w.waiting = append(w.waiting, submitted{batch: b, done: done})
-	w.hurry = w.hurry || hurry
-	if w.hurry {
+	w.writeNow = w.writeNow || writeNow
+	if w.writeNow {
 		w.wake.Signal()
 	} else if len(w.waiting) == 1 {
-		w.later.Reset(patience)
+		w.later.Reset(maxSubmitDelay)
 	}
 }
 
-func (w *Writer) patienceEnds() {
+func (w *Writer) submitDelayEnds() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.hurry = len(w.waiting) > 0
+	w.writeNow = len(w.waiting) > 0
 	w.wake.Signal()
 }
 
@@ -129,10 +129,10 @@ func (w *Writer) confirmLater() {
 func (w *Writer) next(spare []submitted) []submitted {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for !w.closed && !w.hurry {
+	for !w.closed && !w.writeNow {
 		w.wake.Wait()
 	}
 	work := w.waiting
-	w.waiting, w.hurry = spare, false
+	w.waiting, w.writeNow = spare, false
 	return work
 }

@@ -8,17 +8,17 @@ import (
 )
 
 type file struct {
-	fs     *FS
-	node   *node
-	name   string
-	life   int
-	closed bool
+	fs         *FS
+	node       *node
+	name       string
+	generation int
+	closed     bool
 }
 
 // use locks the file system for an operation on the file. Call unlock, even after an error.
 func (f *file) use(op string) (unlock func(), err error) {
 	f.fs.mu.Lock()
-	if f.closed || f.life != f.fs.life {
+	if f.closed || f.generation != f.fs.generation {
 		err = f.error(op, fs.ErrClosed)
 	}
 	return f.fs.mu.Unlock, err

@@ -37,11 +37,11 @@ type FS struct {
 	names map[string]*node
 	// durable holds the files that are left after a power failure, by name. changes holds the
 	// changes of names that may be lost.
-	durable map[string]*node
-	changes []change
-	locks   map[string]*lock
-	life    int  // counts calls of PowerFailure and Kill, which close all open files
-	off     bool // Fault has returned ErrPower
+	durable    map[string]*node
+	changes    []change
+	locks      map[string]*lock
+	generation int  // counts calls of PowerFailure and Kill, which close all open files
+	off        bool // Fault has returned ErrPower
 }
 
 // ErrPower is the error that Fault returns to switch the machine off.
@@ -122,7 +122,7 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	left := func() bool { return rng != nil && rng.Float64() < survives }
-	s.life, s.off = s.life+1, false
+	s.generation, s.off = s.generation+1, false
 	clear(s.locks)
 	for _, c := range s.changes {
 		if left() {
@@ -151,7 +151,7 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 func (s *FS) Kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.life++
+	s.generation++
 	clear(s.locks)
 }
 
@@ -258,7 +258,7 @@ func (s *FS) Open(name string, create bool) (raftlog.File, error) {
 			return nil, err
 		}
 	}
-	return &file{fs: s, node: n, name: name, life: s.life}, nil
+	return &file{fs: s, node: n, name: name, generation: s.generation}, nil
 }
 
 // Rename implements raftlog.FS.
