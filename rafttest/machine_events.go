@@ -17,13 +17,13 @@ func (r *machineRun) performEvent(e machineEvent) {
 	case eventPower:
 		h.powerIn = int(e.other)
 	case eventStall:
-		h.stalled = r.now + e.length
+		h.stalledUntil = r.now + e.length
 	case eventSlow:
-		h.slow = r.now + e.length
+		h.slowUntil = r.now + e.length
 	case eventLag:
-		h.lag = r.now + e.length
+		h.lagUntil = r.now + e.length
 	case eventFull:
-		h.fs.Capacity, h.full = 1, r.now+e.length
+		h.fs.Capacity, h.fullUntil = 1, r.now+e.length
 	case eventFill:
 		if err := h.sim.Fill(e.length); err != nil && !h.off {
 			r.fail(Recovers, "the log of host %d: %v", h.id, err)
@@ -69,7 +69,7 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 
 func (r *machineRun) ask(m *machineMember, e machineEvent) {
 	g := m.group
-	c := &machineClient{member: m, what: e.what, since: g.truth.highest, giveUp: r.now + patient}
+	c := &machineClient{member: m, what: e.what, knownIndex: g.truth.highest, giveUp: r.now + noTimeout}
 	address := fmt.Sprintf("host-%d:%d", e.other, r.now)
 	switch e.what {
 	case eventDo:

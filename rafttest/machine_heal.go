@@ -13,7 +13,7 @@ const healSteps = 6000
 func (r *machineRun) heal() {
 	clear(r.cut)
 	for _, h := range r.hosts {
-		h.stalled, h.slow, h.lag, h.full, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1
+		h.stalledUntil, h.slowUntil, h.lagUntil, h.fullUntil, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1
 		for _, m := range h.members {
 			m.startAt = 0
 		}
@@ -29,7 +29,7 @@ func (r *machineRun) heal() {
 	}
 	r.waitUntil(r.atRest, "serve a client on each member after all faults")
 	if r.plan.rests {
-		r.succeed()
+		r.checkResting()
 	}
 	for _, g := range r.groups {
 		if r.failure == nil {
@@ -41,17 +41,17 @@ func (r *machineRun) heal() {
 // serve sends a member a command that is not in the plan.
 func (r *machineRun) serve(m *machineMember) {
 	r.served++
-	r.performEvent(machineEvent{what: eventDo, group: m.group.slot, member: m.host.id, other: lastCommand + r.served, length: patient})
+	r.performEvent(machineEvent{what: eventDo, group: m.group.slot, member: m.host.id, other: lastCommand + r.served, length: noTimeout})
 }
 
 // Commands that are not in the plan have numbers above lastCommand.
 const lastCommand = 1000
 
-// succeed tests groups that rest, which means that they are idle and send no heartbeats. It wakes
-// the groups one by one, and waits until they rest again. Then it stops the host of a leader. The
-// other hosts must notice this, elect new leaders, and rest. Then one of these hosts restarts, and
-// the groups must rest again. At the end, the stopped host starts again, and must catch up.
-func (r *machineRun) succeed() {
+// checkResting tests groups that rest, which means that they are idle and send no heartbeats. It
+// wakes the groups one by one, and waits until they rest again. Then it stops the host of a leader.
+// The other hosts must notice this, elect new leaders, and rest. Then one of these hosts restarts,
+// and the groups must rest again. At the end, the stopped host starts again, and must catch up.
+func (r *machineRun) checkResting() {
 	groups := r.running()
 	each := func(are func(replicasim.View) bool) func() bool {
 		return func() bool {
@@ -82,7 +82,7 @@ func (r *machineRun) succeed() {
 		voters := g.newest().Voters
 		return len(voters) < 3 && slices.Contains(voters, silent)
 	})
-	r.crash(r.host(silent), false, patient)
+	r.crash(r.host(silent), false, noTimeout)
 	r.waitUntil(each(func(v replicasim.View) bool { return v.Lead != 0 && v.Lead != silent }), "replace a leader whose host is down")
 	r.waitUntil(resting, "rest without a host that is down")
 	if r.failure == nil {

@@ -27,12 +27,12 @@ type machineHost struct {
 	// power does not fail. off: the power has failed.
 	powerIn int
 	off     bool
-	// The steps at which these faults end.
-	stalled, slow, lag, full int
-	told                     int // the last tick passed to the host
-	// writing is the step at which the current write began, and written the step at which it ends.
-	// Without a write, written is 0.
-	writing, written int
+	// The steps at which the faults eventStall, eventSlow, eventLag and eventFull end on this host.
+	stalledUntil, slowUntil, lagUntil, fullUntil int
+	lastTick                                     int // the last tick passed to the host
+	// The steps at which the current write to the log began and ends. If there is no such write,
+	// writeEnds is 0.
+	writeBegan, writeEnds int
 	// active: the host has work to do.
 	active bool
 }
@@ -71,7 +71,7 @@ func (h *machineHost) over() bool {
 
 func (r *machineRun) start(h *machineHost) {
 	h.lives++
-	h.off, h.active, h.told, h.written = false, true, r.ticks(h), 0
+	h.off, h.active, h.lastTick, h.writeEnds = false, true, r.ticks(h), 0
 	priorities := map[uint64]int{}
 	if r.plan.seed%4 == 0 {
 		priorities[2] = 1
@@ -144,9 +144,9 @@ func (r *machineRun) ticks(h *machineHost) int {
 // work performs one step of a running host: it passes ticks, messages and finished writes to the
 // host and its members, and sends their messages.
 func (r *machineRun) work(h *machineHost) {
-	if ticks := r.ticks(h); ticks > h.told {
+	if ticks := r.ticks(h); ticks > h.lastTick {
 		h.sim.Tick()
-		h.told, h.active = ticks, true
+		h.lastTick, h.active = ticks, true
 	}
 	err := errors.Join(r.deliver(h), r.write(h))
 	for _, m := range h.members {
@@ -179,20 +179,20 @@ func (r *machineRun) work(h *machineHost) {
 
 // write begins a write to the log if data are waiting, and ends a write whose time is over.
 func (r *machineRun) write(h *machineHost) error {
-	if h.written == 0 && h.sim.BeginWrite() {
-		h.writing, h.written = r.now, r.now+r.delay(h, 0)
+	if h.writeEnds == 0 && h.sim.BeginWrite() {
+		h.writeBegan, h.writeEnds = r.now, r.now+r.delay(h, 0)
 	}
-	if h.written == 0 || r.now < h.written {
+	if h.writeEnds == 0 || r.now < h.writeEnds {
 		return nil
 	}
-	h.written, h.active = 0, true
-	return h.sim.EndWrite(time.Duration(r.now-h.writing) * stepLength)
+	h.writeEnds, h.active = 0, true
+	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
 }
 
 // delay returns how many steps the disk of a host takes for a kind of work.
 func (r *machineRun) delay(h *machineHost, of uint64) int {
 	noise := int(r.plan.noise(uint64(r.now), h.id, of) % 1000)
-	if r.now < h.slow {
+	if r.now < h.slowUntil {
 		return noise % 100
 	}
 	return noise % 4
@@ -241,7 +241,7 @@ func (r *machineRun) send(h *machineHost, frames []replicasim.Frames) {
 		}
 		lane := &to.lanesFrom(h.id)[f.Lane]
 		due := r.now + 1 + int(r.plan.noise(uint64(r.now), h.id, f.To)%3)
-		if r.now < h.lag {
+		if r.now < h.lagUntil {
 			due += int(r.plan.noise(uint64(r.now), h.id, f.To, 1) % 100)
 		}
 		if n := len(*lane); n > 0 {

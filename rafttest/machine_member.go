@@ -157,7 +157,7 @@ func (r *machineRun) jobDelay(m *machineMember, kind replicasim.Kind) int {
 	switch {
 	case kind == replicasim.Tidy:
 		return noise % 40
-	case r.now < m.host.slow:
+	case r.now < m.host.slowUntil:
 		return noise % 100
 	case noise > 20:
 		return 0

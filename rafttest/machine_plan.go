@@ -142,7 +142,7 @@ func (w *planWriter) write(n uint64) {
 	case eventDo:
 		e.other = n + 1
 		if rng.IntN(8) > 0 {
-			e.length = patient
+			e.length = noTimeout
 		}
 	case eventPower:
 		e.other = rng.Uint64N(12)
@@ -211,8 +211,8 @@ func (p *machinePlan) foundersOf(group uint64) (hosts []uint64) {
 	return hosts
 }
 
-// patient is the waiting time, in steps, of a client that does not give up.
-const patient = 1_000_000
+// noTimeout is the waiting time, in steps, of a client that does not give up.
+const noTimeout = 1_000_000
 
 // text formats the plan for parsePlan. Each eventDo is followed by its command as a comment, which
 // the function command formats.

@@ -89,15 +89,15 @@ func (r *machineRun) fail(rule Rule, format string, args ...any) {
 func (r *machineRun) step() {
 	r.now++
 	for _, g := range r.groups {
-		g.truth.before = append(g.truth.before, g.truth.highest)
+		g.truth.highestByStep = append(g.truth.highestByStep, g.truth.highest)
 	}
 	first := int(r.plan.noise(uint64(r.now)) % uint64(len(r.hosts)))
 	for i := range r.hosts {
 		h := r.hosts[(first+i)%len(r.hosts)]
-		if r.now >= h.full {
+		if r.now >= h.fullUntil {
 			h.fs.Capacity = 0
 		}
-		if r.now < h.stalled || r.failure != nil || h.over() {
+		if r.now < h.stalledUntil || r.failure != nil || h.over() {
 			continue
 		}
 		if h.sim == nil && r.now >= h.startAt {

@@ -20,14 +20,14 @@ type machineTruth struct {
 	model   replicasim.Copy
 	places  map[replicasim.Tag]uint64
 	clients []*machineClient
-	// highest is the highest index whose effect a client knows. before holds the value of
-	// highest at the beginning of each step.
-	highest uint64
-	before  []uint64
-	// reader is another copy of the machine, which shows earlier states. read is the last log index
-	// that this copy has executed.
-	reader replicasim.Copy
-	read   uint64
+	// highest is the highest log index that any client has seen as applied, in the answer to a
+	// command or a read. highestByStep holds its value at the beginning of each step.
+	highest       uint64
+	highestByStep []uint64
+	// reader is a second copy of the machine, which stateAt uses to compute earlier states. It has
+	// executed the log up to readerIndex.
+	reader      replicasim.Copy
+	readerIndex uint64
 }
 
 type trueEntry struct {
@@ -42,11 +42,12 @@ type machineClient struct {
 	what    string
 	command any
 	call    replicasim.Call
-	// since is the highest index whose effect any client knew when this request was sent.
-	since  uint64
-	giveUp int
-	over   bool
-	err    error
+	// knownIndex is the highest log index that any client had seen as applied when this request was
+	// sent.
+	knownIndex uint64
+	giveUp     int
+	over       bool
+	err        error
 }
 
 func (c *machineClient) describe() string {
@@ -76,11 +77,11 @@ func (t *machineTruth) close() {
 
 // highestAt returns the highest index whose effect a client knew at the beginning of a step.
 func (t *machineTruth) highestAt(step int) uint64 {
-	i := len(t.before) - 1 - (t.r.now - step) // count from the end, because the group may have begun later than the run
+	i := len(t.highestByStep) - 1 - (t.r.now - step) // count from the end, because the group may have begun later than the run
 	if i < 0 {
 		return 0
 	}
-	return t.before[i]
+	return t.highestByStep[i]
 }
 
 // observe checks the entries that a member has applied, and its answers.
@@ -170,7 +171,7 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 		return // checkEnd checks errors
 	}
 	if c.what == eventRead {
-		t.checkRead(c.member, c.since, "a read")
+		t.checkRead(c.member, c.knownIndex, "a read")
 		return
 	}
 	index := t.place(c)
@@ -178,8 +179,8 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 	case index == 0:
 		t.r.fail(AppliedOnce, "%s on %v was answered with %s, but no member has applied it", c.describe(), c.member, show(result))
 		return
-	case index <= c.since:
-		t.r.fail(Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.since)
+	case index <= c.knownIndex:
+		t.r.fail(Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.knownIndex)
 	}
 	if known := t.entries[index-1]; c.what == eventDo && !reflect.DeepEqual(result, known.Result) {
 		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the machine answers %s",
@@ -188,12 +189,12 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 	t.highest = max(t.highest, index)
 }
 
-// checkRead checks a read on a member. The parameter since is the lowest index that the member must
-// have applied. The read must show the same state as a single copy of the machine.
-func (t *machineTruth) checkRead(m *machineMember, since uint64, what string) {
+// checkRead checks a read on a member. The member must have applied the log at least up to
+// minIndex. The read must show the same state as a single copy of the machine.
+func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string) {
 	at := m.sim.Applied()
-	if at < since {
-		t.r.fail(Linearizability, "%s on %v sees the log up to %d, although a client already knew the effect of the entry at %d", what, m, at, since)
+	if at < minIndex {
+		t.r.fail(Linearizability, "%s on %v sees the log up to %d, although a client already knew the effect of the entry at %d", what, m, at, minIndex)
 		return
 	}
 	if what == "a read" {
@@ -215,7 +216,7 @@ func (t *machineTruth) checkRead(m *machineMember, since uint64, what string) {
 // stateAt returns the state of a single copy of the machine that has applied the log up to the
 // given index.
 func (t *machineTruth) stateAt(index uint64) (any, error) {
-	if t.reader == nil || t.read > index {
+	if t.reader == nil || t.readerIndex > index {
 		if t.reader != nil {
 			t.reader.Close()
 		}
@@ -223,10 +224,10 @@ func (t *machineTruth) stateAt(index uint64) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		t.reader, t.read = copies[0], 0
+		t.reader, t.readerIndex = copies[0], 0
 	}
-	for ; t.read < index; t.read++ {
-		if e := &t.entries[t.read]; e.IsCommand {
+	for ; t.readerIndex < index; t.readerIndex++ {
+		if e := &t.entries[t.readerIndex]; e.IsCommand {
 			t.r.apply(t.reader, e.Command)
 		}
 	}

@@ -16,8 +16,8 @@ type batch struct {
 	parallel int
 	// limit is the time after which no more runs begin. 0 means no limit.
 	limit time.Duration
-	// failures is the number of failing runs after which the batch ends.
-	failures int
+	// maxFailures is the number of failing runs after which the batch ends.
+	maxFailures int
 	// simulate does the run with this seed. nil means a simulation as spec describes it.
 	simulate func(seed uint64, pulse *rafttest.Pulse) (outcome, error)
 	// watch is called at regular intervals with the progress and the time since the start.
@@ -127,7 +127,7 @@ func (b *batch) work(d *dealer, results chan<- outcome, gone context.Context) {
 			return
 		}
 		o, err := b.dog.during(seed, simulate)
-		if o.err = err; err != nil || (b.failures == 1 && o.Violation != nil) {
+		if o.err = err; err != nil || (b.maxFailures == 1 && o.Violation != nil) {
 			d.close() // so that no worker begins another seed
 		}
 		select {
@@ -147,7 +147,7 @@ func (b *batch) collect(ctx context.Context, begin time.Time, d *dealer, results
 		timeUp = time.After(b.limit)
 	}
 	stopped := ctx.Done()
-	l := &ledger{next: b.seeds.first, failures: b.failures, early: map[uint64]outcome{}, sum: newReport()}
+	l := &ledger{next: b.seeds.first, maxFailures: b.maxFailures, early: map[uint64]outcome{}, sum: newReport()}
 	for {
 		select {
 		case o, ok := <-results:
@@ -193,17 +193,17 @@ type ledger struct {
 	// next is the lowest seed not counted yet. early holds the outcomes of higher seeds.
 	next  uint64
 	early map[uint64]outcome
-	// failures is how many failing seeds end the batch. failed is how many seeds have failed so
-	// far, even if the report does not cover them yet.
-	failures, failed int
-	sum              *runReport
+	// failed counts all failing seeds so far, even if the report does not cover them yet. The batch
+	// ends after maxFailures failing seeds.
+	maxFailures, failed int
+	sum                 *runReport
 	// ended counts all seeds that have ended, even if the report does not cover them yet.
 	ended progressCount
 }
 
 type progressCount struct{ seeds, events uint64 }
 
-func (l *ledger) full() bool { return len(l.sum.Failures) == l.failures }
+func (l *ledger) full() bool { return len(l.sum.Failures) == l.maxFailures }
 
 // add records the outcome of a seed. It reports whether enough seeds have failed to end the batch.
 func (l *ledger) add(o outcome) (enough bool) {
@@ -216,7 +216,7 @@ func (l *ledger) add(o outcome) (enough bool) {
 	for o, ok := l.early[l.next]; ok && !l.full(); o, ok = l.early[l.next] {
 		l.count(o)
 	}
-	return l.failed >= l.failures
+	return l.failed >= l.maxFailures
 }
 
 func (l *ledger) count(o outcome) {

@@ -59,8 +59,8 @@ func (k *kill) noticed() bool { return k != nil && k.By != "" }
 
 const (
 	simulatorPackage = "./cmd/raftsim"
-	// patience is how long a simulator may still run after it was interrupted.
-	patience = 30 * time.Second
+	// interruptTimeout is how long a simulator may still run after it was interrupted.
+	interruptTimeout = 30 * time.Second
 )
 
 // killAll tests the chosen broken copies of the library one by one.
@@ -288,7 +288,7 @@ func (f *mutantFlags) inProcess(ctx context.Context, binary string, args []strin
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = patience
+	cmd.WaitDelay = interruptTimeout
 	err := cmd.Run()
 	var exit *exec.ExitError
 	switch {

@@ -117,9 +117,8 @@ func (r *runReport) writeText(w io.Writer) error {
 	return out.Flush()
 }
 
-// The method what describes the broken rule, and the method where lists the files that show the
-// run.
-func (f *failure) what() string {
+// describe formats the broken rule and, for a run that hangs, its stack.
+func (f *failure) describe() string {
 	text := fmt.Sprintf("BROKEN in seed %d: %s\n  %s\n", f.Seed, f.Rule, strings.ReplaceAll(f.Detail, "\n", "\n  "))
 	for _, call := range f.Stack {
 		text += "    " + call + "\n"
@@ -127,7 +126,7 @@ func (f *failure) what() string {
 	return text
 }
 
-func (f *failure) where(flags string) string {
+func (f *failure) describeFiles(flags string) string {
 	var b strings.Builder
 	if f.Shrunk > 0 {
 		fmt.Fprintf(&b, "  %s, shrunk to %d:\n", plural(f.Actions, "action"), f.Shrunk)

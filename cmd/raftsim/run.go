@@ -53,7 +53,7 @@ func parseRun(args []string, std streams) (*runFlags, error) {
 	set.Var(&f.seeds, "seeds", "")
 	durationVar(set, &f.limit, "for", 0)
 	countVar(set, &f.parallel, "parallel", runtime.GOMAXPROCS(0))
-	countVar(set, &f.failures, "failures", 1)
+	countVar(set, &f.maxFailures, "failures", 1)
 	durationVar(set, &f.shrink, "shrink", time.Minute)
 	set.StringVar(&f.out, "out", defaultOut, "")
 	set.BoolVar(&f.json, "json", false, "")
@@ -76,7 +76,7 @@ func parseRun(args []string, std streams) (*runFlags, error) {
 		return nil, errors.New("-for must be positive, as in -for 60s")
 	case f.parallel < 1:
 		return nil, errors.New("-parallel must be at least 1")
-	case f.failures < 1:
+	case f.maxFailures < 1:
 		return nil, errors.New("-failures must be at least 1")
 	case given["seed"]:
 		f.seeds = seedRange{first: seed, last: seed}
@@ -111,7 +111,7 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 	for i := range report.Failures {
 		broken := &report.Failures[i]
 		if !f.json {
-			std.sayf("%s", broken.what()) // print this first, because f.show takes long
+			std.sayf("%s", broken.describe()) // print this first, because f.show takes long
 		}
 		// A run that hangs still takes time and memory, so nothing more is simulated after it.
 		if !report.stuck {
@@ -120,7 +120,7 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 			}
 		}
 		if !f.json {
-			std.sayf("%s", broken.where(report.flags))
+			std.sayf("%s", broken.describeFiles(report.flags))
 		}
 	}
 	if f.json {

@@ -72,7 +72,7 @@ func TestRunReportsLowestFailingSeeds(t *testing.T) {
 			fake := failingIn(map[uint64]bool{5: true, 6: true, 40: true})
 			overtaken := make(chan struct{})
 			b := &batch{
-				seeds: seedRange{first: 1, last: 50}, parallel: 4, failures: tt.failures,
+				seeds: seedRange{first: 1, last: 50}, parallel: 4, maxFailures: tt.failures,
 				simulate: func(seed uint64, p *rafttest.Pulse) (outcome, error) {
 					switch seed {
 					case 5:
@@ -101,7 +101,7 @@ func TestRunFailureDoesNotWaitForHigherSeeds(t *testing.T) {
 	hangs := make(chan struct{})
 	defer close(hangs)
 	b := &batch{
-		seeds: seedRange{first: 1, last: 2}, parallel: 2, failures: 1,
+		seeds: seedRange{first: 1, last: 2}, parallel: 2, maxFailures: 1,
 		simulate: func(seed uint64, p *rafttest.Pulse) (outcome, error) {
 			if seed == 2 {
 				<-hangs
@@ -117,7 +117,7 @@ func TestRunFailureDoesNotWaitForHigherSeeds(t *testing.T) {
 
 func TestRunEndsAtTimeLimit(t *testing.T) {
 	b := &batch{
-		seeds: seedRange{first: 1, last: open}, parallel: 2, failures: 1, limit: 50 * time.Millisecond,
+		seeds: seedRange{first: 1, last: open}, parallel: 2, maxFailures: 1, limit: 50 * time.Millisecond,
 		simulate: failingIn(nil),
 	}
 	sum, err := b.run(t.Context())
@@ -129,7 +129,7 @@ func TestRunEndsAtTimeLimit(t *testing.T) {
 func TestRunEndsWithContext(t *testing.T) {
 	ctx, cancel := context.WithCancel(t.Context())
 	b := &batch{
-		seeds: seedRange{first: 1, last: 1 << 40}, parallel: 2, failures: 1,
+		seeds: seedRange{first: 1, last: 1 << 40}, parallel: 2, maxFailures: 1,
 		simulate: func(seed uint64, p *rafttest.Pulse) (outcome, error) {
 			if seed == 10 {
 				cancel()
@@ -146,7 +146,7 @@ func TestRunEndsWithContext(t *testing.T) {
 func TestRunEndsWithError(t *testing.T) {
 	wrong := errors.New("wrong options")
 	b := &batch{
-		seeds: seedRange{first: 1, last: 1 << 40}, parallel: 2, failures: 1,
+		seeds: seedRange{first: 1, last: 1 << 40}, parallel: 2, maxFailures: 1,
 		simulate: func(uint64, *rafttest.Pulse) (outcome, error) { return outcome{}, wrong },
 	}
 	_, err := b.run(t.Context())
@@ -154,7 +154,7 @@ func TestRunEndsWithError(t *testing.T) {
 }
 
 func TestRunNamesUnfinishedSeeds(t *testing.T) {
-	l := &ledger{next: 1, failures: 1, early: map[uint64]outcome{}, sum: newReport()}
+	l := &ledger{next: 1, maxFailures: 1, early: map[uint64]outcome{}, sum: newReport()}
 	fake := failingIn(map[uint64]bool{6: true})
 	for _, seed := range []uint64{1, 3, 6, 4} {
 		o, err := fake(seed, nil)

@@ -37,8 +37,8 @@ var (
 )
 
 // parseSource parses flags and an argument, and returns the run that the argument names. Without an
-// argument, it returns the parameter standard, or an error if that is nil.
-func parseSource(set *flag.FlagSet, args []string, standard *source) (*source, error) {
+// argument, it returns fallback. If fallback is nil, the argument is required.
+func parseSource(set *flag.FlagSet, args []string, fallback *source) (*source, error) {
 	var simulated spec
 	simulated.register(set)
 	rest, err := parseMixed(set, args)
@@ -49,8 +49,8 @@ func parseSource(set *flag.FlagSet, args []string, standard *source) (*source, e
 	switch {
 	case len(rest) == 0 && given != "":
 		return nil, fmt.Errorf("%s applies only to a seed: give one; see raftsim %s -h", given, set.Name())
-	case len(rest) == 0 && standard != nil:
-		return standard, nil
+	case len(rest) == 0 && fallback != nil:
+		return fallback, nil
 	case len(rest) != 1:
 		return nil, fmt.Errorf("want one seed or file, not %d; see raftsim %s -h", len(rest), set.Name())
 	}

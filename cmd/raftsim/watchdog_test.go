@@ -47,7 +47,7 @@ func TestWatchdogReportsHangingSeed(t *testing.T) {
 					return 0
 				}
 				b := &batch{
-					seeds: seedRange{first: 1, last: 5}, parallel: 2, failures: 1, limit: tt.limit, dog: dog,
+					seeds: seedRange{first: 1, last: 5}, parallel: 2, maxFailures: 1, limit: tt.limit, dog: dog,
 					simulate: hangingIn(3, hangs),
 				}
 				sum, err := b.run(t.Context())
@@ -69,7 +69,7 @@ func TestWatchdogIgnoresSlowSeed(t *testing.T) {
 		dog := newWatchdog()
 		dog.heap = func() uint64 { return uint64(time.Now().Unix()) << 32 }
 		b := &batch{
-			spec: spec{duration: time.Second}, seeds: seedRange{first: 1, last: 1}, parallel: 1, failures: 1, dog: dog,
+			spec: spec{duration: time.Second}, seeds: seedRange{first: 1, last: 1}, parallel: 1, maxFailures: 1, dog: dog,
 		}
 		b.simulate = func(seed uint64, p *rafttest.Pulse) (outcome, error) {
 			var o outcome

@@ -29,12 +29,10 @@ type record struct {
 	input    Input
 	settings settings
 
-	// For answers of the storage. asked holds the arguments of the call, and number the returned
-	// index or term. Records of results use number, too: for a digest, or for the id that ReadIndex
-	// returned.
-	asked     [3]uint64
+	// For reads of the storage: the arguments and the results of the method.
+	args      [3]uint64
 	err       error
-	number    uint64
+	number    uint64 // an index or a term; in the record of a call's result, a digest or a read id
 	hardState *raftpb.HardState
 	confState *raftpb.ConfState
 	entries   []*raftpb.Entry
@@ -244,7 +242,7 @@ func (f *fields) answer(rec *record) {
 		return
 	}
 	for i := range n {
-		rec.asked[i] = f.uint()
+		rec.args[i] = f.uint()
 	}
 	if outcome := f.uint(); outcome != 0 {
 		rec.err = &storedError{kinds: outcome >> 1, text: string(f.bytes())}

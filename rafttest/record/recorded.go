@@ -20,7 +20,7 @@ func (r recorded) answer(kind Kind, args ...uint64) *record {
 		return &record{err: errNotRecorded}
 	}
 	asked := record{kind: kind}
-	copy(asked.asked[:], args)
+	copy(asked.args[:], args)
 	return r.p.answer(&asked)
 }
 
@@ -42,7 +42,7 @@ func (p *player) answer(asked *record) *record {
 		panic(detour{err})
 	}
 	for i, rec := range p.rest {
-		if rec.kind == asked.kind && rec.asked == asked.asked && rec.bound == asked.bound {
+		if rec.kind == asked.kind && rec.args == asked.args && rec.bound == asked.bound {
 			if asked.kind == recDraw {
 				p.rest = slices.Delete(p.rest, i, i+1)
 			}
@@ -64,7 +64,7 @@ func (p *player) next(asked *record) (*record, error) {
 		return nil, errPanicked
 	case rec.kind.isInput() || rec.kind.isResult():
 		return nil, p.differs("the member asks for %s; when it was recorded, it did not", asked.question())
-	case rec.kind != asked.kind || rec.asked != asked.asked || rec.bound != asked.bound:
+	case rec.kind != asked.kind || rec.args != asked.args || rec.bound != asked.bound:
 		return nil, p.differs("the member asks for %s; when it was recorded, it asked for %s", asked.question(), rec.question())
 	}
 	p.ahead = nil
@@ -80,7 +80,7 @@ var questionNames = map[Kind]string{
 // question describes the question that the record answers, for error texts.
 func (rec *record) question() string {
 	var args []string
-	for _, v := range rec.asked[:numArgs[rec.kind]] {
+	for _, v := range rec.args[:numArgs[rec.kind]] {
 		args = append(args, fmt.Sprint(v))
 	}
 	if rec.kind == recDraw {

@@ -42,7 +42,7 @@ func newRecorder(w io.Writer, digests bool) *recorder {
 
 // begin begins the record of a call. The caller adds the arguments.
 func (r *recorder) begin(kind Kind) {
-	r.settle()
+	r.flushTicks()
 	r.calling = true
 	r.buf = append(r.buf, byte(kind))
 }
@@ -50,14 +50,14 @@ func (r *recorder) begin(kind Kind) {
 // tick records a call of Tick. Successive ticks share a record.
 func (r *recorder) tick() {
 	if r.ticks == maxRun {
-		r.settle()
+		r.flushTicks()
 	}
 	r.calling = true
 	r.ticks++
 }
 
-// settle adds the pending ticks to buf. It is called before anything else is added.
-func (r *recorder) settle() {
+// flushTicks adds the pending ticks to buf. It is called before anything else is added.
+func (r *recorder) flushTicks() {
 	if r.ticks > 0 {
 		r.buf = binary.AppendUvarint(append(r.buf, byte(KindTick)), r.ticks)
 		r.ticks = 0
@@ -117,7 +117,7 @@ func (r *recorder) answer(kind Kind, args ...uint64) bool {
 	if !r.calling {
 		return false
 	}
-	r.settle()
+	r.flushTicks()
 	if len(r.buf) > keepBuffer {
 		r.flush() // one call may read a lot
 	}
@@ -161,7 +161,7 @@ func (r *recorder) returned(s *Step) {
 // defers end.
 func (r *recorder) end() {
 	if r.calling {
-		r.settle()
+		r.flushTicks()
 		r.calling, r.urgent = false, true
 		r.buf = append(r.buf, byte(recPanic))
 	}
@@ -172,7 +172,7 @@ func (r *recorder) end() {
 
 // flush writes the contents of buf as a block.
 func (r *recorder) flush() {
-	r.settle()
+	r.flushTicks()
 	r.urgent = false
 	block := r.buf[blockRoom:]
 	if len(block) > maxBlock {

@@ -96,7 +96,7 @@ func TestTraceContinuesAfterDifference(t *testing.T) {
 func TestTraceDifferenceInSameVersionIsViolation(t *testing.T) {
 	tr := &tracer{trace: &trace.Trace{}, version: "v1.2.3"}
 	diff := &DifferenceError{Step: Step{Number: 3}, Detail: "it differs"}
-	tr.parts(diff, "v1.2.3")
+	tr.addDifference(diff, "v1.2.3")
 	require.NotNil(t, tr.trace.Violation)
 	require.Equal(t, "replay is the same as the recording", tr.trace.Violation.Rule)
 	for _, unknown := range []string{"", "(devel)", "v1.2.3+dirty"} {

@@ -37,20 +37,20 @@ func traceWith(r io.Reader, version string) (*trace.Trace, error) {
 	t := &tracer{trace: &trace.Trace{}, members: map[uint64]bool{}, version: version}
 	p := &player{in: newReader(r), visit: t.visit}
 	p.read = func(ents []*raftpb.Entry) { t.log.reads = append(t.log.reads, ents...) }
-	p.onDifference = func(diff *DifferenceError) { t.parts(diff, p.result.Library) }
+	p.onDifference = func(diff *DifferenceError) { t.addDifference(diff, p.result.Library) }
 	res, err := p.run()
 	t.finish(res, err)
 	return t.trace, err
 }
 
-// parts adds the first difference from the recording to the trace.
-func (t *tracer) parts(diff *DifferenceError, recordedBy string) {
-	t.parted = true
+// addDifference adds the first difference from the recording to the trace.
+func (t *tracer) addDifference(diff *DifferenceError, recordedBy string) {
+	t.differed = true
 	if sameVersion(recordedBy, t.version) {
 		t.violation("replay is the same as the recording", diff.Error())
 		return
 	}
-	t.other = true
+	t.otherVersion = true
 	t.add(trace.Event{Kind: kindOtherwise, Member: t.id, Text: fmt.Sprintf(
 		"this version of the library behaves differently (recorded by %s, replayed by %s): %v",
 		describeVersion(recordedBy), describeVersion(t.version), diff)})
@@ -79,10 +79,9 @@ type tracer struct {
 	// last is the last step's state without the log, and configVersion the version of its Config.
 	last          trace.State
 	configVersion uint64
-	// version is the version of this library. parted: there was a difference from the recording.
-	// other: the recording may be from another version.
-	version       string
-	parted, other bool
+	version       string // the version of this library
+	differed      bool   // the replay has differed from the recording
+	otherVersion  bool   // another version of the library may have made the recording
 	// end says why the trace ends before the end of the recording.
 	end string
 }
@@ -132,7 +131,7 @@ func (t *tracer) visit(s Step) {
 	}
 	t.add(e)
 	switch {
-	case s.Panic != "" && t.parted:
+	case s.Panic != "" && t.differed:
 		t.end = "after the difference, a recorded input caused a panic: " + s.Panic
 	case s.Panic != "":
 		t.violation("no panic", s.Panic)
@@ -234,7 +233,7 @@ func (t *tracer) finish(res Result, err error) {
 	if t.id != raft.None {
 		t.trace.Title = fmt.Sprintf("recording of member %d", t.id)
 	}
-	if t.other {
+	if t.otherVersion {
 		t.trace.Title += ", replayed by another build"
 	}
 	t.trace.Members = slices.Sorted(maps.Keys(t.members))

@@ -192,14 +192,14 @@ func (e *env) stabilize(a *args) error {
 	return e.settle(ms, quiet)
 }
 
-// restless is the number of rounds after which settle gives up. The members then seem to cause new
+// maxRounds is the number of rounds after which settle gives up. The members then seem to cause new
 // work for each other forever.
-const restless = 1000
+const maxRounds = 1000
 
 func (e *env) settle(ms []*member, quiet bool) error {
 	e.quiet = quiet
 	defer func() { e.quiet = false }()
-	for range restless {
+	for range maxRounds {
 		moved := false
 		for _, m := range ms {
 			for {

@@ -14,8 +14,8 @@ type seen struct {
 	status raft.BasicStatus
 	// lastTerm is the term of the last entry, if this member leads.
 	lastTerm uint64
-	// handed is the index of the last entry that a Ready has returned to be applied.
-	handed uint64
+	// applyingIndex is the index of the last entry that a Ready has returned to be applied.
+	applyingIndex uint64
 	// matches is the Match of each member in this leader's view, by id.
 	matches []match
 	looks   uint64
@@ -37,7 +37,7 @@ type Ack struct {
 // restarted resets what the checks remember of a member when it starts.
 func (s *seen) restarted(rn *raft.RawNode, hard *raftpb.HardState) {
 	*s = seen{status: rn.BasicStatus(), hard: hard}
-	s.handed = s.status.Applied
+	s.applyingIndex = s.status.Applied
 	s.status.Commit = s.status.Applied
 }
 
@@ -256,7 +256,7 @@ func (c *Cluster) checkFollows(m *Member, msg *raftpb.Message, err error) {
 			s.RaftState, s.Lead)
 	}
 	if c.timed && err == nil && s.Lead == msg.From && s.Term == msg.Term {
-		m.timing.followed = m.ticks
+		m.timing.leaderHeardAt = m.ticks
 		c.noteEpoch(m, msg)
 	}
 }

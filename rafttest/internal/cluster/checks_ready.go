@@ -22,18 +22,18 @@ func (c *Cluster) checkReady(m *Member, rd *raft.Ready) {
 		m.seen.hard = rd.HardState
 	}
 	if rd.Snapshot != nil {
-		m.seen.handed = rd.Snapshot.GetMetadata().GetIndex()
+		m.seen.applyingIndex = rd.Snapshot.GetMetadata().GetIndex()
 	}
 	c.checkApplyLimit(m, rd.CommittedEntries)
 	for _, e := range rd.CommittedEntries {
 		switch {
-		case e.GetIndex() != m.seen.handed+1:
-			c.broken(StateMachineSafety, m, "Ready returns entry %d to be applied after entry %d", e.GetIndex(), m.seen.handed)
+		case e.GetIndex() != m.seen.applyingIndex+1:
+			c.broken(StateMachineSafety, m, "Ready returns entry %d to be applied after entry %d", e.GetIndex(), m.seen.applyingIndex)
 		case !m.Disk.holds(e.GetIndex(), e.GetTerm()):
 			c.broken(CommittedIsDurable, m, "Ready returns entry %d of term %d to be applied, but the entry is not on the member's disk", e.GetIndex(),
 				e.GetTerm()).at(m, e.GetIndex())
 		}
-		m.seen.handed = e.GetIndex()
+		m.seen.applyingIndex = e.GetIndex()
 		if e.GetType() != raftpb.EntryNormal {
 			c.checkCommitSynced(m, rd, e.GetIndex())
 		}

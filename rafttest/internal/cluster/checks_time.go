@@ -12,20 +12,19 @@ type timing struct {
 	// since is the tick at which one of them last changed, or at which the member last got several
 	// ticks at once.
 	term, config, since uint64
-	// first is the last index of the member's log when it became leader.
-	first uint64
+	lastIndexAtElection uint64
 	// heard is the tick at which each member last answered, by id.
 	heard []uint64
-	// joint counts the ticks for which the leader could have proposed the end of a joint
+	// jointTicks counts the ticks for which the leader could have proposed the end of a joint
 	// configuration, but has not.
-	joint int
-	// followed is the tick at which the member last received a message from a leader of its term.
-	followed uint64
+	jointTicks int
+	// leaderHeardAt is the tick of the last message from a leader of the member's term.
+	leaderHeardAt uint64
 	// remote counts other members' reads that wait for this leader, in the term remoteTerm.
 	remote     int
 	remoteTerm uint64
-	// asked has a bit for each member to which a transfer of leadership was requested.
-	asked uint64
+	// transferTargets has a bit for each member to which a transfer of leadership was requested.
+	transferTargets uint64
 	// late is set if the member's clock has just advanced by several ticks at once.
 	late bool
 	// timeoutNowTo is the member to which this one last sent MsgTimeoutNow, in timeoutNowTerm.
@@ -48,9 +47,11 @@ func (d *timing) remoteReads(term uint64) *int {
 }
 
 // noteTransferTo records a request to transfer leadership to target.
-func (d *timing) noteTransferTo(target uint64) { d.asked |= 1 << (target % MaxIDs) }
+func (d *timing) noteTransferTo(target uint64) { d.transferTargets |= 1 << (target % MaxIDs) }
 
-func (d *timing) transferRequested(target uint64) bool { return d.asked&(1<<(target%MaxIDs)) != 0 }
+func (d *timing) transferRequested(target uint64) bool {
+	return d.transferTargets&(1<<(target%MaxIDs)) != 0
+}
 
 func (c *Cluster) checkLeaderOverTime(m *Member) {
 	s, d := &m.seen.status, &m.timing
@@ -60,11 +61,11 @@ func (c *Cluster) checkLeaderOverTime(m *Member) {
 		return
 	}
 	if d.term != s.Term {
-		d.first = s.LastIndex
+		d.lastIndexAtElection = s.LastIndex
 		clear(d.heard)
 	}
 	if d.term != s.Term || d.config != s.ConfigVersion {
-		d.term, d.config, d.since, d.joint = s.Term, s.ConfigVersion, m.ticks, 0
+		d.term, d.config, d.since, d.jointTicks = s.Term, s.ConfigVersion, m.ticks, 0
 	}
 	if !c.Setup.DisableCheckQuorum {
 		c.checkQuorumHeard(m)
@@ -76,8 +77,8 @@ func (c *Cluster) checkLeaderOverTime(m *Member) {
 // from its leader.
 func (c *Cluster) checkVoteAgainstLeader(m *Member, asked *raftpb.Message) {
 	was, d := &m.seen.status, &m.timing
-	passed := m.ticks - d.followed
-	if c.timed && !c.Setup.DisableCheckQuorum && was.Lead != raft.None && was.RaftState == raft.StateFollower && d.followed > 0 &&
+	passed := m.ticks - d.leaderHeardAt
+	if c.timed && !c.Setup.DisableCheckQuorum && was.Lead != raft.None && was.RaftState == raft.StateFollower && d.leaderHeardAt > 0 &&
 		passed < uint64(c.Setup.ElectionTick) && string(asked.Context) != campaignTransfer {
 		c.brokenBy(Loyalty, m, asked, "it grants the %v of %d in term %d, only %d ticks after a message from %d, the leader of term %d",
 			asked.Type, asked.From, asked.Term, passed, was.Lead, was.Term)
@@ -100,15 +101,15 @@ func (c *Cluster) checkQuorumHeard(m *Member) {
 
 func (c *Cluster) checkJointEnds(m *Member) {
 	s, d := &m.seen.status, &m.timing
-	due := m.Config.GetAutoLeave() && s.LeadTransferee == raft.None && s.Applied >= d.first
+	due := m.Config.GetAutoLeave() && s.LeadTransferee == raft.None && s.Applied >= d.lastIndexAtElection
 	for i := s.Applied + 1; i <= s.LastIndex && due; i++ {
 		term, err := m.Node.Term(i)
 		due = err == nil && !c.Truth.changesConfig(i, term)
 	}
-	if d.joint++; !due {
-		d.joint = 0
+	if d.jointTicks++; !due {
+		d.jointTicks = 0
 	}
-	if d.joint > c.Setup.HeartbeatTick+1 {
-		c.broken(JointExits, m, "it leads term %d, but has not proposed to leave the joint configuration for %d ticks", s.Term, d.joint)
+	if d.jointTicks > c.Setup.HeartbeatTick+1 {
+		c.broken(JointExits, m, "it leads term %d, but has not proposed to leave the joint configuration for %d ticks", s.Term, d.jointTicks)
 	}
 }

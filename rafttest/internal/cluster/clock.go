@@ -62,7 +62,7 @@ func (c *Cluster) late(m *Member, n uint64) {
 	m.extendPromises(n)
 	m.ticks += n
 	m.Node.TickN(int(n))
-	m.timing.late, m.timing.since, m.timing.joint = n > 1, m.ticks, 0
+	m.timing.late, m.timing.since, m.timing.jointTicks = n > 1, m.ticks, 0
 	now := m.Node.BasicStatus().RaftState
 	if n > 1 && !again && now != was && now != raft.StateLeader {
 		c.broken(LateTicks, m, "%d ticks at once change it from a %v to a %v", n, was, now)

@@ -20,7 +20,7 @@ func answers(t *testing.T, list string) *history {
 		text, open := strings.CutPrefix(text, "?")
 		data, answer, read := strings.Cut(text, ": ")
 		op := Request{Client: uint16(i + 1), Number: 1}
-		h.under(op.Client)
+		h.pending(op.Client)
 		h.begin(op, 1, append(make([]byte, operationBytes), data...), read)
 		if !open {
 			h.end(op, []byte(answer))

@@ -108,15 +108,15 @@ func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
 	if h.term == msg.Term && h.epoch != msg.Epoch {
 		c.Mark(marks.NewMembershipSeen)
 	}
-	*h = membership{term: msg.Term, epoch: msg.Epoch, former: c.arrived <= m.emptiedAt}
+	*h = membership{term: msg.Term, epoch: msg.Epoch, beforeEmptied: c.arrived <= m.emptiedAt}
 }
 
 // membership holds the epoch in a leader's last message. A leader gives a member a new epoch
 // whenever the member is added to the cluster.
 type membership struct {
 	term, epoch uint64
-	// former is set if the leader's message was sent before the member returned with an empty disk.
-	former bool
+	// beforeEmptied: the message was sent before the member returned with an empty disk.
+	beforeEmptied bool
 }
 
 // stoppedByOldMessage reports whether a member was stopped by a message from before its removal.
@@ -132,7 +132,7 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 // serve the new one. The check skips requests with an old epoch: a member sends them if it was
 // removed and added again, but does not know it yet.
 func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
-	if m.leaderEpoch.former || msg.Epoch < m.leaderEpoch.epoch {
+	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch {
 		return
 	}
 	key := string(msg.Entries[0].GetData())

@@ -64,8 +64,8 @@ func (h *history) begin(op Request, member uint64, data []byte, read bool) {
 	})
 }
 
-// under returns the operation whose answer a client waits for, or nil.
-func (h *history) under(client uint16) *clientOp {
+// pending returns the operation that a client has begun and still waits for, or nil.
+func (h *history) pending(client uint16) *clientOp {
 	for len(h.current) <= int(client) {
 		h.current = append(h.current, -1)
 	}
@@ -75,33 +75,33 @@ func (h *history) under(client uint16) *clientOp {
 	return nil
 }
 
-// at returns the member that serves an operation, or 0 if no client waits for the answer.
-func (h *history) at(op Request) uint64 {
+// servedBy returns the member that serves an operation, or 0 if no client waits for the answer.
+func (h *history) servedBy(op Request) uint64 {
 	if h == nil {
 		return 0
 	}
-	if o := h.under(op.Client); o != nil && o.op == op {
+	if o := h.pending(op.Client); o != nil && o.op == op {
 		return o.member
 	}
 	return 0
 }
 
 func (h *history) end(op Request, answer []byte) {
-	if h.at(op) == 0 {
+	if h.servedBy(op) == 0 {
 		return
 	}
 	h.clock++
-	o := h.under(op.Client)
+	o := h.pending(op.Client)
 	o.answer, o.until = answer, h.clock
 	h.current[op.Client] = -1
 }
 
 // refused removes an operation that had no effect.
 func (h *history) refused(op Request) {
-	if h.at(op) == 0 {
+	if h.servedBy(op) == 0 {
 		return
 	}
-	h.under(op.Client).op.Number = 0
+	h.pending(op.Client).op.Number = 0
 	h.current[op.Client] = -1
 }
 
@@ -112,7 +112,7 @@ func (h *history) giveUp(client uint16) {
 	if h == nil {
 		return
 	}
-	if o := h.under(client); o != nil && o.read {
+	if o := h.pending(client); o != nil && o.read {
 		o.op.Number = 0
 	}
 	h.current[client] = -1
@@ -124,7 +124,7 @@ func (h *history) crashed(member uint64) {
 		return
 	}
 	for client := range h.current {
-		if o := h.under(uint16(client)); o != nil && o.member == member {
+		if o := h.pending(uint16(client)); o != nil && o.member == member {
 			h.giveUp(uint16(client))
 		}
 	}

@@ -34,9 +34,8 @@ func (p *Packet) Arrived() bool { return p.place < 0 }
 // ByNumber compares messages by the order of sending.
 func ByNumber(a, b *Packet) int { return cmp.Compare(a.Number, b.Number) }
 
-// send sends a message. If the message is a copy, the last argument is the original packet,
-// otherwise nil.
-func (c *Cluster) send(m *raftpb.Message, sender uint64, of *Packet) {
+// send adds a message to the network. original is nil, unless the message duplicates that packet.
+func (c *Cluster) send(m *raftpb.Message, sender uint64, original *Packet) {
 	var p *Packet
 	if n := len(c.spare); n > 0 {
 		p, c.spare = c.spare[n-1], c.spare[:n-1]
@@ -45,8 +44,8 @@ func (c *Cluster) send(m *raftpb.Message, sender uint64, of *Packet) {
 	}
 	c.sent++
 	*p = Packet{Message: m, place: len(c.InFlight), Number: c.sent, Sender: sender, origin: c.sent, content: contentOf(m.Entries)}
-	if of != nil {
-		p.Copied, p.origin = true, of.origin
+	if original != nil {
+		p.Copied, p.origin = true, original.origin
 	}
 	c.InFlight = append(c.InFlight, p)
 	c.watch.Sent(p)

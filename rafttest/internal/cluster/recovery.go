@@ -83,36 +83,36 @@ func (c *Cluster) logsOf(m *Member) [][]*raftpb.Entry {
 // members. Some of the others may still use an earlier configuration. But elections spread the
 // highest commit index that one of them knows, and with it the last configuration up to this index.
 // So the others must be a quorum in that configuration and in all later ones.
-func (c *Cluster) QuorumWithout(rest []uint64) bool {
-	known := max(c.knownWithout(rest), c.Truth.bootstrapped)
+func (c *Cluster) QuorumWithout(excluded []uint64) bool {
+	known := max(c.commitWithout(excluded), c.Truth.bootstrapped)
 	configs := c.Truth.Configs
 	for i := range configs {
 		if i+1 < len(configs) && configs[i+1].Index <= known {
 			continue
 		}
-		if !c.decides(configs[i].State, rest) {
+		if !c.hasQuorum(configs[i].State, excluded) {
 			return false
 		}
 	}
 	return true
 }
 
-// decides reports whether a configuration has a quorum without the members in rest, without removed
-// members, and without those whose disks are lost or damaged.
-func (c *Cluster) decides(conf *raftpb.ConfState, rest []uint64) bool {
+// hasQuorum reports whether the usable members are a quorum of conf. A member is not usable if it
+// is excluded or removed, or if its disk is lost or damaged.
+func (c *Cluster) hasQuorum(conf *raftpb.ConfState, excluded []uint64) bool {
 	half, _ := minority(conf, func(id uint64) bool {
 		m := c.Member(id)
-		return m != nil && m.Sound() && !m.Removed && !slices.Contains(rest, id)
+		return m != nil && m.Sound() && !m.Removed && !slices.Contains(excluded, id)
 	})
 	return half == nil
 }
 
-// knownWithout returns the highest commit index of any member that is not in rest. It considers
-// only members that are voters in the configuration at this index, because only voters spread the
-// index in elections.
-func (c *Cluster) knownWithout(rest []uint64) (index uint64) {
+// commitWithout returns the highest commit index among the members that are not excluded. A member
+// counts only if it is a voter in the configuration at its commit index, because only voters pass
+// this index on in elections.
+func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	for _, m := range c.Members {
-		if !m.Started || !m.Sound() || m.Removed || slices.Contains(rest, m.ID) {
+		if !m.Started || !m.Sound() || m.Removed || slices.Contains(excluded, m.ID) {
 			continue
 		}
 		known := m.Disk.hard.GetCommit()

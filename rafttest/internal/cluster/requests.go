@@ -9,9 +9,9 @@ import (
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
-// propose proposes a client's command at a member. If the last argument is true, only a leader of
-// the member's current term may append the command.
-func (c *Cluster) propose(m *Member, data []byte, bound bool) {
+// propose proposes a client's command at a member. If thisTermOnly is set, only a leader of the
+// member's current term may append the command.
+func (c *Cluster) propose(m *Member, data []byte, thisTermOnly bool) {
 	op, _, _ := RequestOf(data)
 	c.history.begin(op, m.ID, data, false)
 	target, uncommitted := m.seen.status.LeadTransferee, uint64(0)
@@ -20,7 +20,7 @@ func (c *Cluster) propose(m *Member, data []byte, bound bool) {
 		uncommitted = c.uncommittedAt(m)
 	}
 	var err error
-	if bound {
+	if thisTermOnly {
 		err = c.proposeIn(m, m.Node.BasicStatus().Term, data)
 	} else {
 		err = m.Node.Propose(data)
@@ -101,11 +101,11 @@ func (c *Cluster) serveReads(m *Member) {
 	})
 }
 
-// change proposes a configuration change at a member. If the last argument is true, only a leader
-// of the member's current term may append the change.
-func (c *Cluster) change(m *Member, cc *raftpb.ConfChangeV2, bound bool) {
+// change proposes a configuration change at a member. If thisTermOnly is set, only a leader of the
+// member's current term may append the change.
+func (c *Cluster) change(m *Member, cc *raftpb.ConfChangeV2, thisTermOnly bool) {
 	var err error
-	if bound {
+	if thisTermOnly {
 		term := m.Node.BasicStatus().Term
 		err = m.Node.ProposeConfChangeIn(term, c.Truth.bindChange(cc, term))
 	} else {
@@ -177,7 +177,7 @@ func (c *Cluster) applyEntry(m *Member, e *raftpb.Entry) {
 		c.applyChange(m, e)
 		return
 	}
-	if op, answer, applied := m.machine.apply(e.GetData()); applied && c.history.at(op) == m.ID {
+	if op, answer, applied := m.machine.apply(e.GetData()); applied && c.history.servedBy(op) == m.ID {
 		c.history.end(op, answer)
 		c.watch.Answered(op)
 	}

@@ -132,7 +132,7 @@ func (c *Cluster) boot(m *Member, options uint64) error {
 	cfg := c.Setup.config(m.ID, options)
 	cfg.Storage = m.Disk
 	m.starts++
-	cfg.Rand = drawn{pcg: rand.NewPCG(c.Setup.Seed^m.ID<<32, m.starts), most: c.Setup.FixedTimeouts}
+	cfg.Rand = drawn{pcg: rand.NewPCG(c.Setup.Seed^m.ID<<32, m.starts), alwaysMax: c.Setup.FixedTimeouts}
 	if s := m.Disk.LastSnapshot; s != nil {
 		cfg.Applied = s.GetMetadata().GetIndex()
 	}
@@ -161,13 +161,13 @@ func (c *Cluster) boot(m *Member, options uint64) error {
 // from a run.
 type drawn struct {
 	pcg *rand.PCG
-	// most: every draw returns the largest possible number, so that timeouts are fixed.
-	most bool
+	// alwaysMax: every draw returns the largest possible number, so that timeouts are fixed.
+	alwaysMax bool
 }
 
 // IntN implements raft.Rand.
 func (d drawn) IntN(n int) int {
-	if d.most {
+	if d.alwaysMax {
 		return n - 1
 	}
 	return int(d.pcg.Uint64() % uint64(n))

@@ -15,14 +15,14 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 	w.spend(to, m.spends, 1)
 	w.spend(to, spendDrop, int(m.drops))
 	w.lose(to, m)
-	if m.copies {
+	if m.duplicated {
 		w.push(to, int(m.link), m.message)
 	}
 	o := w.act(n, m)
 	if o.violation != nil {
 		return false, o.violation
 	}
-	if o.void || (o.idle && m.kind != cluster.ActDeliver && m.kind != cluster.ActRestart) {
+	if o.impossible || (o.idle && m.kind != cluster.ActDeliver && m.kind != cluster.ActRestart) {
 		return false, nil
 	}
 	if m.stalls && w.members.at(o.member).facts.writes == 0 {
@@ -30,7 +30,7 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 	}
 	i := m.member - 1
 	to.members[i], to.truth = o.member, o.truth
-	for _, crashes := range [2]bool{m.crash > 0, m.falls > 0} {
+	for _, crashes := range [2]bool{m.crashBefore > 0, m.crashAfter > 0} {
 		if crashes {
 			w.spend(to, spendCrash, 1)
 		}
@@ -38,7 +38,7 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 	if m.stalls {
 		w.spend(to, spendStall, 1)
 	}
-	to.stalled[i] = m.stalls || (n.stalled[i] && m.crash == 0)
+	to.stalled[i] = m.stalls || (n.stalled[i] && m.crashBefore == 0)
 	repeats := o.member == n.members[i] &&
 		(m.kind == cluster.ActTimeout || m.kind == cluster.ActDeliver && w.messages.at(m.message).Type == raftpb.MsgPreVote)
 	for _, id := range o.sent {
@@ -90,7 +90,7 @@ func (w *worker) push(n *node, link int, message uint32) {
 // absorb delivers all messages that can never have an effect on their receivers. If these messages
 // stayed on their way, the search would have more states.
 func (w *worker) absorb(n *node) {
-	if w.patient {
+	if w.keepLateMessages {
 		return
 	}
 	for link := range n.links {

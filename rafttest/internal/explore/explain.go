@@ -62,10 +62,10 @@ func (x *explorer) retrace(c *cluster.Cluster, n *node, m *move) {
 	if m.kind == cluster.ActDeliver {
 		p = queueOf(c, m.link)[m.place-m.drops]
 	}
-	if m.copies {
+	if m.duplicated {
 		c.Do(p.Action(cluster.ActDuplicate))
 	}
-	if m.crash > 0 {
+	if m.crashBefore > 0 {
 		x.crashNow(c, m)
 	}
 	x.happen(c, n, m, p)

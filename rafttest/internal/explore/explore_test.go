@@ -239,7 +239,7 @@ func TestImmediateDeliveryHidesNoState(t *testing.T) {
 	for _, m := range tinyModels(t) {
 		members := func(patient bool) (found map[fingerprint]bool, states uint64) {
 			x := explorerOf(t, m)
-			x.patient = patient
+			x.keepLateMessages = patient
 			found = map[fingerprint]bool{}
 			x.visit(t, func(n *node) {
 				alone := *n

@@ -20,14 +20,15 @@ type move struct {
 	// move is a tick, all from and to the member.
 	message            uint32
 	link, place, drops uint8
-	// If crash is not 0, the member first crashes, and keeps crash-1 units of its pending writes.
-	crash uint16
-	// copies: the network has copied the message. The copy is now the last message on the link.
-	copies bool
-	// If stalls is set, the disk completes no write from this move on, until a crash. If falls is
-	// not 0, the member crashes right after the move, and keeps falls-1 units of the move's writes.
+	// If crashBefore is not 0, the member crashes before the move. Its disk keeps the first
+	// crashBefore-1 units (snapshots, entries or hard states) of the pending writes.
+	crashBefore uint16
+	// duplicated: the network has copied the message. The copy is now the last message on the link.
+	duplicated bool
+	// If stalls is set, the disk completes no write from this move on, until a crash.
 	stalls bool
-	falls  uint16
+	// crashAfter is like crashBefore, but the member crashes right after the move.
+	crashAfter uint16
 }
 
 // moves appends all possible moves from n. Their order depends only on n.
@@ -47,15 +48,15 @@ func (x *explorer) moves(n *node, to []move) []move {
 		to = x.timeMoves(n, id, m, to)
 		to = x.requests(n, id, m, to)
 	}
-	to = x.crashes(n, to, from)
+	to = x.addCrashesBefore(n, to, from)
 	if x.model.SlowWrites {
 		return to
 	}
-	return x.falls(n, x.stalls(n, to, from), from)
+	return x.addCrashesAfter(n, x.addStalls(n, to, from), from)
 }
 
-// may appends the move m if the budget allows this move.
-func (x *explorer) may(n *node, to []move, m move) []move {
+// addIfAllowed appends the move m if the budget allows this move.
+func (x *explorer) addIfAllowed(n *node, to []move, m move) []move {
 	if x.allows(n, m.spends, 1) && x.allows(n, spendDrop, int(m.drops)) {
 		return append(to, m)
 	}
@@ -80,13 +81,13 @@ func (x *explorer) networkMoves(n *node, link int, to []move) []move {
 			kind: cluster.ActDeliver, member: uint8(link%maxExplored + 1), link: uint8(link), place: uint8(place), message: id,
 			drops: uint8(place),
 		}
-		to = x.may(n, to, m)
+		to = x.addIfAllowed(n, to, m)
 		m.drops = 0
 		if m.spends = spendReorder; place > 0 {
-			to = x.may(n, to, m)
+			to = x.addIfAllowed(n, to, m)
 		}
-		if m.spends, m.copies = spendDuplicate, true; place == 0 {
-			to = x.may(n, to, m)
+		if m.spends, m.duplicated = spendDuplicate, true; place == 0 {
+			to = x.addIfAllowed(n, to, m)
 		}
 	}
 	return to
@@ -100,7 +101,7 @@ func (x *explorer) diskMoves(n *node, id uint8, m *facts, to []move) []move {
 		to = append(to, move{kind: cluster.ActApply, member: id})
 	}
 	if m.compactable {
-		to = x.may(n, to, move{kind: cluster.ActCompact, spends: spendCompaction, member: id})
+		to = x.addIfAllowed(n, to, move{kind: cluster.ActCompact, spends: spendCompaction, member: id})
 	}
 	return to
 }
@@ -117,10 +118,10 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 	case m.leads:
 		if helps, lost := x.heartbeatHelps(n, id, m); helps {
 			tick.spends, tick.drops = spendTick, uint8(lost)
-			to = x.may(n, to, tick)
+			to = x.addIfAllowed(n, to, tick)
 		}
 	case m.term < x.lastTerm:
-		to = x.may(n, to, move{kind: cluster.ActTimeout, spends: spendTimeout, member: id})
+		to = x.addIfAllowed(n, to, move{kind: cluster.ActTimeout, spends: spendTimeout, member: id})
 	}
 	return to
 }
@@ -142,21 +143,21 @@ func (x *explorer) heartbeatHelps(n *node, id uint8, lead *facts) (helps bool, l
 
 func (x *explorer) requests(n *node, id uint8, m *facts, to []move) []move {
 	if m.leads || x.model.ReadAnywhere {
-		to = x.may(n, to, move{kind: cluster.ActRead, spends: spendRead, member: id})
+		to = x.addIfAllowed(n, to, move{kind: cluster.ActRead, spends: spendRead, member: id})
 	}
 	if !m.leads {
 		return to
 	}
-	to = x.may(n, to, move{kind: cluster.ActPropose, spends: spendProposal, member: id})
+	to = x.addIfAllowed(n, to, move{kind: cluster.ActPropose, spends: spendProposal, member: id})
 	for k := range x.model.Changes {
-		to = x.may(n, to, move{kind: cluster.ActChange, spends: spendChange, member: id, n: uint16(k)})
+		to = x.addIfAllowed(n, to, move{kind: cluster.ActChange, spends: spendChange, member: id, n: uint16(k)})
 	}
 	for i := range x.size {
 		target := uint8(i + 1)
 		if target != id && m.members&(1<<i) != 0 {
-			to = x.may(n, to, move{kind: cluster.ActTransfer, spends: spendTransfer, member: id, target: target})
+			to = x.addIfAllowed(n, to, move{kind: cluster.ActTransfer, spends: spendTransfer, member: id, target: target})
 		}
-		if m.snapshotUnder&(1<<i) != 0 && !x.snapshotFlies(n, id, target) {
+		if m.snapshotPending&(1<<i) != 0 && !x.snapshotFlies(n, id, target) {
 			to = append(to,
 				move{kind: cluster.ActSnapshotDone, member: id, target: target},
 				move{kind: cluster.ActSnapshotFailed, member: id, target: target})
@@ -174,9 +175,9 @@ func (x *explorer) snapshotFlies(n *node, from, to uint8) bool {
 	return false
 }
 
-// crashes adds copies of the moves in to[from:] with a crash before the move. A running member
-// without moves gets a move that is only a crash.
-func (x *explorer) crashes(n *node, to []move, from int) []move {
+// addCrashesBefore appends a copy of each move in to[from:], with a crash before the move. For a
+// running member that has no such move, it appends a move that is only a crash.
+func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	var busy [maxExplored]bool
 	for _, m := range to[from:] {
 		if m.kind != cluster.ActWrite && m.kind != cluster.ActApply {
@@ -203,20 +204,20 @@ func (x *explorer) crash(n *node, to []move, m move) []move {
 		units = max(units, 1) // a crash with 0 units loses the unsynced commit index, one with 1 unit keeps it
 	}
 	for k := range units + 1 {
-		m.crash = uint16(k) + 1
+		m.crashBefore = uint16(k) + 1
 		to = append(to, m)
 	}
 	return to
 }
 
-// flows reports whether the disk completes a move's writes. A stalled disk completes them only if
-// the member crashes first.
-func (m *move) flows(n *node) bool { return m.crash > 0 || !n.stalled[m.member-1] }
+// diskWorks reports whether the disk completes the writes of a move. A stalled disk works again
+// only if the member crashes before the move.
+func (m *move) diskWorks(n *node) bool { return m.crashBefore > 0 || !n.stalled[m.member-1] }
 
-// stalls adds copies of the moves in to[from:] in which the disk stalls.
-func (x *explorer) stalls(n *node, to []move, from int) []move {
+// addStalls adds copies of the moves in to[from:] in which the disk stalls.
+func (x *explorer) addStalls(n *node, to []move, from int) []move {
 	for _, m := range to[from:] {
-		if m.flows(n) && x.allows(n, spendStall, 1) {
+		if m.diskWorks(n) && x.allows(n, spendStall, 1) {
 			m.stalls = true
 			to = append(to, m)
 		}
@@ -224,19 +225,19 @@ func (x *explorer) stalls(n *node, to []move, from int) []move {
 	return to
 }
 
-// falls adds copies of the moves in to[from:] with a crash right after the move. A stalled disk
-// needs no such copies: the crash before the next move has the same effect.
-func (x *explorer) falls(n *node, to []move, from int) []move {
+// addCrashesAfter appends a copy of each move in to[from:], with a crash right after the move. It
+// skips members with a stalled disk: for them, a crash before the next move has the same effect.
+func (x *explorer) addCrashesAfter(n *node, to []move, from int) []move {
 	for _, m := range to[from:] {
 		times := 1
-		if m.crash > 0 {
+		if m.crashBefore > 0 {
 			times++
 		}
-		if m.stalls || !m.flows(n) || !x.allows(n, spendCrash, times) {
+		if m.stalls || !m.diskWorks(n) || !x.allows(n, spendCrash, times) {
 			continue
 		}
 		for k := range x.unitsOf(&m) {
-			m.falls = uint16(k) + 1
+			m.crashAfter = uint16(k) + 1
 			to = append(to, m)
 		}
 	}

@@ -82,32 +82,31 @@ type (
 	}
 )
 
-// matters reports whether g, an acknowledgement or a vote, can still matter to a check. The first
-// facts describe the member that sent it, the second ones the leader or candidate that received it.
-func matters(g *cluster.Memory, of, to *facts) bool {
+// matters reports whether a later check may still need g, an acknowledgement or a vote.
+func matters(g *cluster.Memory, sender, receiver *facts) bool {
 	if g.IsVote {
-		return of.durableTerm <= g.Term || to.durableTerm <= g.Term
+		return sender.durableTerm <= g.Term || receiver.durableTerm <= g.Term
 	}
-	return to.leads && to.term == g.Term
+	return receiver.leads && receiver.term == g.Term
 }
 
 // facts are the properties of a member that decide which moves are possible.
 type facts struct {
-	up, leads     bool
-	campaigns     bool
-	term          uint64
-	durableTerm   uint64
-	commit, last  uint64
-	applied       uint64
-	units         int // the number of units of pending writes
-	writes        int
-	batches       int
-	reads         int
-	forgets       bool // a crash may lose a commit index that is not synced
-	compactable   bool
-	members       uint8 // bit id-1: the member is in the configuration
-	lagging       uint8 // bit id-1: this leader knows that the member lacks entries
-	snapshotUnder uint8 // bit id-1: this leader waits for the outcome of a snapshot
+	up, leads       bool
+	campaigns       bool
+	term            uint64
+	durableTerm     uint64
+	commit, last    uint64
+	applied         uint64
+	units           int // the number of units of pending writes
+	writes          int
+	batches         int
+	reads           int
+	forgets         bool // a crash may lose a commit index that is not synced
+	compactable     bool
+	members         uint8 // bit id-1: the member is in the configuration
+	lagging         uint8 // bit id-1: this leader knows that the member lacks entries
+	snapshotPending uint8 // bit id-1: this leader waits for the outcome of a snapshot
 }
 
 func factsOf(m *cluster.Member) facts {
@@ -136,19 +135,19 @@ func factsOf(m *cluster.Member) facts {
 			f.lagging |= bit
 		}
 		if p.State == progress.Snapshot {
-			f.snapshotUnder |= bit
+			f.snapshotPending |= bit
 		}
 	})
 	return f
 }
 
-// prints returns the fingerprints of a part, one for each naming. The given function encodes the
-// part. The given fingerprint is the one without renaming, which is already known.
-func (w *worker) prints(first fingerprint, write func(*cluster.Encoder)) []fingerprint {
+// prints returns the fingerprints of a part of a state, one for each way to rename the members. The
+// caller already knows the first of them, and passes it as unrenamed.
+func (w *worker) prints(unrenamed fingerprint, encode func(*cluster.Encoder)) []fingerprint {
 	all := make([]fingerprint, len(w.namings))
-	all[0] = first
+	all[0] = unrenamed
 	for i := 1; i < len(all); i++ {
-		all[i] = w.print(i, write)
+		all[i] = w.print(i, encode)
 	}
 	return all
 }

@@ -26,8 +26,9 @@ type explorer struct {
 	// can report all moves that lead to a broken rule.
 	levels []level
 
-	// patient: messages without effect are not delivered at once, but wait like all others.
-	patient bool
+	// If keepLateMessages is set, messages that can have no effect stay on their links. Otherwise
+	// worker.absorb delivers them at once.
+	keepLateMessages bool
 
 	started       time.Time
 	states, moved atomic.Uint64

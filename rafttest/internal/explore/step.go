@@ -28,32 +28,31 @@ type worker struct {
 type outcome struct {
 	member, truth uint32
 	// sent are the member's messages. idle: the move has no effect, except for a crash before it.
-	sent []uint32
-	idle bool
-	// void: the move is not possible.
-	void      bool
-	violation *cluster.Violation
+	sent       []uint32
+	idle       bool
+	impossible bool
+	violation  *cluster.Violation
 }
 
 // A memoSlot stores the outcome of a move that has passed all checks, so that the move is not
 // checked again. The key has all that the checks read, such as other members and committed entries.
 type memoSlot struct {
-	key           memoKey
-	member, truth uint32
-	sent          [6]uint32
-	count         uint8
-	idle, void    bool
+	key              memoKey
+	member, truth    uint32
+	sent             [6]uint32
+	count            uint8
+	idle, impossible bool
 }
 
 type memoKey struct {
-	members        [maxExplored]uint32
-	truth, message uint32
-	n              uint16
-	crash, falls   uint16
-	number         uint8
-	kind           cluster.ActionKind
-	member, target uint8
-	atomic         bool
+	members                 [maxExplored]uint32
+	truth, message          uint32
+	n                       uint16
+	crashBefore, crashAfter uint16
+	number                  uint8
+	kind                    cluster.ActionKind
+	member, target          uint8
+	atomic                  bool
 }
 
 const memoSlots = 1 << 20
@@ -64,15 +63,15 @@ var memoSeed = maphash.MakeSeed()
 func (w *worker) act(n *node, m *move) outcome {
 	key := memoKey{
 		members: n.members, truth: n.truth, message: m.message, kind: m.kind, member: m.member, target: m.target, n: m.n,
-		crash: m.crash, falls: m.falls, number: requestNumber(n, m), atomic: w.atomic(n, m),
+		crashBefore: m.crashBefore, crashAfter: m.crashAfter, number: requestNumber(n, m), atomic: w.atomic(n, m),
 	}
 	slot := &w.memo[maphash.Comparable(memoSeed, key)%memoSlots]
 	if slot.key == key {
-		return outcome{member: slot.member, truth: slot.truth, sent: slot.sent[:slot.count], idle: slot.idle, void: slot.void}
+		return outcome{member: slot.member, truth: slot.truth, sent: slot.sent[:slot.count], idle: slot.idle, impossible: slot.impossible}
 	}
 	o := w.perform(n, m)
 	if len(o.sent) <= len(slot.sent) && o.violation == nil {
-		*slot = memoSlot{key: key, member: o.member, truth: o.truth, count: uint8(len(o.sent)), idle: o.idle, void: o.void}
+		*slot = memoSlot{key: key, member: o.member, truth: o.truth, count: uint8(len(o.sent)), idle: o.idle, impossible: o.impossible}
 		copy(slot.sent[:], o.sent)
 	}
 	return o
@@ -92,7 +91,7 @@ func (w *worker) perform(n *node, m *move) outcome {
 
 	o := outcome{member: n.members[m.member-1], truth: n.truth}
 	before := o.member
-	if m.crash > 0 {
+	if m.crashBefore > 0 {
 		w.crashNow(c, m)
 		before = w.keepMember(acts, c.Members)
 		acts = acts.Clone()
@@ -103,7 +102,7 @@ func (w *worker) perform(n *node, m *move) outcome {
 		p = c.Inject(w.messages.at(m.message).Message, uint64(m.link/maxExplored)+1)
 	}
 	if !w.happen(c, n, m, p) {
-		o.void = true
+		o.impossible = true
 		return o
 	}
 	if c.Violation != nil {
@@ -121,7 +120,7 @@ func (w *worker) perform(n *node, m *move) outcome {
 
 // crashNow crashes the member of a move, and restarts it at once.
 func (x *explorer) crashNow(c *cluster.Cluster, m *move) {
-	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: uint64(m.member), N: uint64(m.crash) - 1})
+	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: uint64(m.member), N: uint64(m.crashBefore) - 1})
 	x.settle(c, c.Member(uint64(m.member)), true)
 }
 
@@ -143,13 +142,13 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 	}
 	acts := c.Member(uint64(m.member))
 	x.settle(c, acts, x.atomic(n, m))
-	if m.falls == 0 || c.Violation != nil || !acts.Up() {
-		return m.falls == 0 || c.Violation != nil
+	if m.crashAfter == 0 || c.Violation != nil || !acts.Up() {
+		return m.crashAfter == 0 || c.Violation != nil
 	}
-	if f := factsOf(acts); int(m.falls) > f.units {
+	if f := factsOf(acts); int(m.crashAfter) > f.units {
 		return false // a crash that keeps all units is a part of the next move
 	}
-	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.falls) - 1})
+	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
 	x.settle(c, acts, true)
 	return true
 }
@@ -181,7 +180,7 @@ func (x *explorer) settle(c *cluster.Cluster, m *cluster.Member, atomic bool) {
 
 // atomic reports whether the writes caused by a move are durable at once.
 func (x *explorer) atomic(n *node, m *move) bool {
-	return !x.model.SlowWrites && !m.stalls && m.falls == 0 && m.flows(n)
+	return !x.model.SlowWrites && !m.stalls && m.crashAfter == 0 && m.diskWorks(n)
 }
 
 func requestNumber(n *node, m *move) uint8 {

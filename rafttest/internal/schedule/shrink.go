@@ -155,7 +155,7 @@ func (sh *shrinker) try(c *Schedule) bool {
 	if !sh.breaks(c) {
 		return false
 	}
-	sh.best = sh.happened(c)
+	sh.best = sh.performed(c)
 	return true
 }
 
@@ -189,9 +189,9 @@ func (sh *shrinker) timeIsUp() bool {
 	return sh.ctx.Err() != nil || (!sh.until.IsZero() && time.Now().After(sh.until))
 }
 
-// happened replays s, and returns a schedule with only the actions that were possible up to the
+// performed replays s, and returns a schedule with only the actions that were possible up to the
 // violation. These actions identify their messages exactly. If time runs out, it returns s.
-func (sh *shrinker) happened(s *Schedule) *Schedule {
+func (sh *shrinker) performed(s *Schedule) *Schedule {
 	p, err := s.player()
 	if err != nil {
 		return s
@@ -226,13 +226,13 @@ func (sh *shrinker) coarse() {
 // medium removes groups of similar actions, members, and sequences of actions. It tries long
 // sequences first.
 func (sh *shrinker) medium() {
-	sh.dropGroups(kinds)
+	sh.dropGroups(byKind)
 	sh.chunks(64)
 	sh.fewMembers()
-	sh.dropGroups(kinds, places, terms)
+	sh.dropGroups(byKind, byMember, byTerm)
 	sh.fewMembers()
 	sh.chunks(8)
-	sh.dropGroups(kinds, places, links, terms)
+	sh.dropGroups(byKind, byMember, byLink, byTerm)
 	sh.fewMembers()
 	sh.chunks(1)
 	if sh.clocks == recordedTime && sh.sameTime() {
@@ -244,7 +244,7 @@ func (sh *shrinker) medium() {
 func (sh *shrinker) fine() {
 	for before := -1; before != sh.best.size() && !sh.done(); {
 		before = sh.best.size()
-		sh.dropGroups(kinds, places, links, terms)
+		sh.dropGroups(byKind, byMember, byLink, byTerm)
 		sh.fewMembers()
 		sh.dropImpaired()
 		sh.defaults()
@@ -266,8 +266,7 @@ func (s *Schedule) size() int {
 	return n + 100*s.Setup.Members + 10*len(s.Impaired)
 }
 
-// movable reports whether an action may be removed.
-func (sh *shrinker) movable(a *cluster.Action) bool {
+func (sh *shrinker) removable(a *cluster.Action) bool {
 	if sh.clocks != recordedTime {
 		return true
 	}
@@ -294,13 +293,13 @@ func (sh *shrinker) chunks(least int) {
 	}
 }
 
-// withoutChunk returns the best schedule without the movable actions in Actions[from:from+size].
+// withoutChunk returns the best schedule without the removable actions in Actions[from:from+size].
 func (sh *shrinker) withoutChunk(from, size int) *Schedule {
 	to := min(from+size, len(sh.best.Actions))
 	c := *sh.best
 	c.Actions = slices.Clone(sh.best.Actions[:from])
 	for i := from; i < to; i++ {
-		if a := &sh.best.Actions[i]; !sh.movable(a) {
+		if a := &sh.best.Actions[i]; !sh.removable(a) {
 			c.Actions = append(c.Actions, *a)
 		}
 	}
@@ -318,7 +317,7 @@ func (sh *shrinker) pairs() {
 	for i := 0; i < len(sh.best.Actions); i++ {
 		for j := i + 1; j < len(sh.best.Actions) && !sh.done(); j++ {
 			a := sh.best.Actions
-			if !sh.movable(&a[i]) || !sh.movable(&a[j]) {
+			if !sh.removable(&a[i]) || !sh.removable(&a[j]) {
 				continue
 			}
 			c := *sh.best
@@ -340,22 +339,20 @@ type group struct {
 
 type grouping func(a *cluster.Action) (g group, grouped bool)
 
-// kinds groups actions by kind and message type. For smaller groups, places also distinguishes
-// members, and links distinguishes the senders and receivers of messages. terms groups the actions
-// on messages by term.
-func kinds(a *cluster.Action) (group, bool) {
+// byKind groups actions by their kind and the type of their message.
+func byKind(a *cluster.Action) (group, bool) {
 	return group{kind: a.Kind, message: a.Message.Type}, true
 }
 
-func places(a *cluster.Action) (group, bool) {
+func byMember(a *cluster.Action) (group, bool) {
 	return group{kind: a.Kind, member: a.Member}, !isMessage(a)
 }
 
-func links(a *cluster.Action) (group, bool) {
+func byLink(a *cluster.Action) (group, bool) {
 	return group{kind: a.Kind, message: a.Message.Type, member: a.Message.From, to: a.Message.To}, isMessage(a)
 }
 
-func terms(a *cluster.Action) (group, bool) {
+func byTerm(a *cluster.Action) (group, bool) {
 	return group{term: a.Message.Term}, isMessage(a) && a.Message.Term > 0
 }
 
@@ -368,13 +365,13 @@ func (sh *shrinker) dropGroups(groupings ...grouping) {
 		tried := map[group]bool{}
 		for i := 0; i < len(sh.best.Actions) && !sh.done(); i++ {
 			g, grouped := of(&sh.best.Actions[i])
-			if !grouped || tried[g] || !sh.movable(&sh.best.Actions[i]) {
+			if !grouped || tried[g] || !sh.removable(&sh.best.Actions[i]) {
 				continue
 			}
 			tried[g] = true
 			if sh.try(sh.best.filtered(func(a *cluster.Action) bool {
 				other, grouped := of(a)
-				return !grouped || other != g || !sh.movable(a)
+				return !grouped || other != g || !sh.removable(a)
 			})) {
 				i = -1
 			}

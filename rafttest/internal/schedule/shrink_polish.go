@@ -30,10 +30,10 @@ func (sh *shrinker) better(c *Schedule) bool {
 	if !sh.breaks(c) {
 		return false
 	}
-	c = sh.happened(c)
+	c = sh.performed(c)
 	for i := 0; i < len(c.Actions) && !sh.done(); {
 		if d := c.without(i, i+1); sh.breaks(d) {
-			c = sh.happened(d)
+			c = sh.performed(d)
 			i = min(i, len(c.Actions))
 		} else {
 			i++

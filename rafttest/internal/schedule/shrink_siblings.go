@@ -9,9 +9,8 @@ import "context"
 type SimilarRun func(ctx context.Context, s *Schedule, n uint64, sameTime bool, spend func(actions int)) *Schedule
 
 const (
-	// Shrink tries other runs only if the schedule has more actions than this. enough is the limit
-	// in siblings(), veryFew is the limit in again().
-	enough, veryFew = 40, 10
+	// The phases siblings and again skip schedules that have at most this many actions.
+	maxWithoutSiblings, maxWithoutAgain = 40, 10
 	// siblings() shortens at most mostSiblings other runs, again() at most mostAgain.
 	mostSiblings, mostAgain = 4, 16
 )
@@ -22,8 +21,8 @@ func (sh *shrinker) siblings() {
 	sh.otherRuns(1, func(s *Schedule) (enoughFound bool) {
 		found++
 		sh.adopt(s, coarseBudget/2, (*shrinker).coarse)
-		return found == mostSiblings || len(sh.best.Actions) <= enough
-	}, len(sh.best.Actions) <= enough)
+		return found == mostSiblings || len(sh.best.Actions) <= maxWithoutSiblings
+	}, len(sh.best.Actions) <= maxWithoutSiblings)
 }
 
 // again fully shortens other runs that break the same rule, and keeps the shortest result.
@@ -37,18 +36,17 @@ func (sh *shrinker) again() {
 			other.polish()
 		})
 		return found == mostAgain
-	}, len(sh.best.Actions) <= veryFew)
+	}, len(sh.best.Actions) <= maxWithoutAgain)
 }
 
-// otherRuns searches for other runs that break the rule, and calls the given function with their
-// schedules until it returns true. If the last argument is true, the best schedule is already short
-// enough, and otherRuns does nothing.
-func (sh *shrinker) otherRuns(first uint64, show func(*Schedule) (enoughFound bool), enough bool) {
-	if sh.best.similar == nil || enough {
+// otherRuns searches for other runs that break the rule. It passes their schedules to visit, until
+// visit returns true. If skip is set, otherRuns does nothing.
+func (sh *shrinker) otherRuns(first uint64, visit func(*Schedule) (enoughFound bool), skip bool) {
+	if sh.best.similar == nil || skip {
 		return
 	}
 	for n := first; !sh.done(); n++ {
-		if s := sh.best.similar(sh.ctx, sh.best, n, sh.clocks != anyTime, sh.spend); s != nil && show(s) {
+		if s := sh.best.similar(sh.ctx, sh.best, n, sh.clocks != anyTime, sh.spend); s != nil && visit(s) {
 			return
 		}
 	}

@@ -83,7 +83,7 @@ write 1 n:1
 propose 1 op:1/1 data:"ka=1"
 write 1 n:2
 apply 1 n:2
-`).String(), (&shrinker{ctx: t.Context()}).happened(s).String())
+`).String(), (&shrinker{ctx: t.Context()}).performed(s).String())
 }
 
 func TestInStepAdvancesAllClocksTogether(t *testing.T) {
@@ -125,7 +125,7 @@ apply 1 n:9
 `)
 	short.Setup.NewStateMachine = simtest.NewTouchy
 	long := short.clone()
-	needless := slices.Repeat([]cluster.Action{{Kind: cluster.ActCampaign, Member: 1}}, 2*enough)
+	needless := slices.Repeat([]cluster.Action{{Kind: cluster.ActCampaign, Member: 1}}, 2*maxWithoutSiblings)
 	long.Actions = slices.Insert(long.Actions, 2, needless...)
 	runs := 0
 	long.similar = func(context.Context, *Schedule, uint64, bool, func(int)) *Schedule {
@@ -136,7 +136,7 @@ apply 1 n:9
 	require.True(t, sh.begin())
 	sh.siblings()
 	require.Equal(t, 2, runs)
-	require.Less(t, len(sh.best.Actions), enough)
+	require.Less(t, len(sh.best.Actions), maxWithoutSiblings)
 	require.True(t, Fails(sh.best, nil))
 	require.NotNil(t, sh.best.similar)
 }

@@ -12,13 +12,13 @@ type client struct {
 	asked uint64
 }
 
-// maxPatience is the longest time that a client waits for an answer, in microseconds.
-const maxPatience = 400_000
+// maxClientTimeout is the longest time that a client waits for an answer, in microseconds.
+const maxClientTimeout = 400_000
 
 func (s *simulation) startClients() {
 	s.clients = make([]client, 3+s.rng.IntN(cluster.MaxClients-2))
-	s.patience = maxPatience >> s.rng.IntN(4)
-	s.supervisor = 500_000 >> s.rng.IntN(7)
+	s.clientTimeout = maxClientTimeout >> s.rng.IntN(4)
+	s.maxRestartDelay = 500_000 >> s.rng.IntN(7)
 	for i := range s.clients {
 		s.queue.push(event{at: s.rng.Uint64N(200_000), kind: evClient, a: uint64(i)})
 	}
@@ -29,7 +29,7 @@ func (s *simulation) clientTurn(e *event) {
 	cl := &s.clients[e.a]
 	pause := 2_000 + s.rng.Uint64N(40_000)
 	s.queue.push(event{at: e.at + pause, kind: evClient, a: e.a})
-	if cl.op.Number != 0 && e.at < cl.asked+s.patience {
+	if cl.op.Number != 0 && e.at < cl.asked+s.clientTimeout {
 		return
 	}
 	m := s.server()

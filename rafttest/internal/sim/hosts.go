@@ -10,8 +10,8 @@ import (
 
 // host is the simulated machine on which a member runs.
 type host struct {
-	// pace is the time between two ticks of the member's clock, in microseconds.
-	pace uint64
+	// tickInterval is the time between two ticks of the member's clock, in microseconds.
+	tickInterval uint64
 	// disk says how slow the disk is: 4 is normal, 40 means ten times the normal time.
 	disk time.Duration
 	// starts counts the member's starts and crashes. Events that were planned before the last start
@@ -38,19 +38,19 @@ func (s *simulation) host(m *cluster.Member) {
 		s.hosts = append(s.hosts, host{})
 	}
 	h := &s.hosts[m.ID-1]
-	*h = host{pace: s.drawPace(), starts: h.starts + 1, crashes: h.crashes, disk: 4, pairs: s.chance(s.faults.TickPairs)}
+	*h = host{tickInterval: s.drawTickInterval(), starts: h.starts + 1, crashes: h.crashes, disk: 4, pairs: s.chance(s.faults.TickPairs)}
 	if h.pairs {
 		s.c.Mark(marks.TicksInPairs)
 	}
 	if s.faults.Uneven {
 		h.disk = []time.Duration{1, 4, 4, 40}[s.rng.IntN(4)]
 	}
-	s.queue.push(event{at: s.c.Now + s.rng.Uint64N(h.pace), kind: evTick, a: m.ID, b: h.starts})
+	s.queue.push(event{at: s.c.Now + s.rng.Uint64N(h.tickInterval), kind: evTick, a: m.ID, b: h.starts})
 }
 
-// drawPace draws the time between two ticks, in microseconds. With leases, most clocks have the
-// largest allowed error.
-func (s *simulation) drawPace() uint64 {
+// drawTickInterval draws the time between two ticks, in microseconds. With leases, most clocks get
+// the largest drift that is allowed.
+func (s *simulation) drawTickInterval() uint64 {
 	off := s.rng.Float64() - 0.5
 	if s.c.Setup.LeaseReads {
 		off = max(-0.5, min(3*off, 0.5))
@@ -69,16 +69,16 @@ func (s *simulation) current(e *event) (*cluster.Member, *host, bool) {
 
 // After faults have ended, the time between two ticks has these limits, in microseconds. A deaf
 // member with a much faster clock could prevent the others from electing a leader.
-const minCalmPace, maxCalmPace = 8_500, 11_500
+const minCalmTick, maxCalmTick = 8_500, 11_500
 
 func (s *simulation) tickHost(e *event) {
 	m, h, ok := s.current(e)
 	if !ok {
 		return
 	}
-	pace := h.pace
+	pace := h.tickInterval
 	if s.calm {
-		pace = max(minCalmPace, min(pace, maxCalmPace))
+		pace = max(minCalmTick, min(pace, maxCalmTick))
 	}
 	s.queue.push(event{at: e.at + pace, kind: evTick, a: e.a, b: e.b})
 	switch {
@@ -125,7 +125,7 @@ func (s *simulation) work(mean time.Duration) uint64 {
 func (s *simulation) awake(e *event) (*cluster.Member, *host, bool) {
 	m, h, ok := s.current(e)
 	if ok && h.frozen {
-		s.queue.push(event{at: e.at + h.pace, kind: e.kind, a: e.a, b: e.b})
+		s.queue.push(event{at: e.at + h.tickInterval, kind: e.kind, a: e.a, b: e.b})
 		ok = false
 	}
 	return m, h, ok
@@ -178,7 +178,7 @@ func (s *simulation) crash(m *cluster.Member) {
 
 // restartSoon plans the restart of a member that is down, as a process supervisor does.
 func (s *simulation) restartSoon(m *cluster.Member) {
-	s.restartLater(m, 1_000+s.rng.Uint64N(s.supervisor))
+	s.restartLater(m, 1_000+s.rng.Uint64N(s.maxRestartDelay))
 }
 
 func (s *simulation) restartLater(m *cluster.Member, after uint64) {
@@ -234,7 +234,7 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 	if !h.frozen {
 		return
 	}
-	missed := (s.c.Now - h.frozenAt + h.pace - 1) / h.pace
+	missed := (s.c.Now - h.frozenAt + h.tickInterval - 1) / h.tickInterval
 	timeLast := s.events%2 == 0 && m.Status().RaftState != raft.StateLeader
 	first := missed
 	if timeLast {

@@ -79,7 +79,7 @@ func (from origin) similar(ctx context.Context, s *schedule.Schedule, n uint64, 
 	prepare := func() (*simulation, error) {
 		sim, err := newSimulation(o)
 		if err == nil { // most runs end without checking the recovery
-			sim.brief = n%3 > 0 && !s.Fair && s.Rule != cluster.Linearizability
+			sim.skipRecovery = n%3 > 0 && !s.Fair && s.Rule != cluster.Linearizability
 		}
 		return sim, err
 	}

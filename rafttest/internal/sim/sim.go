@@ -44,10 +44,10 @@ type simulation struct {
 	nextOp  uint64
 	// silent: clients send no requests.
 	silent bool
-	// supervisor is the longest time until a crashed member is restarted, in microseconds.
-	supervisor uint64
-	// patience is the time that a client waits for an answer, in microseconds.
-	patience uint64
+	// maxRestartDelay is the longest time until a crashed member is restarted, in microseconds.
+	maxRestartDelay uint64
+	// clientTimeout is the time that a client waits for an answer, in microseconds.
+	clientTimeout uint64
 	// pendingStarts are configurations that members have applied since the last call of startAdded.
 	// Their new members must be started.
 	pendingStarts []*raftpb.ConfState
@@ -55,8 +55,8 @@ type simulation struct {
 	faultsEnd uint64
 	// calm: there are no faults at the moment.
 	calm bool
-	// brief: the run ends together with its faults. It does not check that the cluster recovers.
-	brief bool
+	// skipRecovery: the run ends when its faults end, and does not check that the cluster recovers.
+	skipRecovery bool
 	// events counts the actions of the run. roundBegan is its value at the beginning of the round.
 	events, roundBegan uint64
 	messages           uint64 // messages sent so far
@@ -140,7 +140,7 @@ func (s *simulation) Run() Result {
 		s.silent, s.roundBegan = false, s.events
 		s.beginFaults(s.c.Now + length)
 		s.runUntil(s.c.Now + length)
-		if s.brief {
+		if s.skipRecovery {
 			break
 		}
 		s.heal()
@@ -149,7 +149,7 @@ func (s *simulation) Run() Result {
 		}
 	}
 	undecided := false
-	if s.c.Violation == nil && !s.brief {
+	if s.c.Violation == nil && !s.skipRecovery {
 		s.options.Pulse.judges()
 		undecided = !s.c.CheckHistory(&s.workload.Model)
 		s.c.ExplainHistory(&s.workload.Model)
