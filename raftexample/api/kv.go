@@ -24,7 +24,7 @@ const (
 	IfAbsent ConditionKind = 1
 	// IfPresent is true if the key exists.
 	IfPresent ConditionKind = 2
-	// IfRevision is true if the key exists and has this revision.
+	// IfRevision is true if the key exists and has the revision in Condition.Revision.
 	IfRevision ConditionKind = 3
 )
 

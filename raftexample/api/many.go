@@ -12,7 +12,8 @@ const (
 
 // BatchBody is the body of a request for many operations.
 type BatchBody struct {
-	// Ops are independent: each takes effect between request and answer, in any order, or fails.
+	// Ops are independent, and have no order. Each one fails, or takes effect at some moment
+	// between the request and the answer.
 	Ops []BatchOp `json:"ops"`
 }
 

@@ -70,10 +70,10 @@ type PeerProgress struct {
 type Safety int
 
 const (
-	// Checked refuses a change if half or more of the resulting voters would not answer the leader.
-	// It also refuses a new voter while another voter does not answer.
+	// Checked refuses a change if, after it, half or more of the voters would not answer the
+	// leader. It also refuses to add a voter while another voter does not answer.
 	Checked Safety = iota
-	// Forced makes the change without this check.
+	// Forced makes the change even if it may cost the cluster its majority.
 	Forced
 )
 

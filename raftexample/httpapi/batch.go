@@ -21,12 +21,12 @@ const (
 	MaxBatchOps = api.MaxBatchOps
 	// MaxBatchBytes is the largest size of a batch's body.
 	MaxBatchBytes = api.MaxBatchBytes
-	// maxBatchValues limits the total size of the values that a batch reads. It is at least
+	// maxBatchValues limits the total size of the values in the answer to a batch. It is at least
 	// MaxValueBytes, so that one value always fits.
 	maxBatchValues = MaxValueBytes
-	// maxBatchFound limits the total size of the values that a batch looks up. Values that do not
-	// fit into the answer also count. After such a value, the batch goes on, because a smaller one
-	// may fit.
+	// maxBatchFound limits the total size of the values that a batch looks up. A batch skips a
+	// value that does not fit into the answer, and goes on, because a smaller one may fit. Skipped
+	// values count towards this limit, too.
 	maxBatchFound = 2 * maxBatchValues
 	// maxBatched limits the number of operations in all batches in progress.
 	maxBatched = 4 * MaxBatchOps
@@ -209,8 +209,8 @@ func isASCII(s string) bool {
 	return true
 }
 
-// optionalField returns the value of an optional field, or "" if the field is absent. It refuses a field
-// that is empty or not in ASCII.
+// optionalField returns the value of a field, or "" if the field is absent. It refuses a field that
+// is empty or not in ASCII.
 func optionalField(name string, field *string) (string, error) {
 	switch {
 	case field == nil:

@@ -60,7 +60,7 @@ func resultOf(t *testing.T, w *httptest.ResponseRecorder) httpapi.BatchResult {
 
 var longKey, longValue = strings.Repeat("k", httpapi.MaxKeyBytes+1), strings.Repeat("v", httpapi.MaxValueBytes+1)
 
-// twins are batch operations. Each comes with a separate request that must have the same result.
+// twins pairs each batch operation with a separate request that must have the same result.
 var twins = []struct {
 	op, method, target, body string
 	headers                  []string
@@ -307,7 +307,6 @@ func gets(keys ...string) []string {
 	return ops
 }
 
-// putOfSize returns a batch that puts a value of n bytes.
 func putOfSize(n int) string {
 	return fmt.Sprintf(`{"ops":[{"op":"put","key":"a","value":%q}]}`, base64.StdEncoding.EncodeToString(make([]byte, n)))
 }
@@ -354,8 +353,8 @@ func TestBatchReadSizeLimit(t *testing.T) {
 }
 
 // If a value does not fit into the answer, the batch skips it and goes on, because a smaller one
-// may fit. Another limit also counts the skipped values, so that a short batch cannot make the
-// store read a gigabyte.
+// may fit. The total size of all lookups, skipped or not, is limited too. Otherwise a short batch
+// could make the store read a gigabyte.
 func TestBatchLookupSizeLimit(t *testing.T) {
 	store := newFakeStore("full", strings.Repeat("v", httpapi.MaxValueBytes))
 	taken := 0
@@ -385,8 +384,8 @@ func TestBatchAnswersShareMemoryLimit(t *testing.T) {
 	require.Equal(t, 200, postBatch(t, h, gets("half")...)[0].Status, "the first answer has returned its share")
 }
 
-// An answer needs memory for each operation, even without values. If the memory is in use, the
-// batch must be refused before any operation takes effect.
+// An answer needs memory for each operation, even without values. If other requests have reserved
+// all memory, the batch must be refused before any operation takes effect.
 func TestBatchWithoutMemoryHasNoEffect(t *testing.T) {
 	store := newFakeStore()
 	h := httpapi.New(store, httpapi.Options{MaxBodyBytes: httpapi.MaxValueBytes})

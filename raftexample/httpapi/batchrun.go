@@ -34,9 +34,9 @@ type batch struct {
 	results []BatchResult
 	// size is the total size of the values in the results.
 	size int
-	// found is the total size of all values found, including those that did not fit into the answer.
+	// The total size of all values looked up, including those that did not fit into the answer.
 	found int
-	// answer is the memory that is reserved for the answer until the answer is sent.
+	// The memory for the answer stays reserved until the answer is sent.
 	answer reservation
 }
 
@@ -47,7 +47,8 @@ func (b *batch) run(ctx context.Context) error {
 		return err
 	}
 	defer release()
-	// Each operation begins with a brace, so the number of braces limits the number of operations.
+	// The body is not decoded yet. Each operation begins with a brace, so the number of braces is
+	// an upper bound for the number of operations.
 	count := int64(min(bytes.Count(body, []byte("{")), MaxBatchOps))
 	if !b.h.batched.TryAcquire(count) {
 		return errorf(http.StatusServiceUnavailable, "%d operations of batches are in progress, the limit: try again", maxBatched)
@@ -83,7 +84,8 @@ func (b *batch) decode(body []byte) error {
 	if err != nil {
 		return err
 	}
-	// JSON in UTF-8 begins with two ASCII characters. Other bytes mean a byte-order mark or UTF-16.
+	// A batch in plain UTF-8 begins with two ASCII characters. A zero or a non-ASCII byte there
+	// means UTF-16 or a byte-order mark.
 	if len(body) > 1 && (body[0] == 0 || body[1] == 0 || body[0] >= utf8.RuneSelf) {
 		if body, err = textfile.Decode(body); err != nil {
 			return errorf(http.StatusBadRequest, "the body is no batch: %v", err)
@@ -95,7 +97,6 @@ func (b *batch) decode(body []byte) error {
 	return nil
 }
 
-// refuse sets err as the result of an operation.
 func (b *batch) refuse(i int, err error) {
 	status, body := b.h.refusal(b.r, err)
 	b.results[i] = BatchResult{Status: status, Code: body.Code, Error: body.Error}
@@ -161,7 +162,6 @@ func (b *batch) read(ctx context.Context) {
 	}
 }
 
-// get is a get operation of a batch.
 type get struct {
 	at    int // the index in the batch
 	key   string

@@ -56,9 +56,9 @@ func simple(serve endpoint) endpoint {
 	})
 }
 
-// hasEmptyChunks reports whether a body without an announced length is empty. Some clients and
-// proxies send such a body instead of none. The read waits no longer than the deadline of
-// LimitBodies.
+// hasEmptyChunks reports whether r has an empty body of unannounced length. Some clients and
+// proxies send such a body instead of none. The check reads from the body, but waits no longer than
+// the deadline that LimitBodies has set.
 func hasEmptyChunks(r *http.Request) bool {
 	if r.ContentLength > 0 {
 		return false
@@ -81,7 +81,7 @@ func checkWhole(w http.ResponseWriter, r *http.Request) error {
 }
 
 // reservation is the memory that a request has reserved for a body. Options.MaxBodyBytes limits the
-// shares of all requests together.
+// reservations of all requests together.
 type reservation struct {
 	h    *Handler
 	w    http.ResponseWriter
@@ -89,7 +89,7 @@ type reservation struct {
 	held int64
 }
 
-// grow reserves more memory, so that the share is enough for a body of this size.
+// grow enlarges the reservation, if necessary, to cover a body of this size.
 func (s *reservation) grow(size int) error {
 	more := int64(size-freeBytes) - s.held
 	if more <= 0 {
@@ -111,21 +111,21 @@ func (s *reservation) release() {
 }
 
 const (
-	// maxReads limits the number of requests that look up a value at the same time. The database
-	// loads a value before its size is known and reserved, so each request may need memory for the
-	// largest value.
+	// maxReads limits the number of requests that look up a value at the same time. Memory for a
+	// value can only be reserved after the database has loaded it. Until then, each lookup may hold
+	// a value of the largest size.
 	maxReads = 16
-	// maxLists limits the number of lists that are read at the same time. Each list is in memory
-	// before its size is known and reserved.
+	// maxLists limits the number of key listings that are read at the same time. Memory for a
+	// listing can only be reserved after it is read, because its size is unknown before.
 	maxLists = 4
-	// maxWaitingLists limits the number of list requests in progress, including waiting ones. With
-	// more, the last ones would wait too long.
+	// maxWaitingLists limits the number of list requests in progress, including waiting ones. In a
+	// longer queue, requests would wait too long.
 	maxWaitingLists = 64
 )
 
-// read calls take, a function that reads from the store. Unless a stale read is enough, it first
-// waits for a barrier. If take fails, it must not keep the data that it has read: no memory is
-// reserved for them, and hundreds of requests may fail at the same time.
+// read calls take, a function that reads from the store. Unless stale is set, read first calls
+// Store.Barrier. If take fails, it must drop the data that it has read. No memory is reserved for
+// these data, and hundreds of requests may fail at the same time.
 func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Context) error) error {
 	ctx, end, err := h.begin(ctx)
 	if err != nil {
@@ -142,7 +142,7 @@ func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Co
 
 var errTooManyReads = errorf(http.StatusServiceUnavailable, "too many reads are in progress: try again")
 
-// inTurn waits for the semaphore, and then calls take. If ctx ends first, inTurn returns an error.
+// inTurn calls the function while it holds the semaphore. If ctx ends first, it returns an error.
 func inTurn(ctx context.Context, room *semaphore.Weighted, take func() error) error {
 	if err := room.Acquire(ctx, 1); err != nil {
 		return errTooManyReads
@@ -202,7 +202,7 @@ func readAll(body io.Reader, limit int, held *reservation) ([]byte, error) {
 	var data []byte
 	for {
 		if len(data) == cap(data) {
-			size := min(limit+1, max(freeBytes, 2*cap(data))) // one more byte, to notice the end
+			size := min(limit+1, max(freeBytes, 2*cap(data))) // limit+1 leaves room for the read that returns EOF
 			if err := held.grow(size); err != nil {
 				return nil, err
 			}

@@ -19,8 +19,8 @@ func etag(revision uint64) string {
 	return `"` + strconv.FormatUint(revision, 10) + `"`
 }
 
-// singleHeader returns the value of a header, or "" if there is none. It refuses an empty header. It also
-// refuses a header that is given twice, because it would be unclear which value counts.
+// singleHeader returns the value of a header, or "" if there is none. It refuses an empty header.
+// It also refuses a header that is given twice, because it would be unclear which value counts.
 func singleHeader(h http.Header, name string) (string, error) {
 	values := h.Values(name)
 	switch {
@@ -48,7 +48,7 @@ func headerCondition(h http.Header) (kvstore.Condition, error) {
 }
 
 // conditionOf turns the values of If-Match and If-None-Match into a condition. A value is "" if the
-// client has not given it. The function revision parses the value of If-Match, unless this is "*".
+// client has not given it. An If-Match other than "*" is parsed by the given function.
 func conditionOf(match, noneMatch string, revision func(match string) (uint64, error)) (kvstore.Condition, error) {
 	switch {
 	case match != "" && noneMatch != "":

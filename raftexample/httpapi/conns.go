@@ -11,7 +11,7 @@ import (
 )
 
 // conns limits the number of connections of a server. To make room for a new connection, it closes
-// the connection that has waited longest for its client. So stuck clients do not keep others out.
+// the connection that has waited longest for its client. So stuck clients cannot block new ones.
 type conns struct {
 	max int
 	// closing is called for each connection that is closed to make room.
@@ -19,22 +19,23 @@ type conns struct {
 
 	mu   sync.Mutex
 	open map[net.Conn]*connEntry
-	// waiting has the connections on which the server waits for the client, longest first: for a
-	// TLS handshake, for a request or the rest of it, or for the client to read an answer.
+	// The list waiting has the connections on which the server waits for the client, longest wait
+	// first. The server may wait for a TLS handshake, for a request or the rest of one, or for the
+	// client to read an answer.
 	waiting list.List
 }
 
-// connEntry is a connection. place is its element in conns.waiting, or nil while the store works on
-// a request from this connection.
 type connEntry struct {
-	conn  net.Conn
+	conn net.Conn
+	// The element in conns.waiting, or nil while the store works on a request from this connection.
 	place *list.Element
 	// used is true after the client has begun to send a request.
 	used bool
 }
 
 // unusedGrace is how long a shutdown waits for the first request on a connection. HTTP clients
-// often open connections that they do not use, and Shutdown would wait five seconds for them.
+// often open connections that they never use. http.Server.Shutdown alone would wait five seconds
+// for these.
 const unusedGrace = 200 * time.Millisecond
 
 // connKey is the key of the *connGuard in the context of requests.
@@ -46,16 +47,16 @@ type connGuard struct {
 	conn  net.Conn
 }
 
-// NewServer returns a server for h with limits: for the time of headers, bodies and answers,
-// for the size of headers, and for connections.
+// NewServer returns a server for h. The server limits the size of headers, the number of
+// connections, and the time for transferring headers, bodies and answers.
 func NewServer(h *Handler) *http.Server {
 	server := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: 5 * time.Second,
-		// This is the time from the headers to the last byte of the answer.
+		// WriteTimeout runs from the headers of the request to the last byte of the answer.
 		WriteTimeout: h.opts.BodyTimeout + h.opts.Timeout + 20*time.Second,
 		IdleTimeout:  2 * time.Minute,
-		// The longest key fits, percent-encoded.
+		// This is enough for a URL with the longest key, percent-encoded.
 		MaxHeaderBytes: 16 << 10,
 		ErrorLog:       newServerLog(h.log, "clients"),
 	}
@@ -107,9 +108,9 @@ func (c *conns) changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// add adds conn. If there is no room, add returns a connection that the caller must close: the one
-// that has waited longest for its client, or conn itself if all others are protected. add does not
-// close the connection itself, because add holds mu, and a close may take long.
+// add adds conn. If there is no room, add returns the connection that has waited longest for its
+// client, or conn itself if the store works on all others. The caller must close the returned
+// connection. A close may take long, so it must not happen while add holds mu.
 func (c *conns) add(conn net.Conn) (left net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -164,9 +165,9 @@ func hangUp(conn net.Conn) {
 	_ = conn.Close() // an error does not matter
 }
 
-// protectConn protects the connection of a request to the store until done is called, so that the
-// client gets its answer. ok is false if three quarters of the connections are protected already.
-// The other connections stay available for health checks, even if the store is stuck.
+// protectConn keeps the request's connection from being closed to make room, until done is called.
+// So the client gets the store's answer. ok is false if three quarters of MaxConns are protected
+// already. The last quarter stays available for health checks, even if the store is stuck.
 func protectConn(ctx context.Context) (done func(), ok bool) {
 	g, ok := ctx.Value(connKey{}).(*connGuard)
 	if !ok {

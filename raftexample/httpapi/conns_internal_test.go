@@ -77,7 +77,7 @@ func TestListFreesValuesBeforeRefusal(t *testing.T) {
 	h := New(oneValue{read: func() []byte {
 		value := make([]byte, MaxValueBytes)
 		runtime.AddCleanup(&value[0], func(freed chan struct{}) { close(freed) }, freed)
-		c.mu.Lock() // the request needs this lock before it sends its refusal
+		c.mu.Lock() // blocks the request before it sends its refusal
 		return value
 	}}, Options{})
 	require.True(t, h.answers.TryAcquire(h.opts.MaxBodyBytes))

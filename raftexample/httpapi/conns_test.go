@@ -26,7 +26,6 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// deadline is how long a test waits.
 const deadline = 10 * time.Second
 
 // serve starts a server with real connections, and returns its address.
@@ -39,7 +38,6 @@ func serve(t *testing.T, store httpapi.Store, opts httpapi.Options, base context
 	return srv.Listener.Addr().String()
 }
 
-// dial connects to addr and sends the given bytes.
 func dial(t *testing.T, addr, send string) net.Conn {
 	t.Helper()
 	conn := must.Do(net.Dial("tcp", addr))
@@ -151,8 +149,9 @@ func TestConnectionLimitClosesClientsThatDoNotRead(t *testing.T) {
 	for range 3 * limit {
 		dial(t, addr, strings.Repeat("GET /kv/large HTTP/1.1\r\nHost: x\r\n\r\n", 50))
 	}
-	// The server keeps a connection while the store works for it. Later, the answers fill the
-	// buffers of the operating system and get stuck. Then the server may close the connection.
+	// The server does not close a connection while the store works on its request. These clients
+	// never read, so the socket buffers fill up, and the server must wait for the clients. From
+	// then on, it may close their connections.
 	require.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + addr + "/kv/none")
 		if err != nil {

@@ -111,8 +111,8 @@ const (
 // ErrorBody is the body of every error answer.
 type ErrorBody = api.ErrorBody
 
-// fail answers with err, even if the client seems to have gone away: it may have closed only its
-// sending side. If fail wrote nothing, net/http would answer with status 200.
+// fail answers with err, even if the client seems to be gone. The client may have closed only its
+// sending side, and if fail wrote nothing, net/http would answer with status 200.
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status, body := h.refusal(r, err)
 	if status == http.StatusServiceUnavailable {
@@ -147,8 +147,7 @@ func (h *Handler) writeJSON(w http.ResponseWriter, status int, body any) {
 	h.write(w, append(data, '\n'))
 }
 
-// write sends body. It only logs an error, because an error means that the client cannot be
-// reached.
+// write sends body. An error is only logged, because it means that the client cannot be reached.
 func (h *Handler) write(w http.ResponseWriter, body []byte) {
 	if _, err := w.Write(body); err != nil {
 		h.log.Debug("response not delivered", "err", err)

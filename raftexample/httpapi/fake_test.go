@@ -29,27 +29,24 @@ type fakeStore struct {
 	changes []change
 	reads   []string
 	lists   []kvstore.ListRequest
-	// commands has all writes so far. Each write returns the field result.
+	// commands records all writes. Every write returns the same result, from the next field.
 	commands []kvstore.Command
 	result   kvstore.Result
 	backup   func() io.Reader
-	// Barrier sets confirmed, so that the next read is recorded as linearizable. Each read first
-	// calls taking, if not nil.
+	// Barrier sets confirmed, so that the next read is recorded as linearizable.
 	confirmed  bool
 	beforeRead func()
-	copied     int // the number of values that GetStale has returned
-	// barriers counts the calls of Barrier. The field barrier is the error that Barrier returns.
-	// With this error, only linearizable reads fail.
-	barriers   int
-	barrierErr error
+	copied     int   // the number of values that GetStale has returned
+	barriers   int   // the number of calls of Barrier
+	barrierErr error // returned by Barrier, so that only linearizable reads fail
 
 	err     error
 	block   bool
 	entered chan struct{} // receives a value when a call begins to block
-	left    chan error    // receives the cause of its context when a blocking call ends
+	left    chan error    // when a blocked call ends, receives the cause of the call's context
 }
 
-// newFakeStore returns a store with these keys, each followed by its value.
+// newFakeStore returns a store with the given pairs of a key and a value.
 func newFakeStore(keys ...string) *fakeStore {
 	store := &fakeStore{data: map[string]string{}, entered: make(chan struct{}, 16), left: make(chan error, 16)}
 	for pair := range slices.Chunk(keys, 2) {

@@ -33,9 +33,9 @@ type Options struct {
 	Timeout time.Duration
 	// BodyTimeout limits the time for receiving a body. Default 10 s.
 	BodyTimeout time.Duration
-	// MaxBodyBytes limits the memory for the bodies of all requests together, and separately for
-	// the bodies of all answers. The first 16 KiB of each body do not count. Requests beyond the
-	// limit get status 503. The minimum is MaxValueBytes. Default 32 MiB.
+	// MaxBodyBytes limits the memory for the bodies of all requests together. The bodies of all
+	// answers have a second limit of the same size. The first 16 KiB of each body do not count.
+	// Requests beyond a limit get status 503. The minimum is MaxValueBytes. Default 32 MiB.
 	MaxBodyBytes int64
 	// MaxConns limits the connections of NewServer. If a new connection exceeds the limit, the
 	// server closes the connection that has waited longest for its client. Requests to the store
@@ -53,7 +53,8 @@ type Options struct {
 	Ready func() error
 	// Metrics serves /metrics. Default: there is no such route.
 	Metrics http.Handler
-	// Cluster returns the state of all members for / and /cluster. Default: no such routes.
+	// Cluster returns the state of all members. The routes "/" and "/cluster" exist only if it is
+	// set.
 	Cluster func(ctx context.Context) Cluster
 	// Profiling enables /debug/pprof/.
 	Profiling bool
@@ -62,8 +63,8 @@ type Options struct {
 	Served func(route, method string, status int, took time.Duration)
 	// Closed is called for each connection that is closed because of MaxConns. Default: none.
 	Closed func()
-	// Batched is called for every operation of a batch, with its name, status and duration. For
-	// Served, a batch is one request. Default: none.
+	// Batched is called for every operation of a batch, with its name, status and duration. The
+	// callback Served is called only once for the whole batch. Default: none.
 	Batched func(op string, status int, took time.Duration)
 	// Logger gets failures of this member at level Error, refused clients at Warn, and details at
 	// Debug. Default: none.
@@ -79,14 +80,14 @@ type Handler struct {
 	answers *semaphore.Weighted
 	reads   *semaphore.Weighted
 	lists   *semaphore.Weighted
-	// waitingLists limits all list requests in progress. Most of them wait for the semaphore in the
-	// field lists, which limits those that read at the same time.
+	// A list request first acquires waitingLists, which limits the requests in progress. It then
+	// waits for Handler.lists, which limits those that read at the same time.
 	waitingLists *semaphore.Weighted
 	backups      *semaphore.Weighted
 	batched      *semaphore.Weighted
 	mux          *http.ServeMux
 	keys         http.Handler // serves /kv and all paths below it
-	// guarded checks each request with guard, and then serves it.
+	// The outermost handler: it checks each request with Handler.guard, and then serves it.
 	guarded http.Handler
 }
 
@@ -155,7 +156,7 @@ func (h *Handler) route(w http.ResponseWriter, r *http.Request) {
 		h.fail(w, r, errorf(http.StatusBadRequest, "the request names no path"))
 		return
 	}
-	// For keys such as "a//b" and "..", http.ServeMux would redirect to a cleaned path.
+	// Bypass http.ServeMux: for keys such as "a//b" and "..", it would redirect to a cleaned path.
 	if isKeyPath(r) {
 		h.keys.ServeHTTP(w, r)
 		return
@@ -250,7 +251,6 @@ func (q *parameters) refuse(format string, args ...any) {
 	}
 }
 
-// boolean returns a boolean parameter. The default is false.
 func (q *parameters) boolean(name string) bool {
 	v := q.Get(name)
 	if q.Has(name) && v != "true" && v != "false" {

@@ -22,7 +22,7 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// request sends a request with headers, each followed by its value.
+// request sends a request. The headers are pairs of a name and a value.
 func request(t *testing.T, h http.Handler, method, target, body string, headers ...string) *httptest.ResponseRecorder {
 	r := httptest.NewRequestWithContext(t.Context(), method, target, strings.NewReader(body))
 	for header := range slices.Chunk(headers, 2) {

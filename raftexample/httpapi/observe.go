@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// statusRecorder is a ResponseWriter that records the status. If the handler sets none, it stays 0.
+// statusRecorder is a ResponseWriter that records the status, or 0 if the handler sets none.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int
@@ -76,8 +76,8 @@ func (h *Handler) inspection() {
 // maxProfile limits the duration of a profile, because profiling slows the member down.
 const maxProfile = 2 * time.Minute
 
-// limitProfile refuses profiles that take too long. If the duration is not a number, pprof uses its
-// default.
+// limitProfile refuses requests for profiles longer than maxProfile. It accepts a duration that is
+// not a number, because pprof then uses its default.
 func (h *Handler) limitProfile(serve http.HandlerFunc) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if seconds, err := strconv.ParseFloat(r.FormValue("seconds"), 64); err == nil && seconds > maxProfile.Seconds() {

@@ -19,11 +19,11 @@ const pageDir = "/page/"
 const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; " +
 	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
-// Cluster is the state of all members, as the member that answers sees it.
+// Cluster is the answer to GET /cluster: the state of all members, as one member has collected it.
 type Cluster struct {
-	// Asked is the id of the member that has answered.
+	// Asked is the id of the member that got the request for /cluster.
 	Asked uint64 `json:"asked"`
-	// Now is the time by the clock of that member, in milliseconds since 1970.
+	// Now is the clock of the member that got the request, in milliseconds since 1970.
 	Now int64 `json:"now"`
 	// Members are sorted by id.
 	Members []ClusterMember `json:"members"`
@@ -63,7 +63,7 @@ type Disk struct {
 	SlowestFsync float64 `json:"slowest_fsync_ms"`
 }
 
-// Second summarizes the requests about keys within one second.
+// Second has statistics of the reads and writes of keys during one second.
 type Second struct {
 	Served int `json:"served"`
 	// Failed is the number of answers with status 5xx.

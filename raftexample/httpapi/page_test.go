@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// acting defines functions for the scripts of these tests.
+// This JavaScript defines helper functions for the scripts of these tests.
 const acting = `const kv = $('kv').elements;
 // press clicks a button below the keys, and returns the message that appears.
 const press = async (what) => {
@@ -33,7 +33,7 @@ const type = (text) => {
 `
 
 // onPage opens the page in Chromium, runs the script there, and stores its return value in answer.
-// The given user info, which may be empty, precedes the host in the URL.
+// The parameter user is empty, or the part of the URL before the host, such as "name:password@".
 func onPage(t *testing.T, store httpapi.Store, opts httpapi.Options, user, script string, answer any) {
 	t.Helper()
 	if opts.Cluster == nil {

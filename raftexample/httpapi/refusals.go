@@ -38,9 +38,9 @@ type serverLog struct {
 	handshakes, closed refusals
 }
 
-// ServerLog returns a log for the http.Server of peers. Failed handshakes become warnings;
-// everything else is logged at Debug. A handshake that ends before its first byte is also logged at
-// Debug, because it usually comes from a health check.
+// ServerLog returns an ErrorLog for the http.Server that serves peers. It logs failed TLS
+// handshakes as warnings, and everything else at Debug. A handshake that ends before its first byte
+// is also logged at Debug, because it usually comes from a health check.
 func ServerLog(to *slog.Logger) *log.Logger { return newServerLog(to, "peers") }
 
 // newServerLog returns a log for an http.Server. Each message has the attribute port, which names

@@ -31,7 +31,7 @@ type Token struct {
 
 	mu   sync.Mutex
 	last string                       // the last contents of the file, or the last error
-	sums [maxTokens][sha256.Size]byte // the checksums of the tokens; a single token is there twice
+	sums [maxTokens][sha256.Size]byte // the checksums of the tokens; a single token fills both elements
 }
 
 // OpenToken reads a token file. The file contains one or two tokens of at least 16 bytes, one per
@@ -46,7 +46,8 @@ func OpenToken(path string, log *slog.Logger) (*Token, error) {
 	return t, nil
 }
 
-// ReadTokens returns the tokens in the file, of any length. Clients send the first one.
+// ReadTokens returns the tokens in the file, and does not check their length. Clients send the
+// first token.
 func ReadTokens(path string) ([]string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -62,7 +63,7 @@ func ReadTokens(path string) ([]string, error) {
 		case strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }):
 			return nil, fmt.Errorf("%s: line %d holds a character that cannot be seen: remove it", path, i+1)
 		case several && strings.ContainsAny(token, " #"):
-			// A comment must not become a token.
+			// The file has no syntax for comments. Refuse such a line, or it would become a token.
 			return nil, fmt.Errorf("%s: line %d holds a blank or #, as remarks do: a file with several lines holds a token on each", path, i+1)
 		}
 		tokens = append(tokens, token)
@@ -86,7 +87,7 @@ func (t *Token) read() ([]string, error) {
 	return tokens, err
 }
 
-// accept sets the valid tokens. The caller holds mu, or is the only user.
+// accept sets the valid tokens. The caller holds mu, unless no other goroutine has t yet.
 func (t *Token) accept(tokens []string) {
 	t.last = strings.Join(tokens, "\n")
 	for _, token := range tokens {
@@ -115,8 +116,8 @@ func (t *Token) current() [maxTokens][sha256.Size]byte {
 	return t.sums
 }
 
-// allows reports whether the request has a valid token, either as a bearer token or, for
-// browsers, as the password of any user.
+// allows reports whether the request has a valid token. The token may be a bearer token or, for
+// browsers, the password of basic authentication with any user name.
 func (t *Token) allows(r *http.Request) bool {
 	scheme, got, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	if _, password, ok := r.BasicAuth(); ok {

@@ -127,7 +127,7 @@ func TestTokenWithQuotationMarksIsUsedWithAWarning(t *testing.T) {
 	}
 }
 
-// An operator must see that clients are refused, but a flood of them must not fill the log.
+// The log must show that clients are refused, but a flood of refusals must not fill it.
 func TestRefusalsAreLoggedSeldom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		h, _, log := guarded(t, secret)
@@ -160,7 +160,7 @@ func TestOriginElsewhereIsRefused(t *testing.T) {
 		{"DELETE", "/kv/known", "Origin", "https://evil.example", 403},
 		{"DELETE", "/kv/known", "Sec-Fetch-Site", "same-origin", 204},
 		{"DELETE", "/kv/known", "Origin", "http://example.com", 204}, // the same origin: httptest requests have this host
-		{"GET", "/kv/known", "Sec-Fetch-Site", "cross-site", 200},    // the foreign page cannot read the answer
+		{"GET", "/kv/known", "Sec-Fetch-Site", "cross-site", 200},    // allowed: the browser hides the answer from the foreign page
 	} {
 		h := httpapi.New(newFakeStore("known", "value"), httpapi.Options{})
 		require.Equal(t, tt.status, request(t, h, tt.method, tt.target, "", tt.header, tt.value).Code, "%v", tt)

@@ -14,10 +14,10 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// nine is the only member after a restore.
+// This member is the only one in the cluster after a restore.
 var nine = Member{ID: 9, URL: "http://nine"}
 
-// old returns a machine that has each kind of record.
+// old returns the state machine of the old cluster, to back up. It has each kind of record.
 func old(t *testing.T) *machine {
 	m := newMachine(t)
 	m.conf = &raftpb.ConfState{Voters: []uint64{1, 2, 3}, Learners: []uint64{4}}

@@ -66,8 +66,8 @@ type RequestIDs struct {
 	seq    atomic.Uint64
 }
 
-// NewRequestIDs returns a source of ids. They begin at a random number, because entries with ids
-// from before a restart may still be applied.
+// NewRequestIDs returns a source of ids. The ids begin at a random number, so that they differ from
+// the ids before a restart: entries with those may still be applied.
 func NewRequestIDs(member uint64) *RequestIDs {
 	r := &RequestIDs{member: member}
 	r.seq.Store(rand.Uint64())
@@ -96,21 +96,22 @@ type Command struct {
 	// Idempotency identifies a request over several attempts. Only the first attempt takes
 	// effect. The others get the same result. If Idempotency is empty, every attempt takes effect.
 	Idempotency []byte
-	// TellCreated sets Result.Created for a put. This needs a lookup of the key.
+	// TellCreated asks a put to report in Result.Created whether the key is new. This costs a
+	// lookup of the key.
 	TellCreated bool
 }
 
 // An encoded command of version 1 has the version, the operation, the request id, and fields. Each
-// field has a tag, a length and that number of bytes. Later versions can add fields: a reader skips
-// unknown ones with an odd tag, such as a trace id, and refuses unknown ones with an even tag, such
-// as a condition.
+// field has a tag, a length and that number of bytes. Later versions can add fields. A reader skips
+// an unknown field with an odd tag, which suits a trace id. It refuses an unknown field with an
+// even tag, which suits a condition.
 const (
 	commandVersion   = 1
 	fieldKey         = 2
 	fieldValue       = 4
 	fieldIf          = 6 // an encoded Condition
 	fieldIdempotency = 8
-	fieldTellCreated = 9 // without contents
+	fieldTellCreated = 9 // a flag: the field is empty
 )
 
 // Encode returns an entry's data. An error may match ErrKeySize, ErrValueSize or
@@ -205,7 +206,7 @@ func (c *Command) decodeFields(d *decoder) (err error) {
 	return nil
 }
 
-// decoder reads numbers and fields. It sets bad if a number or a field is truncated.
+// decoder reads numbers and fields. If the input is truncated, it sets the flag decoder.bad.
 type decoder struct {
 	data []byte
 	bad  bool

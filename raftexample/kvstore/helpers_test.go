@@ -82,7 +82,6 @@ func confChange(seq uint64, members ...Member) *raftpb.Entry {
 	return &raftpb.Entry{Type: raftpb.EntryConfChangeV2, Data: data}
 }
 
-// fill writes n keys with values of this size.
 func (m *machine) fill(n, size int) {
 	m.t.Helper()
 	entries := []*raftpb.Entry{confChange(0, Member{ID: 1, URL: "http://one"})}

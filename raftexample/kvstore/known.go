@@ -10,14 +10,15 @@ import (
 // and needs about thirty bytes for each key.
 type knownKeys struct {
 	seed maphash.Seed
-	// hashes has the number of keys with each hash. It is nil until the keys are loaded.
+	// hashes counts the idempotency keys by their hash. It is nil until the keys are loaded.
 	hashes map[uint64]int32
-	// applied is the index of the last entry that hashes take into account.
+	// The hashes cover all entries up to this index.
 	applied uint64
 }
 
-// begin drops the hashes if knownKeys has missed entries because of a snapshot. They are loaded
-// again later. Call begin before each batch, with the index of the last applied entry.
+// begin must be called before each batch, with the index of the last applied entry. If a snapshot
+// was installed since the last batch, the hashes are outdated. Then begin drops them, and mayHave
+// loads them again.
 func (k *knownKeys) begin(applied uint64) {
 	if k.applied != applied {
 		k.hashes, k.applied = nil, applied

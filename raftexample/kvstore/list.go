@@ -35,7 +35,7 @@ type List struct {
 	Applied uint64
 }
 
-// List returns keys and values of one state. The next request for more keys may read a later state.
+// List returns keys and values as they were at one moment. A later call may read a newer state.
 func (s *Store) List(rq ListRequest) (list List, err error) {
 	view, err := s.st.View()
 	if err != nil {
@@ -70,7 +70,7 @@ func (s *Store) List(rq ListRequest) (list List, err error) {
 }
 
 // prefixEnd returns the first key after all keys with this prefix. Such a key exists, because the
-// first byte of the prefix is less than 255.
+// prefix begins with kindData, which is less than 0xff.
 func prefixEnd(prefix []byte) []byte {
 	end := bytes.TrimRight(prefix, "\xff")
 	end[len(end)-1]++

@@ -20,7 +20,6 @@ type Member struct {
 	Learner bool
 }
 
-// membersVersion is the version of the encoding of EncodeMembers.
 const membersVersion = 1
 
 // EncodeMembers returns the context of a configuration change, or of a raft.Peer. It contains the

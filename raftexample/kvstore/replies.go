@@ -41,8 +41,8 @@ type reply struct {
 	revision uint64
 }
 
-// revisionCreated in the field revision of a successful reply means that the request has created
-// the key. Earlier versions of the program ignore it.
+// revisionCreated is a flag, stored in reply.revision: the request succeeded, and created the key.
+// Earlier versions of the program ignore it.
 const revisionCreated = 1
 
 type outcome uint8
@@ -90,8 +90,8 @@ func replyOf(c Command, res Result, index uint64) reply {
 	return r
 }
 
-// result returns the result for c, a command with the idempotency key of this reply. If the reply
-// belongs to a different command with this key, the result has the error ErrIdempotencyReuse.
+// result returns the stored result for c, a later command with the same idempotency key. If c
+// differs from the first command, the result has the error ErrIdempotencyReuse.
 func (r reply) result(c Command) Result {
 	res := Result{ID: c.ID, Repeated: true, Index: r.index}
 	switch {
@@ -107,7 +107,8 @@ func (r reply) result(c Command) Result {
 	return res
 }
 
-// replies has the remembered idempotency keys during a call of Apply. It forgets the oldest first.
+// replies finds and stores the results of requests with idempotency keys, during one call of Apply.
+// If there are too many results, it removes the oldest.
 type replies struct {
 	store *storage.Store
 	batch *storage.StateBatch
@@ -116,17 +117,17 @@ type replies struct {
 
 	loaded bool
 	count  uint64
-	// oldestIndex is at most the index of the oldest remembered key. loadStoredKeys begins there, to skip
-	// deleted records.
+	// oldestIndex is a lower bound for the log index of the oldest reply. loadStoredKeys starts its
+	// scan there, to skip deleted records.
 	oldestIndex uint64
-	// changed has the replies that this batch has added, and nil for the forgotten ones.
+	// The replies that this batch has added, by idempotency key. A removed reply is nil.
 	changed map[string]*reply
-	// changes lists the keys that this batch has added and removed, in order.
+	// The idempotency keys that this batch has added and removed, in order, for knownKeys.commit.
 	changes []keyChange
-	// old and added are queues of keys, oldest first. old holds keys of earlier batches, and added
-	// the new keys of this batch. forget takes a key from added only if old is empty.
+	// Two queues of idempotency keys, oldest first: storedKeys from earlier batches, addedKeys from
+	// this batch. The method forget uses up storedKeys first.
 	storedKeys, addedKeys []ordered
-	// exhausted: old has received all keys of earlier batches, so the store has no more.
+	// exhausted is true once loadStoredKeys has read the last key of earlier batches.
 	exhausted bool
 }
 
@@ -265,7 +266,6 @@ func decodeCount(b []byte) (count, oldestIndex uint64, err error) {
 	return count, oldestIndex, nil
 }
 
-// save stores the number of replies.
 func (r *replies) save() error {
 	if !r.loaded {
 		return nil

@@ -39,7 +39,7 @@ func TestRetryReturnsFirstResult(t *testing.T) {
 	tooLate := Result{ID: id, Index: 2, Err: &ConditionError{Revision: 1}}
 	for _, c := range []struct {
 		name                     string
-		before, request, between *raftpb.Entry // applied in this order: before, request, between, request; nil is left out
+		before, request, between *raftpb.Entry // applied in this order, then the request again; nil entries are skipped
 		first                    Result
 		value                    string
 	}{

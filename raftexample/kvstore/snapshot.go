@@ -65,14 +65,14 @@ type SnapshotReader struct {
 	meta *raftpb.SnapshotMetadata
 
 	pending []byte // encoded bytes that were not read yet
-	buf     []byte // memory for the payloads of frames, which is used again
+	buf     []byte // reused for the payload of each frame
 	next    byte   // the kind of the next frame; 0 at the end
 	start   []byte // the key at which the next frame begins
 	records uint64
 }
 
-// OpenSnapshot returns a stream of the current state. The caller must close the stream. Until then,
-// reads and Apply can go on.
+// OpenSnapshot returns a stream of the current state. The caller must close the stream. An open
+// stream does not block reads or Apply.
 func (s *Store) OpenSnapshot() (*SnapshotReader, error) {
 	view, err := s.st.View()
 	if err != nil {
@@ -170,9 +170,9 @@ func appendBytes(b, value []byte) []byte {
 // contents become the state when the Ready with that snapshot is saved.
 //
 // ErrSnapshotFormat means that the stream is invalid, and ErrSnapshotBusy that another snapshot is
-// being received. raft.ErrSnapOutOfDate means that the state machine is already newer. In this case
-// too, pass the message to the raft.Node: it then tells the leader the index of this member. Other
-// errors come from src or the storage. ReceiveSnapshot waits for src without a limit.
+// being received. raft.ErrSnapOutOfDate means that the state machine is already newer. After this
+// error, still pass the MsgSnap to the raft.Node, which then tells the leader this member's index.
+// Other errors come from src or the storage. ReceiveSnapshot waits for src without a limit.
 func (s *Store) ReceiveSnapshot(meta *raftpb.SnapshotMetadata, src io.Reader) error {
 	staging, err := s.st.Stage(meta)
 	if errors.Is(err, storage.ErrBusy) {
@@ -198,7 +198,8 @@ func (s *Store) ReceiveSnapshot(meta *raftpb.SnapshotMetadata, src io.Reader) er
 // snapshotStream reads and checks a snapshot stream or a backup.
 type snapshotStream struct {
 	src io.Reader
-	// set is called for each record. storage.ErrInvalid means that the record is out of order.
+	// The function set gets each record. It returns storage.ErrInvalid if the record is out of
+	// order.
 	set     func(key, value []byte) error
 	buf     []byte
 	records uint64
@@ -234,7 +235,6 @@ func decodeHeader(payload []byte) (*raftpb.SnapshotMetadata, error) {
 	return meta, nil
 }
 
-// body reads the remaining frames.
 func (in *snapshotStream) body() error {
 	for {
 		kind, payload, err := in.frame()
@@ -291,7 +291,6 @@ func (in *snapshotStream) read(p []byte) error {
 	return nil
 }
 
-// store stores the records of one frame.
 func (in *snapshotStream) store(payload []byte) error {
 	d := decoder{data: payload}
 	for d.more() {

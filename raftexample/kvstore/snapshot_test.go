@@ -206,7 +206,7 @@ func TestSnapshotMetadataMustMatch(t *testing.T) {
 	}
 }
 
-// endless is a peer that announces a huge frame, and sends bytes forever.
+// endless is a reader that announces a huge frame, and then returns bytes forever.
 type endless struct{ read int }
 
 func (e *endless) Read(p []byte) (int, error) {

@@ -21,7 +21,7 @@ var ErrNotFound = errors.New("kvstore: key not found")
 type Store struct {
 	st         *storage.Store
 	maxReplies uint64
-	// known is only used by Apply.
+	// Only Apply uses this field.
 	known *knownKeys
 }
 
@@ -104,7 +104,7 @@ const (
 
 	kindReply      byte = 'i' // followed by the idempotency key; the value is a reply
 	kindReplyOrder byte = 'o' // followed by the index of a reply, big-endian; the value is its idempotency key
-	kindReplyCount byte = 'n' // a single key; the value is the number of replies
+	kindReplyCount byte = 'n' // followed by nothing; the value is the number of replies
 )
 
 func dataKey(key []byte) []byte {
@@ -118,7 +118,7 @@ func memberKey(id uint64) []byte {
 // An encoded value has these fields: valueVersion, revision, data.
 const valueVersion = 1
 
-// valueOverhead is the largest difference between the size of a record and its data.
+// valueOverhead is the largest number of bytes that encodeValue adds to the data.
 const valueOverhead = 1 + binary.MaxVarintLen64
 
 func encodeValue(revision uint64, data []byte) []byte {
@@ -138,7 +138,7 @@ func decodeValue(record []byte) (Value, error) {
 	return Value{Data: record[1+n:], Revision: revision}, nil
 }
 
-// readMembers returns the configuration, and the addresses of members: empty for removed ones.
+// readMembers returns the configuration and the members' URLs. A removed member has an empty URL.
 func (s *Store) readMembers() (conf *raftpb.ConfState, urls map[uint64]string, err error) {
 	view, err := s.st.View()
 	if err != nil {
@@ -159,8 +159,8 @@ func (s *Store) readMembers() (conf *raftpb.ConfState, urls map[uint64]string, e
 // Result is the result of an entry, for the request that proposed it.
 type Result struct {
 	ID RequestID
-	// Index is the index of the entry or, if Repeated is true, of the first attempt. After a
-	// put, it is the revision of the key.
+	// Index is the index of the entry. If Repeated is true, it is the index of the first attempt's
+	// entry. After a put, Index is also the key's new revision.
 	Index uint64
 	// Deleted: the command was a delete, and the key existed.
 	Deleted bool
@@ -222,7 +222,7 @@ func (s *Store) Apply(
 	return results, nil
 }
 
-// application is one call of Apply.
+// application holds the state of one call of Apply.
 type application struct {
 	store     *Store
 	batch     *storage.StateBatch

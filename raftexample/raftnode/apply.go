@@ -17,7 +17,8 @@ import (
 type applyItem struct {
 	snapshot *raftpb.SnapshotMetadata
 	entries  []*raftpb.Entry
-	// saved is closed when the Ready is durable. It is nil if applying need not wait for that.
+	// The channel saved is closed when the Ready is durable. It is nil if the entries may be
+	// applied before that.
 	saved <-chan struct{}
 }
 
@@ -112,11 +113,12 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 }
 
 // leave ends the waiting requests after one of the entries has removed this member. Their proposals
-// are lost: the leader that proposed the removal drops all later proposals of this member, see
-// proposeChange. But if this member led that term itself, its proposals may follow the removal in
-// the log, so leave does nothing.
+// are lost, because the leader drops a member's proposals once it proposes to remove the member:
+// see proposeChange. A leader does not drop its own proposals, though. So leave does nothing if
+// this member was the leader in the term of the removal or a later term.
 func (n *Node) leave(entries []*raftpb.Entry) {
-	term := entries[slices.IndexFunc(entries, isConfChange)].Term // the removal may follow later, in a higher term
+	// The removal is the first configuration change or a later one, so it has at least this term.
+	term := entries[slices.IndexFunc(entries, isConfChange)].Term
 	if n.leader.now().lastLedTerm < term {
 		n.waiting.leave(term)
 	}
@@ -126,8 +128,8 @@ func (n *Node) leave(entries []*raftpb.Entry) {
 type confChanges struct {
 	raft consensus
 	conf *raftpb.ConfState
-	// refused holds the configuration changes that raft refused, with the reasons, by request id.
-	// No member applies these changes.
+	// refused maps the request id of each change that raft refused to the reason. No member applies
+	// these changes.
 	refused map[kvstore.RequestID]error
 }
 
@@ -150,7 +152,6 @@ func (c *confChanges) apply(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	return conf, nil
 }
 
-// markRefused sets the error of each result whose configuration change was refused.
 func (c *confChanges) markRefused(results []kvstore.Result) {
 	for i := range results {
 		if err, ok := c.refused[results[i].ID]; ok {
@@ -159,7 +160,6 @@ func (c *confChanges) markRefused(results []kvstore.Result) {
 	}
 }
 
-// inConfiguration reports whether the member is in the configuration, in any role.
 func inConfiguration(cs *raftpb.ConfState, id uint64) bool {
 	return slices.Contains(cs.GetVoters(), id) || slices.Contains(cs.GetLearners(), id) ||
 		slices.Contains(cs.GetVotersOutgoing(), id) || slices.Contains(cs.GetLearnersNext(), id)
@@ -183,7 +183,7 @@ func (n *Node) trim(entries []*raftpb.Entry, trim *trimmer) {
 	}
 }
 
-// introducePeers adds all members that are known at the start to the transport.
+// introducePeers gives the transport the URLs of all members that are known at the start.
 func (n *Node) introducePeers() error {
 	for _, m := range slices.Concat(n.cfg.Bootstrap, n.cfg.Contacts) {
 		if err := n.peers.contact(m.ID, m.URL); err != nil {

@@ -6,21 +6,20 @@ import (
 )
 
 const (
-	// maxYield is the longest time that a yield usually takes. A yield lets other goroutines run;
-	// with hundreds of requests, it takes about 2 ms. If it takes more than maxYield, another
-	// goroutine is busy computing, and courtesy does not yield for a while.
+	// maxYield is the longest normal duration of a yield (runtime.Gosched). With hundreds of
+	// requests, a yield takes about 2 ms. A yield longer than maxYield means that another goroutine
+	// is busy computing.
 	maxYield = 8 * time.Millisecond
-	// After a yield longer than maxYield, courtesy does not yield again for yieldPause times the
-	// duration of that yield.
+	// If a yield takes longer than maxYield, yielding pauses. The pause is yieldPause times as long
+	// as the slow yield, and is counted from its start.
 	yieldPause = 20
 )
 
-// courtesy lets other goroutines run before raft handles its input, so that more of their
-// proposals share a Ready: see raft.Config.Yield. If other goroutines compute for a long time,
-// yielding costs at most a twentieth of the time.
+// A courtesy yields the processor before raft handles its input. Other goroutines can then add
+// their proposals to the same Ready: see raft.Config.Yield. Yielding pauses after a slow yield, so
+// slow yields take at most a twentieth of the time.
 type courtesy struct {
-	yield func()
-	// noYieldUntil is the time before which courtesy does not yield again.
+	yield        func()
 	noYieldUntil time.Time
 }
 

@@ -20,7 +20,7 @@ import (
 )
 
 // The tests set the fields of the fakes before the member uses them, and read them after
-// synctest.Wait. Fields that change while the member uses them are guarded.
+// synctest.Wait. Fields that change while the member uses them have the type guarded.
 
 // guarded is a value that several goroutines use at the same time.
 type guarded[T any] struct {
@@ -40,7 +40,6 @@ func (g *guarded[T]) set(value T) {
 	g.value = value
 }
 
-// journal records events in order.
 type journal struct{ guarded[[]string] }
 
 func (j *journal) add(event string) {
@@ -169,7 +168,7 @@ type fakeMachine struct {
 
 	members guarded[[]kvstore.Member]
 	conf    guarded[*raftpb.ConfState]
-	removed guarded[uint64] // the removed member
+	removed guarded[uint64] // the id for which WasRemoved returns true
 
 	mu      sync.Mutex
 	applied uint64
@@ -350,7 +349,6 @@ func (b *bench) handle(rd raft.Ready) {
 	synctest.Wait()
 }
 
-// membersAt returns members with the URLs http://h:ID.
 func membersAt(ids ...uint64) (members []kvstore.Member) {
 	for _, id := range ids {
 		members = append(members, kvstore.Member{ID: id, URL: fmt.Sprint("http://h:", id)})

@@ -11,8 +11,8 @@ type leadership struct {
 	id, term uint64
 	// changed is closed when id or term changes.
 	changed chan struct{}
-	// lastKnownID is the last known leader, even if none is known now. changes counts how often the field
-	// last has got a new value.
+	// lastKnownID is the last known leader; it stays while no leader is known. The field changes
+	// counts how often lastKnownID has changed.
 	lastKnownID, changes uint64
 	// lastLedTerm is the last term in which this member was the leader.
 	lastLedTerm uint64

@@ -69,15 +69,15 @@ func (n *Node) raftEnded(ctx context.Context) error {
 	return errors.New("consensus stopped without a request")
 }
 
-// dispatch passes the parts of a Ready to the other loops. applyingIndex is the index of the last entry
-// that was passed to the state machine before. dispatch returns the new value of applyingIndex.
+// dispatch passes the parts of a Ready to the other loops. It takes the index of the last entry
+// passed to the state machine so far, and returns the updated index.
 func (n *Node) dispatch(rd raft.Ready, applyingIndex uint64) uint64 {
 	n.noteLeader(rd)
 	n.trips.begin(rd.Messages)
 	n.send(rd.Messages)
 	// Committed entries are durable on this member already, so they can be applied before this
-	// Ready is saved. There are two exceptions: a snapshot, and a configuration change, which needs
-	// a durable commit index.
+	// Ready is saved. There are two exceptions. A snapshot must be saved first. A configuration
+	// change may only be applied after its commit index is durable.
 	var saved chan struct{}
 	w := write{applyingIndex: applyingIndex, Ready: raft.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, MustSync: rd.MustSync, Mark: rd.Mark,
@@ -178,7 +178,7 @@ func (n *Node) compact(c cut) {
 	n.toCompact <- c
 }
 
-// unlessStopped returns an error that says what has failed, or nil if a stop was requested.
+// unlessStopped returns err with the name of the failed operation, or nil if a stop was requested.
 func (n *Node) unlessStopped(ctx context.Context, what string, err error) error {
 	if ctx.Err() != nil {
 		return nil

@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// led tells the member the current term and its leader.
+// led passes a Ready to the member that names this leader and term.
 func (b *bench) led(id, term uint64) {
 	b.handle(raft.Ready{SoftState: &raft.SoftState{Lead: id}, HardState: &raftpb.HardState{Term: term}, Mark: term})
 }
@@ -27,7 +27,8 @@ func (b *bench) write(ctx context.Context, idempotency string) error {
 	return err
 }
 
-// logs records proposals with their terms. An entry is applied only when the test calls apply.
+// A logs value replaces the leaders' logs. It records each proposal with its term, and applies an
+// entry only when the test calls apply.
 type logs struct {
 	t    *testing.T
 	b    *bench
@@ -68,7 +69,6 @@ func (l *logs) apply(ents ...*raftpb.Entry) {
 // begins returns the first entry of a leader's term.
 func begins(term uint64) *raftpb.Entry { return &raftpb.Entry{Term: term} }
 
-// installSnapshot makes the member install a snapshot.
 func (l *logs) installSnapshot(index, term uint64) {
 	l.b.machine.setApplied(index)
 	l.b.handle(raft.Ready{Mark: 1000 + index, MustSync: true, Snapshot: &raftpb.Snapshot{
@@ -76,7 +76,6 @@ func (l *logs) installSnapshot(index, term uint64) {
 	}})
 }
 
-// event is something that happens while a write waits.
 type event func(l *logs)
 
 func leads(id, term uint64) event { return func(l *logs) { l.b.led(id, term) } }
@@ -230,7 +229,7 @@ func TestWriteWithoutAnswer(t *testing.T) {
 	}
 }
 
-// If a Ready after a restart names a leader but no term, the term is unchanged: use the stored one.
+// After a restart, a Ready may name a leader but no term. The member must then use the stored term.
 func TestWriteAfterRestartUsesCurrentTerm(t *testing.T) {
 	log := raft.NewMemoryStorage()
 	log.SetHardState(&raftpb.HardState{Term: 7})
@@ -389,7 +388,8 @@ func TestRemovalEndsWrites(t *testing.T) {
 	}
 }
 
-// A transfer goes on after the caller's timeout. Until it ends, others' proposals are held back.
+// A leadership transfer goes on after the caller's timeout. Until the transfer ends, forwarded
+// proposals are held back.
 func TestTransferHoldsProposalsAfterTimeout(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		b.leading(t)

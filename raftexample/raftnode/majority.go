@@ -39,8 +39,8 @@ func (n *Node) requireMajority(ctx context.Context, change *raftpb.ConfChange) e
 	}
 }
 
-// checkMajority returns an error if the change may cost the cluster its majority. It only counts on voters
-// that answer at the moment.
+// checkMajority returns an error if the change may cost the cluster its majority. It assumes that
+// voters that do not answer now will stay silent.
 func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	before := n.voters()
 	after := slices.DeleteFunc(slices.Clone(before), func(id uint64) bool { return id == change.NodeId })
@@ -57,7 +57,7 @@ func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	lost := n.silentOf(after)
 	switch {
 	case moved && len(after) > 1 && !slices.Contains(lost, change.NodeId):
-		lost = append(lost, change.NodeId) // there may be no member at the new URL
+		lost = append(lost, change.NodeId) // count it as silent: the new URL may be wrong
 	case !moved && len(after) == len(before):
 		return nil
 	}

@@ -14,7 +14,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// ledBy returns the status of member 1 as the leader. Of the others, only the active ones answer.
+// ledBy returns the status of leader 1 with the given number of followers. Only the followers
+// listed in active answer.
 func ledBy(others int, active ...uint64) raft.Status {
 	st := raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateLeader, Lead: 1}}
 	for id := uint64(1); id <= uint64(others)+1; id++ {
@@ -122,8 +123,8 @@ func TestMajorityNeedsConnection(t *testing.T) {
 	})
 }
 
-// Each of two changes alone is allowed. Both together would cost the majority, or give two members
-// the same URL. So the second one must be refused.
+// Two changes are each allowed alone. Together, they would cost the majority, or give two members
+// the same URL. So the second change must be refused.
 func TestMajorityOfConcurrentChanges(t *testing.T) {
 	for _, tt := range []struct {
 		name    string

@@ -25,9 +25,9 @@ func (n *Node) SetMember(ctx context.Context, id uint64, peerURL string, learner
 	return n.oneByOne(ctx, func() error { return n.setMember(ctx, id, peerURL, learner, safety) })
 }
 
-// oneByOne makes one change at a time, so that each change is checked against the result of the
-// earlier ones. If the change of an earlier leader is still pending, oneByOne waits for that
-// change, and then checks the new one again.
+// oneByOne makes one membership change at a time, so that each is checked against the result of the
+// earlier ones. A change from an earlier leader may still be pending. Then oneByOne waits until
+// that change is applied, and calls the given function again.
 func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	select {
 	case n.changing <- struct{}{}:
@@ -43,7 +43,8 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 		if !errors.Is(err, errChangePending) {
 			return err
 		}
-		// Raft learns of the applied change a moment later, so wait before the next attempt.
+		// This member has applied the earlier change, but raft learns that a moment later. So wait
+		// before the next attempt.
 		if !n.pause(ctx, changed) {
 			return fmt.Errorf("%w: %w", ErrNotServed, err)
 		}
@@ -88,8 +89,8 @@ func (n *Node) setMember(ctx context.Context, id uint64, peerURL string, learner
 	return n.changeMembership(ctx, change, kvstore.Member{ID: id, URL: peerURL})
 }
 
-// neverRemoved refuses the id of a removed member, because the other members would refuse a new
-// member with this id: see package member.
+// neverRemoved returns an error if id belonged to a removed member. The other members would refuse
+// a new member with this id: see package raftexample/member.
 func (n *Node) neverRemoved(id uint64) error {
 	if n.WasRemoved(id) {
 		return conflictf("member %d was removed, and ids are never used again: choose an id that was never used, and an empty data directory", id)
@@ -148,9 +149,9 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id uint64) error {
 	}
 }
 
-// RemoveMember removes a member, and returns nil when this member has applied the removal. If the
-// leader is to remove itself and another voter can lead, it transfers leadership and returns
-// raft.ErrNotLeader. Then ask the new leader to remove it. The other errors are the same as for
+// RemoveMember removes a member, and returns nil when this member has applied the removal. A leader
+// does not remove itself if another voter can lead: it transfers leadership, and returns
+// raft.ErrNotLeader. Then send the request to the new leader. The other errors are the same as for
 // SetMember.
 func (n *Node) RemoveMember(ctx context.Context, id uint64, safety Safety) error {
 	return n.oneByOne(ctx, func() error { return n.removeMember(ctx, id, safety) })
@@ -206,7 +207,8 @@ func (n *Node) voters() (ids []uint64) {
 	return ids
 }
 
-// errChangePending: another change had to be applied first, so check the requested one again.
+// errChangePending: an earlier change had to be applied first. The caller must check its own change
+// again, against the new configuration.
 var errChangePending = errors.New("a change was under way")
 
 // changeMembership proposes a change, and waits until this member has applied it. If another
@@ -234,12 +236,13 @@ func (n *Node) changeMembership(ctx context.Context, change *raftpb.ConfChange, 
 	return err
 }
 
-// proposeChange proposes a change that is only valid in this term. Before it proposes to remove a
-// member, it makes this leader drop all later proposals of that member. So when the removed member
-// applies its removal, it knows that its pending proposals have no effect.
+// proposeChange proposes a change that is only valid in this term. If the change removes a member,
+// this leader first starts to drop that member's proposals. So none of them follows the removal in
+// the log. When the removed member applies its removal, it knows that its pending proposals are
+// lost.
 func (n *Node) proposeChange(ctx context.Context, term uint64, change *raftpb.ConfChange) error {
 	if change.Type != raftpb.ConfChangeRemoveNode {
-		// Check again, because the call may have waited while the member was removed.
+		// Check the id again: the member may have been removed while this call waited.
 		if err := n.neverRemoved(change.NodeId); err != nil {
 			return err
 		}
@@ -311,9 +314,9 @@ func (n *Node) Handover(ctx context.Context) error {
 	return n.transfer(ctx, target)
 }
 
-// retire transfers leadership, so that the new leader can remove this member. Then it waits until
-// the new leader should have heard from this member. If the removal came earlier, this member might
-// not learn of it.
+// retire transfers leadership, so that the new leader can remove this member. It then waits for
+// graceTicks, so that the new leader hears from this member first. Otherwise this member might
+// never learn of its removal.
 func (n *Node) retire(ctx context.Context, target uint64) error {
 	if err := n.transfer(ctx, target); err != nil {
 		return err
@@ -328,7 +331,7 @@ func (n *Node) retire(ctx context.Context, target uint64) error {
 	return nil
 }
 
-// graceTicks is the number of ticks within which a new leader should hear from the others.
+// graceTicks is the number of ticks within which a new leader should hear from its followers.
 const graceTicks = 3
 
 // successor returns the active voter whose log is closest to this leader's, or None.

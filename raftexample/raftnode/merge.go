@@ -17,10 +17,10 @@ const maxMergedBytes = 8 << 20
 // write is the part of a Ready that must be saved.
 type write struct {
 	raft.Ready
-	// applyingIndex is the index of the last entry that was passed to the state machine before this Ready.
-	// A snapshot waits until that entry is applied.
+	// applyingIndex is the last index that was passed to the state machine before this Ready. If
+	// the Ready has a snapshot, it is saved only after that index is applied.
 	applyingIndex uint64
-	// saved are closed after the write is durable.
+	// The channels in saved are closed after the write is durable.
 	saved []chan<- struct{}
 }
 
@@ -59,8 +59,8 @@ func mergeTwo(a, b write) write {
 	return m
 }
 
-// replaceFrom appends the entries b to the entries a. Before that, it removes each entry of a whose
-// index is not lower than the first index in b.
+// replaceFrom appends the entries in b to those in a. If their indexes overlap, it first cuts off
+// the old entries from b[0].Index on.
 func replaceFrom(a, b []*raftpb.Entry) []*raftpb.Entry {
 	if len(b) == 0 {
 		return a
@@ -90,7 +90,7 @@ func entryBytes(entries []*raftpb.Entry) int {
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T
-	// ready has a value if there are new items.
+	// The channel ready holds a signal if there are new items.
 	ready chan struct{}
 }
 

@@ -47,7 +47,7 @@ type Node struct {
 	waiting   *waiters
 	leader    *leaderWatch
 	forwarded forwardedProposals
-	// changing has a value while a change of the membership is in progress on this member.
+	// The channel changing is a lock. It is full while this member makes a membership change.
 	changing chan struct{}
 	// hasJoined: this member has applied a configuration that contains it.
 	hasJoined atomic.Bool
@@ -58,12 +58,12 @@ type Node struct {
 
 	toSave  *queue[write]
 	toApply *queue[applyItem]
-	// toCompact has the last requested compaction.
+	// toCompact passes the latest request for a compaction to compactLoop.
 	toCompact chan cut
 
 	// started is closed after raft, transport and peers are set.
 	started chan struct{}
-	// running ends when the member stops, for any reason.
+	// The context running ends when the member stops, for any reason.
 	running context.Context
 	stop    context.CancelCauseFunc
 	done    chan struct{}
@@ -114,7 +114,8 @@ func (n *Node) Start(transport Transport) error {
 	return nil
 }
 
-// startRaft bootstraps a new cluster, or starts a member that joins one or has data.
+// startRaft bootstraps a new cluster, unless the member has data already or joins an existing
+// cluster. In those cases, it starts raft from the stored log.
 func (n *Node) startRaft() (consensus, error) {
 	hs, _, err := n.cfg.Log.InitialState()
 	if err != nil {

@@ -39,7 +39,7 @@ func newPeers(self uint64, transport Transport, grace time.Duration, log *slog.L
 	}
 }
 
-// contact adds a member to the transport before any known configuration contains it.
+// contact adds a member to the transport, even if the applied configuration does not contain it.
 func (p *peers) contact(id uint64, url string) error {
 	if id == p.self {
 		return nil
@@ -84,8 +84,8 @@ func (p *peers) add(m kvstore.Member) {
 	}
 }
 
-// retire removes a member from the transport after the grace period, so that it can learn of
-// its removal. The caller holds mu.
+// retire removes a member from the transport after the grace period. The delay lets the member
+// learn of its removal. The caller holds mu.
 func (p *peers) retire(id uint64) {
 	if p.stopped {
 		return

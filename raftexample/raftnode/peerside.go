@@ -32,31 +32,31 @@ func (n *Node) Process(ctx context.Context, m *raftpb.Message) error {
 // forwardedProposals decides whether the proposals that other members forward to this leader are
 // passed to raft, held back or dropped.
 type forwardedProposals struct {
-	// A goroutine holds mu for reading while it passes a proposal to raft. The method refuse locks
-	// mu, so it waits until raft has the proposal.
+	// mu is read-locked while a forwarded proposal is passed to raft. The method refuse write-locks
+	// mu, so it returns only after raft has all proposals that were let through.
 	mu sync.RWMutex
-	// handovers is the number of leadership transfers in progress. During a transfer, raft would
-	// drop forwarded proposals without telling their senders. So the proposals wait in held, and
-	// bytes is their total size.
+	// handovers is the number of leadership transfers in progress.
 	handovers int
-	held      []*raftpb.Message
-	bytes     int
-	// leaving counts the pending proposals to remove a member, by member and term. While there are
-	// any, this leader drops the proposals of that member.
+	// Forwarded proposals wait here during a transfer, because raft would silently drop them.
+	held  []*raftpb.Message
+	bytes int // the total size of the held proposals
+	// leaving counts this leader's proposals to remove a member, by member and term. If the count
+	// is not 0, the leader drops the proposals that the member forwards in that term.
 	leaving map[removal]int
 }
 
 type removal struct{ id, term uint64 }
 
-// Limits of the proposals that are held back during a transfer. Further proposals are dropped. If
-// the transfer succeeds, their senders propose them again to the new leader. If it fails, the
-// senders wait until their requests time out.
+// Limits of the proposals that are held back during a leadership transfer. Further proposals are
+// dropped. If the transfer succeeds, their senders propose them again to the new leader. If it
+// fails, the senders wait until their requests time out.
 const (
 	maxHeld      = 4096
 	maxHeldBytes = 32 << 20
 )
 
-// hold keeps m, and returns true, if a transfer is in progress and the limits allow it.
+// hold holds m back if a leadership transfer is in progress and m fits within maxHeld and
+// maxHeldBytes. It reports whether it did.
 func (p *forwardedProposals) hold(m *raftpb.Message) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -68,7 +68,7 @@ func (p *forwardedProposals) hold(m *raftpb.Message) bool {
 	return true
 }
 
-// endHandover ends a transfer. If no other one is in progress, it returns the held proposals.
+// endHandover ends a leadership transfer. If it was the last one, it returns the held proposals.
 func (p *forwardedProposals) endHandover() []*raftpb.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +100,7 @@ func (p *forwardedProposals) refuse(id, term uint64) (accept func()) {
 	}
 }
 
-// takeForwarded passes another member's proposal to raft. If a transfer is in progress, the
+// takeForwarded passes another member's proposal to raft. During a leadership transfer, the
 // proposal waits until the transfer has ended.
 func (n *Node) takeForwarded(ctx context.Context, m *raftpb.Message) error {
 	n.forwarded.mu.RLock()
@@ -121,8 +121,9 @@ func (n *Node) stepForwarded(ctx context.Context, m *raftpb.Message) error {
 	return n.raft.Step(ctx, m)
 }
 
-// stepHeld ends a transfer, and passes the held proposals to raft. If the transfer has failed, raft
-// accepts them. If it has succeeded, raft drops them, because they are only valid in the old term.
+// stepHeld ends a leadership transfer, and passes the held proposals to raft. After a failed
+// transfer, raft accepts them. After a successful one, raft drops them, because they are only valid
+// in the old term.
 func (n *Node) stepHeld() {
 	for _, m := range n.forwarded.endHandover() {
 		if err := n.stepForwarded(n.running, m); err != nil {

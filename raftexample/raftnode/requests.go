@@ -72,7 +72,7 @@ func (n *Node) await(ctx context.Context, p proposal) (kvstore.Result, error) {
 	if p.repeatable {
 		timeoutTicks = retryTicks
 	}
-	mayTakeEffect := false // whether an earlier attempt may still take effect
+	mayTakeEffect := false // true once an attempt has ended with an unknown outcome
 	for {
 		res, err := n.attempt(ctx, p, timeoutTicks)
 		switch {
@@ -88,8 +88,8 @@ func (n *Node) await(ctx context.Context, p proposal) (kvstore.Result, error) {
 	}
 }
 
-// attempt proposes p, and returns the outcome. timeoutTicks is the number of ticks after which it
-// returns errOverdue instead, or 0 for no limit.
+// attempt proposes p, and returns the outcome. If there is none within timeoutTicks, it returns
+// errOverdue. A timeoutTicks of 0 means no limit.
 func (n *Node) attempt(ctx context.Context, p proposal, timeoutTicks int) (kvstore.Result, error) {
 	ended, err := n.handOver(ctx, p, timeoutTicks)
 	if err != nil {
@@ -116,8 +116,8 @@ func (n *Node) attempt(ctx context.Context, p proposal, timeoutTicks int) (kvsto
 func (n *Node) handOver(ctx context.Context, p proposal, timeoutTicks int) (ended <-chan outcome, err error) {
 	for {
 		leader := n.leader.now()
-		// Each attempt needs a new waiter, because a snapshot that came before the attempt cannot
-		// contain its proposal.
+		// Register a new waiter for each attempt. An old waiter may have noted a snapshot, and
+		// would report an unknown outcome, although that snapshot cannot contain the new proposal.
 		ended = n.waiting.add(p.id, leader.term, timeoutTicks)
 		if n.running.Err() != nil {
 			// The member is stopping, and may have woken all waiting requests already. Do not
@@ -149,8 +149,8 @@ func (n *Node) handOver(ctx context.Context, p proposal, timeoutTicks int) (ende
 	}
 }
 
-// checkReachable returns an error if a proposal would not reach the leader, or if this member might not
-// learn the outcome.
+// checkReachable returns an error if a proposal would not reach the leader, or if this member might
+// not learn the outcome.
 func (n *Node) checkReachable(leader uint64) error {
 	if err := n.checkJoined(); err != nil {
 		return err
@@ -166,10 +166,11 @@ var (
 	errJoining    = errors.New("this member joins the cluster, and has not caught up yet: ask another one")
 )
 
-// checkJoined returns an error until this member has applied a configuration that contains it. Before
-// that, it may receive a snapshot that contains its own proposal, and then the outcome would be
-// unknown. Joining may take long, so a joining member refuses requests with errJoining, and clients
-// can use other members. In a new cluster, requests wait instead.
+// checkJoined returns an error until this member has applied a configuration that contains it.
+// Until then, the member may get its own proposal inside a snapshot, and would not know the
+// outcome. A member that joins an existing cluster returns errJoining, because joining may take
+// long, and clients should use other members. A member of a new cluster returns errOutOfReach, so
+// its requests wait.
 func (n *Node) checkJoined() error {
 	switch {
 	case n.hasJoined.Load():
@@ -183,13 +184,13 @@ func (n *Node) checkJoined() error {
 	return fmt.Errorf("%w: the cluster has not begun yet", errOutOfReach)
 }
 
-// isTemporary reports whether the reason is temporary, so that raft may soon accept the proposal.
+// isTemporary reports whether raft may soon accept a proposal that it dropped for this reason.
 func isTemporary(reason raft.DropReason) bool {
 	return reason == raft.DropNoLeader || reason == raft.DropTransferring || reason == raft.DropOtherTerm
 }
 
-// pause waits before the next attempt. It returns early when changed is closed. It returns false
-// if ctx has ended or the member has stopped.
+// pause waits for retryPause, or until the given channel is closed. It returns false if ctx has
+// ended or the member has stopped.
 func (n *Node) pause(ctx context.Context, changed <-chan struct{}) bool {
 	timer := time.NewTimer(retryPause)
 	defer timer.Stop()
@@ -303,7 +304,7 @@ func (n *Node) Backup(ctx context.Context) (io.ReadCloser, error) {
 	return state, nil
 }
 
-// withoutLeader returns a text that explains a failed wait if there is no leader, otherwise "".
+// withoutLeader returns a suffix for error messages if no leader is known, otherwise "".
 func (n *Node) withoutLeader() string {
 	if n.leader.now().id == raft.None {
 		return " (no leader is known)"

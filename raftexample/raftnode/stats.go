@@ -26,8 +26,8 @@ type Stats struct {
 	// LeaderChanges counts how often a new leader became known.
 	LeaderChanges uint64
 	// Proposals counts the writes and membership changes that have ended. ProposalsFailed counts
-	// those of them that ended with an error, including unknown outcomes. ProposalsPending is the
-	// number of those still in progress.
+	// those that ended with an error, including unknown outcomes. ProposalsPending is the number of
+	// writes and membership changes in progress.
 	Proposals, ProposalsFailed uint64
 	ProposalsPending           int
 	// Reads counts the linearizable reads that have ended, ReadsFailed those of them that were not
@@ -58,9 +58,9 @@ func count(all, failed *atomic.Uint64, err error) {
 	}
 }
 
-// trips measures the time between a heartbeat and its answer. Until the answer arrives, further
-// heartbeats are ignored. So if a heartbeat is lost, the measured time is too long: it ends with
-// the answer to a later heartbeat.
+// A trips value measures the round-trip time of heartbeats, for one heartbeat per member at a time.
+// If that heartbeat is lost, the answer to a later one ends the measurement, so the measured time
+// is too long.
 type trips struct {
 	mu   sync.Mutex
 	sent map[uint64]time.Time
@@ -71,7 +71,7 @@ func newTrips() *trips {
 	return &trips{sent: map[uint64]time.Time{}, last: map[uint64]time.Duration{}}
 }
 
-// begin records the heartbeats among sent messages.
+// begin starts a measurement for each heartbeat in msgs, unless one is running for its receiver.
 func (t *trips) begin(msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		if m.Type != raftpb.MsgHeartbeat {
@@ -98,7 +98,7 @@ func (t *trips) end(m *raftpb.Message) {
 	}
 }
 
-// The method returns the last round-trip time of the member, or the time since an unanswered
+// roundTrip returns the last round-trip time of the member, or the time since an unanswered
 // heartbeat if that is longer. It returns 0 if the member has not answered since the last reset.
 func (t *trips) roundTrip(id uint64) time.Duration {
 	t.mu.Lock()

@@ -120,6 +120,6 @@ func (n *Node) firstIndex(known uint64) uint64 {
 	return max(first, known)
 }
 
-// Remove stops this member. Call it if the other members say that this one was removed, because
-// its own log may never contain the removal.
+// Remove stops this member with ErrRemoved. Call it if other members report that this member was
+// removed. This member's own log may never get the entry with the removal.
 func (n *Node) Remove() { n.stop(ErrRemoved) }

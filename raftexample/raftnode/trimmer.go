@@ -6,8 +6,8 @@ import (
 	"github.com/raft/raft"
 )
 
-// keptSections limits the number of full sections of the log that are kept for members that are
-// catching up: see trimmer.
+// keptSections limits how much of the log is kept for members that are catching up. The unit is a
+// section of Config.SnapshotEntries entries or Config.SnapshotBytes bytes.
 const keptSections = 8
 
 // trimmer decides when and how far to compact the log. It divides the applied log into sections of
@@ -16,20 +16,20 @@ const keptSections = 8
 type trimmer struct {
 	maxEntries, maxBytes uint64
 
-	// The size of the current section.
+	// The number and the total size of the entries in the current section of the log.
 	entries, bytes uint64
-	// ends are the last indexes of full sections that may still be in the log, in ascending order.
+	// The last index of each full section that may still be in the log, in ascending order.
 	ends []uint64
 }
 
 // cut says how far the log may be compacted.
 type cut struct {
-	// Entries up to the index soft may be removed, unless a member that is catching up needs them.
-	// Entries up to the index hard are removed in any case.
+	// Entries up to the soft limit may be removed, unless a member that is catching up needs them.
+	// Entries up to the hard limit are removed in any case.
 	soft, hard uint64
 }
 
-// add counts an applied entry. If that allows a compaction, it returns the cut and true.
+// add counts an applied entry. If the log can now be compacted, add returns how far, and true.
 func (t *trimmer) add(index, size uint64) (cut, bool) {
 	t.entries++
 	t.bytes += size
@@ -49,14 +49,13 @@ func (t *trimmer) add(index, size uint64) (cut, bool) {
 	return c, true
 }
 
-// reset forgets all sections, because an installed snapshot has replaced the log up to this index.
+// reset restarts the counting after an installed snapshot has replaced the log up to this index.
 func (t *trimmer) reset(index uint64) {
 	t.entries, t.bytes, t.ends = 0, 0, []uint64{index}
 }
 
-// within returns the index up to which to compact the log. It keeps the entries that followers
-// still need, according to st, but ignores followers that do not answer. Entries up to hard are not
-// kept for any follower.
+// within returns the index up to which to compact the log, between c.hard and c.soft. It keeps the
+// entries that active followers still need, according to st.
 func (c cut) within(st raft.Status) uint64 {
 	index := c.soft
 	for _, p := range st.Progress {

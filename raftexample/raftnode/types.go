@@ -53,8 +53,8 @@ func CheckPeerURL(raw string) error {
 	return nil
 }
 
-// unspecified reports whether the host stands for all addresses of a machine: 0.0.0.0, which can
-// be written as 0 or 0x0, or ::, or * as in the settings of some servers.
+// unspecified reports whether host is a wildcard for all addresses of a machine. The wildcards are
+// "0.0.0.0" (also written "0" or "0x0"), "::", and "*", which some servers use.
 func unspecified(host string) bool {
 	addr, err := netip.ParseAddr(host)
 	return err == nil && addr.WithZone("").Unmap().IsUnspecified() || host == "*" ||

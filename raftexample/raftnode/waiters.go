@@ -13,7 +13,7 @@ var (
 	errLost = fmt.Errorf("%w: lost with the leader that was to take it", ErrNotServed)
 	// errLeft: this member was removed, and the proposal will never take effect.
 	errLeft = fmt.Errorf("%w: %w", ErrNotServed, ErrRemoved)
-	// errMaybeInSnapshot: the outcome is unknown, because an installed snapshot may contain the proposal.
+	// errMaybeInSnapshot: an installed snapshot may contain the proposal.
 	errMaybeInSnapshot = fmt.Errorf("%w: this member was caught up by a snapshot, which may hold it", ErrUnknownOutcome)
 	// errOverdue: the proposal was not applied for a long time.
 	errOverdue = errors.New("not applied for long")
@@ -27,7 +27,7 @@ type waiters struct {
 	byID map[kvstore.RequestID]*waiter
 	// term is the term of the last applied entry.
 	term uint64
-	// removedInTerm is the term in which this member was removed, or 0.
+	// removedInTerm is 0 until this member is removed from the cluster.
 	removedInTerm uint64
 }
 
@@ -37,7 +37,7 @@ type waiter struct {
 	term uint64
 	// snapshotTerm is the term of the last snapshot that was installed since the proposal, or 0.
 	snapshotTerm uint64
-	// ticksLeft is the number of remaining ticks to wait; 0 means without a limit.
+	// ticksLeft counts down to errOverdue; 0 means no limit.
 	ticksLeft int
 }
 
@@ -49,20 +49,20 @@ type outcome struct {
 
 func newWaiters() *waiters { return &waiters{byID: map[kvstore.RequestID]*waiter{}} }
 
-// add registers a request. Call it before each attempt to propose the command. term is the term of
-// that attempt. timeoutTicks is the number of ticks after which the outcome is errOverdue, or 0 for no
-// limit. The channel gets one outcome. If you stop waiting before that, call remove.
+// add registers a request. Call it before each attempt to propose the command, with the term of
+// that attempt. The returned channel gets one outcome. After timeoutTicks, the outcome is
+// errOverdue; 0 means no limit. If you stop waiting before the outcome arrives, call remove.
 func (w *waiters) add(id kvstore.RequestID, term uint64, timeoutTicks int) <-chan outcome {
 	one := &waiter{outcome: make(chan outcome, 1), term: term, ticksLeft: timeoutTicks}
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.byID[id] = one
-	w.settle(id, one) // the term may have ended already
+	w.settle(id, one) // an entry of a later term may be applied already
 	return one.outcome
 }
 
-// remove removes a request. It returns false if the request no longer waits. Then the channel has
-// the outcome, or gets it at once.
+// remove removes a request. It returns false if the request has an outcome already. This outcome is
+// then in the request's channel, or is about to be sent.
 func (w *waiters) remove(id kvstore.RequestID) (waited bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -82,7 +82,7 @@ func (w *waiters) resolve(results []kvstore.Result, term uint64) {
 	}
 	w.advanceTerm(term)
 	w.mu.Unlock()
-	// A woken request may call add at once, which needs mu. So mu is not held here.
+	// Wake the requests after mu is unlocked: a woken request may call add at once, which needs mu.
 	for i, one := range woken {
 		if one != nil {
 			one.outcome <- outcome{result: results[i]}
@@ -90,8 +90,8 @@ func (w *waiters) resolve(results []kvstore.Result, term uint64) {
 	}
 }
 
-// snapshotInstalled records that a snapshot of this term was installed. The snapshot may contain proposals of
-// this and earlier terms.
+// snapshotInstalled records the term of an installed snapshot. The snapshot may contain proposals
+// of this and earlier terms.
 func (w *waiters) snapshotInstalled(term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -101,8 +101,8 @@ func (w *waiters) snapshotInstalled(term uint64) {
 	w.advanceTerm(term)
 }
 
-// advanceTerm records that all entries of terms before this one are applied. It ends the requests whose
-// proposals can no longer be applied.
+// advanceTerm records the term of the last applied entry. No entry of an earlier term can follow,
+// so it ends the requests that were proposed in earlier terms.
 func (w *waiters) advanceTerm(term uint64) {
 	if term <= w.term {
 		return

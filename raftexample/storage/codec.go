@@ -22,10 +22,10 @@ const (
 	logVersion = 3
 )
 
-// The keys. Numbers in keys are big-endian, so that they are sorted by value.
+// The first bytes of database keys. Numbers in keys are big-endian, so that they sort by value.
 const (
 	prefixMeta  byte = 0x01 // followed by a letter: see the keys below
-	prefixLog   byte = 0x02 // up to version 2; followed by the index of the record's first entry
+	prefixLog   byte = 0x02 // only in format versions 1 and 2; followed by the index of the record's first entry
 	prefixState byte = 0x03 // followed by the generation of the state and the key: see stateKey
 	prefixEnd   byte = 0x04
 )

@@ -143,8 +143,8 @@ func requireSameApplied(t *testing.T, a applied) {
 	require.Equal(t, a, again)
 }
 
-// FuzzSlots opens a file with any contents. The first read must return a part of them or nothing.
-// Then the file must accept new contents.
+// FuzzSlots opens a file with arbitrary bytes. openSlots must return a part of these bytes, or
+// nothing. After that, a write to the file must work.
 func FuzzSlots(f *testing.F) {
 	fs := vfs.NewMem()
 	s, _, err := openSlots(fs, "f", 8)

@@ -41,8 +41,9 @@ func keepClosed(dir string) (release func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Lock the directory only if the lock file exists. LockDirectory would create a missing one. If
-	// another user makes the copy, the owner of the directory could not open that new file.
+	// Lock the directory only if the lock file exists. Otherwise LockDirectory would create the
+	// file, and it would belong to the user who makes the copy. The owner of the directory might
+	// then be unable to open it.
 	_, err = os.Stat(filepath.Join(dir, "LOCK"))
 	var lock *pebble.Lock
 	if err == nil {

@@ -212,7 +212,7 @@ func TestDamageOfFiles(t *testing.T) {
 	}
 }
 
-// places returns offsets in a file: at both ends, and some between.
+// places returns the offsets at which to damage a file: at both ends, and some between.
 func places(size int) []int {
 	if race.Enabled && size > 0 {
 		return []int{0, size / 2, size - 1}

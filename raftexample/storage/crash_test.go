@@ -22,7 +22,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// op is one operation. If synced is set, a later crash must not undo this or an earlier operation.
+// op is an operation on a store. If op.synced is set, a crash after the operation must undo neither
+// it nor an earlier one.
 type op struct {
 	name   string
 	synced bool
@@ -149,7 +150,6 @@ func contentsOf(s *Store) (c contents, err error) {
 	return c, nil
 }
 
-// fingerprint returns the contents as one string.
 func fingerprint(s *Store) (string, error) {
 	c, err := contentsOf(s)
 	return c.log + c.commit + c.state, err
@@ -330,9 +330,9 @@ func failAt(t *testing.T, ops []op, states []contents, n int64, forever bool) (r
 		if i == n || forever && i > n {
 			spare := strings.HasSuffix(o.Path, ".new") || o.Path == "/data/member/"+logDir
 			if o.Kind != errorfs.OpRemove && o.Kind != errorfs.OpLink && !spare {
-				// The store must report this error. It need not report errors of three other kinds:
-				// a file that cannot be removed only takes space, a file that cannot be linked is
-				// copied, and without a new spare file, the log goes on with the current file.
+				// The store must report this error. Three kinds of errors are harmless, and need no
+				// report. A failed removal only wastes space. After a failed link, the file is
+				// copied. If the log cannot prepare its next file, it goes on with the current one.
 				at.CompareAndSwap(nil, &o)
 			}
 			return errDisk

@@ -11,19 +11,18 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// failure runs the database operations of a Store, and stores its first permanent failure.
+// A failure value runs the database operations of a Store, and keeps the first permanent error.
 type failure struct {
 	log *slog.Logger
-	// failed is closed by the first failure.
+	// This channel is closed at the first failure.
 	failed chan struct{}
-	// stuck is closed when a goroutine of Pebble blocks forever and keeps its locks. The channel
-	// failed is closed before that.
+	// This channel is closed when stopHere blocks a goroutine of Pebble forever, with its locks.
+	// The store has always failed before that.
 	stuck chan struct{}
-	// calls passes functions to idle workers. ended is closed to end the workers.
-	calls chan func()
-	ended chan struct{}
+	calls chan func()   // passes functions to idle worker goroutines
+	ended chan struct{} // closed to end the worker goroutines
 
-	once sync.Once // closes stuck
+	once sync.Once // closes the channel stuck only once
 	mu   sync.Mutex
 	err  error
 }
@@ -58,7 +57,7 @@ func (f *failure) get() error {
 	return f.err
 }
 
-// guard runs fn like await, unless the store has failed before.
+// guard returns the failure if the store has failed. Otherwise it runs fn with failure.await.
 func (f *failure) guard(what string, fn func() error) error {
 	if err := f.get(); err != nil {
 		return err
@@ -85,8 +84,8 @@ func (f *failure) await(what string, fn func() error) error {
 	return f.get()
 }
 
-// onWorker runs call on an idle worker or a new one. An idle worker is faster, because its stack
-// has already grown.
+// onWorker runs the function on an idle worker goroutine, or on a new one. An idle worker is
+// faster, because its stack has already grown.
 func (f *failure) onWorker(call func()) {
 	select {
 	case f.calls <- call:

@@ -84,7 +84,6 @@ func apply(s *Store, first, last uint64, conf *raftpb.ConfState) error {
 	return nil
 }
 
-// stage stages a snapshot with these keys and values.
 func stage(s *Store, meta *raftpb.SnapshotMetadata, pairs ...string) error {
 	g, err := s.Stage(meta)
 	if err != nil {
@@ -161,8 +160,8 @@ func (c conforming) save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raf
 }
 
 func (c conforming) CreateSnapshot(i uint64, cs *raftpb.ConfState) error {
-	// The tests expect that the applied state survives a crash. So it is flushed here. A real
-	// member would apply the entries again.
+	// Package storagetest expects that the applied state survives a crash, so flush it. A real
+	// member would apply the entries again instead.
 	return errors.Join(apply(c.Store, c.Applied()+1, i, cs), c.flushState(i))
 }
 
@@ -190,8 +189,8 @@ func TestStorageContract(t *testing.T) {
 	}
 }
 
-// endingFS simulates the end of a process. After ending is set, the next sync never returns, and
-// the data written before it stay unsynced.
+// endingFS simulates the end of a process. Once endingFS.ending is set, the next sync never
+// returns, and the data written before that sync stay unsynced.
 type endingFS struct {
 	vfs.FS
 	disk   *vfs.MemFS

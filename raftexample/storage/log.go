@@ -15,12 +15,11 @@ import (
 
 const logDir = "log"
 
-// maxLogFile limits the size of each file of the log.
 const maxLogFile = 16 << 20
 
 const (
 	entriesGroup = 1 // the log and the hard state of the member
-	writesGroup  = 2 // has no entries; its commit index counts the writes of the log
+	writesGroup  = 2 // a group without entries; its commit index stores the number of the last write
 )
 
 // openLog opens or creates the log, and loads its contents.
@@ -28,7 +27,7 @@ func (s *Store) openLog() error {
 	var err error
 	s.log, err = raftlog.Open(s.opts.path(logDir), raftlog.Options{
 		FileSize: min(s.opts.MemTableBytes, maxLogFile),
-		// Use 1 for no cache, because 0 means the default size.
+		// To disable the cache, pass a size of 1 byte: for raftlog, 0 means the default size.
 		CacheSize: max(s.opts.TailCacheBytes, 1),
 		Logger:    s.opts.Logger,
 		FS:        logFS{s.opts.FS},
@@ -65,14 +64,13 @@ func (s *Store) logSize() (bytes uint64, err error) {
 		switch {
 		case err == nil:
 			bytes += uint64(info.Size())
-		case !errors.Is(err, fs.ErrNotExist): // ignore a missing file: it was renamed meanwhile
+		case !errors.Is(err, fs.ErrNotExist): // a missing file is no error: it was renamed after List
 			return 0, err
 		}
 	}
 	return bytes, nil
 }
 
-// bounds says where the log begins and ends.
 type bounds struct {
 	start          uint64 // the index before the first entry
 	last, lastTerm uint64
@@ -92,9 +90,9 @@ func (s *Store) bounds() (b bounds, err error) {
 	return b, err
 }
 
-// writeLog calls fill to add data to a batch, numbers the write, and makes it durable. The caller
-// holds s.saving. fill must also add the hard state, because its last change may not be saved yet.
-// If fill returns an error, it must not have added anything, and writeLog returns the error.
+// writeLog makes one numbered, durable write to the log. The caller holds s.saving. The function
+// fill adds the data to the batch. It must always add the hard state, whose last change may not be
+// saved yet. If fill returns an error, it must not have added anything; writeLog returns the error.
 func (s *Store) writeLog(fill func(b *raftlog.Batch) error) error {
 	s.batch.Reset()
 	if err := fill(&s.batch); err != nil {
@@ -142,7 +140,6 @@ func (s *Store) Term(i uint64) (uint64, error) {
 	return s.readNumber(func() (uint64, error) { return s.entries.Term(i) })
 }
 
-// readNumber reads a number, if the store is open and has not failed.
 func (s *Store) readNumber(read func() (uint64, error)) (uint64, error) {
 	if err := s.enter(); err != nil {
 		return 0, err

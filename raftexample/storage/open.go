@@ -19,8 +19,8 @@ import (
 const (
 	// databaseDir is the directory of Pebble's files.
 	databaseDir = "db"
-	// newDatabaseDir is the directory of a new database until its first records are written. So
-	// after a crash there is a complete database or none.
+	// A new database is built in newDatabaseDir, and renamed after its first records are written.
+	// So after a crash there is a complete database or none.
 	newDatabaseDir = "db.new"
 )
 
@@ -71,8 +71,8 @@ func (s *Store) open() error {
 	return cause(err)
 }
 
-// cause returns the cause of a permanent failure, without ErrFailed. ErrFailed means that a Store
-// has failed, but after an error of Open, the caller has no Store.
+// cause strips ErrFailed from err, for the errors of Open. ErrFailed means that a Store has failed,
+// but if Open fails, the caller has no Store.
 func cause(err error) error {
 	if failed, ok := err.(*failedError); ok {
 		return failed.cause
@@ -134,8 +134,7 @@ func syncDirectory(f vfs.FS, path string) error {
 }
 
 func lockError(err error) error {
-	// An error with a path is about the lock file itself. Without a path, it means that another
-	// Store holds the lock.
+	// A PathError is about the lock file itself. Other errors mean that a Store holds the lock.
 	var path *fs.PathError
 	if errors.As(err, &path) {
 		return err
@@ -166,8 +165,8 @@ func (s *Store) prepare() (watermark uint64, err error) {
 		return watermark, err
 	}
 	if watermark == 0 {
-		// Create the log before the database. So a database without a log means that the log was
-		// lost.
+		// Create the log before the database. If a later Open finds a database without a log, it
+		// knows that the log was lost.
 		if err := s.openLog(); err != nil {
 			return 0, err
 		}
@@ -257,13 +256,13 @@ func checkFormat(fs vfs.FS, dir string) error {
 	}
 	version, err := strconv.ParseUint(value, 10, 64)
 	if err != nil || version <= uint64(pebble.FormatNewest) {
-		return nil // Pebble reports a format that is not a number
+		return nil // if the version is not a number, Pebble reports the error later
 	}
 	return &WrongStoreError{Dir: dir, Field: fieldDatabaseVersion, Stored: version, Wanted: uint64(pebble.FormatNewest)}
 }
 
 // recover loads and checks the stored data, and finishes work that a crash has interrupted. The
-// given number comes from watermarkFile.
+// watermark is the number of a write that the log must contain: see watermarkFile.
 func (s *Store) recover(watermark uint64) error {
 	version, err := s.loadIdentity()
 	if err != nil {
@@ -327,7 +326,7 @@ func (s *Store) loadIdentity() (version uint64, err error) {
 	return version, nil
 }
 
-// load decodes a record, which must exist. An error mentions the record by the given name.
+// load decodes a record, which must exist. The name describes the record in error messages.
 func (s *Store) load(name string, key []byte, decode func(record []byte) error) error {
 	if err := s.look(s.db, key, decode); err != nil {
 		return corrupt(s.opts.Dir, "the record of the "+name+" is damaged or missing", cause(err))

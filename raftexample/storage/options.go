@@ -89,8 +89,8 @@ func (o Options) watched() (Options, io.Closer) {
 // maxMemTables is the number of full write buffers after which writes wait for a flush.
 const maxMemTables = 4
 
-// cacheSize returns the size of Pebble's cache. Write buffers take their memory from the cache, so
-// it has room for the largest number of them, and for the next one.
+// cacheSize returns the size of Pebble's cache. Write buffers take their memory from the cache. So
+// the size includes maxMemTables full buffers and one new buffer.
 func (o Options) cacheSize() int64 { return o.CacheBytes + (maxMemTables+1)*o.MemTableBytes }
 
 // bloomBits is the size of Pebble's Bloom filters, in bits per key. With this size, about one in a

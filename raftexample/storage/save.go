@@ -78,7 +78,8 @@ type write struct {
 	applied applied
 }
 
-// stored returns a write without changes: the stored bounds and states. The caller holds s.saving.
+// stored returns an empty write, with the current bounds of the log, hard state and applied state.
+// The caller holds s.saving.
 func (s *Store) stored() (*write, error) {
 	b, err := s.bounds()
 	if err != nil {

@@ -36,7 +36,7 @@ type stages struct {
 
 type stagedSnapshot struct{ index, term, gen uint64 }
 
-// find returns the generation of a staged snapshot, which is part of all its keys.
+// find returns the generation of a staged snapshot: the number that is part of all its keys.
 func (st *stages) find(meta *raftpb.SnapshotMetadata) (gen uint64, found bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -48,8 +48,8 @@ func (st *stages) find(meta *raftpb.SnapshotMetadata) (gen uint64, found bool) {
 	return 0, false
 }
 
-// begin returns a new generation for a snapshot's keys. Until end is called, further calls return
-// ErrBusy.
+// begin starts the staging of a snapshot, and returns a new generation number for its keys. Until
+// stages.end is called, begin returns ErrBusy.
 func (st *stages) begin() (gen uint64, err error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -62,8 +62,8 @@ func (st *stages) begin() (gen uint64, err error) {
 	return gen, nil
 }
 
-// end allows the next call of begin. If s is not nil, Save can now install s. end returns the
-// older snapshots that the caller must delete.
+// end ends the staging of a snapshot, so that the next one can begin. s is the finished snapshot,
+// which Save can now install, or nil. The caller must delete the returned older snapshots.
 func (st *stages) end(s *stagedSnapshot) (drop []stagedSnapshot) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -202,8 +202,8 @@ func (g *Staging) Finish() error {
 		if err := s.db.Ingest(context.Background(), g.tables); err != nil {
 			return err
 		}
-		// If the tables overlap with keys in memory, Pebble adds them to the database only at the
-		// next flush.
+		// Flush, so that the tables are part of the database now. If they overlap with keys in
+		// memory, Pebble adds them only at the next flush.
 		return s.db.Flush()
 	})
 	if err != nil {
@@ -240,8 +240,8 @@ func (g *Staging) Abort() error {
 	})
 }
 
-// dropStaged deletes the staged snapshots that are not newer than the current state machine. If
-// one of them has become the state machine, its contents stay.
+// dropStaged deletes the staged snapshots that are not newer than the current state machine. It
+// keeps the keys of the snapshot that was installed, because they are now the state machine.
 func (s *Store) dropStaged(current applied) error {
 	var drop []stagedSnapshot
 	s.staging.mu.Lock()

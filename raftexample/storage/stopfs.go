@@ -18,7 +18,7 @@ type stopFS struct {
 	failure *failure
 }
 
-// check blocks the goroutine if a write has failed.
+// check does nothing if err is nil. Otherwise it blocks the goroutine forever: see stopHere.
 func (f *failure) check(what, path string, err error) {
 	if err != nil {
 		f.stopHere(what+" "+path, err)
@@ -58,8 +58,8 @@ func (s *stopFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts
 	return &stopFile{f, name, s.failure}, nil
 }
 
-// GetDiskUsage returns vfs.ErrUnsupported for every error. Pebble would treat other errors as
-// failed background jobs, although it only needs the result to plan its compactions.
+// GetDiskUsage replaces every error with vfs.ErrUnsupported. Pebble would treat any other error as
+// a failed background job, although it uses the disk usage only to plan its compactions.
 func (s *stopFS) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := s.FS.GetDiskUsage(path)
 	if err != nil {

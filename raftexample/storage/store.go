@@ -24,7 +24,7 @@ type Store struct {
 	lock      *pebble.Lock
 	log       *raftlog.Log
 	entries   *raftlog.Group // the log and the hard state
-	writes    *raftlog.Group // has no entries; its commit index counts the writes of the log
+	writes    *raftlog.Group // a group without entries; its commit index stores Store.sequence
 	watermark *slots         // see watermarkFile
 	watch     io.Closer
 
@@ -34,31 +34,31 @@ type Store struct {
 	closeMu sync.RWMutex
 	closed  bool
 
-	// saving is held during writes of the log.
+	// This mutex is held during writes of the log.
 	saving sync.Mutex
 	batch  raftlog.Batch
-	// sequence is the number of the last write of the log.
+	// The writes of the log are numbered. This is the number of the last one.
 	sequence uint64
 	// hardUnsaved is set if the last commit index is only in memory.
 	hardUnsaved bool
 
-	// flushing guards flushed, the index up to which the state machine is known to be durable.
+	// The state machine is known to be durable up to Store.flushed. The mutex guards this index.
 	flushing sync.Mutex
 	flushed  uint64
 
-	// applying is held while a batch changes the state machine or Save installs a snapshot.
+	// This mutex is held while a batch changes the state machine or Save installs a snapshot.
 	applying sync.Mutex
 
-	// reading is read-locked by reads of the state machine. Save write-locks it to install a
-	// snapshot, which replaces all keys.
+	// Reads of the state machine read-lock this mutex. Save write-locks it to install a snapshot,
+	// which replaces all keys.
 	reading sync.RWMutex
 
 	// mu guards the following fields.
 	mu      sync.RWMutex
 	hard    *raftpb.HardState
 	applied applied
-	// advanced is closed when applied changes or the store is closed. It is nil if no goroutine
-	// waits.
+	// This channel is closed when the applied index changes or the store is closed. It is nil if no
+	// goroutine waits.
 	advanced chan struct{}
 
 	staging stages
@@ -67,8 +67,8 @@ type Store struct {
 
 var _ raft.AppliedStorage = (*Store)(nil)
 
-// enter begins a call: it read-locks closeMu, and checks that the store is open and has not failed. If
-// enter returns no error, the caller must call closeMu.RUnlock when its own work is done.
+// enter begins a call: it read-locks closeMu, and checks that the store is open and has not failed.
+// If enter returns no error, the caller must call closeMu.RUnlock when its own work is done.
 func (s *Store) enter() error {
 	s.closeMu.RLock()
 	err := s.failure.get()
@@ -270,9 +270,9 @@ func (s *Store) Room() (bytes uint64, err error) {
 	return usage.AvailBytes - min(neededSpace(m), usage.AvailBytes), nil
 }
 
-// neededSpace returns how much more space a database needs before it frees any. It writes its
-// buffers to new tables, and deletes old tables only after the merged ones are written. The largest
-// merge combines all new tables with the next level.
+// neededSpace returns how much disk space Pebble may need before it can free any. Pebble flushes
+// its write buffers to new tables. It also merges tables, and deletes the old ones only afterwards.
+// The largest merge combines level 0 with the next level that has tables.
 func neededSpace(m *pebble.Metrics) uint64 {
 	needed := m.MemTable.Size + uint64(m.Levels[0].TablesSize)
 	for _, level := range m.Levels[1:] {

@@ -259,7 +259,8 @@ func TestOpenSyncsNewDirectory(t *testing.T) {
 			require.NoError(t, mem.MkdirAll(existing, privateDirectory))
 		}
 		if existing == "/data/member" {
-			// The earlier process synced / before it created /data/member, so /data is durable.
+			// The earlier process synced the root directory before it created /data/member. So
+			// /data is durable.
 			require.NoError(t, syncDirectory(mem, "/"))
 		}
 		require.NoError(t, createDirectories(mem, "/data/member"))
@@ -283,7 +284,7 @@ func TestCacheSize(t *testing.T) {
 	require.NoError(t, b.Commit(1, 1, threeVoters))
 	require.NoError(t, s.db.Flush())
 	for range maxMemTables {
-		release := s.cache.Reserve(16 << 20) // like a write buffer
+		release := s.cache.Reserve(16 << 20) // take memory from the cache, as a write buffer does
 		defer release()
 	}
 	for i := range keys {

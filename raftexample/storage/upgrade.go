@@ -49,7 +49,7 @@ func (s *Store) copyFormerLog() error {
 	if err == nil {
 		return nil
 	}
-	// Delete the copy, because it may have failed for lack of disk space.
+	// The copy has failed, perhaps on a full disk. Delete it to free the space.
 	if s.log != nil {
 		err = errors.Join(err, s.log.Close())
 		s.log = nil
@@ -66,7 +66,8 @@ func (s *Store) copyLog(start applied, hard *raftpb.HardState, sequence uint64) 
 		return err
 	}
 	s.hard, s.sequence = hard, sequence
-	// Do not write watermarkFile: it belongs to the log in the database until that log is deleted.
+	// Leave watermarkFile unchanged: it describes the old log, in the database, until that is
+	// deleted.
 	var b raftlog.Batch
 	err := errors.Join(
 		b.Save(s.entries, nil, nil, s.hard),
@@ -83,8 +84,8 @@ func (s *Store) copyEntries(start applied) (err error) {
 	defer func() { err = errors.Join(err, iter.Close()) }()
 	var b raftlog.Batch
 	if start.index > 0 {
-		// This snapshot marks where the log begins. Its other fields are those of the applied
-		// state, because the database has no older ones.
+		// This snapshot only marks where the log begins. It takes the generation and the
+		// configuration from the applied state, because the database does not have older ones.
 		start.gen, start.conf = s.applied.gen, s.applied.conf
 		if err := b.Save(s.entries, start.snapshot(), nil, nil); err != nil {
 			return err
