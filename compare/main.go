@@ -45,8 +45,8 @@ type kind struct {
 // kinds returns all kinds of work. Those that write to disk use directories below dir. If separate
 // is true, some measurements run in their own processes.
 func kinds(dir string, separate bool) []kind {
-	// The notes below the tables show dir, because syncing costs nothing if dir is on a file system
-	// in memory.
+	// The notes below the tables name dir, because the results depend on it: a sync costs nothing
+	// on a file system in memory.
 	below := "; data below " + dir
 	return []kind{
 		{"core", inmem.Core, inmem.Settings()},
@@ -168,7 +168,7 @@ func (o options) extent(rounds int) string {
 }
 
 // checkFiles checks the flags that name files and directories. It runs before the measurements, so
-// that their results are not lost.
+// that a wrong path does not cause the loss of their results.
 func (o options) checkFiles(cases []measure.Case) error {
 	if info, err := os.Stat(o.dir); err != nil {
 		return fmt.Errorf("-dir: %w", err)
@@ -197,7 +197,6 @@ func (o options) checkFiles(cases []measure.Case) error {
 	return nil
 }
 
-// kindNames lists the values of -only.
 func kindNames() string {
 	var names []string
 	for _, k := range kinds("", false) {

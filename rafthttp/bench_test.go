@@ -40,7 +40,7 @@ func benchPair(b *testing.B, secure bool) (a *member, to *countingRaft) {
 
 // BenchmarkSend sends groups of messages over loopback. It waits until each group has arrived.
 func BenchmarkSend(b *testing.B) {
-	const inFlight = 128 // within the limits of the queue
+	const inFlight = 128 // few enough messages to fit into the queue
 	for _, secure := range []bool{false, true} {
 		for _, size := range []int{64, 4 << 10, 256 << 10} {
 			b.Run(fmt.Sprintf("tls=%v/%dB", secure, size), func(b *testing.B) {

@@ -102,18 +102,19 @@ type Config struct {
 	// which the http.Server has verified (tls.RequireAndVerifyClientCert). Default: plain TCP.
 	TLS *tls.Config
 
-	// OnRemoved is called when a peer refuses this member because it was removed from the cluster:
-	// once for each peer, and again only if that peer has accepted a connection since. The member
-	// should then stop for good, but only after some more election timeouts. If the leader fails
-	// before that, the others may still need this member's vote (docs/configuration-changes.md).
-	// OnRemoved must return soon and must not call Stop; it may start a timer, close a channel or
-	// end a context. Default: the refusal only appears in the log and in the Stats.
+	// OnRemoved is called when a peer refuses this member because it was removed from the cluster.
+	// It is called once for each peer, and again only if that peer has accepted a connection since.
+	// The member should keep running for some more election timeouts, and then stop for good. If
+	// the leader fails in that time, the other members may still need this member's vote
+	// (docs/configuration-changes.md). OnRemoved must return soon and must not call Stop; it may
+	// start a timer, close a channel or end a context. Default: the refusal only appears in the log
+	// and in the Stats.
 	OnRemoved func(by uint64)
 
 	// VerifyPeer checks that the certificate of a connection belongs to the member with that id.
-	// The Transport calls it for every connection, dialled or accepted. It requires TLS. Without a
-	// client certificate in TLS, the certificate of an accepted connection may be missing or
-	// unverified. Default: a peer with any verified certificate may use any id.
+	// The Transport calls it for every connection, dialled or accepted. It requires Config.TLS. If
+	// Config.TLS has no client certificate, an accepted connection may have no certificate, or an
+	// unverified one. Default: a peer with any verified certificate may use any id.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
 	// DialContext opens connections to peers, without TLS: the Transport adds TLS itself if it is
@@ -126,13 +127,14 @@ type Config struct {
 	// removed, or a message or snapshot is too large. Default: none.
 	Logger *slog.Logger
 
-	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Larger
-	// messages are dropped and reported in StreamStats.LastTooLarge and by the Logger; only
-	// snapshots may be larger. A frame must have room for the largest proposal: set
-	// raft.Config.MaxProposalSize to what the method MaxProposalSize returns. MaxFrameSize must
-	// also be at least seven times raft.Config.MaxSizePerMsg: small entries take much more memory
-	// than their encoded size, and a message may take at most four times MaxFrameSize in memory.
-	// Default 64 MiB, at most 1 GiB.
+	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Only
+	// snapshots may be larger. Other messages over the limit are dropped, logged, and reported in
+	// StreamStats.LastTooLarge. Default 64 MiB, at most 1 GiB.
+	//
+	// A frame must have room for the largest proposal: set raft.Config.MaxProposalSize to the
+	// result of the method MaxProposalSize. MaxFrameSize must also be at least seven times
+	// raft.Config.MaxSizePerMsg. The reason is that a decoded message may take at most four times
+	// MaxFrameSize in memory, and small entries take much more memory than their encoded size.
 	MaxFrameSize int
 
 	// MaxSnapshotSize limits the size of a snapshot's body in bytes, for sending and receiving.

@@ -92,7 +92,7 @@ func (c *conn) pingUntil(ctx context.Context, interval time.Duration) error {
 	}
 }
 
-// errAccepted is the verdict for a snapshot that the receiver has stored.
+// errAccepted is the receiver's answer when it has stored a snapshot.
 var errAccepted = errors.New("accepted")
 
 // writeVerdict tells the sender why its connection ends. refused is nil for an accepted snapshot.
@@ -106,7 +106,7 @@ func (c *conn) writeVerdict(refused *RefusedError) error {
 }
 
 // linger gives the sender a short time to close the connection. If the receiver closed it first,
-// with unread input, TCP would reset the connection, and the sender could lose the verdict.
+// with unread input, TCP would reset the connection. Then the sender could miss the last frame.
 func (c *conn) linger() {
 	if err := c.closeWrite(); err != nil {
 		return
@@ -129,8 +129,8 @@ func (c *conn) closeWrite() error {
 	return half.CloseWrite()
 }
 
-// readVerdict skips pings, and returns the verdict or an error of the connection, but never nil.
-// The parameter by is the id of the receiver.
+// readVerdict skips pings, and returns the receiver's reason for ending the connection, or an error
+// of the connection. It never returns nil. The parameter by is the id of the receiver.
 func (c *conn) readVerdict(by uint64) error {
 	for {
 		payload, err := c.in.next()
@@ -148,14 +148,14 @@ func (c *conn) readVerdict(by uint64) error {
 	}
 }
 
-// outgoing is a dialled connection. A goroutine reads the pings and the verdict from it.
+// outgoing is a dialled connection. A goroutine reads the receiver's pings and its last frame.
 type outgoing struct {
 	*conn
 	// ctx ends with the connection. Its cause says why the connection ended.
 	ctx        context.Context
 	end        context.CancelCauseFunc
 	readerDone chan struct{}
-	// verdict is the error with which the goroutine ended. It is valid after readerDone is closed.
+	// verdict is the result of readVerdict. It is valid after readerDone is closed.
 	verdict error
 }
 

@@ -51,8 +51,8 @@ func dialAddress(base *url.URL) string {
 	return net.JoinHostPort(base.Hostname(), port)
 }
 
-// handshake runs the TLS handshake and the stream's handshake. If ctx ends meanwhile, it closes the
-// connection, which ends every pending read and write.
+// handshake runs the TLS handshake and then that of the stream. If ctx ends meanwhile, it closes
+// the connection, which ends every pending read and write.
 func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, h hello) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { abort(raw) })
 	defer stop()

@@ -40,9 +40,9 @@ const (
 	ReasonWrongCluster Reason = "wrong-cluster"
 	// ReasonWrongReceiver: the sender wants to reach another member than this one (421).
 	ReasonWrongReceiver Reason = "wrong-receiver"
-	// ReasonUnverified: no TLS, no certificate, or VerifyPeer refused it (401).
+	// ReasonUnverified: TLS or a certificate is missing, or VerifyPeer refused the sender (401).
 	ReasonUnverified Reason = "unverified"
-	// ReasonUnknownSender: the sender was not added here (403).
+	// ReasonUnknownSender: the sender is not a peer of this member (403).
 	ReasonUnknownSender Reason = "unknown-sender"
 	// ReasonRemoved: the sender was removed from the cluster (410).
 	ReasonRemoved Reason = "removed"
@@ -96,7 +96,7 @@ func (e *RefusedError) Is(target error) bool {
 		target == ErrTooLarge && (e.Reason == ReasonFrameTooLarge || e.Reason == ReasonSnapshotTooLarge)
 }
 
-// permanent returns whether further attempts will fail until an operator changes a configuration.
+// permanent reports whether further attempts will fail until an operator changes a configuration.
 func (e *RefusedError) permanent() bool {
 	switch e.Reason {
 	case ReasonVersion, ReasonWrongCluster, ReasonWrongReceiver, ReasonUnverified, ReasonRemoved:

@@ -20,7 +20,7 @@ const (
 )
 
 // A frame is the length of its payload as a varint, then the payload, as in package protodelim. A
-// frame without payload is a ping: an encoded message names its receiver, so it is never empty.
+// frame without payload is a ping. No message looks like a ping, because each names its receiver.
 
 // appendFrame appends m as a frame, or returns an error if a peer with this limit would refuse m.
 func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
@@ -182,8 +182,8 @@ func decodeMessage(payload []byte, limit int) (*raftpb.Message, error) {
 // times as much memory as its frame. costLimit limits this memory. The sender checks the limit
 // before it sends a message, and the receiver before it decodes one.
 const (
-	entryCost  = 96 // an Entry, its pointer, and spare capacity of the slice
-	memberCost = 16 // an id in a ConfState, and spare capacity
+	entryCost  = 96 // the bytes for an Entry, its pointer, and spare capacity of the slice
+	memberCost = 16 // the bytes for an id in a ConfState, and spare capacity
 )
 
 // costLimit returns how much memory a message may take if frames have this limit. It is an int64,
@@ -195,7 +195,7 @@ func messageCost(m *raftpb.Message, size int) int64 {
 	cs := m.GetSnapshot().GetMetadata().GetConfState()
 	members := len(cs.GetVoters()) + len(cs.GetLearners()) + len(cs.GetVotersOutgoing()) + len(cs.GetLearnersNext())
 	if cs.GetAutoLeave() {
-		members++ // because payloadCost counts this field, too
+		members++ // payloadCost counts this field as a member, so do the same here
 	}
 	return int64(size) + entryCost*int64(len(m.GetEntries())) + memberCost*int64(members)
 }

@@ -45,7 +45,7 @@ func TestFrameFormat(t *testing.T) {
 	messages := []*raftpb.Message{heartbeat(1), appendOf(2, 10), appendOf(3, 100<<10), snapshotOf(4), appendOf(5, 900<<10), heartbeat(6)}
 	var ours, theirs []byte
 	for i, m := range messages {
-		for _, e := range m.Entries { // different data, so that shared memory is noticed
+		for _, e := range m.Entries { // each message gets its own data, to reveal shared memory
 			e.Data = bytes.Repeat([]byte{byte(i)}, len(e.Data))
 		}
 		var err error
@@ -142,7 +142,7 @@ func allocated(f func()) uint64 {
 
 func TestFrameLengthCostsNoMemory(t *testing.T) {
 	const limit = maxMaxFrameSize
-	const slack = 512 << 10 // for buffers and other goroutines
+	const slack = 512 << 10 // the bytes that buffers and other goroutines may allocate
 	for _, sent := range []int{0, 1000, 300 << 10} {
 		b := append(binary.AppendUvarint(nil, limit), make([]byte, sent)...)
 		used := allocated(func() {

@@ -47,7 +47,7 @@ func (t *Transport) serveHandshake(w http.ResponseWriter, r *http.Request) {
 	defer t.running.Done()
 	in, err := t.accept(r)
 	if err != nil {
-		from, _ := strconv.ParseUint(r.Header.Get(headerFrom), 10, 64) // 0 if it is no number
+		from, _ := strconv.ParseUint(r.Header.Get(headerFrom), 10, 64) // from is 0 if the header is not a number
 		t.answerRefusal(w, rc, t.refuse(err, from, r.RemoteAddr))
 		return
 	}
@@ -94,8 +94,8 @@ func (t *Transport) answerRefusal(w http.ResponseWriter, rc *http.ResponseContro
 	http.Error(w, refused.Message, status)
 }
 
-// accept checks a handshake, and registers the connection. With TLS, senders without a verified
-// certificate learn only the protocol version of this member.
+// accept checks a handshake, and registers the connection. The TLS check comes right after the
+// version check. So a sender without a verified certificate learns only the protocol version.
 func (t *Transport) accept(r *http.Request) (*inbound, error) {
 	if _, err := parseVersion(r.Header); err != nil {
 		return nil, err
@@ -150,7 +150,7 @@ func (t *Transport) admit(h hello) error {
 		return refusal(ReasonUnknownSender, "member %d is not known here", h.from)
 	}
 	if _, ok := t.known(h.from); ok {
-		return nil // AdmitPeer has added it
+		return nil // AdmitPeer itself has added the peer
 	}
 	if err := t.AddPeer(h.from, h.url); err != nil {
 		return refusal(ReasonUnknownSender, "member %d is not known here, and cannot be added: %v", h.from, err)
@@ -236,7 +236,6 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	return c, nil
 }
 
-// logConnectionEnd logs how a connection from a peer ended.
 func (t *Transport) logConnectionEnd(in *inbound, err error) {
 	if cause := context.Cause(in.ctx); cause != nil {
 		err = cause

@@ -14,7 +14,7 @@ import (
 // Versions of the protocol. A sender asks for the lowest version that the stream
 // needs, so that older members accept every stream that they understand.
 const (
-	// baseVersion covers all streams except those of dataVersion.
+	// baseVersion is enough for all streams, except those that need dataVersion.
 	baseVersion = 1
 	// dataVersion adds snapshot streams that carry Snapshot.Data in the body, not in the message.
 	dataVersion = 2
@@ -189,7 +189,7 @@ func (h hello) checkAnswer(resp *http.Response) (maxFrame int, err error) {
 	}
 	text := resp.Header.Get(headerMaxFrame)
 	if text == "" {
-		return noFrameLimit, nil // an older member
+		return noFrameLimit, nil // members of older versions announce no limit
 	}
 	limit, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || limit <= 0 {

@@ -130,7 +130,7 @@ func TestHandshakeRefusalHasReason(t *testing.T) {
 		} {
 			a := c.start(s.id, "", s.option, func(cfg *Config, _ *fakeRaft) {
 				if s.as != 2 && cfg.TLS != nil {
-					cfg.VerifyPeer = nil // it would refuse the connection first
+					cfg.VerifyPeer = nil // otherwise VerifyPeer would refuse the connection first
 				}
 			})
 			require.NoError(t, a.AddPeer(s.as, b.url))

@@ -50,8 +50,7 @@ func newPeer(t *Transport, id uint64, u *url.URL) *peer {
 	return p
 }
 
-// acceptedUs records that the peer has accepted a connection, and the frame limit that it
-// announced.
+// acceptedUs records that the peer has accepted a connection. It also stores the frame limit.
 func (p *peer) acceptedUs(c *conn) {
 	p.maxFrame.Store(int64(c.maxFrame))
 	p.removedUs.Store(false)
@@ -85,8 +84,8 @@ func (p *peer) setURL(u *url.URL) {
 	}
 }
 
-// endPauses ends all pauses before the next attempt to connect, because the peer has just shown that it
-// is running.
+// endPauses ends all pauses before the next attempt to connect to the peer. It is called when the
+// peer itself connects, which shows that it is running.
 func (p *peer) endPauses() {
 	p.snapshots.retryNow.signal()
 	for _, w := range p.writers {

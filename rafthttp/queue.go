@@ -24,7 +24,7 @@ type queue struct {
 	taken, takenBytes int
 }
 
-// wakeup wakes a waiting goroutine, or the next one that waits. Several signals count as one.
+// wakeup is a signal for one goroutine. It is kept until one waits. Several signals count as one.
 type wakeup chan struct{}
 
 func newWakeup() wakeup { return make(wakeup, 1) }
@@ -36,7 +36,7 @@ func (w wakeup) signal() {
 	}
 }
 
-// await returns when the time has passed, ctx has ended, or the goroutine is woken.
+// await waits until the duration d has passed, ctx has ended, or w is signalled.
 func (w wakeup) await(ctx context.Context, d time.Duration) (woken bool) {
 	timer := time.NewTimer(d)
 	defer timer.Stop()

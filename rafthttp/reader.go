@@ -88,7 +88,7 @@ func (t *Transport) checkMessage(in *inbound, m *raftpb.Message) error {
 	switch {
 	case m.To != t.cfg.ID:
 		return refusal(ReasonMisdirected, "%v is for member %d", m.Type, m.To)
-	case m.From != in.from && m.Type != raftpb.MsgTransferLeader: // in a transfer, From is the target
+	case m.From != in.from && m.Type != raftpb.MsgTransferLeader: // in MsgTransferLeader, From names the target
 		return refusal(ReasonForged, "%v is from member %d", m.Type, m.From)
 	case (m.Type == raftpb.MsgSnap) != (in.kind == kindSnapshot):
 		return refusal(ReasonWrongStream, "%v came on a %v stream", m.Type, in.kind)

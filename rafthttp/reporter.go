@@ -45,7 +45,7 @@ func newReporter(r Raft, onRemoved func(by uint64)) *reporter {
 	return &reporter{raft: r, onRemoved: onRemoved, wake: newWakeup()}
 }
 
-// removed reports that a peer refuses this member, because it was removed from the cluster.
+// removed queues a call of OnRemoved: a peer says that this member was removed from the cluster.
 func (r *reporter) removed(by uint64) {
 	if r.onRemoved != nil {
 		r.add(report{kind: reportRemoved, id: by})
@@ -71,8 +71,8 @@ func (r *reporter) add(added report) {
 	r.wake.signal()
 }
 
-// run makes the reports until ctx ends. Between reports of lost messages, it waits for
-// unreachableInterval. It makes all other reports at once.
+// run makes the reports until ctx ends. After a report of an unreachable member, later reports of
+// this kind wait for unreachableInterval. All other reports are made at once.
 func (r *reporter) run(ctx context.Context) {
 	ready := time.NewTimer(0)
 	defer ready.Stop()
@@ -105,8 +105,8 @@ func (r *reporter) run(ctx context.Context) {
 	}
 }
 
-// take removes and returns waiting reports. If withLost is false, reports of lost messages go on
-// waiting.
+// take removes and returns the waiting reports. If withLost is false, the reports of unreachable
+// members stay in the queue.
 func (r *reporter) take(withLost bool) (due []report) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

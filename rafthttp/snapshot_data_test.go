@@ -115,7 +115,7 @@ func TestSnapshotDataSizeCostsNoMemory(t *testing.T) {
 	bytes := encodedSnapshot(t, snapshotHeader{msg: head, hasBody: true, size: DefaultMaxSnapshotData}, randomText(chunkBytes))
 	used := allocated(func() {
 		stream := dialHello(t, b, hello{from: 1, kind: kindSnapshot, bodyIsData: true})
-		stream.write(bytes[:len(bytes)-50]) // without the end
+		stream.write(bytes[:len(bytes)-50]) // the end of the snapshot is missing
 		eventually(t, "the data arrives", func() bool { return b.peer(1).Snapshots.Receiving })
 		require.NoError(t, stream.Close())
 		b.awaitRefused(ReasonSnapshotCut, 1)

@@ -19,7 +19,7 @@ var errBusy = errors.New("rafthttp: another snapshot is being sent to the peer")
 
 // transfers holds the snapshot transfer to a peer, if any, and counts transfers in both directions.
 type transfers struct {
-	// retryNow ends the wait before the next transfer. It is signalled when the peer itself connects.
+	// retryNow ends the wait before the next transfer. It is signalled when the peer connects.
 	retryNow wakeup
 
 	mu     sync.Mutex
@@ -115,7 +115,7 @@ func (t *Transport) startSnapshot(p *peer, m *raftpb.Message, body io.ReadCloser
 		if err != nil {
 			level := slog.LevelWarn
 			if errors.Is(err, ErrTooLarge) {
-				level = slog.LevelError // it will fail again until someone raises a limit
+				level = slog.LevelError // the transfer will fail again until someone raises a limit
 			}
 			t.cfg.Logger.Log(ctx, level, "sending a snapshot failed", "peer", p.id, "err", err)
 			t.reports.snapshot(p.id, raft.SnapshotFailure)
@@ -133,7 +133,7 @@ type outgoingSnapshot struct {
 	body io.ReadCloser
 }
 
-// sendSnapshot connects, sends the snapshot, waits for the verdict, and closes the body.
+// sendSnapshot connects, sends the snapshot, waits for the receiver's answer, and closes the body.
 func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnapshot) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
@@ -173,14 +173,14 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	c.writeTimeout = 0 // the receiver may store slowly; its pings show that it is running
 	o := listen(ctx, c, p.id)
 	defer o.close()
-	// If the receiver ends the transfer while a Read of the body blocks, this ends the Read.
+	// If the receiver ends the transfer, end ctx. That closes the body, which ends a blocked Read.
 	stop := context.AfterFunc(o.ctx, end)
 	defer stop()
 	s := snapshotSender{p: p, o: o, sum: sha256.New()}
 	if err := s.send(out.snapshotHeader, out.body); err != nil {
 		return err
 	}
-	<-o.readerDone // until there is a verdict, or the receiver sends no more pings
+	<-o.readerDone // wait until the receiver answers, or sends no more pings
 	if errors.Is(o.verdict, errAccepted) {
 		return nil
 	}

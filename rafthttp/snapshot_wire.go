@@ -92,8 +92,8 @@ type snapshotBody struct {
 	// size counts the bytes read so far. chunk holds those that Read has not returned yet.
 	size  int64
 	chunk []byte
-	// sawShortChunk is set when a chunk was not full. Then no other chunk may follow: the timeout applies
-	// to each chunk, so many small ones would allow a very slow transfer.
+	// sawShortChunk is set after a chunk of less than chunkBytes, which must be the last one. The
+	// timeout applies to each chunk, so many small chunks would allow a very slow transfer.
 	sawShortChunk bool
 	err           error
 }

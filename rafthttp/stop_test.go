@@ -122,7 +122,7 @@ func TestStopEndsCallbacks(t *testing.T) {
 func TestStopDoesNotWaitForBlockedNetwork(t *testing.T) {
 	checkGoroutines(t)
 	c := newCluster(t, false)
-	l, err := net.Listen("tcp", "127.0.0.1:0") // accepts, and never answers
+	l, err := net.Listen("tcp", "127.0.0.1:0") // this listener accepts connections, but never answers
 	require.NoError(t, err)
 	defer l.Close()
 	a := c.start(1, "")

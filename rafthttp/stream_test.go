@@ -386,7 +386,7 @@ func TestStreamLossEndsProcessContext(t *testing.T) {
 	})
 	connect(t, a, b)
 	a.Send([]*raftpb.Message{heartbeat(1)})
-	<-entered // until the message has arrived, because it would be lost if member a stopped earlier
+	<-entered // wait for the message: it would be lost if member a stopped before it arrived
 	a.stop()
 	select {
 	case <-released:
@@ -440,7 +440,7 @@ func TestStreamNewerConnectionReplacesOlder(t *testing.T) {
 
 func TestStreamSendFromCallback(t *testing.T) {
 	c := newCluster(t, false)
-	var lock sync.Mutex // held during Send, and needed by Process
+	var lock sync.Mutex // the test holds this lock during Send, and Process takes it, too
 	var a *member
 	ready := make(chan struct{})
 	a = c.start(1, "", func(cfg *Config, r *fakeRaft) {

@@ -286,7 +286,7 @@ func TestTimingSlowSenderIsCutOff(t *testing.T) {
 	for _, s := range []struct {
 		name string
 		kind streamKind
-		// first is sent at once. After that, single bytes follow slowly.
+		// The bytes in the field first are sent at once. After that, single bytes follow slowly.
 		first   []byte
 		timeout time.Duration
 	}{

@@ -26,10 +26,11 @@ type Transport struct {
 	reports *reporter
 	log     *limitedLog
 
-	// ctx ends when Stop is called. running counts goroutines, and requests that Handler serves.
-	// Increase running only while mu is held, and not after Stop.
-	ctx     context.Context
-	cancel  context.CancelFunc
+	// ctx ends when Stop is called.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// running counts the goroutines, and the requests that Handler serves. Add to it only while mu
+	// is held, and never after Stop.
 	running sync.WaitGroup
 
 	// mu is held only briefly, and never during a call of Raft or the application.
@@ -191,7 +192,7 @@ func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int6
 // receiver returns the peer to which m is addressed. If that member was not added, receiver reports
 // it to Raft as unreachable.
 func (t *Transport) receiver(m *raftpb.Message) (*peer, bool) {
-	// From is the target in a request to transfer leadership, and this member in other messages.
+	// From must be this member, except in a MsgTransferLeader, where it names the target.
 	ours := m.GetFrom() == t.cfg.ID || m.GetType() == raftpb.MsgTransferLeader
 	if m == nil || !ours || m.To == raft.None || m.To == t.cfg.ID {
 		t.droppedInvalid.Add(1)

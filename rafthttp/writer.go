@@ -25,14 +25,13 @@ type streamWriter struct {
 	kind streamKind
 	*queue
 
-	// retryNow ends the wait before the next attempt to connect, for example when the peer itself
-	// connects.
+	// retryNow ends the wait before the next attempt to connect, for example if the peer connects.
 	retryNow wakeup
 
 	mu      sync.Mutex
 	attempt context.CancelCauseFunc // ends the connection, or the attempt to connect
 	serving bool
-	counts  StreamStats // without the counts of the queue and of the other direction
+	counts  StreamStats // peer.streamStats fills in the fields for the queue and for receiving
 }
 
 func newStreamWriter(p *peer, kind streamKind) *streamWriter {
@@ -302,8 +301,8 @@ func newBackoff(cfg *Config) backoff { return backoff{min: cfg.BackoffMin, max: 
 
 func (b *backoff) reset() { b.last = 0 }
 
-// after returns how long to wait after a failed attempt. If only a change of configuration can
-// help, the wait is at least half of BackoffMax.
+// after returns how long to wait after a failed attempt. If the peer will go on refusing until an
+// operator acts, the wait is at least half of BackoffMax.
 func (b *backoff) after(err error) time.Duration {
 	b.last = min(max(2*b.last, b.min), b.max)
 	if refused, ok := errors.AsType[*RefusedError](err); ok && refused.permanent() {

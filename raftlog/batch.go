@@ -20,8 +20,8 @@ type Batch struct {
 type batchRecord struct {
 	record
 	owner *Group
-	// sequence counts the records that a group must write in order: it is 1 for the first one, 2 for
-	// the next, and so on. It is 0 for a record whose order does not matter.
+	// sequence is the record's position, from 1, among those records of its group that must be
+	// written in order. It is 0 if the order of the record does not matter.
 	sequence uint64
 }
 

@@ -14,7 +14,7 @@ type cache struct {
 // minSweep is the length of the shortest queue that is swept.
 const minSweep = 1024
 
-// cached stands for the entries of one record. last is the index of the last entry.
+// cached describes the entries of one record in the cache. last is the index of the last entry.
 type cached struct {
 	group *Group
 	last  uint64

@@ -213,7 +213,7 @@ func (w *writer) reopen(fs *memfs.FS) {
 	log := openLog(w.t, fs)
 	w.log = log
 	if w.next == nil {
-		w.next = w.saved // the log had not been created yet
+		w.next = w.saved // the crash came before the log was created
 	}
 	if d := w.saved.difference(w.t, log); d != "" {
 		require.Empty(w.t, w.next.difference(w.t, log), "the log holds neither the state before the last batch nor the state after it: %s", d)

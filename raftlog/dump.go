@@ -38,7 +38,6 @@ func Dump(w io.Writer, dir string, opts Options) error {
 	return d.err
 }
 
-// dump is the state of one call of Dump.
 type dump struct {
 	w       io.Writer
 	log     *Log
@@ -117,8 +116,9 @@ func (d *dump) file(i int) error {
 	return d.err
 }
 
-// readLiveFile reads a file to which the log may write meanwhile. If a frame is missing, but a later
-// one is there, it reads the file again. It stops if the same frame is missing twice.
+// readLiveFile reads a file to which the log may be writing. A concurrent write can make a frame
+// seem missing, although a later frame is there. Then readLiveFile reads the file again, until no
+// frame is missing or the same one is missing twice.
 func readLiveFile(f *file) (content []byte, err error) {
 	for before := int64(0); ; {
 		if content, err = readFile(f.file, f.size, content[:0]); err != nil {

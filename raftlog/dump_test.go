@@ -136,7 +136,7 @@ func TestDumpWhileTheLogIsWritten(t *testing.T) {
 	next()
 	reads := 0
 	slow := &slowFS{FS: fs, meanwhile: func() {
-		if reads++; reads == 2 { // the first read looks for files that are not needed
+		if reads++; reads == 2 { // Dump's first read only finds out which files are needed
 			next()
 			next()
 		}

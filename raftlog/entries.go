@@ -64,7 +64,7 @@ func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 	for _, e := range entries {
 		head := plainHead(e)
 		if whole {
-			head = entryHead(e) // slower than plainHead
+			head = entryHead(e) // entryHead is slower than plainHead, so it is called only if needed
 		}
 		b = binary.AppendUvarint(b, head)
 		if head&encodedWhole == encodedWhole {
@@ -76,18 +76,18 @@ func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 	return b
 }
 
-// reading is the state of one call of Entries. The entries from next to end-1 are still to be read.
+// reading is the state of one call of Entries. The indexes in [next, end) are still to be read.
 type reading struct {
 	next, end uint64
-	room      uint64 // the bytes that are left for more entries; the first one always fits
+	room      uint64 // the bytes left for more entries; the first entry is taken even if it is larger
 	full      bool   // there was no room for the next entry
 	entries   []*raftpb.Entry
 }
 
 func (rd *reading) done() bool { return rd.full || rd.next == rd.end }
 
-// fits reports whether there is room for an entry of this size. If so, it reduces the room. The
-// second argument is the number of accepted entries that are not in rd.entries yet.
+// fits reports whether there is room for an entry of this size. If so, it subtracts the size from
+// rd.room. The parameter taken counts the accepted entries that are not in rd.entries yet.
 func (rd *reading) fits(size, taken int) bool {
 	if uint64(size) > rd.room && len(rd.entries)+taken > 0 {
 		rd.full = true
@@ -107,8 +107,8 @@ func (rd *reading) add(entries []*raftpb.Entry) {
 	rd.next += uint64(n)
 }
 
-// take adds the entries from rd.next to end-1, as far as the record r holds them. If r does not
-// hold entry rd.next, take does nothing. If the entries have another term, it returns an error.
+// take appends the entries of the record r to rd, from index rd.next up to at most end-1. It does
+// nothing if r lacks entry rd.next. It returns an error if r does not have the given term.
 func (rd *reading) take(r *record, term, end uint64) error {
 	switch {
 	case !r.kind.hasEntries() || rd.next < r.at.index || rd.next > r.last:
@@ -119,8 +119,8 @@ func (rd *reading) take(r *record, term, end uint64) error {
 	return rd.decode(r, end)
 }
 
-// decode adds the entries from rd.next to end-1, as far as the record r holds them. r must hold
-// entry rd.next. The data of all these entries are copied into one piece of memory.
+// decode appends the entries of the record r to rd, from index rd.next up to at most end-1. r must
+// hold entry rd.next. The data of all these entries are copied into one piece of memory.
 func (rd *reading) decode(r *record, end uint64) error {
 	from, to, taken := r.encoded, r.encoded, 0
 	for i := r.at.index; i <= r.last && i < end; i++ {

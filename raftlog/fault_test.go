@@ -19,8 +19,8 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// After one failed write or sync, the log stops. After a restart, Open may read data that the file
-// system holds only in memory. So Open must write these data again.
+// After one failed write or sync, the log stops. When the process restarts, Open may read data that
+// are in the system's cache but never reached the disk. So Open must write these data again.
 func TestFailedOperationIsFinal(t *testing.T) {
 	race.Skip(t)
 	for after := 1; after < 200; after++ {
@@ -311,7 +311,7 @@ func TestNoteIsKeptUntilTheGroupIsRemoved(t *testing.T) {
 	require.NoError(t, b.SetNote(log.Group(1), []byte("note")))
 	require.NoError(t, b.Save(log.Group(1), &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 9, Term: 3}}, nil, nil))
 	require.NoError(t, log.Write(&b))
-	// Write until the log reuses its first file. Before that, it must copy the note to another one.
+	// Write until the log reuses its first file. The log must first copy the note to another file.
 	for i := 1; i < 100; i++ {
 		require.NoError(t, save(log, 2, entry(i, 9000)))
 		compact(t, log, 2, i)

@@ -19,7 +19,7 @@ type file struct {
 	size   int64
 	// unreadablePage describes the last page that Open could not read. It is nil if there was none.
 	unreadablePage *DamageError
-	// references counts the references to the file from the indexes and the states of all groups.
+	// references counts how often the indexes and the states of all groups refer to the file.
 	references int
 }
 
@@ -32,7 +32,7 @@ type files struct {
 	// needed is the number of the oldest file that Open reads after a restart.
 	needed     uint32
 	references int    // the sum of file.references
-	live       uint64 // roughly the bytes of all entries in the groups
+	live       uint64 // the estimated size of the entries of all groups, in bytes
 }
 
 func (fs *files) current() *file { return fs.list[len(fs.list)-1] }
@@ -90,7 +90,8 @@ func (fs *files) oldestHeld() uint32 {
 	return fs.current().number
 }
 
-// retire removes the oldest file from the list and returns it, or nil if a restart needs the file.
+// retire removes the oldest file from the list and returns it. If a restart would still need that
+// file, retire keeps it and returns nil.
 func (fs *files) retire() *file {
 	old := fs.list[0]
 	if old.number >= fs.needed {
@@ -115,10 +116,10 @@ func (fs *files) close() error {
 	return errors.Join(errs...)
 }
 
-// For entries of a group that are stored near each other, the index has only the position of the
-// first one. The first and the last of them may be up to minGap bytes apart. With a larger limit,
-// the index needs less memory, but readers must skip more bytes. The limit doubles with every
-// million positions, so that the index of a large log stays small.
+// The index stores only one position for a run of a group's entries that lie close together in a
+// file. minGap limits the distance in bytes between the first and the last entry of a run. With a
+// larger limit, the index needs less memory, but readers must skip more bytes. The limit doubles
+// with every million positions, so that the index of a large log stays small.
 const minGap = 32 << 10
 
 // near reports whether the index can add entries of this term at this position to the span s.

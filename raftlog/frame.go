@@ -136,9 +136,9 @@ func (s seal) frames(file []byte, start, end int64, visit func(offset int64, pay
 	return stop, last, nil
 }
 
-// nextFrameHeader returns the offset of the next valid frame header after this offset, or 0 if there
-// is none. The log begins a frame only when all earlier ones are durable. So the header proves that
-// everything before it was durable.
+// nextFrameHeader returns the offset of the next valid frame header after this offset, or 0 if
+// there is none. The log begins a frame only when all earlier ones are durable. So the header
+// proves that everything before it was durable.
 func (s seal) nextFrameHeader(file []byte, offset int64) int64 {
 	for at := offset + alignment; at+frameHeaderSize <= int64(len(file)); at += alignment {
 		header := file[at : at+frameHeaderSize]

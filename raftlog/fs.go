@@ -46,7 +46,7 @@ var ErrLocked = errors.New("raftlog: the log is in use")
 
 // lockedError says which process has a log open. It matches ErrLocked.
 type lockedError struct {
-	name string // of the lock file
+	name string // the name of the lock file
 	pid  int    // 0 if it is not known
 }
 
@@ -114,7 +114,7 @@ func (f osFile) syncInBackground() error { return syncInBackground(f.File) }
 // Sync, but leaves the processor to other goroutines.
 type backgroundFile interface{ syncInBackground() error }
 
-// syncOnBusyHost syncs a file on a busy host: in the background, if the file can do that.
+// syncOnBusyHost syncs a file in the background if the file supports that, and normally if not.
 func syncOnBusyHost(f File) error {
 	if b, ok := f.(backgroundFile); ok {
 		return b.syncInBackground()

@@ -14,19 +14,17 @@ import (
 type Group struct {
 	id    uint64
 	files *files
-	// The goroutine that runs the group owns these fields. added counts the records that were
-	// added to batches and must be written in order. removed is true after Batch.Remove.
+	// The goroutine that runs the group owns these fields.
 	tail    groupTail
-	added   uint64
-	removed bool
-	// The current write owns these fields. written is like added, but counts only written records.
-	// gone is true once the removal of the group was written.
-	written        uint64
+	added   uint64 // the number of records that were added to batches and must be written in order
+	removed bool   // Batch.Remove was called
+	// The current write owns these fields.
+	written        uint64 // the number of ordered records that are written; compare the field added
 	removalWritten bool
 	tallied        tallied
 
-	// mu guards the fields below. Only writes change them, except for recent and applied. So a
-	// write may read the other fields without mu.
+	// mu guards the fields below. The writing goroutine may read them without mu, because no other
+	// goroutine changes them. The exceptions are the fields recent and applied.
 	mu sync.Mutex
 	groupState
 	applied uint64 // see SetApplied
@@ -153,12 +151,12 @@ func (g *Group) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 		if whole || err != nil {
 			return entries, err
 		}
-		// A write has changed the log while read was reading: try again.
+		// A write has changed the log during this attempt: try again.
 	}
 }
 
-// read tries once to read the entries. If the log has changed meanwhile, they may be a mixture of
-// old and new ones. Then read returns none of them, whole is false, and the caller must try again.
+// read makes one attempt to read the entries. If the log changes meanwhile, old and new entries
+// could be mixed. Then read returns no entries and whole is false: the caller must try again.
 func (g *Group) read(lo, hi, maxBytes uint64) (entries []*raftpb.Entry, whole bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -217,18 +215,18 @@ const (
 type groupState struct {
 	hard     hardState
 	hasHard  bool
-	lost     bool    // the group has lost data; then note holds the place of the damage
+	lost     bool    // the group has lost data; then the field note describes the damage
 	start    entryID // the entry before the first one in the log
 	snapshot *raftpb.Snapshot
-	confs    []confState // ascending
+	confs    []confState // sorted by index
 	note     []byte
 	index    index
 	// at[k] is the number of the oldest file that is needed for part k of the state.
 	at [stateKinds]uint32
 	// recent holds the last entries of the log. Only these are in memory.
 	recent []*raftpb.Entry
-	size   uint64 // roughly the bytes of all entries
-	// changes counts how often entries were replaced. With it, read detects a change of the log.
+	size   uint64 // the estimated size of all entries, in bytes
+	// changes counts how often entries were replaced. Group.read uses it to detect a replacement.
 	changes uint64
 }
 
@@ -322,8 +320,8 @@ func (s *groupState) apply(files *files, r *record, at position) {
 	}
 }
 
-// hold stores which file holds a part of the state. The file that held this part before is not
-// needed for it any more. File 0 means none.
+// hold records that a part of the state is now stored in the given file, or in none if file is 0.
+// It drops the reference to the file that stored this part before.
 func (s *groupState) hold(files *files, kind stateKind, file uint32) {
 	files.hold(file)
 	files.drop(s.at[kind])

@@ -8,15 +8,15 @@ import (
 // position is the place where a record begins.
 type position struct{ file, offset uint32 }
 
-// span says where entries of one term are stored. These are the entries from span.first up to the
-// next span. To find them, read the group's records in the same file, from the span's position on.
-// Entries that replace others begin a new span, so the first copy of an entry that a reader finds
-// is valid.
+// span says where consecutive entries of one term are stored: those from index span.first up to the
+// next span. To find them, read the group's records in the file, starting at span.at. The first
+// copy of an entry that a reader finds is the valid one, because entries that replace others begin
+// a new span.
 type span struct {
 	first uint64
 	term  uint64
-	at    position // file 0 if Open has not found the entries yet
-	// closed is set when entries after the span were replaced. No more entries can be added to it.
+	at    position // at.file is 0 if Open has not found the entries yet
+	// closed is set if entries after the span were replaced. Then the span cannot grow any more.
 	closed bool
 }
 

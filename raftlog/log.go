@@ -75,7 +75,7 @@ type Log struct {
 	writing  sync.Mutex // held during a write; guards the fields below
 	frame    []byte
 	ownBatch Batch // records that the log itself adds to the next frame
-	// unconfirmed is true until something is written after the last frame: see confirm.
+	// unconfirmed is true if Log.confirm has yet to write an empty frame after the last frame.
 	unconfirmed bool
 	cache       cache
 	spares      spares
@@ -114,9 +114,9 @@ func (l *Log) Group(id uint64) *Group {
 }
 
 // Settled reports whether all records of the group that were added to batches are written. It
-// ignores those of CreateSnapshot and SetConfState. A batch that the log has refused is not
-// written. Start no other raft.RawNode with the group before Settled returns true. No other
-// goroutine may use the group during the call.
+// ignores the records of CreateSnapshot and SetConfState. Records in a batch that the log has
+// refused count as unwritten. Do not start another raft.RawNode with the group before Settled
+// returns true. No other goroutine may use the group during the call.
 func (l *Log) Settled(g *Group) bool {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -238,8 +238,8 @@ func unclaim(batches []*Batch, n int) {
 	}
 }
 
-// writeFrame writes the records of l.ownBatch and of the batches as one frame, and syncs the file. The
-// current file must have room for the frame. After the sync, writeFrame updates the groups.
+// writeFrame writes the records of l.ownBatch and of the batches as one frame, and syncs the file.
+// The current file must have room for the frame. After the sync, writeFrame updates the groups.
 func (l *Log) writeFrame(batches []*Batch) error {
 	f := l.files.current()
 	var header [frameHeaderSize]byte
@@ -285,9 +285,9 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	return l.retire()
 }
 
-// severalGroups reports whether the batches hold records of several groups, which means that the
-// host is probably busy. For speed, it checks only the very first record and the last record of
-// each batch.
+// severalGroups reports whether the batches hold records of several groups. If so, the host is
+// probably busy. For speed, it compares only the last record of each batch with the first record of
+// the first batch.
 func severalGroups(batches []*Batch) bool {
 	var first *Group
 	for _, b := range batches {
@@ -325,7 +325,7 @@ func (l *Log) confirmLast() {
 	}
 	l.unconfirmed = false
 	if err := l.confirm(); err != nil {
-		_ = l.fail(err) // only later calls return the error, because the last frame is durable
+		_ = l.fail(err) // the last frame is durable, so only later calls return the error
 	}
 }
 

@@ -18,16 +18,16 @@ type tally struct {
 	// groups are the groups that have records in the file. Each of them counts its own records
 	// (Group.tallied). If a group was removed and added again, it may be here twice.
 	groups []*Group
-	// others counts the other records for each group number: those of removed groups, and lost
-	// ones.
+	// others counts, by group number, the records that no Group counts: records of removed groups,
+	// and records that were lost to damage.
 	others map[uint64]uint64
-	at     int64 // where the file ended when its numbers were last written
-	// former is the encoded tally of the previous file, or nil if it is written already.
+	at     int64 // the offset at which the file ended when its counts were last written
+	// former holds the encoded counts of the previous file. It is nil once they are written.
 	former []byte
 }
 
-// The log writes the counts whenever the file has grown by tallyBytes for each group in it, but at
-// least by minTally. So the counts take about 1% of the file.
+// The log writes the record counts of a file each time the file has grown by tallyBytes per group,
+// and by at least minTally bytes. So the counts take about 1% of the file.
 const (
 	tallyBytes = 512
 	minTally   = 4 << 10
@@ -95,7 +95,7 @@ func (l *Log) countRecords() []byte {
 // recordCount is the decoded body of a record of kindCount.
 type recordCount struct {
 	file   uint64
-	needed uint64 // the oldest file that was needed
+	needed uint64 // the number of the oldest file that was needed when the record was written
 	groups map[uint64]uint64
 }
 
@@ -128,8 +128,8 @@ func (l *Log) beginTally(file uint32) {
 	l.tally = next
 }
 
-// addTally adds a record of kindCount to l.ownBatch if one is due, and if there is room for it. On a
-// full disk it adds none, because other records need the room.
+// addTally adds the record counts (kindCount) to l.ownBatch if it is time to write them, and if
+// they fit into the given room. On a full disk it adds nothing: other records need the room.
 func (l *Log) addTally(room int) {
 	if l.opts.OnDamage == nil || len(l.spares.names) == 0 {
 		return
@@ -147,8 +147,8 @@ func (l *Log) addTally(room int) {
 	}
 }
 
-// written updates the tally after a record of kindCount was written at this position. The last
-// argument says whether this record is about the previous file.
+// written updates the tally after a record of kindCount was written at this position. The parameter
+// former is true if the record holds the counts of the previous file.
 func (t *tally) written(r *record, at position, former bool) {
 	if former {
 		t.former = nil
@@ -166,8 +166,8 @@ func (l *Log) tallyRead(r *record, at position) error {
 	if former {
 		return err
 	}
-	// If records were lost to damage, the log has counted too few. Use the higher numbers in r, so
-	// that later records of kindCount are right, too.
+	// Records that were lost to damage are missing from l.tally. Use the higher counts in r, so
+	// that the counts that the log writes later are right, too.
 	counts := l.tally.counts()
 	for id, n := range c.groups {
 		if have := counts[id]; have < n {
@@ -196,9 +196,9 @@ func (l *Log) lastTally() error {
 	return l.confirm()
 }
 
-// markLostGroups finds the groups that had records in a damaged place, and marks them as lost. The caller
-// must have applied all records before this place. If markLostGroups cannot tell which groups these are,
-// it returns the damage as an error.
+// markLostGroups marks the groups that had records in a damaged place as lost. The caller must have
+// applied all records before this place. If the affected groups cannot be determined,
+// markLostGroups returns the damage as an error.
 func (l *Log) markLostGroups(f *file, content []byte, damage *DamageError) error {
 	if l.opts.OnDamage == nil {
 		return damage
@@ -210,9 +210,9 @@ func (l *Log) markLostGroups(f *file, content []byte, damage *DamageError) error
 	return err
 }
 
-// findLost returns the groups that have lost records in the file f. It looks for the first record
-// of kindCount that was written for f after the damage. That record is in f or in the next file. A
-// group has lost data if fewer of its records can be read than this record says.
+// findLost returns the groups that have lost records in the file f. It uses the first record counts
+// (kindCount) that were written for f after the damaged place. These counts are in f or in the next
+// file. A group has lost data if fewer of its records are readable than were counted.
 func (l *Log) findLost(f *file, content []byte, damage *DamageError) (lost []uint64, err error) {
 	have, known := l.tally.counts(), false
 	compare := func(r *record, _ position) error {

@@ -13,7 +13,7 @@ import (
 // the oldest file to the end of the log. Then the oldest file can be reused.
 
 const (
-	// The log copies no data out of its oldest file while it has at most minFiles files, unless the
+	// The log copies data out of its oldest file only if it has more than minFiles files, or if the
 	// disk is full.
 	minFiles = 4
 	// minPiece is the number of bytes that even a small write copies out of the oldest file.
@@ -23,11 +23,11 @@ const (
 // moving says which groups still have data to copy from the oldest file.
 type moving struct {
 	file   uint32
-	groups []*Group // by descending id
+	groups []*Group // sorted by descending id
 }
 
-// worthMoving reports whether the groups need at most half of the bytes in all files. Then, on
-// average, at most one byte is copied for each byte that becomes free.
+// worthMoving reports whether the entries that the groups still need fill at most half of the log's
+// files. If so, the log copies on average at most one byte for each byte that it frees.
 func (l *Log) worthMoving() bool {
 	size := uint64(0)
 	for _, f := range l.files.list {
@@ -49,9 +49,9 @@ func (l *Log) startMoving() {
 	slices.SortFunc(l.moving.groups, func(a, b *Group) int { return cmp.Compare(b.id, a.id) })
 }
 
-// addOwnRecords calls addTally and addReuseRecords before batches of this size are written. Both add records to
-// l.ownBatch, which go into the same frame as the batches. If the current file has too little room for
-// all, addOwnRecords removes the records from l.ownBatch again.
+// addOwnRecords fills l.ownBatch with the log's own records: see addTally and addReuseRecords. They
+// go into the same frame as the caller's batches, which have the given size. If the current file
+// has no room for both, addOwnRecords leaves l.ownBatch empty.
 func (l *Log) addOwnRecords(size int) error {
 	f := l.files.current()
 	room := int(f.size-f.end) - frameHeaderSize - size - alignment
@@ -64,14 +64,14 @@ func (l *Log) addOwnRecords(size int) error {
 	}
 	if l.ownBatch.Size() > max(room, 0) {
 		l.ownBatch.Reset()
-		l.moving = moving{} // start again when the log begins its next file
+		l.moving = moving{} // the copying starts again when the log begins its next file
 	}
 	return nil
 }
 
-// addReuseRecords adds records to l.ownBatch so that the log can reuse its oldest files. If the oldest files are
-// not needed any more, a record names the first file that is still needed. Other records are copies
-// of needed data in the oldest file. The copies take up to about piece bytes.
+// addReuseRecords adds records to l.ownBatch that let the log reuse its oldest files. If no group
+// needs the oldest file, it adds a record of kindRelease. It also adds copies of the data that
+// groups still need from the oldest file, up to about the given number of bytes.
 func (l *Log) addReuseRecords(piece int) error {
 	if first := l.files.oldestHeld(); first > l.files.list[0].number {
 		if err := l.ownBatch.append(&Group{}, &record{kind: kindRelease, file: first}); err != nil {

@@ -139,8 +139,8 @@ func readFile(f File, size int64, b []byte) ([]byte, error) {
 }
 
 // readPages reads a whole file. Pages that the disk cannot read become zeros, so their frames are
-// missing. The other results are the offset of the last unreadable page and the error there, or nil
-// if all pages could be read.
+// missing. The result last is the offset of the last unreadable page. The error belongs to that
+// page, and is nil if all pages could be read.
 func readPages(f File, size int64) (b []byte, last int64, why error) {
 	b = make([]byte, size)
 	for at := int64(0); at < size; at += pageSize {

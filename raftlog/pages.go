@@ -20,9 +20,9 @@ func (f *file) fillPage(frame []byte) []byte {
 	return append(frame, zeros[:min(-end&(pageSize-1), max(0, f.size-end))]...)
 }
 
-// write writes the result of fillPage after the last frame of the file. It writes the last page
-// separately, so that Linux caches this page in its own piece of memory. The next frame begins in
-// this page, so Linux must write only this page to disk again.
+// write writes a frame, padded by fillPage, after the last frame of the file. The last page gets a
+// separate write, so that Linux caches it apart from the other pages. When the next frame begins in
+// that page, Linux then writes only that page to disk again.
 func (f *file) write(frame []byte) error {
 	if last := (f.end+int64(len(frame))-1)&^(pageSize-1) - f.end; last > 0 {
 		if _, err := f.file.WriteAt(frame[last:], f.end+last); err != nil {

@@ -66,7 +66,7 @@ func TestSmallFramesCostFewPagesAfterRestart(t *testing.T) {
 	saveAll(t, log, 500, 100)
 	last := log.files.current()
 	require.NoError(t, last.file.Sync())
-	require.True(t, dropPageCache(last.file)) // the cache is also empty after a restart of the machine
+	require.True(t, dropPageCache(last.file)) // empty the page cache, as a restart of the machine does
 	require.NoError(t, log.Close())
 	log, err = Open(dir, Options{})
 	require.NoError(t, err)

@@ -63,11 +63,11 @@ func (k recordKind) String() string {
 type record struct {
 	kind  recordKind
 	group uint64
-	// at names the first entry of kindEntries and kindCopy, and the last removed entry of
-	// kindCompact. For kindConfState, only its index is set.
+	// The field at is the first entry for kindEntries and kindCopy, and the last removed entry for
+	// kindCompact. For kindConfState, only at.index is set.
 	at   entryID
 	last uint64 // the index of the last entry
-	size int    // of the encoded record
+	size int    // the size of the encoded record
 	// entries is set in a record that will be written. encoded holds the entries of a record that
 	// was read from a file.
 	entries  []*raftpb.Entry
@@ -75,7 +75,7 @@ type record struct {
 	hard     hardState
 	snapshot *raftpb.Snapshot
 	conf     *raftpb.ConfState
-	file     uint32 // kindRelease
+	file     uint32 // only for kindRelease: the number of the oldest file that is needed
 	note     []byte // the whole body of a record of kindNote, kindCount, kindLost or kindSums
 }
 

@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// recover reads the files of the log. It gets the numbers of all files, in ascending order.
+// recover reads the files of the log. The parameter lists the numbers of all files, sorted.
 func (l *Log) recover(numbers []uint32) error {
 	newest := numbers[len(numbers)-1]
 	first, err := l.firstNeeded(newest)
@@ -26,8 +26,8 @@ func (l *Log) recover(numbers []uint32) error {
 	return l.readFiles()
 }
 
-// firstNeeded returns the number of the oldest file that is still part of the log. The newest file
-// names it in its header, or in a later record.
+// firstNeeded returns the number of the oldest file that is still part of the log. This number is
+// in the header of the newest file, unless a record in that file has updated it.
 func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 	h, f, err := l.readHeader(newest)
 	if err != nil {
@@ -128,11 +128,12 @@ func (l *Log) readFiles() error {
 // reportEvery is the number of bytes after which Open logs its progress.
 const reportEvery = 256 << 20
 
-// readFrames applies the records of a file. It returns where the last frame ends and begins.
+// readFrames applies the records of a file. It returns the offsets at which the last frame ends
+// (stop) and begins (last).
 //
-// If a crash interrupted the last write to the log, the last frame is incomplete. It was never
-// acknowledged, and is ignored. But if a valid frame follows the invalid one, the invalid one was
-// durable once, so the file is damaged.
+// If a crash interrupted the last write to the log, the last frame is incomplete. That frame was
+// never acknowledged, so it is ignored. But an invalid frame that is followed by a valid one was
+// durable once. In that case, the file is damaged.
 func (l *Log) readFrames(f *file, b []byte) (stop, last int64, err error) {
 	for at := int64(firstFrame); ; {
 		end, begin, err := f.frames(b, at, l.replay)
@@ -205,10 +206,12 @@ func (l *Log) readLast(f *file, b []byte) error {
 	return nil
 }
 
-// syncRecovered makes sure that all records that Open has read are durable, and that no later Open reads
-// an incomplete frame that this Open has ignored. An empty frame at the end proves that the last
-// sync succeeded. If it is missing, the file system may wrongly believe that the last frame is on
-// disk. So syncRecovered writes that frame again.
+// syncRecovered makes all records that Open has read durable. It also makes sure that no later Open
+// reads an incomplete frame that this Open has ignored.
+//
+// An empty frame at the end of the file proves that the last sync succeeded. Without this proof,
+// the file system may wrongly believe that the last frame with records is on disk. So syncRecovered
+// writes those records again.
 func (l *Log) syncRecovered(f *file, b []byte, last int64) error {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return err

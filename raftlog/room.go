@@ -13,7 +13,7 @@ import (
 type spares struct {
 	names []string
 	last  uint32 // the highest number of a spare file
-	// made receives a spare file when it is ready. It is nil if none is being made.
+	// The channel made delivers the spare file that is being made. It is nil if there is none.
 	made  chan spare
 	pause int // after a failure, the number of writes until the next attempt to make a file
 	// full is the reason why the log cannot grow, or nil if it can.
@@ -29,11 +29,11 @@ type spare struct {
 // compaction may free several files at once, and the log soon needs them again.
 const maxSpares = 6
 
-// need says how much of the last file a write may use when there is no spare file.
+// need classifies a write by how much of the last file it may fill while there is no spare file.
 type need int
 
 const (
-	// needEntries: new entries may use half of the file. Log.Full returns an error earlier.
+	// needEntries: new entries may fill half of the file. Log.Full returns an error before they do.
 	needEntries need = iota
 	// needState: other records, such as a vote, may use three quarters of the file.
 	needState
@@ -72,7 +72,6 @@ func needOf(batches []*Batch) need {
 	return n
 }
 
-// hasRoom reports whether the current file has room for a frame of this size.
 func (l *Log) hasRoom(frame int64, n need) bool {
 	f := l.files.current()
 	room := f.size - f.end
@@ -91,7 +90,7 @@ func (l *Log) makeRoom(size int, n need) error {
 	}
 	defer l.stats.stop()
 	for steps := l.maxRoomSteps(); !l.hasRoom(frame, n); steps-- {
-		l.stats.begin() // count each step as waiting, because the disk may hang here, too
+		l.stats.begin() // Stats.Waiting includes each step, because the disk may hang here, too
 		f, spares := l.files.current(), len(l.spares.names)
 		switch {
 		case steps == 0:
@@ -160,14 +159,12 @@ func (e *fullError) Error() string { return fmt.Sprintf("%v: %s: %v", ErrFull, e
 
 func (e *fullError) Unwrap() []error { return []error{ErrFull, e.cause} }
 
-// setFull stores the reason why the log cannot grow.
 func (s *spares) setFull(dir string, err error) error {
 	full := &fullError{dir: dir, cause: err}
 	s.full.Store(full)
 	return full
 }
 
-// clearFull clears the error that failed has stored, because the log can grow.
 func (s *spares) clearFull() {
 	s.full.Store(nil)
 	s.pause = 0
@@ -258,7 +255,7 @@ func (l *Log) openFile(h fileHeader, name string) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	advise(f, adviceRandom) // needed for the last file: see adviceNormal
+	advise(f, adviceRandom) // the last file must not use the default advice: see adviceNormal
 	size, err := f.Size()
 	if err != nil {
 		return nil, errors.Join(err, f.Close())
@@ -312,7 +309,7 @@ func (l *Log) prepareSpare() {
 		if err := l.spares.take(made); err != nil {
 			l.opts.Logger.Warn("The log cannot prepare a spare file", "dir", l.dir, "error", err)
 			l.spares.pause = pauseAfterFailure
-			_ = l.spares.setFull(l.dir, err) // so that Full returns it
+			_ = l.spares.setFull(l.dir, err) // Full returns this error from now on
 		}
 	default:
 	}

@@ -38,8 +38,8 @@ func (l *Log) appendSums(frame []byte, size int) []byte {
 	return append(frame, make([]byte, body)...)
 }
 
-// putSums fills in the body of a record of kindSums. records are the encoded records of the
-// batches, and offset is the place of their frame in the file.
+// putSums fills in the body of a record of kindSums. The parameter records holds the encoded
+// records of the batches. offset is the position of their frame in the file.
 func (s seal) putSums(sums, records []byte, offset int64, batches []*Batch) {
 	binary.LittleEndian.PutUint32(sums, uint32(len(records)))
 	pieces := sums[4 : len(sums)-sumsEnd]
@@ -88,7 +88,7 @@ func (f *file) salvage(content []byte, offset int64, visit func(r *record, at po
 		return nil
 	}
 	pieces, rest := sums[4:len(sums)-sumsEnd], rest[:total]
-	first := -1 // where the first record in the current row of intact pieces begins, or -1
+	first := -1 // the offset of the first record in the current run of intact pieces, or -1
 	for i := 0; ; i++ {
 		at := i * pieceSize
 		if at < total && crc32.Checksum(piece(rest, i), castagnoli) == binary.LittleEndian.Uint32(pieces[i*sumSize:]) {

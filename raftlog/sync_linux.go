@@ -29,7 +29,7 @@ func syncInBackground(f *os.File) error {
 	if s.submit(f) != nil {
 		err = syncData(f)
 	} else if err = s.wait(); err != nil {
-		go s.close() // not used again, because it may still hold the result of this sync
+		go s.close() // do not reuse the syncer: it may still hold the result of this sync
 		return err
 	}
 	s.release()
@@ -89,8 +89,8 @@ func takeSyncer() (*syncer, error) {
 	return s, nil
 }
 
-// release keeps the syncer for the next sync, or closes it. The kernel takes 30 ms to end a
-// context, so the caller does not wait for that.
+// release keeps the syncer for the next sync, or closes it if enough syncers are idle. The kernel
+// takes 30 ms to close one, so another goroutine does that.
 func (s *syncer) release() {
 	select {
 	case idleSyncers <- s:
@@ -126,7 +126,7 @@ func (s *syncer) wait() error {
 	}
 }
 
-// close gives everything back to the kernel. Nothing can be done about an error.
+// close releases the kernel's resources. It ignores errors, because there is no remedy.
 func (s *syncer) close() {
 	_, _, _ = syscall.Syscall(syscall.SYS_IO_DESTROY, s.context, 0, 0)
 	_ = s.done.Close()

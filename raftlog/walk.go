@@ -10,7 +10,7 @@ import (
 // walk reads the records of a file one after another, beginning at any of them.
 type walk struct {
 	file   *file
-	offset int64 // of the next record
+	offset int64 // the offset of the next record in the file
 	// window holds bytes of the file that were already read. start is their offset in the file.
 	window []byte
 	start  int64
@@ -94,7 +94,7 @@ func (w *walk) damage(reason string) error {
 // walks keeps the memory of finished walks for reuse. This is safe: readers get copies of entries.
 var walks = sync.Pool{New: func() any { return &walk{} }}
 
-// read adds the entries of a group in the span s, up to index end-1, to rd.
+// read appends a group's entries from the span s to rd, up to index end-1.
 func (f *file) read(group uint64, s span, end uint64, rd *reading) error {
 	err := f.readOn(group, s, end, rd)
 	if err == nil || errors.Is(err, fs.ErrClosed) {

@@ -14,7 +14,7 @@ type Writer struct {
 	mu      sync.Mutex
 	wake    sync.Cond
 	waiting []submitted
-	// writeNow is set if the waiting batches must be written now. If not, a timer sets it soon.
+	// writeNow is set if the waiting batches must be written at once. If not, a timer sets it soon.
 	writeNow bool
 	later    *time.Timer
 	closed   bool
@@ -38,9 +38,10 @@ func NewWriter(log *Log) *Writer {
 	return w
 }
 
-// Submit queues a batch and returns at once. Batches are written in the order of the calls. Then
-// the Writer's goroutine calls done with nil if the batch is durable, or with the error. done must
-// be quick, because the next write waits for it. The batch may be used again once done is called.
+// Submit queues a batch and returns at once. Batches are written in the order of the calls. After
+// the write, the Writer's goroutine calls the function done: with nil if the batch is durable,
+// otherwise with the error. done must be quick, because the next write waits for it. The batch may
+// be used again once done is called.
 func (w *Writer) Submit(b *Batch, done func(error)) { w.submit(b, done, true) }
 
 // maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
@@ -110,8 +111,8 @@ func (w *Writer) run() {
 	}
 }
 
-// confirmAfter is how long the Writer waits after a write before Log.confirmLast writes an empty
-// frame. Without this pause, that frame would often delay the client's next write.
+// confirmAfter is the pause between a write and the empty frame that proves it durable (see
+// Log.confirm). Without the pause, the empty frame would often delay the client's next write.
 const confirmAfter = 10 * time.Millisecond
 
 func (w *Writer) confirmLater() {
@@ -124,8 +125,7 @@ func (w *Writer) confirmLater() {
 }
 
 // next waits until there are batches to write, and returns all of them. After Close, it returns the
-// batches that are left, and then none. The Writer reuses the memory of the argument for later
-// batches.
+// remaining batches, and nothing in later calls. The Writer reuses the memory of the slice spare.
 func (w *Writer) next(spare []submitted) []submitted {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -35,9 +35,9 @@ type FS struct {
 	mu    sync.Mutex
 	ops   int
 	names map[string]*node
-	// durable holds the files that are left after a power failure, by name. changes holds the
-	// changes of names that may be lost.
-	durable    map[string]*node
+	// durable holds the files that survive a power failure, by name.
+	durable map[string]*node
+	// changes holds the unsynced changes of file names, which a power failure may undo.
 	changes    []change
 	locks      map[string]*lock
 	generation int  // counts calls of PowerFailure and Kill, which close all open files
@@ -49,7 +49,7 @@ var ErrPower = errors.New("memfs: the power is off")
 
 // Op is an operation that changes the disk.
 type Op struct {
-	// Number counts the operations of an FS from 1.
+	// Number is 1 for the first operation of an FS, 2 for the next, and so on.
 	Number int
 	Kind   OpKind
 	Name   string
@@ -68,7 +68,7 @@ const (
 	SyncDir OpKind = "sync directory"
 )
 
-// node is a file without its name, because a file can be renamed.
+// node holds the content of a file. It has no name, because a file can be renamed.
 type node struct {
 	content []byte
 	durable []byte
@@ -101,9 +101,9 @@ func (s *FS) Ops() int {
 	return s.ops
 }
 
-// begin counts an operation and returns the error of Fault. If the first result is true, the caller
-// performs the operation even after an error: the power went off during the operation, so its
-// effect may survive.
+// begin counts an operation and returns the error of Fault. The result done says whether the caller
+// must perform the operation. done is also true if Fault returns ErrPower: the power went off
+// during the operation, so its effect may survive.
 func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	if s.off {
 		return false, ErrPower
@@ -116,8 +116,8 @@ func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	return err == nil || s.off, err
 }
 
-// PowerFailure closes all open files and locks. Durable data survive. Of the rest, each sector
-// write and each name change survives with the given probability, or none if rng is nil.
+// PowerFailure closes all open files and locks. Durable data survive. Each unsynced sector write
+// and name change survives with the given probability. If rng is nil, none of them survives.
 func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -18,7 +18,7 @@ type groupSide struct {
 	Scale          measure.Scale
 	Table, Case    string
 	Library        string
-	Parent, Result string // the directory for data, and the name of the file for the sideResult
+	Parent, Result string // the directory for data; the file that receives the sideResult
 }
 
 type sideResult struct {

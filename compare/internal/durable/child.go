@@ -25,7 +25,7 @@ const (
 func RunChild() {
 	work := runHost
 	text, isChild := os.LookupEnv(hostVariable)
-	if !isChild { // checked second, because a host inherits sideVariable from its parent
+	if !isChild { // look for sideVariable only now, because a host inherits it from its parent
 		work = runSide
 		text, isChild = os.LookupEnv(sideVariable)
 	}

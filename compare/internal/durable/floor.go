@@ -20,11 +20,12 @@ const overFloor = "p50 over one sync and one round trip"
 // overMajority names a figure: the median write time, divided by floor.majority + floor.roundTrip.
 const overMajority = "p50 over a majority of syncs and one round trip"
 
-// floor holds the times that the parts of a durable write take on this machine without a Raft
-// library. sync is the time to write and sync one file. majority is the time until most members
-// have synced a file, if all begin together on the same disk. roundTrip is a round trip over
-// loopback TCP.
-type floor struct{ sync, majority, roundTrip time.Duration }
+// floor holds the times that the parts of a durable write take without a Raft library.
+type floor struct {
+	sync      time.Duration // the time to write and sync one file
+	majority  time.Duration // the time until a majority has synced, if all members begin together on one disk
+	roundTrip time.Duration // the time of a round trip over loopback TCP
+}
 
 // floorSamples is how many times each duration in a floor is measured. The floor holds the medians.
 const floorSamples = 100

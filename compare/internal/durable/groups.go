@@ -149,10 +149,10 @@ func milliseconds(name string, d time.Duration) measure.Figure {
 	return measure.Figure{Name: name, Unit: "ms", Value: float64(d.Milliseconds())}
 }
 
-// rest is the time for which groups are idle before their cost is measured, or before a host is
-// killed. idleSeconds is the number of seconds for which the cost of idle groups is measured.
 const (
-	rest        = 15 * time.Second
+	// rest is how long groups are idle before their cost is measured, or before a host is killed.
+	rest = 15 * time.Second
+	// idleSeconds is how long the cost of idle groups is measured.
 	idleSeconds = 10
 )
 

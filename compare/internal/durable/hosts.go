@@ -38,7 +38,8 @@ type hostConfig struct {
 	Dir       string
 	Addresses map[uint64]string
 	Groups    int
-	// Quiesce turns off the heartbeats of idle groups, if the library supports that.
+	// Quiesce turns off the heartbeats of idle groups in dragonboat. Hosts of this library ignore
+	// it: they always turn these heartbeats off if there are several groups.
 	Quiesce bool
 	// SnapshotBytes is replica.Config.SnapshotBytes. Dragonboat takes no snapshots.
 	SnapshotBytes int64
@@ -80,8 +81,8 @@ type hosts struct {
 // groupState holds the last known leader of a group, and the number of writes to the group.
 type groupState struct{ leader, writes atomic.Uint64 }
 
-// askLeader is the number of writes to a group after which the clients ask again for its leader.
-// They do not ask if there is only one group, because it keeps its leader.
+// The clients ask for a group's leader again after every askLeader writes to the group. If there is
+// only one group, they never ask, because its leader does not change.
 const askLeader = 32
 
 // startHosts starts a host for each counter, and cfg.Child if it is set. Then it waits until each

@@ -16,8 +16,8 @@ type member = replica.Member[*machine, []byte, struct{}]
 // settings.
 type ourHost struct {
 	cfg     replica.Config
-	host    *replica.Host // nil for a single group, because replica.Open makes the host
-	members []*member     // by group
+	host    *replica.Host // nil if there is only one group: then replica.Open makes its own host
+	members []*member     // indexed by the number of the group
 }
 
 func openOurHost(cfg hostConfig) (host, error) {

@@ -18,7 +18,7 @@ import (
 const (
 	// logSize is the size in bytes of the log with which a member is restarted.
 	logSize = 1 << 30
-	// logWriters is the number of clients that write the log, with logValue bytes for each value.
+	// logWriters is the number of clients that write the log. logValue is the size of each value.
 	logWriters, logValue = 64, 4096
 )
 

@@ -26,8 +26,8 @@ func Core(scale measure.Scale) (cases []measure.Case) {
 						return commit(g, scale.Batches(131_072, at), at, size)
 					}, more...),
 				}
-				// Only batches of 1 and 256 proposals have goals. The map holds the largest number
-				// of allocations per proposal for each.
+				// Only batches of 1 and of 256 proposals have goals. The map gives the allowed
+				// number of allocations per proposal for these two batch sizes.
 				most, isGoal := map[int]float64{1: 4, 256: 1}[at]
 				if isGoal && members == 3 && size == 64 {
 					c.Goals = []measure.Goal{

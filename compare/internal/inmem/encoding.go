@@ -15,8 +15,7 @@ type codec struct {
 	library string
 	encode  func(buf []byte) ([]byte, error)
 	// decode returns the message, and the data of its last entry.
-	decode func(b []byte) (m proto.Message, last []byte, err error)
-	// original is the message to encode.
+	decode   func(b []byte) (m proto.Message, last []byte, err error)
 	original proto.Message
 }
 

@@ -23,11 +23,10 @@ type etcdMember struct {
 	disk  *etcd.MemoryStorage
 	// reads counts the reads. The count identifies a read: it is sent as the context of ReadIndex.
 	reads uint64
-	// batches: Propose only gathers the proposals, and handle passes them to the RawNode in one
-	// message. Otherwise, the leader sends each follower a separate append for each proposal.
-	// gathered holds the proposals since the last Ready.
+	// If batches is set, Propose only collects the proposals, and handle passes them to the RawNode
+	// in one message. Otherwise, the leader sends each follower one append for each proposal.
 	batches  bool
-	gathered []*raftpb.Entry
+	gathered []*raftpb.Entry // the proposals since the last Ready
 }
 
 func etcdConfig(id uint64, disk etcd.Storage, o options) *etcd.Config {

@@ -49,7 +49,6 @@ type options struct {
 	electionTicks, heartbeatTicks int
 }
 
-// library is one of the compared libraries.
 type library struct {
 	name string
 	// start starts a member of a new group.

@@ -83,7 +83,7 @@ func (g *nodes) applied(i int, data []byte) {
 // callers are goroutines that make one proposal after another.
 type callers struct {
 	n int
-	// patient callers wait until the leader has applied a proposal before they make the next one.
+	// If patient is set, each caller waits until the leader has applied its last proposal.
 	patient bool
 }
 

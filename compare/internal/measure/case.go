@@ -24,7 +24,7 @@ type Side struct {
 	Library string
 	// Run performs the whole work once. Each call is independent of earlier ones.
 	Run func() (Sample, error)
-	// MayFail: if this library fails, the table shows the failure, and the measurement goes on.
+	// If MayFail is set, a failure of this library appears in the table, and the measurement goes on.
 	MayFail bool
 }
 
@@ -80,6 +80,6 @@ type Goal struct {
 	Against string
 	// Ratio is how many times better this library should be than the other one.
 	Ratio float64
-	// AtMost and AtLeast are the limits. Set only one of them. AtMost may be 0.
+	// AtMost is an upper limit, which may be 0. AtLeast is a lower limit. Set only one of them.
 	AtMost, AtLeast float64
 }

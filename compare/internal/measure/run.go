@@ -10,7 +10,7 @@ type Result struct {
 	Case *Case
 	// Work is the work that each side has done in each round.
 	Work   Work
-	worked bool // Work is set
+	worked bool // true once the field Work is set
 	// Sides are in the same order as Case.Sides.
 	Sides []SideResult
 }

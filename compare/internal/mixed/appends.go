@@ -38,8 +38,8 @@ func (r *recorder) appends() (appends []*raftpb.Message) {
 }
 
 // checkAppend returns an error if an append does not match the log of its sender, or if it has a
-// commit index that the sender did not have. The input that caused the append has changed
-// the sender's state from before to now.
+// commit index that the sender did not have. The last two parameters are the sender's states before
+// and after the input that caused the append.
 func (p *pair) checkAppend(m *raftpb.Message, sender *host, before, now effects) error {
 	if m.Term != now.term {
 		return fmt.Errorf("its term is %d, but the sender is in term %d", m.Term, now.term)

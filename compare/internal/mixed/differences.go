@@ -134,8 +134,8 @@ func (d difference) learnedFromVotes() bool {
 	}
 	named := m.Commit
 	if m.RejectHint == d.before.lastTerm {
-		// The last entry has the term of the committed entry that the message names. So the logs
-		// match up to the earlier of these two entries.
+		// Our last entry has the same term as the committed entry that the message names. So the
+		// two logs match up to the earlier of these two entries.
 		named = min(named, d.before.lastIndex)
 	}
 	if d.ours.commit != named {
@@ -173,9 +173,9 @@ func (d difference) refusalFollowed() bool {
 }
 
 // endsElsewhere reports whether both members sent appends that begin at the same index but differ
-// in length. Our append may end at the last entry in the storage, because entries that are only in
-// memory follow in another append. Or our append may have more entries, because we encode an empty
-// entry in fewer bytes.
+// in length. Our append may be shorter: it may end at the last entry in the storage, and entries
+// that are only in memory follow in another append. It may also be longer, because we encode an
+// empty entry in fewer bytes.
 func (d difference) endsElsewhere() bool {
 	ours, theirs := firstAppend(d.onlyOurs()), firstAppend(d.onlyTheirs())
 	if !d.onlyAppends() || ours == nil || theirs == nil || ours.Index != theirs.Index || len(ours.Entries) == 0 {
@@ -254,8 +254,8 @@ func less(a, b []*raftpb.Message) []*raftpb.Message {
 	return rest
 }
 
-// same reports whether the input had the same effects on both members. The parameter is a function
-// that first removes the effects that may differ.
+// same reports whether the input had the same effects on both members. Before the comparison, the
+// given function removes those effects that may differ.
 func (d difference) same(but func(*effects)) bool {
 	but(&d.ours)
 	but(&d.theirs)

@@ -87,7 +87,7 @@ func (d theirDisk) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 type theirNode struct {
 	*etcd.RawNode
 	storage *etcd.MemoryStorage
-	rd      etcd.Ready // the last one
+	rd      etcd.Ready // the last Ready
 	// lastRead is the id of the last read. Ids are not used again after a restart.
 	lastRead *uint64
 }

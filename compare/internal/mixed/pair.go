@@ -21,11 +21,12 @@ type pair struct {
 	ourSays *recorder
 	theySay *recorder
 	weSpeak bool
-	// before is the common state before the last input, and input is that input.
+	// The field before holds the state that both members had before the last input.
 	before   effects
 	input    input
 	differed func(difference)
-	// compacted has the terms of compacted entries, because our appends may begin at such an entry.
+	// compacted maps the index of each compacted entry to its term. The checks need these terms,
+	// because an append of this library may begin at a compacted entry.
 	compacted map[uint64]uint64
 	// followers holds what this member has learned as a leader about the other members.
 	followers map[uint64]follower
@@ -63,7 +64,7 @@ type effects struct {
 	term, vote, commit, lastIndex, lastTerm uint64
 	state                                   state
 	conf                                    *raftpb.ConfState
-	// transferee is the target of a transfer. Other members do not see it, so it is not compared.
+	// transferee is the target of a leadership transfer. No peer sees it, so it is not compared.
 	transferee uint64
 }
 
@@ -143,7 +144,7 @@ func (p *pair) view() view {
 func (p *pair) work(crash crashPoint) error {
 	p.ourSays.envelopes, p.theySay.envelopes = nil, nil
 	in, before := p.input, p.before
-	defer func() { p.input = input{} }() // take ignores reads, so the next call may have no input
+	defer func() { p.input = input{} }() // clear the input, because take sets no new one for a read
 	if err := errors.Join(p.our.work(crash), p.their.work(crash)); err != nil {
 		return err
 	}

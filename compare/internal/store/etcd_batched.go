@@ -13,7 +13,7 @@ const (
 	maxTxnOps = 128
 	// If maxUnderWay transactions are in progress, further operations wait until one of these ends,
 	// or until there are enough operations for a full transaction. This library's clients have the
-	// same limit. With 4 or 8, etcd is no faster.
+	// same limit. With a limit of 4 or 8, etcd is no faster.
 	maxUnderWay = 2
 )
 
