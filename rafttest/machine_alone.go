@@ -136,8 +136,7 @@ func (t *machineTest) checkDeterministic(seed uint64, numbers []uint64) *Machine
 	return nil
 }
 
-// after lists the commands that were executed before a failure. The failure's message
-// begins with this list.
+// after returns the beginning of a failure's message: the commands that were executed before it.
 func (t *machineTest) after(seed uint64, numbers []uint64) string {
 	if len(numbers) == 0 {
 		return ""
@@ -169,7 +168,7 @@ func (t *machineTest) checkSnapshot(seed uint64, numbers []uint64) *MachineFailu
 	command := func(i int) []byte {
 		data, err := t.machines.Encode(t.commandNumber(seed, numbers[i]))
 		if err != nil {
-			panic(err) // the same command was encoded before
+			panic(err) // cannot happen: the same command was encoded before without an error
 		}
 		return data
 	}

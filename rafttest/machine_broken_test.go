@@ -31,9 +31,9 @@ func randomAdd(r *rand.Rand) add { return add{Key: string(rune('a' + r.IntN(5)))
 type counters struct {
 	values map[string]int
 	apply  func(c *counters, a add) string
-	// shares: a snapshot refers to the map that Apply changes. merges: Restore keeps the old
-	// state. loses: a snapshot is incomplete.
-	shares, merges, loses bool
+	shares bool // a snapshot refers to the map that Apply changes
+	merges bool // Restore keeps the old state
+	loses  bool // a snapshot is incomplete
 }
 
 func (c *counters) Apply(a add) string {

@@ -11,7 +11,8 @@ import (
 // machineGroup is a Raft group with its own state machine. It has members on some of the hosts.
 type machineGroup struct {
 	id uint64
-	// slot is the group's number in the plan. If the group is removed, a new group takes the slot.
+	// slot is the number by which the plan's events name this group. If the group is removed, a new
+	// group with another id takes over the slot.
 	slot     uint64
 	founders []uint64
 	members  []*machineMember // in the order in which they joined
@@ -45,7 +46,7 @@ func (r *machineRun) join(g *machineGroup, host uint64, founder bool) {
 	h.members, g.members = append(h.members, m), append(g.members, m)
 }
 
-// inSlot returns the newest group in a slot. If a group is removed, a new group takes its slot.
+// inSlot returns the group that events with this group number concern: the newest one in that slot.
 func (r *machineRun) inSlot(slot uint64) *machineGroup {
 	for _, g := range slices.Backward(r.groups) {
 		if g.slot == slot {
@@ -120,8 +121,8 @@ func (g *machineGroup) atRest() bool {
 	return !slices.ContainsFunc(g.truth.clients, func(c *machineClient) bool { return !c.over && g.has(c.member) })
 }
 
-// knowsOne reports whether a removed member knows a current member. Only then can it
-// learn that it was removed.
+// knowsOne reports whether a removed member has any current member in its member list. Only then
+// can it learn that it was removed.
 func knowsOne(removed, now replicasim.View) bool {
 	for id := range removed.Members {
 		if _, is := now.Members[id]; is {

@@ -77,7 +77,7 @@ func (r *machineRun) checkResting() {
 		return
 	}
 	silent := groups[i].newest().Lead
-	// Leave out the groups that lose their majority.
+	// Leave out the groups that have no majority without the host that is about to stop.
 	groups = slices.DeleteFunc(groups, func(g *machineGroup) bool {
 		voters := g.newest().Voters
 		return len(voters) < 3 && slices.Contains(voters, silent)

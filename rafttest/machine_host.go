@@ -20,13 +20,12 @@ type machineHost struct {
 	single    bool
 	lives     uint64
 	startAt   int
-	incoming  [][2]machineLane // frames from host id are at index id-1
+	incoming  [][2]machineLane // incoming[id-1] holds the frames on their way from host id
 	fs        *memfs.FS
 	neighbour replicasim.Neighbour
-	// powerIn is the number of disk operations until the power fails. If it is negative, the
-	// power does not fail. off: the power has failed.
+	// powerIn is the number of disk operations until the power fails, or -1 if it does not fail.
 	powerIn int
-	off     bool
+	off     bool // the power has failed
 	// The steps at which the faults eventStall, eventSlow, eventLag and eventFull end on this host.
 	stalledUntil, slowUntil, lagUntil, fullUntil int
 	lastTick                                     int // the last tick passed to the host
@@ -107,9 +106,8 @@ func (r *machineRun) checkRemoved(h *machineHost) error {
 	return err
 }
 
-// crash ends the process of a host. The parameter down is the number of steps until the process
-// starts again. If the parameter power is set, the power fails, and the disk may lose data that
-// were not durable.
+// crash ends the process of a host, and plans its restart after down steps. If power is set, the
+// crash is a power failure, so the disk may lose data that were not synced.
 func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	power = power || h.off
 	for _, m := range h.members {
@@ -189,7 +187,7 @@ func (r *machineRun) write(h *machineHost) error {
 	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
 }
 
-// delay returns how many steps the disk of a host takes for a kind of work.
+// delay draws the number of steps that a disk operation of a host takes.
 func (r *machineRun) delay(h *machineHost, of uint64) int {
 	noise := int(r.plan.noise(uint64(r.now), h.id, of) % 1000)
 	if r.now < h.slowUntil {

@@ -19,7 +19,8 @@ type machineMember struct {
 	startAt int
 	// stopped: the member was told to stop, and has not ended yet.
 	stopped bool
-	// gone: the member was removed from its group. removed: its data were removed from the host.
+	// A member is gone when its group has removed it, and removed when its host has deleted its
+	// data.
 	gone, removed bool
 	// dir is the directory of a persistent machine. synced is a copy of its durable contents.
 	dir, synced string
@@ -76,8 +77,8 @@ func (r *machineRun) options(m *machineMember) replicasim.MemberOptions {
 	}
 }
 
-// configured returns the members that a member knows at its start. A founder knows all founders.
-// A member that is added later knows the present members and itself.
+// configured returns the member list with which a member starts. An initial member of a group lists
+// all initial members. A member that is added later lists the current members and itself.
 func (m *machineMember) configured() map[uint64]string {
 	members := map[uint64]string{}
 	if !m.founder {

@@ -14,8 +14,8 @@ type machinePlan struct {
 	seed uint64
 	// founders is the number of hosts at the beginning. Their ids are 1, 2 and so on.
 	founders uint64
-	// groups is the number of groups at a time. If there are several, each may begin on only some
-	// of the hosts.
+	// groups is the number of groups that exist at the same time. If there are several, a group may
+	// begin with members on only some of the hosts.
 	groups uint64
 	// snapshotBytes is the value of replica.Config.SnapshotBytes.
 	snapshotBytes int64
@@ -24,9 +24,9 @@ type machinePlan struct {
 	events []machineEvent
 }
 
-// machineEvent is a request or a fault at a step of the clock. Its kind decides the meaning of
-// member, other and length. group is the slot of the group concerned. eventRenew removes this
-// group, and puts a new one into the same slot.
+// machineEvent is a request or a fault at a step of the clock. The field what holds its kind, which
+// decides the meaning of the fields member, other and length. The field group holds the slot of the
+// group that the event concerns (machineGroup.slot).
 type machineEvent struct {
 	at            int
 	what          string
@@ -101,8 +101,8 @@ type planWriter struct {
 	*machinePlan
 	rng    *rand.Rand
 	hosts  uint64              // the number of hosts so far
-	placed map[uint64][]uint64 // the hosts that have or had members, for each slot
-	last   uint64              // the highest number of a group so far
+	placed map[uint64][]uint64 // by machineGroup.slot: the hosts that have or had a member
+	last   uint64              // the highest group id so far
 	faults []string
 	// busy: another group also writes to the logs of the hosts. This makes the logs long enough to
 	// test that old log files are recycled.
@@ -167,7 +167,7 @@ func (w *planWriter) write(n uint64) {
 // which the group already has or had a member.
 func (w *planWriter) newHost(placed []uint64) uint64 {
 	if w.rng.IntN(8) == 0 {
-		return placed[w.rng.IntN(len(placed))] // the group must refuse this host
+		return placed[w.rng.IntN(len(placed))] // an invalid choice, to test that the group refuses it
 	}
 	var free []uint64
 	for id := uint64(1); id <= min(w.hosts+1, mostMachineHosts); id++ {
@@ -186,7 +186,7 @@ func (w *planWriter) newHost(placed []uint64) uint64 {
 // workers returns the number of workers on each host. With a single group, a host has one worker.
 func (p *machinePlan) workers() int { return 1 + int(min(p.groups-1, p.noise(9)%3)) }
 
-// slots returns the slots of all groups: 1, 2 and so on, or only 0 for a single group.
+// slots returns the numbers by which events name groups: 1, 2 and so on, or 0 for a single group.
 func (p *machinePlan) slots() []uint64 {
 	if p.groups == 1 {
 		return []uint64{0}
@@ -211,11 +211,11 @@ func (p *machinePlan) foundersOf(group uint64) (hosts []uint64) {
 	return hosts
 }
 
-// noTimeout is the waiting time, in steps, of a client that does not give up.
+// noTimeout is a number of steps that no run reaches. It serves as an endless wait.
 const noTimeout = 1_000_000
 
-// text formats the plan for parsePlan. Each eventDo is followed by its command as a comment, which
-// the function command formats.
+// text formats the plan for parsePlan. After each eventDo, it adds command(n) as a comment, where n
+// is the number of the event's command.
 func (p *machinePlan) text(command func(n uint64) string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, %d members, snapshots after %d bytes", p.seed, p.founders, p.snapshotBytes)

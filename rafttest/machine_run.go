@@ -19,7 +19,7 @@ type machineRun struct {
 	// cut maps a pair of hosts, the lower id first, to the step until which these hosts cannot
 	// reach each other.
 	cut     map[[2]uint64]int
-	served  uint64 // the number of commands that are not in the plan
+	served  uint64 // the number of commands that serve has sent in addition to the plan
 	failure *MachineFailure
 }
 
@@ -117,7 +117,7 @@ func (t *machineTest) shrink(ctx context.Context, f *MachineFailure) *MachineFai
 	}
 	plan, err := parsePlan(f.Schedule)
 	if err != nil {
-		panic(err) // the text comes from machinePlan.text
+		panic(err) // cannot happen: machinePlan.text wrote this schedule
 	}
 	try := func(shorter *machinePlan) bool {
 		g := t.run(shorter)

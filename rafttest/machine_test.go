@@ -56,8 +56,9 @@ func TestMachineRemovedMemberOfARestingGroupEnds(t *testing.T) {
 	machine.Run(t)
 }
 
-// A leader that is being replaced hands over to another member, which then completes the change.
-// The host of that member now leads more groups than before, but must not hand this group back.
+// A leader that is being replaced transfers leadership to another member, which completes the
+// change. That member's host then leads more groups than before. Still, it must not transfer this
+// group's leadership back to balance the load.
 func TestMachineReplacedMemberLeadsNoMore(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = `seed 200986, 4 members, snapshots after 490 bytes, 4 groups, idle groups rest

@@ -75,7 +75,7 @@ func (t *machineTruth) close() {
 	}
 }
 
-// highestAt returns the highest index whose effect a client knew at the beginning of a step.
+// highestAt returns the value of t.highest at the beginning of a step.
 func (t *machineTruth) highestAt(step int) uint64 {
 	i := len(t.highestByStep) - 1 - (t.r.now - step) // count from the end, because the group may have begun later than the run
 	if i < 0 {
@@ -154,7 +154,7 @@ func (t *machineTruth) append(m *machineMember, e replicasim.Entry) {
 	}
 }
 
-// place returns the log index of a client's command, or 0. The run fails if there are several.
+// place returns the log index of a client's command, or 0. The run fails if it is in the log twice.
 func (t *machineTruth) place(c *machineClient) (index uint64) {
 	for _, tag := range c.call.Tags() {
 		at := t.places[tag]
@@ -168,7 +168,7 @@ func (t *machineTruth) place(c *machineClient) (index uint64) {
 
 func (t *machineTruth) answered(c *machineClient, result any) {
 	if c.err != nil {
-		return // checkEnd checks errors
+		return // errors are checked later, by checkEnd
 	}
 	if c.what == eventRead {
 		t.checkRead(c.member, c.knownIndex, "a read")

@@ -73,8 +73,8 @@ const (
 	repeatTime  = 5 * time.Second
 )
 
-// repeats runs the schedule several times, or the seed if there is no schedule. It reports
-// whether the rule is broken each time.
+// repeats reports whether the failure occurs in each of several repetitions. It repeats the
+// schedule or, if there is none, the run of the seed.
 func (f *Failure) repeats(o Options) bool {
 	o.Marks = nil
 	began := time.Now()

@@ -8,8 +8,8 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// batch simulates many seeds on several cores. Its report covers the lowest seeds, up to the
-// failure that ends the batch. So the report is the same on any number of cores.
+// batch simulates many seeds on several cores. If failures end it early, the report leaves out all
+// seeds above the last reported failure. So the report is the same on any number of cores.
 type batch struct {
 	spec     spec
 	seeds    seedRange
@@ -81,7 +81,7 @@ func (d *dealer) close() {
 	d.more = false
 }
 
-// dealt returns the next seed to give to a worker. Workers have got all lower ones.
+// dealt returns the lowest seed that no worker has got yet.
 func (d *dealer) dealt() uint64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()

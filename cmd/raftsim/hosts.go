@@ -260,7 +260,8 @@ func (f *fleet) calm() bool {
 	return true
 }
 
-// led returns how many groups a host leads. led(0) counts the groups without a running leader.
+// led returns how many groups a host leads. For host 0, it counts the groups without a running
+// leader.
 func (f *fleet) led(by uint64) (n int) {
 	for i := range f.groups {
 		if f.leader(&f.groups[i]) == by {

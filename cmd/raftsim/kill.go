@@ -99,8 +99,8 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 	return f.inCopy(ctx, m, func(binary, dir string) error {
 		k.BuildSeconds = time.Since(begin).Seconds()
 		if err := f.search(ctx, binary, dir, k, m.OfReplica()); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
-			// Skip the explorer: it tests only package raft, and a held-out fault that the
-			// simulator has found need not be found again.
+			// Skip the explorer for faults outside package raft, which it cannot test. Also skip it
+			// if the simulator has already found a held-out fault (see kill.HeldOut).
 			return err
 		}
 		return f.explore(ctx, binary, dir, k)
@@ -137,7 +137,7 @@ func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, o
 type hunt struct{ model, bounds string }
 
 // hunts returns the models to explore with each broken copy: those of package rafttest, and two
-// that reach rare faults. These two allow few kinds of actions, but long runs.
+// more for faults that rarely show. These two allow only a few kinds of actions, but long runs.
 func hunts() []hunt {
 	var all []hunt
 	for _, m := range rafttest.Models() {

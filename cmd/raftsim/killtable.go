@@ -55,7 +55,7 @@ func (t *killTable) writeMarkdown(w io.Writer) error {
 	return out.Flush()
 }
 
-// writeSection writes a table of either the held-out faults or all others.
+// writeSection writes the table of those broken copies whose field HeldOut equals heldOut.
 func (t *killTable) writeSection(w io.Writer, title string, heldOut bool) {
 	kills := slices.DeleteFunc(slices.Clone(t.Kills), func(k kill) bool { return k.HeldOut != heldOut })
 	if len(kills) == 0 {

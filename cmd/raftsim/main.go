@@ -60,7 +60,7 @@ func commands() map[string]command {
 
 func main() {
 	ctx := context.Background()
-	// replay and view have nothing to report when they are stopped, so a signal ends them at once.
+	// The commands replay and view have no partial results, so a signal may end them at once.
 	if len(os.Args) > 1 && os.Args[1] != "replay" && os.Args[1] != "view" {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -101,7 +101,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return status
 }
 
-// sayf prints a result, and complainf prints everything else. Both ignore failed writes.
+// sayf prints a result to the standard output. It ignores failed writes, as complainf does.
 func (s streams) sayf(format string, args ...any) { _, _ = fmt.Fprintf(s.out, format, args...) }
 
 func (s streams) complainf(format string, args ...any) { _, _ = fmt.Fprintf(s.err, format, args...) }

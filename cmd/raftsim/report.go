@@ -39,10 +39,9 @@ type runReport struct {
 
 	marks   *rafttest.Marks
 	virtual time.Duration
-	// total is the number of requested seeds, or 0 if the range has no end. flags are the flags
-	// that describe the simulation.
+	// total is the number of requested seeds, or 0 if the range has no end.
 	total uint64
-	flags string
+	flags string // the command-line flags that describe the simulation
 	// stuck means that one of the failing runs hangs. This run still takes time and memory.
 	stuck bool
 	// machine means that the flag -machine was given: the runs tested package replica with a state
@@ -201,8 +200,8 @@ func (r *runReport) writeMarks(w io.Writer) {
 	}
 }
 
-// mostMissing is the longest list of missed marks to print. A longer one only shows that there were
-// few runs.
+// The report lists the situations that no run reached only if there are at most mostMissing. A
+// longer list would only show that there were few runs.
 const mostMissing = 12
 
 // defaultOut is the directory for failures. Each failure gets its own directory below it.

@@ -23,8 +23,8 @@ const (
 	// mostIdle limits the time of one action. The slowest action is the check of a long history,
 	// which takes half of this time.
 	mostIdle = 20 * time.Second
-	// hungryIdle limits the time of an action during which the memory in use grows by more than
-	// mostGrowth bytes.
+	// An action also counts as hanging if it has run for hungryIdle, and the memory in use has
+	// grown by more than mostGrowth bytes meanwhile.
 	hungryIdle = 2 * time.Second
 	mostGrowth = 1 << 30
 )
@@ -41,10 +41,9 @@ type watchdog struct {
 // watched is a running simulation.
 type watched struct {
 	pulse *rafttest.Pulse
-	// since is the time of the last progress. beats is the number of actions at that time, and heap
-	// the memory in use.
+	// The values of Pulse.Beats and of the memory in use when the run last made progress.
 	beats, heap uint64
-	since       time.Time
+	since       time.Time // the time of this progress
 }
 
 func newWatchdog() *watchdog {

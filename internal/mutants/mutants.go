@@ -22,7 +22,7 @@ type Mutant struct {
 	// Change says what is broken, and what may happen because of it.
 	Change string
 
-	// Expected are the rules that this mutant may break. A run should break at least one of them.
+	// Expected lists the rules that this mutant may break. A run should break at least one of them.
 	Expected []string
 
 	// To make the mutant, New replaces Old in File. If File is empty, the mutant is the unchanged
@@ -59,7 +59,7 @@ const (
 	Recovery           = "recovery"
 )
 
-// HeldOut reports whether the mutant is held out, that is, not used to improve the checks.
+// HeldOut reports whether the mutant was kept aside, that is, not used to improve the checks.
 func (m Mutant) HeldOut() bool { return strings.HasPrefix(m.Number, "H") }
 
 // OfReplica reports whether m breaks package replica or raftlog. If so, the simulation of a state

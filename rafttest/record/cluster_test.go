@@ -390,7 +390,7 @@ func (c *cluster) requireSame() {
 	}
 }
 
-// oneTick combines successive ticks, because a recording combines most of them.
+// oneTick reduces each sequence of ticks to one step, because a recording merges most such ticks.
 func oneTick(life []record.Step) []record.Step {
 	return slices.CompactFunc(slices.Clone(life), func(a, b record.Step) bool {
 		return a.Kind == record.KindTick && b.Kind == record.KindTick

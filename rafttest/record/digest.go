@@ -18,12 +18,12 @@ const (
 	step   = 0xa0761d6478bd642f
 )
 
-// word adds a number. Changing only the number or only the previous digest changes the result.
+// word adds a number to the digest. A change of only d, or of only v, always changes the result.
 func (d digest) word(v uint64) digest {
 	return digest(bits.RotateLeft64(uint64(d)^v*spread, 29)*mix + step)
 }
 
-// pair adds two numbers, in the time that word needs for one number.
+// pair adds two numbers to the digest. It is as fast as one call of digest.word.
 func (d digest) pair(v, w uint64) digest {
 	hi, lo := bits.Mul64(v^spread, w^mix^uint64(d))
 	return digest(hi ^ lo + step)

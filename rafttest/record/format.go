@@ -35,7 +35,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// The type of an input is its Kind. All other records have these types.
+// These are the types of records that are not inputs. The record of an input has its Kind as type.
 const (
 	// recStepNil replaces KindStep if the message has nil entries. Their positions follow the
 	// message.

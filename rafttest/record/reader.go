@@ -43,10 +43,9 @@ type record struct {
 
 // reader reads records. It keeps one block of them in memory.
 type reader struct {
-	src *bufio.Reader
-	// offset is the number of bytes read. truncated: the end of the recording is missing.
-	offset    int64
-	truncated bool
+	src       *bufio.Reader
+	offset    int64 // the number of bytes read
+	truncated bool  // the end of the recording is missing
 
 	block  bytes.Buffer
 	fields fields
@@ -85,7 +84,7 @@ func (r *reader) readBlock() error {
 	begun, err := r.begins()
 	for err == nil && begun {
 		if err = r.begin(); err == nil {
-			// Skip a start after which no block was written.
+			// The member restarted before it had written a block. Skip the earlier start.
 			if begun, err = r.begins(); err != nil {
 				err = r.cut(err)
 			}
@@ -125,7 +124,8 @@ func (r *reader) readBlock() error {
 	return nil
 }
 
-// begins reports whether a start of the member comes next. A recording must begin with a start.
+// begins reports whether the magic comes next, which marks a start of the member. A recording must
+// begin with it.
 func (r *reader) begins() (bool, error) {
 	head, err := r.src.Peek(1)
 	switch {

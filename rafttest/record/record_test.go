@@ -366,7 +366,7 @@ func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	steps, _ := replay(t, file.Bytes())
 	require.NotEmpty(t, steps)
 
-	// If the caller names the applied index, the application must not have skipped a change.
+	// With Config.Applied, a skipped configuration change is an error, with or without recording.
 	cfg := raft.Config{ID: 1, Storage: durable{storage}, Applied: 2}
 	_, want := raft.NewRawNode(&cfg)
 	require.ErrorIs(t, want, raft.ErrConfig)

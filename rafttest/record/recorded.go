@@ -13,8 +13,8 @@ import (
 // recorded is the Storage and the Rand of a replay. It gives the recorded answers.
 type recorded struct{ p *player }
 
-// answer returns the recorded answer to a read of the storage. Between the calls of a replay, it
-// returns errNotRecorded.
+// answer returns the recorded result of a Storage call. If the replay is not inside a call of the
+// member, the result has the error errNotRecorded.
 func (r recorded) answer(kind Kind, args ...uint64) *record {
 	if !r.p.calling {
 		return &record{err: errNotRecorded}
@@ -24,10 +24,10 @@ func (r recorded) answer(kind Kind, args ...uint64) *record {
 	return r.p.answer(&asked)
 }
 
-// answer returns the recorded answer to a question of the core: a read of the storage, or a draw of
-// a random number. If the recording has no answer to this question at this point, answer ends the
-// call by a panic. Only Trace continues after such a difference. From then on, any later record of
-// the call may answer the question.
+// answer returns the recorded result of a Storage or Rand call that the core makes. The result must
+// be the next record. If it is not, the replay differs, and answer ends the core's call by a panic.
+// Only Trace continues after a difference. From then on, answer searches all remaining records of
+// the current input.
 func (p *player) answer(asked *record) *record {
 	if p.difference == nil {
 		rec, err := p.next(asked)
@@ -52,7 +52,7 @@ func (p *player) answer(asked *record) *record {
 	return &record{err: errNotRecorded, drawn: asked.bound - 1}
 }
 
-// next returns the next record if it answers the question.
+// next returns the next record if it holds the result of the Storage or Rand call in asked.
 func (p *player) next(asked *record) (*record, error) {
 	rec, err := p.peek()
 	switch {
@@ -71,13 +71,13 @@ func (p *player) next(asked *record) (*record, error) {
 	return rec, nil
 }
 
-// questionNames has the name of the method for each kind of answer.
+// questionNames maps each kind of record to the Storage or Rand method whose result it holds.
 var questionNames = map[Kind]string{
 	recInitialState: "InitialState", recEntries: "Entries", recTerm: "Term", recFirstIndex: "FirstIndex",
 	recLastIndex: "LastIndex", recSnapshot: "Snapshot", recDraw: "IntN",
 }
 
-// question describes the question that the record answers, for error texts.
+// question formats the Storage or Rand call whose result the record holds, such as Term(7).
 func (rec *record) question() string {
 	var args []string
 	for _, v := range rec.args[:numArgs[rec.kind]] {

@@ -119,7 +119,7 @@ func (r *recorder) answer(kind Kind, args ...uint64) bool {
 	}
 	r.flushTicks()
 	if len(r.buf) > keepBuffer {
-		r.flush() // one call may read a lot
+		r.flush() // write a block within the call, because one call may read a lot of data
 	}
 	r.buf = append(r.buf, byte(kind))
 	for _, v := range args {
@@ -143,7 +143,7 @@ func (r *recorder) outcome(err error) (ok bool) {
 func (r *recorder) returned(s *Step) {
 	r.calling = false
 	if s.Err != nil || s.Kind == KindStart || s.Kind == KindReady || s.Kind == KindTakeAcks {
-		r.urgent = true // the program may stop after an error, and sends the messages of the others
+		r.urgent = true // the program may now exit (after an error) or send messages (after a Ready)
 	}
 	kind, value := s.result(r.digests)
 	if kind != 0 {

@@ -18,14 +18,14 @@ type Step struct {
 
 	// Err is the error that the call returned.
 	Err error
-	// The results of KindReady, KindHasReady, KindReadIndex and KindApplyConfChange, in this order.
-	// The messages from KindTakeAcks are in Ready, too.
+	// Ready, HasReady, ReadID and ConfState are the results of the methods Ready, HasReady,
+	// ReadIndex and ApplyConfChange. The messages from TakeAcks are in Ready.Messages.
 	Ready     raft.Ready
 	HasReady  bool
 	ReadID    uint64
 	ConfState *raftpb.ConfState
-	// Panic is the text of the panic that ended the call, or "". If the Storage or the Rand
-	// panicked, it says only that.
+	// Panic is the text of the panic that ended the call, or "". For a panic of the Storage or the
+	// Rand, the original text is not recorded.
 	Panic string
 
 	// Node is the member after the call. You may inspect it, for example by Status, but not
@@ -84,13 +84,14 @@ type player struct {
 	ahead  *record
 	step   Step
 	result Result
-	// calling: a call of the member is in progress, and may ask for recorded answers.
+	// calling is set during a call of the member. Only then may it read recorded Storage results.
 	calling bool
 
 	// onDifference, if not nil, gets the first difference. The replay then goes on while it can.
 	onDifference func(*DifferenceError)
-	// difference is the first difference, if the replay goes on after it. From then on,
-	// player.answer searches the records in rest, which belong to the current call.
+	// difference is the first difference from the recording, if the replay goes on after it. From
+	// then on, rest holds the remaining records of the current call, and player.answer searches
+	// them.
 	difference *DifferenceError
 	rest       []record
 }

@@ -76,7 +76,7 @@ type tracer struct {
 	// ticks is the number of ticks so far, and at is the time of the last event.
 	ticks, at uint64
 	log       logView
-	// last is the last step's state without the log, and configVersion the version of its Config.
+	// last is the state after the last step, without the log. configVersion is its ConfigVersion.
 	last          trace.State
 	configVersion uint64
 	version       string // the version of this library
@@ -116,7 +116,7 @@ func (t *tracer) visit(s Step) {
 	if s.Kind == KindStart && s.Life > 1 {
 		e.Kind = trace.Restart
 	}
-	if t.id != raft.None { // None if the member never started
+	if t.id != raft.None { // a member that never started has no state
 		e.State = t.state(s)
 	}
 	if s.Kind == KindHasReady && e.State == nil && s.Panic == "" {
@@ -376,9 +376,9 @@ func (l *logView) follow(s Step) (from uint64, ents []trace.Entry) {
 	return l.from, append([]trace.Entry(nil), l.entries[l.from-l.first:]...)
 }
 
-// begin updates the view when the member starts: it adds the entries that the core has read from
-// its storage. If the log is longer than the view, some entries were not recorded, and begin first
-// empties the view to avoid a gap.
+// begin updates the view of the log when the member starts: it adds the entries that the core has
+// read from its storage. If the member's log ends after the view, the recording lacks some entries.
+// The view is then emptied first, so that it has no gap.
 func (l *logView) begin(st raft.BasicStatus) {
 	l.from = max(l.first, 1)
 	if l.first == 0 || l.last() < st.LastIndex {
@@ -444,7 +444,7 @@ func (l *logView) changed(index uint64) {
 	}
 }
 
-// received returns the entries of a Ready or a MsgApp. The log may lack some of them.
+// received returns the entries of a Ready or a MsgApp. The member may not have appended them all.
 func received(s Step) []*raftpb.Entry {
 	switch {
 	case s.Kind == KindReady:

@@ -168,7 +168,8 @@ type member struct {
 	node    *raft.RawNode // nil if it is down
 	shown   role
 
-	// taken are Readys that are not acknowledged, oldest first. storeTo clears the data that it stores.
+	// taken holds the Readys that were received but not acknowledged, oldest first. When storeTo
+	// has stored the data of such a Ready, it clears them.
 	taken []raft.Ready
 	// applying are the entries that were handed out to be applied, and are not applied yet.
 	applying []*raftpb.Entry
@@ -223,7 +224,7 @@ func (m *member) start() error {
 	return nil
 }
 
-// storeTo stores the data of the taken Readys up to a Mark.
+// storeTo stores the data of the Readys in m.taken, up to the given Ready.Mark.
 func (m *member) storeTo(mark uint64) error {
 	for i := range m.taken {
 		rd := &m.taken[i]
@@ -238,7 +239,7 @@ func (m *member) storeTo(mark uint64) error {
 	return nil
 }
 
-// forget removes the taken Readys up to a Mark, because they are acknowledged.
+// forget removes the acknowledged Readys from m.taken: those up to the given Ready.Mark.
 func (m *member) forget(mark uint64) {
 	for len(m.taken) > 0 && m.taken[0].Mark <= mark {
 		m.taken = m.taken[1:]

@@ -138,8 +138,8 @@ var commands = map[string]func(*env, *args) error{
 	"applied":  (*env).showApplied,
 }
 
-// args are the arguments of a command. The command takes them one by one. finish reports the
-// first mistake, or the arguments that were not taken.
+// args holds the arguments of a command. The command removes them one by one, and then calls
+// finish, which reports the first invalid argument, or any that are left.
 type args struct {
 	words []string // arguments without a value, in order
 	named map[string][]string

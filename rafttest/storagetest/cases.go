@@ -45,8 +45,8 @@ func saveLog(t tester, s Store, entries []*raftpb.Entry, commit uint64) {
 	require.NoError(t, s.Save(nil, entries, hardState(entries[len(entries)-1].GetTerm(), commit)))
 }
 
-// requireLog checks that the log has exactly these entries. The entry before them has the given
-// index and term.
+// requireLog checks that the log has exactly these entries. The parameters before and term are the
+// index and the term of the entry that precedes them.
 func requireLog(t tester, s Store, before, term uint64, entries []*raftpb.Entry) {
 	last := before + uint64(len(entries))
 	first, err := s.FirstIndex()

@@ -54,9 +54,9 @@ func pagePart(name string) string {
 	return string(text)
 }
 
-// pageData is a trace in the format of the page. JavaScript cannot represent large ids exactly, so
-// numbers from 1 on replace them. Names lists the replaced ids as text, in the order of these
-// numbers: first those of Members, then all others in the trace.
+// pageData is a trace in the format of the page. JavaScript cannot represent large member ids
+// exactly, so the page numbers the members from 1. Names[n-1] is the real id of member n, as text.
+// The ids in Trace.Members are numbered first, then all other ids that occur in the trace.
 type pageData struct {
 	Trace
 	Names []string `json:"names"`

@@ -57,7 +57,7 @@ const (
 	Transfer  Kind = "transfer"  // a leadership transfer was requested
 	Change    Kind = "change"    // a configuration change was proposed
 	Compact   Kind = "compact"   // a member took a snapshot and compacted its log
-	Report    Kind = "report"    // a transport reported the fate of messages to its member
+	Report    Kind = "report"    // a transport reported lost messages, or the outcome of a snapshot
 	Network   Kind = "network"   // links were cut or healed
 	Disk      Kind = "disk"      // something happened to a disk
 	Phase     Kind = "phase"     // a part of the run began
@@ -100,7 +100,7 @@ type State struct {
 	Durable uint64 `json:"durable"`
 	// Config describes the configuration in force.
 	Config string `json:"config,omitempty"`
-	// Log are new entries. They replace all former entries from index LogFrom on. If LogFrom is
+	// Log holds new entries. They replace all former entries from index LogFrom on. If LogFrom is
 	// 0, the log has not changed, except that entries before First are gone.
 	LogFrom uint64  `json:"logFrom,omitempty"`
 	Log     []Entry `json:"log,omitempty"`
@@ -115,7 +115,7 @@ type Entry struct {
 	Change bool `json:"c,omitempty"`
 }
 
-// Fate is the fate of a message.
+// Fate says what became of a message: whether it arrived or was lost.
 type Fate string
 
 // The fates of messages.
@@ -219,7 +219,7 @@ func (t *Trace) checkViolation(v *Violation) error {
 	return cmp.Or(t.checkPlace(v.Event), t.checkMembers(members...), t.checkNumbers(v.Messages...))
 }
 
-// given returns n in a slice. If n is 0, there is no such member or message, and given returns nil.
+// given returns a slice with only n, or nil if n is 0, which stands for no member or message.
 func given[T int | uint64](n T) []T {
 	if n == 0 {
 		return nil

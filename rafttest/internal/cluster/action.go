@@ -38,8 +38,8 @@ const (
 	// advances the clock of Member at once by all ticks that it has missed, and N more.
 	ActPause
 	ActResume
-	// ActRestart restarts Member from its disk. N is a sum of options: 1 inverts the setting of
-	// pre-vote, 2 erases the disk of a removed member, if MayBeEmptied allows it.
+	// ActRestart restarts Member from its disk. N is a sum of the options RestartOtherPreVote (1)
+	// and RestartEmpty (2).
 	ActRestart
 	// ActStart starts Member for the first time, with an empty disk.
 	ActStart
@@ -51,7 +51,7 @@ const (
 	ActCorrupt
 	// ActPropose proposes Data at Member. If N is 1, only a leader of Member's term may append it.
 	ActPropose
-	// ActRead asks Member for a linearizable read. Data is the question to the state machine.
+	// ActRead asks Member for a linearizable read. Data is passed to StateMachine.Query.
 	ActRead
 	// ActChange proposes Change at Member. If N is 1, only a leader of Member's term may append it.
 	ActChange
@@ -79,14 +79,14 @@ type Action struct {
 	Target uint64
 	// N is a number, for the kinds that need one.
 	N uint64
-	// Data is the command or question. Its first 8 bytes identify the operation.
+	// Data is the command or query of a client. Its first 8 bytes encode the Request.
 	Data []byte
 	// Change is the configuration change that is proposed.
 	Change *raftpb.ConfChangeV2
 	// Message selects the message to deliver, drop or copy.
 	Message Selector
-	// packet is the selected message. If packet is nil, Cluster.Do selects a message that fits the
-	// field Message.
+	// packet is the message to deliver, drop or copy. If it is nil, Cluster.Do searches for a
+	// message that fits the Selector in the field Message.
 	packet *Packet
 }
 
@@ -180,7 +180,8 @@ func (s *Selector) distance(m *raftpb.Message) int {
 	return d
 }
 
-// closest returns the packet that differs least from s, or nil if all distances are negative.
+// closest returns the packet that differs least from s. It returns nil if no packet has the type,
+// the sender and the receiver that s names.
 func closest(s *Selector, packets []*Packet) *Packet {
 	var best *Packet
 	var least, leastGap int

@@ -39,8 +39,8 @@ func (t *Truth) boundTo(e *raftpb.Entry) (op Request, term uint64, ok bool) {
 }
 
 // bindChange records that a leader may append a configuration change only in this term. It returns
-// a copy of the change for the proposal. The context of the copy tells checkBoundTerm where the
-// term is in Truth.boundChanges.
+// a copy of the change to propose. The Context of the copy is a number, with which checkBoundTerm
+// finds the term in Truth.boundChanges.
 func (t *Truth) bindChange(cc *raftpb.ConfChangeV2, term uint64) *raftpb.ConfChangeV2 {
 	t.boundChanges = append(t.boundChanges, term)
 	return &raftpb.ConfChangeV2{
@@ -80,9 +80,9 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 	}
 }
 
-// settleBound checks that a member applies no command that was reported as lost. Then it reports
-// further commands as lost: those that this member proposed for one term only, if the applied entry
-// has a later term.
+// settleBound is called when m applies e. It checks that e was not reported as lost. If m has
+// proposed commands with ProposeIn for a term before that of e, they can no longer be applied, so
+// settleBound reports them as lost.
 func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	op, _, ok := c.Truth.boundTo(e)
 	if ok && c.Truth.lost[op] {

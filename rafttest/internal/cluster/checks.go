@@ -26,8 +26,8 @@ type seen struct {
 
 type match struct{ term, epoch, index uint64 }
 
-// Ack is the highest index that a member has acknowledged to one leader. If the member is removed
-// and added again, it gets a new epoch, and its next acknowledgement begins a new Ack.
+// Ack holds the highest index that a member has acknowledged to one leader, in one epoch. A member
+// gets a new epoch, and so a new Ack, if it is removed and added again.
 type Ack struct {
 	Term, To, epoch, index uint64
 	// forgotten: the member got an empty disk later, so it may lack these entries.
@@ -145,8 +145,8 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		}
 	}
 	if s.RaftState == raft.StateLeader {
-		// Skip the check of a new leader that has learned its commit index from votes: a quorum of
-		// another configuration may have committed the entries.
+		// A new leader may have learned its commit index from the answers to its vote requests.
+		// Skip the check then: a quorum of another configuration may have committed the entries.
 		if m.seen.status.RaftState == raft.StateLeader || s.Commit >= known {
 			c.checkDurable(m, s.Commit)
 		}
@@ -261,9 +261,9 @@ func (c *Cluster) checkFollows(m *Member, msg *raftpb.Message, err error) {
 	}
 }
 
-// checkMatch checks what a leader knows about the sender of msg. Match never falls, and the sender
-// has acknowledged all entries up to Match. The number and the size of the appends that it has not
-// answered yet respect the limits.
+// checkMatch checks the leader's Progress for the sender of msg. Match must never decrease, and the
+// sender must have acknowledged all entries up to Match. The unacknowledged appends to the sender
+// must be within the limits for their number and size.
 func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 	term := m.seen.status.Term
 	m.Node.WithProgress(func(pr raft.PeerStatus) {
@@ -333,7 +333,7 @@ func (c *Cluster) checkAcksKept(m *Member) {
 	}
 }
 
-// checkTerms begins this many entries before the given index.
+// termsLookedAt is the number of entries before its argument index that checkTerms also checks.
 const termsLookedAt = 8
 
 // checkTerms compares the terms of the entries that a member reports with the terms on its disk. It

@@ -41,9 +41,9 @@ func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	}
 }
 
-// checkTransferTarget checks the target of a transfer when the leader tells it to campaign. The
-// target must have a vote, and the leader's whole log (thesis §3.10). The target may lack entries
-// only if it had acknowledged them and a later leader has replaced them.
+// checkTransferTarget checks the receiver of a MsgTimeoutNow. It must be a voter, and have the
+// leader's whole log (thesis §3.10). It is enough if it has acknowledged the whole log, because a
+// later leader may have replaced entries since.
 func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	last := m.Node.BasicStatus().LastIndex
 	term, err := m.Node.Term(last)
@@ -71,9 +71,9 @@ func (c *Cluster) checkNoConfigGap(m *Member, s *raft.BasicStatus) {
 	c.checkTwoChanges(m, s)
 }
 
-// checkTwoChanges checks that a candidate's log has at most one configuration change that the
-// candidate has not applied. If there are two, the first one is committed and should be applied,
-// because a leader applies each change before it proposes the next one.
+// checkTwoChanges checks that a candidate's log has at most one unapplied configuration change. A
+// leader applies each change before it proposes the next one. So if a log has two changes, the
+// first is committed, and the member must apply it before it campaigns.
 func (c *Cluster) checkTwoChanges(m *Member, s *raft.BasicStatus) {
 	first := uint64(0)
 	for i := max(m.Applied, c.Truth.bootstrapped) + 1; i <= s.LastIndex; i++ {
@@ -148,8 +148,7 @@ func (c *Cluster) checkVote(m *Member, asked *raftpb.Message) {
 	}
 }
 
-// campaignTransfer is the context of vote requests if the leader has asked the candidate to
-// campaign.
+// campaignTransfer is the Context of the vote requests that follow a MsgTimeoutNow.
 const campaignTransfer = "CampaignTransfer"
 
 type sentVote struct{ Term, For uint64 }

@@ -63,9 +63,9 @@ func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 	})
 }
 
-// extendPromises makes a member's latest promises to grant no votes last n-1 ticks longer. The
-// member has learned late that n ticks have passed. So heartbeats that seemed to arrive at the
-// current tick may have arrived n-1 ticks later.
+// extendPromises is called before a member gets n ticks at once. Its clock was behind, so a
+// heartbeat recorded at the current tick may really have arrived up to n-1 ticks later. For such
+// heartbeats, extendPromises makes the promise to grant no votes last n-1 ticks longer.
 func (m *Member) extendPromises(n uint64) {
 	if n < 2 {
 		return

@@ -87,7 +87,7 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 	switch msg.Type {
 	case raftpb.MsgProp:
 		c.Mark(marks.ProposalForwarded)
-		if msg.Term == 0 { // the proposal is not for one term only
+		if msg.Term == 0 { // only proposals from RawNode.ProposeIn have a term
 			return
 		}
 	case raftpb.MsgReadIndex:
@@ -242,7 +242,7 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 		return
 	}
 	if n := len(t.Configs); n > 0 && t.Configs[n-1].Index > index {
-		return // another member has skipped this configuration by a snapshot, and applied a later one
+		return // a later configuration is already recorded: a snapshot let another member skip this one
 	}
 	t.Configs = append(t.Configs, config{Index: index, text: text, State: m.Config})
 	if index > t.bootstrapped && before != nil && !quorumsMeet(before.State, m.Config) {
@@ -270,9 +270,9 @@ func isQuorum(cs *raftpb.ConfState, ids []uint64, set int) bool {
 	return half == nil
 }
 
-// minority finds a half of the configuration without a majority: Voters or VotersOutgoing. The
-// given function says which voters count. minority returns this half and the number of its voters
-// that count, or nil if both halves have a majority.
+// minority returns the first of Voters and VotersOutgoing in which counts(id) is not true for a
+// majority. n is the number of voters in this set for which it is true. If both sets have a
+// majority, minority returns nil.
 func minority(cs *raftpb.ConfState, counts func(id uint64) bool) (half []uint64, n int) {
 	for _, half := range [2][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		n := 0

@@ -8,15 +8,16 @@ import (
 // timing is what the checks remember of a member for rules about time. Package explore ignores
 // these values when it compares states: with them, hardly any two states would be equal.
 type timing struct {
-	// term is the term in which the member leads, and config is the version of its configuration.
-	// since is the tick at which one of them last changed, or at which the member last got several
-	// ticks at once.
-	term, config, since uint64
+	// term is the term in which the member leads, and config is its ConfigVersion.
+	term, config uint64
+	// since is the tick from which checkQuorumHeard counts. It moves to the current tick when the
+	// term or the configuration changes, and when the member gets several ticks at once.
+	since               uint64
 	lastIndexAtElection uint64
 	// heard is the tick at which each member last answered, by id.
 	heard []uint64
-	// jointTicks counts the ticks for which the leader could have proposed the end of a joint
-	// configuration, but has not.
+	// jointTicks counts the ticks since the leader became able to propose the end of a joint
+	// configuration. It is 0 again when the leader has proposed it.
 	jointTicks int
 	// leaderHeardAt is the tick of the last message from a leader of the member's term.
 	leaderHeardAt uint64

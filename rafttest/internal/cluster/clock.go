@@ -3,7 +3,7 @@ package cluster
 import "github.com/raft/raft"
 
 // With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. They do so
-// earlier if the library returns no more entries without an acknowledgement.
+// earlier if the library waits for the acknowledgement before it returns more entries.
 const lateAckTicks = 32
 
 // tick advances a member's clock by one tick. The member handles all effects of a tick before the
@@ -52,8 +52,8 @@ func (c *Cluster) timeout(m *Member) {
 	}
 }
 
-// late advances the clock of a member by n ticks at once, as after a pause. The first such call
-// must not make an election timeout expire, but a second one directly after it may.
+// late advances the clock of a member by n ticks at once, as after a pause. It checks that these
+// ticks make no election timeout expire, unless the member's previous ticks were late, too.
 func (c *Cluster) late(m *Member, n uint64) {
 	if n == 0 {
 		return

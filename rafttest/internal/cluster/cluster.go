@@ -26,8 +26,8 @@ type Cluster struct {
 	sent     uint64 // the number of messages sent so far
 
 	Truth   Truth
-	history *history     // nil if it is not checked
-	Marks   *marks.Marks // nil if they are not counted
+	history *history     // nil if the answers to clients are not checked
+	Marks   *marks.Marks // nil if rare situations are not counted
 	watch   watcher
 	// If timed is set, rules about time are checked.
 	timed  bool
@@ -39,11 +39,11 @@ type Cluster struct {
 	Now uint64
 	// doing is the kind of the current action.
 	doing ActionKind
-	// stepped is the message that a member is handling, or nil. arrived is the number of the last
-	// delivered message or, if that was a copy, of its original.
+	// stepped is the message that a member is handling, or nil.
 	stepped *raftpb.Message
+	// arrived is the Packet.origin of the last delivered message.
 	arrived uint64
-	// toldToCampaign is true while a member is checked right after it has received MsgTimeoutNow.
+	// toldToCampaign is true during the checks that follow the delivery of a MsgTimeoutNow.
 	toldToCampaign bool
 	// emptied is the id of the only member that has returned with an empty disk, or None.
 	emptied uint64

@@ -52,7 +52,7 @@ func (w *write) Units() (n uint64) {
 	return n
 }
 
-// put makes the first n units of w durable.
+// put makes the first n units of w durable. A unit is a snapshot, an entry or a hard state.
 func (d *disk) put(w *write, n uint64) {
 	if w.snapshot != nil && n > 0 {
 		d.reset(w.snapshot)
@@ -84,8 +84,8 @@ func (d *disk) replacedBy(w *write) uint64 {
 	return 0
 }
 
-// crash makes the first n units of the pending writes durable, and drops the others. If n is 0, the
-// disk also loses a hard state that was not synced.
+// crash makes the first n units (snapshots, entries or hard states) of the pending writes durable,
+// and drops the rest. If n is 0, the disk also loses a hard state that was not synced.
 func (d *disk) crash(n uint64) {
 	forget := n == 0 && d.hardSynced != d.hard
 	for i := range d.Writes {

@@ -111,16 +111,16 @@ func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
 	*h = membership{term: msg.Term, epoch: msg.Epoch, beforeEmptied: c.arrived <= m.emptiedAt}
 }
 
-// membership holds the epoch in a leader's last message. A leader gives a member a new epoch
-// whenever the member is added to the cluster.
+// membership holds the term and the epoch in the last message that a member got from a leader. The
+// leader gives a member a new epoch whenever the member is added to the cluster.
 type membership struct {
 	term, epoch uint64
 	// beforeEmptied: the message was sent before the member returned with an empty disk.
 	beforeEmptied bool
 }
 
-// stoppedByOldMessage reports whether a member was stopped by a message from before its removal.
-// Until a member that was added again learns its new epoch, such messages look like data loss.
+// stoppedByOldMessage reports whether a member was stopped by a heartbeat from before its disk was
+// erased. Until the member learns its new epoch, such a heartbeat makes it report ErrDataLoss.
 func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 	msg := c.stepped
 	return msg != nil && msg.Type == raftpb.MsgHeartbeat && errors.Is(err, raft.ErrDataLoss) && c.arrived <= m.emptiedAt &&

@@ -24,8 +24,8 @@ type Encoder struct {
 	LeaseTicks uint64
 }
 
-// Encode returns the output of the given function, with renamed members. The result is valid until
-// the next call.
+// Encode calls write, and returns the bytes that it has written. Each member id in them is replaced
+// by rename(id). The result is valid until the next call.
 func (w *Encoder) Encode(rename func(uint64) uint64, write func(*Encoder)) []byte {
 	w.b, w.rename = w.b[:0], rename
 	write(w)
@@ -151,8 +151,8 @@ func (w *Encoder) Memory(id uint64, g *Memory) {
 }
 
 // Truth writes the committed entries, the configurations and the leaders. It leaves out uncommitted
-// entries. Those that can still spread are written with the log or the message that holds them. The
-// others cannot conflict with new entries, because no member leads their term again.
+// entries. If such an entry is still in a log or a message, it is encoded there. If it is not, no
+// new entry can conflict with it, because its term has no leader any more.
 func (w *Encoder) Truth(t *Truth) {
 	w.numbers(uint64(len(t.committed)))
 	for _, e := range t.committed {
@@ -173,7 +173,7 @@ func (w *Encoder) Truth(t *Truth) {
 	}
 }
 
-// Known writes all entries that were ever in a log. Truth leaves them out.
+// Known writes all entries that were ever in a log. Encoder.Truth leaves them out.
 func (w *Encoder) Known(t *Truth) {
 	w.numbers(t.largest)
 	for _, at := range t.known {
@@ -185,7 +185,7 @@ func (w *Encoder) Known(t *Truth) {
 	}
 }
 
-// Memory is an acknowledgement or a vote of a member, which the checks remember while it matters.
+// Memory is an acknowledgement or a vote that a member has sent, and that later checks may need.
 type Memory struct {
 	Ack
 	IsVote bool

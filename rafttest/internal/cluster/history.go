@@ -29,7 +29,7 @@ type history struct {
 	ops []clientOp
 	// current is, for each client, the index of the operation whose answer it waits for, or -1.
 	current []int
-	// clock counts calls and answers. Its values give their order.
+	// clock is a logical clock. It advances whenever an operation begins or is answered.
 	clock int64
 }
 
@@ -42,10 +42,10 @@ type clientOp struct {
 	call, until int64
 }
 
-// open is the end of an operation whose outcome is unknown.
+// open is the end time of an operation whose outcome is unknown.
 const open = math.MaxInt64
 
-// Operation is the input of a porcupine model: a command or a question.
+// Operation is the input of a porcupine model: a client's command or read.
 type Operation struct {
 	// If Read is set, Data is a question for StateMachine.Query, otherwise a command for Apply.
 	Read bool
@@ -226,9 +226,9 @@ func (c *Cluster) ExplainHistory(model *porcupine.Model) {
 	}
 }
 
-// explain describes the first answer that does not fit the earlier ones, and the last few answers
-// before it. If the model is at fault, explain says so instead. It returns "" if the search takes
-// longer than the given limit.
+// explain describes the first answer that is not linearizable, and the last few answers before it.
+// If the cause is a mistake in the model, explain describes that instead. It returns "" if the
+// search takes longer than limit.
 func explain(model porcupine.Model, ops []porcupine.Operation, limit time.Duration) string {
 	parts := [][]porcupine.Operation{ops}
 	if model.Partition != nil {
@@ -275,7 +275,7 @@ func (e *explainer) fits(ops []porcupine.Operation) bool {
 	return result == porcupine.Ok
 }
 
-// firstWrong returns the first answer that does not fit the earlier ones, or nil.
+// firstWrong returns the operation whose answer first makes the history not linearizable, or nil.
 func (e *explainer) firstWrong(ops []porcupine.Operation) *porcupine.Operation {
 	if e.fits(ops) {
 		return nil

@@ -39,8 +39,7 @@ type Member struct {
 	// leaderEpoch is the term and the epoch in the last message from a leader. A restart resets it.
 	leaderEpoch membership
 
-	// bound are commands that the member proposed for one term only, and whose outcome is not known
-	// yet.
+	// bound holds the member's commands from RawNode.ProposeIn whose outcome is not known yet.
 	bound []bound
 	// Reads are the member's reads that wait for an index, or for the state machine to reach it.
 	Reads []read
@@ -51,25 +50,24 @@ type Member struct {
 	votes []sentVote
 	// ticks counts the member's ticks since its first start. Restarts do not reset it.
 	ticks uint64
-	// unanswered are the heartbeats that the member has received and not answered yet. answered: it
-	// has answered at least one heartbeat. heardAt is the tick at which the latest of the answered
-	// heartbeats arrived.
+	// unanswered are the heartbeats that the member has received and not answered yet.
 	unanswered []heartbeat
-	answered   bool
-	heardAt    uint64
+	// If the member has answered any heartbeats, the latest of them arrived at the tick heardAt.
+	answered bool
+	heardAt  uint64
 	// transferredTo is the last member to which this one has transferred leadership.
 	transferredTo uint64
 	// Impaired is a fault of the member that remains when the other members recover.
 	Impaired Impairment
 	timing   timing
-	// Paused: the member is suspended. MissedTicks counts how often all other clocks have advanced
-	// since then (ActTick with Member 0).
+	// Paused: the member is suspended. MissedTicks counts the ticks that it has missed in this
+	// pause: those that an ActTick with Member 0 gave to all other members.
 	Paused      bool
 	MissedTicks int
 }
 
-// fit reports whether the member may lead at the end of a run. If the member's writes never end, it
-// may lead only while it has nothing to write.
+// fit reports whether the member is an acceptable leader at the end of a run. A member whose disk
+// is stalled is acceptable only while its whole log is durable.
 func (m *Member) fit() bool {
 	return m.Healthy() || (m.Up() && m.Impaired == Stalled && m.seen.status.Durable == m.seen.status.LastIndex)
 }
@@ -80,7 +78,7 @@ type Impairment uint8
 // The impairments.
 const (
 	Unimpaired Impairment = iota
-	// Down: the member is down.
+	// Down: the member is not restarted.
 	Down
 	// Deaf: the member does not receive messages. Mute: the messages that it sends are lost.
 	Deaf
@@ -105,14 +103,13 @@ func (b *Batch) ChangesConfig() bool {
 }
 
 type read struct {
-	id uint64
-	op Request
-	// question is for StateMachine.Query.
+	id       uint64
+	op       Request
 	question []byte
-	// floor is the highest index that any member knew to be committed when the read began. index is
-	// the index that the state machine must reach before the read is served. It is 0 until Ready
-	// returns it.
-	floor, index uint64
+	// floor is the highest index that any member knew to be committed when the read began.
+	floor uint64
+	// index is the read index, which the state machine must reach first. It is 0 until it is known.
+	index uint64
 }
 
 // Status returns the status of the member after the last action.

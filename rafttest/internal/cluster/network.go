@@ -15,13 +15,12 @@ type Packet struct {
 	// Number identifies the message. Later messages have higher numbers. It is 0 for messages that
 	// Inject has added.
 	Number uint64
-	// Sender is the member that sent the message, at the virtual time SentAt. Copied: the network
-	// has duplicated a message, and this packet is the copy. origin is then the Number of the
-	// original, otherwise the packet's own Number.
+	// Sender is the member that sent the message, at the virtual time SentAt.
 	Sender uint64
 	SentAt uint64
+	// Copied is set if the network made this packet as a duplicate of another one.
 	Copied bool
-	origin uint64
+	origin uint64 // the Number of the original packet if Copied is set, otherwise Number
 	// Doomed: the network will lose the message.
 	Doomed bool
 	// content is a checksum of the message's entries, computed when the message was sent.

@@ -79,10 +79,10 @@ func (c *Cluster) logsOf(m *Member) [][]*raftpb.Entry {
 	return logs
 }
 
-// QuorumWithout reports whether the cluster can elect a leader and commit entries without the given
-// members. Some of the others may still use an earlier configuration. But elections spread the
-// highest commit index that one of them knows, and with it the last configuration up to this index.
-// So the others must be a quorum in that configuration and in all later ones.
+// QuorumWithout reports whether the cluster can elect a leader and commit entries without the
+// excluded members. The remaining members may use different configurations. In an election, they
+// learn the highest commit index among them, and so the configuration at this index. They must be a
+// quorum in that configuration and in all later ones.
 func (c *Cluster) QuorumWithout(excluded []uint64) bool {
 	known := max(c.commitWithout(excluded), c.Truth.bootstrapped)
 	configs := c.Truth.Configs
@@ -144,8 +144,8 @@ func (r *Recovery) settle() bool {
 	return true
 }
 
-// removedDisturb reports whether removed members that do not know of their removal can depose a
-// leader. Pre-vote together with check-quorum prevents that.
+// removedDisturb reports whether a removed member that goes on campaigning can depose a leader. It
+// cannot if both pre-vote and check-quorum are on.
 func (c *Cluster) removedDisturb() bool {
 	return len(c.Truth.Configs) > 0 && (c.Setup.DisablePreVote || c.Setup.DisableCheckQuorum)
 }
@@ -227,9 +227,8 @@ func (r *Recovery) calm() bool {
 	lead := r.C.Leader()
 	term, sent := lead.seen.status.Term, r.C.sent
 	for _, p := range r.C.InFlight {
-		// Drop late messages of a higher term, because they may depose any leader (§5.1). Drop late
-		// vote requests, too: if a member has reached a higher term, its answer would have the same
-		// effect.
+		// Drop delayed messages of a higher term, because they may depose any leader (§5.1). Drop
+		// delayed vote requests, too: their receiver may answer with a higher term.
 		if t := p.Message.GetType(); p.Message.GetTerm() > term || t == raftpb.MsgVote || t == raftpb.MsgPreVote {
 			p.Doomed = true
 		}
@@ -245,8 +244,8 @@ func (r *Recovery) calm() bool {
 	return r.C.Violation == nil
 }
 
-// transferLeadership transfers leadership in a cluster at rest. An attempt may fail without a bug:
-// without pre-vote, a member that receives nothing campaigns again and again, and may get votes.
+// transferLeadership checks that a transfer succeeds in a cluster at rest. It may need several
+// attempts: without pre-vote, a deaf member campaigns again and again, and disturbs the transfer.
 func (r *Recovery) transferLeadership() bool {
 	for n := 1; r.C.Violation == nil; n++ {
 		lead := r.C.Leader()
@@ -276,7 +275,8 @@ func (c *Cluster) successor(lead *Member) *Member {
 	return nil
 }
 
-// transferRequestee returns a healthy follower to forward a transfer request, or the leader itself.
+// transferRequestee returns the member to ask for a transfer: the leader, or a healthy follower,
+// which then forwards the request.
 func (c *Cluster) transferRequestee(lead, heir *Member) *Member {
 	voters := lead.Config.GetVoters()
 	if m := c.Member(voters[len(voters)-1]); m != heir && m.Healthy() {
@@ -310,8 +310,8 @@ func (c *Cluster) checkReads(lead *Member) {
 }
 
 // checkReplicates checks that a leader at rest would send new entries to every healthy member at
-// once. It checks nothing shortly after a report that messages may be lost, because the leader may
-// then still wait for the answer to a heartbeat.
+// once. It is skipped shortly after the leader got a report of lost messages, because the leader
+// may still be waiting for a heartbeat response from that follower.
 func (c *Cluster) checkReplicates(lead *Member) {
 	if !lead.Healthy() || c.Violation != nil || lead.ticks-lead.timing.reportedAt <= 3*uint64(c.Setup.HeartbeatTick) {
 		return

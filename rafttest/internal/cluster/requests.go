@@ -53,8 +53,7 @@ func (c *Cluster) read(m *Member, data []byte) {
 	c.checkPendingReads(m)
 }
 
-// readAnswered handles the answer to a read: an error, or the index that the state machine must
-// reach first.
+// readAnswered handles the ReadState of a read. It holds an error or the read index.
 func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 	i := slices.IndexFunc(m.Reads, func(r read) bool { return r.id == rs.ID })
 	if i < 0 || m.Reads[i].index > 0 {
@@ -203,8 +202,8 @@ func (c *Cluster) applyChange(m *Member, e *raftpb.Entry) {
 	c.watch.Configured(m)
 }
 
-// compact takes a snapshot of the applied state, and compacts the log. The given number of entries
-// stay in the log: the last ones that the snapshot covers.
+// compact takes a snapshot of the applied state, and compacts the log. The log keeps the last
+// entries that the snapshot covers, at most keep of them.
 func (c *Cluster) compact(m *Member, keep uint64) bool {
 	d := m.Disk
 	taken := d.LastSnapshot.GetMetadata().GetIndex()

@@ -83,8 +83,8 @@ const (
 	// TransferHoldsProposals: during a transfer of leadership, the leader accepts no proposals and
 	// makes none of its own, so that the target can catch up (thesis §3.10).
 	TransferHoldsProposals Rule = "transfer holds proposals"
-	// BoundProposals: a proposal for one term only (RawNode.ProposeIn) enters logs only with that
-	// term. If its proposer applies an entry of a later term first, the proposal is never applied.
+	// BoundProposals: the entry for RawNode.ProposeIn(term, ...) always has that term. If the
+	// proposer first applies an entry of a later term, no member ever applies the proposal.
 	BoundProposals Rule = "bound proposals"
 	// Limits: messages, windows and queues respect the limits of Config.
 	Limits Rule = "limits"
@@ -110,9 +110,9 @@ const (
 	Calm Rule = "calm"
 	// ReadsAreAnswered: every read gets an answer or an error.
 	ReadsAreAnswered Rule = "reads are answered"
-	// TransfersSucceed: in a cluster at rest, a running voter becomes leader if a transfer to it is
-	// requested, and the caller learns the result (thesis §3.10). A reported result is true, and
-	// only members with a vote are told to campaign.
+	// TransfersSucceed: in a cluster at rest, a transfer to a running voter makes it the leader,
+	// and the caller learns the result (thesis §3.10). In any cluster, the reported result of a
+	// transfer is correct, and only voters get MsgTimeoutNow.
 	TransfersSucceed Rule = "transfers succeed"
 	// AckedWritesSurvive: no acknowledged command is lost.
 	AckedWritesSurvive Rule = "acked writes survive"

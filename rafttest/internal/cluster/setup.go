@@ -34,10 +34,10 @@ type Setup struct {
 	// may be compacted.
 	LateAcks bool
 
-	// TornBootstrap, if not 0, makes each member crash during its first write. The disk of member 1
-	// then has the first TornBootstrap-1 parts of this write, that of member 2 has one part more,
-	// and so on. After a member with all parts, the next one has none. A member that lacks parts is
-	// bootstrapped again or, in some clusters, gets the missing entries from the leader.
+	// TornBootstrap, if not 0, makes each member crash during its first write. The parts of this
+	// write are its entries and the hard state. Member id keeps (TornBootstrap+id-2) % (parts+1) of
+	// them. A member that lacks parts is bootstrapped again or, in some clusters, gets the missing
+	// entries from the leader.
 	TornBootstrap int
 
 	// NewStateMachine creates a state machine; nil means a map from keys to values.
@@ -110,7 +110,7 @@ func MostDrift(s *Setup) float64 {
 	return almost * 2 * (1 - slow) / (1 + slow)
 }
 
-// Options of a restart. The field N of an ActRestart is the sum of the chosen options.
+// The options of ActRestart. Its field N is the sum of the chosen options.
 const (
 	// RestartOtherPreVote inverts Setup.DisablePreVote for this member until its next restart.
 	RestartOtherPreVote = 1 << iota

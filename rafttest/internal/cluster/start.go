@@ -173,7 +173,7 @@ func (d drawn) IntN(n int) int {
 	return int(d.pcg.Uint64() % uint64(n))
 }
 
-// stop stops a member. Only the first n units of its pending writes reach the disk.
+// stop stops a member. Only the first n units of its pending writes (write.Units) reach the disk.
 func (c *Cluster) stop(m *Member, n uint64) {
 	m.Node, m.Paused, m.MissedTicks, m.ackDue = nil, false, 0, false
 	m.Disk.crash(n)

@@ -32,7 +32,7 @@ type Request struct {
 
 const operationBytes = 8
 
-// AppendTo appends the encoded request. It comes first in the data of each command and question.
+// AppendTo appends the encoding of o. The data of each proposal and each read begin with it.
 func (o Request) AppendTo(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(o.Client)<<48|o.Number)
 }
@@ -146,8 +146,9 @@ func (r registers) Restore(b []byte) error {
 
 // Workload says what clients do, and which answers are right.
 type Workload struct {
-	// Command draws a command, and Question a question. number is different for each operation of a
-	// run. By default, commands are "key=number", such as "ka0=7", and questions are keys.
+	// Command draws a command for StateMachine.Apply, and Question an argument for Query. The
+	// parameter number is different for each operation of a run. By default, commands are
+	// "key=number", such as "ka0=7", and questions are keys.
 	Command  func(r *rand.Rand, number uint64) []byte
 	Question func(r *rand.Rand, number uint64) []byte
 	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
@@ -161,8 +162,8 @@ type Workload struct {
 const MaxClients = 10
 
 // CompleteWorkload returns w, with the default Command and Question if these are not set. If w is
-// nil, it returns the default workload. If the user has also set a state machine, this workload has
-// no Model, so that answers are not checked.
+// nil, it returns the default workload. The default Model does not fit a user's state machine, so
+// it is left out if ownMachine is set. Answers are then not checked.
 func CompleteWorkload(w *Workload, ownMachine bool) *Workload {
 	standard := RegistersWorkload()
 	if w == nil {

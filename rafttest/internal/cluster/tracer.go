@@ -14,12 +14,11 @@ type tracer struct {
 	// next is the watcher that the tracer replaces. The tracer passes all events on to it.
 	next watcher
 	t    trace.Trace
-	// messages are all messages in the trace. before is the number of messages that were sent
-	// before the trace began.
+	// messages are all messages in the trace.
 	messages []*raftpb.Message
-	before   uint64
-	// open are the indexes of the events that have begun but not ended. Each of them is caused by
-	// the one before it.
+	before   uint64 // the number of messages sent before the trace began
+	// open is a stack of the events that have begun but not ended, as indexes in the trace. Each of
+	// these events is caused by the one before it.
 	open []int
 	// shown holds the last state of each member in the trace, at index id-1.
 	shown []shownState

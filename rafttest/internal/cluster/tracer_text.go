@@ -150,8 +150,8 @@ func describeMessage(m *raftpb.Message) string {
 	if s := m.Snapshot; s != nil {
 		shown.Snapshot = &raftpb.Snapshot{Metadata: s.Metadata}
 	}
-	_, text, _ := strings.Cut(raftpb.DescribeMessage(shown), " ") // without sender and receiver
-	_, text, _ = strings.Cut(text, " ")                           // without type
+	_, text, _ := strings.Cut(raftpb.DescribeMessage(shown), " ") // cut off sender and receiver
+	_, text, _ = strings.Cut(text, " ")                           // cut off the type
 	return text
 }
 

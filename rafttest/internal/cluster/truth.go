@@ -23,12 +23,12 @@ type Truth struct {
 	leaders []leaderOf
 	// bootstrapped is the last index of the log with which the cluster began.
 	bootstrapped uint64
-	// bound holds the term of each command that was proposed for one term only. lost are the
-	// commands that their proposers know to be lost.
+	// bound holds the term of each command that was proposed with RawNode.ProposeIn.
 	bound map[Request]uint64
-	lost  map[Request]bool
-	// boundChanges holds the terms of configuration changes that were proposed for one term only.
-	// The context of such a change is its number, from 1: change 3 has the term boundChanges[2].
+	// lost holds the commands from ProposeIn that were reported to their clients as lost.
+	lost map[Request]bool
+	// boundChanges holds the term of each change that was proposed with ProposeConfChangeIn. The
+	// Context of the change is its index in this slice, plus 1.
 	boundChanges []uint64
 	// largest is the size of the largest entry in bytes.
 	largest uint64
@@ -58,8 +58,8 @@ func (t *Truth) Commit() uint64 {
 	return uint64(len(t.committed)) - 1
 }
 
-// note records an entry. If another entry with the same index and term has different contents, or
-// follows an entry of a different term, note returns that other entry.
+// note records an entry. All entries with the same index and term must have the same contents and
+// the same prevTerm. If a recorded entry differs from e in this way, note returns that entry.
 func (t *Truth) note(e *raftpb.Entry, prevTerm uint64) (other knownEntry, contradicts bool) {
 	known := at(&t.known, e.GetIndex())
 	for _, k := range *known {

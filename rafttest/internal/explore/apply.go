@@ -87,8 +87,8 @@ func (w *worker) push(n *node, link int, message uint32) {
 	n.links[link] = w.room[at:len(w.room):len(w.room)]
 }
 
-// absorb delivers all messages that can never have an effect on their receivers. If these messages
-// stayed on their way, the search would have more states.
+// absorb delivers all messages that can never have an effect on their receivers. This reduces the
+// number of states.
 func (w *worker) absorb(n *node) {
 	if w.keepLateMessages {
 		return

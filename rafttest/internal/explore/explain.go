@@ -8,8 +8,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 
-// explain fills in the rule that a move breaks, and the actions that lead to it. For that, it
-// repeats all moves in one cluster, one after the other.
+// explain sets e.Violation and e.Schedule for the move b. To get the actions, it repeats all moves
+// from the first state up to b in one cluster.
 func (x *explorer) explain(b *broken, e *Exploration) {
 	c, err := x.begin()
 	if err != nil {
@@ -31,7 +31,7 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 		n, w.room = to, nil // n refers to w.room, so the next move needs other memory
 	}
 	e.Violation = c.Violation
-	if e.Violation == nil { // no rule was broken this time: the user's Restore may lose state
+	if e.Violation == nil { // the repetition passed, which is possible if the user's Restore loses state
 		e.Violation = b.violation
 	}
 	e.Schedule = x.schedule(e.Violation, c.Actions)
@@ -90,8 +90,7 @@ func inFlight(c *cluster.Cluster, on func(from, to uint64) bool) []*cluster.Pack
 	return all
 }
 
-// trail returns the keys of the moves that lead to the broken rule. The last key is that of the
-// move that breaks the rule.
+// trail returns the keys of all moves from the first state up to b, including b.
 func (x *explorer) trail(b *broken) (keys []uint64) {
 	for key := b.key; key >= keyOf(1, 0); key = x.keyOf(key >> keyMoves) {
 		keys = append(keys, key)

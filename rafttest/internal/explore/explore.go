@@ -31,8 +31,9 @@ type Budget struct {
 	// get reads. Transfers go from leaders to any other member. Compactions remove all applied
 	// entries of a member's log.
 	Proposals, Reads, Changes, Transfers, Compactions int
-	// A crash may keep any part of the pending writes. These are the writes of the member's last
-	// action, and all writes that a stalled disk delays. A stall lasts until the member crashes.
+	// Crashes limits the crashes of members, and Stalls the disks that stop completing writes. A
+	// stall lasts until the member crashes. A crash may keep any prefix of the pending writes:
+	// those of the member's last action, and all that a stalled disk delays.
 	Crashes, Stalls int
 	// Drops lose a message. Duplicates deliver a message again, after the messages that are on the
 	// same link at that time. Reorders let a message overtake earlier ones.

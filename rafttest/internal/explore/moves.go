@@ -15,11 +15,12 @@ type move struct {
 	member uint8
 	target uint8
 	n      uint16
-	// message is the message that the move delivers, and place is its position on the link. drops
-	// is the number of messages that are lost first: those at the beginning of the link or, if the
-	// move is a tick, all from and to the member.
-	message            uint32
-	link, place, drops uint8
+	// message is the message that the move delivers, and place is its position on the link.
+	message     uint32
+	link, place uint8
+	// drops is the number of messages that are lost before the move. A delivery loses the oldest
+	// messages on its link. A tick loses all messages from and to the member.
+	drops uint8
 	// If crashBefore is not 0, the member crashes before the move. Its disk keeps the first
 	// crashBefore-1 units (snapshots, entries or hard states) of the pending writes.
 	crashBefore uint16
@@ -55,7 +56,6 @@ func (x *explorer) moves(n *node, to []move) []move {
 	return x.addCrashesAfter(n, x.addStalls(n, to, from), from)
 }
 
-// addIfAllowed appends the move m if the budget allows this move.
 func (x *explorer) addIfAllowed(n *node, to []move, m move) []move {
 	if x.allows(n, m.spends, 1) && x.allows(n, spendDrop, int(m.drops)) {
 		return append(to, m)
@@ -106,8 +106,8 @@ func (x *explorer) diskMoves(n *node, id uint8, m *facts, to []move) []move {
 	return to
 }
 
-// timeMoves appends the moves in which time passes. If time is not a part of the states, a
-// follower's move is a whole election timeout, and a leader's move is one heartbeat.
+// timeMoves appends the moves in which time passes. If Model.Ticks is 0, such a move is a whole
+// election timeout for a follower, and one heartbeat for a leader.
 func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 	tick := move{kind: cluster.ActTick, member: id, n: 1}
 	switch {
@@ -126,10 +126,9 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 	return to
 }
 
-// heartbeatHelps reports whether a member lacks something that a heartbeat would bring. It also
-// returns the number of messages on their way between the leader and the others. Any of these
-// messages could have the same effect as the heartbeat, so the heartbeat only matters if all of
-// them are lost.
+// heartbeatHelps reports whether a heartbeat of this leader would help another member, for example
+// one that lacks entries. lost is the number of messages on their way from and to the leader. The
+// move must drop them all, because any of them could have the same effect as the heartbeat.
 func (x *explorer) heartbeatHelps(n *node, id uint8, lead *facts) (helps bool, lost int) {
 	for i := range x.size {
 		other := uint64(i + 1)
@@ -193,7 +192,8 @@ func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	return to
 }
 
-// crash appends a copy of m for each part of the pending writes that a crash may keep.
+// crash appends copies of m with a crash before the move: one copy for each prefix of the pending
+// writes that may survive.
 func (x *explorer) crash(n *node, to []move, m move) []move {
 	if !x.allows(n, spendCrash, 1) {
 		return to
@@ -201,7 +201,7 @@ func (x *explorer) crash(n *node, to []move, m move) []move {
 	f := &x.members.at(n.members[m.member-1]).facts
 	units := f.units
 	if f.forgets {
-		units = max(units, 1) // a crash with 0 units loses the unsynced commit index, one with 1 unit keeps it
+		units = max(units, 1) // so that one copy loses the unsynced commit index, and another keeps it
 	}
 	for k := range units + 1 {
 		m.crashBefore = uint16(k) + 1
@@ -244,7 +244,7 @@ func (x *explorer) addCrashesAfter(n *node, to []move, from int) []move {
 	return to
 }
 
-// unitsOf returns an upper bound for the units of the writes that a move causes.
+// unitsOf returns an upper bound for the snapshots, entries and hard states that a move writes.
 func (x *explorer) unitsOf(m *move) int {
 	const most = 2 // a snapshot or one entry, and the hard state
 	if m.kind == cluster.ActDeliver {

@@ -26,13 +26,13 @@ const (
 	expenses = 16
 )
 
-// node is one state of the cluster. members, truth and links hold the numbers of values that are
-// stored in pools. Each link begins with its oldest message.
+// node is one state of the cluster. The fields members, truth and links refer to values in the
+// explorer's pools, by number. Each link lists its messages, oldest first.
 type node struct {
 	used [expenses]uint8
-	// stalled: the member's writes do not end before it crashes. ahead is the number of ticks by
-	// which the member's clock is ahead of the slowest clock.
+	// stalled is set for each member whose disk completes no write until the member crashes.
 	stalled [maxExplored]bool
+	// ahead is the number of ticks by which each member's clock is ahead of the slowest clock.
 	ahead   [maxExplored]uint8
 	members [maxExplored]uint32
 	truth   uint32

@@ -9,8 +9,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// pool stores each different value once, under a number. Reading a value by its number needs no
-// lock, because goroutines synchronize when they pass on a number.
+// pool stores each different value once, under a number. Reading a value needs no lock: a goroutine
+// can learn a number only by synchronizing with the goroutine that stored the value.
 type pool[T any] struct {
 	mu     sync.Mutex
 	ids    map[fingerprint]uint32
@@ -32,7 +32,7 @@ func (p *pool[T]) keep(f fingerprint, create func() T) uint32 {
 	if found {
 		return id
 	}
-	value := create() // takes long, so others may use the pool meanwhile
+	value := create() // slow, so it runs without the lock
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if id, found := p.ids[f]; found {
@@ -59,8 +59,8 @@ type pools struct {
 	messages pool[pooledMessage]
 }
 
-// The prints of a part are its fingerprints, one for each naming. A naming is a way to rename the
-// members.
+// These are the parts of a state. The field prints holds the fingerprints of the part: one for each
+// way to rename the members.
 type (
 	pooledMember struct {
 		*cluster.Member
@@ -98,15 +98,15 @@ type facts struct {
 	durableTerm     uint64
 	commit, last    uint64
 	applied         uint64
-	units           int // the number of units of pending writes
+	units           int // the number of snapshots, entries and hard states in pending writes
 	writes          int
 	batches         int
 	reads           int
 	forgets         bool // a crash may lose a commit index that is not synced
 	compactable     bool
-	members         uint8 // bit id-1: the member is in the configuration
-	lagging         uint8 // bit id-1: this leader knows that the member lacks entries
-	snapshotPending uint8 // bit id-1: this leader waits for the outcome of a snapshot
+	members         uint8 // bit id-1 is set if member id is in the configuration
+	lagging         uint8 // bit id-1 is set if this leader knows that member id lacks entries
+	snapshotPending uint8 // bit id-1 is set if this leader's snapshot for member id is pending
 }
 
 func factsOf(m *cluster.Member) facts {

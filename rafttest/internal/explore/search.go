@@ -22,8 +22,8 @@ type explorer struct {
 	// start is the cluster in the first state.
 	start *cluster.Cluster
 	first chunk
-	// levels hold, for each node, the key of the move that leads to it. With these keys, the search
-	// can report all moves that lead to a broken rule.
+	// levels holds the nodes, grouped by their distance from the first state. Each node keeps the
+	// key of the move that leads to it, so the search can trace back the moves to a broken rule.
 	levels []level
 
 	// If keepLateMessages is set, messages that can have no effect stay on their links. Otherwise
@@ -55,9 +55,9 @@ type chunk struct {
 
 const chunkNodes = 512
 
-// A key identifies a move: the number of the node from which it starts, and in the last keyMoves
-// bits its index among the moves of that node. If several moves lead to the same state, the
-// smallest key wins, so the result does not depend on which worker is first.
+// A key identifies a move. Its low keyMoves bits are the index of the move among the moves of its
+// node, and the higher bits are the number of that node. If several moves lead to the same state,
+// the smallest key wins, so the result does not depend on which worker is first.
 const keyMoves = 10
 
 func keyOf(number uint64, move int) uint64 { return number<<keyMoves | uint64(move) }
@@ -145,8 +145,8 @@ type broken struct {
 	violation *cluster.Violation
 }
 
-// expand adds the next level: all new nodes to which moves from the given level lead. If moves
-// break a rule, it returns the one with the smallest key, and the new level may lack nodes.
+// expand tries all moves from the nodes of a level, and stores the new nodes as the next level. If
+// moves break a rule, it returns the one with the smallest key. The next level may then lack nodes.
 func (x *explorer) expand(ctx context.Context, at *level) *broken {
 	results := make([][]chunk, len(at.chunks))
 	var next, worst atomic.Int64

@@ -54,8 +54,8 @@ func (x *explorer) alike() []uint64 {
 	return ids
 }
 
-// begin creates the cluster at the start of the search. It compacts all logs, because the order of
-// the bootstrap entries would distinguish the members.
+// begin creates the cluster at the start of the search. It compacts all logs: the bootstrap entries
+// list the members in a fixed order, so the members would not be interchangeable otherwise.
 func (x *explorer) begin() (*cluster.Cluster, error) {
 	c, err := cluster.NewCluster(&x.setup, true)
 	if err != nil {

@@ -11,8 +11,8 @@ import (
 // worker tries the moves from nodes, on one core.
 type worker struct {
 	*explorer
-	// scratch is a cluster in which one member acts. The other members are shared with other
-	// states.
+	// scratch is the cluster in which a move is performed. Only the member that acts is copied into
+	// it. The other members are shared with other states.
 	scratch cluster.Cluster
 	encoder cluster.Encoder
 	memo    []memoSlot
@@ -20,22 +20,22 @@ type worker struct {
 	moved   []move
 	room    []uint32
 	marks   *marks.Marks
-	// absorbed, if set, is called for each message that is delivered because it has no effect.
+	// absorbed, if set, is called for each message that absorb delivers.
 	absorbed func(*move)
 }
 
 // outcome is the effect of a move on its member.
 type outcome struct {
 	member, truth uint32
-	// sent are the member's messages. idle: the move has no effect, except for a crash before it.
+	// sent holds the messages that the member sends, as numbers in the pool.
 	sent       []uint32
-	idle       bool
+	idle       bool // the move has no effect, except for a crash before it
 	impossible bool
 	violation  *cluster.Violation
 }
 
-// A memoSlot stores the outcome of a move that has passed all checks, so that the move is not
-// checked again. The key has all that the checks read, such as other members and committed entries.
+// A memoSlot caches the outcome of a move that has passed all checks. Its key includes all inputs
+// of the checks, such as the other members and the committed entries.
 type memoSlot struct {
 	key              memoKey
 	member, truth    uint32
@@ -146,7 +146,7 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 		return m.crashAfter == 0 || c.Violation != nil
 	}
 	if f := factsOf(acts); int(m.crashAfter) > f.units {
-		return false // a crash that keeps all units is a part of the next move
+		return false // addCrashesBefore covers a crash that keeps all writes, with the next move
 	}
 	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
 	x.settle(c, acts, true)

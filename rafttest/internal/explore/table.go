@@ -22,9 +22,9 @@ type tableSlot struct {
 	key   uint64
 }
 
-// offer records that a move with this key reaches a state. added: the state is new. better: the key
-// is the smallest so far for this state. The smallest key wins, so the result does not depend on
-// the order of the calls.
+// offer records that the move with this key reaches the state f. It reports whether the state is
+// new (added), and whether the key is the smallest so far for this state (better). The table keeps
+// the smallest key, so its contents do not depend on the order of the calls.
 func (t *table) offer(f fingerprint, key, level uint64) (added, better bool) {
 	s := &t.shards[f.hi%tableShards]
 	s.mu.Lock()

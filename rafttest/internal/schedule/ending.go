@@ -107,8 +107,8 @@ func (e *ending) heal() bool {
 	return e.c.QuorumWithout(rest) && (len(rest) == 0 || !e.c.OpenChange())
 }
 
-// impair gives members the lasting faults of the schedule, and returns these members. Without
-// check-quorum, they are always down, because a leader with another fault would go on leading.
+// impair applies the faults in Schedule.Impaired, and returns the impaired members. Without
+// check-quorum, it always takes them down, because an impaired leader would never step down.
 func (e *ending) impair() (rest []uint64) {
 	for _, imp := range e.impaired {
 		m := e.c.Member(imp.Member)

@@ -30,7 +30,7 @@ func (s *Schedule) player() (*player, error) {
 	return &player{s: s, c: c, lastPhase: allPhases}, nil
 }
 
-// allPhases, as the value of lastPhase, means that every phase is performed.
+// allPhases is the value of player.lastPhase with which the final check runs to its end.
 const allPhases = 100
 
 func (p *player) workload() *cluster.Workload {
@@ -77,8 +77,8 @@ func (p *player) do(a *cluster.Action) {
 	}
 }
 
-// clamp limits the number of writes or batches to those that exist. There may be fewer than in the
-// recorded run, because other actions were removed.
+// clamp lowers the N of an ActWrite or ActApply to the number of pending writes or batches. There
+// may be fewer than in the recorded run, because other actions were removed.
 func (p *player) clamp(a *cluster.Action) {
 	m := p.c.Member(a.Member)
 	switch {

@@ -21,8 +21,8 @@ type Schedule struct {
 	Impaired []Impaired
 	// Rule is the rule that the schedule breaks, or "".
 	Rule cluster.Rule
-	// Workload makes the requests at the end of a fair schedule, and says which answers are right.
-	// nil means that clients write and read a few keys.
+	// Workload makes the clients' requests in the final check of a fair schedule, and says which
+	// answers are right. nil means that clients write and read a few keys.
 	Workload *cluster.Workload
 	// similar performs more runs with the cluster and the faults of the recorded run. It is nil for
 	// a schedule that was read from a file.

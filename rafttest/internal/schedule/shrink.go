@@ -68,8 +68,8 @@ const (
 // spend subtracts the cost of a replay from the budget: its actions, and 50 for the new cluster.
 func (sh *shrinker) spend(actions int) { sh.budget -= actions + 50 }
 
-// begin replays the schedule, and reports whether it breaks its rule. If a fair schedule does so
-// only in its final check, begin stores the phase of this check in lastPhase.
+// begin replays the schedule, and reports whether it breaks its rule. If the rule is broken in the
+// final check of a fair schedule, begin stores the phase in which that happens in lastPhase.
 func (sh *shrinker) begin() bool {
 	p, err := sh.best.player()
 	if err != nil || sh.done() {
@@ -109,8 +109,8 @@ const (
 	recordedTime
 )
 
-// relyOnClocks returns how Shrink may change the clocks. Leases are only safe if clock errors are
-// bounded. With larger errors, schedules could break the rule although the library has no bug.
+// relyOnClocks returns how Shrink may change the clocks. Leases are safe only if clock drift is
+// bounded. If Shrink increased the drift, a correct library could break the rule, too.
 func (s *Schedule) relyOnClocks() clockCare {
 	if !s.Setup.LeaseReads {
 		return anyTime
@@ -129,7 +129,6 @@ func (s *Schedule) clone() *Schedule {
 	return &c
 }
 
-// without returns the schedule without Actions[from:to].
 func (s *Schedule) without(from, to int) *Schedule {
 	c := *s
 	c.Actions = slices.Concat(s.Actions[:from], s.Actions[to:])
@@ -223,8 +222,7 @@ func (sh *shrinker) coarse() {
 	}
 }
 
-// medium removes groups of similar actions, members, and sequences of actions. It tries long
-// sequences first.
+// medium removes groups of similar actions, whole members, and sequences of actions, longest first.
 func (sh *shrinker) medium() {
 	sh.dropGroups(byKind)
 	sh.chunks(64)
@@ -240,7 +238,7 @@ func (sh *shrinker) medium() {
 	}
 }
 
-// fine repeats all steps that need few replays, until none of them makes the schedule shorter.
+// fine repeats the small steps of shrinking until none of them makes the schedule smaller.
 func (sh *shrinker) fine() {
 	for before := -1; before != sh.best.size() && !sh.done(); {
 		before = sh.best.size()
@@ -256,8 +254,8 @@ func (sh *shrinker) fine() {
 	}
 }
 
-// size measures a schedule. Its number of actions counts most, then its members, and then the field
-// N of the actions.
+// size measures a schedule, to compare it with others. The number of actions has the most weight,
+// then the number of members, then the values of Action.N.
 func (s *Schedule) size() int {
 	n := 1000 * len(s.Actions)
 	for i := range s.Actions {

@@ -47,8 +47,8 @@ func (sh *shrinker) mergeMember(id uint64) bool {
 	return false
 }
 
-// keepMembers removes all but the given number of the n members. One of those that stay gets all
-// requests.
+// keepMembers tries each way to reduce the n members to a subset of the size keep. It sends all
+// client requests to one member of the subset.
 func (sh *shrinker) keepMembers(n uint64, keep int) bool {
 	for set := range uint64(1) << n {
 		if bits.OnesCount64(set) != keep || sh.done() {
@@ -98,9 +98,8 @@ func (s *Schedule) withoutMember(id uint64) *Schedule {
 	return s.merging(id, 0)
 }
 
-// merging returns the schedule without the first given member. The second one performs its actions
-// instead. If the second id is 0, the actions are removed. Ids above the removed one decrease by
-// one.
+// merging returns the schedule without member id. Its actions go to the member with the id into, or
+// are removed if into is 0. Ids above the removed one decrease by one.
 func (s *Schedule) merging(id, into uint64) *Schedule {
 	r := renaming{gone: id, into: into}
 	founder := id <= uint64(s.Setup.Members) && s.Setup.Members > 1
@@ -120,10 +119,12 @@ func (s *Schedule) merging(id, into uint64) *Schedule {
 	return c
 }
 
-// renaming adapts actions when a member is removed. gone is the id of this member, and into is the
-// member that performs its actions instead, or 0 if they are removed. All log indexes decrease by
-// shift.
-type renaming struct{ gone, into, shift uint64 }
+// renaming adapts actions to the removal of a member.
+type renaming struct {
+	gone  uint64 // the id of the removed member
+	into  uint64 // the member that takes over its actions, or 0 if they are removed
+	shift uint64 // all log indexes decrease by this number
+}
 
 // id replaces an old id with the new one, and reports whether the member still exists.
 func (r renaming) id(id *uint64) bool {

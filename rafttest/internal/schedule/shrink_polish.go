@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// If a schedule has more than mostForPolish actions, polish does nothing.
+	// mostForPolish is the largest number of actions in a schedule that polish works on.
 	mostForPolish = 150
 	// longestWindow is the largest number of actions that one action may replace.
 	longestWindow = 5
@@ -106,7 +106,7 @@ func (sh *shrinker) move() bool {
 	return false
 }
 
-// insert adds one action, if two or more others can then be removed.
+// insert tries to add one action that makes two or more other actions unnecessary.
 func (sh *shrinker) insert() bool {
 	for at := range sh.best.Actions {
 		for _, a := range sh.options(at) {

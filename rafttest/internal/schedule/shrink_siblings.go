@@ -11,7 +11,7 @@ type SimilarRun func(ctx context.Context, s *Schedule, n uint64, sameTime bool, 
 const (
 	// The phases siblings and again skip schedules that have at most this many actions.
 	maxWithoutSiblings, maxWithoutAgain = 40, 10
-	// siblings() shortens at most mostSiblings other runs, again() at most mostAgain.
+	// The phases siblings and again shorten at most this many other runs.
 	mostSiblings, mostAgain = 4, 16
 )
 

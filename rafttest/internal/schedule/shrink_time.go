@@ -47,9 +47,9 @@ func (sh *shrinker) timeouts() {
 	}
 }
 
-// merge combines successive ticks of a member into one action. merge(true) does so in the whole
-// schedule with one try. merge(false) tries pair after pair, and also combines writes and applied
-// batches.
+// merge combines successive ticks of a member into one action. merge(true) combines all such ticks
+// at once, and needs one replay. merge(false) tries one pair of actions at a time, and also
+// combines pairs of ActWrite and of ActApply.
 func (sh *shrinker) merge(all bool) {
 	if sh.clocks == recordedTime {
 		return
@@ -159,9 +159,9 @@ func (sh *shrinker) sameTime() bool {
 	return false
 }
 
-// inStep returns schedules in which all clocks advance together. In some of them, they advance with
-// the ticks of one member. In the others, they advance after every k ticks of any members, for k
-// from 1 to the number of members.
+// inStep returns variants of s in which all clocks advance together. There is one variant for each
+// member, in which all clocks follow the ticks of this member. There is another for each k from 1
+// to the number of members, in which all clocks advance once for every k ticks in s.
 func (s *Schedule) inStep() []*Schedule {
 	var ids []uint64
 	for i := range s.Actions {

@@ -12,20 +12,19 @@ import (
 type host struct {
 	// tickInterval is the time between two ticks of the member's clock, in microseconds.
 	tickInterval uint64
-	// disk says how slow the disk is: 4 is normal, 40 means ten times the normal time.
+	// disk scales the time of a write, in quarters: 4 is normal, and 40 is ten times as slow.
 	disk time.Duration
 	// starts counts the member's starts and crashes. Events that were planned before the last start
 	// or crash are ignored.
 	starts uint64
-	// pairs: the member always gets two ticks at once, as if its caller were late. firstOfPair: the
-	// first tick is due, and waits for the second one.
+	// If pairs is set, the member always gets two ticks at once, as if its caller were late.
+	// firstOfPair is set while the first tick is held back until the second one.
 	pairs, firstOfPair bool
-	// writing: the end of a write is planned. applying: the end of applying a batch is planned.
+	// These are set while the queue has an evWrite or an evApply event for the member.
 	writing, applying bool
-	// frozen: the member has been suspended since the time frozenAt. starved: its clock gets no
-	// ticks.
-	frozen, starved bool
-	frozenAt        uint64
+	frozen            bool   // the member is suspended
+	frozenAt          uint64 // the time at which the member was suspended
+	starved           bool   // the member runs, but gets no ticks
 	// waiting are the messages that arrived while the member was suspended.
 	waiting []*cluster.Packet
 	// crashes is the number of crashes left in a crash loop.

@@ -22,8 +22,8 @@ type network struct {
 	// has its own factor.
 	links [cluster.MaxIDs + 1]float64
 	types [32]float64
-	// healedAt is the time at which faults last ended. Messages that were sent earlier are lost if
-	// they would arrive more than 0.2 seconds after it.
+	// healedAt is the time at which faults last ended. A message from before that time is lost
+	// unless it arrives within 0.2 seconds after healedAt.
 	healedAt uint64
 	// epoch is the number of the last partition. The planned end of an earlier partition is
 	// ignored.
@@ -64,7 +64,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		return
 	}
 	if s.calm {
-		if proposesChange(m) { // lose an operator's request from the time with faults
+		if proposesChange(m) { // this change was requested before the faults ended, so drop it
 			s.lose(p)
 			return
 		}
@@ -216,8 +216,8 @@ func (s *simulation) partition() {
 	s.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	s.leaderFirst(ids)
 	k := 1 + s.rng.IntN(len(ids)-1)
-	// cut cuts the link from ids[i] to ids[j] if cuts(i, j) is true. apart cuts the link in both
-	// directions, and calls cuts only with i < j.
+	// For each pair with cuts(i, j), the function cut blocks messages from ids[i] to ids[j]. The
+	// function apart blocks both directions, and asks only for pairs with i < j.
 	cut := func(cuts func(i, j int) bool) {
 		for i := range ids {
 			for j := range ids {
@@ -266,7 +266,8 @@ func (s *simulation) healLater() {
 	}
 }
 
-// partHalves separates the leader and new voters of a joint configuration from the other voters.
+// partHalves partitions a joint configuration. The leader and the new voters are on one side, and
+// the remaining old voters on the other.
 func (s *simulation) partHalves(lead *cluster.Member) {
 	outgoing := lead.Config.GetVotersOutgoing()
 	for _, id := range s.c.Voting() {
@@ -304,8 +305,8 @@ func (n *network) healAll() {
 	clear(n.cut[:])
 }
 
-// flap cuts a working link, or heals a cut link. After e.b more changes, the link is healed for
-// good.
+// flap toggles a link: it cuts a working link, or heals a cut one. e.b is the number of toggles
+// left. When it is 0, the link is healed for good.
 func (n *network) flap(s *simulation, e *event) {
 	from, to := e.a>>8, e.a&0xff
 	if s.calm {

@@ -15,8 +15,8 @@ func (s *simulation) changing() bool {
 }
 
 // change proposes a configuration change at the leader or, sometimes, at another member. Half of
-// the changes may take effect only in the current term. Half of these go to a random member. If
-// this member is a follower, it forwards the change, and the leader may already be in a later term.
+// the changes use ProposeConfChangeIn, and half of those go to a random member. So followers
+// forward such changes, and the leader may get them in a later term.
 func (s *simulation) change() {
 	bound := s.events % 2
 	m := s.c.Leader()

@@ -63,7 +63,8 @@ type Faults struct {
 	Crash, CrashLoop, CrashAll, CrashMidway float64
 	// Pause suspends a member for a while.
 	Pause float64
-	// OtherOptions is the share of restarts that invert the member's setting of pre-vote.
+	// OtherOptions is the share of restarts after which the member uses the opposite PreVote
+	// setting.
 	OtherOptions float64
 
 	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch.

@@ -30,7 +30,7 @@ type event struct {
 	seq    uint64
 	kind   eventKind
 	failed bool   // for evReport: the snapshot was lost
-	a, b   uint64 // the meaning depends on the kind
+	a, b   uint64 // arguments, such as a member's id; their meaning depends on the kind
 	packet *cluster.Packet
 }
 

@@ -57,12 +57,12 @@ type simulation struct {
 	calm bool
 	// skipRecovery: the run ends when its faults end, and does not check that the cluster recovers.
 	skipRecovery bool
-	// events counts the actions of the run. roundBegan is its value at the beginning of the round.
+	// events counts the actions of the run. roundBegan is that count at the start of this round.
 	events, roundBegan uint64
 	messages           uint64 // messages sent so far
-	// healed is the number of recorded actions when faults ended for the last time, or 0. impaired
-	// are the members that did not recover then.
-	healed   int
+	// healed is the number of actions that were recorded when the faults last ended, or 0.
+	healed int
+	// impaired are the members that kept a fault when the faults last ended.
 	impaired []schedule.Impaired
 }
 

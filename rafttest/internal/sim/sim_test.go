@@ -29,8 +29,8 @@ func simulate(t testing.TB, o Options) Result {
 	return s.Run()
 }
 
-// simulateAll runs the seeds from 0 to seeds-1 on all cores. The marks count how often the runs
-// reached each situation that must be tested.
+// simulateAll runs the seeds from 0 to seeds-1 on all cores. It returns how often the runs reached
+// each situation that must be tested.
 func simulateAll(t testing.TB, seeds uint64) *marks.Marks {
 	all := marks.NewMarks()
 	var mu sync.Mutex
