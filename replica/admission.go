@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// A new member introduces itself to the others before it takes part in its group. It begins as soon
-// as a majority of them has answered, if none has refused it.
+// A new member introduces itself to the other members before it takes part in its group. It is
+// admitted as soon as a majority of them has answered, if none has refused it.
 //
 // This keeps out a host that comes back without its data, and so without its votes. Each member
 // stores the directory id of every host that introduces itself (identity.go). If the same host
@@ -19,9 +19,8 @@ import (
 
 // welcome is the answer to an introduction.
 type welcome struct {
-	// Begun: the answering member takes part in the group. If so, Founders are the members with
-	// which the group began. If not, they are the members in the answering member's Config.
-	Begun    bool
+	Begun bool // the answering member takes part in the group
+	// Founders are the group's first members if Begun is set, or else those in the sender's Config.
 	Founders map[uint64]string
 	// Members are the current members, as far as the answering member knows.
 	Members map[uint64]string
@@ -33,12 +32,12 @@ type welcome struct {
 type admission struct {
 	id      uint64
 	members map[uint64]string // as configured
-	// others are the members to ask: the configured ones, until an answer names the current ones.
+	// others are the members to ask. At first they come from the Config, later from the answers.
 	others map[uint64]string
 	// founders are the members that the group begins with, or began with.
 	founders map[uint64]string
 	answers  map[uint64]*welcome
-	// why says what the member waits for. It is empty until the others have had time to answer.
+	// why describes what the member waits for. It is empty until the others have had time to answer.
 	why string
 }
 
@@ -48,12 +47,12 @@ func newAdmission(id uint64, members map[uint64]string) *admission {
 	return a
 }
 
-// evaluate updates the fields others and founders from the answers. It returns whether the member
-// can begin, and if not, the reason.
+// evaluate updates a.others and a.founders from the answers. It returns whether the member is
+// admitted, and if not, the reason.
 func (a *admission) evaluate() (done bool, why string) {
 	a.founders = a.members
 	begun := false
-	now := map[uint64]string{} // the members, according to answers of members that have begun
+	now := map[uint64]string{} // the current members, as named by those that already take part
 	for _, w := range a.answers {
 		if w.Begun {
 			a.founders, begun = w.Founders, true
@@ -103,8 +102,8 @@ type groupRecord struct {
 	Expelled []uint64 `json:",omitempty"`
 }
 
-// admit starts a group. A new member first introduces itself to the others. The last argument holds
-// the founders that an earlier version of this package has stored in the identity, or is nil.
+// admit starts a group. A new member first introduces itself to the others. `former` is nil, unless
+// an earlier version of this package has stored the founders in the identity file.
 func (e *engine) admit(g *group, members, former map[uint64]string) {
 	e.add(g)
 	g.configured = members
@@ -136,8 +135,8 @@ func (g *group) record() (*groupRecord, error) {
 	return r, nil
 }
 
-// introduce lets this member begin if enough members have answered. If not, this member introduces
-// itself to those that have not answered.
+// introduce lets this new member take part if enough members have answered its introduction. If not,
+// it sends the introduction to those that have not answered.
 func (g *group) introduce() {
 	a := g.joining
 	if done, _ := a.evaluate(); done {
@@ -153,7 +152,7 @@ func (g *group) introduce() {
 	}
 }
 
-// takePart lets this member begin, and stores a groupRecord that says so.
+// takePart starts this member, and stores a groupRecord so that a restart needs no new admission.
 func (g *group) takePart(founders map[uint64]string) {
 	note, err := json.Marshal(groupRecord{Founders: founders})
 	if err == nil {
@@ -196,8 +195,8 @@ func (g *group) introduced(f *frame) {
 		return
 	}
 	w := welcome{Founders: g.configured}
-	// Say that this member has begun only if that is durable, because others rely on it. The method
-	// record returns only a durable record.
+	// The other members rely on Begun, so it must survive a crash. It does, because g.record returns
+	// only a durable record.
 	if record, err := g.record(); err == nil && record != nil {
 		w = welcome{Begun: true, Founders: record.Founders, Members: g.members.addresses}
 	}
@@ -212,7 +211,7 @@ func (g *group) introduced(f *frame) {
 	}
 }
 
-// introduceTo sends an introduction. It names the directory id of this host, and so does the answer.
+// introduceTo sends an introduction with this host's directory id. The answer repeats that id.
 func (g *group) introduceTo(id uint64) { g.sendData(id, frameIntroduction, []byte(g.engine.dirID)) }
 
 // welcomed handles the answer to an introduction. It ignores an answer that names another directory
@@ -232,8 +231,7 @@ func (g *group) welcomed(f *frame) {
 }
 
 // refused is called when another host refuses connections, because it knows this host with another
-// directory. If a group still waits for admission and has a member on the other host, its member on
-// this host ends.
+// directory id. It ends each new member on this host that waits to be admitted by that host.
 func (e *engine) refused(by uint64, err error) {
 	for _, g := range slices.Clone(e.order) {
 		if g.joining != nil && g.joining.others[by] != "" {

@@ -54,8 +54,8 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 	}
 }
 
-// A member must make its groupRecord durable before it tells others that it has begun. Otherwise it
-// could forget this in a crash, and all members could wait for each other to begin the log.
+// A member may tell others that it takes part only when its groupRecord is durable. Otherwise a
+// crash could erase the record, and then each member could wait for another one to start the log.
 func TestAdmissionAnswerIsDurable(t *testing.T) {
 	members := map[uint64]string{1: "a:1"}
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, nil)

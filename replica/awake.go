@@ -6,17 +6,15 @@ import "github.com/raft/raft"
 // more processor time than the commands. So if Config.Quiesce is set, a group's ticks also pause
 // between two commands, as long as the group does not wait for anything.
 
-// awake is a group that does not rest. Before the tick in the field due, its ticks pause: it gets
-// only every pausedTicks-th tick.
+// awake is a group that does not rest. Its ticks can still be paused.
 type awake struct {
 	g   *group
-	due uint64
+	due uint64 // the tick at which the pause ends
 }
 
 const (
-	// While the ticks of a group pause, it still gets every pausedTicks-th tick. pausedTicks is a
-	// multiple of electionTicks, because group.tick does its periodic work only at multiples of
-	// electionTicks.
+	// A group whose ticks are paused still gets one tick in every pausedTicks. This must be a
+	// multiple of electionTicks, because group.tick does its periodic work only at such ticks.
 	pausedTicks = 4 * electionTicks
 	// waitPauseTicks is how long a group's ticks pause while it waits for a disk or for other
 	// members. Usually the wait ends earlier, and no tick is needed.
@@ -41,10 +39,10 @@ func (e *engine) unschedule(g *group) {
 	e.awake = e.awake[:last]
 }
 
-// pauseTicks chooses the group's next tick, after the group has done everything that it can do now.
-// New entries keep followers from campaigning, as heartbeats do. So after the last entry, the ticks
-// pause for restAfter ticks, which is less than an election timeout. If the group waits for
-// something, they pause only for waitPauseTicks.
+// pauseTicks decides when the group needs its next tick. New entries keep followers from
+// campaigning, as heartbeats do. So the group needs no tick until restAfter ticks after its last
+// entry, which is less than an election timeout. If the group waits for a disk or for other members,
+// the pause lasts at most waitPauseTicks.
 func (g *group) pauseTicks() {
 	if !g.engine.rests || g.resting {
 		return

@@ -20,16 +20,16 @@ const (
 	mostHandovers = 500
 )
 
-// slower reports whether a host with this load has a much slower disk than a host with the other
-// load. If so, the host with the slower disk should hand over its groups.
+// slower reports whether l shows a much slower disk than the other load does. A host with such a
+// disk should hand over its groups.
 func (l load) slower(other load) bool {
 	return l.write >= slowWrite && l.write/slowFactor >= other.write
 }
 
-// surplus returns how many groups a host with this load should hand over to a neighbour with the
-// other load. If its own disk is much slower, that is all groups that it leads. Otherwise it is a
-// quarter of the difference between the numbers of groups that the two hosts lead. It is less than
-// half, because other hosts may hand groups over to the same neighbour, too.
+// surplus returns how many groups a host with load l should hand over to a neighbour. If its disk is
+// much slower than the neighbour's, it hands over all. Otherwise it hands over a quarter of the
+// groups that it leads more than the neighbour. Half would be too many, because other hosts may pick
+// the same neighbour.
 func (l load) surplus(other load) uint64 {
 	switch {
 	case l.slower(other):
@@ -82,7 +82,7 @@ func (g *group) canLead(id uint64) (can bool) {
 	}
 	for _, leaving := range g.members.candidates {
 		if leaving == id {
-			return false // this member is about to be replaced, and would hand over again
+			return false // the target is about to be replaced, and would have to hand over again
 		}
 	}
 	s := g.rn.BasicStatus()

@@ -11,14 +11,13 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// call is a command, a read or a change of the members, and a caller that waits for it. Each
-// call is finished exactly once, even if its caller has given up.
+// call is a request of one caller: a command, a read or a change of the members. Each call is
+// finished exactly once, even if its caller has given up.
 type call struct {
 	kind callKind
 	// data is a tag that identifies the proposal, followed by the encoded command.
-	data []byte
-	// change is set if kind is callChange.
-	change *raftpb.ConfChangeV2
+	data   []byte
+	change *raftpb.ConfChangeV2 // only for callChange
 	// term and at are the term and the tick at which the call was proposed.
 	term uint64
 	at   uint64
@@ -30,7 +29,7 @@ type call struct {
 	result any
 	err    error
 	done   chan struct{}
-	// slots limits the unfinished calls of the group. This call holds one place in it.
+	// slots limits the group's unfinished calls. This call holds one slot until it is finished.
 	slots *limit
 }
 
@@ -61,9 +60,8 @@ func (c *call) finish(err error) {
 	c.done <- struct{}{}
 }
 
-// abandon is called when the caller gives up. It returns the error for the caller, which holds the
-// cause, and says whether the command may have an effect. The engine may still finish the call
-// afterwards.
+// abandon is called when the caller gives up. The returned error wraps cause, and says whether the
+// command may still take effect. The engine may still finish the call afterwards.
 func (c *call) abandon(cause error) error {
 	if c.kind == callRead {
 		c.state.Store(callAbandoned)
@@ -105,8 +103,8 @@ func (c *call) dropAbandoned() bool {
 // queue holds calls until package raft accepts them.
 type queue struct {
 	waiting []*call
-	// held: package raft has refused a call for the moment. The queue waits before the next
-	// attempt, for example until there is a new leader.
+	// held is set when package raft could not accept a call yet. No call is tried again until the
+	// flag is cleared, for example by a tick or a new leader.
 	held bool
 }
 
@@ -122,32 +120,31 @@ func (q *queue) tick() {
 // certainly lost (docs/proposals.md).
 type calls struct {
 	self uint64
-	// judge refuses changes of the members that package raft would accept, but this package does
-	// not.
+	// judge applies this package's own checks to a change of the members, before it is proposed.
 	judge func(*raftpb.ConfChangeV2) refusal
 	queue
 	// proposed[i] is the call whose proposal has the number first+i. It is nil if that proposal was
 	// applied or lost.
 	proposed []*call
 	first    uint64
-	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait in
-	// package raft: it sends proposals in order, but only when the term is durable.
+	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait
+	// in package raft, which holds messages back until the term is durable, and sends them in order.
 	firstUnsent uint64
 	fence       fence
 }
 
-// fence finds proposals that were lost on their way to a leader that still leads. This member asks
-// the leader for its last log index. A proposal that was sent before this question is in the
-// leader's log up to that index, or it is lost. So if the state machine has applied the log up to
-// that index, and a call still has no result, its proposal is lost.
+// fence detects proposals that were lost on their way to the leader. This member sends the leader a
+// frameFence, which asks for its last log index. Every proposal that was sent before the frameFence
+// is in the log up to that index, or is lost. So once this member has applied the log up to that
+// index, all such proposals that it has not seen there are lost.
 type fence struct {
-	// number identifies the last question, and askedAt is the tick at which it was asked. The
-	// question went to the leader of the term in the field term. It is about the calls with smaller
-	// numbers than the field end. The number of the first question is random, so that after a
-	// restart, answers to older questions do not match.
-	number, askedAt, term, firstUnsent uint64
-	// last is the end of the leader's log according to the answer, or 0 before the answer.
-	leaderLast uint64
+	// number identifies the latest frameFence. It starts at a random value, so that an answer from
+	// before a restart does not match.
+	number      uint64
+	askedAt     uint64 // the tick at which the frameFence was sent
+	term        uint64 // the term of the leader that was asked
+	firstUnsent uint64 // the fence covers the proposals with numbers below this one
+	leaderLast  uint64 // the leader's answer: its last log index; 0 before the answer
 }
 
 // next returns the number of the next proposal. Each process starts at a random number, so numbers
@@ -212,7 +209,7 @@ func (q *calls) take(t tag) *call {
 	return c
 }
 
-// trim removes nil elements from the front of proposed.
+// trim removes nil elements from the front of q.proposed.
 func (q *calls) trim() {
 	n := 0
 	for n < len(q.proposed) && q.proposed[n] == nil {
@@ -226,14 +223,14 @@ func (q *calls) trim() {
 	}
 }
 
-// lost queues calls for another proposal: those whose number and term are smaller than the given
-// ones. Call it only if the former proposals of these calls certainly have no effect.
+// lost queues calls again if their proposal has a number below `end` and a term below `before`. Call
+// it only if these proposals certainly have no effect.
 func (q *calls) lost(end, before uint64) {
 	q.proposeAgain(end, func(term uint64) bool { return term < before })
 }
 
-// proposeAgain queues calls for another proposal: those with a number below the given end, if the
-// given function says that proposals of their term are lost.
+// proposeAgain moves calls from q.proposed back to the queue. It takes each call whose proposal has
+// a number below `end`, and for which lost(term of the proposal) is true.
 func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
 	var again []*call
 	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
@@ -280,8 +277,8 @@ func (q *calls) dropped(seq uint64, why error) {
 // errSnapshot says why an outcome is unknown: the member has received a snapshot.
 var errSnapshot = errors.New("this member lagged and received a snapshot, which may contain the effect")
 
-// replaced handles a received snapshot whose last entry has the given term. Calls that were
-// proposed up to this term fail, because the snapshot may contain their effects.
+// replaced handles a received snapshot whose last entry has the given term. Calls that were proposed
+// in this term or earlier fail, because the snapshot may already contain their effects.
 func (q *calls) replaced(term uint64) {
 	for i, c := range q.proposed {
 		if c != nil && c.term <= term {
@@ -310,12 +307,12 @@ func (q *calls) end(cause error) {
 	q.proposed = nil
 }
 
-// askFence reports whether it is time to ask the leader of this term where its log ends. If so, it
-// prepares the next question in q.fence, and the caller must send it.
+// askFence reports whether it is time to ask the leader of this term for its last log index. If so,
+// it prepares q.fence, and the caller must send the frameFence.
 func (q *calls) askFence(term, now uint64) bool {
 	f := &q.fence
 	if f.term == term && (f.leaderLast > 0 || now < f.askedAt+electionTicks) {
-		return false // the leader has not answered the last question yet, or the state machine has not reached the index in the answer
+		return false // the last fence is recent, or its answer still waits for checkFence
 	}
 	if q.firstUnsent <= q.first {
 		return false // the oldest call was not sent yet
@@ -331,20 +328,20 @@ func (q *calls) noteSent(t tag) {
 	}
 }
 
-// fenced handles the leader's answer to a question of askFence.
+// fenced handles the leader's answer to a frameFence.
 func (q *calls) fenced(term, number, last uint64) {
 	if f := &q.fence; f.number == number && f.term == term {
 		f.leaderLast = last
 	}
 }
 
-// checkFence is called when the state machine was given all entries up to an index. If the fence shows
-// that proposals are lost, they are proposed again.
+// checkFence is called when the state machine was given all entries up to index. If that reaches the
+// leader's answer to the last frameFence, the proposals that are still missing are made again.
 func (q *calls) checkFence(index uint64) {
 	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
 		f.leaderLast = 0
-		// Leave out proposals of earlier terms: if this leader's log lacks such a proposal, the
-		// log of the next leader may still have it.
+		// Do not repeat proposals of earlier terms. Even if this leader's log lacks one of them, the
+		// next leader may have it and commit it.
 		q.proposeAgain(f.firstUnsent, func(term uint64) bool { return term == f.term })
 	}
 }

@@ -84,9 +84,9 @@ func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	}
 }
 
-// This member's command is in the log of leader A, but not in that of leader B, who comes next. B
-// says where its log ends. Then A leads again and commits the command. The command must not be
-// proposed a second time, or it would be applied twice.
+// This member's command is in the log of leader A, but not in that of the next leader, B. This
+// member learns where B's log ends, so the command seems lost. Then A leads again and commits it.
+// The command must not be proposed a second time, or it would be applied twice.
 func TestCallFenceOfReplacedLeader(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

@@ -113,8 +113,8 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	}
 	silent := 0
 	for _, id := range voters {
-		// After the group has woken, a member counts as silent until it sends something. The method
-		// wake marks all members on running hosts as heard, but some of them may have stopped.
+		// group.wake counts all members on running hosts as heard, but some of them may have
+		// stopped. So count a member as silent if it has sent nothing since the group woke.
 		at, _ := g.heard.get(id)
 		if id != g.engine.self && (!g.hears(id) || g.wokeAt > 0 && at <= g.wokeAt) {
 			silent++
@@ -134,10 +134,10 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	return refusedMajority
 }
 
-// resignsFirst is called before a change, with the voters after it. If this leader is not one of them,
-// resignsFirst hands leadership over first, so that the others need not wait for an election timeout. If
-// a handover is not necessary, or does not succeed, resignsFirst returns false: then this leader accepts
-// the change itself.
+// resignsFirst is called with the voters that a change would leave. If this leader is not among
+// them, it begins to hand leadership over, and returns true. That spares the group an election
+// timeout. It returns false if a handover is not needed, is not possible, or was tried recently.
+// Then this leader accepts the change itself.
 func (g *group) resignsFirst(voters []uint64) bool {
 	e := g.engine
 	tried := g.resignedAt > 0 && e.now < g.resignedAt+2*electionTicks
@@ -148,9 +148,8 @@ func (g *group) resignsFirst(voters []uint64) bool {
 	return true
 }
 
-// hears reports whether this member has heard from another one within the last election timeout.
-// While the group rests, its members send nothing, so it is enough that the other member's host is
-// not silent.
+// hears reports whether this member has heard from the given member within the last election
+// timeout. Members of a resting group send nothing, so there it checks that member's host instead.
 func (g *group) hears(id uint64) bool {
 	if g.resting {
 		n := g.engine.neighbour[id]
@@ -158,13 +157,13 @@ func (g *group) hears(id uint64) bool {
 	}
 	limit := uint64(electionTicks)
 	if g.engine.rests {
-		limit += restAfter // ticks may have paused that long
+		limit += restAfter // heartbeats may pause for that long (awake.go)
 	}
 	at, ever := g.heard.get(id)
 	return ever && g.engine.now < at+limit
 }
 
-// ticks maps hosts to ticks. It is a slice, because a map takes more memory for a few hosts.
+// ticks holds one tick for each host. It is a slice, because a map of a few hosts takes more memory.
 type ticks []heardAt
 
 type heardAt struct{ host, tick uint64 }
@@ -238,7 +237,7 @@ func (g *group) caughtUp() (ids []uint64) {
 	return ids
 }
 
-// promote proposes to make a candidate a voter, if one of g.members.candidates has caught up.
+// promote proposes to make a new member (g.members.candidates) a voter, once it has caught up.
 func (g *group) promote(caughtUp []uint64) {
 	for _, id := range caughtUp {
 		former, candidate := g.members.candidates[id]
@@ -274,7 +273,7 @@ func (g *group) prefer(caughtUp []uint64) {
 // priority, or this leader's disk is full.
 func (g *group) preferred(caughtUp []uint64) uint64 {
 	best := g.engine.self
-	leaving := slices.Collect(maps.Values(g.members.candidates)) // these are about to be replaced
+	leaving := slices.Collect(maps.Values(g.members.candidates)) // the members that are about to be replaced
 	for _, id := range caughtUp {
 		preferred := g.engine.priorities[id] > g.engine.priorities[best] || best == g.engine.self && g.engine.full != nil
 		able := slices.Contains(g.members.conf.Voters, id) && !slices.Contains(leaving, id) && !g.isFull(id) && !g.engine.closes(id)
@@ -343,8 +342,8 @@ func (g *group) leave(periodic bool) {
 	}
 }
 
-// askIfRemoved sends a frameFence to all other members. Voters that know that this member was
-// removed answer with a frameRemoved.
+// askIfRemoved finds out whether this member was removed. It sends all others an empty frameFence,
+// only to provoke an answer: a voter answers any frame of a removed member with a frameRemoved.
 func (g *group) askIfRemoved() {
 	for id := range g.members.addresses {
 		if id != g.engine.self {

@@ -91,7 +91,7 @@ func rawCodec[C any]() codec[C] {
 	}
 }
 
-// behind returns the given number of unused bytes, followed by a copy of data.
+// behind returns a copy of data, preceded by `room` unused bytes.
 func behind(room int, data []byte) []byte {
 	b := make([]byte, room+len(data))
 	copy(b[room:], data)

@@ -7,13 +7,13 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// deferred is work for the state machine. It waits until the write with the number mark is durable.
-// All later work waits, too.
+// deferred is work for the state machine that must wait until a write, identified by its mark, is
+// durable. All later work waits, too. There are two cases.
 //
-// A change of the members waits until the commit index is durable. A member that forgot this index
-// could need the vote of a removed member (docs/storage.md). A received snapshot waits until it has
-// replaced the log. Otherwise a crash could leave the new state in the machine's database, next to
-// the old log, which does not fit this state.
+// A change of the members waits until the commit index is durable. Otherwise this member could
+// forget the change in a crash, and then need the vote of a removed member (docs/storage.md). A
+// received snapshot waits until it has replaced the log. Otherwise a crash could leave the new state
+// in the machine's database, together with the old log.
 type deferred struct {
 	mark     uint64
 	snapshot *snapshotInfo
@@ -30,8 +30,8 @@ func waitsFor(rd *raft.Ready) uint64 {
 	return 0
 }
 
-// commitAfter gives committed entries to the state machine, as soon as the write with the number
-// mark is durable and nothing else is deferred.
+// commitAfter gives committed entries to the state machine, as soon as the write with this mark is
+// durable and no earlier work is deferred.
 func (g *group) commitAfter(mark uint64, entries []*raftpb.Entry) error {
 	if len(g.deferred) == 0 && mark <= g.durableMark {
 		return g.commit(entries)

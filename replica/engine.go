@@ -17,20 +17,18 @@ type engine struct {
 	dirID  string // the id of this host's directory: see identity.go
 	groups map[uint64]*group
 	order  []*group // all groups, sorted by number
-	// awake are the groups that get ticks, unsorted (awake.go). If rests is set, idle groups rest
-	// (rest.go).
-	awake []awake
+	awake  []awake  // the groups that get ticks, unsorted (awake.go)
 	// used are the groups that were awake since their spare memory was last released.
 	used       []*group
-	rests      bool
+	rests      bool // Config.Quiesce: idle groups stop their ticks (rest.go)
 	neighbours []*neighbour
-	// regrouped: the hosts that share groups with this one may have changed since the last call of
-	// forgetNeighbours.
+	// regrouped is set when groups or their members change. forgetNeighbours then checks again which
+	// hosts share a group with this one.
 	regrouped bool
 	neighbour map[uint64]*neighbour // the neighbours by id
-	// If many is set, this engine hands groups over to hosts that lead fewer. The engines of this
-	// host do that in turn: turns is the number of engines, and turn is the index of this one.
-	many                     bool
+	// many is set on a Host, whose engines balance leadership with other hosts (balance.go).
+	many bool
+	// This engine belongs to worker number workerIndex of the host's workerCount workers.
 	workerIndex, workerCount uint64
 	load                     *ownLoad
 	now                      uint64 // in ticks
@@ -39,17 +37,12 @@ type engine struct {
 	dirty      []*group
 	// memberships lets groups with the same members share one copy of the list.
 	memberships memberships
-	// free holds batches that are durable, so that the next writes can use their memory. wrote:
-	// there was a write since spare memory was last released.
-	free      []*batch
-	wrote     bool
-	snapshots snapshotTurns
-	// full says why the log cannot grow, or is nil. While it is set, this host still accepts a few
-	// entries: allowance is the number of bytes that are left for them.
-	full      error
-	allowance int
-	// anyFull: another host has a full disk.
-	anyFull bool
+	free        []*batch // written batches, kept so that later writes can use their memory
+	wrote       bool     // a batch was used since the last call of releaseMemory
+	snapshots   snapshotTurns
+	full        error // why the log cannot grow, or nil
+	allowance   int   // while the log is full: the bytes of entries that are still accepted
+	anyFull     bool  // another host has a full disk
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       output
@@ -57,9 +50,9 @@ type engine struct {
 
 // input is what has happened since the last step.
 type input struct {
-	// ticked: one or more ticks have passed since the last step. Several count as one. So after a
-	// pause of this host, its followers first read the messages that have arrived meanwhile,
-	// instead of starting elections.
+	// ticked is set if one or more ticks have passed since the last step. Several ticks count as
+	// one. So after this process was suspended, its followers do not time out before they have read
+	// the messages that arrived meanwhile.
 	ticked  bool
 	frames  []frame
 	calls   []groupCall
@@ -74,8 +67,8 @@ type groupCall struct {
 	c *call
 }
 
-// applied says that the state machine of a group has applied the log up to an index. If urgent is
-// false, the group need not handle this before it has other work.
+// applied says that the state machine of a group has applied the log up to an index. An urgent
+// report makes the group run at once. Any other report waits until the group runs anyway.
 type applied struct {
 	g      *group
 	index  uint64
@@ -107,8 +100,8 @@ type batch struct {
 	acks []ack
 	// answers are sent when the batch is durable. They tell leaders what this host has stored.
 	answers framesByRoute
-	// done is called when the write of the batch has ended. A reused batch keeps it, which saves an
-	// allocation.
+	// done is called when the write of the batch has ended. The function stays set when the batch is
+	// reused, which saves an allocation.
 	done func(error)
 	// refused: the log had no room for the batch.
 	refused bool
@@ -116,8 +109,8 @@ type batch struct {
 	urgent bool
 }
 
-// ack belongs to a batch. When the batch is durable, so are all writes of the group up to the one
-// with the number mark.
+// ack says what a batch holds for one group: when the batch is durable, so are the group's writes up
+// to this mark (raft.Ready.Mark).
 type ack struct {
 	g    *group
 	mark uint64
@@ -237,8 +230,7 @@ func (f framesByRoute) reset() {
 	}
 }
 
-// touch is called when a group may have something to do. It makes step call the group's method
-// settle.
+// touch notes that a group may have something to do. The current step then calls g.settle.
 func (e *engine) touch(g *group) {
 	if !g.dirty {
 		g.dirty = true
@@ -246,15 +238,15 @@ func (e *engine) touch(g *group) {
 	}
 }
 
-// Up to maxFree batches are kept for their next use, if they took at most maxFreeSize bytes. In
-// memory, a batch may take four times as much.
+// An engine keeps up to maxFree batches for reuse, each with a Size of at most maxFreeSize bytes.
+// The memory of a batch may be four times its Size.
 const (
 	maxFree     = 4
 	maxFreeSize = 256 << 10
 )
 
-// written tells the groups of a batch that their records are durable, and sends the answers that
-// waited for this. Unless the batch is large, a later write can use it again.
+// written tells the groups of a batch that their records are durable, and sends the messages that
+// waited for that. It keeps the batch for reuse, unless the batch is large.
 func (e *engine) written(b *batch) {
 	for _, a := range b.acks {
 		if a.g.durable(a.mark); a.g.waitsForDisk {
@@ -334,7 +326,7 @@ func (e *engine) tick() {
 			g.tick()
 			e.touch(g)
 		}
-		if i < len(e.awake) && e.awake[i].g == g { // otherwise g has ended or rests, and another group is at i
+		if i < len(e.awake) && e.awake[i].g == g { // if g has left e.awake, another group has taken index i
 			i++
 		}
 	}

@@ -87,7 +87,7 @@ func startEngineMember(
 
 func (m *engineMember) event(f func(*engine)) { m.in.events = append(m.in.events, f) }
 
-// step runs the engine once, and the state machine. Nothing is written before write is called.
+// step runs the engine and the state machine once. The log is written only by the method write.
 func (m *engineMember) step() {
 	in := m.in
 	m.in = input{}
@@ -327,7 +327,7 @@ func TestCallBeforeUnreadableChangeEnds(t *testing.T) {
 func TestLeaderDoesNotHandOverToSilentMember(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)
-	m.g.leads = true // so that transfer checks the target; package raft still follows member 2, and sends it the request
+	m.g.leads = true // only the group thinks so: package raft still follows member 2, and forwards the request
 	asks := func() (asked bool) {
 		m.event(func(e *engine) { e.transfer(m.g, 2) })
 		in := m.in

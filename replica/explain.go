@@ -100,9 +100,9 @@ func (g *group) outside() string {
 	return why
 }
 
-// If the other members know this one by another address than its Config names, moved says what to
-// do. Otherwise it returns "". The advice may be wrong, because one address can be written in
-// several ways.
+// moved returns advice if the cluster knows this member by another address than the one in its
+// Config, and otherwise "". The advice may be wrong, because one address can be written in several
+// ways.
 func (g *group) moved() string {
 	here, known := g.configured[g.engine.self], g.members.addresses[g.engine.self]
 	if g.lead != raft.None || known == "" || here == known || len(g.silent()) == 0 {

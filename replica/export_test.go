@@ -16,8 +16,8 @@ func (h *Host) Kill() error { return h.host.close(ErrClosed) }
 // Resign does the first part of Close: the leaders of the host hand over.
 func (h *Host) Resign() { h.host.resign() }
 
-// Refuse acts as if the log had had no room for the last write of a group that has ended. The
-// returned function makes up for this write.
+// Refuse pretends that the last write of an ended group still waits for room on the disk. The
+// returned function performs this write.
 func (h *Host) Refuse(group uint64) (write func() error) {
 	b, g, refused := &batch{}, h.host.log.Group(group), &h.host.worker(group).refused
 	if err := b.SetNote(g, g.Note()); err != nil {

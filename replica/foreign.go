@@ -39,9 +39,9 @@ func (g *group) foreign(f *frame) bool {
 	return true
 }
 
-// compareFounders decides whether an unknown member belongs to this cluster. That member has
-// answered with the founders of its group. They must be the same as in this member's log. Only
-// their ids count, because an address can be written in several ways.
+// compareFounders decides whether an unknown member belongs to this cluster. The frame names the
+// founders (first members) of the sender's group, and they must equal those in this log. Only their
+// ids count, because an address can be written in several ways.
 func (g *group) compareFounders(f *frame) {
 	var w welcome
 	record, err := g.record()
@@ -64,9 +64,8 @@ func (g *group) compareFounders(f *frame) {
 // foreignAdvice says what to do about a member that is being added, but belongs to another cluster.
 const foreignAdvice = "Remove it, and add one with a new id, an empty directory, and Members that name this cluster"
 
-// askCandidates asks members that are being added for the founders of their groups, unless it is
-// known to which cluster they belong. If such a member belongs to another cluster, the error of Add
-// can then say so.
+// askCandidates finds out whether members that are being added belong to another cluster, so that
+// the error of Add can say so. It asks each unchecked one for the founders of its group.
 func (g *group) askCandidates() {
 	for id := range g.members.candidates {
 		_, heard := g.heard.get(id)

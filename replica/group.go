@@ -32,86 +32,73 @@ type group struct {
 	runner *runner // applies entries and takes snapshots
 
 	dirty bool
-	// started: this member takes part in the group. Before that, joining holds the answers that a
-	// new member has received from the others (admission.go).
-	started bool
-	// compared: compareMembers need not check the field configured any more.
-	membersCompared bool
-	// used: the group is in engine.used. resting: it is not in engine.awake, and gets no ticks.
-	used, resting bool
-	joining       *admission
+	// started is set once this member takes part in the group. A new member must be admitted first.
+	started         bool
+	membersCompared bool       // compareMembers has run, or is not needed
+	used            bool       // the group is in engine.used
+	resting         bool       // the group is idle, and gets no ticks (rest.go)
+	joining         *admission // set while this new member waits to be admitted (admission.go)
 	// configured are the members that the user has named in Group.Members or Config.Members.
 	configured map[uint64]string
 	beganAt    uint64 // the tick at which this member began to take part
-	// place is the index in engine.awake. busyAt is the tick at which the group last had something
-	// to do. campaignAt is the tick at which this member will campaign, or 0.
-	awakeIndex         int
-	restedWith         uint64 // this leader's last log index when the group last began to rest
-	busyAt, campaignAt uint64
-	wroteAt            uint64 // the tick at which this member last got new entries
-	// If the group waits for disks or other members, waitsSince is the tick at which the wait
-	// began. Otherwise it is 0. told is the last tick that package raft has counted.
-	waitsSince, raftTick uint64
-	// wokeAt is the tick at which the group last woke from its rest.
-	wokeAt uint64
-	// err says why the group has ended.
-	err error
+	awakeIndex int    // the group's index in engine.awake
+	restedWith uint64 // this leader's last log index when the group last began to rest
+	busyAt     uint64 // the tick at which the group last had something to do
+	campaignAt uint64 // the tick at which this member will campaign, or 0
+	wroteAt    uint64 // the tick at which this member last got new entries
+	waitsSince uint64 // the tick since which the group waits for a disk or for other members, or 0
+	raftTick   uint64 // the last tick that package raft has counted
+	wokeAt     uint64 // the tick at which the group last woke from its rest
+	err        error  // why the group has ended
 
 	// lead is the leader, or None. It has had this value since the tick leadAt.
 	lead, leadAt uint64
 	leads        bool
 	// waitsForDisk: some work of this member must wait until the write in progress is durable.
 	waitsForDisk bool
-	// leadsSince is the tick at which the field leads last changed. heard holds the tick of the
-	// last message from each other member.
-	leadsSince uint64
-	heard      ticks
-	// resignedAt is the tick at which this leader last handed over because of its removal, or 0.
+	leadsSince   uint64 // the tick at which this member last became leader or stepped down
+	heard        ticks  // for each other member, the tick of its last message
+	// resignedAt is the tick at which this leader last handed over in order to be removed, or 0.
 	resignedAt uint64
-	// committedBefore is the commit index at the last periodic tick (see group.tick). A member that
-	// has stored the log up to this index has caught up.
+	// committedBefore is a recent commit index, renewed every electionTicks ticks. A member counts
+	// as caught up if it has stored the log up to this index.
 	committedBefore uint64
 
-	// hard is the latest hard state that was not written yet. The next write that needs a sync
-	// includes it. Package raft numbers the writes (raft.Ready.Mark). mark is the number of the
-	// last write. writing is the number of the last write that needed a sync, or 0 if that write is
-	// durable.
-	hard                  *raftpb.HardState
-	lastMark, writingMark uint64
-	// While writes are in progress, writingAt is the tick at which the current one began.
-	writingAt uint64
-	// promise is the number of the last write that changed the term, vote or incarnation. The
-	// writes up to durableMark are durable. Those up to acked were acknowledged to package raft.
-	termAndVoteMark, durableMark, ackedMark uint64
-	termAndVote                             termAndVote
-	counts                                  groupCounts
+	// hard is the latest hard state that was not written yet. The next synced write includes it.
+	hard *raftpb.HardState
+	// A mark is the number that package raft gives to a write (raft.Ready.Mark).
+	lastMark        uint64 // the mark of the latest write
+	writingMark     uint64 // the mark of the latest write that still waits for its sync, or 0
+	writingAt       uint64 // the tick at which the write in progress began
+	termAndVoteMark uint64 // the mark of the latest write that changed termAndVote
+	durableMark     uint64 // all writes up to this mark are durable
+	ackedMark       uint64 // the mark that was last passed to AckAppend
+	termAndVote     termAndVote
+	counts          groupCounts
 
 	calls   calls
 	reads   reads
 	notices commitNotices
-	// These fields are for followers whose writes may be delayed (spare.go). On a follower, needed
-	// is the index of the last entry that must be durable soon, and patient says that the last
-	// write may be delayed. On a leader, spares are the followers whose writes may be delayed.
-	urgentIndex uint64
-	syncDelayed bool
-	spares      []uint64
+	// A spare follower is not needed for the majority, so it may delay its syncs (spare.go).
+	urgentIndex uint64   // on a follower: entries up to this index must be synced at once
+	syncDelayed bool     // on a follower: the sync of the latest write may be delayed
+	spares      []uint64 // on a leader: the followers that may delay their syncs
 
 	members *membership
-	// kin are members that are not in this member's log, but belong to the same cluster: they have
-	// named the same founders as this log (foreign.go).
+	// sameCluster are members that this log does not name, but that have shown that they belong to
+	// this cluster (foreign.go).
 	sameCluster []uint64
 	// expelled are members that Recover has removed.
 	expelled []uint64
-	// strangers are members that are being added, but belong to another cluster.
+	// foreignCandidates are members that are being added, but belong to another cluster.
 	foreignCandidates []uint64
-	// removedAt is 1 plus the tick at which another member confirmed the removal of this one, or 0.
+	// removedAt is 0 until another member confirms that this one was removed. Then it is the tick of
+	// the confirmation plus 1.
 	removedAt uint64
 
-	// handed is the index of the last entry that was given to the state machine, and applyingTerm its
-	// term.
+	// applyingIndex and applyingTerm identify the last entry that was given to the state machine.
 	applyingIndex, applyingTerm uint64
-	// applied is the index of the last entry that the state machine has applied. It is 0 if package
-	// raft knows this index already.
+	// applied is the state machine's last applied index, or 0 if AckApply has got it already.
 	applied  uint64
 	replayed replay
 	// deferred holds committed entries and received snapshots, in order, that wait until a write is
@@ -121,7 +108,7 @@ type group struct {
 	inline    inlineArrays
 }
 
-// inlineArrays is the memory for the first elements of two slices. This saves two allocations.
+// inlineArrays holds the first elements of group.heard and group.spares, to save two allocations.
 type inlineArrays struct {
 	heard  [2]heardAt
 	spares [2]uint64
@@ -136,7 +123,6 @@ func (g *group) releaseMemory() {
 	g.deferred = unlessEmpty(g.deferred, nil)
 }
 
-// unlessEmpty returns the first slice, or the second one if the first is empty.
 func unlessEmpty[S ~[]E, E any](s, other S) S {
 	if len(s) > 0 {
 		return s
@@ -144,7 +130,7 @@ func unlessEmpty[S ~[]E, E any](s, other S) S {
 	return other
 }
 
-// promised are the parts of a hard state that must be durable before this member sends messages
+// termAndVote holds the parts of a hard state that must be durable before this member sends messages
 // that depend on them.
 type termAndVote struct{ term, vote, incarnation uint64 }
 
@@ -167,9 +153,9 @@ func (g *group) begin(c *call) {
 	}
 }
 
-// votes reports whether this member is a voter. Only voters tell a member that it was removed. If
-// only learners know that the removal is committed, the voters may still need the vote of that
-// member.
+// votes reports whether this member is a voter. Only a voter may tell another member that it was
+// removed, and so make it stop. A learner may know of the removal before the voters do, and until
+// then the voters may need the vote of the removed member.
 func (g *group) votes() bool { return slices.Contains(g.members.conf.GetVoters(), g.engine.self) }
 
 // isRemoved reports whether this member has applied its own removal, or learned of it from another
@@ -179,7 +165,7 @@ func (g *group) isRemoved() bool {
 	return spent || g.removedAt > 0
 }
 
-// settle does everything that the group can do now. Then it chooses the group's next tick.
+// settle handles all pending Readys and calls. Then it decides when the group needs its next tick.
 func (g *group) settle() {
 	if g.err != nil || !g.started {
 		return
@@ -275,9 +261,8 @@ func (g *group) setMembers(m *membership) {
 
 // viewChanged tells the host the new leader or the new members.
 func (g *group) viewChanged() {
-	// Watch all members, not only the leader. The engine sends signs of life to the hosts that it
-	// watches. So this host connects to all of them, and each of them stores this host's directory
-	// id (identity.go).
+	// Watch the hosts of all members, not only that of the leader. This host connects to each host
+	// that it watches. That makes each of them store the directory id of this host (identity.go).
 	for _, id := range slices.Sorted(maps.Keys(g.members.addresses)) { // always in the same order
 		g.engine.watch(id)
 	}
@@ -301,7 +286,7 @@ func (g *group) save(rd *raft.Ready) error {
 	if !rd.MustSync {
 		if g.writingMark == 0 {
 			g.durableMark = g.lastMark
-		} // otherwise this write is acknowledged together with the one in progress
+		} // if a write is in progress, this one counts as durable when that one ends
 		return nil
 	}
 	for _, e := range rd.Entries {
@@ -332,12 +317,12 @@ func (g *group) save(rd *raft.Ready) error {
 	return nil
 }
 
-// durable records that the group's writes up to the number mark are durable.
+// durable records that the group's writes up to the given mark are durable.
 func (g *group) durable(mark uint64) {
 	g.writingAt = g.engine.now
 	if mark == g.writingMark {
 		g.writingMark = 0
-		mark = g.lastMark // the later writes hold only commit indexes, and need no sync
+		mark = g.lastMark // any later writes changed only the commit index, so they count as durable, too
 	}
 	g.durableMark = mark
 }
@@ -442,7 +427,7 @@ func (g *group) step(f *frame) {
 		g.forwarded(m)
 		return
 	case m.Type == raftpb.MsgTransferLeader && g.leads && m.From != g.engine.self && !g.hears(m.From):
-		return // a silent member would not take over, and meanwhile this leader would take no commands
+		return // a transfer to a silent member would fail, and block commands until then
 	}
 	g.noteSpare(f)
 	if err := g.rn.Step(m); err != nil {
@@ -487,7 +472,7 @@ func (g *group) tick() {
 		return // send no heartbeat after the rest has begun: it would wake the other members
 	}
 	if g.engine.now == g.wokeAt+1 {
-		return // the group woke less than a tick ago
+		return // skip this tick: less than a whole one has passed since the group woke
 	}
 	g.rn.Tick()
 	g.calls.tick()
@@ -496,8 +481,8 @@ func (g *group) tick() {
 	if g.isRemoved() {
 		g.leave(periodic)
 	} else if periodic && g.lead == raft.None {
-		// This member may have been removed while it was down. The voters that it knows may be
-		// gone, too. So it asks all members that it knows, not only voters.
+		// This member may have been removed while it was down, and the voters that it knows may be
+		// gone, too. So it asks all members that it knows, including learners.
 		g.askIfRemoved()
 		g.reportOutside()
 	}
@@ -514,7 +499,7 @@ func (g *group) tick() {
 	}
 	if g.campaignAt != 0 && g.engine.now >= g.campaignAt {
 		g.campaignAt = 0
-		_ = g.rn.Campaign() // another member may lead already
+		_ = g.rn.Campaign() // a refusal does no harm: another member may lead already
 	}
 }
 

@@ -116,7 +116,7 @@ func (h *Host) Remove(group uint64) error {
 		if !host.placement.hasData(group) {
 			return fmt.Errorf("%w: Group: group %d has no data on this host", ErrConfig, group)
 		}
-	} else if !errors.Is(err, ErrRemoved) { // after ErrRemoved, an earlier removal may have failed: continue it
+	} else if !errors.Is(err, ErrRemoved) { // ErrRemoved goes on, to finish an earlier removal that may have failed
 		return err
 	}
 	err = host.placement.remove(group, &host.worker(group).refused, func(b *raftlog.Batch) error {

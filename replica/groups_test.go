@@ -261,7 +261,8 @@ func TestRestingGroupAnswersOnEveryMember(t *testing.T) {
 	}
 }
 
-// Host 2 runs on, but its member of the group is closed. So without member 3, there is no majority.
+// Member 2 is closed, although its host still runs. The leader must refuse to remove member 3,
+// because that would leave no majority.
 func TestRestingGroupKeepsItsMajority(t *testing.T) {
 	h := restingHosts(t, 2)
 	h.addEach(2, 1, 1)
@@ -413,9 +414,9 @@ func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
 	}
 }
 
-// Host 3 is removed from group 1. Then Move, called in group 2, gives it a new address. Host 1
-// uses one address of host 3 for all its groups. The old address must not come back, neither with
-// a new leader of group 1, nor when host 1 starts a group again.
+// Host 3 is removed from group 1, and then gets a new address through Move in group 2. So group 1
+// still names the old address. Host 1 has one address of host 3 for all groups, and must keep the
+// new one, even if group 1 gets a new leader, or host 1 starts a group again.
 func TestHostMoveAfterRemovalFromAnotherGroup(t *testing.T) {
 	t.Parallel()
 	h := newHosts(t, 3, func(cfg *replica.Config) {
@@ -462,7 +463,7 @@ func TestRecoverGroups(t *testing.T) {
 		h.close(id + 1)
 	}
 	dir := h.configs[1].Dir
-	_, err := replica.Recover(dir) // must fail: it would refuse the other hosts, which group 3 needs
+	_, err := replica.Recover(dir) // must fail: it would lock out the other hosts, and group 3 still needs them
 	require.ErrorIs(t, err, replica.ErrConfig)
 	_, err = replica.RecoverGroups(dir, 4)
 	require.ErrorContains(t, err, "group 4")

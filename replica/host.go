@@ -35,7 +35,7 @@ type host struct {
 	maybeFull chan struct{}
 	// writing and sending limit how fast the snapshots of all groups together are written and sent.
 	writing, sending *pacer
-	// receiving holds an element for each snapshot that is being received.
+	// receiving is a semaphore that limits the snapshots being received.
 	receiving chan struct{}
 
 	placement *placement
@@ -43,17 +43,15 @@ type host struct {
 	mu      sync.Mutex // guards groups, closing, ended, endings, failure, and changes of peers
 	peers   atomic.Pointer[map[route]*peer]
 	groups  map[uint64]*member
-	closing bool // no group can be started any more
-	// counts holds the numbers of calls of all groups. ended holds the other counts of groups that
-	// have ended. endings says why each of them has ended, and why others could not be started.
-	counts  callCounts
-	ended   groupCounts
-	endings map[uint64]error
-	pending sync.Map // a *sync.Pool for each type of result: see pendingOf
+	closing bool             // no group can be started any more
+	counts  callCounts       // the calls of all groups
+	ended   groupCounts      // the summed counts of the groups that have ended
+	endings map[uint64]error // by group: why it has ended, or could not be started
+	pending sync.Map         // a *sync.Pool for each type of result: see pendingOf
 	many    bool
 	load    ownLoad
-	// measured holds the log's statistics from when load.measured last returned true. Only tick
-	// uses it.
+	// measured holds the log's statistics from the last update of the average write time. Only
+	// host.tick uses it.
 	measured raftlog.Stats
 	// failure is the error of closing this host.
 	failure error
@@ -67,9 +65,8 @@ const (
 	logCacheSize = 8 << 20
 )
 
-// openHost opens the log, starts the workers, and listens. The flag many is set for a Host, and not
-// for a member that was started with Open. A Host can have several workers, and shares the work of
-// leading groups with other hosts.
+// openHost opens the log, starts the workers, and listens. `many` is true for NewHost, and false for
+// Open. If it is true, the host can have several workers, and balances leadership with other hosts.
 func openHost(cfg Config, many bool) (*host, error) {
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
@@ -78,7 +75,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 		return nil, err
 	}
 	var h *host
-	// Open the log first. Its lock keeps other processes away from the identity, too.
+	// Open the log first: its file lock also keeps other processes away from the identity file.
 	log, err := raftlog.Open(filepath.Join(cfg.Dir, "log"), raftlog.Options{
 		Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
 	})
@@ -207,8 +204,8 @@ func (h *host) send(to route, frames []byte) {
 	}
 }
 
-// heard is called when another host has connected, so it can be reached again. If connections to it
-// have failed, this host tries again at once. If its address is not known yet, this host uses the
+// heard is called when another host has connected, which shows that it is up. If connections to that
+// host have failed, this host retries at once. If this host has no address for it yet, it takes the
 // one in the greeting.
 func (h *host) heard(g *greeting) {
 	h.event(func(e *engine) {
@@ -236,7 +233,7 @@ func (h *host) reach(addresses map[uint64]string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closing {
-		return // close may already wait for the goroutines of the host
+		return // start no goroutine: h.close may be waiting for h.running already
 	}
 	peers := *h.peers.Load()
 	for id, address := range addresses {
@@ -257,8 +254,8 @@ func (h *host) reach(addresses map[uint64]string) {
 	h.peers.Store(&peers)
 }
 
-// unknown returns the given addresses without those of hosts that this one knows already: for such
-// a host, the given address may be out of date.
+// unknown returns a copy of addresses without the hosts whose address is known already. The known
+// address may be newer than the given one.
 func (h *host) unknown(addresses map[uint64]string) map[uint64]string {
 	unknown := maps.Clone(addresses)
 	maps.DeleteFunc(unknown, func(id uint64, _ string) bool { return h.address(id) != "" })

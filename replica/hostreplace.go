@@ -41,7 +41,8 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, o
 	return nil
 }
 
-// replace adds the member id in place of the member former, if former is in the group.
+// replace adds member `id` in place of member `former`. It does nothing if the group lacks the
+// latter.
 func (m *member) replace(ctx context.Context, former, id uint64, address string, options []ChangeOption) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err
@@ -61,8 +62,8 @@ func (m *member) catchUp(ctx context.Context) error {
 	if read.err != nil {
 		return read.err
 	}
-	// The read has ended, but the view may lack the latest change. The worker updates the view
-	// before it handles the next event.
+	// The read has ended, but m.view may still lack the latest change. The worker updates m.view
+	// before it handles the next event, so post an event and wait for it.
 	updated := make(chan struct{})
 	m.worker.event(func(*engine) { close(updated) })
 	select {

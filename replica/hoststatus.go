@@ -66,8 +66,8 @@ func (h *host) noteFailure(group uint64, err error) {
 	h.endings[group] = err
 }
 
-// noteEnd stores the counts of a group that has ended, and stores and logs why it has ended. The
-// mutex of the host must be held.
+// noteEnd adds the counts of an ended group to the host's sums. It also stores and logs why the
+// group has ended. The mutex of the host must be held.
 func (h *host) noteEnd(g *group, err error) {
 	h.ended.add(g.counts)
 	h.endings[g.id] = err
@@ -81,8 +81,8 @@ func (h *host) noteEnd(g *group, err error) {
 	g.logger.Log(h.ctx, level, "the member has ended", "err", err)
 }
 
-// askedTogether is the number of groups that a worker is asked about at a time. Between two such
-// questions, it does its other work.
+// askedTogether limits the groups that the function ask visits in one event, so that the worker can
+// do its other work in between.
 const askedTogether = 100
 
 // ask calls f for each group that runs on the host, on the goroutine of the group's worker. It

@@ -28,7 +28,7 @@ type identity struct {
 	record identityRecord
 }
 
-// identityRecord is stored as JSON. The file has older names for some of the fields.
+// identityRecord is the content of the identity file, as JSON. Some JSON keys keep older names.
 type identityRecord struct {
 	ID    uint64
 	DirID string `json:"Life"`
@@ -61,9 +61,9 @@ func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 
 func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }
 
-// checkLog returns an error if a member has run here, but its log is gone, for example because its
-// file system is not mounted. An identity shows that a log was here, because the identity is made
-// after the log.
+// checkLog returns an error if a member has run here, but its log is gone, for example because a
+// file system is not mounted. The identity file is made after the log, so it proves that there was
+// one.
 func checkLog(dir string) error {
 	if _, err := os.Stat(identityPath(dir)); err != nil {
 		return nil
@@ -117,8 +117,8 @@ func (i *identity) update(change func(*identityRecord)) error {
 	return nil
 }
 
-// note reports whether another member still has the same directory id as at its first connection.
-// It stores that first id.
+// note reports whether another member still has the directory id that it had at its first
+// connection. If this is its first connection, note stores the id.
 func (i *identity) note(id uint64, dirID string) (same bool, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -148,9 +148,9 @@ func writeFile(path string, data []byte) error {
 // spareRoom is enough for the directory ids of about a hundred more members.
 const spareRoom = 4096
 
-// keepRoom reserves disk space for the next call of writeFile: it makes the unfinished file in
-// advance. So writeFile works even on a full disk. Otherwise a member with a full disk could not
-// be replaced, because it must store the new member's directory id.
+// keepRoom reserves disk space for the next call of writeFile, by making its temporary file in
+// advance. So a member with a full disk can still store a new member's directory id. Without that,
+// it could not be replaced.
 func keepRoom(path string, size int) {
 	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644) // if there is no room, the next call may fail
 }

@@ -19,8 +19,8 @@ func newLimit(places int) *limit {
 	return &limit{places: int64(places), granted: make(chan struct{}, places)}
 }
 
-// enter takes a place. If none is free, it waits for one. It returns false if ctx ends or the given
-// channel is closed before that.
+// enter takes a place. If none is free, it waits for one. It returns false if ctx ends or `ended` is
+// closed before that.
 func (l *limit) enter(ctx context.Context, ended <-chan struct{}) bool {
 	if l.wanted.Add(1) <= l.places {
 		return true

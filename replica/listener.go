@@ -152,7 +152,7 @@ func (l *listener) takeOver(r route, conn net.Conn) *incoming {
 	return in
 }
 
-// ping sends signs of life to the host from which this connection receives frames.
+// ping regularly writes to an incoming connection, so that the other host knows that it works.
 func ping(ctx context.Context, conn net.Conn) {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()
@@ -183,7 +183,7 @@ func (l *listener) receive(conn net.Conn, from uint64) error {
 		if err != nil {
 			return err
 		}
-		// MsgTransferLeader names the target as its sender.
+		// m.From must be the connected host, except in a MsgTransferLeader, where it is the target.
 		if m := f.message; m != nil && (m.From != from && m.Type != raftpb.MsgTransferLeader || m.To != l.self) {
 			return fmt.Errorf("%w: a message from %d to %d", errFrame, m.From, m.To)
 		}

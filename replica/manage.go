@@ -91,10 +91,10 @@ func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 // transfer asks the leader of a group to hand leadership over.
 func (e *engine) transfer(g *group, to uint64) {
 	if g.err != nil || !g.started || g.leads && to != e.self && !g.hears(to) {
-		return // a silent member would not take over, and meanwhile this leader would take no commands
+		return // a transfer to a silent member would fail, and block commands until then
 	}
 	g.wakeAll()
-	g.skipTicks(e.now) // otherwise package raft would count the ticks of the rest, and soon give up
+	g.skipTicks(e.now) // count skipped ticks now: counted later, they would make the transfer time out
 	if err := g.rn.TransferLeader(to); err != nil {
 		g.logger.Debug("leadership transfer refused", "to", to, "err", err)
 	}
@@ -117,8 +117,8 @@ func (m *member) has(id uint64) bool {
 	return known
 }
 
-// add adds a member and waits until it is a voter. The new member replaces the former one, unless
-// the former id is 0. This works even if an earlier call has already added the new member.
+// add adds a member and waits until it is a voter. It replaces the member `former`, unless that is
+// 0. This works even if an earlier call has already added the new member.
 func (m *member) add(ctx context.Context, id uint64, address string, former uint64, options []ChangeOption) error {
 	if err := m.usable(id, address); err != nil {
 		return err
@@ -193,8 +193,8 @@ func (m *member) usable(id uint64, address string) error {
 	return &outcomeError{outcome: ErrNoEffect, cause: errors.New(problem)}
 }
 
-// candidate returns the details of a new member that becomes a voter later. It then replaces the
-// former member, unless the former id is 0.
+// candidate returns the changeDetails for adding a learner that becomes a voter when it has caught
+// up. At that point it replaces the member `former`, unless that is 0.
 func candidate(id uint64, address string, former uint64) changeDetails {
 	return changeDetails{Addresses: map[uint64]string{id: address}, Candidates: map[uint64]uint64{id: former}}
 }

@@ -28,13 +28,13 @@ func (m *membership) equal(other *membership) bool {
 		maps.Equal(m.candidates, other.candidates) && proto.Equal(m.conf, other.conf)
 }
 
-// memberships holds the newest memberships, so that groups with equal members can share them.
+// memberships caches recent membership values, so that groups with equal members can share one.
 type memberships struct {
 	newest [16]*membership
 	next   int
 }
 
-// share returns a membership that is equal to m, and remembers it.
+// share returns a cached membership that is equal to m. If there is none, it caches and returns m.
 func (s *memberships) share(m *membership) *membership {
 	for _, known := range s.newest {
 		if known != nil && known.equal(m) {
@@ -46,8 +46,8 @@ func (s *memberships) share(m *membership) *membership {
 	return m
 }
 
-// adding reports whether a member is still becoming a voter: it is a candidate, or it votes
-// already, but decisions also need a majority of the former voters.
+// adding reports whether a member is still becoming a voter: it is a learner that waits for its
+// promotion, or it is a new voter in a joint configuration.
 func (m *membership) adding(id uint64) bool {
 	_, candidate := m.candidates[id]
 	former := m.conf.GetVotersOutgoing()

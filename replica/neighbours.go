@@ -30,17 +30,16 @@ type neighbour struct {
 	heard  uint64
 	silent bool
 	load   load
-	// shares: this host knows a group that has members on both hosts. needed: the other host knows
-	// such a group, and so needs signs of life from this one.
-	shares, needed bool
-	full           bool // the disk of the neighbour is full
+	shares bool // this host knows a group that has members on both hosts
+	needed bool // the neighbour knows such a group, so it needs signs of life from this host
+	full   bool // the disk of the neighbour is full
 }
 
 // load says how busy a host is: how many groups it leads, and the microseconds per log write.
 type load struct{ leads, write uint64 }
 
-// closing is the write time that a host reports when it closes, so that the others hand over no
-// groups to it.
+// A host that is closing reports this value as its time per write. It looks so slow that other hosts
+// hand no groups over to it.
 const closing = math.MaxUint64
 
 // ownLoad is the load of this host. All its engines share it.
@@ -49,13 +48,12 @@ type ownLoad struct {
 	closing      atomic.Bool
 }
 
-// minMeasured is the smallest number of writes for a new average of their time.
+// minMeasured is the smallest number of writes from which their average time is computed.
 const minMeasured = 20
 
-// measured updates the average time of a write to the log. The host calls it at each tick, with the
-// number and the total time of the writes since measured last returned true. If there were too few
-// writes, measured returns false and lowers the old average a little. So a host that was slow once
-// can lead again when it is idle.
+// measured updates the average time of a log write. The host calls it at each tick, with the number
+// and total time of the writes since the last update. With too few writes, it returns false, and
+// only lowers the old average a little. So an idle host does not count as slow for ever.
 func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 	if writes < minMeasured {
 		l.write.Store(l.write.Load() * 127 / 128)
@@ -65,12 +63,12 @@ func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 	return true
 }
 
-// If a single write takes at least this long, the disk counts as slow. Shorter delays of single
+// A disk counts as slow if a single write takes at least hangingWrite. Shorter delays of single
 // writes are common.
 const hangingWrite = time.Second
 
-// waits is called with the time that the current write has taken so far. So a disk that hangs
-// counts as slow before the write ends.
+// waits records how long the write in progress has taken so far. So a disk that hangs counts as slow
+// even before the write ends.
 func (l *ownLoad) waits(d time.Duration) {
 	if d >= hangingWrite {
 		l.write.Store(max(l.write.Load(), d.Microseconds()))
@@ -106,8 +104,8 @@ func (e *engine) watch(id uint64) *neighbour {
 	return n
 }
 
-// sayAlive sends a sign of life to all neighbours. A host without groups sends none: its log may
-// have failed, which ends all groups. Then the others must notice that it is silent.
+// sayAlive sends a sign of life to all neighbours. A host without groups stays silent: a failure of
+// its log may have ended all its groups, and the other hosts must notice that.
 func (e *engine) sayAlive() {
 	if len(e.groups) == 0 {
 		return
@@ -119,8 +117,8 @@ func (e *engine) sayAlive() {
 	}
 }
 
-// forgetNeighbours forgets hosts that share no group with this one. If such a host says that it
-// shares a group, it is forgotten only after it falls silent.
+// forgetNeighbours forgets hosts that share no group with this one. It keeps a host that still
+// claims to share a group, until that host falls silent.
 func (e *engine) forgetNeighbours() {
 	if e.regrouped {
 		e.regrouped = false

@@ -6,20 +6,17 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// notices decides whether a leader announces a new commit index to its followers at once. Package
-// raft has a message for that. But the followers also learn the index from the next entries or the
-// next heartbeat. So the leader leaves the message out, unless many entries are committed together,
-// or one of them is urgent. Urgent entries are changes of the members, and commands of other
-// members' callers. If a read needs the message later, the leader sends it with the answer to the
-// read.
-//
-// first and last are the indexes of the first and the last urgent entry whose commitment was not
-// announced yet, or 0.
+// commitNotices decides whether a leader sends a commit notice: an empty MsgApp that only announces
+// a new commit index. Followers also learn the index from the next entries or heartbeat, so the
+// notice is usually left out. It is sent if many entries are committed together, or if one of them
+// is urgent: a change of the members, or a command that a follower has forwarded. If a follower's
+// read needs an omitted notice, tellReader sends it later.
 type commitNotices struct {
+	// These are the indexes of the first and last urgent entry that still need a notice, or 0.
 	firstUrgent, lastUrgent uint64
-	// announced is the commit index at the last call of mayOmit.
+	// lastCommit is the commit index at the last call of mayOmit.
 	lastCommit uint64
-	// By the tick knownBy, heartbeats have announced every commit index whose message was left out.
+	// knownBy is the tick by which heartbeats will have made up for all omitted commit notices.
 	knownBy uint64
 }
 
@@ -34,9 +31,8 @@ func (n *commitNotices) noteUrgent(index uint64) {
 	n.lastUrgent = max(n.lastUrgent, index)
 }
 
-// mayOmit reports whether it is enough if a heartbeat tells the followers this commit index. It
-// returns false if the index is not new: a message without entries then has another purpose, and
-// must be sent.
+// mayOmit reports whether the followers can wait for a heartbeat to learn this commit index. It
+// returns false if the index is not new: an empty MsgApp then has another purpose, and must be sent.
 func (n *commitNotices) mayOmit(commit uint64) bool {
 	few := n.lastCommit < commit && commit <= n.lastCommit+fewEntries
 	waited := n.firstUrgent != 0 && n.firstUrgent <= commit
@@ -50,8 +46,8 @@ func (n *commitNotices) mayOmit(commit uint64) bool {
 	return few && !waited
 }
 
-// onlyCommits reports whether a message only announces the commit index. It returns false if the
-// leader does not know which entries the follower has: then the message finds that out.
+// onlyCommits reports whether a message only announces the commit index. An empty MsgApp to a
+// follower that is being probed does more: it finds out which entries the follower has.
 func (g *group) onlyCommits(m *raftpb.Message) (only bool) {
 	if m.Type != raftpb.MsgApp || len(m.Entries) > 0 {
 		return false
@@ -64,15 +60,15 @@ func (g *group) onlyCommits(m *raftpb.Message) (only bool) {
 // not enough: it may have left before the follower had stored the last entry.
 const heartbeatTicks = 3
 
-// tellReader tells a follower that the entries for which its read waits are committed. The answer
-// to the read names the last of them.
+// tellReader is called with the leader's answer to a follower's read. It tells the follower that the
+// log is committed up to the read index, because that notice may have been left out.
 func (g *group) tellReader(answer *raftpb.Message) error {
 	if answer.Reject || g.engine.now >= g.notices.knownBy {
 		return nil
 	}
 	term, err := g.rn.Term(answer.Index)
 	if err != nil {
-		return nil // a late answer: the entry may be compacted, and heartbeats have announced its commitment
+		return nil // the entry may be compacted; then it is so old that heartbeats have announced it
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.ID == answer.To && p.State == progress.Replicate && p.Next > answer.Index {

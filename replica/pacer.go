@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// pacer limits how many bytes a second all its users write together. A nil pacer has no limit.
+// pacer limits the bytes per second of all writers that share it. A nil pacer has no limit.
 type pacer struct {
 	ctx  context.Context // stops a wait when it ends
 	rate int64
@@ -19,14 +19,15 @@ type pacer struct {
 }
 
 const (
-	// pieceInterval is roughly how long a user waits for its next piece, however many users there are.
+	// pieceInterval is roughly how long a writer waits between two pieces, however many writers
+	// share the pacer.
 	pieceInterval = 250 * time.Millisecond
 	minPiece      = 256 // bytes
 )
 
-// piece returns how many bytes a user should write at a time: at most the given number, and fewer
-// if the rate is low or other users wait. Otherwise the other users would wait so long that their
-// receivers give up.
+// piece returns how many bytes a writer should write next, up to `most`. The piece is smaller if the
+// rate is low or other writers wait. With large pieces, the other writers would pause so long that
+// their receivers time out.
 func (p *pacer) piece(most int) int {
 	if p == nil {
 		return most

@@ -19,12 +19,12 @@ const (
 	// The pause after a failed connection begins at minPause, and doubles each time up to maxPause.
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
-	// A receiver sends a sign of life every pingInterval. The constant silence is the time after
-	// which the sender closes the connection if none has come.
+	// The receiving end of a connection sends a ping every pingInterval. The sending end closes the
+	// connection after silenceTimeout without a ping.
 	pingInterval   = time.Second
 	silenceTimeout = 5 * pingInterval
-	// A connection is closed if nothing was sent to its host for as long as unusedAfter. Hosts that
-	// share a group send each other signs of life more often.
+	// A connection is closed if nothing was sent to its host for unusedAfter. That never happens
+	// between hosts that share a group, because they send each other a frameAlive more often.
 	unusedAfter = time.Minute
 	// writePiece limits the bytes of one write to a connection. So each write ends before its
 	// deadline, even on a slow network.
@@ -34,8 +34,8 @@ const (
 	maxDirect = 256 << 10
 )
 
-// peer sends the frames of one lane to another host. If no older frames wait, the method send can
-// write the new ones itself. Otherwise the peer's goroutine writes all waiting frames together.
+// peer sends the frames of one lane to another host. If no older frames wait, peer.send can write
+// new ones directly. Otherwise the peer's goroutine writes all waiting frames together.
 type peer struct {
 	route  route
 	dialer *dialer
@@ -47,17 +47,15 @@ type peer struct {
 	refused func(host uint64, err error)
 
 	mu sync.Mutex
-	// address is the address of the host. former is the address before that, or "". If no
-	// connection can be made, the two are swapped. The newer one may be wrong, because a group
-	// from which the host was removed may still name an old address.
+	// address is the host's address, and former is the previous one, or "". They are swapped if a
+	// connection fails, because the address that was set last may be out of date: it may come from a
+	// group from which the host was removed.
 	address, former string
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
 	buf, spare []byte
-	// socket writes to the connection without waiting, or is nil. sending: the goroutine still has
-	// frames to send.
-	socket  *socket
-	sending bool
-	// sends counts the calls of send for all lanes to the host.
+	socket     *socket // for direct writes to the connection, or nil
+	sending    bool    // the peer's goroutine is writing frames
+	// sends counts the calls of peer.send. The peers of all lanes to one host share it.
 	sends *atomic.Uint64
 	wake  chan struct{}
 	// heard receives a signal when the other host has connected, so it can be reached again.
@@ -135,7 +133,7 @@ func (p *peer) take() []byte {
 	return buf
 }
 
-// connected tells send which connection to use. If conn is nil, there is none.
+// connected sets the connection for direct writes by peer.send. nil means none.
 func (p *peer) connected(conn net.Conn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -173,7 +171,7 @@ func (p *peer) run(ctx context.Context) {
 			p.logger.Debug("connected", "address", address)
 			pause = minPause
 			if err = p.use(ctx, conn); errors.Is(err, errUnused) {
-				continue // nothing was lost
+				continue // the connection was idle, so no frames were lost
 			}
 		} else {
 			p.unreachable(address)
@@ -239,7 +237,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 			}
 			rest = rest[len(piece):]
 		}
-		if err := conn.SetWriteDeadline(time.Time{}); err != nil { // otherwise, send would fail after the deadline
+		if err := conn.SetWriteDeadline(time.Time{}); err != nil { // clear the deadline, or later direct writes would fail
 			return err
 		}
 		p.sent(buf)
@@ -249,8 +247,8 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 // errUnused ends a connection to a host that shares no group with this one any more.
 var errUnused = errors.New("replica: nothing was sent for a long time")
 
-// giveUp reports whether nothing was sent to the host, on any lane, since p.sends had this value.
-// If so, later frames wait for a new connection.
+// giveUp reports whether the connection is unused: p.sends still has the given value, and no frames
+// wait. If so, it stops direct writes, so that later frames wait for a new connection.
 func (p *peer) giveUp(sends uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

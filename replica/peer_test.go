@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The method send writes few bytes itself, and leaves many to the peer's goroutine. The test
-// receives nothing at first, so the system soon takes only part of the data. Even then, all bytes
-// must arrive in order.
+// peer.send writes small amounts directly, and leaves large ones to the peer's goroutine. The test
+// receives nothing at first, so the socket's buffer fills, and writes become partial. Even then, all
+// bytes must arrive in order.
 func TestFrameOrder(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)

@@ -15,16 +15,15 @@ import (
 type placement struct {
 	log *raftlog.Log
 	fs  raftlog.FS
-	dir string // of the host
+	dir string // Config.Dir
 
 	mu sync.Mutex
 	// claimed are the groups that run here, and those that are being started or removed.
 	claimed map[uint64]bool
 	removed *removedGroups
-	// removing is held while the data of a group are removed. It guards removal: the records that
-	// must still be written for the last removed group, or nil.
+	// removing is held while the data of a group are removed. It guards the next field.
 	removing sync.Mutex
-	removal  *raftlog.Batch
+	removal  *raftlog.Batch // the records of the last removal while they are not durable, or nil
 }
 
 // openPlacement reads which groups were removed, and deletes their snapshots if a crash has left
@@ -58,14 +57,14 @@ func (p *placement) claim(group uint64) (release func(), err error) {
 	}, nil
 }
 
-// checkSettled returns an error if a group cannot be started or removed now. The log may have
-// failed. Or the last writes of the group's former run still wait for room on the disk: then they
-// are among the refused batches of the group's worker. The group must be claimed.
+// checkSettled returns an error if a claimed group cannot be started or removed now. That is so if
+// the log has failed, or if writes from the group's last run still wait for room on the disk. Such
+// writes are in the given batches, which belong to the group's worker.
 func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 	if err := p.log.Err(); err != nil {
 		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
 	}
-	// Settled waits for the current write, so ask only if necessary: a host may have many groups.
+	// Log.Settled blocks until the current write ends. Call it only if batches were refused.
 	if refused.none() || p.log.Settled(p.log.Group(group)) {
 		return nil
 	}
@@ -89,9 +88,9 @@ func (p *placement) hasData(group uint64) bool {
 	return err != nil || hs != nil || last > 0
 }
 
-// remove removes the data of a claimed group, and stores that the group must not run here again.
-// Writes of the group that still wait for room on the disk are dropped from the refused batches of
-// its worker. The given function makes a batch durable. After an error, call remove again.
+// remove removes the data of a claimed group, and stores that the group must not run here again. It
+// also drops the group's writes from the batches that wait for room on the disk. The function write
+// must make a batch durable. After an error, call remove again.
 func (p *placement) remove(group uint64, refused *refusedBatches, write func(*raftlog.Batch) error) error {
 	p.removing.Lock()
 	defer p.removing.Unlock()

@@ -6,18 +6,17 @@ import (
 	"github.com/raft/raft"
 )
 
-// reads are the linearizable reads of a group's callers (docs/reads.md). Reads that wait at the
-// same time share one question to the leader.
+// reads are the linearizable reads of a group's callers (docs/reads.md). Reads that wait at the same
+// time share one ReadIndex request.
 type reads struct {
 	queue
-	// A round is a question to the leader, and the reads that need the answer. asked are the rounds
-	// without an answer, by ascending id. due are the answered ones, which wait until the state
-	// machine has applied the log up to their index.
-	asked, due []readRound
+	asked []readRound // rounds that wait for the leader's answer, by ascending id
+	due   []readRound // answered rounds that wait for the state machine to reach their index
 }
 
+// readRound is one ReadIndex request, and the reads that share it.
 type readRound struct {
-	// id is the id of the question, and index the leader's answer.
+	// id identifies the request, and index is the leader's answer.
 	id, index uint64
 	calls     []*call
 }
@@ -36,8 +35,8 @@ func (r *reads) ask(rn *raft.RawNode) {
 	r.waiting = nil
 }
 
-// answer handles the leader's answers. After an error, the reads of that round ask the leader
-// again.
+// answer handles the leader's answers to ReadIndex requests. If a request has failed, its reads are
+// queued for another one.
 func (r *reads) answer(states []raft.ReadState) {
 	for _, s := range states {
 		i := slices.IndexFunc(r.asked, func(round readRound) bool { return round.id == s.ID })

@@ -83,8 +83,8 @@ func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
 	return errors.Join(f(me, log), log.Close())
 }
 
-// recoverGroup appends committed changes that remove all members but this one. The flag alone says
-// that no other group uses the directory. If it is set, this member will refuse connections of the
+// recoverGroup appends committed changes that remove all members but this one. `alone` means that no
+// other group uses the directory. In that case, this host will also refuse all connections from the
 // removed members.
 func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*Recovery, error) {
 	id, group := me.get().ID, log.Group(number)
@@ -122,7 +122,7 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 		entries = append(entries, &raftpb.Entry{Type: change.EntryType(), Term: next.Term, Index: last + 1 + uint64(i), Data: data})
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(members.addresses)), func(other uint64) bool { return other == id })
-	if alone { // do this first, so that this member never answers the removed ones
+	if alone { // refuse the other members before the log removes them, so that they never get an answer
 		err = me.update(func(r *identityRecord) {
 			for _, other := range others {
 				r.DirIDs[other] = "refused since a recovery"
@@ -136,9 +136,9 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 	if err := b.Save(group, nil, entries, next); err != nil {
 		return nil, err
 	}
-	// Some former members may not be in this log, but must be refused, too. Members refuse each
-	// other if their logs name different founders (foreign.go). So the record names one more
-	// founder, with a random id.
+	// This log may not name all former members, but all must be refused. So add a founder with a
+	// random id to the record. Members whose records name different founders ignore each other
+	// (foreign.go).
 	note, err := json.Marshal(groupRecord{Founders: map[uint64]string{id: members.addresses[id], rand.Uint64(): ""}, Expelled: others})
 	if err == nil {
 		err = b.SetNote(group, note)

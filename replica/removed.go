@@ -10,11 +10,11 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// removedGroups are the groups that were removed from a host. The log stores their numbers in pages.
-// So each removal writes one page only, however many groups were removed before.
+// removedGroups are the groups that were removed from a host. The list is stored in the log, in
+// pieces called pages. So a removal writes only one page, however long the list is.
 type removedGroups struct {
 	all ranges
-	// page is the newest page. In the log, it is the note of the group with the number pageID.
+	// page is the newest page. It is stored as the raftlog note of a dummy group, number pageID.
 	page   ranges
 	pageID uint64
 	// lost is the error if a page is damaged, or nil. If it is set, some removed groups are not
@@ -23,8 +23,8 @@ type removedGroups struct {
 }
 
 const (
-	// The numbers from firstPageID to lastPageID are for pages, not for groups that run. The first
-	// page has the number lastPageID, the next ones have the numbers below it.
+	// The group numbers from firstPageID to lastPageID are reserved for storing the list of removed
+	// groups, one page each. The pages take these numbers from lastPageID downwards.
 	firstPageID = lastPageID - 1<<32 + 1
 	lastPageID  = math.MaxUint64
 	// pageRanges is the largest number of ranges in a page.
@@ -40,7 +40,7 @@ func readRemoved(log *raftlog.Log) (*removedGroups, error) {
 			break
 		}
 		if err := log.Group(id).Err(); err != nil {
-			r.page, r.pageID, r.lost = nil, id-1, err // a new page, because nothing can be stored in this one
+			r.page, r.pageID, r.lost = nil, id-1, err // this page is damaged, so begin a new one
 			continue
 		}
 		r.page, r.pageID = nil, id
@@ -53,8 +53,8 @@ func readRemoved(log *raftlog.Log) (*removedGroups, error) {
 	return r, nil
 }
 
-// add adds a group that was removed. It returns the encoded page that must be stored, and the
-// number of the group whose note it becomes.
+// add adds a removed group to the list. It returns the page that has changed, encoded. The caller
+// must store it as the note of group pageID.
 func (r *removedGroups) add(group uint64) (pageID uint64, note []byte, err error) {
 	r.all = r.all.with(group)
 	if r.page = r.page.with(group); len(r.page) > pageRanges {

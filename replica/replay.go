@@ -4,11 +4,11 @@ import "github.com/raft/raft/raftpb"
 
 // replay counts how much of the log a restarted member has applied.
 type replay struct {
-	last  uint64 // the end of the log at the start
-	bytes int64  // since the last log line about the progress
+	last  uint64 // the last log index when the member started
+	bytes int64  // the bytes applied since the progress was last logged
 }
 
-// replayLogBytes is the number of bytes after which a restarted member logs how far it is.
+// A restarted member logs its progress after every replayLogBytes applied bytes.
 const replayLogBytes = 256 << 20
 
 func (g *group) noteReplay(entries []*raftpb.Entry) {

@@ -144,8 +144,8 @@ type freshness struct {
 	asOf atomic.Int64
 }
 
-// note is called after a linearizable read. It records when the read began, because the state
-// includes every command that was answered before that.
+// note records the time at which a successful linearizable read began. The state now includes every
+// command that was answered before that time.
 func (f *freshness) note(asked time.Duration) {
 	for known := f.asOf.Load(); known < int64(asked) && !f.asOf.CompareAndSwap(known, int64(asked)); known = f.asOf.Load() {
 	}

@@ -21,15 +21,14 @@ import (
 // majorities and not on clocks (Config.LeaseReads of package raft is not used here).
 
 const (
-	// A group rests when it has got no new entries for restAfter ticks, and has had nothing else to
-	// do for one tick. restAfter is less than electionTicks, because the ticks of a group can pause
-	// for restAfter ticks before it rests (awake.go).
+	// A leader lets its group rest after restAfter ticks without new entries, if the last tick was
+	// idle, too. The leader may send no heartbeats during these ticks (awake.go), so restAfter must
+	// be less than electionTicks.
 	restAfter = 8
 	// Spare memory is released every releaseTicks ticks.
 	releaseTicks = 64
-	// After a host falls silent, the next leader waits successionTicks before it campaigns.
-	// Meanwhile the other members notice the silence, too. Before that, they would refuse their
-	// votes.
+	// After a leader's host falls silent, its successor waits successionTicks before it campaigns.
+	// The other members need this time to notice the silence; until then, they refuse to vote.
 	successionTicks = 2
 )
 
@@ -47,9 +46,9 @@ func (e *engine) silenced(host uint64) {
 	}
 }
 
-// campaignIfFirst makes this member campaign soon if the group's number selects it from these
-// voters. All voters make the same choice. So one of them campaigns, and the group need not wait
-// for an election timeout. Other groups select other voters, so that all hosts get some leaders.
+// campaignIfFirst picks one of these voters by the group's number. If it picks this member, this
+// member campaigns soon, so the group need not wait for an election timeout. All voters pick the
+// same one. Different groups pick different voters, which spreads the leaders over the hosts.
 func (g *group) campaignIfFirst(voters []uint64) {
 	if len(voters) > 0 && voters[g.id%uint64(len(voters))] == g.engine.self {
 		g.campaignAt = g.engine.now + successionTicks
@@ -64,7 +63,7 @@ func (g *group) restIfIdle() {
 	}
 	s := g.rn.BasicStatus()
 	if s.RaftState != raft.StateLeader {
-		return // a message of this step has ended the leadership, and g.leads is still true
+		return // this leader has stepped down during this step, and g.leads is not updated yet
 	}
 	complete, last := true, s.LastIndex
 	g.rn.WithProgress(func(p raft.PeerStatus) {
@@ -86,9 +85,8 @@ func (g *group) restIfIdle() {
 	g.rest()
 }
 
-// seemsAlive reports whether a member seems to run. A member may have stopped although its host runs.
-// Then the group must not rest: the leader of a resting group only notices if a whole host is
-// silent.
+// seemsAlive reports whether a member seems to run. A group must not rest if a member has stopped on
+// a running host, because a resting leader only notices the silence of whole hosts.
 func (g *group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 	at, ever := g.heard.get(p.ID)
 	return ever && at > g.busyAt || p.RecentActive && last > g.restedWith
@@ -97,7 +95,7 @@ func (g *group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 // askToRest tells a follower that everything up to the last entry is committed, and asks it to rest.
 func (g *group) askToRest(p raft.PeerStatus, lastTerm, last uint64) {
 	err := g.sendCommitted(frameRest, p, lastTerm, last)
-	if err == nil { // after an error, the follower does not rest, and its next campaign wakes this leader
+	if err == nil { // an error does no harm: the follower stays awake, campaigns, and so wakes this leader
 		g.engine.watch(p.ID)
 	}
 }
@@ -155,7 +153,7 @@ func (e *engine) releaseMemory() {
 		g.log.ReleaseMemory()
 		g.runner.releaseMemory()
 		g.releaseMemory()
-		g.hard = proto.CloneOf(g.hard) // a copy, because the original keeps a larger block of memory in use
+		g.hard = proto.CloneOf(g.hard) // the original is part of a larger allocation, which can now be freed
 		return true
 	})
 	if len(e.used) == 0 {
@@ -194,7 +192,7 @@ func (f *frame) wakes() bool {
 	case f.kind != frameMessage:
 		return true
 	case f.message.Type == raftpb.MsgApp:
-		return len(f.message.Entries) > 0 // without entries, it only repeats the commit index, and may be late
+		return len(f.message.Entries) > 0 // an empty MsgApp only repeats the commit index, and may arrive after the rest has begun
 	default: // the answer to the last heartbeat may arrive when the leader already rests
 		return f.message.Type != raftpb.MsgHeartbeatResp
 	}

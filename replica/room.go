@@ -21,8 +21,8 @@ const (
 	// fullAllowance is the number of bytes of entries that a host still accepts when its disk
 	// is full: for commands that were accepted before, and for the first entry of a new leader.
 	fullAllowance = 256 << 10
-	// While the log is full, the host looks for room every roomPause. Every roomTries-th time,
-	// it also tries to make room itself.
+	// While the log is full, the host checks for free space every roomPause. At every roomTries-th
+	// check, it also calls MakeRoom on the log.
 	roomPause = 100 * time.Millisecond
 	roomTries = 10
 )
@@ -48,7 +48,8 @@ func (g *group) freeLog() {
 	}
 	g.compact()
 	s := &g.snapshots
-	// A snapshot of the same index would replace the file, which another member may be receiving.
+	// Take no snapshot at the index of the last one: it would replace a file that may be in
+	// transfer.
 	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.applyingIndex) && !g.mustQueue() {
 		g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, save: g.beginSnapshot()})
 	}
@@ -95,8 +96,8 @@ func (g *group) majorityFull() bool {
 	return 2*full >= len(voters) && full > 0
 }
 
-// storable reports whether this host accepts the entries of a message. If its log is full, it takes
-// their size from the allowance.
+// storable reports whether this host accepts the entries of a message. While its log is full, it
+// accepts only engine.allowance more bytes, and deducts the entries from that.
 func (g *group) storable(m *raftpb.Message) bool {
 	if g.engine.full == nil {
 		return true
@@ -159,7 +160,7 @@ func (h *host) watchRoom() {
 type refusedBatches struct {
 	mu      sync.Mutex
 	batches []*batch
-	// unwritten counts the refused batches that are not durable yet, even those submitted again.
+	// unwritten counts the refused batches that are not durable yet, including resubmitted ones.
 	unwritten int
 }
 
@@ -178,7 +179,7 @@ func (r *refusedBatches) take(b *batch, err error) bool {
 	return true
 }
 
-// none reports whether all batches that were refused are durable.
+// none reports whether every refused batch has been written by now.
 func (r *refusedBatches) none() bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -61,9 +61,9 @@ func fill(t *testing.T, dir string) (free func()) {
 	return func() { require.NoError(t, os.Remove(f.Name())) }
 }
 
-// clusterOnFullDisk starts three members, which member 1 leads. The listed members share a full
-// disk, and the function free makes room on it. The test runs again in a new process. In the first
-// process, the cluster is nil.
+// clusterOnFullDisk starts three members, with member 1 as the leader. The listed members share a
+// full disk, and the returned function makes room on it. As with onSmallDisk, the test runs again in
+// a child process; in the parent, the returned cluster is nil.
 func clusterOnFullDisk(t *testing.T, size int, full ...uint64) (c *cluster, free func()) {
 	dir := onSmallDisk(t, size)
 	if dir == "" {

@@ -58,26 +58,23 @@ type runner struct {
 	mu      sync.Mutex
 	tasks   []task
 	running bool
-	// slow is the number of times that the worker must still leave the tasks to another goroutine.
+	// slow counts down the runs that must still get a goroutine of their own: see slowRuns.
 	slow int
 
-	machine anyMachine
-	// disk is the state machine if it keeps its state on disk, or else nil. When this member
-	// started, that state included all entries up to skip.
-	disk      Persistent
-	diskIndex uint64
+	machine   anyMachine
+	disk      Persistent // the state machine if it keeps its state on disk, or else nil
+	diskIndex uint64     // the last entry that the state on disk included when this member started
 	// report tells the engine which entries were applied.
 	report func(applied)
-	// err says why the state machine cannot be used any more. unreported counts the bytes applied
-	// since the last urgent report. Only the goroutine that performs tasks changes these two.
-	err        error
-	unreported int
+	// Only the goroutine that performs tasks changes these two fields.
+	err        error // why the state machine cannot be used any more
+	unreported int   // the bytes applied since the last urgent report
 
-	// state is locked for writing while the state machine changes, and for reading while callers
-	// read it.
+	// stateMu is write-locked while the state machine changes, and read-locked while callers read
+	// it.
 	stateMu sync.RWMutex
-	// broken is the error for reads after the state machine failed or the member ended. The mutex
-	// state guards it.
+	// readErr is the error for reads after the state machine failed or the member ended. stateMu
+	// guards it.
 	readErr error
 
 	files *snapshotDir
@@ -85,7 +82,7 @@ type runner struct {
 	event func(func(*engine))
 	// idle receives a signal when running becomes false.
 	idle sync.Cond
-	// spawn runs a slow function, usually in a goroutine that saving waits for.
+	// spawn runs a slow function. Outside simulations, it is background.Go.
 	spawn      func(func())
 	background sync.WaitGroup
 	// fetch is the latest transfer of a snapshot to this member. Only the worker uses it until the
@@ -106,8 +103,8 @@ func newRunner(machine anyMachine, files *snapshotDir) *runner {
 	return r
 }
 
-// submit adds a task. If mustRun is true, the caller must call run, because no goroutine does. If
-// quick is true, run will probably end soon, so it needs no goroutine of its own.
+// submit adds a task. mustRun means that no goroutine is performing tasks, so the caller must call
+// r.run. quick means that r.run will probably end soon, and needs no goroutine of its own.
 func (r *runner) submit(t task) (mustRun, quick bool) {
 	r.mu.Lock()
 	if !r.running && r.err == nil && t.onlyReads() {
@@ -131,8 +128,8 @@ func (r *runner) submit(t task) (mustRun, quick bool) {
 const (
 	// quickRun is the longest time that a worker should spend on the tasks of a group.
 	quickRun = time.Millisecond
-	// If the tasks of a group have taken longer than quickRun, the worker leaves the group's tasks
-	// to another goroutine for the next slowRuns times.
+	// After one run of a group's tasks has taken longer than quickRun, the next slowRuns runs each
+	// get a goroutine of their own.
 	slowRuns = 100
 )
 
@@ -193,7 +190,7 @@ func (r *runner) releaseMemory() {
 	}
 }
 
-// failReads waits until the reads that use the state have ended. Later reads return this error.
+// failReads waits until all running reads of the state have ended. Later reads return this error.
 func (r *runner) failReads(why error) {
 	r.stateMu.Lock()
 	defer r.stateMu.Unlock()
@@ -249,8 +246,8 @@ func (r *runner) try(t *task) error {
 	return nil
 }
 
-// After reportEvery applied bytes, the runner reports to the engine at once. Each entry counts as
-// its data plus entryOverhead bytes.
+// The runner sends the engine an urgent report after every reportEvery applied bytes. Each entry
+// counts as its data plus entryOverhead bytes.
 const (
 	reportEvery   = 64 << 10
 	entryOverhead = 96
@@ -286,7 +283,7 @@ func (r *runner) applyAll(t *task) (err error) {
 		}
 		r.readErr = err
 		if r.disk == nil || err == nil {
-			// Finish all calls together, so that their callers' next calls are handled together.
+			// Finish the calls only now, all at once, so that the callers' next calls share a write.
 			for i := range applied {
 				t.finish(i)
 			}
@@ -353,8 +350,8 @@ func restoreSnapshot(ctx context.Context, files *snapshotDir, info *snapshotInfo
 	return nil
 }
 
-// save takes a snapshot, and writes it while the state machine applies more commands. A stateless
-// snapshot holds only the members, so save also makes the machine's own state durable.
+// save takes a snapshot, and writes it in the background while more commands are applied. If the
+// machine keeps its state on disk, save also syncs that state, because the snapshot may not hold it.
 func (r *runner) save(g *group, info *snapshotInfo) {
 	write := func(io.Writer) error { return nil }
 	if !info.stateless {
@@ -394,7 +391,7 @@ func syncMachine(disk Persistent) (err error) {
 
 var errNoSnapshot = errors.New("replica: Snapshot returned no function")
 
-// takeSnapshot calls Snapshot. It returns a panic as an error, because the state is still good.
+// takeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
 func takeSnapshot(m anyMachine) (write func(io.Writer) error, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {

@@ -53,7 +53,7 @@ func (g *group) sendData(to uint64, kind frameKind, data []byte) {
 func (g *group) sendNumbers(to uint64, kind frameKind, n numbers) {
 	r := route{host: to}
 	if kind == frameFence {
-		r.lane = laneBulk // the question must not overtake the proposals that it is about
+		r.lane = laneBulk // a frameFence must not overtake the proposals that it checks
 	}
 	buf := g.engine.out.frames.to(r)
 	*buf = appendNumbers(*buf, g.id, kind, n)

@@ -15,7 +15,7 @@ type simulatedCall struct {
 	asked  time.Duration
 	over   bool
 	tags   []replicasim.Tag
-	// refused says why the call was not even begun.
+	// refused is the error if the call failed before it reached the engine.
 	refused error
 }
 

@@ -21,22 +21,19 @@ type simulatedHost struct {
 	log       *raftlog.Log
 	placement *placement
 	workers   []*simulatedWorker
-	load      ownLoad // of all workers
+	load      ownLoad // shared by all workers
 	neighbour idleGroup
 	members   map[*group]*simulatedMember
 	calls     []*simulatedCall // the unfinished ones
 
 	// waiting are the batches for the next write. writing are those of the current write.
 	waiting, writing []simulatedBatch
-	// submitted counts all batches, and attempted those for which a write has ended. waited and
-	// measured are the total time and the number of the writes since the load was last measured.
-	submitted, attempted int
-	waited               time.Duration
-	measured             uint64
-	// These are for watchRoom: whether the log was full at its last call, and the number of its
-	// calls.
-	full  bool
-	ticks int
+	submitted        int           // the number of batches so far
+	attempted        int           // the number of batches whose write has ended, with or without success
+	waited           time.Duration // the total time of the writes since the load was last measured
+	measured         uint64        // the number of these writes
+	full             bool          // the log was full at the last tick
+	ticks            int           // the number of ticks so far
 }
 
 type simulatedWorker struct {
@@ -52,7 +49,7 @@ type simulatedBatch struct {
 	worker *simulatedWorker
 }
 
-// openSimulated does the same as openHost.
+// openSimulated is the simulated counterpart of openHost.
 func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMachine) (replicasim.Host, error) {
 	var h *simulatedHost
 	log, err := raftlog.Open("log", raftlog.Options{
@@ -77,7 +74,7 @@ func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMa
 		e := newEngine(o.ID)
 		maps.Copy(e.priorities, o.Priorities)
 		e.rests, e.many, e.load, e.workerIndex, e.workerCount = o.Rests, o.Many, &h.load, uint64(i), uint64(workers)
-		e.snapshots.most = 1 // so that some groups must wait for their turn, although a simulated host has only a few
+		e.snapshots.most = 1 // one snapshot at a time, so that even the few simulated groups must queue
 		h.workers = append(h.workers, &simulatedWorker{engine: e})
 	}
 	return h, nil

@@ -20,9 +20,8 @@ type simulatedMember struct {
 	fresh    freshness
 	slots    *limit
 
-	// mustRun: the runner has tasks. given are the entries in these tasks.
-	mustRun bool
-	given   []givenEntry
+	mustRun bool         // the runner has tasks
+	given   []givenEntry // the entries in the runner's tasks
 	tidy    []func() error
 
 	handed  []replicasim.Entry
@@ -31,11 +30,9 @@ type simulatedMember struct {
 	view    view
 	// resigning is the number of ticks that a stopping member still waits for another leader.
 	resigning int
-	// err is set when the group has ended. lastWrite is the number of the last batch that was
-	// submitted before that. release lets the group be started again.
-	err       error
-	lastWrite int
-	release   func()
+	err       error  // why the group has ended, or nil
+	lastWrite int    // the number of the last batch that was submitted before the group ended
+	release   func() // lets the group be started again
 }
 
 type givenEntry struct {

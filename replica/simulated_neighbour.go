@@ -43,7 +43,7 @@ func (i *idleGroup) fill(size int) error {
 		}
 	}
 	if err := i.log.Write(&b); errors.Is(err, raftlog.ErrFull) {
-		i.waits = true // until a restart, because later entries would leave a gap
+		i.waits = true // append nothing more until a restart: later entries would leave a gap
 		return nil
 	} else if err != nil {
 		return err

@@ -24,10 +24,9 @@ type snapshotDir struct {
 	group uint64
 	mu    sync.Mutex // held while files are renamed or removed, and when the directory is made
 	made  bool       // the directory exists and is durable
-	// writing and sending limit how fast snapshots are written and sent. nil means no limit. ended
-	// is closed when the member ends. This stops writes and waiting transfers.
+	// writing and sending limit how fast snapshots are written and sent. nil means no limit.
 	writing, sending *pacer
-	ended            <-chan struct{}
+	ended            <-chan struct{} // closed when the member ends, to stop writes and waiting transfers
 }
 
 const (
@@ -136,7 +135,7 @@ func (d *snapshotDir) save(info *snapshotInfo, write func(io.Writer) error) (sav
 	return &result, nil
 }
 
-// callWrite calls the function from Snapshot. A panic becomes an error: the state is still good.
+// callWrite calls the function that Snapshot has returned. It returns a panic as an error.
 func callWrite(write func(io.Writer) error, w io.Writer) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {

@@ -28,37 +28,32 @@ const fetchTicks = 3 * electionTicks
 
 // snapshots describes a group's snapshots: its files, and those being written, received or sent.
 type snapshots struct {
-	// kept are the durable files, the oldest first. refused are the indexes of files that a
-	// receiver found damaged or gone. These files are not offered again, but kept until there are
-	// newer ones: the receiver may be wrong, and a restart needs them, because the log begins after
-	// them.
-	kept    []*snapshotInfo
-	refused []uint64
-	// interval is Config.SnapshotBytes. logged is the number of bytes of log since the last
-	// snapshot.
-	interval, logged int64
+	kept []*snapshotInfo // the durable files, the oldest first
+	// refused are the indexes of files that a receiver found damaged or missing. Such a file is not
+	// offered again. It stays until there are newer ones, because the receiver may be wrong, and the
+	// log alone is not enough for a restart.
+	refused  []uint64
+	interval int64 // Config.SnapshotBytes
+	logged   int64 // the bytes of log since the last snapshot
 	// compacted is the index up to which the log was removed, or will be by a pending batch.
 	compacted uint64
 	// restoring are the files that the state machine must still read, the oldest first.
 	restoring []*snapshotInfo
-	// saving: a snapshot is being written. queued: one is due, but must wait (turns.go).
-	saving, queued bool
-	// persistent: the state machine keeps its state on disk, so a snapshot holds the state only if
-	// a member that lags needs it. wanted: there is such a member.
-	persistent, wanted bool
-	// failures counts the snapshots with state that have failed since the last good one. The next
+	saving    bool // a snapshot is being written
+	queued    bool // a snapshot waits for those of other groups (turns.go)
+	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
+	persistent bool
+	wanted     bool // a lagging member needs a snapshot that does hold the state
+	// failures counts the consecutive failures to write a snapshot that holds the state. The next
 	// attempt waits until the tick retryAt.
 	failures int
 	retryAt  uint64
-	// stateAt is the index of the last entry that the state machine's state on disk included when
-	// this member started. It may be greater than handed, because the stored commit index may be
-	// older than this state.
-	stateAt uint64
-	// fetching is the snapshot whose file is being received, or nil. announced is the message that
-	// offered it. received is the last file that arrived; it may not be installed yet.
-	fetching  *snapshotInfo
-	announced *frame
-	received  *snapshotInfo
+	// stateAt is the last index that the machine's state on disk included when this member started.
+	// It may exceed group.applyingIndex, because the stored commit index may lag behind that state.
+	stateAt   uint64
+	fetching  *snapshotInfo // the snapshot whose file is being received, or nil
+	announced *frame        // the MsgSnap that offered the snapshot being received
+	received  *snapshotInfo // the last file that arrived; it may not be installed yet
 	// sending are the followers to which a snapshot was offered.
 	sending []sending
 }
@@ -110,8 +105,8 @@ func (s *snapshots) endTransfer(to uint64) bool {
 // state after all entries that were given to the state machine.
 func (g *group) saveSnapshot() *snapshotInfo {
 	s := &g.snapshots
-	// A byte of a snapshot takes about as long to write as a byte of the log. If the log first
-	// grows by the size of the last snapshot, snapshots take at most half of the writing time.
+	// Wait until the log has grown by at least the size of the last snapshot. Then snapshots make up
+	// at most half of the bytes written, and so take about half of the writing time at most.
 	limit := g.engine.snapshotInterval(s.interval)
 	if last := s.newest(); last != nil {
 		limit = max(limit, last.size)
@@ -151,9 +146,8 @@ func (g *group) saveWanted() {
 // maxRetryShift limits the pause after failures to 640 ticks.
 const maxRetryShift = 6
 
-// tried is called after each attempt to write a snapshot with state. After a failure, it sets the
-// pause before the next attempt. If there is too little room for the snapshot, each attempt fills
-// the disk for a while. So the pause doubles with each failure.
+// tried is called after each attempt to write a snapshot that holds the state. Each failure doubles
+// the pause before the next attempt, because a snapshot that does not fit fills the disk each time.
 func (s *snapshots) tried(now uint64, err error) {
 	if err == nil {
 		s.failures, s.retryAt = 0, 0
@@ -183,7 +177,7 @@ func (e *engine) saved(g *group, info *snapshotInfo, err error) {
 	switch last := g.snapshots.newest(); {
 	case last != nil && last.Index > info.Index:
 		return // a newer snapshot was received in the meantime
-	case last != nil && last.Index == info.Index: // the new one replaces a snapshot without state
+	case last != nil && last.Index == info.Index: // same index: the new file replaces one that did not hold the state
 		g.snapshots.kept[len(g.snapshots.kept)-1] = info
 	default:
 		g.snapshots.kept = append(g.snapshots.kept, info)
@@ -256,7 +250,7 @@ func (g *group) find(meta *raftpb.SnapshotMetadata) *snapshotInfo {
 // message that offered the snapshot. Otherwise the sender learns that the transfer has failed.
 func (e *engine) fetched(g *group, wanted, info *snapshotInfo, err error) {
 	if g.err != nil || g.snapshots.fetching != wanted {
-		return // in the meantime, another snapshot is wanted
+		return // the group has ended, or now fetches another snapshot
 	}
 	f := g.snapshots.announced
 	g.snapshots.fetching, g.snapshots.announced = nil, nil

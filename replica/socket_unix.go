@@ -10,8 +10,7 @@ import (
 // socket writes to a connection without waiting.
 type socket struct {
 	conn syscall.RawConn
-	// write gives the frames to the system, and sets sent to the number of bytes that the system
-	// took.
+	// write passes s.frames to the operating system, and stores in s.sent how many bytes it took.
 	write  func(fd uintptr) (done bool)
 	frames []byte
 	sent   int
@@ -29,7 +28,7 @@ func socketOf(conn net.Conn) *socket {
 	}
 	s := &socket{conn: raw}
 	s.write = func(fd uintptr) bool {
-		n, _ := syscall.Write(int(fd), s.frames) // after an error, the goroutine of the peer tries the rest and fails, too
+		n, _ := syscall.Write(int(fd), s.frames) // ignore errors: the peer's goroutine gets the unsent bytes, and meets the same error
 		s.sent = max(n, 0)
 		return true
 	}

@@ -13,14 +13,14 @@ import (
 // the spare one is needed again. The leader notices this when the spare follower acknowledges an
 // entry that is not committed yet.
 
-// mayDelaySync reports whether the writes of this Ready may be delayed, because no caller waits for
-// them. This is possible only on a follower, and only if all the entries came in a frameSpare.
+// mayDelaySync reports whether the sync of this Ready may be delayed, because no caller waits for
+// it. That is so only on a follower, and only if the leader sent all the entries in a frameSpare.
 func (g *group) mayDelaySync(rd *raft.Ready) bool {
 	return !g.leads && g.termAndVoteMark != rd.Mark && len(rd.Entries) > 0 && rd.Entries[0].Index > g.urgentIndex && !g.reads.pending()
 }
 
-// endSyncDelay ends the delay of the last write if reads wait: the state machine applies only durable
-// entries.
+// endSyncDelay has a delayed write synced at once if reads wait. The reads may need its entries, and
+// the state machine applies only durable ones.
 func (g *group) endSyncDelay() {
 	if g.syncDelayed && g.writingMark != 0 && g.reads.pending() {
 		g.syncDelayed = false
@@ -28,17 +28,17 @@ func (g *group) endSyncDelay() {
 	}
 }
 
-// isSpare reports whether a follower may delay the sync of a message's entries: the follower is
-// spare, and none of its callers waits for these entries. With many entries at a time, a delay
-// would save nothing.
+// isSpare reports whether the receiver of a message may delay the sync of its entries. The receiver
+// must be a spare follower, and none of its callers may wait for these entries. There must also be
+// few entries: with many, a delay would save nothing.
 func (g *group) isSpare(m *raftpb.Message) bool {
 	return m.Type == raftpb.MsgApp && m.Index == g.applyingIndex && len(m.Entries) <= fewEntries && g.notices.firstUrgent == 0 &&
 		slices.Contains(g.spares, m.To)
 }
 
-// noteSpare is called before this member handles a message. A follower records the last entry that
-// must be durable soon, because a caller is possibly waiting for it. A leader records which
-// followers are spare.
+// noteSpare is called before this member handles a message. A follower records the last entry whose
+// sync must not be delayed. A leader records which followers are spare: those that acknowledge
+// entries only after they are committed.
 func (g *group) noteSpare(f *frame) {
 	switch m := f.message; {
 	case m.Type == raftpb.MsgApp && f.kind != frameSpare:

@@ -16,8 +16,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// maxApplyingPerGroup limits the bytes of entries that each group of a host with many groups applies at a
-// time. After a restart, all of them may have much to apply.
+// maxApplyingPerGroup limits the bytes of entries that each group of a Host applies at a time. After
+// a restart, all groups may have much to apply.
 const maxApplyingPerGroup = 4 * reportEvery
 
 // maxCalls limits the calls of a group that run at the same time. More calls wait.
@@ -31,14 +31,12 @@ type member struct {
 	runner *runner
 	// slots limits the number of calls that run at the same time.
 	slots *limit
-	// view is the current leader and members. When view changes, changed is closed. changed is nil
-	// if no caller waits. The mutex of the host guards both.
-	view    view
-	changed chan struct{}
-	// ended is closed when the group has ended, and err says why. done is closed when none of its
-	// goroutines runs any more, and its last write has ended.
-	ended, done chan struct{}
-	err         error
+	// The mutex of the host guards view and changed.
+	view    view          // the current leader and members
+	changed chan struct{} // closed when the view changes; nil if no caller waits
+	ended   chan struct{} // closed when the group has ended
+	done    chan struct{} // closed when the group's goroutines and its last write have ended, too
+	err     error         // why the group has ended
 	// release lets the group be started again.
 	release func()
 }
@@ -120,7 +118,8 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 		return nil, fmt.Errorf("group %d: %w", id, ErrClosed)
 	}
 	h.groups[id] = m
-	// Other calls find the group only when the mutex is free, so this event comes before theirs.
+	// Post the event while the mutex is held, so that it comes before any other event for this
+	// group.
 	w.event(func(e *engine) { e.admit(g, members, former) })
 	return m, nil
 }
@@ -144,9 +143,9 @@ func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine
 	return g, nil
 }
 
-// begin gives the state machine the state from which it continues: its own on disk, or the newest
-// snapshot's. It returns the usable snapshots that are not newer than this state. The log is
-// applied from the newest of them on.
+// begin sets up the state from which the state machine continues: the state that it keeps on disk,
+// or else that of the newest snapshot. It returns the usable snapshots that are not newer than this
+// state. The entries after the newest returned snapshot are applied later.
 func (r *runner) begin(ctx context.Context, usable []*snapshotInfo, log *raftlog.Group) ([]*snapshotInfo, error) {
 	if r.disk != nil {
 		applied, err := r.disk.Applied()
@@ -200,12 +199,10 @@ type groupConfig struct {
 	log      *raftlog.Group
 	// snapshots are the snapshots that fit the log. The state machine has the state of the newest
 	// one, or a later state.
-	snapshots []*snapshotInfo
-	interval  int64 // bytes of log between two snapshots
-	// persistent: the state machine keeps its state on disk. stateAt is the index of the last entry
-	// that this state includes.
-	persistent bool
-	stateAt    uint64
+	snapshots  []*snapshotInfo
+	interval   int64  // bytes of log between two snapshots
+	persistent bool   // the state machine keeps its state on disk
+	stateAt    uint64 // the index of the last entry that the state on disk includes
 	// applying limits the bytes of entries that are being applied. 0 means the default.
 	applying uint64
 	random   *rand.Rand

@@ -14,10 +14,11 @@ type Status struct {
 	ID, Leader, Term uint64
 	// Members are all members by ascending id, or none before this member has heard of a cluster.
 	Members []MemberStatus
-	// These are positions in the log, or 0. Committed is the last command that this member knows to
-	// be committed, Applied the last one that its state machine has applied, and Snapshot the last
-	// one in its newest snapshot. FirstIndex and LastIndex are the ends of the stored log.
-	Committed, Applied, Snapshot, FirstIndex, LastIndex uint64
+	// These are indexes in the log, or 0.
+	Committed             uint64 // the last command that this member knows to be committed
+	Applied               uint64 // the last command that its state machine has applied
+	Snapshot              uint64 // the last command in its newest snapshot
+	FirstIndex, LastIndex uint64 // the ends of the stored log
 }
 
 // MemberStatus describes one member.
@@ -63,7 +64,7 @@ func (e *engine) status(g *group) Status {
 		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applied),
 		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex,
 	}
-	if first, err := g.log.FirstIndex(); err == nil { // core.FirstIndex may be older
+	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet
 		s.FirstIndex = first
 	}
 	if newest := g.snapshots.newest(); newest != nil {

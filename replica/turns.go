@@ -9,15 +9,15 @@ import "slices"
 const (
 	// mostSaving limits how many groups of a worker take a snapshot at the same time.
 	mostSaving = 16
-	// Some snapshots may never end. So if no group gets a turn for longTurn ticks, one more group
-	// takes a snapshot. The next delay is twice as long, and so on, up to longTurn<<maxStuckShift
-	// ticks. It grows because the snapshots may just be slow, and each keeps a copy of a state in
-	// memory.
+	// A snapshot may never end, and would then block the waiting groups. So if no snapshot has begun
+	// for longTurn ticks, the limit rises by one. Each further rise takes twice as long, up to
+	// longTurn<<maxStuckShift ticks: the snapshots may just be slow, and each holds a copy of a
+	// state.
 	longTurn      = 10 * electionTicks
 	maxStuckShift = 5
-	// If a host has many groups, they take snapshots after fewer bytes than Config.SnapshotBytes:
-	// after an equal share of sharedLog, but at least minInterval. Otherwise the log of all groups
-	// would take much room, and a restart would take long.
+	// A group takes a snapshot at the latest when its log has grown by its share of sharedLog bytes.
+	// All groups of a host have equal shares, of at least minInterval bytes. Without this rule, the
+	// log of many groups would take much room, and a restart would take long.
 	sharedLog   = 1 << 30
 	minInterval = 256 << 10
 )
@@ -30,17 +30,17 @@ func (e *engine) snapshotInterval(configured int64) int64 {
 
 // snapshotTurns limits how many groups of an engine take a snapshot at the same time.
 type snapshotTurns struct {
-	saving, most int // the number of groups that take a snapshot, and its limit
+	saving, most int // how many groups are taking a snapshot, and how many may
 	// stuck is the number of snapshots that have taken so long that they do not count towards the
 	// limit.
 	stuck  int
-	queued []*group // the groups that wait for their turn
-	last   uint64   // the tick at which a group last had its turn
+	queued []*group // the groups that wait to take a snapshot
+	last   uint64   // the tick at which the latest snapshot began
 }
 
 func (t *snapshotTurns) free() bool { return t.saving-t.stuck < t.most }
 
-// mustQueue reports whether a snapshot must wait. If so, the group gets its turn later.
+// mustQueue reports whether too many other groups are taking a snapshot. If so, it queues g.
 func (g *group) mustQueue() bool {
 	t, s := &g.engine.snapshots, &g.snapshots
 	if t.free() {
@@ -59,7 +59,7 @@ func (g *group) setSaving() {
 	t.saving, t.last = t.saving+1, g.engine.now
 }
 
-// endSaving is called when the group's snapshot has ended. It gives the next groups their turn.
+// endSaving is called when the group's snapshot has ended. It lets waiting groups begin theirs.
 func (g *group) endSaving() {
 	if !g.snapshots.saving {
 		return
@@ -80,7 +80,7 @@ func (t *snapshotTurns) next() {
 	}
 }
 
-// skipStuck gives the next group its turn if no group has had one for a long time. So a state
+// skipStuck lets one more group take a snapshot if none has begun for a long time. So a state
 // machine whose snapshot never ends does not stop the snapshots of other groups.
 func (e *engine) skipStuck() {
 	t := &e.snapshots
@@ -90,7 +90,7 @@ func (e *engine) skipStuck() {
 	}
 }
 
-// takeTurn begins the snapshot for which the group has waited, if it is still due.
+// takeTurn begins the snapshot for which the group was queued, if it is still needed.
 func (g *group) takeTurn() {
 	switch {
 	case g.err != nil:

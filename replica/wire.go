@@ -16,15 +16,13 @@ import (
 // the length of the rest (a varint), the kind, the number of the group (a varint), and then a Raft
 // message, numbers or other data, depending on the kind.
 type frame struct {
-	from  uint64
-	group uint64
-	to    *group // set by engine.deliver; nil if the receiving host does not run the group
-	kind  frameKind
-	// message is set for frameMessage, frameSpare and frameRest, data for frameIntroduction and
-	// frameWelcome, and numbers for all other kinds.
-	message *raftpb.Message
-	numbers numbers
-	data    []byte
+	from    uint64
+	group   uint64
+	to      *group // set by engine.deliver; nil if the receiving host does not run the group
+	kind    frameKind
+	message *raftpb.Message // for frameMessage, frameSpare and frameRest
+	numbers numbers         // for kinds that have neither a message nor data
+	data    []byte          // for frameIntroduction and frameWelcome
 }
 
 // A host sends its frames to another one on two connections, which are called lanes. So heartbeats
@@ -35,7 +33,7 @@ type lane uint8
 const (
 	// laneControl is for small messages that may overtake those of the other lane.
 	laneControl lane = iota
-	// laneBulk is for commands, and for questions that must not overtake commands.
+	// laneBulk is for commands, and for a frameFence, which must not overtake them.
 	laneBulk
 	lanes
 )
@@ -73,28 +71,28 @@ type frameKind byte
 
 const (
 	frameMessage frameKind = iota + 1
-	// frameFence asks a term's leader where its log ends. Numbers: the term, the question's number.
+	// frameFence asks the leader for its last log index. Numbers: the term, an id of the request.
 	frameFence
-	// frameFenced answers a frameFence. Numbers: the term, the question's number, the last index.
+	// frameFenced answers a frameFence. Numbers: the term, the id of the request, the last index.
 	frameFenced
-	// frameFetching: the sender is receiving the snapshot at this index.
+	// frameFetching: the sender is still receiving a snapshot. Numbers: the snapshot's index.
 	frameFetching
-	// frameFetchFailed: the sender could not receive the snapshot at this index. The second number
-	// is 1 if the file is damaged or gone.
+	// frameFetchFailed: the sender could not receive a snapshot. Numbers: the snapshot's index, and
+	// 1 if the file is damaged or missing.
 	frameFetchFailed
 	// frameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal.
 	frameDropped
 	// frameRemoved: the receiver was removed from the cluster.
 	frameRemoved
 	_ // earlier versions send this kind when their disk is full or has room again
-	// frameIntroduction: the sender is new in the group, and asks for admission (admission.go). Or
-	// it has begun already, and asks an unknown member for the founders of its group (foreign.go).
-	// The data are the directory id of the sender's host.
+	// frameIntroduction asks for a frameWelcome. A new member sends it to be admitted
+	// (admission.go). Other members send it to check an unknown member (foreign.go). The data are
+	// the directory id of the sender's host.
 	frameIntroduction
 	// frameWelcome answers a frameIntroduction. The data are a welcome, as JSON.
 	frameWelcome
-	// frameAlive is a sign of life of a host. It belongs to no group. Numbers: the load of the host,
-	// and the sum of aliveShares and aliveFull, if they apply.
+	// frameAlive is a sign of life of a host, and belongs to no group. Numbers: how many groups the
+	// host leads, its microseconds per log write, and the bits aliveShares and aliveFull.
 	frameAlive
 	// frameRest asks the receiver to rest. Its MsgApp says that the whole log is committed.
 	frameRest

@@ -21,15 +21,14 @@ type worker struct {
 	closed bool
 	wake   chan struct{}
 
-	// runs counts how often the worker has applied commands on its own goroutine. While it does so,
-	// applying is the number of the current run. Otherwise applying is 0. seen is the value of
-	// applying at the last call of watch.
-	applying, runs atomic.Uint64
-	seen           uint64
-	// own are the runners whose tasks the worker performs itself.
+	// These fields let worker.watch notice that a call of worker.apply takes too long.
+	applying atomic.Uint64 // the number of the call in progress, or 0
+	runs     atomic.Uint64 // the number of calls so far
+	seen     uint64        // the value of w.applying at the last tick
+	// own lists the runners whose tasks the worker performs on its own goroutine.
 	own *runners
 	// answered is the number of callers that recently got an answer. Many of them call again at
-	// once, so gather waits for these calls.
+	// once, so worker.gather waits for up to this many calls.
 	answered int
 
 	refused refusedBatches
@@ -87,8 +86,8 @@ func (w *worker) event(f func(*engine)) bool {
 	return w.post(func(in *input) { in.events = append(in.events, f) })
 }
 
-// run passes inputs to the engine until ctx ends, or until watch has given the worker to another
-// goroutine. All groups must have ended before ctx does.
+// run passes inputs to the engine until ctx ends, or until worker.watch has moved this loop to
+// another goroutine. All groups must have ended before ctx does.
 func (w *worker) run(ctx context.Context) {
 	var in input
 	for {
@@ -110,7 +109,7 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// gatherPause is how long gather waits for another call after the last one.
+// worker.gather stops waiting when no new call has arrived for gatherPause.
 const gatherPause = 10 * time.Microsecond
 
 // gather lets callers that have just got an answer run first, so that their next calls are
@@ -157,9 +156,9 @@ func (rs *runners) start() {
 	}
 }
 
-// apply performs the tasks of the worker's own runners on this goroutine, which is faster than
-// starting others. If that takes too long, watch gives the worker to another goroutine, and apply
-// returns false. Then this goroutine must not use the worker any more.
+// apply performs the short tasks in w.own on this goroutine, which is faster than starting others.
+// If they take too long, worker.watch moves the worker's loop to a new goroutine. Then apply returns
+// false, and this goroutine must not use the worker any more.
 func (w *worker) apply() (mine bool) {
 	run, own := w.runs.Add(1), w.own
 	w.applying.Store(run)
@@ -183,8 +182,8 @@ func (w *worker) apply() (mine bool) {
 	return mine
 }
 
-// watch is called at every tick. If the worker has been applying since the last tick, a new
-// goroutine runs its loop, so that a slow command delays neither heartbeats nor other groups.
+// watch is called at every tick. If one call of worker.apply has lasted since the previous tick, a
+// new goroutine takes over the loop. So a slow command delays neither heartbeats nor other groups.
 func (w *worker) watch(ctx context.Context) {
 	run := w.applying.Load()
 	if run != 0 && run == w.seen && w.applying.CompareAndSwap(run, 0) {
@@ -231,8 +230,8 @@ func reused[S ~[]E, E any](s S) S {
 	return s[:0]
 }
 
-// perform begins everything that the engine has decided, and does not wait until it is done. The
-// method apply performs the short tasks afterwards.
+// perform starts everything that the engine has decided, without waiting for it. It only collects
+// the short tasks in w.own; worker.apply performs them afterwards.
 func (w *worker) perform(out *output) {
 	for i := range out.frames {
 		if f := &out.frames[i]; len(f.buf) > 0 {

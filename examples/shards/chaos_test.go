@@ -198,7 +198,7 @@ func (c *chaos) attack() {
 	wait(time.Second)
 }
 
-// count adds to counters and reads them, on one host.
+// count is one client: it adds to counters and reads them, always through the same host.
 func (c *chaos) count(client int, stop <-chan struct{}) {
 	for {
 		select {

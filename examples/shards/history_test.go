@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/assert"
 )
 
-// operation is an answered read of a counter, or an addition of 1. Both return the value of the
-// counter. value is 0 for an addition without an answer, which may take effect at any time after
-// its start, or never.
+// operation is a read of a counter, or an addition of 1. Both return the value of the counter. An
+// addition that got no answer has the value 0; it may take effect at any time after its start, or
+// never. Reads without an answer are not recorded.
 type operation struct {
 	adds       bool
 	value      int

@@ -14,13 +14,14 @@ import (
 
 type member = replica.Member[Counters, Add, int]
 
-// shards are the groups on this host. Group n is members[n-1], or failed[n-1] says why it could not
-// be started.
+// shards are the groups on this host. members[n-1] is the member of group n. If that group could not
+// be started, failed[n-1] says why.
 type shards struct {
 	host    *replica.Host
 	members []*member
 	failed  []error
-	// ended receives the reason why all groups on this host have ended, or nil if they have moved.
+	// ended receives a value when all groups on this host have ended: an error, or nil if all have
+	// moved to other hosts.
 	ended chan error
 }
 

@@ -29,7 +29,7 @@ type Copy interface {
 	Snapshot() (func(io.Writer) error, error)
 	// Restore calls replica.Machine.Restore.
 	Restore(r io.Reader) error
-	// Machine returns the state machine with its own type.
+	// Machine returns the user's state machine, without any wrapper.
 	Machine() any
 	// Close releases the files of the machine.
 	Close()
@@ -52,7 +52,8 @@ type HostOptions struct {
 	Neighbour *Neighbour
 }
 
-// Neighbour is a group with log entries First to Last on a host. All bytes of entry i are byte(i).
+// Neighbour is a group that only fills the log of a host, with the entries First to Last. All bytes
+// of entry i are byte(i).
 type Neighbour struct{ First, Last uint64 }
 
 // Host runs members of groups. Its time, disk and network are simulated. It works only during
@@ -79,7 +80,7 @@ type Host interface {
 	BeginWrite() bool
 	// EndWrite makes the write that has begun durable. took is its duration.
 	EndWrite(took time.Duration) error
-	// Fill appends an entry of this size to the neighbour's log.
+	// Fill appends an entry of this size to the log of HostOptions.Neighbour.
 	Fill(size int) error
 }
 
@@ -107,7 +108,7 @@ type Member interface {
 
 	// Handed returns the entries that the state machine was given since the last call.
 	Handed() []Entry
-	// Machine returns the state machine with its own type.
+	// Machine returns the user's state machine, without any wrapper.
 	Machine() any
 	// Applied returns the last index that the state machine has applied.
 	Applied() uint64
@@ -118,8 +119,7 @@ type Member interface {
 	Read(now time.Duration) Call
 	// ReadStale reports whether replica.Member.ReadStale would return at once.
 	ReadStale(now, maxAge time.Duration) bool
-	// Add begins to add a member. If the parameter former is not 0, the new member replaces the one
-	// with that id.
+	// Add begins to add a member. It replaces the member `former`, unless that is 0.
 	Add(id uint64, address string, former uint64) Call
 	// Remove begins to remove a member.
 	Remove(id uint64) Call

@@ -81,7 +81,8 @@ type Disk struct {
 	stored int
 }
 
-// commit is one line of the file. It keeps the first Keep notes of earlier lines, and adds Notes.
+// commit is one line of the file. The new list of notes is the old one cut to length Keep, plus
+// Notes.
 type commit struct {
 	Applied uint64
 	Keep    int

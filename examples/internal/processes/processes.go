@@ -168,9 +168,8 @@ type Writers struct {
 // writes are the keys that one client has written to, by outcome. Each write has its own key.
 type writes struct{ done, refused, unknown []string }
 
-// Write starts clients. Each sends one write after another, to member 1, 2 and so on in turn, up to
-// the given number of members. The given function returns the path of a write that adds 1 to a key.
-// A successful write must get the given answer.
+// Write starts clients that each send one write after another, to members 1 to `members` in turn.
+// path(key) is the URL path that adds 1 to a key. A successful write must return `answer`.
 func (c *Cluster) Write(clients, members int, answer string, path func(key string) string) *Writers {
 	w := &Writers{t: c.t, stop: make(chan struct{}), results: make([]writes, clients)}
 	for i := range w.results {
