@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"sync/atomic"
 )
 
 // None is not the id of any member. It stands for "no member".
@@ -130,8 +131,8 @@ type Config struct {
 	Logger *slog.Logger
 }
 
-// options are the parts of Config that are needed after the start. Members with only default values
-// share one copy.
+// options are the parts of Config that are needed after the start. They never change, so members
+// with equal options can share one copy.
 type options struct {
 	ElectionTick, HeartbeatTick, LeaseDriftTicks                int
 	MaxInflightMsgs, MaxPendingReads                            int
@@ -139,7 +140,6 @@ type options struct {
 	MaxProposalSize, MaxInflightBytes                           uint64
 	LeaseReads, DisablePreVote, DisableCheckQuorum              bool
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
-	Logger                                                      *slog.Logger
 }
 
 var defaults = options{
@@ -153,8 +153,11 @@ var defaults = options{
 	MaxUncommittedSize:       64 << 20,
 	MaxProposalSize:          DefaultMaxProposalSize,
 	MaxInflightBytes:         16 << 20,
-	Logger:                   silent,
 }
+
+// lastOptions are the options of the member that started last. In a process with thousands of
+// members, the next one usually has the same. One shared copy stays in the processor's cache.
+var lastOptions atomic.Pointer[options]
 
 func (c *Config) options() *options {
 	o := options{
@@ -173,11 +176,11 @@ func (c *Config) options() *options {
 		DisableCheckQuorum:        c.DisableCheckQuorum,
 		DisableStepDownOnRemoval:  c.DisableStepDownOnRemoval,
 		DisableProposalForwarding: c.DisableProposalForwarding,
-		Logger:                    c.Logger,
 	}
-	if o == defaults {
-		return &defaults
+	if last := lastOptions.Load(); last != nil && *last == o {
+		return last
 	}
+	lastOptions.Store(&o)
 	return &o
 }
 

@@ -85,6 +85,7 @@ var notEncoded = []struct {
 	{"free memory does not matter", "transfer.results.size", nil, func(r *raft) { r.transfer.results.size++ }},
 	{"it belongs to the caller", "cfg", nil, func(r *raft) { c := *r.cfg; r.cfg = &c }},
 	{"it belongs to the caller", "log.storage", nil, func(r *raft) { r.log.storage = nil }},
+	{"it belongs to the caller", "baseLogger", nil, func(r *raft) { r.baseLogger = nil }},
 	{"it belongs to the caller", "rand", nil, func(r *raft) { r.rand = nil }},
 	{"after a failure, the member does nothing", "failed", func(r *raft) { r.failed = errors.New("a") }, func(r *raft) { r.failed = errors.New("b"); r.term++ }},
 	{"the order of messages to different members does not matter", "out.ready.pending", func(r *raft) { r.out.ready.add(&raftpb.Message{To: 3}) },

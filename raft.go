@@ -14,7 +14,9 @@ type raft struct {
 	cfg *options
 	// rand is Config.Rand, or nil.
 	rand Rand
-	id   uint64
+	// baseLogger is Config.Logger. Log through the method logger, which adds the member's id.
+	baseLogger *slog.Logger
+	id         uint64
 
 	// The fields of HardState, except for the commit index, which is in log.
 	term        uint64
@@ -154,6 +156,7 @@ func newRaft(cfg *Config) (*raft, error) {
 	r := &raft{
 		cfg:         cfg.options(),
 		rand:        cfg.Rand,
+		baseLogger:  cfg.Logger,
 		id:          cfg.ID,
 		term:        hs.GetTerm(),
 		vote:        hs.GetVote(),
@@ -204,10 +207,10 @@ func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, RaftState:
 
 // logger creates a logger on each call, so that thousands of idle members need no memory for it.
 func (r *raft) logger() *slog.Logger {
-	if r.cfg.Logger == silent {
+	if r.baseLogger == silent {
 		return silent
 	}
-	return r.cfg.Logger.With("member", r.id)
+	return r.baseLogger.With("member", r.id)
 }
 
 func (r *raft) preVote() bool     { return !r.cfg.DisablePreVote }
