@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"slices"
+	"sync"
 
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/raftlog"
@@ -37,8 +38,7 @@ type engine struct {
 	dirty      []*group
 	// memberships lets groups with the same members share one copy of the list.
 	memberships memberships
-	free        []*batch // written batches, kept so that later writes can use their memory
-	wrote       bool     // a batch was used since the last call of releaseMemory
+	batches     sync.Pool // written batches, whose memory later writes use again
 	snapshots   snapshotTurns
 	full        error // why the log cannot grow, or nil
 	allowance   int   // while the log is full: the bytes of entries that are still accepted
@@ -238,13 +238,6 @@ func (e *engine) touch(g *group) {
 	}
 }
 
-// An engine keeps up to maxFree batches for reuse, each with a Size of at most maxFreeSize bytes.
-// The memory of a batch may be four times its Size.
-const (
-	maxFree     = 4
-	maxFreeSize = 256 << 10
-)
-
 // written tells the groups of a batch that their records are durable, and sends the messages that
 // waited for that. It keeps the batch for reuse, unless the batch is large.
 func (e *engine) written(b *batch) {
@@ -257,14 +250,14 @@ func (e *engine) written(b *batch) {
 		buf := e.out.frames.to(f.route)
 		*buf = append(*buf, f.buf...)
 	}
-	if b.Size() > maxFreeSize || len(e.free) == maxFree {
+	if b.Size() > maxKept {
 		return
 	}
 	b.Reset()
 	b.urgent = false
 	b.answers.reset()
 	b.acks = emptied(b.acks)
-	e.free = append(e.free, b)
+	e.batches.Put(b)
 }
 
 // largeBatch is the size in bytes from which a batch gets no more records. The next records go
@@ -277,13 +270,10 @@ func (e *engine) batch() *batch {
 	if n := len(e.out.batches); n > 0 && e.out.batches[n-1].Size() < largeBatch {
 		return e.out.batches[n-1]
 	}
-	var b *batch
-	if n := len(e.free); n > 0 {
-		b, e.free = e.free[n-1], e.free[:n-1]
-	} else {
+	b, _ := e.batches.Get().(*batch)
+	if b == nil {
 		b = &batch{}
 	}
-	e.wrote = true
 	e.out.batches = append(e.out.batches, b)
 	return b
 }

@@ -135,11 +135,6 @@ func (g *group) rest() {
 
 // releaseMemory releases the spare memory of this engine and of its resting groups.
 func (e *engine) releaseMemory() {
-	if !e.wrote {
-		clear(e.free)
-		e.free = e.free[:0]
-	}
-	e.wrote = false
 	e.used = slices.DeleteFunc(e.used, func(g *group) bool {
 		if g.err != nil || !g.resting {
 			return g.err != nil
