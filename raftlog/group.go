@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -339,6 +340,13 @@ func (s *groupState) clear(files *files) {
 		s.hold(files, kind, 0)
 	}
 	s.changes++
+}
+
+// prefetchLastSpan begins to load the part of the index that the next entries will change.
+func (s *groupState) prefetchLastSpan() {
+	if n := len(s.index.spans); n > 0 {
+		prefetch.Object(&s.index.spans[n-1])
+	}
 }
 
 func (s *groupState) replaceEntries(files *files, r *record, at position) {

@@ -350,6 +350,9 @@ func (l *Log) publish(b *Batch, at position) (end position) {
 		if next := prefetch.Ahead(b.records, i); next != nil {
 			prefetch.Object(next.owner)
 		}
+		if i+2 < len(b.records) && b.records[i+2].kind == kindEntries {
+			b.records[i+2].owner.prefetchLastSpan()
+		}
 		r := &b.records[i]
 		switch r.kind {
 		case kindRelease:

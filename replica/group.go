@@ -149,6 +149,7 @@ func (g *group) begin(c *call) {
 	case c.kind == callRead:
 		g.reads.waiting = append(g.reads.waiting, c)
 	default:
+		prefetch.Object(g.log) // group.save will need it
 		g.calls.waiting = append(g.calls.waiting, c)
 	}
 }
@@ -428,6 +429,9 @@ func (g *group) step(f *frame) {
 		return
 	case m.Type == raftpb.MsgTransferLeader && g.leads && m.From != g.engine.self && !g.hears(m.From):
 		return // a transfer to a silent member would fail, and block commands until then
+	}
+	if len(m.Entries) > 0 {
+		prefetch.Object(g.log) // group.save will need it
 	}
 	g.noteSpare(f)
 	if err := g.rn.Step(m); err != nil {

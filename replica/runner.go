@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -21,6 +22,8 @@ type anyMachine interface {
 	restore(io.Reader) error
 	// persistent returns the state machine as a Persistent, or nil if its state is in memory.
 	persistent() Persistent
+	// prefetch begins to load the memory that apply will need.
+	prefetch()
 }
 
 // typedMachine turns a Machine into an anyMachine.
@@ -44,6 +47,8 @@ func (t *typedMachine[M, C, R]) apply(command []byte, result any) error {
 func (t *typedMachine[M, C, R]) snapshot() (func(io.Writer) error, error) {
 	return t.machine.Snapshot()
 }
+
+func (t *typedMachine[M, C, R]) prefetch() { prefetch.Object(t) }
 
 func (t *typedMachine[M, C, R]) restore(r io.Reader) error { return t.machine.Restore(r) }
 

@@ -254,6 +254,7 @@ func (w *worker) perform(out *output) {
 		}
 		w.answered += t.answers()
 		r := t.g.runner
+		r.machine.prefetch()
 		switch mustRun, quick := r.submit(t); {
 		case !mustRun:
 		case quick:
