@@ -64,7 +64,7 @@ func commands() map[string]command {
 	}
 }
 
-// run runs the command. It returns 0 for success, 1 for a failure, 2 for an invalid command line.
+// run runs the command. It returns 0 for success, and otherwise the exitStatus of the error.
 func (c command) run(ctx context.Context, name string, args []string, s streams) int {
 	set := flag.NewFlagSet("raftexample "+name, flag.ContinueOnError)
 	set.SetOutput(io.Discard)
