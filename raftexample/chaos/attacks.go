@@ -356,8 +356,8 @@ func (r *run) undisturbed(work func() error) error {
 	switch {
 	case err != nil:
 		return err
-	case v.failedReads > 0 || v.unknownOutcome > 0:
-		return fmt.Errorf("%d reads and %d writes have failed: %s", v.failedReads, v.unknownOutcome, v.said)
+	case v.failedReads > 0 || v.failedWrites > 0:
+		return fmt.Errorf("%d reads and %d writes have failed: %s", v.failedReads, v.failedWrites, v.said)
 	case max(v.slowestRead, v.slowestWrite) > r.o.limit:
 		return fmt.Errorf("a read took %v (%s) and a write %v (%s), and %v is the limit%s",
 			v.slowestRead, v.readCourse, v.slowestWrite, v.writeCourse, r.o.limit, r.stalls)

@@ -63,13 +63,13 @@ type counts struct {
 
 // watch records the operations that begin during an attack.
 type watch struct {
-	since, until                int64          // in ns since clients.start; until is MaxInt64 while recording
-	open                        sync.WaitGroup // operations that have not ended
-	slowestRead, slowestWrite   time.Duration
-	failedReads, unknownOutcome int
-	unanswered                  int    // writes that got no answer, and must not be sent again
-	said                        string // the answer to the last failed operation
-	readCourse, writeCourse     string // which members got the slowest read and write, and their answers
+	since, until              int64          // in ns since clients.start; until is MaxInt64 while recording
+	open                      sync.WaitGroup // operations that have not ended
+	slowestRead, slowestWrite time.Duration
+	failedReads, failedWrites int    // a failed write had no effect, or its outcome is unknown
+	unanswered                int    // writes that got no answer, and must not be sent again
+	said                      string // the answer to the last failed operation
+	readCourse, writeCourse   string // which members got the slowest read and write, and their answers
 }
 
 func startClients(c *cluster, n int, pace time.Duration, seed uint64) *clients {
@@ -352,7 +352,7 @@ func (v *watch) see(in access, o outcome, took time.Duration, said string) {
 		// not accepted yet.
 		v.unanswered++
 	case write && o != served:
-		v.unknownOutcome, v.said = v.unknownOutcome+1, said
+		v.failedWrites, v.said = v.failedWrites+1, said
 	case write && took > v.slowestWrite:
 		v.slowestWrite, v.writeCourse = took, said
 	case !write && took > v.slowestRead:
