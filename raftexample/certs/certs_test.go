@@ -166,8 +166,10 @@ func TestNewCertificateIsChecked(t *testing.T) {
 			_, err := certs.OpenMember(good, "blue", 1, logger)
 			if tt.atStart {
 				require.ErrorContains(t, err, tt.says)
+				require.Contains(t, log.String(), "could not start with the new ones")
 			} else {
 				require.NoError(t, err, "the member starts, and uses a valid certificate as soon as there is one")
+				require.Contains(t, log.String(), "would use the new ones")
 			}
 			replace(content(fresh.Cert), content(fresh.Key), content(fresh.CA))
 			require.NotEqual(t, leaf.SerialNumber, s.Leaf().SerialNumber, "the new valid certificate is used")

@@ -145,6 +145,7 @@ func (s *Source) current() *credentials {
 		s.seen = contents
 		s.pending, err = s.judge(contents)
 	}
+	onRestart := "this member could not start with the new ones"
 	if err == nil {
 		next, now := s.pending, time.Now()
 		if next == nil {
@@ -156,10 +157,11 @@ func (s *Source) current() *credentials {
 			return s.good
 		}
 		err = fmt.Errorf("%s %s", s.files.Cert, whyInvalid(next, now))
+		onRestart = "after a restart, this member would use the new ones even if they are not valid"
 	}
 	if text := err.Error(); text != s.problem {
 		s.problem = text
-		s.log.Error("new certificates cannot be used, so the last valid ones stay in use: this member could not start with the new ones", "err", err)
+		s.log.Error("new certificates cannot be used, so the last valid ones stay in use: "+onRestart, "err", err)
 	}
 	return s.good
 }
