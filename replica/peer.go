@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -47,10 +48,10 @@ type peer struct {
 	refused func(host uint64, err error)
 
 	mu sync.Mutex
-	// address is the host's address, and former is the previous one, or "". They are swapped if a
-	// connection fails, because the address that was set last may be out of date: it may come from a
-	// group from which the host was removed.
-	address, former string
+	// addresses are up to maxAddresses addresses of the host. The next connection uses the first.
+	// The others are tried if it fails, because a group may have named an old address.
+	addresses []string
+	worked    string // the address of the last connection that succeeded
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
 	buf, spare []byte
 	socket     *socket // for direct writes to the connection, or nil
@@ -64,7 +65,7 @@ type peer struct {
 
 func newPeer(r route, address string, d *dialer, logger *slog.Logger, lost func(uint64), refused func(uint64, error)) *peer {
 	return &peer{
-		route: r, address: address, dialer: d, logger: logger.With("peer", r.host, "lane", r.lane), lost: lost, refused: refused,
+		route: r, addresses: []string{address}, dialer: d, logger: logger.With("peer", r.host, "lane", r.lane), lost: lost, refused: refused,
 		wake: make(chan struct{}, 1), heard: make(chan struct{}, 1), sends: &atomic.Uint64{},
 	}
 }
@@ -72,25 +73,38 @@ func newPeer(r route, address string, d *dialer, logger *slog.Logger, lost func(
 func (p *peer) where() string {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.address
+	return p.addresses[0]
 }
+
+// maxAddresses leaves room for the two newest addresses of a host, and the one that has worked.
+const maxAddresses = 3
 
 // move sets a new address. The next connection uses it.
 func (p *peer) move(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if address != p.address {
-		p.address, p.former = address, p.address
+	p.addresses = slices.Insert(slices.DeleteFunc(p.addresses, func(a string) bool { return a == address }), 0, address)
+	if len(p.addresses) > maxAddresses {
+		if p.addresses[maxAddresses] == p.worked {
+			p.addresses[maxAddresses-1] = p.worked
+		}
+		p.addresses = p.addresses[:maxAddresses]
 	}
 }
 
-// unreachable is called when no connection to an address can be made. The next attempt uses the
-// other address, if there is one.
+func (p *peer) reached(address string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.worked = address
+}
+
+// unreachable is called when a connection to an address has failed. The next attempt uses the next
+// address.
 func (p *peer) unreachable(address string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if address == p.address && p.former != "" {
-		p.address, p.former = p.former, p.address
+	if address == p.addresses[0] {
+		p.addresses = append(p.addresses[1:], address)
 	}
 }
 
@@ -169,6 +183,7 @@ func (p *peer) run(ctx context.Context) {
 		conn, answer, err := p.dialer.dial(ctx, p.route.host, address, greeting{Purpose: purposeFrames, Lane: p.route.lane})
 		if err == nil {
 			p.logger.Debug("connected", "address", address)
+			p.reached(address)
 			pause = minPause
 			if err = p.use(ctx, conn); errors.Is(err, errUnused) {
 				continue // the connection was idle, so no frames were lost

@@ -82,3 +82,16 @@ func TestUnusedConnectionIsClosed(t *testing.T) {
 		require.Less(t, time.Since(began), 8*unusedAfter)
 	})
 }
+
+// Several groups may name old addresses of a host. The address that has worked is still tried.
+func TestHostAddressThatWorkedIsKept(t *testing.T) {
+	p := newPeer(route{host: 2}, "right:1", nil, slog.New(slog.DiscardHandler), nil, nil)
+	p.reached("right:1")
+	for _, address := range []string{"old:1", "old:2", "old:3", "old:4"} {
+		p.move(address)
+	}
+	for _, want := range []string{"old:4", "old:3", "right:1", "old:4"} {
+		require.Equal(t, want, p.where())
+		p.unreachable(want)
+	}
+}
