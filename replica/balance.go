@@ -77,15 +77,49 @@ func (e *engine) handOver(to *neighbour, most uint64) bool {
 // canLead reports whether this leader can hand its group over to a member. The member must be a
 // running voter with the whole log and room on its disk, and must not be about to be replaced.
 func (g *group) canLead(id uint64) (can bool) {
-	if g.err != nil || !slices.Contains(g.members.conf.GetVoters(), id) || g.isFull(id) || !g.hears(id) {
+	if g.err != nil || !slices.Contains(g.members.conf.GetVoters(), id) || g.isFull(id) || !g.hears(id) || g.members.replaces(id) {
 		return false
-	}
-	for _, leaving := range g.members.candidates {
-		if leaving == id {
-			return false // the target is about to be replaced, and would have to hand over again
-		}
 	}
 	s := g.rn.BasicStatus()
 	g.rn.WithProgress(func(p raft.PeerStatus) { can = can || p.ID == id && p.Match == s.LastIndex })
 	return can && s.LeadTransferee == raft.None
+}
+
+// resign hands leadership over, for example before this member stops. The new leader first gets the
+// entries that it lacks. resign returns false if this member does not lead, or if no other voter is
+// running.
+func (e *engine) resign(g *group) bool {
+	if g.err != nil || !g.leads {
+		return false
+	}
+	var voters []raft.PeerStatus
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		if p.ID != e.self && !p.Learner && g.hears(p.ID) && !e.closes(p.ID) {
+			voters = append(voters, p)
+		}
+	})
+	if len(voters) == 0 {
+		return false
+	}
+	best := slices.MaxFunc(voters, g.compareSuccessors).ID
+	e.transfer(g, best)
+	e.watch(best).load.leads++ // an estimate, so that the next group may go to another host
+	return true
+}
+
+// compareSuccessors returns a positive number if voter a is a better next leader than voter b, and a
+// negative number if b is better. The first difference decides.
+func (g *group) compareSuccessors(a, b raft.PeerStatus) int {
+	e := g.engine
+	fit := func(p raft.PeerStatus) uint64 {
+		return oneIf(p.Match >= g.committedBefore && !g.isFull(p.ID) && !g.members.replaces(p.ID))
+	}
+	loadA, loadB := e.watch(a.ID).load, e.watch(b.ID).load
+	return cmp.Or(
+		cmp.Compare(fit(a), fit(b)),
+		cmp.Compare(e.priorities[a.ID], e.priorities[b.ID]),
+		cmp.Compare(oneIf(loadB.slower(loadA)), oneIf(loadA.slower(loadB))),
+		cmp.Compare(a.Match, b.Match),
+		cmp.Compare(loadB.leads, loadA.leads),
+	)
 }

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftpb"
 )
 
 func TestLeaderBalanceSurplus(t *testing.T) {
@@ -25,5 +28,39 @@ func TestLeaderBalanceSurplus(t *testing.T) {
 		{"slower, but fast enough", load{leads: 3, write: 5000}, load{leads: 3, write: 100}, 0},
 	} {
 		assert.Equal(t, tt.want, tt.own.surplus(tt.other), tt.name)
+	}
+}
+
+func TestLeaderResignsToBestVoter(t *testing.T) {
+	const even, slow = 1000, 10 * slowWrite
+	for name, c := range map[string]struct {
+		change func(e *engine, second, third *neighbour)
+		want   uint64
+	}{
+		"leads fewer groups": {func(_ *engine, second, _ *neighbour) { second.load.leads++ }, 3},
+		"higher priority":    {func(e *engine, _, third *neighbour) { e.priorities[3], third.load.leads = 1, 2*even }, 3},
+		"disk is not slow":   {func(_ *engine, second, _ *neighbour) { second.load = load{write: slow} }, 3},
+		"disk is not full":   {func(e *engine, _, third *neighbour) { e.priorities[3], third.full = 1, true }, 2},
+	} {
+		t.Run(name, func(t *testing.T) {
+			members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
+			m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, members)
+			m.settle()
+			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
+			m.settle()
+			m.lead()
+			for _, n := range m.engine.neighbours {
+				n.load.leads = even
+				m.in.frames = append(m.in.frames, frame{from: n.id, kind: frameMessage, message: &raftpb.Message{
+					Type: raftpb.MsgAppResp, From: n.id, To: 1, Term: 6, Index: m.g.rn.BasicStatus().LastIndex,
+				}})
+			}
+			m.settle()
+			c.change(m.engine, m.engine.neighbour[2], m.engine.neighbour[3])
+			leads := m.engine.neighbour[c.want].load.leads
+			require.True(t, m.engine.resign(m.g))
+			assert.Equal(t, c.want, m.g.rn.BasicStatus().LeadTransferee)
+			assert.Equal(t, leads+1, m.engine.neighbour[c.want].load.leads, "the next group may go to another host")
+		})
 	}
 }

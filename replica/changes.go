@@ -2,7 +2,6 @@ package replica
 
 import (
 	"errors"
-	"maps"
 	"slices"
 
 	"github.com/raft/raft"
@@ -273,34 +272,14 @@ func (g *group) prefer(caughtUp []uint64) {
 // priority, or this leader's disk is full.
 func (g *group) preferred(caughtUp []uint64) uint64 {
 	best := g.engine.self
-	leaving := slices.Collect(maps.Values(g.members.candidates)) // the members that are about to be replaced
 	for _, id := range caughtUp {
 		preferred := g.engine.priorities[id] > g.engine.priorities[best] || best == g.engine.self && g.engine.full != nil
-		able := slices.Contains(g.members.conf.Voters, id) && !slices.Contains(leaving, id) && !g.isFull(id) && !g.engine.closes(id)
+		able := slices.Contains(g.members.conf.Voters, id) && !g.members.replaces(id) && !g.isFull(id) && !g.engine.closes(id)
 		if preferred && able {
 			best = id
 		}
 	}
 	return best
-}
-
-// resign hands leadership over, for example before this member stops. The new leader is the voter
-// with the longest log; it first gets the entries that it lacks. resign returns false if this
-// member does not lead, or if no other voter is running.
-func (e *engine) resign(g *group) bool {
-	if g.err != nil || !g.leads {
-		return false
-	}
-	var best raft.PeerStatus
-	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID != e.self && !p.Learner && g.hears(p.ID) && !e.closes(p.ID) && (best.ID == raft.None || p.Match > best.Match) {
-			best = p
-		}
-	})
-	if best.ID != raft.None {
-		e.transfer(g, best.ID)
-	}
-	return best.ID != raft.None
 }
 
 // applyChange makes a committed change of the members take effect.

@@ -131,3 +131,13 @@ func merged[V any](a, b map[uint64]V) map[uint64]V {
 	maps.Copy(m, b)
 	return m
 }
+
+// replaces reports whether a candidate is about to replace the member with this id.
+func (m *membership) replaces(id uint64) bool {
+	for _, former := range m.candidates {
+		if former == id {
+			return true
+		}
+	}
+	return false
+}
