@@ -100,6 +100,15 @@ func (l *Log) Groups() []uint64 {
 	return ids
 }
 
+// Has reports whether the group with this number has data, even damaged ones. Unlike Group, it
+// never adds a group.
+func (l *Log) Has(id uint64) bool {
+	l.mu.Lock()
+	g := l.groups[id]
+	l.mu.Unlock()
+	return g != nil && !g.empty()
+}
+
 // Group returns the group with this number. If there is none, it adds a new, empty one. Further
 // calls return the same *Group until the group is removed.
 func (l *Log) Group(id uint64) *Group {

@@ -104,7 +104,7 @@ func (h *Host) Groups() []uint64 {
 // ErrRemoved, or to give up the whole group on all its hosts. The group must not be running here.
 // The group can never run on this host again, because the host forgets the votes that it gave in
 // this group. If the data were removed before, Remove returns nil. The error matches ErrConfig if
-// the group is running, or if this host never had data of it.
+// the group is running, or if it has no data on this host and was not started since NewHost.
 //
 // If the disk has no room for this, the error matches ErrFull: call Remove again when there is
 // room.
@@ -113,7 +113,10 @@ func (h *Host) Remove(group uint64) error {
 	release, err := host.claim(group)
 	if err == nil {
 		defer release()
-		if !host.placement.hasData(group) {
+		host.mu.Lock()
+		_, started := host.endings[group]
+		host.mu.Unlock()
+		if !started && !host.log.Has(group) {
 			return fmt.Errorf("%w: Group: group %d has no data on this host", ErrConfig, group)
 		}
 	} else if !errors.Is(err, ErrRemoved) { // ErrRemoved goes on, to finish an earlier removal that may have failed

@@ -74,18 +74,10 @@ func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 // checkKnown returns an error if the list of removed groups is damaged, and this group may have
 // been in it. Groups that have data on this host may run.
 func (p *placement) checkKnown(group uint64) error {
-	if p.removed.lost == nil || p.hasData(group) {
+	if p.removed.lost == nil || p.log.Has(group) {
 		return nil
 	}
 	return fmt.Errorf("replica: this host can take no new groups, because it lost the list of those that were removed: choose another host for group %d: %w", group, p.removed.lost)
-}
-
-// hasData reports whether the log has data of a group, even if they are damaged.
-func (p *placement) hasData(group uint64) bool {
-	log := p.log.Group(group)
-	hs, _, err := log.InitialState()
-	last, _ := log.LastIndex() // this returns the same error as InitialState
-	return err != nil || hs != nil || last > 0
 }
 
 // remove removes the data of a claimed group, and stores that the group must not run here again. It
@@ -97,7 +89,7 @@ func (p *placement) remove(group uint64, refused *refusedBatches, write func(*ra
 	if err := p.writeRemoval(write); err != nil {
 		return err
 	}
-	if !p.removed.all.has(group) || p.hasData(group) { // damage can bring back the data of a removed group
+	if !p.removed.all.has(group) || p.log.Has(group) { // damage can bring back the data of a removed group
 		err := p.checkSettled(group, refused)
 		if err != nil && (!errors.Is(err, ErrFull) || !refused.drop(p.log, p.log.Group(group))) {
 			return err

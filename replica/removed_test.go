@@ -104,5 +104,5 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	require.NoError(t, b.Save(p.log.Group(4), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))
 	require.NoError(t, p.remove(4, &refusedBatches{}, write))
-	require.False(t, p.hasData(4))
+	require.False(t, p.log.Has(4))
 }
