@@ -13,6 +13,9 @@ func (h *Host) Awake() (n int) {
 // Kill ends a host without handing leadership over.
 func (h *Host) Kill() error { return h.host.close(ErrClosed) }
 
+// FailLog makes all further writes to the log fail.
+func (h *Host) FailLog() error { return h.host.log.Close() }
+
 // Resign does the first part of Close: the leaders of the host hand over.
 func (h *Host) Resign() { h.host.resign() }
 

@@ -274,7 +274,7 @@ func (w *worker) perform(out *output) {
 func (w *worker) written(b *batch, err error) {
 	if err != nil {
 		if !w.refused.take(b, err) {
-			w.event(func(e *engine) { e.removeAll(err) })
+			w.host.event(func(e *engine) { e.removeAll(err) })
 		}
 		notify(w.host.maybeFull) // only after refused.take, so that host.watchRoom finds the batch
 		return
