@@ -50,7 +50,7 @@ const lastCommand = 1000
 // checkResting tests groups that rest, which means that they are idle and send no heartbeats. It
 // wakes the groups one by one, and waits until they rest again. Then it stops the host of a leader.
 // The other hosts must notice this, elect new leaders, and rest. Then one of these hosts restarts,
-// and the groups must rest again. At the end, the stopped host starts again, and must catch up.
+// and the groups must rest again. Then the stopped host starts again, and must catch up.
 func (r *machineRun) checkResting() {
 	groups := r.running()
 	each := func(are func(replicasim.View) bool) func() bool {
@@ -92,6 +92,25 @@ func (r *machineRun) checkResting() {
 	r.waitUntil(resting, "rest after a restart, without a host that is down")
 	r.host(silent).startAt = r.now
 	r.waitUntil(r.atRest, "take the former leader back")
+	r.waitUntil(resting, "rest with the former leader")
+	if r.failure == nil && len(groups[0].newest().Voters) > 1 {
+		r.checkStepDown(groups[0])
+	}
+}
+
+// checkStepDown stops all hosts except that of a resting leader. This leader must step down.
+func (r *machineRun) checkStepDown(g *machineGroup) {
+	leader := g.member(g.newest().Lead)
+	for _, h := range r.hosts {
+		if h != leader.host {
+			r.crash(h, false, noTimeout)
+		}
+	}
+	r.waitUntil(func() bool { return leader.sim.View().Lead == 0 }, "depose a resting leader that has no majority")
+	for _, h := range r.hosts {
+		h.startAt = r.now
+	}
+	r.waitUntil(r.atRest, "serve again when the majority is back")
 }
 
 // wake sends a command to a resting group, which must wake up although the first messages are lost.

@@ -343,6 +343,7 @@ func (e *engine) remove(g *group, err error) {
 	if !g.resting {
 		e.unschedule(g)
 	}
+	g.announceEnd()
 	g.end(err)
 	e.out.effects = append(e.out.effects, groupEnded{g: g, err: err})
 }
@@ -354,7 +355,9 @@ func (e *engine) damaged(log *raftlog.Group) {
 	}
 }
 
+// removeAll ends all groups, because the log has failed.
 func (e *engine) removeAll(err error) {
+	e.load.closing.Store(true)
 	for _, g := range slices.Clone(e.order) {
 		e.remove(g, err)
 	}

@@ -39,17 +39,17 @@ type group struct {
 	resting         bool       // the group is idle, and gets no ticks (rest.go)
 	joining         *admission // set while this new member waits to be admitted (admission.go)
 	// configured are the members that the user has named in Group.Members or Config.Members.
-	configured map[uint64]string
-	beganAt    uint64 // the tick at which this member began to take part
-	awakeIndex int    // the group's index in engine.awake
-	restedWith uint64 // this leader's last log index when the group last began to rest
-	busyAt     uint64 // the tick at which the group last had something to do
-	campaignAt uint64 // the tick at which this member will campaign, or 0
-	wroteAt    uint64 // the tick at which this member last got new entries
-	waitsSince uint64 // the tick since which the group waits for a disk or for other members, or 0
-	raftTick   uint64 // the last tick that package raft has counted
-	wokeAt     uint64 // the tick at which the group last woke from its rest
-	err        error  // why the group has ended
+	configured  map[uint64]string
+	beganAt     uint64 // the tick at which this member began to take part
+	awakeIndex  int    // the group's index in engine.awake
+	oldAcksUpTo uint64 // acknowledgements up to this index do not show that their sender still runs
+	busyAt      uint64 // the tick at which the group last had something to do
+	campaignAt  uint64 // the tick at which this member will campaign, or 0
+	wroteAt     uint64 // the tick at which this member last got new entries
+	waitsSince  uint64 // the tick since which the group waits for a disk or for other members, or 0
+	raftTick    uint64 // the last tick that package raft has counted
+	wokeAt      uint64 // the tick at which the group last woke from its rest
+	err         error  // why the group has ended
 
 	// lead is the leader, or None. It has had this value since the tick leadAt.
 	lead, leadAt uint64
@@ -405,6 +405,8 @@ func (g *group) received(f *frame) {
 			why = g.fullDisks()
 		}
 		g.calls.dropped(n[0], why)
+	case frameWake:
+		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have ended
 	case frameRest:
 		g.askedToRest(f)
 	case frameRemoved:

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -185,6 +186,18 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	require.NoError(t, h.hosts[1].Remove(1))
 }
 
+// After a failure of the log, no group can write. So the idle groups of other workers end, too.
+func TestHostEndsAllGroupsWhenLogFails(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8))
+	h := newHosts(t, 1)
+	h.startEach(4, 1)
+	h.addEach(4, 1, 1)
+	require.NoError(t, h.hosts[1].FailLog())
+	_, err := h.members[1][1].Do(within(t, 10*time.Second), Add{"visits", 1})
+	require.Error(t, err)
+	require.Eventually(t, func() bool { return h.hosts[1].Metrics().Running == 0 }, 10*time.Second, time.Millisecond)
+}
+
 func TestHostCloseWhileGroupsStart(t *testing.T) {
 	h := newHosts(t, 1)
 	started := make(chan *counterMember)
@@ -216,6 +229,21 @@ func TestRemovalOfUnknownGroup(t *testing.T) {
 	require.ErrorIs(t, h.hosts[1].Remove(17), replica.ErrConfig)
 	h.start(17, 1)
 	h.add(1, 17, 1)
+}
+
+// A member was started for a move that was then given up. It has stored little or nothing.
+func TestRemovalOfGroupThatNeverBegan(t *testing.T) {
+	h := newHosts(t, 4)
+	h.start(1, 1, 2, 3)
+	h.add(1, 1, 1)
+	h.startOn(4, replica.Group{ID: 1}) // it is admitted, but not added
+	h.startOn(4, replica.Group{ID: 2}) // it is not admitted: no other host runs the group
+	require.Eventually(t, func() bool { return h.hosts[4].Metrics().LogWrites > 0 }, 10*time.Second, time.Millisecond)
+	for group, m := range h.members[4] {
+		require.NoError(t, m.Close())
+		require.NoError(t, h.hosts[4].Remove(group))
+	}
+	assert.Empty(t, h.hosts[4].Groups())
 }
 
 func TestGroupRemoval(t *testing.T) {
@@ -283,6 +311,31 @@ func TestRestingGroupThatHasEndedIsNotWoken(t *testing.T) {
 		_, err := h.members[id][1].Do(t.Context(), Add{"visits", 1})
 		require.ErrorIs(t, err, replica.ErrClosed)
 		assert.Zero(t, h.hosts[id].Awake())
+	}
+}
+
+// A resting leader sends no heartbeats, so it cannot miss their answers. It must still step down
+// when it has lost its majority. Otherwise the metrics would show a healthy group.
+func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
+	t.Parallel()
+	for name, stop := range map[string]func(h *hosts, id uint64) error{
+		"hosts fail":    func(h *hosts, id uint64) error { return h.hosts[id].Kill() },
+		"members close": func(h *hosts, id uint64) error { return h.members[id][1].Close() },
+	} {
+		for _, rested := range []bool{true, false} {
+			t.Run(fmt.Sprintf("%s, rested=%v", name, rested), func(t *testing.T) {
+				t.Parallel()
+				h := restingHosts(t, 1)
+				h.add(1, 1, 1)
+				require.NoError(t, h.members[1][1].Lead(within(t, 20*time.Second), 1))
+				h.add(1, 1, 2)
+				if rested {
+					h.untilResting(1, 2, 3)
+				}
+				require.NoError(t, errors.Join(stop(h, 2), stop(h, 3)))
+				require.Eventually(t, func() bool { return h.hosts[1].Metrics().Leaderless == 1 }, 10*time.Second, 5*time.Millisecond)
+			})
+		}
 	}
 }
 

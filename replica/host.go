@@ -367,6 +367,7 @@ func (h *host) whyFailed() error {
 func (h *host) close(err error) error {
 	h.mu.Lock()
 	h.closing = true
+	h.load.closing.Store(true)
 	groups := maps.Clone(h.groups)
 	h.mu.Unlock()
 	for _, m := range groups {

@@ -32,9 +32,13 @@ const (
 	successionTicks = 2
 )
 
-// silenced handles a host that has fallen silent. The groups that it leads elect other leaders.
+// silenced handles a host that has fallen silent. The groups that it leads elect other leaders. A
+// leader on this host wakes if it has lost its majority, so that check-quorum makes it step down.
 func (e *engine) silenced(host uint64) {
 	for _, g := range e.order {
+		if g.resting && g.leads && g.majoritySilent() {
+			g.wake()
+		}
 		if g.rn.BasicStatus().Lead != host { // g.lead may be out of date: this step may have brought a message of the next leader
 			continue
 		}
@@ -44,6 +48,22 @@ func (e *engine) silenced(host uint64) {
 		heirs := slices.DeleteFunc(slices.Clone(g.members.conf.GetVoters()), func(id uint64) bool { return id == host })
 		g.campaignIfFirst(heirs)
 	}
+}
+
+// majoritySilent reports whether so many voters are on silent hosts that the others are no quorum.
+func (g *group) majoritySilent() bool {
+	for _, voters := range [...][]uint64{g.members.conf.GetVoters(), g.members.conf.GetVotersOutgoing()} {
+		silent := 0
+		for _, id := range voters {
+			if n := g.engine.neighbour[id]; n != nil && n.silent {
+				silent++
+			}
+		}
+		if silent > 0 && 2*silent >= len(voters) {
+			return true
+		}
+	}
+	return false
 }
 
 // campaignIfFirst picks one of these voters by the group's number. If it picks this member, this
@@ -69,14 +89,14 @@ func (g *group) restIfIdle() {
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		complete = complete && (p.ID == e.self || p.Match == last && g.seemsAlive(p, last) || e.watch(p.ID).silent)
 	})
-	if !complete || g.preferred(g.caughtUp()) != e.self {
+	if !complete || g.majoritySilent() || g.preferred(g.caughtUp()) != e.self {
 		return
 	}
 	term, err := g.rn.Term(last)
 	if err != nil {
 		return // the next tick tries again
 	}
-	g.restedWith = last
+	g.oldAcksUpTo = last
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.ID != e.self {
 			g.askToRest(p, term, last)
@@ -89,7 +109,7 @@ func (g *group) restIfIdle() {
 // a running host, because a resting leader only notices the silence of whole hosts.
 func (g *group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 	at, ever := g.heard.get(p.ID)
-	return ever && at > g.busyAt || p.RecentActive && last > g.restedWith
+	return ever && at > g.busyAt || p.RecentActive && last > g.oldAcksUpTo
 }
 
 // askToRest tells a follower that everything up to the last entry is committed, and asks it to rest.
@@ -153,6 +173,19 @@ func (e *engine) releaseMemory() {
 	})
 	if len(e.used) == 0 {
 		e.used = nil
+	}
+}
+
+// announceEnd wakes the other members when this one ends. If the group rested, they would not notice
+// the end, because this host goes on sending signs of life. If the whole host ends, it wakes no
+// groups: the other hosts notice its silence.
+func (g *group) announceEnd() {
+	if e := g.engine; e.rests && g.started && !g.isRemoved() && !e.load.closing.Load() {
+		for id := range g.members.addresses {
+			if id != e.self {
+				g.sendNumbers(id, frameWake, numbers{})
+			}
+		}
 	}
 }
 

@@ -96,7 +96,7 @@ const (
 	frameAlive
 	// frameRest asks the receiver to rest. Its MsgApp says that the whole log is committed.
 	frameRest
-	// frameWake asks a resting leader to wake: the sender has something to do, or lacks entries.
+	// frameWake asks a resting member to wake: the sender has work, lacks entries, or has ended.
 	frameWake
 	// frameSpare is a frameMessage whose entries may be synced later: see spare.go.
 	frameSpare

@@ -151,6 +151,13 @@ var tableReplica = []Mutant{
 		New:      "if g.rn.BasicStatus().Lead != host || g.resting {",
 	},
 	{
+		Number: "55b", Name: "resting-leader-never-steps-down", File: "replica/rest.go",
+		Change:   "A resting leader does not wake if the hosts of its majority fall silent. It stays leader for ever.",
+		Expected: rules(Recovery),
+		Old:      "g.resting && g.leads && g.majoritySilent()",
+		New:      "false",
+	},
+	{
 		Number: "56", Name: "message-to-another-group", File: "replica/engine.go",
 		Change:   "If a host receives a message for a group that does not run there any more, another group gets it.",
 		Expected: rules(StateMachineSafety, LeaderCompleteness, SingleCopy, AppliedOnce, Recovery),
