@@ -178,7 +178,7 @@ func (r *machineRun) work(h *machineHost) {
 // write begins a write to the log if data are waiting, and ends a write whose time is over.
 func (r *machineRun) write(h *machineHost) error {
 	if h.writeEnds == 0 && h.sim.BeginWrite() {
-		h.writeBegan, h.writeEnds = r.now, r.now+r.delay(h, 0)
+		h.writeBegan, h.writeEnds = r.now, r.now+r.writeDelay(h)
 	}
 	if h.writeEnds == 0 || r.now < h.writeEnds {
 		return nil
@@ -187,9 +187,9 @@ func (r *machineRun) write(h *machineHost) error {
 	return h.sim.EndWrite(time.Duration(r.now-h.writeBegan) * stepLength)
 }
 
-// delay draws the number of steps that a disk operation of a host takes.
-func (r *machineRun) delay(h *machineHost, of uint64) int {
-	noise := int(r.plan.noise(uint64(r.now), h.id, of) % 1000)
+// writeDelay draws the number of steps that a write to a host's log takes.
+func (r *machineRun) writeDelay(h *machineHost) int {
+	noise := int(r.plan.noise(uint64(r.now), h.id, 0) % 1000)
 	if r.now < h.slowUntil {
 		return noise % 100
 	}
