@@ -10,7 +10,7 @@ import (
 // Packet is a message on its way.
 type Packet struct {
 	Message *raftpb.Message
-	// place is the index of the packet in Cluster.InFlight.
+	// place is the index of the packet in Cluster.InFlight, or -1 after it is delivered or lost.
 	place int
 	// Number identifies the message. Later messages have higher numbers. It is 0 for messages that
 	// Inject has added.
@@ -26,9 +26,6 @@ type Packet struct {
 	// content is a checksum of the message's entries, computed when the message was sent.
 	content uint64
 }
-
-// Arrived reports whether the message was delivered or lost.
-func (p *Packet) Arrived() bool { return p.place < 0 }
 
 // ByNumber compares messages by the order of sending.
 func ByNumber(a, b *Packet) int { return cmp.Compare(a.Number, b.Number) }
