@@ -46,7 +46,7 @@ func (w *textWriter) printf(format string, args ...any) { fmt.Fprintf(w, format,
 func (w *textWriter) header() {
 	w.printf("%s\n", oneLine(w.trace.Title))
 	fields := append([]Field{
-		{Name: "members", Value: join(w.trace.Members, ", ", formatID)},
+		{Name: "members", Value: join(w.trace.Members, formatID)},
 		{Name: "messages", Value: w.fates()},
 	}, w.trace.Info...)
 	width := 0
@@ -116,7 +116,7 @@ func (w *textWriter) columns(place int, e Event, before *State) []string {
 	if e.State != nil {
 		state = describeChange(before, e.State)
 	}
-	sends := join(e.Sent, ", ", func(number int) string {
+	sends := join(e.Sent, func(number int) string {
 		m := w.trace.Messages[number-1]
 		return fmt.Sprintf("m%d %s->%d", number, m.Type, m.To)
 	})
@@ -157,10 +157,10 @@ func (w *textWriter) violation() {
 		w.printf("  %s\n", oneLine(line))
 	}
 	if len(v.Members) > 0 {
-		w.printf("  members: %s\n", join(v.Members, ", ", formatID))
+		w.printf("  members: %s\n", join(v.Members, formatID))
 	}
 	if len(v.Cells) > 0 {
-		w.printf("  entries: %s\n", join(v.Cells, ", ", func(c Cell) string {
+		w.printf("  entries: %s\n", join(v.Cells, func(c Cell) string {
 			return fmt.Sprintf("%d on %d", c.Index, c.Member)
 		}))
 	}
@@ -246,10 +246,11 @@ func pad(text string, width int) string {
 	return text + strings.Repeat(" ", max(0, width-utf8.RuneCountInString(text)))
 }
 
-func join[T any](items []T, sep string, format func(T) string) string {
+// join formats the items, and separates them by commas.
+func join[T any](items []T, format func(T) string) string {
 	parts := make([]string, 0, len(items))
 	for _, item := range items {
 		parts = append(parts, format(item))
 	}
-	return strings.Join(parts, sep)
+	return strings.Join(parts, ", ")
 }
