@@ -37,7 +37,6 @@ var names = []string{".a", ".b", ".c"}
 // clients use the cluster concurrently, and record its answers.
 type clients struct {
 	c     *cluster
-	pace  time.Duration
 	start time.Time
 	wg    sync.WaitGroup
 	end   context.CancelFunc
@@ -75,7 +74,7 @@ type watch struct {
 func startClients(c *cluster, n int, pace time.Duration, seed uint64) *clients {
 	ctx, end := context.WithCancel(context.Background())
 	w := &clients{
-		c: c, pace: pace, start: time.Now(), end: end,
+		c: c, start: time.Now(), end: end,
 		histories: map[string][]porcupine.Operation{}, uses: make([]int, n/groupSize+1),
 	}
 	for id := range n {

@@ -112,7 +112,7 @@ type run struct {
 // result summarizes all attacks with the same name.
 type result struct {
 	name              string
-	runs, skipped     int
+	runs              int
 	slowestHeal, took time.Duration
 	notes             map[string]int
 }
@@ -264,7 +264,6 @@ func (r *run) attack(ctx context.Context, a attack) {
 	err := a.run(r, ctx)
 	switch {
 	case errors.Is(err, errSkipped):
-		res.skipped++
 		res.notes[err.Error()]++
 		return
 	case ctx.Err() != nil:
