@@ -308,9 +308,10 @@ func (c *cluster) askWithin(
 	return c.ask(ctx, n, method, path, body)
 }
 
-// insist sends a request to one running member after the other until one answers 2xx.
-func (c *cluster) insist(ctx context.Context, limit time.Duration, method, path, body string) error {
-	ctx, cancel := context.WithTimeout(ctx, limit)
+// insist sends a request to one running member after the other until one answers 2xx. It
+// gives up after a minute.
+func (c *cluster) insist(ctx context.Context, method, path, body string) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	last := errors.New("no member runs")
 	for {
@@ -422,7 +423,7 @@ func (c *cluster) join(ctx context.Context, dir string) (*node, error) {
 	url := n.peer.URL
 	n.spec.Cluster, n.spec.Join = c.members(), true
 	path := fmt.Sprintf("/members/%d", n.spec.ID)
-	if err := c.insist(ctx, time.Minute, http.MethodPost, path+"?learner=true", url); err != nil {
+	if err := c.insist(ctx, http.MethodPost, path+"?learner=true", url); err != nil {
 		return nil, err
 	}
 	if err := c.start(n); err != nil {
@@ -433,12 +434,12 @@ func (c *cluster) join(ctx context.Context, dir string) (*node, error) {
 	if err := c.awaitMember(ctx, n); err != nil {
 		return nil, err
 	}
-	return n, c.insist(ctx, time.Minute, http.MethodPost, path, url)
+	return n, c.insist(ctx, http.MethodPost, path, url)
 }
 
 // remove removes a member from the cluster, and then deletes its data.
 func (c *cluster) remove(ctx context.Context, n *node) error {
-	if err := c.insist(ctx, time.Minute, http.MethodDelete, fmt.Sprintf("/members/%d", n.spec.ID), ""); err != nil {
+	if err := c.insist(ctx, http.MethodDelete, fmt.Sprintf("/members/%d", n.spec.ID), ""); err != nil {
 		return err
 	}
 	if n.running() {
