@@ -407,7 +407,7 @@ func TestStreamMessageErrors(t *testing.T) {
 	} {
 		t.Run(s.name, func(t *testing.T) {
 			b := receiver(t)
-			stream := dialRaw(t, b, 1, s.kind)
+			stream := dialRaw(t, b, s.kind)
 			stream.send(s.m)
 			stream.send(heartbeat(7))
 			require.EqualValues(t, 7, b.awaitGot(raftpb.MsgHeartbeat, 1)[0].Commit, "the stream continues")
@@ -438,7 +438,7 @@ func TestStreamInvalidBytes(t *testing.T) {
 					cfg.MaxFrameSize = len(s.bytes)
 				}
 			})
-			stream := dialRaw(t, b, 1, s.kind)
+			stream := dialRaw(t, b, s.kind)
 			stream.write(s.bytes)
 			requireRefused(t, s.reason, stream.verdict())
 			_, err := stream.in.next()

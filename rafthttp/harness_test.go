@@ -303,11 +303,10 @@ type rawStream struct {
 	in *frameReader
 }
 
-// dialRaw connects to m without TLS. The parameter from is the id of the member that the test
-// plays.
-func dialRaw(t *testing.T, m *member, from uint64, kind streamKind) *rawStream {
+// dialRaw connects to m without TLS. The test plays member 1.
+func dialRaw(t *testing.T, m *member, kind streamKind) *rawStream {
 	t.Helper()
-	return dialHello(t, m, hello{from: from, kind: kind})
+	return dialHello(t, m, hello{from: 1, kind: kind})
 }
 
 // dialHello connects to m with the handshake h. It sets the cluster and the receiver of h.

@@ -425,11 +425,11 @@ func TestStreamDropsTooLargeMessageOnly(t *testing.T) {
 func TestStreamNewerConnectionReplacesOlder(t *testing.T) {
 	var log logText
 	b := receiver(t, withLog(&log))
-	older := dialRaw(t, b, 1, kindControl)
-	other := dialRaw(t, b, 1, kindBulk)
+	older := dialRaw(t, b, kindControl)
+	other := dialRaw(t, b, kindBulk)
 	older.send(heartbeat(1))
 	b.awaitGot(raftpb.MsgHeartbeat, 1)
-	newer := dialRaw(t, b, 1, kindControl)
+	newer := dialRaw(t, b, kindControl)
 	require.Error(t, older.verdict(), "the older connection ends")
 	require.Equal(t, 1, log.count(slog.LevelWarn), "a warning says that two processes may use the id")
 	newer.send(heartbeat(2))

@@ -78,15 +78,15 @@ func TestTLSPeersNeedCertificates(t *testing.T) {
 	}
 }
 
-// peerStatus sends a request to a member's address for peers, with the given certificate if there
+// peerStatus sends a request to member 1's address for peers, with the given certificate if there
 // is one. It returns the status.
-func (c *cluster) peerStatus(id uint64, as certs.Files, method, path string, header http.Header) int {
+func (c *cluster) peerStatus(as certs.Files, method, path string, header http.Header) int {
 	c.t.Helper()
 	client := &http.Client{
 		Timeout:   patience,
 		Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: presenting(as)},
 	}
-	r := must.Do(http.NewRequestWithContext(c.t.Context(), method, c.url(id)+path, nil))
+	r := must.Do(http.NewRequestWithContext(c.t.Context(), method, c.url(1)+path, nil))
 	r.Header = header
 	resp := must.Do(client.Do(r))
 	require.NoError(c.t, resp.Body.Close())
@@ -110,13 +110,13 @@ func TestTLSCertificateOfOtherMember(t *testing.T) {
 	c.startAll(1)
 	c.leader()
 	two := memberFiles(c.authority, 2)
-	require.Equal(t, 401, c.peerStatus(1, two, "GET", "/raft/v1/stream", hello(3, "https")))
-	require.Equal(t, 101, c.peerStatus(1, two, "GET", "/raft/v1/stream", hello(2, "https")))
+	require.Equal(t, 401, c.peerStatus(two, "GET", "/raft/v1/stream", hello(3, "https")))
+	require.Equal(t, 101, c.peerStatus(two, "GET", "/raft/v1/stream", hello(2, "https")))
 
 	// A sender that is not in the cluster must not change the members.
 	id := http.Header{"Raft-Cluster-Id": {strconv.FormatUint(member.ClusterID("raftexample"), 16)}}
-	require.Equal(t, 403, c.peerStatus(1, two, "DELETE", "/raftexample/v1/members/1", id))
-	require.Equal(t, 200, c.peerStatus(1, two, "GET", "/raftexample/v1/membership", id))
+	require.Equal(t, 403, c.peerStatus(two, "DELETE", "/raftexample/v1/members/1", id))
+	require.Equal(t, 200, c.peerStatus(two, "GET", "/raftexample/v1/membership", id))
 }
 
 func TestUnknownMembersAreLimited(t *testing.T) {
@@ -124,7 +124,7 @@ func TestUnknownMembersAreLimited(t *testing.T) {
 	c.leader()
 	admitted := 0
 	for id := 100; id < 140; id++ {
-		switch status := c.peerStatus(1, certs.Files{}, "GET", "/raft/v1/stream", hello(id, "http")); status {
+		switch status := c.peerStatus(certs.Files{}, "GET", "/raft/v1/stream", hello(id, "http")); status {
 		case 101:
 			admitted++
 		default:
@@ -132,7 +132,7 @@ func TestUnknownMembersAreLimited(t *testing.T) {
 		}
 	}
 	require.Equal(t, 16, admitted)
-	require.Equal(t, 101, c.peerStatus(1, certs.Files{}, "GET", "/raft/v1/stream", hello(100, "http")), "a member that was admitted before is admitted again")
+	require.Equal(t, 101, c.peerStatus(certs.Files{}, "GET", "/raft/v1/stream", hello(100, "http")), "a member that was admitted before is admitted again")
 }
 
 func TestTLSCertificatesAreReloaded(t *testing.T) {
