@@ -480,10 +480,7 @@ func TestDocsDependencies(t *testing.T) {
 		_, section, found := strings.Cut(list, "]("+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
-		direct := requirements(t, filepath.FromSlash(mod))
-		require.NotEmpty(t, direct, mod)
-		for _, path := range direct {
-			assert.Contains(t, section, "`"+path+"`", "ARCHITECTURE.md, section of %s", mod)
-		}
+		listed := regexp.MustCompile(`\w+(\.\w+)+/[\w./-]+`).FindAllString(section, -1)
+		assert.ElementsMatch(t, requirements(t, filepath.FromSlash(mod)), listed, "ARCHITECTURE.md, section of %s", mod)
 	}
 }
