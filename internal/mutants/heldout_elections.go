@@ -84,7 +84,7 @@ var heldOutElections = []Mutant{
 	},
 	{
 		Number: "H13", Name: "transfer-elects-whatever-the-log", File: "election.go",
-		Change: "The target of a transfer is told to campaign at once, and gets votes whatever its log. It leads without " +
+		Change: "The target of a transfer gets MsgTimeoutNow at once, and gets votes regardless of its log. It leads without " +
 			"committed entries.",
 		Expected: rules(LeaderCompleteness),
 		Old:      `granted := r.mayVote(m) && r.upToDate(m) &&`,
@@ -168,7 +168,7 @@ var heldOutElections = []Mutant{
 	},
 	{
 		Number: "H69", Name: "any-message-names-a-leader", File: "raft.go",
-		Change:   "The sender of any message with a higher term counts as its leader, even a candidate. Nobody votes for it.",
+		Change:   "The sender of any message with a higher term counts as its leader, even a candidate. It gets no votes.",
 		Expected: rules(Liveness),
 		Old:      "default:\n\t\tr.becomeFollower(m.Term, None)",
 		New:      "default:\n\t\tr.becomeFollower(m.Term, m.From)",
@@ -204,7 +204,7 @@ var heldOutElections = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H74", Name: "told-to-campaign-unguarded", File: "election.go",
+		Number: "H74", Name: "transfer-target-campaigns-unguarded", File: "election.go",
 		Change:   "The target of a transfer campaigns even if it must not.",
 		Expected: rules(NoConfigGap, ElectionSafety),
 		Old:      `if err := r.mayCampaign(transfer); err != nil {`,
@@ -284,8 +284,8 @@ var heldOutElections = []Mutant{
 		New:      `r.broadcastHeartbeat()`,
 	},
 	{
-		Number: "H120", Name: "target-told-too-early", File: "transfer.go",
-		Change:   "The target of a transfer is told to campaign before it has the whole log.",
+		Number: "H120", Name: "timeout-now-sent-too-early", File: "transfer.go",
+		Change:   "The target of a transfer gets MsgTimeoutNow before it has the whole log.",
 		Expected: rules(Liveness),
 		Old:      `|| pr.Match != r.log.last() {`,
 		New:      `{`,
@@ -326,8 +326,8 @@ var heldOutElections = []Mutant{
 		New:      `case late < left || !deferred:`,
 	},
 	{
-		Number: "H128", Name: "told-once-a-term", File: "transfer.go",
-		Change:   "A leader tells a target to campaign at most once in a term. Later transfers fail.",
+		Number: "H128", Name: "timeout-now-once-a-term", File: "transfer.go",
+		Change:   "A leader sends MsgTimeoutNow at most once in a term. Later transfers fail.",
 		Expected: rules(Liveness),
 		Old:      `|| pr.Match != r.log.last() {`,
 		New:      `|| pr.Match != r.log.last() || r.transfer.timeoutNowSent {`,
@@ -384,15 +384,15 @@ var heldOutElections = []Mutant{
 	},
 	{
 		Number: "H159", Name: "second-transfer-forgets-the-first", File: "transfer.go",
-		Change: "A second transfer forgets that the first target was told to campaign. The target may still do so, but the lease " +
+		Change: "A second transfer forgets that the first target got MsgTimeoutNow. That target may still campaign, but the lease " +
 			"continues after the second transfer has failed.",
 		Expected: rules(Linearizability),
 		Old:      "r.transfer.target, r.transfer.began = target, r.clock.now\n",
 		New:      "r.transfer.target, r.transfer.began, r.transfer.timeoutNowSent = target, r.clock.now, false\n",
 	},
 	{
-		Number: "H164", Name: "old-word-to-campaign-is-obeyed", File: "raft.go",
-		Change: "A member campaigns when the leader of an earlier term tells it to, although the current leader has not asked for " +
+		Number: "H164", Name: "stale-timeout-now-obeyed", File: "raft.go",
+		Change: "A member campaigns on a MsgTimeoutNow of an earlier term, although the current leader has not asked for " +
 			"that.",
 		Expected: rules(Linearizability, Liveness),
 		Old:      `case m.Term < r.term:`,
@@ -446,7 +446,7 @@ var heldOutElections = []Mutant{
 	},
 	{
 		Number: "H176", Name: "silent-about-changes", File: "election.go",
-		Change: "A member that may not campaign does not tell the others of a committed change that only it knows. So they do not " +
+		Change: "A member that may not campaign does not announce a committed change that only it knows. So the others do not " +
 			"ask for the vote that they need.",
 		Expected: rules(Liveness),
 		Old:      "\t\t\tr.announceCommitted()\n",

@@ -110,7 +110,7 @@ var heldOutLog = []Mutant{
 		},
 	},
 	{
-		Number: "H77", Name: "word-of-the-leader-resets-nothing", File: "follower.go",
+		Number: "H77", Name: "leader-message-resets-no-timer", File: "follower.go",
 		Change:   "A message from the leader does not restart the election timer. Followers campaign although there is a leader.",
 		Expected: rules(Liveness),
 		Old:      "r.clock.election = 0\n\tif r.cfg.LeaseReads",
@@ -181,14 +181,14 @@ var heldOutLog = []Mutant{
 		New:      `r.clock.noVoteUntil = r.clock.now + uint64(r.cfg.ElectionTick-r.cfg.LeaseDriftTicks)`,
 	},
 	{
-		Number: "H129", Name: "transfer-goes-to-who-asks", File: "follower.go",
+		Number: "H129", Name: "forwarded-transfer-names-the-follower", File: "follower.go",
 		Change:   "A follower that is asked for a transfer names itself to the leader, not the target.",
 		Expected: rules(Liveness),
 		Old:      "m.From = target\n",
 		New:      "",
 	},
 	{
-		Number: "H130", Name: "snapshot-leaves-writes-vouching", File: "follower.go",
+		Number: "H130", Name: "old-writes-count-after-a-snapshot", File: "follower.go",
 		Change: "After a snapshot has replaced the log, unfinished writes still cover the old entries. When they end, entries " +
 			"after the snapshot count as durable.",
 		Expected: rules(CommittedIsDurable, MatchTruth),
@@ -212,7 +212,7 @@ var heldOutLog = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H134", Name: "later-life-refused", File: "follower.go",
+		Number: "H134", Name: "higher-epoch-refused", File: "follower.go",
 		Change: "A member that knows its epoch refuses a higher one. If it is removed and added again in one term, it accepts no " +
 			"more messages.",
 		Expected: rules(Liveness),
@@ -237,14 +237,14 @@ var heldOutLog = []Mutant{
 		New:      "if r.cfg.LeaseReads && m.Type == raftpb.MsgApp {\n\t\tr.clock.noVoteUntil",
 	},
 	{
-		Number: "H156", Name: "answer-repeated-for-an-old-life", File: "follower.go",
+		Number: "H156", Name: "answer-repeated-with-an-old-epoch", File: "follower.go",
 		Change:   "The last answer to a heartbeat is repeated although the member has a new epoch. The leader ignores it.",
 		Expected: rules(Liveness),
 		Old:      " || last.Epoch != m.Epoch ||",
 		New:      " ||",
 	},
 	{
-		Number: "H163", Name: "word-to-an-earlier-life-is-believed", File: "follower.go",
+		Number: "H163", Name: "message-of-an-old-epoch-accepted", File: "follower.go",
 		Change: "A member accepts messages that the leader sent before the member was removed and added again. Such a heartbeat " +
 			"wrongly says that it has lost entries.",
 		Expected: rules(Liveness, MatchTruth),

@@ -46,7 +46,7 @@ var heldOutMembership = []Mutant{
 	},
 	{
 		Number: "H83", Name: "smaller-quorum-is-not-asked", File: "membership.go",
-		Change: "After a configuration change, the leader does not check what the smaller quorum has. Entries stay uncommitted " +
+		Change: "After a configuration change, the leader does not check which entries the smaller quorum has. Entries stay uncommitted " +
 			"until something else happens.",
 		Expected: rules(Liveness),
 		Old:      `r.maybeCommit()`,

@@ -95,7 +95,7 @@ var heldOutReads = []Mutant{
 		New:      "rd.leaseStart, rd.leased = rd.roundStarts[len(rd.roundStarts)-1].tick, true",
 	},
 	{
-		Number: "H151", Name: "passed-on-reads-without-bound", File: "readonly.go",
+		Number: "H151", Name: "forwarded-reads-without-bound", File: "readonly.go",
 		Change:   "The number of other members' reads on a leader is not limited.",
 		Expected: rules(Liveness),
 		Old:      "if r.reads.waiting() >= r.cfg.MaxPendingReads {\n\t\treturn r.refuseRead(m)\n\t}\n",

@@ -82,14 +82,14 @@ var heldOutReady = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H144", Name: "answers-are-told-again", File: "ready.go",
+		Number: "H144", Name: "read-results-repeated", File: "ready.go",
 		Change:   "The result of a read is not removed when it is handed out, so every later Ready contains it again.",
 		Expected: rules(Liveness),
 		Old:      "r.reads.take(rd.ReadStates)\n",
 		New:      "if len(rd.ReadStates) > 1 {\n\t\tr.reads.take(rd.ReadStates[1:])\n\t}\n",
 	},
 	{
-		Number: "H145", Name: "new-leader-is-not-told", File: "ready.go",
+		Number: "H145", Name: "new-leader-not-reported", File: "ready.go",
 		Change:   "The soft state is handed out when the role changes, but not when only the leader changes.",
 		Expected: rules(Liveness),
 		Old:      "if soft := r.softState(); soft != r.out.soft {",

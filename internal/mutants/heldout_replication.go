@@ -109,7 +109,7 @@ var heldOutReplication = []Mutant{
 		New:      `m.NoAck = len(s.entries) == 0`,
 	},
 	{
-		Number: "H84", Name: "heartbeat-tells-commit", File: "replication.go",
+		Number: "H84", Name: "heartbeat-commit-beyond-match", File: "replication.go",
 		Change:   "A heartbeat contains the leader's commit index, which may lie beyond the follower's log.",
 		Expected: rules(Liveness),
 		Old:      `commit := min(pr.Match, r.log.committed)`,
@@ -158,7 +158,7 @@ var heldOutReplication = []Mutant{
 		New:      `false,`,
 	},
 	{
-		Number: "H92", Name: "snapshot-names-no-life", File: "replication.go",
+		Number: "H92", Name: "snapshot-without-epoch", File: "replication.go",
 		Change:   "A snapshot lacks the epoch of its receiver. A member that knows its epoch refuses it.",
 		Expected: rules(Liveness),
 		Old:      `m.Snapshot, m.Epoch = s, pr.Epoch`,
@@ -186,7 +186,7 @@ var heldOutReplication = []Mutant{
 		New:      "pr.ID != r.id && !pr.Learner() {\n\t\t\tr.sendHeartbeat(pr, context)",
 	},
 	{
-		Number: "H136", Name: "anybody-keeps-the-leader", File: "progress/table.go",
+		Number: "H136", Name: "check-quorum-counts-all-members", File: "progress/table.go",
 		Change: "A leader stays as long as it hears from more than half of all members, learners included, whichever half of a " +
 			"joint configuration they belong to.",
 		Expected: rules(Liveness),
@@ -212,7 +212,7 @@ var heldOutReplication = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H146", Name: "refusal-is-told-as-taken", File: "replication.go",
+		Number: "H146", Name: "refused-proposal-returns-no-error", File: "replication.go",
 		Change:   "If the leader refuses a command because too much is uncommitted, the caller gets no error.",
 		Expected: rules(Liveness),
 		Old:      "return dropped(DropTooMuchUncommitted)\n\t}\n\treturn nil",

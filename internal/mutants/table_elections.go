@@ -48,7 +48,7 @@ var tableElections = []Mutant{
 	},
 	{
 		Number: "14b", Name: "old-pre-vote-unanswered", File: "raft.go",
-		Change: "A pre-vote request of a lower term gets no answer. Its sender never learns the current term, so nobody grants it " +
+		Change: "A pre-vote request of a lower term gets no answer. Its sender never learns the current term, so no member grants it " +
 			"a pre-vote.",
 		Expected: rules(Liveness),
 		Old:      "case raftpb.MsgPreVote:\n\t\treply = raftpb.MsgPreVoteResp",
@@ -87,14 +87,14 @@ var tableElections = []Mutant{
 		New:      "r.castVote(m.From)\n",
 	},
 	{
-		Number: "30a", Name: "learner-told-to-campaign", File: "transfer.go",
+		Number: "30a", Name: "transfer-to-a-learner", File: "transfer.go",
 		Change:   "Leadership can be transferred to a learner, which has no vote.",
 		Expected: rules(Liveness),
 		Old:      `case pr.Learner():`,
 		New:      `case false:`,
 	},
 	{
-		Number: "30b", Name: "transfer-succeeds-whoever-leads", File: "transfer.go",
+		Number: "30b", Name: "transfer-succeeds-with-any-leader", File: "transfer.go",
 		Change:   "A transfer is reported as successful if any other member leads.",
 		Expected: rules(Liveness),
 		Old:      `if lead != target {`,

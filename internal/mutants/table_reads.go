@@ -50,7 +50,7 @@ var tableReads = []Mutant{
 	},
 	{
 		Number: "32", Name: "campaigns-in-spite-of-its-promise", File: "election.go",
-		Change:   "A member that has promised to grant no votes campaigns when it is told to, and votes for itself.",
+		Change:   "A member that has promised to grant no votes campaigns on a MsgTimeoutNow, and votes for itself.",
 		Expected: rules(Linearizability),
 		Old:      `case r.cfg.LeaseReads && !transfer && r.hearsLeader():`,
 		New:      `case false:`,
