@@ -1,8 +1,10 @@
 package main
 
 import (
+	"archive/zip"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"net/http"
 	"os"
@@ -204,26 +206,34 @@ func TestBackupMisuse(t *testing.T) {
 // testdata/format2 has the data of a cluster with one member, and a backup. An earlier version of
 // the program wrote them, and this version must serve them. The log was compacted, one request had
 // an idempotency key, and the last write is not in the backup.
+//
+// testdata/format3.zip has the data of a member that got the same requests, with
+// --snapshot-entries 20, and was killed. Format 3 did not change the format of backups.
 func TestUpgradeServesOldDataAndBackup(t *testing.T) {
 	old := filepath.Join("testdata", "format2")
-	data := filepath.Join(t.TempDir(), "data")
-	require.NoError(t, os.CopyFS(data, os.DirFS(filepath.Join(old, "data"))))
-	_, client, _ := alone(t, "--data", data)
-	requireFormerState(t, client)
-	status, body := ask(client, "GET", "/kv/later", "")
-	require.Equal(t, 200, status)
-	require.Equal(t, "not in the backup", body)
+	format3 := must.Do(zip.OpenReader(filepath.Join("testdata", "format3.zip")))
+	defer format3.Close() //nolint:errcheck // the file was only read
+	for name, files := range map[string]fs.FS{"format 2": os.DirFS(filepath.Join(old, "data")), "format 3": format3} {
+		t.Run(name, func(t *testing.T) {
+			data := filepath.Join(t.TempDir(), "data")
+			require.NoError(t, os.CopyFS(data, files))
+			_, client, _ := alone(t, "--data", data)
+			requireFormerState(t, client)
+			require.Equal(t, "not in the backup", eventually(t, 200, client, "GET", "/kv/later", ""))
+			eventually(t, 204, client, "PUT", "/kv/later", "written today")
+		})
+	}
 
 	restored := filepath.Join(t.TempDir(), "restored")
 	asked(t, "restore", filepath.Join(old, "backup"), "--data", restored,
 		"--cluster-name", "new", "--url", "http://127.0.0.1:12379")
-	_, client, _ = alone(t, "--data", restored, "--cluster-name", "new")
+	_, client, _ := alone(t, "--data", restored, "--cluster-name", "new")
 	requireFormerState(t, client)
-	status, _ = ask(client, "GET", "/kv/later", "")
+	status, _ := ask(client, "GET", "/kv/later", "")
 	require.Equal(t, 404, status)
 }
 
-// requireFormerState checks the state that both the data and the backup in testdata/format2 have.
+// requireFormerState checks the state that all data directories and the backup in testdata have.
 func requireFormerState(t *testing.T, client string) {
 	t.Helper()
 	want := map[string]string{"greeting": "hello again", "keyed": "first"}

@@ -105,8 +105,9 @@ func TestTraceDifferenceInSameVersionIsViolation(t *testing.T) {
 }
 
 // The recordings in testdata were made by earlier versions of the library. They must stay
-// readable, even if a member behaves differently today.
+// readable, even if a member behaves differently today. The flag -update wrote them from story.
 func TestTraceShowsOldRecordings(t *testing.T) {
+	proposals := map[byte][]string{} // by version of the format
 	for _, file := range samples(t) {
 		inputs := 0
 		in := newReader(bytes.NewReader(file))
@@ -114,6 +115,9 @@ func TestTraceShowsOldRecordings(t *testing.T) {
 			require.NoError(t, err)
 			if rec.kind.isInput() {
 				inputs++
+			}
+			if rec.kind == KindPropose {
+				proposals[in.version] = append(proposals[in.version], string(rec.input.Data))
 			}
 		}
 		require.Greater(t, inputs, 20)
@@ -128,6 +132,9 @@ func TestTraceShowsOldRecordings(t *testing.T) {
 		require.NoError(t, tr.Check())
 		require.Nil(t, tr.Violation)
 		require.Contains(t, tr.Info, trace.Field{Name: "inputs", Value: strconv.Itoa(inputs)})
+	}
+	for version := byte(1); version <= formatVersion; version++ {
+		require.Equal(t, []string{"x=1", "x=4", "y=2", "z=3"}, proposals[version], "version %d", version)
 	}
 }
 

@@ -90,7 +90,8 @@ func TestEachKindOfInputIsRecorded(t *testing.T) {
 	seen := map[record.Kind]bool{}
 	for _, m := range c.members {
 		if *update {
-			name := filepath.Join("testdata", fmt.Sprintf("member-%d.raftrec", m.id))
+			version := m.file.Bytes()[8] // in the name, so that the files of earlier versions stay
+			name := filepath.Join("testdata", fmt.Sprintf("v%d-member-%d.raftrec", version, m.id))
 			require.NoError(t, os.WriteFile(name, m.file.Bytes(), 0o644))
 		}
 		steps, _ := replay(t, m.file.Bytes())

@@ -1,0 +1,78 @@
+package replica
+
+import (
+	"archive/zip"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// total adds up its commands. The directories in testdata hold its commands and snapshots.
+type total struct{ sum }
+
+type addend struct{ N uint64 }
+
+func (s *total) Apply(a addend) uint64 { s.n += a.N; return s.n }
+
+// frozen returns the Config for a copy of a directory in testdata/format1.zip. This package wrote
+// them with SnapshotBytes 500, so a group with 50 commands has two snapshots and a compacted log.
+// Never write them again: for a new format, add an archive.
+func frozen(t *testing.T, name string) Config {
+	archive, err := zip.OpenReader(filepath.Join("testdata", "format1.zip"))
+	require.NoError(t, err)
+	defer archive.Close()
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, archive))
+	return Config{ID: 1, Dir: filepath.Join(dir, name), Members: map[uint64]string{1: "127.0.0.1:0"}, Tick: 10 * time.Millisecond}
+}
+
+// requireStored checks the stored state of a group with one member, and adds 1 to its total.
+func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapshot uint64, address string, expelled ...uint64) {
+	t.Helper()
+	got, err := m.Do(t.Context(), addend{1})
+	require.NoError(t, err)
+	require.Equal(t, want+1, got)
+	status := m.Status()
+	require.Equal(t, snapshot, status.Snapshot)
+	require.Len(t, status.Members, 1)
+	require.Equal(t, address, status.Members[0].Address)
+	record, err := m.member.group.record()
+	require.NoError(t, err)
+	require.Equal(t, address, record.Founders[1])
+	require.Equal(t, expelled, record.Expelled)
+}
+
+// Two members added 1 to 5. Then Recover expelled member 2, and member 1 added 6 to 50.
+func TestFormatOfMemberOpens(t *testing.T) {
+	cfg := frozen(t, "member")
+	for restarts := range uint64(2) {
+		m, err := Open(t.Context(), cfg, &total{})
+		require.NoError(t, err)
+		requireStored(t, m, 1275+restarts, 44, "127.0.0.1:45565", 2)
+		require.Equal(t, identityRecord{
+			ID: 1, DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
+		}, m.host.identity.get())
+		require.NoError(t, m.Close())
+	}
+}
+
+// Group 1 added 1 to 50. Group 2 was removed. Group 3 added 3, 6 and 9, and has no snapshot.
+func TestFormatOfHostOpens(t *testing.T) {
+	cfg := frozen(t, "host")
+	for restarts := range uint64(2) {
+		h, err := NewHost(cfg)
+		require.NoError(t, err)
+		require.Equal(t, []uint64{1, 3}, h.Groups())
+		_, err = Start(t.Context(), h, Group{ID: 2}, &total{})
+		require.ErrorIs(t, err, ErrRemoved)
+		for id, want := range map[uint64]struct{ total, snapshot uint64 }{1: {1275, 42}, 3: {18, 0}} {
+			m, err := Start(t.Context(), h, Group{ID: id}, &total{})
+			require.NoError(t, err)
+			requireStored(t, m, want.total+restarts, want.snapshot, "127.0.0.1:0")
+		}
+		require.NoError(t, h.Close())
+	}
+}
