@@ -31,8 +31,8 @@ func (rn *RawNode) Clone(storage Storage, rand Rand) *RawNode {
 }
 
 // detach makes this copy of a member independent of the original. It copies all arrays whose
-// elements may change. Arrays that only grow stay shared, but the copy gets no spare capacity in
-// them. So its next append allocates a new array.
+// elements may change. Append-only arrays stay shared, but the copy gets no spare capacity in them.
+// So the copy's next append allocates a new array.
 func (r *raft) detach() {
 	r.restored, r.tally, r.leader = copyOf(r.restored), copyOf(r.tally), copyOf(r.leader)
 	r.log.detach()

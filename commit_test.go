@@ -52,8 +52,8 @@ func TestReplicationCommitRule(t *testing.T) {
 	}
 }
 
-// A leader's own write can commit an entry only if enough other members have stored it. Until then,
-// the caller may delay AckAppend.
+// A leader's own write can commit an entry only if enough other members have stored the entry.
+// Until then, the caller may delay AckAppend.
 func TestReplicationNeedsAckAppend(t *testing.T) {
 	for _, tt := range []struct {
 		name   string

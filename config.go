@@ -118,16 +118,17 @@ type Config struct {
 	// If you have many groups, give each its own source, such as rand.New(rand.NewPCG(group, ID)).
 	Rand Rand
 
-	// Yield lets other goroutines run before a Node begins to work. A Node calls it after a method
-	// call has woken the Node's goroutine. Many clients may propose at the same moment, because one
-	// commit has answered all of them. If Yield lets these clients run first, their proposals share
-	// one Ready, one message and one write. runtime.Gosched does that. But if computations keep all
-	// processors busy, Gosched takes long, and delays every message. A RawNode never calls Yield.
-	// Default: the Node does not wait.
+	// Yield lets other goroutines run before a Node begins to work. The Node's goroutine calls
+	// Yield after it was woken by a method call. Clients often propose at the same moment, because
+	// one commit has completed their previous proposals. If Yield lets these clients run first,
+	// their proposals share one Ready, one message and one write. runtime.Gosched does that. But if
+	// computations keep all processors busy, Gosched takes long, and delays every message. A
+	// RawNode never calls Yield. Default: the Node does not wait.
 	Yield func()
 
-	// Logger receives important events, such as a new role, at level Info, errors that need an
-	// operator at Error, and everything else at Debug. Default: nothing is logged.
+	// Logger receives this member's log messages. Errors that need an operator have level Error.
+	// Important events, such as a new role, have level Info. Everything else has level Debug.
+	// Default: nothing is logged.
 	Logger *slog.Logger
 }
 
@@ -156,7 +157,7 @@ var defaults = options{
 }
 
 // lastOptions are the options of the member that started last. In a process with thousands of
-// members, the next one usually has the same. One shared copy stays in the processor's cache.
+// members, the next member usually has equal options. One shared copy stays in the CPU cache.
 var lastOptions atomic.Pointer[options]
 
 func (c *Config) options() *options {

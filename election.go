@@ -124,8 +124,8 @@ const maxTicks = maxElectionTick
 // skip advances the clock, but brings no election, heartbeat or quorum check closer.
 func (r *raft) skip(late int) {
 	if r.clock.noVoteUntil == r.clock.now+uint64(r.cfg.ElectionTick) {
-		// This member has promised a leader, since the last tick, to grant no votes. Some of the
-		// skipped ticks may have passed before that promise, so they must not shorten it.
+		// The promise to grant no votes is newer than the last tick. Some of the skipped ticks may
+		// have passed before that moment, so they must not shorten the promise.
 		r.clock.noVoteUntil += uint64(late)
 	}
 	r.advanceClock(late)
@@ -313,10 +313,10 @@ func (r *raft) requestVotes(t raftpb.MessageType, term uint64, context []byte) {
 	}
 }
 
-// tellCommitted adds the index and term of the last committed configuration change to a vote
-// message. The old leader may have failed before it told all members that the change is committed.
+// tellCommitted extends a vote message with the index and term of the last committed configuration
+// change. The old leader may have failed before it told all members that the change is committed.
 // Until members know this, they count votes by the old configuration, and may be unable to elect a
-// leader. The argument known is the committed index that the receiver has named in its request, or
+// leader. The second argument is the committed index that the receiver has named in its request, or
 // 0. If that index already covers the change, nothing is added.
 func (r *raft) tellCommitted(m *raftpb.Message, known uint64) {
 	if r.confIndex <= known {

@@ -274,9 +274,9 @@ type call struct {
 	m      *raftpb.Message
 }
 
-// events are the kinds of calls that may happen at any time. The list kinds adds the calls that
-// save, apply, take a Ready and deliver a message. A kind that is listed several times is drawn
-// more often.
+// Both lists hold kinds of calls. The calls in the first list may happen at any time. The second
+// list adds the calls that save, apply, take a Ready and deliver a message. A kind that is listed
+// several times is drawn more often.
 var (
 	events = []string{
 		"tick", "tick", "tick", "tick", "tick", "tick", "ticks", "propose", "propose", "propose", "read", "read",
@@ -295,9 +295,9 @@ type walks struct {
 	t    require.TestingT
 	rng  *rand.Rand
 	seen map[string]*body
-	// met counts compared members that reached the same state on different paths. The field renamed
-	// counts those whose states are equal after a change of ids. roles counts the steps in each
-	// role.
+	// These fields are counters. met: comparisons of members that reached the same state on
+	// different paths. renamed: comparisons of members whose states are equal after a change of
+	// ids. roles: steps in each role.
 	met, renamed int
 	roles        [4]int
 	// These maps are keyed by the receiver's id. They hold the messages that were sent in this

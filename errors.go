@@ -30,8 +30,9 @@ var (
 	// ErrProposalDropped: this call did not add the proposal to any log, and never will. A
 	// *ProposalDroppedError holds the reason.
 	ErrProposalDropped = errors.New("raft: proposal dropped")
-	// ErrConfChangeRefused: the configuration change has no effect: it was not proposed, or
-	// ApplyConfChange found it illegal in the log. A *ConfChangeError holds the reason.
+	// ErrConfChangeRefused: the configuration change has no effect. Either its proposal was
+	// refused, or the change is in the log but ApplyConfChange found it illegal. A *ConfChangeError
+	// holds the reason.
 	ErrConfChangeRefused = errors.New("raft: configuration change refused")
 	// ErrReadDropped: the read got no index. Try again. A *ReadDroppedError holds the reason.
 	ErrReadDropped = errors.New("raft: read dropped")

@@ -159,7 +159,8 @@ func (l *raftLog) resume(cfg *Config) error {
 // checkConfig returns an error if the stored configuration lacks a change that is already applied.
 // With such an old configuration, a member could elect itself while the others have another leader.
 // So conf must contain all changes in the log up to Config.Applied, if that is set. An
-// AppliedStorage needs no such check, because it reports index and configuration together.
+// AppliedStorage needs no such check, because it reports the applied index and the configuration
+// together.
 func (l *raftLog) checkConfig(conf confchange.Config, cfg *Config) error {
 	if l.applied > 0 && len(conf.Voters) == 0 {
 		return fmt.Errorf("%w: Storage: entries up to %d are applied, and InitialState returned no voters: "+
@@ -364,9 +365,9 @@ func (l *raftLog) commitTo(index uint64) (advanced bool) {
 // startPageBytes limits how much of the log a starting member reads at once.
 const startPageBytes = 1 << 20
 
-// commitKnownChanges raises the commit index to the second to last configuration change in the log.
+// commitKnownChanges raises the commit index to the second-to-last configuration change in the log.
 // That change is committed, because a leader proposes a change only after it applied the one
-// before. But a crash may have lost this commit index. Without it, this member could campaign in a
+// before. But a crash may have left a lower commit index. This member could then campaign in a
 // configuration that is two changes old, whose majorities need not intersect the current ones.
 func (l *raftLog) commitKnownChanges() error {
 	var last, known uint64
@@ -385,7 +386,7 @@ func (l *raftLog) commitKnownChanges() error {
 
 // lastNotAfter returns the last entry whose index and term are not greater than the given ones.
 // After a rejected append, follower and leader use it to find the last entry that both logs may
-// share. If the term of an entry is compacted, the search ends there.
+// share. The search ends at a compacted entry whose term is no longer known.
 func (l *raftLog) lastNotAfter(index, term uint64) (entryID, error) {
 	first := l.firstIndex() - 1
 	if index <= first {
@@ -439,7 +440,7 @@ func (l *raftLog) readSnapshot() (*raftpb.Snapshot, error) {
 }
 
 // snapshotDurable removes the received snapshot from memory, because the storage has it now. If a
-// later snapshot has been received since, it stays in memory.
+// later snapshot has been received since, that later one stays in memory.
 func (l *raftLog) snapshotDurable(index uint64) {
 	if l.snapshot.GetMetadata().GetIndex() == index {
 		l.snapshot, l.snapshotHanded = nil, false

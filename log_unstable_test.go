@@ -56,8 +56,8 @@ func TestLogTailDurableOnlyGrows(t *testing.T) {
 	require.Equal(t, uint64(5), u.durable)
 }
 
-// A snapshot may contain other entries in place of uncommitted ones. So uncommitted entries no
-// longer count as durable.
+// A received snapshot may conflict with the uncommitted entries of the log. So after a restore,
+// those entries no longer count as durable.
 func TestLogTailRestore(t *testing.T) {
 	for durable, want := range map[uint64]uint64{5: 5, 8: 6} {
 		u := tailOf(1, 1, 2, 2, 2)
@@ -130,8 +130,8 @@ func TestLogTailFreesLargeDurableEntries(t *testing.T) {
 	ents, refs := watched(1, n, maxTailBytes/n+1)
 	l.append(ents...)
 	l.writingIndex = n
-	// Store copies of the entries, so that the entries in memory can be freed. The data of the
-	// copies show that an entry comes from the storage.
+	// Store copies of the entries, so that the entries in memory can be freed. The copies have
+	// other data, so the test can tell whether an entry comes from the storage.
 	for _, e := range ents {
 		require.NoError(t, storage.Append([]*raftpb.Entry{{Index: e.Index, Term: e.Term, Data: []byte("stored")}}))
 	}

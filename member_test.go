@@ -43,7 +43,7 @@ type stored struct {
 	// the entries up to this index.
 	log       []uint64
 	compacted uint64
-	term      uint64 // raised to the term of the last entry if it is lower
+	term      uint64 // the last entry's term is used if that is higher
 	vote      uint64
 	commit    uint64
 	config    func(*raft.Config)

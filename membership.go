@@ -76,7 +76,7 @@ func (r *raft) applyConfChange(cc raftpb.ConfChangeI) error {
 	case r.state == StateLeader:
 		r.confChangedAsLeader()
 	case r.state != StateFollower && !r.conf.IsVoter(r.id):
-		// Without a vote, this member may not campaign again, so it would stay a candidate forever.
+		// This member is no longer a voter and may not campaign. It would stay a candidate forever.
 		r.becomeFollower(r.term, None)
 	}
 	return nil

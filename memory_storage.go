@@ -21,7 +21,8 @@ import (
 // may change them. The storage never overwrites an element of a slice that it has returned.
 type MemoryStorage struct {
 	mu sync.Mutex
-	// hard is a copy, so that the caller's HardState can be freed. It is zero until one is saved.
+	// hard is a copy, so that the caller's HardState can be freed. It is zero until the first
+	// HardState is saved.
 	hard     hardState
 	snapshot *raftpb.Snapshot // nil before the first snapshot
 	// start is the entry before entries[0]: the last one that was removed by compaction or by a
@@ -56,8 +57,8 @@ func (s *MemoryStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, er
 	return s.hardState(), s.snapshot.GetMetadata().GetConfState(), nil
 }
 
-// Save stores a Ready in one step: it applies snap and sets hs unless they are nil, and appends
-// entries. After an error, nothing has changed. See ApplySnapshot and Append for the errors.
+// Save stores a Ready in one step: it applies snap, appends entries and sets hs. Both snap and hs
+// may be nil. After an error, nothing has changed. See ApplySnapshot and Append for the errors.
 func (s *MemoryStorage) Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -201,11 +202,11 @@ func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 	s.entries = nil
 }
 
-// CreateSnapshot makes a snapshot of the state after entry i. From then on, Snapshot returns
-// it. data is the encoded state, and must not be changed afterwards. cs is the configuration
-// after entry i, which the last call of ApplyConfChange returned. If cs is nil, the
-// configuration of the last snapshot is used. If there is none either, CreateSnapshot returns
-// an error: a member that starts from a snapshot without a configuration would never campaign.
+// CreateSnapshot makes a snapshot of the state after entry i. From then on, Snapshot returns it.
+// data is the encoded state, and must not be changed afterwards. cs is the configuration after
+// entry i, which the last call of ApplyConfChange returned. If cs is nil, the configuration of the
+// last snapshot is used. If that is missing too, CreateSnapshot returns an error: a member that
+// starts from a snapshot without a configuration would never campaign.
 //
 // The error is ErrSnapOutOfDate if there is a snapshot at i or later, ErrCompacted if i lies before
 // FirstIndex()-1, and ErrUnavailable if after LastIndex. To shorten the log, call Compact.
@@ -299,8 +300,8 @@ func (s *MemoryStorage) append(entries []*raftpb.Entry) {
 	}
 	keep := entries[0].GetIndex() - s.start.index - 1
 	if keep < uint64(len(s.entries)) {
-		// The caller may still read the replaced entries in this array. Without spare capacity,
-		// the next append copies the other entries to a new array.
+		// The caller may still read the replaced entries, so they must not be overwritten. Clip
+		// makes the append below copy the remaining entries to a new array.
 		s.entries = slices.Clip(s.entries[:keep])
 	}
 	s.entries = append(s.entries, entries...)

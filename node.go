@@ -419,8 +419,8 @@ func (r *raft) logMisuse(err error) {
 
 // ReadIndex returns an index for a linearizable read (thesis §6.4): read the state machine when it
 // has applied this index. ReadIndex waits, and tries again after elections. If ctx ends first, the
-// error matches that of ctx, and says what was missing. The error matches ErrReadDropped only if
-// Config.MaxPendingReads calls are already waiting.
+// error matches that of ctx, and says what the read was waiting for. The error matches
+// ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	w := &readWaiter{done: make(chan struct{})}
 	if err := n.post(ctx, task{kind: taskRead, read: w}); err != nil {

@@ -88,9 +88,8 @@ type heldMessage struct {
 type write struct {
 	mark    uint64
 	version uint64
-	// last is the index of the last log entry in this write. If the log is truncated, last
-	// decreases, so that the acknowledgement does not count for entries that replace the written
-	// ones.
+	// last is the index of the last log entry in this write. truncateWrites lowers it, so that the
+	// acknowledgement of this write does not cover entries appended later.
 	last uint64
 	// snapshot is the index of the snapshot in this write, or 0.
 	snapshot uint64
@@ -170,8 +169,8 @@ func (o *outbox) unsent(m *raftpb.Message) bool {
 		slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return h.Message == m })
 }
 
-// durable reports whether everything that m promises is durable. The log is durable up to the index
-// in the second argument.
+// durable reports whether everything that m promises is durable. The second argument is the index
+// of the last durable entry.
 func (o *outbox) durable(m heldMessage, durable uint64) bool {
 	switch m.Type {
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
@@ -252,7 +251,7 @@ func acksToSameLeader(a, b *raftpb.Message) bool {
 
 func isAck(m *raftpb.Message) bool { return m.Type == raftpb.MsgAppResp && !m.Reject }
 
-// release moves held messages to ready if everything that they promise is durable.
+// release moves each held message to o.ready if everything that the message promises is durable.
 func (o *outbox) release(durable uint64) {
 	if o.waiting == nil || len(o.held) == 0 {
 		return

@@ -379,8 +379,8 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 }
 
 // Each leader numbers epochs from 1. So a member that lost its disk may get its old epoch again
-// from another leader. Its read keys must still differ from those before the loss. That is why they
-// contain the term.
+// from another leader. The member's read keys must still differ from those before the loss. That is
+// why the keys contain the term.
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
 		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}

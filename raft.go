@@ -205,7 +205,8 @@ func (r *raft) hardStateChanged() bool {
 
 func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, RaftState: r.state} }
 
-// logger creates a logger on each call, so that thousands of idle members need no memory for it.
+// logger creates a new logger on each call. Keeping one would cost memory in each of thousands of
+// idle members.
 func (r *raft) logger() *slog.Logger {
 	if r.baseLogger == silent {
 		return silent

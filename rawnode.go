@@ -190,10 +190,10 @@ func (rn *RawNode) AckAppend(mark uint64) error { return rn.raft.ackAppend(mark)
 // RawNode has other work.
 func (rn *RawNode) NeedsAckAppend() bool { return rn.raft.needsAckAppend() }
 
-// TakeAcks returns acknowledgements to the leader that only wait for writes already handed out.
-// Send them when the last of these writes is durable, and never before. No later Ready contains
-// them. So a program with many groups can send acknowledgements without calling AckAppend and Ready
-// for each group first.
+// TakeAcks returns the held-back acknowledgements whose writes were all handed out. Send them to
+// the leader when the last of these writes is durable, and never before. No later Ready contains
+// these messages. So a program with many groups can send acknowledgements without calling AckAppend
+// and Ready for each group first.
 func (rn *RawNode) TakeAcks() []*raftpb.Message { return rn.raft.takeAcks() }
 
 // AckApply acknowledges that the state machine has applied all entries up to index. The same index
@@ -233,8 +233,8 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
 }
 
-// ReleaseMemory frees the memory that is kept for the next messages. Ticks do the same now and
-// then. So call it only if you stop the ticks of an idle group.
+// ReleaseMemory frees the memory that is kept for the next messages. Tick also does this from time
+// to time. So call ReleaseMemory only if you stop the ticks of an idle group.
 func (rn *RawNode) ReleaseMemory() { rn.raft.freeSpareMemory() }
 
 // Status returns a copy of this member's state.
@@ -258,5 +258,5 @@ func (rn *RawNode) Term(index uint64) (term uint64, err error) {
 }
 
 // CheckInvariants checks the whole state of this member, and names the first broken rule. Tests and
-// simulators can call it after every step. A larger state takes longer.
+// simulators can call it after every step. The cost grows with the size of the state.
 func (rn *RawNode) CheckInvariants() error { return rn.raft.checkInvariants() }

@@ -139,9 +139,9 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	return nil
 }
 
-// ownRead reports whether m is a read request that this member itself has sent. That happens if it
-// became leader since, and the former leader runs etcd's raft, which forwards requests unchanged.
-// The read failed when the old term ended, so the request is ignored.
+// ownRead reports whether m is a read request that this member itself has sent. The request comes
+// back if this member has since become leader, and the former leader runs etcd's raft, which
+// forwards requests unchanged. The read failed when the old term ended, so the request is ignored.
 func (r *raft) ownRead(m *raftpb.Message) bool {
 	return m.Type == raftpb.MsgReadIndex && m.From == r.id
 }
@@ -328,8 +328,8 @@ func (r *raft) requestUnsent(a *askedReads) bool {
 
 const readKeyBytes = 40
 
-// readKey returns a unique key for a read request. The sequence number separates requests, and the
-// incarnation separates restarts. Term and epoch separate members that had the same id.
+// readKey returns a unique key for a read request. The sequence number differs between requests,
+// and the incarnation between restarts. Members that had the same id differ in term or epoch.
 func readKey(id, incarnation, sequence, term, epoch uint64) []byte {
 	key := make([]byte, 0, readKeyBytes)
 	for _, n := range [...]uint64{id, incarnation, sequence, term, epoch} {

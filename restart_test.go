@@ -426,8 +426,8 @@ func TestRestartWhileCatchingUp(t *testing.T) {
 }
 
 // A member must not campaign before its log reaches CatchUp, a commit index of the leader. A crash
-// may lose CatchUp after a snapshot was stored. Then the leader sends the snapshot again, together
-// with its commit index.
+// may lose CatchUp after a snapshot was stored. Then the leader sends the snapshot again, and the
+// commit index in that message must restore CatchUp.
 func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
 	l := startJoiner(t)
@@ -438,8 +438,8 @@ func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, l.Status().RaftState)
 }
 
-// A rejected append sets CatchUp. A crash may lose it, because it need not be synced at once. So it
-// must be stored again with the first entries, which are synced.
+// A follower sets CatchUp when it rejects an append. That write need not be synced, so a crash may
+// lose it. CatchUp must therefore be stored again with the first entries, which are synced.
 func TestRestartCatchUpIsStoredWithEntries(t *testing.T) {
 	l := startJoiner(t)
 	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 3, Term: 6, Index: 10, LogTerm: 6, Commit: 20})

@@ -131,8 +131,8 @@ func walk(path string, a, b reflect.Value, visit func(path string, a, b reflect.
 	}
 }
 
-// fieldsOf returns the paths of all fields in the state of r. It leaves out structs, and pointers
-// to structs that walk enters, but not the fields of these structs.
+// fieldsOf returns the paths of all fields in the state of r. A struct has no path of its own in
+// the result: only its fields do. The same holds for a pointer that walk follows.
 func fieldsOf(r *raft) map[string]bool {
 	fields := map[string]bool{}
 	v := reflect.ValueOf(*r)

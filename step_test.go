@@ -13,7 +13,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// decision is a cell of the table decisions: a member's role, and a message's type and term.
+// decision is one cell of the decisions table: a member's role, and a message's type and term.
 type decision struct {
 	role string
 	// message is the type of the message, with "!" if it refuses something.
@@ -94,8 +94,8 @@ func (d decision) newMessage(s raft.Status) *raftpb.Message {
 		m.Entries = []*raftpb.Entry{{Data: []byte("x")}}
 	case raftpb.MsgApp:
 		// The append follows the member's last entry. That entry has term 1, except on a leader,
-		// where it has the leader's term. A sender of a lower term cannot know such an entry, so it
-		// always names term 1.
+		// where it has the leader's term. A sender of a lower term cannot know an entry of the
+		// leader's term, so its append always names term 1.
 		m.Index, m.LogTerm = s.LastIndex, 1
 		if s.RaftState == raft.StateLeader && m.Term >= s.Term {
 			m.LogTerm = s.Term

@@ -111,8 +111,8 @@ func (r *raft) endTransfer(reason string) {
 	r.logger().Info("transfer ended", "term", r.term, "err", err)
 	r.transfer.results.add(TransferResult{Target: r.transfer.target, Err: err})
 	r.transfer.target = None
-	// settleRemoval appends no entry while a transfer runs. This flag makes the next flush call it
-	// again.
+	// settleRemoval appends no entry while a transfer runs. With this flag set, the next flush
+	// calls settleRemoval again.
 	r.leader.replicate = true
 }
 

@@ -18,7 +18,7 @@ func malformed(m *raftpb.Message, reason string) error {
 // secondLeader rejects a message of another leader in the same term. Two leaders in one term break
 // Election Safety (§5.2), and no member can repair that.
 func (r *raft) secondLeader(m *raftpb.Message) error {
-	if m.Type == raftpb.MsgHeartbeat { // log only heartbeats: that is often enough
+	if m.Type == raftpb.MsgHeartbeat { // heartbeats recur, so logging only them is enough
 		r.logger().Error("two leaders in one term: the cluster was begun with different peers, or a member lost its vote",
 			"term", r.term, "leader", r.lead, "other", m.From)
 	}

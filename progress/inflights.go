@@ -3,7 +3,7 @@ package progress
 import "slices"
 
 // Inflights is the window of appends that were sent to one follower and not answered yet, oldest
-// first. Limits bound their number and bytes. The memory grows as needed. Only Rest frees it.
+// first. Their number and bytes are bounded by Limits. Memory grows until Rest frees it.
 type Inflights struct {
 	// w is nil until an append is added. Rest sets it to nil again if the window is empty.
 	w *window
@@ -21,7 +21,8 @@ type inflight struct {
 	bytes uint64
 }
 
-// Limits bound the window of one follower: the number of appends, and the bytes of their entries.
+// Limits holds the maximum size of one follower's window: the number of appends, and the bytes of
+// their entries.
 type Limits struct {
 	Msgs  int
 	Bytes uint64

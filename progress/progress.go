@@ -128,8 +128,8 @@ func (p *Progress) Acked(index uint64) (advanced bool) {
 
 // Rejected handles a rejected append. The arguments are the index at which the logs do not match,
 // the last index at which they may match (the hint), and the index of the first entry that is not
-// compacted. Next moves back to the index after the hint. From the second rejection of a search on,
-// it may move back further: see leap.
+// compacted. Next moves back to the index after the hint. If the search has had a rejection before,
+// Next may move back further: see leap.
 //
 // If the answer is outdated, Rejected changes nothing and returns false.
 func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
