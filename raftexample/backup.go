@@ -169,8 +169,8 @@ func restoreCommand(set *flag.FlagSet) task {
 			return usagef("%w", err)
 		}
 		if err != nil {
-			// A restore that fails halfway leaves files, and the next attempt would refuse the
-			// directory. If the given file is no backup, the restore leaves no files.
+			// A restore that fails halfway leaves files, and the next attempt would refuse the directory.
+			// Other failures leave no files, for example if the input is not a backup.
 			if left, _ := os.ReadDir(dir); len(left) > 0 {
 				err = fmt.Errorf("%w; remove %s before the next attempt", err, dir)
 			}

@@ -14,8 +14,8 @@ import (
 	"github.com/raft/raft/raftexample/member"
 )
 
-// greets reports whether to print instructions for the user. If the output is a terminal, and the
-// log is not in JSON, then a person probably tries the program.
+// greets reports whether to print instructions for the user. A person is probably trying out the
+// program if the output is a terminal and the log is not in JSON.
 func (o *options) greets(stdout io.Writer) bool {
 	return o.format != formatJSON && isTerminal(stdout)
 }

@@ -73,8 +73,9 @@ func TestDeployGuideCerts(t *testing.T) {
 	require.Contains(t, table, "https://127.0.0.1:32380")
 }
 
-// The test runs the guide's unchanged commands for three machines. It replaces two programs: go
-// copies this program instead of building it, and ssh runs its command in a directory per machine.
+// The test runs the guide's commands for three machines, unchanged, but with two fake programs. The
+// fake "go" copies this program instead of building it. The fake "ssh" runs its command locally, in
+// a separate directory for each machine.
 func TestDeployGuideFilesOfEachMachine(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the guide is for Linux")

@@ -68,8 +68,8 @@ func (f *clusterFlag) Set(list string) error {
 		if !ok || err != nil || n == 0 {
 			return fmt.Errorf("%q is not of the form 1=http://host:12379", part)
 		}
-		// Accept an unspecified address such as 0.0.0.0 here. A later check refuses it for new
-		// members. Members with data may have such an address from an earlier version.
+		// Accept an unspecified address such as 0.0.0.0 here, because an earlier version may have
+		// started the member with it. A later check refuses the address if the member has no data.
 		if err := raftnode.CheckPeerURL(url); err != nil && !errors.Is(err, raftnode.ErrUnspecified) {
 			return err
 		}

@@ -74,7 +74,8 @@ func TestCrashExitStatus(t *testing.T) {
 }
 
 func TestSIGHUPReloadsService(t *testing.T) {
-	// Under nohup, the test ignores SIGHUP, and the member would inherit that. Notify prevents it.
+	// Under nohup, the test process ignores SIGHUP, and the member would inherit this setting. After
+	// signal.Notify, the signal is no longer ignored.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	defer signal.Stop(signals)

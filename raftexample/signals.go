@@ -37,9 +37,9 @@ func untilInterrupted() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// hangUps receives SIGHUP signals. In a process with a terminal, SIGHUP means that the terminal was
-// closed, so the members shut down. In a service, the members read their certificates and tokens
-// again.
+// hangUps receives SIGHUP signals. If the process has a terminal, SIGHUP means that the terminal
+// was closed, so the members shut down. Otherwise the process is a service, and the members read
+// their certificates again: see Member.Reload.
 type hangUps struct {
 	signals  chan os.Signal
 	terminal bool

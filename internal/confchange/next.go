@@ -38,10 +38,10 @@ func (c Config) Next(cc *raftpb.ConfChangeV2) (Config, error) {
 	return next, nil
 }
 
-// follows reports whether c can be the configuration right after the change cc. c must be joint if
-// cc begins a joint configuration, and otherwise must not be. If cc changes one member in one step,
-// follows also applies cc to c again. That must either change nothing or be illegal, because an
-// illegal change has no effect.
+// follows reports whether c can be the configuration right after the change cc. c must be joint
+// exactly if cc begins a joint configuration. If cc changes one member in one step, this method
+// also applies cc to c again. The repeated change must leave c as it is, or be illegal and so have
+// no effect.
 func (c Config) follows(cc *raftpb.ConfChangeV2) bool {
 	simple := cc.GetTransition() == raftpb.ConfChangeTransitionAuto && len(cc.GetChanges()) == 1
 	switch {
@@ -64,7 +64,7 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	if !c.follows(changes[last]) {
 		return last
 	}
-	// Apply all legal changes to c again. If its members stay the same, c lacks no change.
+	// Apply all legal changes to c again. If the members stay the same, c already has every change.
 	again := c
 	for _, cc := range changes {
 		if next, err := again.next(cc); err == nil {
@@ -74,8 +74,8 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	if slices.Equal(again.Voters, c.Voters) && slices.Equal(again.learners(), c.learners()) {
 		return -1
 	}
-	// The members have changed, but that can also happen if c lacks no change. So check whether
-	// each member has the role in c that its last change gave it.
+	// The members now differ, but that can happen even if c has every change. So check each member:
+	// its role in c must be the one that its last change gave it.
 	judged := map[uint64]bool{}
 	for i := last; i >= 0; i-- {
 		for _, part := range slices.Backward(changes[i].GetChanges()) {
@@ -92,7 +92,7 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	return -1
 }
 
-// has reports whether the member that part names has the role in c that part gives it.
+// has reports whether the member named in part has the role in c that part asks for.
 func (c Config) has(part *raftpb.ConfChangeSingle) bool {
 	id := part.GetNodeId()
 	votes, learns := slices.Contains(c.Voters, id), slices.Contains(c.learners(), id)

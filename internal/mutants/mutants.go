@@ -11,9 +11,9 @@ import (
 
 // Mutant is a copy of the library that is broken on purpose.
 type Mutant struct {
-	// Number is the number of the mutant in the table that raftsim mutants prints. Mutants with a
-	// similar fault share a number, and differ in a letter: 3a and 3b. Mutants with H and a number
-	// are held out: they are not used to improve the checks, so they show how good the checks are.
+	// Number identifies the mutant in the table that "raftsim mutants" prints. Mutants with a similar
+	// fault differ only in a letter: 3a and 3b. A Number that begins with H marks a held-out mutant.
+	// Those are not used to improve the checks, so they show how good the checks are.
 	Number string
 
 	// Name is short and unique, and can be used on a command line.

@@ -11,11 +11,12 @@ import "math"
 func Majority(n int) int { return n/2 + 1 }
 
 // Committed returns the highest index that a majority of one half has stored. acked holds the last
-// stored index of each voter, in any order; Committed sorts it. The lower result of both halves is
-// the committed index. For an empty half, Committed returns math.MaxUint64, so that the other half
-// decides.
+// stored index of each voter, in any order; Committed sorts it. The commit index is the lower of
+// the results for the two halves. For an empty half, Committed returns math.MaxUint64, so that the
+// other half decides.
 //
-// Callers usually pass a slice of a [9]uint64 on their stack, for which insertion sort is fastest.
+// Callers usually pass a slice of a [9]uint64 on their stack. For so few elements, insertion sort
+// is fastest.
 func Committed(acked []uint64) uint64 {
 	n := len(acked)
 	if n == 0 {

@@ -99,8 +99,8 @@ type Source struct {
 	pending *credentials // parsed from changed files, but expired or not valid yet
 }
 
-// Open reads the files. Certificate and key are required. It refuses damaged files, but accepts a
-// certificate that has expired.
+// Open reads the files, which must include a certificate and a key. Open refuses damaged files, but
+// accepts a certificate that has expired.
 func Open(files Files, log *slog.Logger) (*Source, error) { return open(files, log, nil) }
 
 // OpenMember is like Open, for a member of the cluster. The Source never uses the certificate of

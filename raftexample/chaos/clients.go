@@ -347,8 +347,8 @@ func (v *watch) see(in access, o outcome, took time.Duration, said string) {
 	case !write && o != served:
 		v.failedReads, v.said = v.failedReads+1, said
 	case in.once && o == unanswered:
-		// A lost answer is no failure: a server that shuts down also closes connections that it has
-		// not accepted yet.
+		// Do not count a missing answer as a failure: even a clean shutdown closes connections that
+		// the member has not accepted yet, and this write must not be sent again.
 		v.unanswered++
 	case write && o != served:
 		v.failedWrites, v.said = v.failedWrites+1, said

@@ -88,8 +88,8 @@ type cluster struct {
 	tick time.Duration
 	net  fabric
 	http *http.Client
-	// fresh opens a new connection for each request. It sends the writes that must not be repeated.
-	// A member may close a reused connection at any time, which would leave their outcome unknown.
+	// fresh sends the writes that must not be repeated, each on a new connection. A member may close
+	// a reused connection at any time, and the outcome of the write would then be unknown.
 	fresh *http.Client
 
 	mu    sync.Mutex

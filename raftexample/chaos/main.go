@@ -162,8 +162,8 @@ func choose(words string) []attack {
 	return chosen
 }
 
-// prepare creates the directory and the small file system. The function clean removes them. But it
-// keeps a directory that the user chose, and all data after a broken promise.
+// prepare creates the directory and the small file system. The returned function removes them. But
+// that function keeps the directory if the user chose it, or if a promise was broken.
 func (r *run) prepare() (clean func() error, err error) {
 	clean = func() error { return nil }
 	dir := r.o.dir

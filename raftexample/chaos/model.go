@@ -173,9 +173,9 @@ type list struct {
 	revisions map[string]uint64
 }
 
-// tornLists describes the list answers that are not consistent snapshots. Such a list shows a write
-// after its log index, or misses a write before it. The histories of single keys would not reveal
-// that.
+// tornLists describes the list answers that are not consistent snapshots. Each answer has a log
+// index. A torn answer shows a write from after that index, or misses a write from before it. The
+// histories of single keys would not reveal this fault.
 func (w *clients) tornLists() []string {
 	known, deleted := w.knownRevisions()
 	var torn []string

@@ -36,9 +36,8 @@ type Config struct {
 	// InsecureToken allows sending the token to other machines without TLS. Anyone on the network
 	// path can then read it.
 	InsecureToken bool
-	// AttemptTimeout is how long a request waits for one member before it goes to the next. It
-	// should exceed 5 s, because after 5 s a member gives up and answers with the reason. Default 6
-	// s.
+	// AttemptTimeout is how long the client waits for one member before it tries the next. Default
+	// 6 s. Keep it above 5 s, because a member gives up after 5 s and answers with the reason.
 	AttemptTimeout time.Duration
 	// Gather is the largest number of waiting reads or writes that are sent as one request, at most
 	// api.MaxBatchOps. Default 128. If Gather is 1, every read or write is a separate request.
@@ -160,15 +159,16 @@ type answer struct {
 	body []byte
 }
 
-// firstPause is the pause after each endpoint was asked once. Later pauses double, up to maxPause.
+// firstPause is the pause after the first round of all endpoints. The pause doubles after each
+// further round, up to maxPause.
 const (
 	firstPause = 20 * time.Millisecond
 	maxPause   = time.Second
 )
 
 // do sends a request to one endpoint after the other, until a member answers with success or a
-// final refusal, which is returned as the error. It gives up if ctx ends, if the request must not
-// be repeated, or if no endpoint can ever answer. It then returns an attemptsError.
+// final refusal. The refusal is returned as the error. The error is an attemptsError if ctx
+// ends, if the request must not be repeated, or if no endpoint can ever answer.
 func (c *Client) do(ctx context.Context, rq request) (answer, error) {
 	pause := firstPause
 	tried := attemptsError{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
@@ -229,8 +229,8 @@ func (c *Client) alone(ctx context.Context, endpoint string, rq request) (answer
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return answer{}, err
 	}
-	// A member answers a DELETE, and a POST other than a batch, without a body. So a body means
-	// that another kind of server has answered. For other requests, the caller checks the body.
+	// A member's answer has no body if the request is a DELETE, or a POST other than a batch. A body
+	// then comes from another kind of server. For other requests, the caller checks the body.
 	bodiless := rq.method == http.MethodDelete || rq.method == http.MethodPost && rq.path != batchPath
 	if bodiless && len(body) > 0 {
 		return answer{}, notAMember(resp.Status, body)
@@ -342,8 +342,8 @@ func (a attemptsError) Unwrap() []error {
 	return slices.DeleteFunc(slices.Clone(a.last), func(err error) bool { return err == nil })
 }
 
-// reason returns the text of err without the parts that net/http adds: the method and URL, and, for
-// a TLS alert, the step at which net/http noticed it. That step varies between attempts.
+// reason returns the text of err without the method and URL that net/http adds. For a TLS alert, it
+// also omits the step at which net/http noticed the alert: that step varies between attempts.
 func reason(err error) string {
 	if alert, ok := alertIn(err); ok {
 		return alert.Error()

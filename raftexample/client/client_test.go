@@ -46,7 +46,7 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer(w)
 }
 
-// seen returns the requests so far. If a client gives up, its request may be recorded later.
+// seen returns the requests so far. A request that the client has given up may still be missing.
 func (s *script) seen() ([]*http.Request, []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -275,7 +275,7 @@ func TestErrorNamesEachMember(t *testing.T) {
 	none := nobody(t)
 	_, one := serve(t, says(503, `{"error":"no leader is known","code":"unavailable"}`))
 	_, two := serve(t, says(502, "<html>\n<b>bad\x00 gateway</b>\n"))
-	// The last member answers once, and then not in time. The error must show the answer.
+	// The last member answers the first attempt, but not the second. The error must show that answer.
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	silent := make(chan struct{})

@@ -71,8 +71,8 @@ type lane struct {
 
 	mu       sync.Mutex
 	underWay int
-	// waiting holds the operations for the next batch, at most one full batch. It is empty if fewer
-	// than maxUnderWay requests are in progress.
+	// waiting holds the operations for the next batch, at most one full batch. No operation waits if
+	// fewer than maxUnderWay requests are in progress.
 	waiting []*waiter
 	size    int // the bytes that the waiting operations add to the body of a batch
 }
@@ -85,7 +85,7 @@ type waiter struct {
 	settled chan struct{}
 	alone   bool   // true if the waiting goroutine must send the operation as a separate request
 	counted bool   // true if lane.underWay already includes that separate request
-	answer  answer // with err, the outcome of the operation, unless alone is true
+	answer  answer // answer and err are the outcome of the operation, unless alone is true
 	err     error
 
 	// batch is the request that has the operation, or nil before it is sent. The lane's mu guards
@@ -138,7 +138,7 @@ func (l *lane) attempt(ctx context.Context, op *api.BatchOp) (answer, error) {
 	return w.answer, w.err
 }
 
-// alone sends an operation as a separate request. The caller has already counted it as in progress.
+// alone sends op as a separate request, which the caller has already counted in l.underWay.
 func (l *lane) alone(ctx context.Context, op *api.BatchOp) (answer, error) {
 	a, err := l.c.alone(ctx, l.endpoint, single(op))
 	if ctx.Err() != nil {
@@ -149,8 +149,8 @@ func (l *lane) alone(ctx context.Context, op *api.BatchOp) (answer, error) {
 	return a, err
 }
 
-// If the limit allows another request, enter counts one as in progress and returns true. Otherwise,
-// it adds w to the waiting operations, unless w is nil.
+// enter counts a new request as in progress and returns true, if maxUnderWay allows another one.
+// Otherwise, enter returns false, and adds w to the waiting operations unless w is nil.
 func (l *lane) enter(w *waiter) (counted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

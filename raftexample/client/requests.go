@@ -232,9 +232,9 @@ func (c *Client) once(ctx context.Context, endpoint, path string) (answer, error
 	return a, err
 }
 
-// Backup writes the state of the cluster to w. It contains all writes that were acknowledged
-// before the call. If a member refuses, Backup tries the next one. If a member fails in the middle
-// of the backup, Backup returns the error, and w has only a part.
+// Backup writes the state of the cluster to w. This state contains all writes that were
+// acknowledged before the call. If a member refuses, Backup tries the next one. If a member fails
+// in the middle of the backup, Backup returns the error, and w has only a part.
 func (c *Client) Backup(ctx context.Context, w io.Writer) error {
 	tried := attemptsError{endpoints: c.cfg.Endpoints, last: make([]error, len(c.cfg.Endpoints))}
 	for i, endpoint := range c.cfg.Endpoints {

@@ -47,7 +47,7 @@ var errOtherCluster = errors.New("the cluster has another name")
 
 // welcome is the answer to a member that introduces itself.
 type welcome struct {
-	// Lives has the life of each known member, which is the random number of its data directory.
+	// Lives has the life of each known member. A life is the random number of a data directory.
 	Lives map[uint64]string `json:"lives"`
 	// Founders are the first members of the cluster, if they are known.
 	Founders []uint64 `json:"founders"`

@@ -7,8 +7,8 @@ import (
 	"strconv"
 )
 
-// Dir returns the data directory of a member. The given path may be that directory itself, or its
-// parent, in which the directory of member 1 is named 1.
+// Dir returns the data directory of a member. The argument data may be that directory itself, or
+// its parent. In the parent, each member's directory is named after its id, for example data/1.
 func Dir(data string, id uint64) string {
 	name := strconv.FormatUint(id, 10)
 	below := filepath.Join(data, name)

@@ -89,7 +89,7 @@ func listenAt(addr string) (listener net.Listener, url string) {
 	return listener, "http://" + listener.Addr().String()
 }
 
-// The first member of a cluster must introduce itself to the others when they have joined.
+// When other members have joined, the first member of a cluster must introduce itself to them.
 func TestIdentityOfFirstMemberIsKnown(t *testing.T) {
 	one, oneURL := listenAt("127.0.0.1:0")
 	two, twoURL := listenAt("127.0.0.1:0")

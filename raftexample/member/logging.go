@@ -5,7 +5,8 @@ import (
 	"log/slog"
 )
 
-// routine is a log handler that lowers Info to Debug. The transport logs every connection at Info.
+// routine is a log handler that lowers Info to Debug. It is for the transport, whose Info line for
+// every connection would clutter the member's log.
 type routine struct{ slog.Handler }
 
 func demoted(level slog.Level) slog.Level {

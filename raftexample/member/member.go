@@ -181,7 +181,7 @@ func (m *Member) open(ctx context.Context) (err error) {
 		ClusterID: m.clusterID,
 		Raft:      admitted,
 		Snapshots: admitted,
-		// Members send snapshots as streams, never as data in a message.
+		// Allow almost no snapshot data in a message: members send snapshots as streams.
 		MaxSnapshotData: 1,
 		AdvertiseURL:    m.cfg.self().URL,
 		AdmitPeer:       func(id uint64, _ string) bool { return m.security.strangers.admit(id, m.node.Members()) },
@@ -270,14 +270,14 @@ func (m *Member) ClientAddr() string { return m.clientListener.Addr().String() }
 // ID returns the member's id.
 func (m *Member) ID() uint64 { return m.cfg.ID }
 
-// WaitLeader waits until this member knows a leader, and returns its id.
+// WaitLeader waits until this member knows a leader, and returns the leader's id.
 func (m *Member) WaitLeader(ctx context.Context) (uint64, error) { return m.node.WaitLeader(ctx) }
 
 // Status returns this member's own state.
 func (m *Member) Status() raftnode.Status { return m.node.Status() }
 
 // Reload reads the certificates again, and logs if they have changed, are not valid or expire soon.
-// Its only purpose is that log: new certificates and tokens take effect without Reload.
+// Reload exists only for these log lines: new certificates and tokens take effect without it.
 func (m *Member) Reload() { m.security.warnOfExpiry() }
 
 // Done returns a channel that is closed when the member has stopped, for any reason.

@@ -13,8 +13,8 @@ import (
 // was removed. The election timeout is 10 to 20 ticks.
 const removalTicks = 50
 
-// watchForRemoval finds out whether this member was removed while it was down or cut off. It must
-// ask the other members, because they send no messages to a removed member.
+// watchForRemoval finds out whether this member was removed while it was down or cut off. The other
+// members send no messages to a removed member, so this member must ask them.
 func (m *Member) watchForRemoval(ctx context.Context) {
 	wait := removalTicks * m.cfg.TickInterval
 	timer := time.NewTimer(wait)

@@ -29,8 +29,8 @@ const (
 	roomFactor = 4
 )
 
-// room checks whether the disk is nearly full. If so, this member refuses writes that add data. It
-// can then still vote, and serve reads and deletes. With a full disk, it would have to stop.
+// room checks whether the disk is nearly full. If so, this member refuses writes that add data, but
+// still votes, and serves reads and deletes. A completely full disk would stop the member.
 type room struct {
 	// reserve is the number of bytes that must stay free; 0 means that there is no limit.
 	reserve uint64
@@ -106,8 +106,8 @@ func (r *room) measureLocked(n uint64) {
 	r.measuredAt, r.freeBytes, r.known, r.unmeasured = time.Now(), bytes, err == nil, r.writing
 	was := r.low
 	if was {
-		// Accept writes again only when 1.25 times the reserve is free. fits multiplies n by
-		// roomFactor.
+		// Accept writes again only when 1.25 times the reserve is free. Divide the extra quarter by
+		// roomFactor, because r.fits multiplies n by that factor.
 		n += r.reserve / (4 * roomFactor)
 	}
 	r.low = !r.fits(n)

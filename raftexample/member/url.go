@@ -57,10 +57,10 @@ func (m *Member) compareURL(members []raftnode.Member) {
 const movedTicks = 20
 
 // lookElsewhere helps to reach members whose URLs have changed. Members know each other's URLs from
-// the log. If a majority of them moves at the same time, they cannot elect a leader, and only a
-// leader can write the new URLs into the log. So if a member has another URL in Config.Cluster than
-// in the log, the transport tries both in turn until it is connected. This is safe, because the
-// handshake checks the member's id.
+// the log, and only a leader can write new URLs there. But if a majority moves at the same time, no
+// leader can be elected. So if a peer's URL in Config.Cluster differs from the one in the log, the
+// transport tries both in turn until it connects. This is safe, because the handshake checks the
+// peer's id.
 func (m *Member) lookElsewhere() {
 	members := m.node.Members()
 	for _, p := range m.transport.Stats().Peers {
