@@ -100,10 +100,9 @@ func decodeOp(d *json.Decoder, body []byte) (op BatchOp, err error) {
 	return op, checkOp(&op)
 }
 
-// checkForm refuses input that the JSON decoder accepts although its meaning is unclear: field
-// names in another case, duplicate fields, a list of numbers as the value, and null. A null may be
-// a condition that the client forgot to set, and must not mean "no condition". The input must be
-// valid JSON.
+// checkForm refuses unclear input that the JSON decoder would accept: field names with capital
+// letters, duplicate fields, a list of numbers as the value, and null. A null may be a condition
+// that the client forgot to set, and must not mean "no condition". The input must be valid JSON.
 func checkForm(op []byte) error {
 	seen := 0
 	for {
@@ -190,9 +189,9 @@ func checkOp(op *BatchOp) error {
 	return nil
 }
 
-// keyOfOp returns the key of an operation. The encoded key must be ASCII, as in a URL. Otherwise,
-// the JSON decoder could replace invalid UTF-8 by another character, and the operation would use
-// the wrong key.
+// keyOfOp returns the key of an operation. The encoded key must be ASCII, as in a URL. Other keys
+// are refused, because the JSON decoder replaces invalid UTF-8 by another character, and the
+// operation would then use the wrong key.
 func keyOfOp(op *BatchOp) (string, error) {
 	if !isASCII(op.Key) {
 		return "", errorf(http.StatusBadRequest, "malformed key: what is not ASCII must be percent-encoded")

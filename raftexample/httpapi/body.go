@@ -123,9 +123,9 @@ const (
 	maxWaitingLists = 64
 )
 
-// read calls take, a function that reads from the store. Unless stale is set, read first calls
-// Store.Barrier. If take fails, it must drop the data that it has read. No memory is reserved for
-// these data, and hundreds of requests may fail at the same time.
+// read calls the function take, which reads from the store. Unless stale is set, read first calls
+// Store.Barrier. Before take returns an error, it must drop the data that it has read: no memory is
+// reserved for these data, and hundreds of requests may fail at the same time.
 func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Context) error) error {
 	ctx, end, err := h.begin(ctx)
 	if err != nil {

@@ -19,9 +19,9 @@ type conns struct {
 
 	mu   sync.Mutex
 	open map[net.Conn]*connEntry
-	// The list waiting has the connections on which the server waits for the client, longest wait
-	// first. The server may wait for a TLS handshake, for a request or the rest of one, or for the
-	// client to read an answer.
+	// This list has the connections on which the server waits for the client, longest wait first.
+	// The server may wait for a TLS handshake, for a request or the rest of one, or for the client
+	// to read an answer.
 	waiting list.List
 }
 
@@ -109,8 +109,8 @@ func (c *conns) changed(conn net.Conn, state http.ConnState) {
 }
 
 // add adds conn. If there is no room, add returns the connection that has waited longest for its
-// client, or conn itself if the store works on all others. The caller must close the returned
-// connection. A close may take long, so it must not happen while add holds mu.
+// client. If all other connections are waiting for the store, add returns conn itself. The caller
+// must close the returned connection: a close may take long, so add must not do it under mu.
 func (c *conns) add(conn net.Conn) (left net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -97,7 +97,7 @@
 //	507  the disk is nearly full: the PUT had no effect; other requests are served
 //
 // A 503 with the code "unknown_outcome" means that a write may have taken effect, or may still do
-// so. A change of leaders does not cause it.
+// so. A change of leaders does not cause this error.
 //
 // A change of the membership is also refused with 409 if it may cost the cluster its majority: if
 // half or more of the resulting voters would not answer the leader, or if the change adds a voter

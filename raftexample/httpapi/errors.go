@@ -21,7 +21,7 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.msg }
 
-// maxErrorBytes limits the length of an error message, because it may contain text from the
+// maxErrorBytes limits the length of an error message. A message may repeat long input from the
 // client, and stays in memory until the client has read it.
 const maxErrorBytes = 512
 

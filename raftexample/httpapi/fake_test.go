@@ -29,7 +29,7 @@ type fakeStore struct {
 	changes []change
 	reads   []string
 	lists   []kvstore.ListRequest
-	// commands records all writes. Every write returns the same result, from the next field.
+	// The field commands records all writes. Every write returns fakeStore.result.
 	commands []kvstore.Command
 	result   kvstore.Result
 	backup   func() io.Reader
@@ -43,7 +43,7 @@ type fakeStore struct {
 	err     error
 	block   bool
 	entered chan struct{} // receives a value when a call begins to block
-	left    chan error    // when a blocked call ends, receives the cause of the call's context
+	left    chan error    // receives context.Cause of each blocked call that ends
 }
 
 // newFakeStore returns a store with the given pairs of a key and a value.

@@ -75,8 +75,8 @@ func (h *Handler) postLeader(ctx context.Context, w http.ResponseWriter, r *http
 	return h.change(ctx, w, func(ctx context.Context) error { return h.store.TransferLeader(ctx, id) })
 }
 
-// change calls the given function, which changes the members or the leader, with a time limit.
-// After a success, it answers with status 204.
+// change sets a time limit, and calls the given function, which changes the members or the leader.
+// If the function succeeds, change answers with status 204.
 func (h *Handler) change(ctx context.Context, w http.ResponseWriter, make func(context.Context) error) error {
 	ctx, end, err := h.begin(ctx)
 	if err != nil {

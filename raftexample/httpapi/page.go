@@ -57,8 +57,8 @@ type Disk struct {
 	Free uint64 `json:"free_bytes"`
 	// Full: the member refuses writes that add data.
 	Full bool `json:"full"`
-	// Fsync and SlowestFsync are the mean and the longest time of a sync of the log in the last
-	// minutes, in milliseconds; 0 if there was none.
+	// Fsync and SlowestFsync are the mean and the longest duration of the log's syncs in the last
+	// few minutes, in milliseconds. Both are 0 if there was no sync.
 	Fsync        float64 `json:"fsync_ms"`
 	SlowestFsync float64 `json:"slowest_fsync_ms"`
 }

@@ -175,7 +175,7 @@ func TestPageFocusAfterChange(t *testing.T) {
 }
 
 // threeVoters returns the state of a cluster with three voters, as member 1 reports it. Member 1
-// leads. The function change, unless it is nil, edits the members first.
+// leads. The given function, unless it is nil, edits the members first.
 func threeVoters(change func(members []httpapi.ClusterMember)) func(context.Context) httpapi.Cluster {
 	members := make([]httpapi.ClusterMember, 3)
 	for i := range members {

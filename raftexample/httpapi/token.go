@@ -63,7 +63,8 @@ func ReadTokens(path string) ([]string, error) {
 		case strings.ContainsFunc(token, func(r rune) bool { return !unicode.IsPrint(r) }):
 			return nil, fmt.Errorf("%s: line %d holds a character that cannot be seen: remove it", path, i+1)
 		case several && strings.ContainsAny(token, " #"):
-			// The file has no syntax for comments. Refuse such a line, or it would become a token.
+			// The file has no syntax for comments. Refuse a line that looks like a comment, so that
+			// it does not become a token.
 			return nil, fmt.Errorf("%s: line %d holds a blank or #, as remarks do: a file with several lines holds a token on each", path, i+1)
 		}
 		tokens = append(tokens, token)

@@ -20,7 +20,7 @@ import (
 
 const secret = "correct horse battery"
 
-// guarded returns a handler whose token file has this content, with the file's path and the log.
+// guarded returns a handler, the path of its token file, and its log. The file has this content.
 func guarded(t *testing.T, content string) (h http.Handler, file string, log *bytes.Buffer) {
 	t.Helper()
 	file, log = filepath.Join(t.TempDir(), "token"), &bytes.Buffer{}

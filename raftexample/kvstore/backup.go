@@ -21,9 +21,9 @@ func NewBackup(cluster string, state io.Reader) io.Reader {
 	return io.MultiReader(bytes.NewReader(appendFrame(nil, frameCluster, []byte(cluster))), state)
 }
 
-// ClusterOf returns the name of the backup's cluster, or "" if the backup has none. It also returns
-// a reader of the whole backup, because it has already read the beginning. An error matches
-// ErrSnapshotFormat, or comes from reading the backup.
+// ClusterOf returns the name of the backup's cluster, or "" if the backup has no name. ClusterOf
+// consumes the beginning of the backup, so it also returns a new reader of the whole backup. An
+// error matches ErrSnapshotFormat, or comes from reading the backup.
 func ClusterOf(backup io.Reader) (cluster string, whole io.Reader, err error) {
 	var seen bytes.Buffer
 	in := snapshotStream{src: io.TeeReader(backup, &seen)}

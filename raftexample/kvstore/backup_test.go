@@ -75,8 +75,8 @@ func TestBackupNamesCluster(t *testing.T) {
 	}
 }
 
-// Backups begin with a cluster name. Snapshots for peers must not, because earlier versions cannot
-// read it.
+// Backups begin with a cluster name. Snapshots for peers must have no name, because earlier
+// versions cannot read one.
 func TestBackupIsNoSnapshot(t *testing.T) {
 	meta, state := old(t).stream()
 	err := newMachine(t).ReceiveSnapshot(meta, NewBackup("production", bytes.NewReader(state)))

@@ -66,8 +66,8 @@ type RequestIDs struct {
 	seq    atomic.Uint64
 }
 
-// NewRequestIDs returns a source of ids. The ids begin at a random number, so that they differ from
-// the ids before a restart: entries with those may still be applied.
+// NewRequestIDs returns a source of ids. The ids begin at a random number, because entries from
+// before a restart may still be applied, and their ids must differ from the new ones.
 func NewRequestIDs(member uint64) *RequestIDs {
 	r := &RequestIDs{member: member}
 	r.seq.Store(rand.Uint64())
@@ -103,8 +103,8 @@ type Command struct {
 
 // An encoded command of version 1 has the version, the operation, the request id, and fields. Each
 // field has a tag, a length and that number of bytes. Later versions can add fields. A reader skips
-// an unknown field with an odd tag, which suits a trace id. It refuses an unknown field with an
-// even tag, which suits a condition.
+// an unknown field with an odd tag, and refuses one with an even tag. So use an odd tag for a field
+// that may be ignored, such as a trace id, and an even tag for a condition.
 const (
 	commandVersion   = 1
 	fieldKey         = 2

@@ -41,8 +41,8 @@ type reply struct {
 	revision uint64
 }
 
-// revisionCreated is a flag, stored in reply.revision: the request succeeded, and created the key.
-// Earlier versions of the program ignore it.
+// revisionCreated is a special value of reply.revision: the request succeeded, and created the key.
+// Earlier versions of the program ignore this value.
 const revisionCreated = 1
 
 type outcome uint8

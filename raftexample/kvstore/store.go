@@ -171,13 +171,13 @@ type Result struct {
 	Repeated bool
 	// ConfState is the configuration after a configuration change, otherwise nil. It is read-only.
 	ConfState *raftpb.ConfState
-	// Err may match ErrMalformed, ErrCondition or ErrIdempotencyReuse. An error means that a
-	// command had no effect. A configuration change takes effect even if it is malformed: then only
-	// its addresses are ignored.
+	// Err may match ErrMalformed, ErrCondition or ErrIdempotencyReuse. A command with an error had
+	// no effect. A configuration change with a malformed context still takes effect, and only the
+	// addresses in the context are ignored.
 	Err error
 }
 
-// Apply applies committed entries. They must follow the last applied one without gaps. It
+// Apply applies committed entries, which must follow the last applied one without gaps. Apply
 // returns a result for each entry with a request id. For each configuration change, it calls
 // applyConf, which is the ApplyConfChange of the raft.Node. Keys, members, applied index and
 // configuration become visible together at the end.

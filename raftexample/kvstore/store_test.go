@@ -197,8 +197,8 @@ func TestMembersRemovedAreRemembered(t *testing.T) {
 	}
 }
 
-// If a batch has several configuration changes, the last one decides who is a member. An address
-// stays if it was set by an earlier change of the batch.
+// If a batch has several configuration changes, the last one decides who is a member. Each member
+// keeps the address that an earlier change of the batch has set.
 func TestMembersFollowConfigurationWithinBatch(t *testing.T) {
 	m := newMachine(t)
 	entries := m.save(

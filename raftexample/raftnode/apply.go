@@ -17,8 +17,8 @@ import (
 type applyItem struct {
 	snapshot *raftpb.SnapshotMetadata
 	entries  []*raftpb.Entry
-	// The channel saved is closed when the Ready is durable. It is nil if the entries may be
-	// applied before that.
+	// This channel is closed when the Ready is durable. It is nil if the entries may be applied
+	// before that.
 	saved <-chan struct{}
 }
 
@@ -117,7 +117,7 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 // see proposeChange. A leader does not drop its own proposals, though. So leave does nothing if
 // this member was the leader in the term of the removal or a later term.
 func (n *Node) leave(entries []*raftpb.Entry) {
-	// The removal is the first configuration change or a later one, so it has at least this term.
+	// Use the term of the first configuration change. The removal has this term or a later one.
 	term := entries[slices.IndexFunc(entries, isConfChange)].Term
 	if n.leader.now().lastLedTerm < term {
 		n.waiting.leave(term)
@@ -128,7 +128,7 @@ func (n *Node) leave(entries []*raftpb.Entry) {
 type confChanges struct {
 	raft consensus
 	conf *raftpb.ConfState
-	// refused maps the request id of each change that raft refused to the reason. No member applies
+	// refused has the reason for each change that raft refused, by request id. No member applies
 	// these changes.
 	refused map[kvstore.RequestID]error
 }

@@ -96,8 +96,8 @@ type Config struct {
 	RemovalGrace time.Duration
 	// Observer gets the durations of writes and of applying. Default: none.
 	Observer Observer
-	// At Info, Logger gets changes of roles, and snapshots that are sent or received. Problems are
-	// at Warn or Error, everything else at Debug. Default: none.
+	// Logger gets role changes and snapshot transfers at level Info, problems at Warn or Error, and
+	// everything else at Debug. Default: none.
 	Logger *slog.Logger
 }
 

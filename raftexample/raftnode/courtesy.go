@@ -10,8 +10,8 @@ const (
 	// requests, a yield takes about 2 ms. A yield longer than maxYield means that another goroutine
 	// is busy computing.
 	maxYield = 8 * time.Millisecond
-	// If a yield takes longer than maxYield, yielding pauses. The pause is yieldPause times as long
-	// as the slow yield, and is counted from its start.
+	// After a yield longer than maxYield, the member stops yielding for a while. This pause is
+	// yieldPause times as long as the slow yield, and is counted from the start of that yield.
 	yieldPause = 20
 )
 

@@ -20,9 +20,9 @@
 // A Ready that changes only the commit index is not written: after a restart, the applied index is
 // used instead. Such a Ready is acknowledged together with the next one that is written.
 //
-// A proposal is only valid in the current term. If it is lost with the leader, this member notices
-// that when it applies an entry of a later term. It then proposes the command again: see
-// [raft.RawNode.ProposeIn].
+// A proposal is only valid in the current term, and may be lost when the leader changes. This
+// member notices the loss when it applies an entry of a later term. It then proposes the command
+// again: see [raft.RawNode.ProposeIn].
 //
 // Any failure in one of the goroutines stops the member permanently: see Node.Err.
 package raftnode

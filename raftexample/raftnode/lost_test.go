@@ -27,8 +27,8 @@ func (b *bench) write(ctx context.Context, idempotency string) error {
 	return err
 }
 
-// A logs value replaces the leaders' logs. It records each proposal with its term, and applies an
-// entry only when the test calls apply.
+// The type logs stands in for the logs of all leaders. It records each proposal with its term, and
+// applies an entry only when the test calls apply.
 type logs struct {
 	t    *testing.T
 	b    *bench
@@ -168,8 +168,9 @@ func TestWriteInSnapshot(t *testing.T) {
 	}
 }
 
-// A member that joins or was down often gets a snapshot while a write waits for a connection to the
-// leader. The snapshot cannot include this write, so the member can always find out the outcome.
+// After a member joins or restarts, a snapshot often arrives while a write still waits for a
+// connection to the leader. The snapshot cannot include this write, so the member can always find
+// out the outcome.
 func TestWriteAfterSnapshot(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		l := b.keeps(t)
@@ -206,8 +207,8 @@ func TestWriteLostHasNoEffect(t *testing.T) {
 }
 
 // If a proposal is lost on its way to the leader, and the leader does not change, the member does
-// not notice the loss. So after a while, it proposes a write with an idempotency key again. Without
-// such a key, the outcome is unknown.
+// not notice the loss. If the write has an idempotency key, the member proposes it again after a
+// while. Without such a key, the outcome is unknown.
 func TestWriteWithoutAnswer(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		onBench(t, Config{}, func(t *testing.T, b *bench) {

@@ -43,7 +43,7 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 		if !errors.Is(err, errChangePending) {
 			return err
 		}
-		// This member has applied the earlier change, but raft learns that a moment later. So wait
+		// This member has applied the earlier change, but raft needs a moment to notice. So wait
 		// before the next attempt.
 		if !n.pause(ctx, changed) {
 			return fmt.Errorf("%w: %w", ErrNotServed, err)
@@ -315,8 +315,8 @@ func (n *Node) Handover(ctx context.Context) error {
 }
 
 // retire transfers leadership, so that the new leader can remove this member. It then waits for
-// graceTicks, so that the new leader hears from this member first. Otherwise this member might
-// never learn of its removal.
+// graceTicks, so that the new leader hears from this member before the removal. Otherwise this
+// member might never learn of its removal.
 func (n *Node) retire(ctx context.Context, target uint64) error {
 	if err := n.transfer(ctx, target); err != nil {
 		return err

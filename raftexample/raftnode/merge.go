@@ -17,8 +17,8 @@ const maxMergedBytes = 8 << 20
 // write is the part of a Ready that must be saved.
 type write struct {
 	raft.Ready
-	// applyingIndex is the last index that was passed to the state machine before this Ready. If
-	// the Ready has a snapshot, it is saved only after that index is applied.
+	// applyingIndex is the last index that was passed to the state machine before this Ready. A
+	// Ready with a snapshot is saved only after that index is applied.
 	applyingIndex uint64
 	// The channels in saved are closed after the write is durable.
 	saved []chan<- struct{}
@@ -85,12 +85,12 @@ func entryBytes(entries []*raftpb.Entry) int {
 }
 
 // queue passes items to another goroutine, which takes all waiting items at once. Adding never
-// blocks. The limits of raft.Config for uncommitted, unacknowledged and unapplied entries also
-// limit the queue.
+// blocks. The queue still cannot grow forever, because raft.Config limits the uncommitted,
+// unacknowledged and unapplied entries.
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T
-	// The channel ready holds a signal if there are new items.
+	// This channel holds a signal if there are new items.
 	ready chan struct{}
 }
 

@@ -47,7 +47,7 @@ type Node struct {
 	waiting   *waiters
 	leader    *leaderWatch
 	forwarded forwardedProposals
-	// The channel changing is a lock. It is full while this member makes a membership change.
+	// This channel is a lock. It is full while this member makes a membership change.
 	changing chan struct{}
 	// hasJoined: this member has applied a configuration that contains it.
 	hasJoined atomic.Bool
@@ -61,9 +61,9 @@ type Node struct {
 	// toCompact passes the latest request for a compaction to compactLoop.
 	toCompact chan cut
 
-	// started is closed after raft, transport and peers are set.
+	// started is closed after the fields raft, transport and peers are set.
 	started chan struct{}
-	// The context running ends when the member stops, for any reason.
+	// This context ends when the member stops, for any reason.
 	running context.Context
 	stop    context.CancelCauseFunc
 	done    chan struct{}

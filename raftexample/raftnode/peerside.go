@@ -40,8 +40,8 @@ type forwardedProposals struct {
 	// Forwarded proposals wait here during a transfer, because raft would silently drop them.
 	held  []*raftpb.Message
 	bytes int // the total size of the held proposals
-	// leaving counts this leader's proposals to remove a member, by member and term. If the count
-	// is not 0, the leader drops the proposals that the member forwards in that term.
+	// leaving counts how often this leader has proposed to remove a member, by member and term. If
+	// the count is not 0, the leader drops the proposals that the member forwards in that term.
 	leaving map[removal]int
 }
 
@@ -68,7 +68,8 @@ func (p *forwardedProposals) hold(m *raftpb.Message) bool {
 	return true
 }
 
-// endHandover ends a leadership transfer. If it was the last one, it returns the held proposals.
+// endHandover ends a leadership transfer. It returns the held proposals, unless another transfer is
+// still in progress.
 func (p *forwardedProposals) endHandover() []*raftpb.Message {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -80,9 +81,9 @@ func (p *forwardedProposals) endHandover() []*raftpb.Message {
 	return held
 }
 
-// refuse makes this leader drop the proposals of a member for this term. Call it before you propose
-// to remove the member, because its proposals must not follow the removal in the log. If the
-// removal is not proposed after all, call accept.
+// refuse makes this leader drop the proposals of a member for this term. Call refuse before you
+// propose to remove the member, because the member's proposals must not follow its removal in the
+// log. If the removal is not proposed after all, call the returned function.
 func (p *forwardedProposals) refuse(id, term uint64) (accept func()) {
 	key := removal{id: id, term: term}
 	p.mu.Lock()

@@ -101,8 +101,8 @@ func (w *waiters) snapshotInstalled(term uint64) {
 	w.advanceTerm(term)
 }
 
-// advanceTerm records the term of the last applied entry. No entry of an earlier term can follow,
-// so it ends the requests that were proposed in earlier terms.
+// advanceTerm records the term of the last applied entry, and ends the requests that were proposed
+// in earlier terms, because no entry of an earlier term can follow.
 func (w *waiters) advanceTerm(term uint64) {
 	if term <= w.term {
 		return

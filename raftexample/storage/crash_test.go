@@ -22,8 +22,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// op is an operation on a store. If op.synced is set, a crash after the operation must undo neither
-// it nor an earlier one.
+// op is an operation on a store. If op.synced is set, this operation and all earlier ones must
+// survive a later crash.
 type op struct {
 	name   string
 	synced bool
@@ -289,7 +289,8 @@ func crashEverywhere(t *testing.T, disk *vfs.MemFS, ops []op, states []contents,
 	t.Logf("%d crashes", crashes)
 }
 
-// If a write fails, alone or with all later ones, the store must report it and keep durable data.
+// One write to the disk fails, or all writes from that one on. The store must report the failure,
+// and keep the durable data.
 func TestDiskFailureAtEachWrite(t *testing.T) {
 	ops := fullWorkload()
 	states := history(t, vfs.NewMem(), ops)

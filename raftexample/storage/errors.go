@@ -13,7 +13,8 @@ var (
 	// ErrWrongStore: the directory belongs to another cluster or member, or has a format that this
 	// version of the program cannot read. The error is a *WrongStoreError.
 	ErrWrongStore = errors.New("storage: the directory is not this member's")
-	// ErrCorrupt: stored data are damaged, or acknowledged data lost. The error is a *CorruptError.
+	// ErrCorrupt: stored data are damaged, or acknowledged data are missing. The error is a
+	// *CorruptError.
 	ErrCorrupt = errors.New("storage: corrupt")
 	// ErrFailed: the store has failed permanently. The error wraps the cause. The member must stop.
 	ErrFailed = errors.New("storage: failed")

@@ -16,13 +16,13 @@ type failure struct {
 	log *slog.Logger
 	// This channel is closed at the first failure.
 	failed chan struct{}
-	// This channel is closed when stopHere blocks a goroutine of Pebble forever, with its locks.
-	// The store has always failed before that.
+	// This channel is closed when stopHere blocks a goroutine of Pebble forever. That goroutine
+	// keeps its locks. The store has already failed when this channel is closed.
 	stuck chan struct{}
 	calls chan func()   // passes functions to idle worker goroutines
 	ended chan struct{} // closed to end the worker goroutines
 
-	once sync.Once // closes the channel stuck only once
+	once sync.Once // closes failure.stuck only once
 	mu   sync.Mutex
 	err  error
 }

@@ -91,8 +91,8 @@ func (s *Store) bounds() (b bounds, err error) {
 }
 
 // writeLog makes one numbered, durable write to the log. The caller holds s.saving. The function
-// fill adds the data to the batch. It must always add the hard state, whose last change may not be
-// saved yet. If fill returns an error, it must not have added anything; writeLog returns the error.
+// fill adds the data to the batch, and must always add the hard state, whose last change may not be
+// saved yet. If fill fails, it must leave the batch empty, and writeLog returns the error.
 func (s *Store) writeLog(fill func(b *raftlog.Batch) error) error {
 	s.batch.Reset()
 	if err := fill(&s.batch); err != nil {

@@ -38,9 +38,9 @@ type Options struct {
 	CacheBytes int64
 
 	// MemTableBytes is the size of a Pebble write buffer, from 64 KiB to 1 GiB. The first buffers
-	// are smaller. Writes wait while all buffers together have four times this size. The log's
-	// files grow to the size of one buffer, but at most to 16 MiB. Larger buffers speed up members
-	// that write all the time. Default 16 MiB.
+	// are smaller. Writes wait while the total size of the buffers is at least 4*MemTableBytes.
+	// Each file of the log grows to MemTableBytes, but at most to 16 MiB. Larger buffers speed up
+	// members that write all the time. Default 16 MiB.
 	MemTableBytes int64
 }
 

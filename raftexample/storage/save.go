@@ -19,7 +19,7 @@ import (
 //
 // Before you save a snapshot, store its contents with Stage, and apply all committed entries of
 // earlier Readys. If the contents are missing, the error is ErrNotStaged. The snapshot replaces the
-// log and the state machine. If it is not newer than the state machine, the error is
+// log and the state machine. If the snapshot is not newer than the state machine, the error is
 // raft.ErrSnapOutOfDate.
 //
 // ErrInvalid means that rd contradicts the stored data. After ErrInvalid, ErrNotStaged and
@@ -78,8 +78,8 @@ type write struct {
 	applied applied
 }
 
-// stored returns an empty write, with the current bounds of the log, hard state and applied state.
-// The caller holds s.saving.
+// stored returns a write with no data to save. It has the log's current bounds, the hard state and
+// the applied state. The caller holds s.saving.
 func (s *Store) stored() (*write, error) {
 	b, err := s.bounds()
 	if err != nil {

@@ -63,7 +63,8 @@ func (st *stages) begin() (gen uint64, err error) {
 }
 
 // end ends the staging of a snapshot, so that the next one can begin. s is the finished snapshot,
-// which Save can now install, or nil. The caller must delete the returned older snapshots.
+// which Save can now install. s is nil if the staging was not finished. The caller must delete the
+// returned older snapshots.
 func (st *stages) end(s *stagedSnapshot) (drop []stagedSnapshot) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

@@ -7,9 +7,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// stopFS is the file system that Pebble writes to. It hides failed writes from Pebble, which would
-// panic or report a fatal error while it holds locks. That can end the process. Instead, stopFS
-// stores the failure, and blocks the goroutine: see failure.stopHere.
+// stopFS is the file system that Pebble writes to. If Pebble saw a failed write, it would panic or
+// report a fatal error while it holds locks, and could end the process. So stopFS does not return
+// the error. It stores the failure, and blocks the goroutine: see failure.stopHere.
 //
 // stopFS returns only errors that Pebble can handle, such as those of reads, removals, locks and
 // links. If a link fails, Pebble copies the file.

@@ -42,7 +42,8 @@ type Store struct {
 	// hardUnsaved is set if the last commit index is only in memory.
 	hardUnsaved bool
 
-	// The state machine is known to be durable up to Store.flushed. The mutex guards this index.
+	// This mutex guards Store.flushed, the index up to which the state machine is known to be
+	// durable.
 	flushing sync.Mutex
 	flushed  uint64
 

@@ -250,8 +250,8 @@ func TestDiskUsageUnknown(t *testing.T) {
 	require.NoError(t, s.Close())
 }
 
-// Open must sync the parent even if the directory exists, because an earlier process may have
-// created the directory and been killed before that sync.
+// Open must sync the parent directory even if the member's directory exists. An earlier process may
+// have created the member's directory, and been killed before it synced the parent.
 func TestOpenSyncsNewDirectory(t *testing.T) {
 	for _, existing := range []string{"", "/data", "/data/member"} {
 		mem := vfs.NewCrashableMem()

@@ -66,8 +66,8 @@ func (s *Store) copyLog(start applied, hard *raftpb.HardState, sequence uint64) 
 		return err
 	}
 	s.hard, s.sequence = hard, sequence
-	// Leave watermarkFile unchanged: it describes the old log, in the database, until that is
-	// deleted.
+	// Leave watermarkFile unchanged: it describes the old log until that log is deleted from the
+	// database.
 	var b raftlog.Batch
 	err := errors.Join(
 		b.Save(s.entries, nil, nil, s.hard),
