@@ -13,7 +13,8 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// typicalRates apply to faults that the user turns on by name, if the seed has these faults off.
+// typicalRates has a rate for each fault. This rate is used if the user turns the fault on without a
+// rate, and the seed gives it the rate 0.
 var typicalRates = rafttest.Faults{
 	Drop: 0.1, Duplicate: 0.05, Reorder: 0.1, Late: 0.01,
 	Delay: 5 * time.Millisecond, Uneven: true, SnapshotLoss: 0.2, Partition: 1, Flap: 1,

@@ -99,8 +99,8 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 	return f.inCopy(ctx, m, func(binary, dir string) error {
 		k.BuildSeconds = time.Since(begin).Seconds()
 		if err := f.search(ctx, binary, dir, k, m.OfReplica()); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
-			// Skip the explorer for faults outside package raft, which it cannot test. Also skip it
-			// if the simulator has already found a held-out fault (see kill.HeldOut).
+			// The explorer tests only package raft, so skip it for faults in other packages. Also
+			// skip it if the simulator has already found a held-out fault (see kill.HeldOut).
 			return err
 		}
 		return f.explore(ctx, binary, dir, k)

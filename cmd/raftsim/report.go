@@ -200,8 +200,8 @@ func (r *runReport) writeMarks(w io.Writer) {
 	}
 }
 
-// The report lists the situations that no run reached only if there are at most mostMissing. A
-// longer list would only show that there were few runs.
+// The report lists the missing marks only if their number is at most mostMissing. A longer list
+// would only show that there were few runs.
 const mostMissing = 12
 
 // defaultOut is the directory for failures. Each failure gets its own directory below it.

@@ -41,7 +41,7 @@ type watchdog struct {
 // watched is a running simulation.
 type watched struct {
 	pulse *rafttest.Pulse
-	// The values of Pulse.Beats and of the memory in use when the run last made progress.
+	// beats is the value of Pulse.Beats, and heap the memory in use, at the run's last progress.
 	beats, heap uint64
 	since       time.Time // the time of this progress
 }

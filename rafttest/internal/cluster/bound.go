@@ -80,9 +80,9 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 	}
 }
 
-// settleBound is called when m applies e. It checks that e was not reported as lost. If m has
-// proposed commands with ProposeIn for a term before that of e, they can no longer be applied, so
-// settleBound reports them as lost.
+// settleBound is called when m applies e. It checks that e was not reported as lost. m may still
+// wait for commands that it proposed with ProposeIn for an earlier term than e's. These commands can
+// no longer be applied, so settleBound reports them as lost.
 func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	op, _, ok := c.Truth.boundTo(e)
 	if ok && c.Truth.lost[op] {

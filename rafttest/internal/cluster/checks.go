@@ -145,8 +145,8 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		}
 	}
 	if s.RaftState == raft.StateLeader {
-		// A new leader may have learned its commit index from the answers to its vote requests.
-		// Skip the check then: a quorum of another configuration may have committed the entries.
+		// A new leader may have learned its commit index from the answers to its vote requests. Then
+		// skip checkDurable: a quorum of another configuration may have committed the entries.
 		if m.seen.status.RaftState == raft.StateLeader || s.Commit >= known {
 			c.checkDurable(m, s.Commit)
 		}
@@ -333,11 +333,11 @@ func (c *Cluster) checkAcksKept(m *Member) {
 	}
 }
 
-// termsLookedAt is the number of entries before its argument index that checkTerms also checks.
+// checkTerms begins this many entries before the given index.
 const termsLookedAt = 8
 
-// checkTerms compares the terms of the entries that a member reports with the terms on its disk. It
-// begins a few entries before the given index.
+// checkTerms checks that RawNode.Term returns the terms that are on the member's disk. It begins a
+// few entries before the given index.
 func (c *Cluster) checkTerms(m *Member, index uint64) {
 	d := m.Disk
 	last := d.Last()
@@ -369,8 +369,8 @@ func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, wh
 }
 
 // checkConfiguration checks that a member uses the configuration that results from its applied
-// entries. It skips a member that still has to apply another snapshot, because the library does not
-// use the configurations before that snapshot.
+// entries. It skips a member that still has a snapshot to apply: the library then ignores all
+// configurations older than that snapshot.
 func (c *Cluster) checkConfiguration(m *Member) {
 	if slices.ContainsFunc(m.Batches, func(b Batch) bool { return b.Snapshot != nil }) {
 		return

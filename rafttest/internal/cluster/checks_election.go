@@ -41,9 +41,9 @@ func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	}
 }
 
-// checkTransferTarget checks the receiver of a MsgTimeoutNow. It must be a voter, and have the
-// leader's whole log (thesis §3.10). It is enough if it has acknowledged the whole log, because a
-// later leader may have replaced entries since.
+// checkTransferTarget checks the receiver of a MsgTimeoutNow. The receiver must be a voter, and have
+// the leader's whole log (thesis §3.10). A later leader may have replaced some of these entries
+// since, so the check also passes if the receiver has acknowledged the whole log.
 func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	last := m.Node.BasicStatus().LastIndex
 	term, err := m.Node.Term(last)
@@ -153,8 +153,8 @@ const campaignTransfer = "CampaignTransfer"
 
 type sentVote struct{ Term, For uint64 }
 
-// maxPromises limits the votes that are remembered for each member. Messages about earlier votes
-// are no longer on their way.
+// maxPromises limits the number of votes that the checks remember for each member. Older votes can
+// be dropped, because no message about them is still on its way.
 const maxPromises = 512
 
 func (c *Cluster) noteVote(m *Member, msg *raftpb.Message, vote uint64) {
@@ -180,8 +180,8 @@ func (m *Member) promisedTo(term uint64) uint64 {
 	return raft.None
 }
 
-// hasVotedFor reports whether the member has voted for a candidate in this term. A vote for another
-// member counts when it is sent, and a vote for itself when it is durable.
+// hasVotedFor reports whether the member has voted for candidate id in this term. A vote for another
+// member counts once it is sent. The member's vote for itself counts once it is durable.
 func (m *Member) hasVotedFor(id, term uint64) bool {
 	return m.promisedTo(term) == id || (m.ID == id && m.Disk.DurableTerm() == term && m.Disk.vote() == id)
 }

@@ -64,8 +64,8 @@ func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 }
 
 // extendPromises is called before a member gets n ticks at once. Its clock was behind, so a
-// heartbeat recorded at the current tick may really have arrived up to n-1 ticks later. For such
-// heartbeats, extendPromises makes the promise to grant no votes last n-1 ticks longer.
+// heartbeat recorded at the current tick may really have arrived up to n-1 ticks later. Such a
+// heartbeat began a promise to grant no votes, and this promise is extended by n-1 ticks.
 func (m *Member) extendPromises(n uint64) {
 	if n < 2 {
 		return

@@ -242,7 +242,7 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 		return
 	}
 	if n := len(t.Configs); n > 0 && t.Configs[n-1].Index > index {
-		return // a later configuration is already recorded: a snapshot let another member skip this one
+		return // another member skipped this configuration with a snapshot, and recorded a later one
 	}
 	t.Configs = append(t.Configs, config{Index: index, text: text, State: m.Config})
 	if index > t.bootstrapped && before != nil && !quorumsMeet(before.State, m.Config) {
@@ -270,9 +270,9 @@ func isQuorum(cs *raftpb.ConfState, ids []uint64, set int) bool {
 	return half == nil
 }
 
-// minority returns the first of Voters and VotersOutgoing in which counts(id) is not true for a
-// majority. n is the number of voters in this set for which it is true. If both sets have a
-// majority, minority returns nil.
+// minority counts the voters for which counts(id) is true, first in Voters, then in VotersOutgoing.
+// It returns the first set in which these voters are not a majority, and their number. If they are a
+// majority in both sets, it returns nil.
 func minority(cs *raftpb.ConfState, counts func(id uint64) bool) (half []uint64, n int) {
 	for _, half := range [2][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		n := 0

@@ -8,7 +8,7 @@ import (
 // timing is what the checks remember of a member for rules about time. Package explore ignores
 // these values when it compares states: with them, hardly any two states would be equal.
 type timing struct {
-	// term is the term in which the member leads, and config is its ConfigVersion.
+	// term is the term in which the member leads, and config is the member's ConfigVersion.
 	term, config uint64
 	// since is the tick from which checkQuorumHeard counts. It moves to the current tick when the
 	// term or the configuration changes, and when the member gets several ticks at once.

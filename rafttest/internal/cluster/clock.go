@@ -3,7 +3,7 @@ package cluster
 import "github.com/raft/raft"
 
 // With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. They do so
-// earlier if the library waits for the acknowledgement before it returns more entries.
+// earlier if the library holds back further entries until it gets the acknowledgement.
 const lateAckTicks = 32
 
 // tick advances a member's clock by one tick. The member handles all effects of a tick before the

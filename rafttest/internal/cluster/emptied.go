@@ -65,7 +65,7 @@ func sentByLeader(t raftpb.MessageType) bool {
 	return t == raftpb.MsgApp || t == raftpb.MsgSnap || t == raftpb.MsgHeartbeat || t == raftpb.MsgTimeoutNow
 }
 
-// outdated reports whether m was removed, is down, and has not applied the removal of another
+// outdated reports whether m was removed, is down, and has not applied the removal of the given
 // member.
 func (m *Member) outdated(removed *Member) bool {
 	return m.Removed && !m.Up() && m.Applied < removed.RemovedAt
@@ -119,8 +119,9 @@ type membership struct {
 	beforeEmptied bool
 }
 
-// stoppedByOldMessage reports whether a member was stopped by a heartbeat from before its disk was
-// erased. Until the member learns its new epoch, such a heartbeat makes it report ErrDataLoss.
+// stoppedByOldMessage reports whether a member has stopped because of a heartbeat that was sent
+// before the member's disk was erased. Such a heartbeat causes ErrDataLoss if the member does not
+// know its new epoch yet.
 func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 	msg := c.stepped
 	return msg != nil && msg.Type == raftpb.MsgHeartbeat && errors.Is(err, raft.ErrDataLoss) && c.arrived <= m.emptiedAt &&
@@ -129,8 +130,8 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 
 // checkReadKey checks that a member never uses the same key for two read requests, not even after a
 // restart or after it was removed and added again. Otherwise the answer to the old request could
-// serve the new one. The check skips requests with an old epoch: a member sends them if it was
-// removed and added again, but does not know it yet.
+// serve the new one. The check skips requests with an old epoch. They come from a member that does
+// not know yet that it was removed and added again.
 func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
 	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch {
 		return

@@ -151,8 +151,8 @@ func (w *Encoder) Memory(id uint64, g *Memory) {
 }
 
 // Truth writes the committed entries, the configurations and the leaders. It leaves out uncommitted
-// entries. If such an entry is still in a log or a message, it is encoded there. If it is not, no
-// new entry can conflict with it, because its term has no leader any more.
+// entries. An uncommitted entry that is still in a log or a message is encoded there. The remaining
+// ones cannot conflict with a new entry, because their terms have no leader any more.
 func (w *Encoder) Truth(t *Truth) {
 	w.numbers(uint64(len(t.committed)))
 	for _, e := range t.committed {

@@ -25,7 +25,7 @@ func (c *Cluster) checkChange(m *Member, cc raftpb.ConfChangeI, conf *raftpb.Con
 }
 
 // expectedConfig returns the configuration to which a legal change leads. It does not use the
-// library's code, so that it can find mistakes there.
+// library's code, so that the checks can find mistakes in that code.
 func expectedConfig(before *raftpb.ConfState, cc *raftpb.ConfChangeV2) *raftpb.ConfState {
 	next := &raftpb.ConfState{
 		Voters: slices.Clone(before.GetVoters()), Learners: slices.Clone(before.GetLearners()),

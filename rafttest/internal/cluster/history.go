@@ -150,7 +150,7 @@ func (h *history) operations() (ops []porcupine.Operation) {
 }
 
 // CheckHistory checks that the answers to the clients could come from a single machine. It returns
-// false if that takes longer than ten seconds. A model without Step accepts every answer.
+// false if the check takes longer than ten seconds. A model without Step accepts every answer.
 func (c *Cluster) CheckHistory(model *porcupine.Model) (decided bool) {
 	if model.Step == nil {
 		return true
@@ -218,8 +218,8 @@ func partitionByKey(ops []porcupine.Operation) [][]porcupine.Operation {
 	return parts
 }
 
-// ExplainHistory adds the cause to a violation of Linearizability, usually the first wrong answer.
-// It gives up after ten seconds.
+// ExplainHistory adds an explanation to a violation of Linearizability. The explanation usually
+// shows the first wrong answer. ExplainHistory gives up after ten seconds.
 func (c *Cluster) ExplainHistory(model *porcupine.Model) {
 	if v := c.Violation; v != nil && v.Rule == Linearizability {
 		v.Detail += explain(*model, c.history.operations(), maxCheck)

@@ -28,8 +28,8 @@ type Member struct {
 	// Started: the member was started at least once. Removed: it was stopped because it was removed
 	// from the configuration. Lost: it can never start again, for example because its disk is lost.
 	Started, Removed, Lost bool
-	// RemovedAt is the index of the newest configuration when this member was stopped, or 0 if that
-	// configuration still contained it.
+	// RemovedAt is the index of the configuration that was the newest when this member was stopped.
+	// It is 0 if that configuration still contained the member.
 	RemovedAt uint64
 	// emptiedAt is the number of the last message that was sent before the member returned with an
 	// empty disk. It is 0 if the member has never done that.
@@ -52,7 +52,8 @@ type Member struct {
 	ticks uint64
 	// unanswered are the heartbeats that the member has received and not answered yet.
 	unanswered []heartbeat
-	// If the member has answered any heartbeats, the latest of them arrived at the tick heardAt.
+	// answered is set if the member has answered a heartbeat. heardAt is the tick at which the
+	// latest answered heartbeat arrived.
 	answered bool
 	heardAt  uint64
 	// transferredTo is the last member to which this one has transferred leadership.
@@ -61,7 +62,7 @@ type Member struct {
 	Impaired Impairment
 	timing   timing
 	// Paused: the member is suspended. MissedTicks counts the ticks that it has missed in this
-	// pause: those that an ActTick with Member 0 gave to all other members.
+	// pause. Only ticks for all members count (ActTick with Member 0).
 	Paused      bool
 	MissedTicks int
 }

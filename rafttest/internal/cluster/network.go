@@ -30,7 +30,7 @@ type Packet struct {
 // ByNumber compares messages by the order of sending.
 func ByNumber(a, b *Packet) int { return cmp.Compare(a.Number, b.Number) }
 
-// send adds a message to the network. original is nil, unless the message duplicates that packet.
+// send adds a message to the network. original is the packet that is being duplicated, or nil.
 func (c *Cluster) send(m *raftpb.Message, sender uint64, original *Packet) {
 	var p *Packet
 	if n := len(c.spare); n > 0 {

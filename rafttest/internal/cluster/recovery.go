@@ -50,8 +50,8 @@ func (r *Recovery) Run(last int) (phase int, ok bool) {
 	}
 }
 
-// OpenChange reports whether a log has a configuration change that no member has applied yet, or
-// may still get one from a message.
+// OpenChange reports whether a log, or a MsgApp on its way, holds a configuration change that no
+// member has applied yet.
 func (c *Cluster) OpenChange() bool {
 	known := c.Truth.bootstrapped
 	if n := len(c.Truth.Configs); n > 0 {
@@ -108,8 +108,8 @@ func (c *Cluster) hasQuorum(conf *raftpb.ConfState, excluded []uint64) bool {
 }
 
 // commitWithout returns the highest commit index among the members that are not excluded. A member
-// counts only if it is a voter in the configuration at its commit index, because only voters pass
-// this index on in elections.
+// counts only if it is a voter in the configuration at its commit index. The reason is that only
+// voters tell others their commit index in an election.
 func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	for _, m := range c.Members {
 		if !m.Started || !m.Sound() || m.Removed || slices.Contains(excluded, m.ID) {
@@ -127,8 +127,8 @@ func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	return index
 }
 
-// settle waits until the cluster is at rest, and then stops the removed members. If the wait takes
-// too long, and these members may be the reason, it stops them and waits again.
+// settle waits until the cluster is at rest, and then stops the removed members. If the wait times
+// out and removed members may be the reason, settle stops them first and waits again.
 func (r *Recovery) settle() bool {
 	settled := r.Wait(r.SettleBound, r.C.atRest)
 	if !settled && r.C.Violation == nil && r.C.removedDisturb() && r.C.StopOutsiders(r.C.Newest(), r.Request) {
@@ -310,8 +310,8 @@ func (c *Cluster) checkReads(lead *Member) {
 }
 
 // checkReplicates checks that a leader at rest would send new entries to every healthy member at
-// once. It is skipped shortly after the leader got a report of lost messages, because the leader
-// may still be waiting for a heartbeat response from that follower.
+// once. The check is skipped if the leader was just told that messages to a follower may be lost:
+// the leader may then still be waiting for a heartbeat response from that follower.
 func (c *Cluster) checkReplicates(lead *Member) {
 	if !lead.Healthy() || c.Violation != nil || lead.ticks-lead.timing.reportedAt <= 3*uint64(c.Setup.HeartbeatTick) {
 		return

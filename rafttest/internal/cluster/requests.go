@@ -134,7 +134,7 @@ func (c *Cluster) applyBatches(m *Member, n int) bool {
 	}
 	m.Batches = m.Batches[n:]
 	m.ackDue = true
-	if !c.Setup.LateAcks || snapshot { // the snapshot's configuration takes effect with the acknowledgement
+	if !c.Setup.LateAcks || snapshot { // the library uses a snapshot's configuration only after the acknowledgement
 		c.ackApplied(m)
 	}
 	if snapshot {
@@ -163,7 +163,7 @@ func (c *Cluster) applySnapshot(m *Member, s *raftpb.Snapshot) {
 		c.Fail(&Violation{Rule: StateMachineSafety, Detail: err.Error(), Members: []uint64{m.ID}})
 	}
 	m.Applied, m.Config = meta.GetIndex(), meta.GetConfState()
-	m.bound = slices.DeleteFunc(m.bound, func(b bound) bool { return b.term <= meta.GetTerm() }) // the snapshot may contain these commands
+	m.bound = slices.DeleteFunc(m.bound, func(b bound) bool { return b.term <= meta.GetTerm() }) // the snapshot may contain these commands, so their outcome stays unknown
 	c.Mark(marks.SnapshotApplied)
 	c.watch.Configured(m)
 }
@@ -202,8 +202,8 @@ func (c *Cluster) applyChange(m *Member, e *raftpb.Entry) {
 	c.watch.Configured(m)
 }
 
-// compact takes a snapshot of the applied state, and compacts the log. The log keeps the last
-// entries that the snapshot covers, at most keep of them.
+// compact takes a snapshot of the applied state, and compacts the log. The argument keep says how
+// many of the entries that the snapshot covers may stay in the log.
 func (c *Cluster) compact(m *Member, keep uint64) bool {
 	d := m.Disk
 	taken := d.LastSnapshot.GetMetadata().GetIndex()

@@ -84,7 +84,8 @@ const (
 	// makes none of its own, so that the target can catch up (thesis §3.10).
 	TransferHoldsProposals Rule = "transfer holds proposals"
 	// BoundProposals: the entry for RawNode.ProposeIn(term, ...) always has that term. If the
-	// proposer first applies an entry of a later term, no member ever applies the proposal.
+	// proposer applies an entry of a later term and has not applied the proposal yet, no member
+	// ever applies the proposal.
 	BoundProposals Rule = "bound proposals"
 	// Limits: messages, windows and queues respect the limits of Config.
 	Limits Rule = "limits"

@@ -32,7 +32,7 @@ type Request struct {
 
 const operationBytes = 8
 
-// AppendTo appends the encoding of o. The data of each proposal and each read begin with it.
+// AppendTo appends the encoded Request to b. Each proposal and each read begins with these bytes.
 func (o Request) AppendTo(b []byte) []byte {
 	return binary.BigEndian.AppendUint64(b, uint64(o.Client)<<48|o.Number)
 }
@@ -47,8 +47,8 @@ func RequestOf(data []byte) (op Request, command []byte, ok bool) {
 	return Request{Client: uint16(v >> 48), Number: v & (1<<48 - 1)}, data[operationBytes:], true
 }
 
-// sessions prevents a state machine from applying a command twice. Clients send one command after
-// the other, so the number of the last applied command is enough.
+// sessions prevents a state machine from applying a command twice. Each client sends one command at
+// a time, so sessions needs only the number of each client's last applied command.
 type sessions struct {
 	inner StateMachine
 	last  []uint64 // by client

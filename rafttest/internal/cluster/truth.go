@@ -28,7 +28,7 @@ type Truth struct {
 	// lost holds the commands from ProposeIn that were reported to their clients as lost.
 	lost map[Request]bool
 	// boundChanges holds the term of each change that was proposed with ProposeConfChangeIn. The
-	// Context of the change is its index in this slice, plus 1.
+	// change at index i has the Context i+1.
 	boundChanges []uint64
 	// largest is the size of the largest entry in bytes.
 	largest uint64
@@ -59,7 +59,7 @@ func (t *Truth) Commit() uint64 {
 }
 
 // note records an entry. All entries with the same index and term must have the same contents and
-// the same prevTerm. If a recorded entry differs from e in this way, note returns that entry.
+// the same prevTerm. If e and a recorded entry break this rule, note returns the recorded entry.
 func (t *Truth) note(e *raftpb.Entry, prevTerm uint64) (other knownEntry, contradicts bool) {
 	known := at(&t.known, e.GetIndex())
 	for _, k := range *known {

@@ -112,8 +112,8 @@ func (w *worker) absorb(n *node) {
 }
 
 // idle reports whether a message can never have an effect. Examples are an answer of an earlier
-// term, an answer to a campaign that has ended, and an acknowledgement that later ones cover. To
-// make sure, idle delivers the message to a copy of the member.
+// term, an answer to a campaign that has ended, and an acknowledgement that is superseded. As a last
+// check, this function delivers the message to a copy of the receiver.
 func (w *worker) idle(n *node, m *move) bool {
 	msg, f := w.messages.at(m.message), &w.members.at(n.members[m.member-1]).facts
 	switch {

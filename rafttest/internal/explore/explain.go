@@ -31,7 +31,7 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 		n, w.room = to, nil // n refers to w.room, so the next move needs other memory
 	}
 	e.Violation = c.Violation
-	if e.Violation == nil { // the repetition passed, which is possible if the user's Restore loses state
+	if e.Violation == nil { // the repeated moves broke no rule, which can happen if the user's Restore loses state
 		e.Violation = b.violation
 	}
 	e.Schedule = x.schedule(e.Violation, c.Actions)
@@ -51,7 +51,7 @@ func (x *explorer) schedule(v *cluster.Violation, actions []cluster.Action) *sch
 	return s
 }
 
-// retrace repeats a move from state n in the cluster c. This cluster records the actions.
+// retrace repeats a move from state n in the cluster c, so that c records the move's actions.
 func (x *explorer) retrace(c *cluster.Cluster, n *node, m *move) {
 	if m.drops > 0 {
 		for _, p := range lost(c, m) {

@@ -16,7 +16,7 @@ import (
 // Many, as a limit of a Budget, allows any number of events.
 const Many = -1
 
-// Budget limits how often each kind of event may happen before a state is reached; 0 means never.
+// Budget limits how often each kind of event may happen on the way to a state; 0 means never.
 type Budget struct {
 	// Terms is the highest term. A member in that term starts no campaign. A cluster begins in term
 	// 1, or in term 2 with Model.Leader.
@@ -31,9 +31,9 @@ type Budget struct {
 	// get reads. Transfers go from leaders to any other member. Compactions remove all applied
 	// entries of a member's log.
 	Proposals, Reads, Changes, Transfers, Compactions int
-	// Crashes limits the crashes of members, and Stalls the disks that stop completing writes. A
-	// stall lasts until the member crashes. A crash may keep any prefix of the pending writes:
-	// those of the member's last action, and all that a stalled disk delays.
+	// Crashes limits the number of crashes. Stalls limits how often a disk stops completing writes.
+	// A stall lasts until the member crashes. A crash may keep any prefix of the pending writes:
+	// those of the member's last action, and those delayed by a stall.
 	Crashes, Stalls int
 	// Drops lose a message. Duplicates deliver a message again, after the messages that are on the
 	// same link at that time. Reorders let a message overtake earlier ones.
@@ -86,8 +86,8 @@ type Model struct {
 
 	// Workers is the number of cores to use; 0 means all.
 	Workers int
-	// MostStates limits the number of states; 0 means no limit. A search that reaches this number
-	// still finishes its level: all states with the same number of moves.
+	// MostStates limits the number of states; 0 means no limit. A search that reaches this limit
+	// still visits the other states that are equally many moves from the first state.
 	MostStates uint64
 	// Progress, if set, is called once a second with the progress of the search.
 	Progress func(Exploration)

@@ -7,8 +7,8 @@ import (
 
 // move is a transition from one node to another: something happens to one member.
 //
-// Losses and crashes belong to the next move, and so add no states. A message is lost when a later
-// one on its link arrives, and a member crashes right before its next action.
+// A lost message or a crash is part of the next move, so it adds no state of its own. A message is
+// lost when a later one on its link arrives. A member crashes right before its next action.
 type move struct {
 	kind   cluster.ActionKind
 	spends expense

@@ -22,7 +22,8 @@ const (
 	spendDuplicate
 	spendReorder
 	spendStall
-	// expenses is a multiple of 8, because fingerprint reads 8 bytes at a time.
+	// expenses is the length of node.used. It is a multiple of 8, because worker.fingerprint reads
+	// that array 8 bytes at a time.
 	expenses = 16
 )
 

@@ -146,7 +146,7 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 		return m.crashAfter == 0 || c.Violation != nil
 	}
 	if f := factsOf(acts); int(m.crashAfter) > f.units {
-		return false // addCrashesBefore covers a crash that keeps all writes, with the next move
+		return false // this crash keeps all writes, so addCrashesBefore adds it to the next move
 	}
 	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
 	x.settle(c, acts, true)

@@ -9,8 +9,8 @@ import (
 // Mark identifies a situation that simulations should reach.
 type Mark int
 
-// names are the names of all situations, by Mark. former maps the names from earlier versions of
-// this package to their Marks. Count accepts both.
+// names[m] is the name of the Mark m. The map former holds the names that situations had in earlier
+// versions of this package. Marks.Count accepts current and former names.
 var (
 	names  []string
 	former = map[string]Mark{}

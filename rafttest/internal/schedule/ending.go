@@ -93,7 +93,7 @@ func (e *ending) heal() bool {
 		switch {
 		case m.Impaired == cluster.Down:
 			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
-		case m.Paused && e.c.Setup.LeaseReads: // only a restart is safe, because the missed time is unknown
+		case m.Paused && e.c.Setup.LeaseReads: // the missed time is unknown, so a resumed leader could use an expired lease
 			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
 			e.do(cluster.Action{Kind: cluster.ActRestart, Member: m.ID})
 		case m.Paused:
@@ -108,7 +108,7 @@ func (e *ending) heal() bool {
 }
 
 // impair applies the faults in Schedule.Impaired, and returns the impaired members. Without
-// check-quorum, it always takes them down, because an impaired leader would never step down.
+// check-quorum, all these members are down, because an impaired leader would never step down.
 func (e *ending) impair() (rest []uint64) {
 	for _, imp := range e.impaired {
 		m := e.c.Member(imp.Member)

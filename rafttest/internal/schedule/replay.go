@@ -20,8 +20,8 @@ func (s *Schedule) player() (*player, error) {
 	if err := cluster.CheckMembers("Setup.Members", setup.Members); err != nil {
 		return nil, err
 	}
-	// If the schedule breaks an invariant, check the whole state after every action. With fewer
-	// checks, a short schedule could end before the next check.
+	// If the schedule breaks an invariant, check the whole state after every action. Otherwise a
+	// short schedule could end before any check has seen the broken invariant.
 	c, err := cluster.NewCluster(&setup, s.Rule == cluster.Invariants)
 	if err != nil {
 		return nil, err
@@ -90,8 +90,8 @@ func (p *player) clamp(a *cluster.Action) {
 	}
 }
 
-// length returns the time that an action takes in a trace, in microseconds. It is invented, because
-// a schedule has no times.
+// length returns the time that an action takes in a trace, in microseconds. This time is made up,
+// because a schedule records no times.
 func length(a *cluster.Action) uint64 {
 	switch a.Kind {
 	case cluster.ActTick, cluster.ActLate, cluster.ActResume:

@@ -53,8 +53,8 @@ func Recorded(s Schedule, similar SimilarRun) *Schedule {
 	return &s
 }
 
-// Fails reports whether the schedule breaks its rule. If the given function is not nil and returns
-// true, the replay ends, and Fails returns false.
+// Fails reports whether the schedule breaks its rule. The replay calls stop regularly, unless it is
+// nil. If stop returns true, the replay ends, and Fails returns false.
 func Fails(s *Schedule, stop func() bool) bool {
 	p, err := s.player()
 	if err != nil {

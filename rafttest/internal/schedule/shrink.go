@@ -10,11 +10,12 @@ import (
 )
 
 // Shrink returns a short schedule that breaks the same rule as s. It removes actions and members,
-// combines ticks, and resets settings to their defaults, until no further step helps, it has
-// replayed a limited number of actions, or ctx ends. It does not change s. If s does not break its
-// rule, Shrink returns s.
+// combines ticks, and resets settings to their defaults. It stops when no further step helps, when
+// it has replayed a limited number of actions, or when ctx ends. It does not change s. If s does not
+// break its rule, Shrink returns s.
 //
-// progress, if not nil, is regularly called with the numbers of actions left and schedules tried.
+// If progress is not nil, Shrink calls it regularly with the number of actions left and the number
+// of schedules tried.
 func (s *Schedule) Shrink(ctx context.Context, progress func(actions, tried int)) *Schedule {
 	sh := &shrinker{ctx: ctx, progress: progress, best: s, clocks: s.relyOnClocks(), budget: coarseBudget}
 	if s.Rule == "" || !sh.begin() {
@@ -34,8 +35,8 @@ func (s *Schedule) Shrink(ctx context.Context, progress func(actions, tried int)
 	return sh.best
 }
 
-// phase performs one phase of Shrink. It limits the number of actions that the phase may replay,
-// and the phase's share of the time left until ctx ends.
+// phase performs one phase of Shrink. The phase may replay at most budget actions, and may use the
+// given share of the time that is left until ctx ends.
 func (sh *shrinker) phase(budget int, share float64, work func()) {
 	sh.budget, sh.until = budget, time.Time{}
 	if end, limited := sh.ctx.Deadline(); limited {

@@ -104,7 +104,7 @@ func (s *Schedule) merging(id, into uint64) *Schedule {
 	r := renaming{gone: id, into: into}
 	founder := id <= uint64(s.Setup.Members) && s.Setup.Members > 1
 	if founder {
-		r.shift = 1 // the log begins with one entry for each initial member
+		r.shift = 1 // the member's bootstrap entry disappears from the log
 	}
 	c := s.filtered(r.action)
 	if founder {

@@ -2,16 +2,16 @@ package schedule
 
 import "context"
 
-// SimilarRun performs a run with the cluster and faults of the recorded run, and another seed for
-// each n. It returns the new run's schedule if this run breaks the rule of s, otherwise nil. If
-// sameTime is set, all clocks have the same speed. It calls spend with the number of actions
-// performed.
+// SimilarRun performs a new run with the cluster and faults of the recorded run s. Each n gives
+// another seed. If the new run breaks the rule of s, SimilarRun returns its schedule, otherwise nil.
+// If sameTime is set, all clocks have the same speed. SimilarRun calls spend with the number of
+// actions performed.
 type SimilarRun func(ctx context.Context, s *Schedule, n uint64, sameTime bool, spend func(actions int)) *Schedule
 
 const (
-	// The phases siblings and again skip schedules that have at most this many actions.
+	// shrinker.siblings and shrinker.again skip schedules that have at most this many actions.
 	maxWithoutSiblings, maxWithoutAgain = 40, 10
-	// The phases siblings and again shorten at most this many other runs.
+	// Each of the two phases shortens at most this many other runs.
 	mostSiblings, mostAgain = 4, 16
 )
 
@@ -25,7 +25,8 @@ func (sh *shrinker) siblings() {
 	}, len(sh.best.Actions) <= maxWithoutSiblings)
 }
 
-// again fully shortens other runs that break the same rule, and keeps the shortest result.
+// again is the last phase of Shrink. It takes other runs that break the same rule, shortens each of
+// them fully, and keeps the shortest result.
 func (sh *shrinker) again() {
 	found := 0
 	sh.otherRuns(1_000, func(s *Schedule) (enoughFound bool) {
@@ -52,7 +53,7 @@ func (sh *shrinker) otherRuns(first uint64, visit func(*Schedule) (enoughFound b
 	}
 }
 
-// adopt shortens another run's schedule. If the result is the shortest so far, it becomes the best.
+// adopt shortens another run's schedule. If the result is shorter than sh.best, it replaces sh.best.
 func (sh *shrinker) adopt(s *Schedule, budget int, shrink func(*shrinker)) {
 	granted := min(sh.budget, budget)
 	other := &shrinker{ctx: sh.ctx, best: s, clocks: s.relyOnClocks(), budget: granted, until: sh.until}

@@ -159,9 +159,10 @@ func (sh *shrinker) sameTime() bool {
 	return false
 }
 
-// inStep returns variants of s in which all clocks advance together. There is one variant for each
-// member, in which all clocks follow the ticks of this member. There is another for each k from 1
-// to the number of members, in which all clocks advance once for every k ticks in s.
+// inStep returns variants of s in which all clocks advance together:
+//
+//   - For each member, all clocks follow the ticks of this member.
+//   - For each k from 1 to the number of members, all clocks advance once for every k ticks in s.
 func (s *Schedule) inStep() []*Schedule {
 	var ids []uint64
 	for i := range s.Actions {
@@ -199,7 +200,7 @@ func (s *Schedule) retimed(step func(*cluster.Action) uint64) *Schedule {
 			a.N, a.Member = step(a), 0
 			return a.N > 0
 		case cluster.ActResume:
-			a.N = 0 // no more ticks than the member has missed
+			a.N = 0 // the member gets only the ticks that it has missed
 		}
 		return a.Kind != cluster.ActLate && a.Kind != cluster.ActTimeout
 	})

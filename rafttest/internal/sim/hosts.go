@@ -66,8 +66,8 @@ func (s *simulation) current(e *event) (*cluster.Member, *host, bool) {
 	return m, h, m.Up() && h.starts == e.b
 }
 
-// After faults have ended, the time between two ticks has these limits, in microseconds. A deaf
-// member with a much faster clock could prevent the others from electing a leader.
+// After faults have ended, the time between two ticks has these limits, in microseconds. Without
+// limits, a deaf member with a much faster clock could keep the others from electing a leader.
 const minCalmTick, maxCalmTick = 8_500, 11_500
 
 func (s *simulation) tickHost(e *event) {

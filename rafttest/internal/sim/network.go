@@ -87,7 +87,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		s.c.Mark(marks.MessageSecondsLate)
 		s.arriveAfter(p, delay+s.rng.Uint64N(3_000_000), false)
 	case m.GetType() == raftpb.MsgTimeoutNow && f.Late+f.Reorder > 0 && s.rng.IntN(3) == 0:
-		// TimeoutNow messages are rare. Delay a third of them a lot, to test enough late ones.
+		// MsgTimeoutNow is rare. Give a third of them a long delay, to test enough late ones.
 		s.arriveAfter(p, delay+s.rng.Uint64N(1_000_000), false)
 	case s.chance(f.Reorder * scale):
 		s.arriveAfter(p, delay+s.rng.Uint64N(50_000), false)
@@ -216,8 +216,8 @@ func (s *simulation) partition() {
 	s.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	s.leaderFirst(ids)
 	k := 1 + s.rng.IntN(len(ids)-1)
-	// For each pair with cuts(i, j), the function cut blocks messages from ids[i] to ids[j]. The
-	// function apart blocks both directions, and asks only for pairs with i < j.
+	// The function cut blocks messages from ids[i] to ids[j] if cuts(i, j) is true. The function
+	// apart blocks both directions, and calls its argument only with i < j.
 	cut := func(cuts func(i, j int) bool) {
 		for i := range ids {
 			for j := range ids {

@@ -102,9 +102,9 @@ func (s *simulation) drawReplacements(conf *raftpb.ConfState) (changes []*raftpb
 	return changes
 }
 
-// Configured plans the start of the new members when a member has applied a configuration. When the
-// leader has applied a joint configuration, Configured sometimes also begins a partition between
-// the old and the new voters.
+// Configured is called when a member has applied a configuration. It plans the start of the new
+// members. If the leader has applied a joint configuration, Configured sometimes also cuts the links
+// between the old and the new voters.
 func (s *simulation) Configured(m *cluster.Member) {
 	s.pendingStarts = append(s.pendingStarts, m.Config)
 	if lead := s.c.Leader(); lead == m && !s.calm && len(m.Config.GetVotersOutgoing()) > 0 && s.chance(s.faults.Partition/4) {
@@ -113,8 +113,8 @@ func (s *simulation) Configured(m *cluster.Member) {
 	}
 }
 
-// startAdded starts the new members of the pending configurations, and removed members that were
-// added again.
+// startAdded starts the members that the configurations in pendingStarts have added. Such a member
+// is either new, or was removed earlier.
 func (s *simulation) startAdded() {
 	for len(s.pendingStarts) > 0 {
 		conf := s.pendingStarts[0]
@@ -142,8 +142,8 @@ func (s *simulation) bringBack(m *cluster.Member) {
 	s.c.Mark(marks.MemberCameBackEmpty)
 }
 
-// stopRemoved stops removed members when docs/configuration-changes.md allows it: after the leader
-// reports that the configuration without them is settled.
+// stopRemoved stops the removed members once the leader reports that the configuration without them
+// is settled. docs/configuration-changes.md does not allow stopping them earlier.
 func (s *simulation) stopRemoved() {
 	lead, n := s.c.Leader(), len(s.c.Truth.Configs)
 	if n == 0 || lead == nil || !lead.Status().ConfigSettled || lead.Applied < s.c.Truth.Configs[n-1].Index {
@@ -155,8 +155,8 @@ func (s *simulation) stopRemoved() {
 	}
 }
 
-// addAgain sometimes proposes to add a member again that was just removed and stopped. Messages to
-// this member may then still be on their way.
+// addAgain sometimes proposes to add back a member that was just removed and stopped. Old messages
+// to this member may then still be on their way.
 func (s *simulation) addAgain(conf *raftpb.ConfState) {
 	lead, n := s.c.Leader(), s.c.Truth.Configs
 	if s.calm || lead == nil || len(conf.GetVoters())+len(conf.GetVotersOutgoing())+len(conf.GetLearners()) >= cluster.MaxMembers {

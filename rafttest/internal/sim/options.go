@@ -21,8 +21,8 @@ type Options struct {
 	Duration time.Duration
 	// Faults are the rates of faults; nil means random rates, each of which is 0 for some seeds.
 	Faults *Faults
-	// Setup configures the cluster; nil means a random one. The fields Seed and Members above
-	// replace those of Setup, but Members only if it is not 0.
+	// Setup configures the cluster; nil means a random one. Options.Seed replaces Setup.Seed.
+	// Options.Members replaces Setup.Members, unless Options.Members is 0.
 	Setup *cluster.Setup
 
 	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
