@@ -114,16 +114,16 @@ func Trace(o Options) (Result, *trace.Trace, error) { return sim.Trace(o) }
 
 // Schedule is a cluster and a list of actions. It can be repeated, shortened and stored in a file.
 //
-// The fields Setup, Actions, Fair, Impaired and Workload say what happens, and Rule is the rule
-// that the schedule breaks. Replay repeats the schedule. Trace also records what happens. Shrink
-// searches for a shorter schedule. WriteTo and String give the text that ParseSchedule reads.
-// WriteGoTest writes a test that repeats the schedule, and WriteFiles all files that show it.
+// The fields Setup, Actions, Fair, Impaired and Workload say what happens, and Rule is the rule that
+// the schedule breaks. Replay repeats the schedule. Trace also records what happens. Shrink searches
+// for a shorter schedule. WriteTo and String give the text that ParseSchedule reads. WriteGoTest
+// writes a test that repeats the schedule, and WriteFiles writes all files that show it.
 //
 // For details, run go doc -all rafttest/internal/schedule.
 type Schedule = schedule.Schedule
 
-// ParseSchedule parses the text of a schedule. If the run had its own state machine or
-// workload, set them before the replay.
+// ParseSchedule parses the text of a schedule. If the run had its own state machine or workload, set
+// these in the schedule before you replay it.
 func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 
 // ErrSchedule is matched by errors about the text of a schedule.
@@ -263,16 +263,16 @@ type Model = explore.Model
 type Budget = explore.Budget
 
 // Exploration is the progress or result of a Model's search. It has the numbers of States and Moves
-// found, the Depth, and the number of states Left to visit. Violation is the broken rule or nil,
-// and Schedule leads to it. Elapsed, Rate and Memory show the costs, and Marks the situations
+// found, the Depth, and the number of states Left to visit. Violation is the broken rule or nil, and
+// Schedule leads to it. Elapsed, Rate and Memory show the costs. Marks counts the situations
 // reached. Complete reports whether all states were visited and no rule was broken. String formats
-// it in one line.
+// the Exploration in one line.
 type Exploration = explore.Exploration
 
-// Explore visits all states that a model can reach, breadth first, and makes all checks of
-// safety after every move. It ends when all states were visited, at the end of the first level
-// on which a rule is broken, at Model.MostStates, or when ctx ends. The result does not depend
-// on the number of workers. It returns an error if the model is invalid.
+// Explore visits all states that a model can reach, breadth first, and makes all checks of safety
+// after every move. It ends when all states were visited, at the end of the first level on which a
+// rule is broken, at Model.MostStates, or when ctx ends. The result does not depend on the number of
+// workers. Explore returns an error if the model is invalid.
 func Explore(ctx context.Context, m Model) (Exploration, error) { return explore.Explore(ctx, m) }
 
 // Models returns the models that come with the package. Each is explored within seconds.

@@ -18,9 +18,9 @@ import (
 
 // Machine tests a state machine for package replica. Its method Run simulates clusters that run the
 // state machine with the real code of replica and raftlog. Each run has a seed, which decides the
-// requests, the losses of networks and disks, and which members crash or change. Each result must
-// equal the result of a single copy of the machine that executes the same commands. About a third
-// of the runs have several Raft groups with their own machines.
+// requests, the faults of networks and disks, the crashes, and the membership changes. Each result
+// must equal the result of a single copy of the machine that executes the same commands. About a
+// third of the runs have several Raft groups with their own machines.
 //
 //	func TestCounters(t *testing.T) {
 //		rafttest.Machine[Counters, Add, int]{

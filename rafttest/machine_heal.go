@@ -77,7 +77,7 @@ func (r *machineRun) checkResting() {
 		return
 	}
 	silent := groups[i].newest().Lead
-	// Leave out the groups that have no majority without the host that is about to stop.
+	// One host is about to stop. Leave out the groups that need this host for a majority.
 	groups = slices.DeleteFunc(groups, func(g *machineGroup) bool {
 		voters := g.newest().Voters
 		return len(voters) < 3 && slices.Contains(voters, silent)

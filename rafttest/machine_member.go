@@ -105,8 +105,7 @@ func (t *machineTest) copyDir(from string) string {
 	return dir
 }
 
-// If a member has ended, checkEnded checks the reason: the member must have been
-// removed, or told to stop.
+// checkEnded checks that a member ends only if it was removed or told to stop.
 func (r *machineRun) checkEnded(m *machineMember) {
 	err := m.sim.Ended()
 	if err == nil {

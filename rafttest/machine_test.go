@@ -27,9 +27,9 @@ func TestMachineReplacedMemberWaitsForAVoter(t *testing.T) {
 	machine.Run(t)
 }
 
-// After a restart, a machine on disk can have applied entries that its log does not yet know to
-// be committed. A snapshot for another member must wait until the log has caught up. Otherwise,
-// that member applies commands twice.
+// After a restart, the applied index of a machine on disk can be higher than the commit index. A
+// snapshot for another member must wait until the commit index has caught up. Otherwise, that member
+// applies commands twice.
 func TestMachineSnapshotWaitsForTheLog(t *testing.T) {
 	machine := testmachine.OnDisk
 	machine.Schedule = `seed 3878, 4 members, snapshots after 514 bytes, 2 groups

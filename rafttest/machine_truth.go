@@ -11,8 +11,8 @@ import (
 
 // machineTruth holds the log that the members of a group have applied, and a single copy of the
 // machine that executes the same log. The answer to a command is right if the single copy gives the
-// same answer. For linearizability, the command must also come after all log entries whose effects
-// any client knew when the command was sent.
+// same answer. For linearizability, the command's place in the log matters too: if any client saw
+// the effect of an entry before the command was sent, the command must follow that entry.
 type machineTruth struct {
 	r       *machineRun
 	group   *machineGroup
@@ -154,7 +154,8 @@ func (t *machineTruth) append(m *machineMember, e replicasim.Entry) {
 	}
 }
 
-// place returns the log index of a client's command, or 0. The run fails if it is in the log twice.
+// place returns the log index of a client's command, or 0. The run fails if the log has the command
+// twice.
 func (t *machineTruth) place(c *machineClient) (index uint64) {
 	for _, tag := range c.call.Tags() {
 		at := t.places[tag]

@@ -90,8 +90,8 @@ func (f *Failure) repeats(o Options) bool {
 	return true
 }
 
-// trace returns a trace of the run. If the run fails by chance, it is repeated until it fails, but
-// at most mostRepeats times. Without a failure, trace returns nil.
+// trace returns a trace of the run. If the failure depends on chance, trace repeats the run until it
+// fails, at most mostRepeats times. If no repetition fails, trace returns nil.
 func (f *Failure) trace(o Options) (*trace.Trace, error) {
 	for range mostRepeats {
 		if r, t, err := Trace(o); err != nil || r.Violation != nil || !f.byChance {

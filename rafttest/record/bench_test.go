@@ -21,8 +21,8 @@ func (c *counter) Write(p []byte) (int, error) {
 	return len(p), nil
 }
 
-// BenchmarkProposal measures the total work of three recorded members for a committed proposal of 64
-// bytes, and its size in the recordings of leader and follower.
+// BenchmarkProposal measures the total work of three recorded members to commit a proposal of 64
+// bytes. It also measures how much the proposal adds to the recordings of leader and follower.
 func BenchmarkProposal(b *testing.B) {
 	for _, at := range []int{1, 256} {
 		for _, digests := range []bool{true, false} {

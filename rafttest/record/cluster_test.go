@@ -153,7 +153,7 @@ func (c *cluster) write(m *member, ack bool) {
 	}
 }
 
-// takeAcks takes the answers that wait for writes, before these writes are durable.
+// takeAcks calls TakeAcks, and holds the answers in m.acks until the pending writes are stored.
 func (c *cluster) takeAcks(m *member) {
 	acks := m.TakeAcks()
 	m.did(record.KindTakeAcks, nil).Ready.Messages = acks
@@ -217,8 +217,8 @@ func (c *cluster) settle() {
 	}
 }
 
-// crash restarts a member from its disk. If the parameter clean is set, it first writes the rest of
-// the recording.
+// crash restarts a member from its disk. If the parameter clean is set, the member first flushes its
+// recording.
 func (c *cluster) crash(m *member, clean bool) {
 	if clean && m.Node != nil {
 		require.NoError(c.t, m.Flush())

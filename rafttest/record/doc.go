@@ -33,8 +33,8 @@
 //
 // All inputs that lead to a Ready are written before the Ready is returned. The same is true for the
 // messages of TakeAcks. So the recording explains all that the member hands out. If the process is
-// killed, only inputs after that may be missing. An error of the writer ends the recording, and does
-// not affect the member: see Node.Err.
+// killed, only the inputs since the last call of Ready or TakeAcks may be missing. An error of the
+// writer ends the recording, and does not affect the member: see Node.Err.
 //
 // A raft.Node cannot be recorded: unlike a RawNode, it may return a Ready that was made before
 // the last calls. Call the methods of a record.Node in your own loop instead.

@@ -16,8 +16,8 @@ import (
 // because a block begins with its length, and is never empty.
 const magic = "\x00raftrec"
 
-// formatVersion is the version of new recordings. Version 1 can still be read. It has no
-// Config.MaxProposalSize, because members then accepted proposals of any size.
+// formatVersion is the version of new recordings. Version 1 can still be read. Its recordings lack
+// Config.MaxProposalSize, because members of that time accepted proposals of any size.
 const formatVersion = 2
 
 const (

@@ -25,11 +25,11 @@ type options struct {
 }
 
 // WithoutDigests omits the digests of Readys, errors and other results. Each digest takes nine
-// bytes. Without them, a replay notices fewer differences.
+// bytes. Without digests, a replay notices fewer differences.
 func WithoutDigests() Option { return func(o *options) { o.digests = false } }
 
-// New is like raft.NewRawNode(cfg), but the Node also writes all its inputs to w, from the start
-// on. It does so at every Ready and every error, and otherwise after a few KiB.
+// New is like raft.NewRawNode(cfg), but the Node also writes all its inputs to w, from the start on.
+// The Node writes at every Ready and every error, and otherwise after a few KiB.
 func New(cfg *raft.Config, w io.Writer, opts ...Option) (*Node, error) {
 	o := options{digests: true}
 	for _, opt := range opts {

@@ -124,8 +124,8 @@ func (r *reader) readBlock() error {
 	return nil
 }
 
-// begins reports whether the magic comes next, which marks a start of the member. A recording must
-// begin with it.
+// begins reports whether the magic comes next. The magic marks a start of the member. Every
+// recording must begin with the magic.
 func (r *reader) begins() (bool, error) {
 	head, err := r.src.Peek(1)
 	switch {

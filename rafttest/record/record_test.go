@@ -144,7 +144,7 @@ func TestConsecutiveTicksShareRecord(t *testing.T) {
 	n, err := record.New(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}, &file)
 	require.NoError(t, err)
 	for range 8 {
-		n.Tick() // 8 ticks start no election, which would draw a random number
+		n.Tick() // too few ticks for an election, which would draw a random number
 	}
 	require.NoError(t, n.Flush())
 	before := file.Len()
@@ -374,8 +374,8 @@ func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	require.EqualError(t, err, want.Error())
 }
 
-// The program sends the messages of TakeAcks. So the inputs that led to them must be recorded before
-// that, even if the process is killed afterwards.
+// A program may send the messages of TakeAcks, and then be killed. So the inputs that led to these
+// messages must be written before TakeAcks returns.
 func TestTakeAcksWritesRecording(t *testing.T) {
 	var file bytes.Buffer
 	node, err := record.New(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}, &file)

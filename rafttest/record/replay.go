@@ -64,9 +64,9 @@ func (e *DifferenceError) Error() string {
 // visit, if visit is not nil. It stops at the first effect that differs from the recording.
 //
 // It returns a *DifferenceError if an effect differs, an error that matches ErrFormat if the
-// recording is damaged, and the error of r if reading fails. A truncated recording is no error:
-// see Result. The memory for reading depends on the largest record, and the member needs as much
-// memory as when it was recorded.
+// recording is damaged, and the error of r if reading fails. A truncated recording is no error: see
+// Result. The memory that Replay needs for reading depends on the largest record. In addition, the
+// member needs as much memory as in the recorded run.
 func Replay(r io.Reader, visit func(Step)) (Result, error) {
 	p := &player{in: newReader(r), visit: visit}
 	return p.run()
@@ -84,7 +84,8 @@ type player struct {
 	ahead  *record
 	step   Step
 	result Result
-	// calling is set during a call of the member. Only then may it read recorded Storage results.
+	// calling is set during a call of the member. Recorded Storage results are returned only during
+	// such a call.
 	calling bool
 
 	// onDifference, if not nil, gets the first difference. The replay then goes on while it can.

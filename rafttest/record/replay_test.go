@@ -104,8 +104,9 @@ func TestTraceDifferenceInSameVersionIsViolation(t *testing.T) {
 	}
 }
 
-// The recordings in testdata were made by earlier versions of the library. They must stay
-// readable, even if a member behaves differently today. The flag -update wrote them from story.
+// The recordings in testdata were made by earlier versions of the library. They must stay readable,
+// even if a member behaves differently today. They are recordings of the function story, written by
+// a test run with -update.
 func TestTraceShowsOldRecordings(t *testing.T) {
 	proposals := map[byte][]string{} // by version of the format
 	for _, file := range samples(t) {

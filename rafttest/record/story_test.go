@@ -90,7 +90,7 @@ func TestEachKindOfInputIsRecorded(t *testing.T) {
 	seen := map[record.Kind]bool{}
 	for _, m := range c.members {
 		if *update {
-			version := m.file.Bytes()[8] // in the name, so that the files of earlier versions stay
+			version := m.file.Bytes()[8] // part of the file name, so that earlier versions are not overwritten
 			name := filepath.Join("testdata", fmt.Sprintf("v%d-member-%d.raftrec", version, m.id))
 			require.NoError(t, os.WriteFile(name, m.file.Bytes(), 0o644))
 		}

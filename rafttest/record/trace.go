@@ -21,8 +21,8 @@ import (
 // the fate of the messages to them, are unknown. A recording has no times: each tick counts as a
 // millisecond.
 //
-// The log in the trace may lack entries from before the first recorded start. Of these, the
-// recording contains only those that the member has read from its storage.
+// The log in the trace may lack entries from before the first recorded start. The recording contains
+// such an entry only if the member has read it from its storage.
 //
 // Trace returns the same errors as Replay. If the recording is damaged, the trace ends there. If
 // the member behaves differently from the recording, the trace shows the difference, and goes on
@@ -377,8 +377,8 @@ func (l *logView) follow(s Step) (from uint64, ents []trace.Entry) {
 }
 
 // begin updates the view of the log when the member starts: it adds the entries that the core has
-// read from its storage. If the member's log ends after the view, the recording lacks some entries.
-// The view is then emptied first, so that it has no gap.
+// read from its storage. If the member's log reaches further than the view, the recording lacks some
+// entries. The view is then emptied first, so that it has no gap.
 func (l *logView) begin(st raft.BasicStatus) {
 	l.from = max(l.first, 1)
 	if l.first == 0 || l.last() < st.LastIndex {
@@ -444,7 +444,7 @@ func (l *logView) changed(index uint64) {
 	}
 }
 
-// received returns the entries of a Ready or a MsgApp. The member may not have appended them all.
+// received returns the entries of a Ready or a MsgApp. The member may have appended only some.
 func received(s Step) []*raftpb.Entry {
 	switch {
 	case s.Kind == KindReady:

@@ -192,8 +192,8 @@ func (e *env) compact(a *args) error {
 
 type call func(*raft.RawNode) error
 
-// input returns a command that calls one method of a RawNode. Its parameter parses the arguments of
-// the command, and returns the call to make.
+// input returns a command that calls one method of a RawNode. The function take parses the arguments
+// of the command, and returns the call to make.
 func input(take func(*args) call) func(*env, *args) error {
 	return func(e *env, a *args) error {
 		m := e.member(a)

@@ -168,8 +168,8 @@ type member struct {
 	node    *raft.RawNode // nil if it is down
 	shown   role
 
-	// taken holds the Readys that were received but not acknowledged, oldest first. When storeTo
-	// has stored the data of such a Ready, it clears them.
+	// taken holds the Readys that were received but not acknowledged, oldest first. storeTo sets the
+	// snapshot, entries and hard state of a Ready to nil once they are stored.
 	taken []raft.Ready
 	// applying are the entries that were handed out to be applied, and are not applied yet.
 	applying []*raftpb.Entry

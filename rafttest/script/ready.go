@@ -192,8 +192,8 @@ func (e *env) stabilize(a *args) error {
 	return e.settle(ms, quiet)
 }
 
-// maxRounds limits the iterations of settle. After so many, the members seem to cause new work for
-// each other forever.
+// maxRounds limits the iterations of settle. If the limit is reached, the members probably cause new
+// work for each other forever.
 const maxRounds = 1000
 
 func (e *env) settle(ms []*member, quiet bool) error {

@@ -113,8 +113,8 @@ func testConcurrent(t tester, s Store) {
 	}
 }
 
-// readSome reads a random range of the log, and checks the entries. It is no error if the range no
-// longer exists, because the log changes at the same time.
+// readSome reads a random range of the log, and checks the entries. The log changes concurrently, so
+// the range may no longer exist. That is not an error.
 func readSome(s Store, rng *rand.Rand) error {
 	first, err := s.FirstIndex()
 	if err != nil {

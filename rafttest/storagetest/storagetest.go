@@ -49,8 +49,8 @@ type Store interface {
 	CreateSnapshot(i uint64, cs *raftpb.ConfState) error
 
 	// Compact removes the entries up to index i. If entry i is no longer in the log, the error is
-	// raft.ErrCompacted. If the log ends before i, there must be an error, too. In all other calls
-	// by Run, i is at most the index of the latest snapshot.
+	// raft.ErrCompacted. If the log ends before i, there must be an error, too. Apart from testing
+	// these errors, Run never compacts beyond the latest snapshot.
 	//
 	// The effects of CreateSnapshot and Compact need not be durable before the next Save.
 	Compact(i uint64) error

@@ -161,7 +161,7 @@ type forgetsOnCrash struct{ sound }
 
 func (s forgetsOnCrash) Reopen() (Store, error) { return forgetsOnCrash{newSound()}, nil }
 
-// compactsVote loses the hard state in a crash, if none was saved after the last Compact.
+// compactsVote loses the hard state in a crash, unless a hard state was saved after the last Compact.
 type compactsVote struct {
 	sound
 	lost *bool

@@ -2,8 +2,8 @@ package trace_test
 
 import . "github.com/raft/raft/rafttest/trace"
 
-// small returns a trace that was written by hand. It has every fate of a message, a copied message,
-// a crash, replaced entries, a compacted log, and a broken rule.
+// small returns a fixed trace. It has every fate of a message, a copied message, a crash, replaced
+// entries, a compacted log, and a broken rule.
 func small() *Trace {
 	up := func(role string, term, vote, lead uint64) State {
 		return State{Up: true, Role: role, Term: term, Vote: vote, Lead: lead, First: 1, Config: "voters:[1 2 3]"}

@@ -32,7 +32,8 @@ type Field struct {
 	Value string `json:"value"`
 }
 
-// Kind is the kind of an event. A page shows each known kind in its own way, and others by name.
+// Kind is the kind of an event. WriteHTML shows each known kind in its own way. For other kinds, it
+// shows the name.
 type Kind string
 
 // The kinds of events.
@@ -164,7 +165,7 @@ type Cell struct {
 }
 
 // Check returns an error that names the first inconsistency, such as a member that is not in
-// Members, or the number of a message or event that does not exist. Traces are checked when written
+// Members, or a reference to a message or event that does not exist. Traces are checked when written
 // and when read, so a page or program that shows a trace can rely on its numbers.
 func (t *Trace) Check() error {
 	if !slices.IsSorted(t.Members) || len(slices.Compact(slices.Clone(t.Members))) != len(t.Members) {

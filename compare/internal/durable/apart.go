@@ -28,7 +28,7 @@ type sideResult struct {
 
 // apart returns a function for Side.Run that makes the measurement in a new process. In a shared
 // process, the memory and the goroutines that one library leaves behind would slow down the next
-// one.
+// library.
 func apart(side groupSide) func() (measure.Sample, error) {
 	return func() (sample measure.Sample, err error) {
 		s := side // a copy, because each round has its own directory

@@ -20,12 +20,12 @@ const (
 	sideVariable = "COMPARE_SIDE"
 )
 
-// RunChild does the work of a child process that this package has started, and never returns. In
-// other processes, it does nothing. It must be the first call in main.
+// RunChild must be the first call in main. If this package has started the process as a child,
+// RunChild does the child's work and never returns. Otherwise, it does nothing.
 func RunChild() {
 	work := runHost
 	text, isChild := os.LookupEnv(hostVariable)
-	if !isChild { // look for sideVariable only now, because a host inherits it from its parent
+	if !isChild { // hostVariable has priority, because a host inherits sideVariable from its parent
 		work = runSide
 		text, isChild = os.LookupEnv(sideVariable)
 	}

@@ -79,7 +79,7 @@ func pause(ctx context.Context) error {
 // readAttempt is the timeout of one attempt to read. A group without a leader does not answer.
 const readAttempt = 200 * time.Millisecond
 
-// read repeats reads that fail because the group has just started.
+// read does a linearizable read. It retries, because reads fail just after a group has started.
 func (h *dragonHost) read(ctx context.Context, group uint64) error {
 	for {
 		attempt, cancel := context.WithTimeout(ctx, readAttempt)

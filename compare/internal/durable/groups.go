@@ -11,8 +11,8 @@ import (
 	"github.com/raft/raft/compare/internal/measure"
 )
 
-// manyGroups are the numbers of groups on hosts that are idle, killed or restarted. Dragonboat can
-// run only the first number.
+// manyGroups are the numbers of groups on hosts that are idle, killed or restarted. Dragonboat
+// cannot run 10,000 groups.
 var manyGroups = []int{1_000, 10_000}
 
 // Groups measures three hosts with many groups: writes of 256 bytes, idle groups, and a host that

@@ -231,8 +231,9 @@ func (h *hosts) write(ctx context.Context, data []byte) error {
 	}
 }
 
-// errDropped means that the host did not propose the write, because it knows no leader. Without
-// heartbeats, it may never learn of one. So the client must try another host.
+// errDropped means that the host did not propose the write, because it knows no leader. An idle
+// group sends no heartbeats, so the host may never learn of a leader. The client must try another
+// host.
 var errDropped = errors.New("the host knows no leader")
 
 // at returns the host with this id. If that host runs in another process, it returns host 1.

@@ -9,7 +9,7 @@ import (
 
 const idleGroup = "Idle: three members with nothing to do"
 
-// never is a number of ticks so large that no measurement reaches it, up to a measure.Scale of 60.
+// The constant never is a number of ticks that no measurement reaches at a measure.Scale up to 60.
 const never = 1 << 28
 
 // Idle measures the cost of idle members.
@@ -70,7 +70,7 @@ const (
 )
 
 // idleTicks is the number of ticks for which a group is idle before its memory is measured. In a
-// real program, they take a few seconds.
+// real program, that many ticks take a few seconds.
 const idleTicks = 70
 
 func restOn(g *group) error {

@@ -96,8 +96,8 @@ func (c *Counter) Add(data []byte) {
 	}
 }
 
-// Wait waits until the target is reached, and returns the applied work. After a minute, it returns
-// an error.
+// Wait waits until the target is reached, and returns the applied work. It returns an error if the
+// target is not reached within a minute.
 func (c *Counter) Wait() (measure.Work, error) {
 	select {
 	case <-c.reached:

@@ -30,10 +30,10 @@ type Series struct {
 	Values     []float64
 }
 
-// Run runs all cases in several rounds, and writes a line to progress before each case. In a round,
-// the sides of a case run one after another. Their order changes from round to round. Run stops if
-// a side does other work than the first one, or if a side without MayFail fails. It then returns an
-// error and the results of the complete rounds.
+// Run runs all cases in several rounds, and reports the start of each case to the writer progress.
+// In a round, the sides of a case run one after another. Their order changes from round to round.
+// Run stops if the Work of a side differs from that of the first side, or if a side without MayFail
+// fails. It then returns an error and the results of the complete rounds.
 func Run(cases []Case, rounds int, progress io.Writer) (results []Result, complete int, err error) {
 	results = make([]Result, len(cases))
 	for i := range cases {

@@ -75,8 +75,8 @@ func appendNew(names []string, name string) []string {
 }
 
 // writeCells writes a cell with a figure of a library. If the parameter ratio is set, a second cell
-// says how many times better the first library is. If the library has failed, its cell in the first
-// row of the case shows the reason.
+// says how many times better the first library is. If the given library has failed, its cell in the
+// first row of the case shows the reason.
 func writeCells(b *strings.Builder, r *Result, figure, library string, ratio, first bool) {
 	side := r.side(library)
 	series := side.Series(figure)

@@ -125,8 +125,8 @@ func (d difference) readToItsEnd() bool {
 		acknowledges(d.theirs.messages, d.before.commit)
 }
 
-// learnedFromVotes reports whether only our member learned from a vote message that a configuration
-// change is committed. Our member then applies the change, and may end its campaign.
+// learnedFromVotes recognizes this difference: a vote message shows that a configuration change is
+// committed. Only our member learns this. It applies the change, and may end its campaign.
 func (d difference) learnedFromVotes() bool {
 	m := d.input.message
 	if m == nil || m.RejectHint == 0 || d.theirs.commit != d.before.commit {
@@ -172,10 +172,10 @@ func (d difference) refusalFollowed() bool {
 	return refusal.Index <= acked
 }
 
-// endsElsewhere reports whether both members sent appends that begin at the same index but differ
-// in length. Our append may be shorter: it may end at the last entry in the storage, and entries
-// that are only in memory follow in another append. It may also be longer, because we encode an
-// empty entry in fewer bytes.
+// endsElsewhere reports whether both members sent appends that begin at the same index but differ in
+// length. Our append may be shorter: it may end at the last entry in the storage, and entries that
+// are only in memory follow in another append. Our append may also have more entries, because we
+// encode an empty entry in fewer bytes.
 func (d difference) endsElsewhere() bool {
 	ours, theirs := firstAppend(d.onlyOurs()), firstAppend(d.onlyTheirs())
 	if !d.onlyAppends() || ours == nil || theirs == nil || ours.Index != theirs.Index || len(ours.Entries) == 0 {

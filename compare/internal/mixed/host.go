@@ -47,8 +47,8 @@ type host struct {
 	// start starts a node from the disk.
 	start func(applied uint64) (node, error)
 	node  node
-	// binds is set if the member calls ProposeIn with the current term, so that a proposal is never
-	// appended in another term. etcd's raft has no such method.
+	// If binds is set, the member calls ProposeIn with the current term, so that a proposal is never
+	// appended in another term. etcd's raft has no ProposeIn.
 	binds bool
 	// savesFirst is set if the messages in a Ready must wait until it is saved, as in etcd's raft.
 	savesFirst bool
@@ -181,8 +181,8 @@ func (m *host) work(crash crashPoint) error {
 	return nil
 }
 
-// send sends messages. Instead of a stored snapshot, it sends one of the current state, because
-// etcd's raft refuses a snapshot whose configuration lacks the receiver.
+// send sends messages. It replaces a stored snapshot by a snapshot of the current state. The stored
+// configuration may lack the receiver, and etcd's raft would then refuse the snapshot.
 func (m *host) send(messages []*raftpb.Message) {
 	for _, msg := range messages {
 		if msg.Type == raftpb.MsgSnap {

@@ -46,7 +46,7 @@ type follower struct {
 type difference struct {
 	input                input
 	before, ours, theirs effects
-	// followers is what our member knows about the others if it leads.
+	// followers holds what our member has learned as a leader about the other members.
 	followers map[uint64]follower
 	// to is the receiver of the messages that differ. difference.parts sets it.
 	to uint64
@@ -144,7 +144,7 @@ func (p *pair) view() view {
 func (p *pair) work(crash crashPoint) error {
 	p.ourSays.envelopes, p.theySay.envelopes = nil, nil
 	in, before := p.input, p.before
-	defer func() { p.input = input{} }() // clear the input, because take sets no new one for a read
+	defer func() { p.input = input{} }() // pair.take ignores reads, and would leave the old input
 	if err := errors.Join(p.our.work(crash), p.their.work(crash)); err != nil {
 		return err
 	}

@@ -24,9 +24,9 @@ const (
 const (
 	members   = 3
 	valueSize = 256
-	// sharing is the number of callers that share a connection to etcd, or a client of our store.
-	// The benchmarks in etcd's documentation use 10, but etcd is faster here if more callers share
-	// a connection.
+	// sharing is the number of callers per connection to etcd, and per client.Client of our store.
+	// The benchmarks in etcd's documentation have 10 callers per connection, but here etcd is faster
+	// with more.
 	sharing = 64
 	// writeBuffer is the size of our members' write buffers. It is larger than the default, as
 	// raftexample/storage recommends for members that write all the time.
