@@ -195,8 +195,8 @@ func (g *group) introduced(f *frame) {
 		return
 	}
 	w := welcome{Founders: g.configured}
-	// The other members rely on Begun, so it must survive a crash. It does, because g.record returns
-	// only a durable record.
+	// The other members rely on Begun, so Begun must stay true after a crash. This is safe here,
+	// because g.record returns only a durable record.
 	if record, err := g.record(); err == nil && record != nil {
 		w = welcome{Begun: true, Founders: record.Founders, Members: g.members.addresses}
 	}
@@ -215,8 +215,8 @@ func (g *group) introduced(f *frame) {
 func (g *group) introduceTo(id uint64) { g.sendData(id, frameIntroduction, []byte(g.engine.dirID)) }
 
 // welcomed handles the answer to an introduction. It ignores an answer that names another directory
-// id. Such an answer belongs to an introduction from before this host lost its disk. The member
-// that sent it may refuse the new directory.
+// id. Such an answer was meant for a directory that this host has lost. It must not count, because
+// its sender may refuse the new directory.
 func (g *group) welcomed(f *frame) {
 	w := &welcome{}
 	if err := json.Unmarshal(f.data, w); err != nil {
@@ -231,7 +231,7 @@ func (g *group) welcomed(f *frame) {
 }
 
 // refused is called when another host refuses connections, because it knows this host with another
-// directory id. It ends each new member on this host that waits to be admitted by that host.
+// directory id. Each new member here that waits to be admitted by that host then ends.
 func (e *engine) refused(by uint64, err error) {
 	for _, g := range slices.Clone(e.order) {
 		if g.joining != nil && g.joining.others[by] != "" {

@@ -13,8 +13,8 @@ type awake struct {
 }
 
 const (
-	// A group whose ticks are paused still gets one tick in every pausedTicks. This must be a
-	// multiple of electionTicks, because group.tick does its periodic work only at such ticks.
+	// A group whose ticks are paused still gets one tick in every pausedTicks. The value must be a
+	// multiple of electionTicks, because group.tick does its periodic work only at such multiples.
 	pausedTicks = 4 * electionTicks
 	// waitPauseTicks is how long a group's ticks pause while it waits for a disk or for other
 	// members. Usually the wait ends earlier, and no tick is needed.

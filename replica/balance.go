@@ -26,10 +26,10 @@ func (l load) slower(other load) bool {
 	return l.write >= slowWrite && l.write/slowFactor >= other.write
 }
 
-// surplus returns how many groups a host with load l should hand over to a neighbour. If its disk is
-// much slower than the neighbour's, it hands over all. Otherwise it hands over a quarter of the
-// groups that it leads more than the neighbour. Half would be too many, because other hosts may pick
-// the same neighbour.
+// surplus returns how many groups a host with load l should hand over to a neighbour. A host whose
+// disk is much slower than the neighbour's hands over all groups. Otherwise, if the host leads n
+// more groups than the neighbour, it hands over a quarter of n. Half would be too many, because
+// other hosts may pick the same neighbour.
 func (l load) surplus(other load) uint64 {
 	switch {
 	case l.slower(other):
@@ -108,7 +108,7 @@ func (e *engine) resign(g *group) bool {
 }
 
 // compareSuccessors returns a positive number if voter a is a better next leader than voter b, and a
-// negative number if b is better. The first difference decides.
+// negative number if b is better. The comparisons below are in order of importance.
 func (g *group) compareSuccessors(a, b raft.PeerStatus) int {
 	e := g.engine
 	fit := func(p raft.PeerStatus) uint64 {

@@ -223,8 +223,8 @@ func (q *calls) trim() {
 	}
 }
 
-// lost queues calls again if their proposal has a number below `end` and a term below `before`. Call
-// it only if these proposals certainly have no effect.
+// lost puts each call back into the queue if its proposal has a number below `end` and a term below
+// `before`. Use this method only if these proposals certainly have no effect.
 func (q *calls) lost(end, before uint64) {
 	q.proposeAgain(end, func(term uint64) bool { return term < before })
 }
@@ -246,14 +246,14 @@ func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
 }
 
 // again prepares a call for another proposal, after its former proposal was lost. If the caller has
-// given up, it finishes the call and returns false.
+// given up, the call is finished instead, and the result is false.
 func (c *call) again() bool {
 	if !c.state.CompareAndSwap(callProposed, callWaiting) {
 		c.finish(errAbandoned)
 		return false
 	}
-	// Copy the data: the next proposal writes a new tag into them, but package raft may still use
-	// the old data.
+	// The next proposal writes a new tag into c.data. Make a copy, because package raft may still
+	// use the old bytes.
 	c.data = slices.Clone(c.data)
 	if c.change != nil {
 		c.change = proto.CloneOf(c.change)
@@ -335,8 +335,9 @@ func (q *calls) fenced(term, number, last uint64) {
 	}
 }
 
-// checkFence is called when the state machine was given all entries up to index. If that reaches the
-// leader's answer to the last frameFence, the proposals that are still missing are made again.
+// checkFence is called when the state machine was given all entries up to index. Once index reaches
+// q.fence.leaderLast, any proposal that the fence covers and that has not appeared in the log is
+// lost. Its call is proposed again.
 func (q *calls) checkFence(index uint64) {
 	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
 		f.leaderLast = 0

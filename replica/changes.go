@@ -148,7 +148,8 @@ func (g *group) resignsFirst(voters []uint64) bool {
 }
 
 // hears reports whether this member has heard from the given member within the last election
-// timeout. Members of a resting group send nothing, so there it checks that member's host instead.
+// timeout. Members of a resting group send nothing. During a rest, a member therefore counts as
+// heard unless its host is silent.
 func (g *group) hears(id uint64) bool {
 	if g.resting {
 		n := g.engine.neighbour[id]
@@ -186,8 +187,9 @@ func (t *ticks) set(host, tick uint64) {
 	*t = append(*t, heardAt{host, tick})
 }
 
-// judgeForwarded returns why this leader refuses a forwarded proposal, or nil. It refuses
-// proposals of removed members, commands if disks are full, and changes that judge refuses.
+// judgeForwarded returns why this leader refuses a forwarded proposal, or nil. The leader refuses
+// all proposals of removed members. It refuses commands if disks are full. For a change of the
+// members, g.judge decides.
 func (g *group) judgeForwarded(m *raftpb.Message) error {
 	if _, spent := g.members.removed[m.From]; spent {
 		return refusedSender

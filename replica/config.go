@@ -63,7 +63,7 @@ type Config struct {
 	// snapshots earlier, so that its log stays small. Default 8 MiB.
 	SnapshotBytes int64
 
-	// SnapshotRate limits how many bytes a second are written to snapshots, and how many are sent
+	// SnapshotRate limits how many bytes per second are written to snapshots, and how many are sent
 	// to other members. It must be at least 1 MiB, or 0 for no limit.
 	SnapshotRate int64
 

@@ -51,8 +51,8 @@ type engine struct {
 // input is what has happened since the last step.
 type input struct {
 	// ticked is set if one or more ticks have passed since the last step. Several ticks count as
-	// one. So after this process was suspended, its followers do not time out before they have read
-	// the messages that arrived meanwhile.
+	// one. So if this process was suspended, the followers in it do not time out before they have
+	// read the messages that arrived meanwhile.
 	ticked  bool
 	frames  []frame
 	calls   []groupCall

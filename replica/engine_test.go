@@ -400,7 +400,8 @@ func TestFramesForOneHostAreLimited(t *testing.T) {
 	require.Less(t, size, maxQueued+2*maxCommand)
 }
 
-// The log refuses a batch of more than 1 GiB. That would end all groups of the host.
+// The log refuses a batch of more than 1 GiB, and such an error would end all groups of the host. So
+// the engine must split large writes into several batches.
 func TestLargeWritesOfManyGroupsAreSplit(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.step()

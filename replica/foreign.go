@@ -9,8 +9,8 @@ import (
 
 // A new member whose Members name only itself begins a cluster of its own. If another cluster then
 // adds this member, the two logs may agree in terms and indexes, but not in their commands.
-// Therefore a member that has a log asks each unknown member for the founders of its group. It
-// ignores the unknown member until the answer names the same founders as its own log.
+// Therefore a member that has a log asks each unknown member who the founders of the group are. The
+// unknown member is ignored until its answer matches the founders in the asking member's log.
 
 // foreign reports whether to ignore a frame, because its sender may belong to another cluster. It
 // asks an unknown sender for the founders of its group.

@@ -98,7 +98,7 @@ type group struct {
 
 	// applyingIndex and applyingTerm identify the last entry that was given to the state machine.
 	applyingIndex, applyingTerm uint64
-	// applied is the state machine's last applied index, or 0 if AckApply has got it already.
+	// applied is the state machine's last applied index. It is reset to 0 once passed to AckApply.
 	applied  uint64
 	replayed replay
 	// deferred holds committed entries and received snapshots, in order, that wait until a write is
@@ -155,8 +155,8 @@ func (g *group) begin(c *call) {
 }
 
 // votes reports whether this member is a voter. Only a voter may tell another member that it was
-// removed, and so make it stop. A learner may know of the removal before the voters do, and until
-// then the voters may need the vote of the removed member.
+// removed, and so make it stop. A learner may know of the removal before the voters do. Voters that
+// do not know of it yet may still need the vote of the removed member.
 func (g *group) votes() bool { return slices.Contains(g.members.conf.GetVoters(), g.engine.self) }
 
 // isRemoved reports whether this member has applied its own removal, or learned of it from another
@@ -318,7 +318,7 @@ func (g *group) save(rd *raft.Ready) error {
 	return nil
 }
 
-// durable records that the group's writes up to the given mark are durable.
+// durable is called when the group's writes up to the given mark are durable.
 func (g *group) durable(mark uint64) {
 	g.writingAt = g.engine.now
 	if mark == g.writingMark {
@@ -406,7 +406,7 @@ func (g *group) received(f *frame) {
 		}
 		g.calls.dropped(n[0], why)
 	case frameWake:
-		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have ended
+		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have ended, despite its earlier acknowledgements
 	case frameRest:
 		g.askedToRest(f)
 	case frameRemoved:
@@ -430,7 +430,7 @@ func (g *group) step(f *frame) {
 		g.forwarded(m)
 		return
 	case m.Type == raftpb.MsgTransferLeader && g.leads && m.From != g.engine.self && !g.hears(m.From):
-		return // a transfer to a silent member would fail, and block commands until then
+		return // a transfer to a silent member would time out, and block commands meanwhile
 	}
 	if len(m.Entries) > 0 {
 		prefetch.Object(g.log) // group.save will need it

@@ -35,7 +35,8 @@ type Group struct {
 	Members map[uint64]string
 }
 
-// NewHost opens the directory and the log of a host, and listens. Start runs groups on it.
+// NewHost opens the directory and the log of a host, and listens for connections. Use Start to run
+// groups on the host.
 //
 // Config.ID is the id of the host, and of its member in each group. Config.Members are the
 // addresses of the hosts, for groups without Members of their own. Config.SnapshotRate limits all
@@ -119,7 +120,7 @@ func (h *Host) Remove(group uint64) error {
 		if !started && !host.log.Has(group) {
 			return fmt.Errorf("%w: Group: group %d has no data on this host", ErrConfig, group)
 		}
-	} else if !errors.Is(err, ErrRemoved) { // ErrRemoved goes on, to finish an earlier removal that may have failed
+	} else if !errors.Is(err, ErrRemoved) { // go on after ErrRemoved: the earlier removal may have failed halfway
 		return err
 	}
 	err = host.placement.remove(group, &host.worker(group).refused, func(b *raftlog.Batch) error {

@@ -314,8 +314,8 @@ func TestRestingGroupThatHasEndedIsNotWoken(t *testing.T) {
 	}
 }
 
-// A resting leader sends no heartbeats, so it cannot miss their answers. It must still step down
-// when it has lost its majority. Otherwise the metrics would show a healthy group.
+// A resting leader sends no heartbeats, so it expects no answers. Even so, it must notice when it
+// has lost its majority, and step down. Otherwise the metrics would show a healthy group.
 func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(h *hosts, id uint64) error{

@@ -205,8 +205,8 @@ func (h *host) send(to route, frames []byte) {
 }
 
 // heard is called when another host has connected, which shows that it is up. If connections to that
-// host have failed, this host retries at once. If this host has no address for it yet, it takes the
-// one in the greeting.
+// host have failed, this host retries at once. If no address of that host is known yet, the address
+// in the greeting is used.
 func (h *host) heard(g *greeting) {
 	h.event(func(e *engine) {
 		e.priorities[g.From] = g.Priority

@@ -41,8 +41,8 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, o
 	return nil
 }
 
-// replace adds member `id` in place of member `former`. It does nothing if the group lacks the
-// latter.
+// replace adds member `id` in place of member `former`. It does nothing if `former` is not in the
+// group.
 func (m *member) replace(ctx context.Context, former, id uint64, address string, options []ChangeOption) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err

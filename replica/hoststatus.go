@@ -117,8 +117,9 @@ func ask[T any](h *host, f func(*engine, *group) T) (answers []T, ended groupCou
 	return answers, ended
 }
 
-// HostMetrics are numbers for monitoring a host. Their number does not grow with the number of
-// groups. All counters are 0 when the host is opened, and include groups that have ended since.
+// HostMetrics are numbers for monitoring a host. The set of metrics is fixed, however many groups
+// the host has. All counters are 0 when the host is opened, and include groups that have ended
+// since.
 type HostMetrics struct {
 	// ID is this host.
 	ID uint64

@@ -38,8 +38,8 @@ type identityRecord struct {
 	DirIDs map[uint64]string `json:"Lives"`
 }
 
-// openIdentity reads the identity of a member. If the directory has none, it creates one with a new
-// directory id. But if the log was already used, the identity must exist.
+// openIdentity reads the identity of a member. If the directory has none, openIdentity creates one
+// with a new directory id. But if the log was already used, the identity must exist.
 func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 	i, err := readIdentity(dir)
 	switch {
@@ -62,8 +62,8 @@ func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }
 
 // checkLog returns an error if a member has run here, but its log is gone, for example because a
-// file system is not mounted. The identity file is made after the log, so it proves that there was
-// one.
+// file system is not mounted. The identity file is made after the log, so an identity file proves
+// that a log has existed.
 func checkLog(dir string) error {
 	if _, err := os.Stat(identityPath(dir)); err != nil {
 		return nil
@@ -80,7 +80,7 @@ func checkLog(dir string) error {
 	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone: mount its file system, or replace this member", ErrConfig, dir, log)
 }
 
-// readIdentity reads the identity of a member, which must exist.
+// readIdentity reads the identity file of a member. A missing file is an error.
 func readIdentity(dir string) (*identity, error) {
 	i := &identity{path: identityPath(dir)}
 	data, err := os.ReadFile(i.path)
@@ -149,8 +149,8 @@ func writeFile(path string, data []byte) error {
 const spareRoom = 4096
 
 // keepRoom reserves disk space for the next call of writeFile, by making its temporary file in
-// advance. So a member with a full disk can still store a new member's directory id. Without that,
-// it could not be replaced.
+// advance. So a member with a full disk can still store a new member's directory id. Otherwise it
+// would have to turn new members away, even its own replacement.
 func keepRoom(path string, size int) {
-	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644) // if there is no room, the next call may fail
+	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644) // if there is no room, the next writeFile may fail
 }

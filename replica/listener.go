@@ -27,8 +27,8 @@ type listener struct {
 	deliver func([]frame)
 	// heard is called when another host has connected to send frames.
 	heard func(g *greeting)
-	// note reports whether a host still has the same directory id as at its first connection. It
-	// stores that first id.
+	// note is identity.note: it stores a host's directory id at the first connection, and at later
+	// ones reports whether the id is still the same.
 	note func(host uint64, dirID string) (same bool, err error)
 	// serve answers a connection that is not for frames.
 	serve func(conn net.Conn, g *greeting) error

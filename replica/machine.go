@@ -21,8 +21,8 @@ type Machine[C, R any] interface {
 	// function runs. So Snapshot must copy everything that Apply may change.
 	Snapshot() (func(io.Writer) error, error)
 
-	// Restore replaces the whole state by one that a function from Snapshot has written. Clear a
-	// map before you decode into it, because package json adds to what is there.
+	// Restore replaces the whole state. Its input was written by a function that Snapshot returned.
+	// Clear a map before you decode into it, because package json adds to what is there.
 	Restore(io.Reader) error
 }
 
@@ -30,8 +30,8 @@ type Machine[C, R any] interface {
 // After a restart, it continues with that state. Snapshots are taken only for members that lag.
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
-// commits, but none that a Sync has made durable. If it undoes a commit, it also undoes all later
-// ones.
+// commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
+// later ones.
 type Persistent interface {
 	// Applied returns the index of the last Commit on disk, or 0 for none. Open calls it once.
 	Applied() (uint64, error)

@@ -91,7 +91,7 @@ func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 // transfer asks the leader of a group to hand leadership over.
 func (e *engine) transfer(g *group, to uint64) {
 	if g.err != nil || !g.started || g.leads && to != e.self && !g.hears(to) {
-		return // a transfer to a silent member would fail, and block commands until then
+		return // a transfer to a silent member would time out, and block commands meanwhile
 	}
 	g.wakeAll()
 	g.skipTicks(e.now) // count skipped ticks now: counted later, they would make the transfer time out

@@ -98,8 +98,8 @@ func readDetails(context []byte) (d changeDetails, err error) {
 	return d, nil
 }
 
-// after returns the membership after a change. The caller passes the configuration that package
-// raft has made for it.
+// after returns the membership that results from a change. conf is the new configuration, which
+// package raft has computed from the same change.
 func (m *membership) after(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) (*membership, error) {
 	details, err := readDetails(change.GetContext())
 	if err != nil {

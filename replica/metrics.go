@@ -48,7 +48,7 @@ func (m *Member[M, C, R]) counted(kind callKind, err error) {
 
 type groupCounts struct{ elections, saved, sent, received uint64 }
 
-// Metrics returns the current metrics. After the member has ended, its Status holds only the ID.
+// Metrics returns the current metrics. After the member has ended, Metrics.Status holds only the ID.
 func (m *Member[M, C, R]) Metrics() Metrics {
 	status, counts := m.status()
 	log := m.host.log.Stats()

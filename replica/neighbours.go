@@ -38,8 +38,8 @@ type neighbour struct {
 // load says how busy a host is: how many groups it leads, and the microseconds per log write.
 type load struct{ leads, write uint64 }
 
-// A host that is closing reports this value as its time per write. It looks so slow that other hosts
-// hand no groups over to it.
+// A host that is closing reports this value as its time per write. Its disk then looks so slow that
+// other hosts hand no groups over to it.
 const closing = math.MaxUint64
 
 // ownLoad is the load of this host. All its engines share it.
@@ -67,8 +67,8 @@ func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 // writes are common.
 const hangingWrite = time.Second
 
-// waits records how long the write in progress has taken so far. So a disk that hangs counts as slow
-// even before the write ends.
+// waits is called with the time that the current write has taken so far. So a disk that hangs counts
+// as slow even before the write ends.
 func (l *ownLoad) waits(d time.Duration) {
 	if d >= hangingWrite {
 		l.write.Store(max(l.write.Load(), d.Microseconds()))
@@ -164,9 +164,9 @@ func (e *engine) closes(id uint64) bool {
 	return n != nil && n.load.write == closing
 }
 
-// alive records that the sender of a frame is running. A frameAlive also says how busy the sender
-// is, and whether its disk is full. If the sender was silent before, this host wakes the resting
-// groups that it leads and that have a member there.
+// alive notes that the sender of a frame is running. A frameAlive also says how busy the sender is,
+// and whether its disk is full. If the sender was silent before, each resting leader on this host
+// wakes if its group has a member on the sender's host.
 func (e *engine) alive(f *frame) {
 	n := e.neighbour[f.from]
 	if needed := f.numbers[2]&aliveShares != 0; f.kind == frameAlive && (n != nil || needed) {

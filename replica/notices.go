@@ -57,7 +57,8 @@ func (g *group) onlyCommits(m *raftpb.Message) (only bool) {
 }
 
 // After heartbeatTicks ticks with heartbeats, the followers know the commit index. One heartbeat is
-// not enough: it may have left before the follower had stored the last entry.
+// not enough: it announces the commit index only as far as the follower has acknowledged the log,
+// and the last acknowledgement may still be on its way.
 const heartbeatTicks = 3
 
 // tellReader is called with the leader's answer to a follower's read. It tells the follower that the

@@ -48,8 +48,8 @@ type peer struct {
 	refused func(host uint64, err error)
 
 	mu sync.Mutex
-	// addresses are up to maxAddresses addresses of the host. The next connection uses the first.
-	// The others are tried if it fails, because a group may have named an old address.
+	// addresses are up to maxAddresses addresses of the host. The next connection uses the first. If
+	// that fails, the others are tried, because a group may have named an old address.
 	addresses []string
 	worked    string // the address of the last connection that succeeded
 	// buf holds the frames that wait. spare is an empty buffer for later frames.

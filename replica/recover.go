@@ -73,7 +73,7 @@ func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
 		return err
 	}
 	if err := checkLog(dir); err != nil {
-		return err // raftlog.Open would make a new log, with which the member could begin again
+		return err // raftlog.Open would make an empty log, and the member could then start without its votes
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{Logger: quiet, OnDamage: func(*raftlog.Group) {}})

@@ -62,9 +62,9 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 	return m, nil
 }
 
-// Do applies a command on all members, and returns its result. It waits during elections, and
-// while too many other calls run, until ctx ends. The command takes effect once or not at all. The
-// caller may change it when Do has returned.
+// Do applies a command on all members, and returns its result. It waits during elections, and while
+// too many other calls run, until ctx ends. The command takes effect once or not at all. The caller
+// may modify the command after Do has returned.
 //
 // If Do fails, its error matches ErrNoEffect or ErrUnknownOutcome. ErrNoEffect: the command was not
 // applied and never will be. ErrUnknownOutcome: it may have been applied, or may be applied later.

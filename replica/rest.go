@@ -177,8 +177,8 @@ func (e *engine) releaseMemory() {
 }
 
 // announceEnd wakes the other members when this one ends. If the group rested, they would not notice
-// the end, because this host goes on sending signs of life. If the whole host ends, it wakes no
-// groups: the other hosts notice its silence.
+// the end, because this host goes on sending signs of life. If the whole host ends, no member is
+// woken, because the other hosts notice the silence.
 func (g *group) announceEnd() {
 	if e := g.engine; e.rests && g.started && !g.isRemoved() && !e.load.closing.Load() {
 		for id := range g.members.addresses {

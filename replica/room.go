@@ -96,8 +96,8 @@ func (g *group) majorityFull() bool {
 	return 2*full >= len(voters) && full > 0
 }
 
-// storable reports whether this host accepts the entries of a message. While its log is full, it
-// accepts only engine.allowance more bytes, and deducts the entries from that.
+// storable reports whether this host accepts the entries of a message. While the log is full, the
+// entries must fit into engine.allowance, which then shrinks by their size.
 func (g *group) storable(m *raftpb.Message) bool {
 	if g.engine.full == nil {
 		return true
@@ -186,8 +186,8 @@ func (r *refusedBatches) none() bool {
 	return r.unwritten == 0
 }
 
-// written is called when a batch is durable. If the log had refused the batch before, it no longer
-// counts as unwritten.
+// written is called when a batch is durable. A batch that the log had refused before is subtracted
+// from r.unwritten.
 func (r *refusedBatches) written(b *batch) {
 	if b.refused {
 		r.mu.Lock()

@@ -57,8 +57,9 @@ func (t *typedMachine[M, C, R]) persistent() Persistent {
 	return p
 }
 
-// runner performs the tasks of a group in order. If they take little time, the worker calls run
-// itself. Otherwise the worker starts a goroutine for them, which ends when no tasks are left.
+// runner performs the tasks of a group in order. If they take little time, the worker calls
+// runner.run directly. Otherwise the worker starts a goroutine for them, which ends when no tasks
+// are left.
 type runner struct {
 	mu      sync.Mutex
 	tasks   []task
@@ -138,8 +139,8 @@ const (
 	slowRuns = 100
 )
 
-// took records how long a worker has spent on tasks of the group. If that was too long, the next
-// tasks go to another goroutine.
+// took is called with the time that a worker has spent on tasks of the group. If that was too long,
+// the next tasks go to another goroutine.
 func (r *runner) took(d time.Duration) {
 	if d > quickRun {
 		r.mu.Lock()

@@ -6,8 +6,8 @@ import (
 	"github.com/raft/raft/internal/replicasim"
 )
 
-// Simulated is for package rafttest. To test a state machine, call the method Run of
-// rafttest.Machine. The result is internal, and may change with any version.
+// Simulated is for package rafttest. Its result is internal, and may change with any version. To
+// test a state machine, call the method Run of rafttest.Machine.
 func Simulated[M Machine[C, R], C, R any](create func(dir string) M) (replicasim.Machines, error) {
 	codec, err := newCodec[C]()
 	if err != nil {

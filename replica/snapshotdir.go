@@ -91,7 +91,7 @@ func (d *snapshotDir) name(index, term uint64) string {
 	return filepath.Join(d.path, fmt.Sprintf("%016x-%016x", index, term)+snapshotSuffix)
 }
 
-// save writes a snapshot. It returns a copy of info that has the size of the file.
+// save writes a snapshot. It returns a copy of info, with the field size set to the file's size.
 func (d *snapshotDir) save(info *snapshotInfo, write func(io.Writer) error) (saved *snapshotInfo, err error) {
 	header, err := newSnapshotHeader(d.group, info, rand.Text())
 	if err != nil {

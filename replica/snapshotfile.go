@@ -20,7 +20,7 @@ import (
 //
 // Each block consists of the length of its data, a checksum, and the data. Length and checksum have
 // 4 bytes each, little-endian. The checksum covers the data of this block and of all blocks before
-// it. So it is wrong if blocks of two files are mixed.
+// it. So the checksum does not match if blocks of two files are mixed.
 
 const (
 	snapshotMagic = "rreplic1"

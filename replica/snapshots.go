@@ -79,13 +79,13 @@ func (s *snapshots) newestWhole() *snapshotInfo {
 	return nil
 }
 
-// sent records that a snapshot was offered to a follower.
+// sent is called when a snapshot was offered to a follower.
 func (s *snapshots) sent(to, index, now uint64) {
 	s.endTransfer(to)
 	s.sending = append(s.sending, sending{to: to, index: index, heard: now})
 }
 
-// alive records a sign of life from a follower that receives a snapshot.
+// alive is called with each sign of life from a follower that receives a snapshot.
 func (s *snapshots) alive(from, now uint64) {
 	for i := range s.sending {
 		if s.sending[i].to == from {

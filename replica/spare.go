@@ -19,8 +19,8 @@ func (g *group) mayDelaySync(rd *raft.Ready) bool {
 	return !g.leads && g.termAndVoteMark != rd.Mark && len(rd.Entries) > 0 && rd.Entries[0].Index > g.urgentIndex && !g.reads.pending()
 }
 
-// endSyncDelay has a delayed write synced at once if reads wait. The reads may need its entries, and
-// the state machine applies only durable ones.
+// endSyncDelay makes a delayed write urgent if reads are waiting. The reads may need the entries of
+// that write, and the state machine applies only durable entries.
 func (g *group) endSyncDelay() {
 	if g.syncDelayed && g.writingMark != 0 && g.reads.pending() {
 		g.syncDelayed = false

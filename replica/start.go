@@ -124,7 +124,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	return m, nil
 }
 
-// openGroup restores the state machine's state, and returns its group.
+// openGroup restores the state of the state machine, and makes the group that will run it.
 func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine anyMachine) (*group, error) {
 	usable, err := usableSnapshots(cfg.logger, files, cfg.log)
 	if err != nil {

@@ -147,8 +147,8 @@ func uvarintLen(v uint64) int {
 // messages allocates messages in blocks, which saves allocations.
 type messages []raftpb.Message
 
-// A message that takes at least largeMessage bytes is allocated alone. In a block, its entries
-// would stay in memory as long as any other message of the block.
+// A message that takes at least largeMessage bytes is allocated alone, not in a block. Otherwise its
+// entries would stay in memory as long as any other message of the block is in use.
 const largeMessage = 4 << 10
 
 func (ms *messages) next(size int) *raftpb.Message {
@@ -257,8 +257,8 @@ func wholeFrames(b []byte, size int) []byte {
 	return b[:end]
 }
 
-// Each command in the log begins with a tag. It holds the member that proposed the command, and a
-// number that this member uses for no other command in the log.
+// Each command in the log begins with a tag. The tag holds the id of the member that proposed the
+// command, and a number that this member uses for no other command in the log.
 type tag struct{ origin, seq uint64 }
 
 const tagSize = 16

@@ -156,9 +156,9 @@ func (rs *runners) start() {
 	}
 }
 
-// apply performs the short tasks in w.own on this goroutine, which is faster than starting others.
-// If they take too long, worker.watch moves the worker's loop to a new goroutine. Then apply returns
-// false, and this goroutine must not use the worker any more.
+// apply performs the short tasks in w.own on this goroutine, which is faster than starting new
+// goroutines. If the tasks take too long, worker.watch moves the worker's loop to a new goroutine.
+// Then apply returns false, and this goroutine must not use the worker any more.
 func (w *worker) apply() (mine bool) {
 	run, own := w.runs.Add(1), w.own
 	w.applying.Store(run)
@@ -230,8 +230,8 @@ func reused[S ~[]E, E any](s S) S {
 	return s[:0]
 }
 
-// perform starts everything that the engine has decided, without waiting for it. It only collects
-// the short tasks in w.own; worker.apply performs them afterwards.
+// perform starts the work that the engine has decided on, and does not wait for it to end. Short
+// tasks are only added to w.own; worker.apply performs them afterwards.
 func (w *worker) perform(out *output) {
 	for i := range out.frames {
 		if f := &out.frames[i]; len(f.buf) > 0 {
