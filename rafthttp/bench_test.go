@@ -38,7 +38,7 @@ func benchPair(b *testing.B, secure bool) (a *member, to *countingRaft) {
 	return a, to
 }
 
-// BenchmarkSend sends groups of messages over loopback. It waits until each group has arrived.
+// BenchmarkSend sends bursts of messages over loopback. It waits until each burst has arrived.
 func BenchmarkSend(b *testing.B) {
 	const inFlight = 128 // few enough messages to fit into the queue
 	for _, secure := range []bool{false, true} {

@@ -79,7 +79,8 @@ type Config struct {
 	// clusters. So it does no harm if a member dials the address of another cluster by mistake.
 	ClusterID uint64
 
-	// Raft receives the messages of peers, and reports about the messages that were sent to them.
+	// Raft receives the messages from peers. It also learns of lost messages, and of the outcome of
+	// snapshot transfers.
 	Raft Raft
 
 	// Snapshots stores the bodies of incoming snapshots. Default: refuse snapshots with a body.
@@ -97,34 +98,36 @@ type Config struct {
 	// the sender belongs to the cluster. Default: refuse.
 	AdmitPeer func(id uint64, url string) bool
 
-	// TLS is used to dial peers; the Transport clones it. If it is set, all URLs must be https, and
-	// peers must connect over TLS. If it has a client certificate, peers must also present one,
-	// which the http.Server has verified (tls.RequireAndVerifyClientCert). Default: plain TCP.
+	// TLS is used to dial peers; the Transport clones it. If this field is set, all URLs must be
+	// https, and peers must connect over TLS. If it holds a client certificate, each peer must
+	// present a certificate too, and the http.Server must verify that certificate
+	// (tls.RequireAndVerifyClientCert). Default: plain TCP.
 	TLS *tls.Config
 
-	// OnRemoved is called when a peer refuses this member because it was removed from the cluster.
-	// It is called once for each peer, and again only if that peer has accepted a connection since.
-	// The member should keep running for some more election timeouts, and then stop for good. If
-	// the leader fails in that time, the other members may still need this member's vote
+	// OnRemoved is called when a peer answers that this member was removed from the cluster. It is
+	// called once for each peer, and again only if that peer has accepted a connection since. The
+	// member should keep running for some more election timeouts, and then stop for good. If the
+	// leader fails in that time, the other members may still need this member's vote
 	// (docs/configuration-changes.md). OnRemoved must return soon and must not call Stop; it may
 	// start a timer, close a channel or end a context. Default: the refusal only appears in the log
 	// and in the Stats.
 	OnRemoved func(by uint64)
 
 	// VerifyPeer checks that the certificate of a connection belongs to the member with that id.
-	// The Transport calls it for every connection, dialled or accepted. It requires Config.TLS. If
-	// Config.TLS has no client certificate, an accepted connection may have no certificate, or an
-	// unverified one. Default: a peer with any verified certificate may use any id.
+	// The Transport calls it for every connection, dialled or accepted. VerifyPeer requires
+	// Config.TLS. If Config.TLS has no client certificate, the Transport demands none from peers
+	// that connect. Then cs may hold no certificate, or an unverified one. Default: a peer with any
+	// verified certificate may use any id.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
 	// DialContext opens connections to peers, without TLS: the Transport adds TLS itself if it is
 	// configured. Default: a net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Logger gets a line at Info when a connection to a peer is made or lost, and when a snapshot
-	// has been transferred. At Warn, it gets refusals, failed snapshots, and connections that
-	// replace an open one. At Error, it gets what an operator must correct: this member was
-	// removed, or a message or snapshot is too large. Default: none.
+	// Logger logs at three levels. Info: a connection to a peer was made or lost, or a snapshot was
+	// transferred. Warn: something was refused, a snapshot failed, or a connection replaced an open
+	// one. Error is for problems that an operator must correct: this member was removed, or a
+	// message or snapshot is too large. Default: none.
 	Logger *slog.Logger
 
 	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Only
@@ -162,7 +165,7 @@ type Config struct {
 	DialTimeout time.Duration
 
 	// WriteTimeout limits the time to write each piece of up to 256 KiB. After that time, the
-	// connection ends. While a snapshot is sent, there is no such limit. Default 10 s.
+	// connection ends. The limit does not apply to sending a snapshot. Default 10 s.
 	WriteTimeout time.Duration
 
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.

@@ -51,8 +51,8 @@ func dialAddress(base *url.URL) string {
 	return net.JoinHostPort(base.Hostname(), port)
 }
 
-// handshake runs the TLS handshake and then that of the stream. If ctx ends meanwhile, it closes
-// the connection, which ends every pending read and write.
+// handshake runs the TLS handshake and then the stream's handshake. If ctx ends meanwhile, the
+// connection is closed, which ends every pending read and write.
 func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, h hello) (*conn, error) {
 	stop := context.AfterFunc(ctx, func() { abort(raw) })
 	defer stop()
@@ -75,8 +75,8 @@ func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, 
 	return out, nil
 }
 
-// secure returns raw, or a TLS connection over raw if TLS is configured. With TLS, it checks that
-// the certificate belongs to the peer.
+// secure wraps a connection in TLS, and checks that the certificate belongs to the peer. If TLS is
+// not configured, it returns the connection unchanged.
 func (t *Transport) secure(ctx context.Context, raw net.Conn, to uint64, host string) (net.Conn, error) {
 	if t.cfg.TLS == nil {
 		return raw, nil

@@ -25,18 +25,19 @@
 // A message over Config.MaxFrameSize cannot be delivered, but Raft sends it again and again. So the
 // limits of package raft must fit: set raft.Config.MaxProposalSize to what Config.MaxProposalSize
 // returns. The defaults fit each other. If a message is still too large, the sender drops only this
-// message, and names it and the limit in StreamStats.LastTooLarge and in a log line at level Error.
+// message. StreamStats.LastTooLarge and a log line at level Error name the message and the limit.
 // Members tell each other their MaxFrameSize, so a sender applies the receiver's limit, too.
 //
 // # The server
 //
 // The application provides the http.Server. The server must speak HTTP/1.1, which is its default.
 // It should set ReadHeaderTimeout, which limits the time for the handshake. After the handshake,
-// the Transport hijacks the connection: the other timeouts of the server do not apply to it, and
-// Stop ends it, not Server.Shutdown. If another handler wraps Transport.Handler, the ResponseWriter
-// that it passes on must implement http.Hijacker or Unwrap. With TLS, Server.TLSConfig should have
-// ClientAuth: tls.RequireAndVerifyClientCert; the server does not use Config.TLS. If the URL for
-// AddPeer has a path, use http.StripPrefix to serve the Handler below that path.
+// the Transport hijacks the connection. From then on, the server's timeouts do not apply.
+// Transport.Stop ends the connection; Server.Shutdown does not. If another handler wraps
+// Transport.Handler, the ResponseWriter that it passes on must implement http.Hijacker or Unwrap.
+// With TLS, Server.TLSConfig should have ClientAuth: tls.RequireAndVerifyClientCert; the server
+// does not use Config.TLS. If the URL for AddPeer has a path, use http.StripPrefix to serve the
+// Handler below that path.
 //
 // # Streams
 //

@@ -20,7 +20,7 @@ const (
 )
 
 // A frame is the length of its payload as a varint, then the payload, as in package protodelim. A
-// frame without payload is a ping. No message looks like a ping, because each names its receiver.
+// frame without payload is a ping. An encoded message is never empty, as it names its receiver.
 
 // appendFrame appends m as a frame, or returns an error if a peer with this limit would refuse m.
 func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
@@ -52,8 +52,8 @@ type frameReader struct {
 	resetDeadline func()
 	// max is the largest payload accepted.
 	max int
-	// unread is the number of bytes in br that belong to the payload returned last. The method next
-	// discards them.
+	// unread is the number of bytes in br that belong to the payload returned last.
+	// frameReader.next discards them.
 	unread int
 	large  []byte
 }

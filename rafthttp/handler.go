@@ -94,8 +94,8 @@ func (t *Transport) answerRefusal(w http.ResponseWriter, rc *http.ResponseContro
 	http.Error(w, refused.Message, status)
 }
 
-// accept checks a handshake, and registers the connection. The TLS check comes right after the
-// version check. So a sender without a verified certificate learns only the protocol version.
+// accept checks a handshake, and registers the connection. It checks the version, then TLS, and
+// only then the rest. So a sender without a verified certificate learns only the protocol version.
 func (t *Transport) accept(r *http.Request) (*inbound, error) {
 	if _, err := parseVersion(r.Header); err != nil {
 		return nil, err

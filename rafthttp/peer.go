@@ -50,7 +50,7 @@ func newPeer(t *Transport, id uint64, u *url.URL) *peer {
 	return p
 }
 
-// acceptedUs records that the peer has accepted a connection. It also stores the frame limit.
+// acceptedUs records that the peer has accepted the connection c, and stores c's frame limit.
 func (p *peer) acceptedUs(c *conn) {
 	p.maxFrame.Store(int64(c.maxFrame))
 	p.removedUs.Store(false)

@@ -24,7 +24,7 @@ type queue struct {
 	taken, takenBytes int
 }
 
-// wakeup is a signal for one goroutine. It is kept until one waits. Several signals count as one.
+// wakeup wakes one goroutine. A signal is kept until it is received. Several signals count as one.
 type wakeup chan struct{}
 
 func newWakeup() wakeup { return make(wakeup, 1) }

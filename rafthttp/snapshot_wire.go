@@ -92,8 +92,8 @@ type snapshotBody struct {
 	// size counts the bytes read so far. chunk holds those that Read has not returned yet.
 	size  int64
 	chunk []byte
-	// sawShortChunk is set after a chunk of less than chunkBytes, which must be the last one. The
-	// timeout applies to each chunk, so many small chunks would allow a very slow transfer.
+	// sawShortChunk is set after a chunk of less than chunkBytes. Only the last chunk may be short.
+	// Otherwise tiny chunks could drag out a transfer, because each chunk restarts the timeout.
 	sawShortChunk bool
 	err           error
 }

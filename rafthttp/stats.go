@@ -11,9 +11,9 @@ type Stats struct {
 	Refused map[Reason]uint64
 	// DroppedUnknown counts messages given to Send or SendSnapshot for members that are not peers.
 	DroppedUnknown uint64
-	// DroppedInvalid counts messages given to Send or SendSnapshot that are nil, come from another
-	// member, or are for this member or none. It also counts messages of other types than MsgSnap
-	// that are given to SendSnapshot.
+	// DroppedInvalid counts invalid messages given to Send or SendSnapshot. A message is invalid if
+	// it is nil, if From is another member, or if To is 0 or this member. For SendSnapshot, every
+	// type except MsgSnap is invalid, too.
 	DroppedInvalid uint64
 	// UnreachableReports and SnapshotReports count the calls of Raft.ReportUnreachable and
 	// Raft.ReportSnapshot.

@@ -386,7 +386,7 @@ func TestStreamLossEndsProcessContext(t *testing.T) {
 	})
 	connect(t, a, b)
 	a.Send([]*raftpb.Message{heartbeat(1)})
-	<-entered // wait for the message: it would be lost if member a stopped before it arrived
+	<-entered // wait until the message arrives, because stopping the sender could drop it
 	a.stop()
 	select {
 	case <-released:

@@ -25,7 +25,7 @@ import (
 type pipeNet struct {
 	// silent drops all written bytes, in both directions, without closing a connection.
 	silent atomic.Bool
-	// dead makes every attempt to connect block until its timeout.
+	// While dead is set, every dial blocks until its timeout.
 	dead atomic.Bool
 
 	mu        sync.Mutex
@@ -258,7 +258,7 @@ func shakePipe(t *testing.T, n *pipeNet, m *member, kind streamKind) (c *conn, r
 	return c, raw, err
 }
 
-// onePipeMember runs a test with member 2. It knows the address of member 1, which does not run.
+// onePipeMember runs a test with member 2. Member 1 is its peer, but does not run.
 func onePipeMember(t *testing.T, test func(t *testing.T, n *pipeNet, b *member), options ...option) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &pipeNet{}
@@ -286,7 +286,7 @@ func TestTimingSlowSenderIsCutOff(t *testing.T) {
 	for _, s := range []struct {
 		name string
 		kind streamKind
-		// The bytes in the field first are sent at once. After that, single bytes follow slowly.
+		// These bytes are sent at once. After them, single bytes follow slowly.
 		first   []byte
 		timeout time.Duration
 	}{

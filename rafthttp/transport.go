@@ -66,9 +66,10 @@ func New(cfg Config) (*Transport, error) {
 	return t, nil
 }
 
-// AddPeer adds a peer: this member connects to it, and accepts its connections. url is its base URL
-// (scheme, host and perhaps a path below which its Handler is served). If the peer was added
-// before, AddPeer only changes its URL. An error matches ErrPeerID, ErrURL or ErrStopped.
+// AddPeer adds a peer: this member connects to it, and accepts its connections. url is the peer's
+// base URL: a scheme, a host, and perhaps a path below which the peer serves its Handler. If the
+// peer was added before, AddPeer only changes the URL. An error matches ErrPeerID, ErrURL or
+// ErrStopped.
 func (t *Transport) AddPeer(id uint64, url string) error {
 	if id == raft.None || id == t.cfg.ID {
 		return fmt.Errorf("%w: %d", ErrPeerID, id)
@@ -135,8 +136,8 @@ func (t *Transport) RemovePeer(id uint64) {
 
 // Send queues messages for the members named in To, in order, and returns at once. It drops and
 // counts messages that it cannot queue. Raft.ReportUnreachable reports such losses. The Transport
-// reads the messages until they are written, so do not change them. Send treats a MsgSnap like
-// SendSnapshot without a body. Its Snapshot.Data may exceed Config.MaxFrameSize, but not
+// reads the messages until they are written, so do not change them. For a MsgSnap, Send acts like
+// SendSnapshot without a body. Snapshot.Data may exceed Config.MaxFrameSize, but not
 // Config.MaxSnapshotData.
 func (t *Transport) Send(msgs []*raftpb.Message) {
 	t.mu.RLock()

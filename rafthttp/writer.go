@@ -278,8 +278,8 @@ func (b *batch) drop() {
 	clear(b.msgs)
 }
 
-// refuseLarge drops a message that is too large for the peer, because the peer would end the
-// connection. It reports the loss, so that Raft does not wait for an answer.
+// refuseLarge drops a message that is too large for the peer. If the message were sent, the peer
+// would end the connection. refuseLarge reports the loss, so that Raft does not wait for an answer.
 func (w *streamWriter) refuseLarge(m *raftpb.Message, err error) {
 	err = fmt.Errorf("%v to %d: %w", m.Type, m.To, err)
 	w.count(func(s *StreamStats) {
@@ -292,7 +292,7 @@ func (w *streamWriter) refuseLarge(m *raftpb.Message, err error) {
 	w.t.reports.unreachable(w.p.id)
 }
 
-// backoff computes the pauses between failed attempts, which grow up to a limit.
+// backoff computes the pauses between failed attempts. The pauses grow up to a limit.
 type backoff struct {
 	min, max, last time.Duration
 }

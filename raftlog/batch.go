@@ -7,9 +7,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Batch collects records of any number of groups, which are then written together. Its zero
-// value is empty and ready for use. Do not change a batch while it is being written.
-// Afterwards, Reset empties it, so that its memory can be used again.
+// Batch collects records of any number of groups. The log writes these records together. The zero
+// value is empty and ready for use. Do not change a batch while it is being written. Afterwards,
+// Reset empties it, so that its memory can be used again.
 //
 // If a method returns an error, the batch stays as it was.
 type Batch struct {

@@ -8,10 +8,10 @@ import (
 )
 
 // All entries of a record have the same term. The body of the record begins with this term, the
-// index of the first entry, and the number of entries. Then come the entries, each as a number and
-// its data. The lowest two bits of the number are the type of the entry, and the other bits the
-// size of its data. The type encodedWhole means that the data are the whole entry in protobuf. It
-// is used for entries with more fields, for example those of a later version.
+// index of the first entry, and the number of entries. Then come the entries. Each has a head (a
+// varint) and data. The lowest two bits of the head are the entry's type, and the other bits are
+// the size of the data. The type encodedWhole means that the data are the whole entry in protobuf.
+// This type is used for entries with more fields, for example those of a later version.
 const (
 	typeBits     = 2
 	encodedWhole = 1<<typeBits - 1

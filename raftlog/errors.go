@@ -15,8 +15,8 @@ var (
 	// ErrFull: there is no room for new entries. Nothing was written; write the same batches again
 	// later. Batches without entries may still fit, so that groups can be compacted.
 	ErrFull = errors.New("raftlog: the disk is full")
-	// ErrOrder: a batch was written before, or an earlier batch of one of its groups is not written
-	// yet, or one of its groups was removed. The call has written nothing.
+	// ErrOrder: a batch was already written, or an earlier batch of one of its groups is not
+	// written yet, or one of its groups was removed. The call has written nothing.
 	ErrOrder = errors.New("raftlog: batches out of order")
 	// ErrRemoved: the group was removed. Log.Group returns a new one for the same number.
 	ErrRemoved = errors.New("raftlog: the group was removed")

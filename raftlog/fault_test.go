@@ -38,7 +38,7 @@ func TestFailedOperationIsFinal(t *testing.T) {
 		for err == nil && failed.Number == 0 {
 			err = w.step()
 		}
-		if err == nil { // step does not report a failed write of an empty frame or a spare file
+		if err == nil { // a failure in an empty frame or a spare file does not fail the current step
 			err = w.step()
 		}
 		if made := filepath.Ext(failed.Name) != ".log"; made && err == nil {

@@ -20,12 +20,12 @@ type Group struct {
 	added   uint64 // the number of records that were added to batches and must be written in order
 	removed bool   // Batch.Remove was called
 	// The current write owns these fields.
-	written        uint64 // the number of ordered records that are written; compare the field added
+	written        uint64 // how many of the records counted in Group.added are written
 	removalWritten bool
 	tallied        tallied
 
-	// mu guards the fields below. The writing goroutine may read them without mu, because no other
-	// goroutine changes them. The exceptions are the fields recent and applied.
+	// mu guards the fields below. Other goroutines change only Group.recent and Group.applied, so
+	// the writing goroutine may read the remaining fields without mu.
 	mu sync.Mutex
 	groupState
 	applied uint64 // see SetApplied
@@ -216,7 +216,7 @@ const (
 type groupState struct {
 	hard     hardState
 	hasHard  bool
-	lost     bool    // the group has lost data; then the field note describes the damage
+	lost     bool    // the group has lost data; then groupState.note describes the damage
 	start    entryID // the entry before the first one in the log
 	snapshot *raftpb.Snapshot
 	confs    []confState // sorted by index

@@ -100,8 +100,8 @@ func (l *Log) Groups() []uint64 {
 	return ids
 }
 
-// Has reports whether the group with this number has data, even damaged ones. Unlike Group, it
-// never adds a group.
+// Has reports whether the group with this number has data, even if the data are damaged. Unlike
+// Log.Group, Has never adds a group.
 func (l *Log) Has(id uint64) bool {
 	l.mu.Lock()
 	g := l.groups[id]
@@ -295,8 +295,8 @@ func (l *Log) writeFrame(batches []*Batch) error {
 }
 
 // severalGroups reports whether the batches hold records of several groups. If so, the host is
-// probably busy. For speed, it compares only the last record of each batch with the first record of
-// the first batch.
+// probably busy. For speed, severalGroups compares only the last record of each batch with the
+// first record of the first batch.
 func severalGroups(batches []*Batch) bool {
 	var first *Group
 	for _, b := range batches {

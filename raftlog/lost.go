@@ -9,8 +9,8 @@ import (
 
 // With Options.OnDamage, damage to a file makes only those groups unusable that have lost records.
 // But the damaged bytes may have been records of any group. So the log counts the records of each
-// group in a file, and writes these numbers now and then. Open compares the numbers with the
-// records that it can still read.
+// group in a file, and writes these counts now and then. Open compares the counts with the records
+// that it can still read.
 
 // tally counts the records in one file.
 type tally struct {
@@ -53,7 +53,7 @@ func (t *tally) add(g *Group) {
 	g.tallied.records++
 }
 
-// dropRemoved drops removed groups, but keeps the numbers of their records.
+// dropRemoved drops removed groups from t.groups, and adds their record counts to t.others.
 func (t *tally) dropRemoved() {
 	t.groups = slices.DeleteFunc(t.groups, func(g *Group) bool {
 		if g.removalWritten {
@@ -81,7 +81,7 @@ func (t *tally) counts() map[uint64]uint64 {
 	return counts
 }
 
-// countRecords returns the body of a record of kindCount, with the numbers in l.tally.
+// countRecords returns the body of a record of kindCount, with the counts in l.tally.
 func (l *Log) countRecords() []byte {
 	b := binary.AppendUvarint(nil, uint64(l.tally.file))
 	b = binary.AppendUvarint(b, uint64(l.files.needed))
@@ -115,8 +115,8 @@ func decodeRecordCount(b []byte) (c recordCount, err error) {
 	return c, err
 }
 
-// beginTally begins to count the records in another file. It keeps the numbers for the previous
-// file until the log writes them.
+// beginTally begins to count the records in another file. It keeps the counts of the previous file
+// until the log writes them.
 func (l *Log) beginTally(file uint32) {
 	if l.opts.OnDamage == nil {
 		return
@@ -196,7 +196,7 @@ func (l *Log) lastTally() error {
 	return l.confirm()
 }
 
-// markLostGroups marks the groups that had records in a damaged place as lost. The caller must have
+// markLostGroups marks a group as lost if it had records in the damaged place. The caller must have
 // applied all records before this place. If the affected groups cannot be determined,
 // markLostGroups returns the damage as an error.
 func (l *Log) markLostGroups(f *file, content []byte, damage *DamageError) error {

@@ -17,8 +17,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// openTolerant opens a log with Options.OnDamage, so that damage makes only those groups unusable
-// that have lost data. It adds the groups for which the log calls OnDamage to the given list.
+// openTolerant opens a log with Options.OnDamage, so that damage affects only the groups that have
+// lost data. Each call of OnDamage appends the number of its group to *found.
 func openTolerant(fs raftlog.FS, found *[]uint64) (*raftlog.Log, error) {
 	opts := options(fs)
 	opts.OnDamage = func(g *raftlog.Group) { *found = append(*found, g.ID()) }

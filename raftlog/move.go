@@ -69,9 +69,9 @@ func (l *Log) addOwnRecords(size int) error {
 	return nil
 }
 
-// addReuseRecords adds records to l.ownBatch that let the log reuse its oldest files. If no group
-// needs the oldest file, it adds a record of kindRelease. It also adds copies of the data that
-// groups still need from the oldest file, up to about the given number of bytes.
+// addReuseRecords adds records to l.ownBatch, so that the log can reuse its oldest files. If no
+// group needs the oldest file, addReuseRecords adds a record of kindRelease. It also adds copies of
+// the data that groups still need from the oldest file, up to about the given number of bytes.
 func (l *Log) addReuseRecords(piece int) error {
 	if first := l.files.oldestHeld(); first > l.files.list[0].number {
 		if err := l.ownBatch.append(&Group{}, &record{kind: kindRelease, file: first}); err != nil {

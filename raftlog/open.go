@@ -44,8 +44,8 @@ func Open(dir string, opts Options) (*Log, error) {
 	return l, nil
 }
 
-// listFiles returns the sorted names of the files in a directory. If it holds other files, but
-// no file of a log, the error is ErrNotLog.
+// listFiles returns the sorted names of the files in a directory. The error is ErrNotLog if the
+// directory holds unrelated files and no file of a log.
 func listFiles(fs FS, dir string) ([]string, error) {
 	names, err := fs.List(dir)
 	if err != nil {
@@ -139,8 +139,8 @@ func readFile(f File, size int64, b []byte) ([]byte, error) {
 }
 
 // readPages reads a whole file. Pages that the disk cannot read become zeros, so their frames are
-// missing. The result last is the offset of the last unreadable page. The error belongs to that
-// page, and is nil if all pages could be read.
+// missing. readPages also returns the offset and the error of the last unreadable page. The error
+// is nil if all pages could be read.
 func readPages(f File, size int64) (b []byte, last int64, why error) {
 	b = make([]byte, size)
 	for at := int64(0); at < size; at += pageSize {

@@ -20,7 +20,7 @@ const (
 	kindEnd recordKind = iota
 	// kindEntries: new entries of one term. They replace all entries from the first new index on.
 	kindEntries
-	// kindCopy: copies of older entries, so that the log can reuse the file with the originals.
+	// kindCopy: copies of older entries, so that the file that holds the originals can be reused.
 	kindCopy
 	// kindHardState: a new hard state.
 	kindHardState
@@ -63,7 +63,7 @@ func (k recordKind) String() string {
 type record struct {
 	kind  recordKind
 	group uint64
-	// The field at is the first entry for kindEntries and kindCopy, and the last removed entry for
+	// record.at names the first entry for kindEntries and kindCopy, and the last removed entry for
 	// kindCompact. For kindConfState, only at.index is set.
 	at   entryID
 	last uint64 // the index of the last entry

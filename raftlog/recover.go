@@ -210,8 +210,8 @@ func (l *Log) readLast(f *file, b []byte) error {
 // reads an incomplete frame that this Open has ignored.
 //
 // An empty frame at the end of the file proves that the last sync succeeded. Without this proof,
-// the file system may wrongly believe that the last frame with records is on disk. So syncRecovered
-// writes those records again.
+// that sync may have failed. Then the last frame with records may be only in the system's cache,
+// and another sync would skip it. So syncRecovered writes that frame again.
 func (l *Log) syncRecovered(f *file, b []byte, last int64) error {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 type spares struct {
 	names []string
 	last  uint32 // the highest number of a spare file
-	// The channel made delivers the spare file that is being made. It is nil if there is none.
+	// This channel delivers the next spare file. It is nil unless a file is being made.
 	made  chan spare
 	pause int // after a failure, the number of writes until the next attempt to make a file
 	// full is the reason why the log cannot grow, or nil if it can.
@@ -33,7 +33,8 @@ const maxSpares = 6
 type need int
 
 const (
-	// needEntries: new entries may fill half of the file. Log.Full returns an error before they do.
+	// needEntries: new entries may fill half of the file. Log.Full returns an error before that
+	// limit is reached.
 	needEntries need = iota
 	// needState: other records, such as a vote, may use three quarters of the file.
 	needState
@@ -263,7 +264,7 @@ func (l *Log) openFile(h fileHeader, name string) (*file, error) {
 	return &file{number: h.number, name: name, seal: newSeal(h.log, h.number), file: f, end: firstFrame, size: size}, nil
 }
 
-// retire removes the files from the log that a restart does not need. It keeps some of them as
+// retire takes old files out of the log if a restart does not need them. It keeps some of them as
 // spare files and deletes the others.
 func (l *Log) retire() error {
 	removed := false

@@ -22,9 +22,9 @@ const (
 
 func sumsBody(size int) int { return 4 + (size+pieceSize-1)/pieceSize*sumSize + sumsEnd }
 
-// appendSums appends an empty record of kindSums to frame, for other records of this total size.
-// putSums fills it in later. If the frame needs no sums, or the file has too little room for them,
-// appendSums does nothing.
+// appendSums appends an empty record of kindSums to frame. putSums fills in this record later. size
+// is the total size of the frame's other records. If the frame needs no sums, or the file has too
+// little room for them, appendSums does nothing.
 func (l *Log) appendSums(frame []byte, size int) []byte {
 	if l.opts.OnDamage == nil || size <= pieceSize {
 		return frame
@@ -38,8 +38,8 @@ func (l *Log) appendSums(frame []byte, size int) []byte {
 	return append(frame, make([]byte, body)...)
 }
 
-// putSums fills in the body of a record of kindSums. The parameter records holds the encoded
-// records of the batches. offset is the position of their frame in the file.
+// putSums fills in the body of a record of kindSums. Its input is the batches, their encoded
+// records, and the offset of their frame in the file.
 func (s seal) putSums(sums, records []byte, offset int64, batches []*Batch) {
 	binary.LittleEndian.PutUint32(sums, uint32(len(records)))
 	pieces := sums[4 : len(sums)-sumsEnd]

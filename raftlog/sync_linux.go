@@ -18,9 +18,9 @@ func syncData(f *os.File) error {
 }
 
 // syncInBackground is like syncData, but leaves the processor to other goroutines, and takes a
-// little longer. A goroutine in a system call often keeps its processor of the Go runtime. So this
-// function asks the kernel to sync the file (io_submit), and then waits for the result as for data
-// from a network.
+// little longer. A goroutine that blocks in a system call often keeps its processor (the runtime's
+// P). So this function only starts the sync (io_submit), and then waits in the runtime's network
+// poller.
 func syncInBackground(f *os.File) error {
 	s, err := takeSyncer()
 	if err != nil {

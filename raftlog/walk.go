@@ -129,8 +129,8 @@ func (f *file) readAround(group uint64, s span, end uint64, rd *reading) error {
 	return err
 }
 
-// readOn reads the entries from the position of the span on, and stops at damage. It reads only the
-// part of the file that it needs.
+// readOn reads entries, beginning at the position of the span s, and stops at damage. It reads only
+// the part of the file that it needs.
 func (f *file) readOn(group uint64, s span, end uint64, rd *reading) error {
 	w := walks.Get().(*walk)
 	*w = walk{file: f, offset: int64(s.at.offset), window: w.window[:0]}

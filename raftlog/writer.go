@@ -39,9 +39,9 @@ func NewWriter(log *Log) *Writer {
 }
 
 // Submit queues a batch and returns at once. Batches are written in the order of the calls. After
-// the write, the Writer's goroutine calls the function done: with nil if the batch is durable,
-// otherwise with the error. done must be quick, because the next write waits for it. The batch may
-// be used again once done is called.
+// the write, the Writer's goroutine calls done(nil) if the batch is durable, and done(err) if not.
+// done must be quick, because the next write waits for it. The batch may be used again once done is
+// called.
 func (w *Writer) Submit(b *Batch, done func(error)) { w.submit(b, done, true) }
 
 // maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
@@ -125,7 +125,7 @@ func (w *Writer) confirmLater() {
 }
 
 // next waits until there are batches to write, and returns all of them. After Close, it returns the
-// remaining batches, and nothing in later calls. The Writer reuses the memory of the slice spare.
+// remaining batches, and nothing in later calls. The Writer reuses the given slice as its queue.
 func (w *Writer) next(spare []submitted) []submitted {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -65,7 +65,7 @@ func TestAppendMessage(t *testing.T) {
 		for _, one := range []*Message{{}, full} {
 			set(one, fields.Get(i))
 			check(one)
-			one.Snapshot = nil // with a snapshot, package proto would encode the whole message
+			one.Snapshot = nil // with a snapshot, AppendMessage only calls package proto, so test without one too
 			check(one)
 		}
 	}

@@ -137,7 +137,7 @@ func FuzzUnmarshalMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) { requireSameAsProto(t, b) })
 }
 
-// An append to the data of one entry must not overwrite those of the next entry.
+// Appending bytes to the data of one entry must not overwrite the data of the next entry.
 func TestUnmarshalEntryDataHasNoCapacity(t *testing.T) {
 	b, err := proto.Marshal(&Message{Entries: []*Entry{{Data: []byte("a")}, {Data: []byte("b")}}})
 	require.NoError(t, err)

@@ -25,9 +25,9 @@ type shards struct {
 	ended chan error
 }
 
-// open starts all groups on this host. Their number must never change: see the constant groups. If
-// a group cannot be started, for example because the disk has damaged its data, the other groups
-// still serve clients.
+// open starts all groups on this host. The number of groups must never change, because it decides
+// which group holds a counter. If a group cannot be started, for example because the disk has
+// damaged its data, the other groups still serve clients.
 func open(ctx context.Context, cfg replica.Config, groups int) (*shards, error) {
 	host, err := replica.NewHost(cfg)
 	if err != nil {

@@ -68,7 +68,7 @@ const (
 	SyncDir OpKind = "sync directory"
 )
 
-// node holds the content of a file. It has no name, because a file can be renamed.
+// node holds the content of a file. The file's name is stored elsewhere, because it can change.
 type node struct {
 	content []byte
 	durable []byte
@@ -101,9 +101,9 @@ func (s *FS) Ops() int {
 	return s.ops
 }
 
-// begin counts an operation and returns the error of Fault. The result done says whether the caller
-// must perform the operation. done is also true if Fault returns ErrPower: the power went off
-// during the operation, so its effect may survive.
+// begin counts an operation and returns the error of Fault. If done is true, the caller must
+// perform the operation. done is true even if Fault returns ErrPower: the power went off during the
+// operation, so its effect may survive.
 func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	if s.off {
 		return false, ErrPower
