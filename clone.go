@@ -24,7 +24,7 @@ func (rn *RawNode) Clone(storage Storage, rand Rand) *RawNode {
 		c.log.storage = storage
 	}
 	if rand != nil {
-		c.rand = rand
+		c.own = &ownOptions{rand: rand, logger: c.own.logger}
 	}
 	c.detach()
 	return rawNode(&c)

@@ -143,6 +143,12 @@ type options struct {
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
 }
 
+// ownOptions are the parts of Config that usually differ between members. They never change either.
+type ownOptions struct {
+	rand   Rand // may be nil
+	logger *slog.Logger
+}
+
 var defaults = options{
 	ElectionTick:             10,
 	HeartbeatTick:            1,

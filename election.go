@@ -181,8 +181,8 @@ func (r *raft) drawTimeout() {
 // draw returns a number in [0, n). Without Config.Rand, the number depends on the member's id,
 // term, log and clock, so it usually differs between members and between terms.
 func (r *raft) draw(n int) int {
-	if r.rand != nil {
-		return r.rand.IntN(n)
+	if r.own.rand != nil {
+		return r.own.rand.IntN(n)
 	}
 	source := rand.NewPCG(r.id^r.term<<32, r.log.last()<<32^r.clock.now)
 	return int(source.Uint64() % uint64(n))

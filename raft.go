@@ -12,11 +12,8 @@ import (
 // raft is the deterministic state machine of one member. It uses no real time, disk or goroutine.
 type raft struct {
 	cfg *options
-	// rand is Config.Rand, or nil.
-	rand Rand
-	// baseLogger is Config.Logger. Log through the method logger, which adds the member's id.
-	baseLogger *slog.Logger
-	id         uint64
+	own *ownOptions
+	id  uint64
 
 	// The fields of HardState, except for the commit index, which is in log.
 	term        uint64
@@ -155,8 +152,7 @@ func newRaft(cfg *Config) (*raft, error) {
 	}
 	r := &raft{
 		cfg:         cfg.options(),
-		rand:        cfg.Rand,
-		baseLogger:  cfg.Logger,
+		own:         &ownOptions{rand: cfg.Rand, logger: cfg.Logger},
 		id:          cfg.ID,
 		term:        hs.GetTerm(),
 		vote:        hs.GetVote(),
@@ -208,10 +204,10 @@ func (r *raft) softState() SoftState { return SoftState{Lead: r.lead, RaftState:
 // logger creates a new logger on each call. Keeping one would cost memory in each of thousands of
 // idle members.
 func (r *raft) logger() *slog.Logger {
-	if r.baseLogger == silent {
+	if r.own.logger == silent {
 		return silent
 	}
-	return r.baseLogger.With("member", r.id)
+	return r.own.logger.With("member", r.id)
 }
 
 func (r *raft) preVote() bool     { return !r.cfg.DisablePreVote }

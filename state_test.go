@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"log/slog"
 	"math/rand/v2"
 	"reflect"
 	"strings"
@@ -103,7 +102,7 @@ var opaqueTypes = map[reflect.Type]bool{
 	reflect.TypeFor[*raftpb.Entry]():    true,
 	reflect.TypeFor[*raftpb.Snapshot](): true,
 	reflect.TypeFor[*options]():         true,
-	reflect.TypeFor[*slog.Logger]():     true,
+	reflect.TypeFor[*ownOptions]():      true,
 	// These slices are free memory, reserved for new values.
 	reflect.TypeFor[[]raftpb.Message]():   true,
 	reflect.TypeFor[[]raftpb.Entry]():     true,
@@ -157,7 +156,7 @@ func TestCloneFixtureHasNoEmptySlice(t *testing.T) {
 // A process may run thousands of groups, most of them idle. If the struct raft were larger, each
 // member would need the next size class of the allocator, which adds 64 bytes.
 func TestLimitsStructSizes(t *testing.T) {
-	require.LessOrEqual(t, unsafe.Sizeof(raft{}), uintptr(512))
+	require.LessOrEqual(t, unsafe.Sizeof(RawNode{})+unsafe.Sizeof(raft{}), uintptr(512))
 	require.LessOrEqual(t, unsafe.Sizeof(leadership{}), uintptr(128))
 }
 
@@ -191,7 +190,7 @@ func TestCloneSharesOnlyConstantFields(t *testing.T) {
 	clone := (&RawNode{raft: r}).Clone(disk, nil).raft
 	walk("", reflect.ValueOf(*r), reflect.ValueOf(*clone), func(path string, a, b reflect.Value) {
 		switch kind := a.Kind(); {
-		case path == ".cfg" || path == ".rand" || path == ".log.storage":
+		case path == ".cfg" || path == ".own" || path == ".log.storage":
 		case unshared[path]:
 			require.True(t, b.IsZero(), path)
 		case kind == reflect.Slice:
@@ -219,10 +218,10 @@ func TestCloneWithSameStorageAndRand(t *testing.T) {
 	r := everything(t)
 	clone := (&RawNode{raft: r}).Clone(nil, nil).raft
 	require.Same(t, r.log.storage, clone.log.storage)
-	require.Same(t, r.rand, clone.rand)
+	require.Same(t, r.own.rand, clone.own.rand)
 
 	random := rand.New(rand.NewPCG(3, 4))
 	clone = (&RawNode{raft: r}).Clone(nil, random).raft
-	require.Same(t, random, clone.rand)
-	require.NotSame(t, random, r.rand)
+	require.Same(t, random, clone.own.rand)
+	require.NotSame(t, random, r.own.rand)
 }
