@@ -19,7 +19,7 @@ type known struct {
 }
 
 var knownDifferences = []known{
-	{"An append that begins before the commit index is taken in whole", difference.readToItsEnd},
+	{"An append that begins before the commit index is accepted completely", difference.readToItsEnd},
 	{"An append that only carries a commit index is not answered", func(d difference) bool {
 		return d.same(butMessages) && d.got(raftpb.MsgApp) && d.input.message.NoAck && len(d.onlyOurs()) == 0 &&
 			grants(d.onlyTheirs(), raftpb.MsgAppResp)
