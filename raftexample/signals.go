@@ -88,7 +88,7 @@ func (h *hangUps) reload(ctx context.Context, members []*member.Member, log *slo
 		case <-ctx.Done():
 			return
 		case <-h.signals:
-			log.Info("SIGHUP: certificates and tokens are read again, and members go on; SIGTERM ends them")
+			log.Info("SIGHUP: certificates are read again, and members go on; SIGTERM ends them")
 			for _, m := range members {
 				m.Reload()
 			}
