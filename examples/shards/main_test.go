@@ -54,9 +54,11 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 		require.NoError(t, json.Unmarshal([]byte(c.Must(ctx, http.MethodGet, id, "counters")), &counters))
 		clients.Check(func(key string) string { return strconv.Itoa(counters[key]) })
 	}
-	metrics := c.Must(ctx, http.MethodGet, 4, "metrics")
+	var metrics string
+	for !strings.Contains(metrics, "\nreplica_groups_leaderless{member=\"4\"} 0") { // groups are still being handed back to host 1
+		metrics = c.Must(ctx, http.MethodGet, 4, "metrics") // fails when ctx ends
+	}
 	assert.Contains(t, metrics, "\nreplica_groups_running{member=\"4\"} 64\n")
-	assert.Contains(t, metrics, "\nreplica_groups_leaderless{member=\"4\"} 0")
 	assert.Less(t, strings.Count(metrics, "\n"), 100, "the number of metrics does not depend on the number of groups")
 	assert.Equal(t, groups, strings.Count(c.Must(ctx, http.MethodGet, 4, ""), "<li"))
 
