@@ -98,8 +98,9 @@ func backUpRemains(data, path string, s streams) error {
 	return nil
 }
 
-// writeBackup creates a file. It calls fill to write the contents, and then checks them. The file
-// gets its name only at the end, so an incomplete backup never has this name.
+// writeBackup creates the backup file at path. It calls fill to write the contents to a temporary
+// file, checks the contents, and only then gives the file its name. So path never names an
+// incomplete backup.
 func writeBackup(path string, fill func(io.Writer) error) (kvstore.Backup, error) {
 	if _, err := os.Stat(path); !errors.Is(err, os.ErrNotExist) {
 		return kvstore.Backup{}, errors.Join(err, usagef("%s is there already", path))
@@ -169,8 +170,9 @@ func restoreCommand(set *flag.FlagSet) task {
 			return usagef("%w", err)
 		}
 		if err != nil {
-			// A restore that fails halfway leaves files, and the next attempt would refuse the directory.
-			// Other failures leave no files, for example if the input is not a backup.
+			// A restore that fails halfway leaves files behind, and the next attempt would refuse a
+			// directory that is not empty. So advise removing dir, but only if it has files. It has none
+			// after an early failure, for example if the input is not a backup.
 			if left, _ := os.ReadDir(dir); len(left) > 0 {
 				err = fmt.Errorf("%w; remove %s before the next attempt", err, dir)
 			}

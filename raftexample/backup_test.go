@@ -203,12 +203,11 @@ func TestBackupMisuse(t *testing.T) {
 	requireFails(t, 1, "remove "+filepath.Join(begunIn, "1"), "restore", "--cluster-name", "new", "--data", begunIn, cut)
 }
 
-// testdata/format2 has the data of a cluster with one member, and a backup. An earlier version of
-// the program wrote them, and this version must serve them. The log was compacted, one request had
-// an idempotency key, and the last write is not in the backup.
-//
-// testdata/format3.zip has the data of a member that got the same requests, with
-// --snapshot-entries 20, and was killed. Format 3 did not change the format of backups.
+// This version must serve the data and backups that earlier versions wrote.
+//   - testdata/format2 has the data of a cluster with one member, and a backup. The log was
+//     compacted, one request had an idempotency key, and the last write is not in the backup.
+//   - testdata/format3.zip has the data of a member that ran with --snapshot-entries 20, got the
+//     same requests, and was killed. Format 3 did not change the format of backups.
 func TestUpgradeServesOldDataAndBackup(t *testing.T) {
 	old := filepath.Join("testdata", "format2")
 	format3 := must.Do(zip.OpenReader(filepath.Join("testdata", "format3.zip")))

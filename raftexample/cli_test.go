@@ -125,8 +125,9 @@ func TestCommandMembersStatusHealthBench(t *testing.T) {
 	c.running = nil
 }
 
-// requireStatusWithout checks the output of "raftexample status" if one of three members does not
-// answer. The table still has three rows. Below it is the endpoint of that member, with the error.
+// requireStatusWithout checks the output of "raftexample status" when one of three members does not
+// answer. The table must still have three rows. The line below the table must show the endpoint of
+// that member, and the error.
 func requireStatusWithout(t *testing.T, out, endpoint string) {
 	t.Helper()
 	lines := strings.Split(strings.TrimSpace(out), "\n")

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// asked runs a command that must succeed, and returns its output. Nothing may go to standard error.
-// So help, for example, can be piped into a pager.
+// asked runs a command that must succeed, and returns its output. The command must write nothing to
+// standard error, so that a user can pipe all of its output, such as a help text, into a pager.
 func asked(t *testing.T, args ...string) string {
 	t.Helper()
 	status, out, errs := ran(t, args...)

@@ -23,9 +23,10 @@ const putUsage = `raftexample put KEY [VALUE] puts a value or standard input; pr
   --if-revision N    only if the key has that revision
 ` + encodedUsage + remoteUsage
 
-// revisionFlag declares --if-revision, and returns its condition. Revision 0 is an error: a script
-// that found no key may pass 0, which must not mean "no condition". notZero is appended to the
-// message of that error.
+// revisionFlag declares --if-revision, and returns its condition.
+//
+// The flag refuses revision 0, with an error message that ends with notZero. A script may pass 0
+// after it found no key, and must not get an unconditional write by accident.
 func revisionFlag(set *flag.FlagSet, notZero string) *kvstore.Condition {
 	condition := &kvstore.Condition{}
 	set.Func("if-revision", "", func(text string) error {

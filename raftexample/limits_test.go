@@ -168,8 +168,8 @@ func aloneOverTLS(t *testing.T) (p *process, client, peer door) {
 	return p, client, peer
 }
 
-// insist sends a request. With the race detector, the member may be too slow, so insist repeats the
-// request after status 503.
+// insist sends a request. Under the race detector, the member may be so slow that it answers with
+// status 503. In that case, insist repeats the request.
 func (d door) insist(method, path, body string) (status int, said string) {
 	for start := time.Now(); time.Since(start) < answersInTime; {
 		status, said = d.ask(method, path, body)
@@ -256,8 +256,8 @@ func TestLimitsIdleConnections(t *testing.T) {
 		for range tt.most + 10 {
 			waiting = append(waiting, open(t, tt.addr, ""))
 		}
-		// The member must close the first connection, because there are too many. The timeout for
-		// slow headers also closes connections, but only after more than 3 seconds.
+		// There are too many connections, so the member must close the first one. The read deadline
+		// rules out another cause: the timeout for slow headers is longer than 3 seconds.
 		require.NoError(t, waiting[0].SetReadDeadline(time.Now().Add(3*time.Second)))
 		require.ErrorIs(t, must.Fail(waiting[0].Read(make([]byte, 1))), io.EOF, tt.name)
 		requireAnswer(t, open(t, tt.addr, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n"), "404")

@@ -17,8 +17,9 @@ import (
 // If a flag with a list is given several times, its lists are joined. A list may come from a file
 // with one item on each line.
 
-// items splits a list at commas, semicolons and white space. It ignores byte-order marks: if the
-// list comes from a UTF-16 file, some shells drop the zero bytes but keep the mark.
+// items splits a list at commas, semicolons and white space. It ignores byte-order marks. A mark
+// can appear if the list comes from a UTF-16 file: some shells drop the zero bytes of such a file,
+// but keep its mark.
 func items(list string) []string {
 	list = strings.TrimPrefix(strings.TrimPrefix(list, "\xff\xfe"), "\xfe\xff")
 	return strings.FieldsFunc(list, func(r rune) bool {
@@ -68,8 +69,8 @@ func (f *clusterFlag) Set(list string) error {
 		if !ok || err != nil || n == 0 {
 			return fmt.Errorf("%q is not of the form 1=http://host:12379", part)
 		}
-		// Accept an unspecified address such as 0.0.0.0 here, because an earlier version may have
-		// started the member with it. A later check refuses the address if the member has no data.
+		// Accept an unspecified address such as 0.0.0.0 here. Earlier versions accepted such addresses, so
+		// an existing member may have one. For a member without data, a later check refuses the address.
 		if err := raftnode.CheckPeerURL(url); err != nil && !errors.Is(err, raftnode.ErrUnspecified) {
 			return err
 		}

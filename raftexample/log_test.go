@@ -74,8 +74,8 @@ func TestCrashExitStatus(t *testing.T) {
 }
 
 func TestSIGHUPReloadsService(t *testing.T) {
-	// Under nohup, the test process ignores SIGHUP, and the member would inherit this setting. After
-	// signal.Notify, the signal is no longer ignored.
+	// Under nohup, the test process ignores SIGHUP, and the member would inherit that setting.
+	// signal.Notify makes the test process stop ignoring the signal, so the member will receive it.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	defer signal.Stop(signals)

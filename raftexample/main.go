@@ -36,9 +36,10 @@ func program(stdout io.Writer) int {
 	return run(ctx, os.Args[1:], stdout, os.Stderr)
 }
 
-// run runs the subcommand in args. Without a subcommand, it runs members. It returns the exit
-// status: 0 for success, 1 for a failure. If the next attempt would fail in the same way, the
-// status is 2 for a subcommand, and statusMisused for members.
+// run runs the subcommand in args. Without a subcommand, it runs members. It returns the exit status:
+//   - 0 for success.
+//   - 1 for a failure that the next attempt may not have.
+//   - For a failure that would repeat: 2 from a subcommand, and statusMisused from members.
 func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	s := streams{in: os.Stdin, out: stdout, err: stderr}
 	if len(args) > 0 && !strings.HasPrefix(args[0], "-") {
@@ -96,8 +97,9 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 		return nil
 	}
 	if errors.Is(err, storage.ErrCorrupt) || errors.Is(err, storage.ErrWrongStore) {
-		// The next start would read the same data and fail again. Damage that a running member
-		// finds is not marked as permanent: it may come from faulty memory, so a restart may help.
+		// The error is permanent, because the next start would read the same data and fail again. This
+		// applies only at the start. Damage that a running member finds may come from faulty memory, so
+		// a restart may help there.
 		return fmt.Errorf("%w: %w", err, errPermanent)
 	}
 	if err != nil {
@@ -213,9 +215,9 @@ func wait(ctx context.Context, members []*member.Member, logger *slog.Logger) er
 	return last
 }
 
-// end waits until a member has stopped, and stops it if ctx ends. A member that is alone in this
-// process first transfers leadership. Several members in one process stop together, so a transfer
-// would be useless.
+// end waits until a member has stopped. If ctx ends first, end stops the member. A member that is
+// alone in this process transfers leadership before it stops. Several members in one process stop
+// together, so a transfer among them would be useless.
 func end(ctx context.Context, m *member.Member, alone bool) error {
 	select {
 	case <-m.Done():

@@ -32,8 +32,9 @@ import (
 // patience is how long a test waits for a condition.
 const patience = time.Minute
 
-// asProgram is an environment variable that makes the test binary run as the program. So the
-// processes that tests start share the tests' build flags, such as -race.
+// asProgram is an environment variable that makes the test binary run as the program. Tests start
+// their processes from this binary, so that the processes have the same build flags as the tests,
+// such as -race.
 const asProgram = "RAFTEXAMPLE_TEST_AS_PROGRAM"
 
 func TestMain(m *testing.M) {
@@ -135,8 +136,9 @@ func (p *process) kill(t *testing.T) {
 	p.wait(t)
 }
 
-// freePorts returns free addresses that no other package's tests use. Outgoing connections get
-// higher ports, so they cannot take these while members are down.
+// freePorts returns free addresses, from a range of ports that no other package's tests use. The
+// system gives outgoing connections higher ports, so no such connection can occupy the port of a
+// member that is down.
 func freePorts(t *testing.T, n int) []string {
 	t.Helper()
 	var addrs []string
@@ -283,8 +285,9 @@ func TestRemovedMemberExitStatus(t *testing.T) {
 func TestInterruptTwiceEndsAtOnce(t *testing.T) {
 	c := newMachines(t)
 	leader := c.leader()
-	// The body of this request never comes, so the first interrupt does not end the member. The
-	// answer 100 shows that the server has begun to handle the request.
+	// Keep a request in progress by never sending its body. After the first interrupt, the member
+	// waits for this request instead of ending. The answer 100 shows that the server has begun to
+	// handle the request.
 	const put = "PUT /kv/a HTTP/1.1\r\nHost: localhost\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n"
 	requireAnswer(t, open(t, c.clients[leader], put), "100 Continue")
 

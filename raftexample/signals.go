@@ -37,9 +37,10 @@ func untilInterrupted() (context.Context, context.CancelFunc) {
 	return ctx, stop
 }
 
-// hangUps receives SIGHUP signals. If the process has a terminal, SIGHUP means that the terminal
-// was closed, so the members shut down. Otherwise the process is a service, and the members read
-// their certificates again: see Member.Reload.
+// hangUps receives SIGHUP signals. Their meaning depends on the process:
+//   - If the process has a terminal, that terminal was closed. The members shut down.
+//   - Without a terminal, the process is a service. The members read their certificates again: see
+//     Member.Reload.
 type hangUps struct {
 	signals  chan os.Signal
 	terminal bool

@@ -17,19 +17,21 @@ type Error struct {
 
 func (e *Error) Error() string { return fmt.Sprintf("cannot apply %s: %s", e.Change, e.Reason) }
 
-// Next returns the configuration after the change cc. Every change of a configuration goes
-// through this function. It guarantees that each majority of c has a member in common with each
-// majority of the result. An illegal change has no effect, and causes an *Error.
+// Next returns the configuration after the change cc. Every change of a configuration goes through
+// this function. It guarantees that each majority of c has a member in common with each majority of
+// the result. An illegal change has no effect, and causes an *Error.
 //
-//   - A change with an empty list Changes and transition Auto ends the joint configuration.
-//   - A change of one member, with transition Auto, takes effect in one step.
-//   - Any other change begins a joint configuration, whose outgoing half is the voters of c.
-//     With transition JointExplicit, the application decides when it ends. Otherwise AutoLeave
-//     is set.
+// There are three kinds of change. While c is joint, only the first kind is legal.
+//   - A change with transition Auto and no parts (cc.Changes is empty) ends the joint
+//     configuration.
+//   - A change with transition Auto and one part takes effect in one step.
+//   - Any other change begins a joint configuration, whose outgoing half is the voters of c. With
+//     transition JointExplicit, the application decides when the joint configuration ends.
+//     Otherwise AutoLeave is set.
 //
-// While c is joint, only the first kind is legal. The parts of a change are applied in order, so
-// the last one about a member wins. Some parts change nothing: those that give a member the role
-// that it has, those that remove a missing member, UpdateNode, and those about member 0.
+// The parts of a change are applied in order, so the last part about a member wins. A part has no
+// effect if it gives a member the role that the member already has, removes a non-member, is an
+// UpdateNode, or names member 0.
 func (c Config) Next(cc *raftpb.ConfChangeV2) (Config, error) {
 	next, err := c.next(cc)
 	if err != nil {
@@ -38,10 +40,10 @@ func (c Config) Next(cc *raftpb.ConfChangeV2) (Config, error) {
 	return next, nil
 }
 
-// follows reports whether c can be the configuration right after the change cc. c must be joint
-// exactly if cc begins a joint configuration. If cc changes one member in one step, this method
-// also applies cc to c again. The repeated change must leave c as it is, or be illegal and so have
-// no effect.
+// follows reports whether c can be the configuration right after the change cc:
+//   - c must be joint if cc begins a joint configuration, and must not be joint otherwise.
+//   - If cc changes one member in one step, c must already include that change. So applying cc to c
+//     again must either change nothing or be illegal.
 func (c Config) follows(cc *raftpb.ConfChangeV2) bool {
 	simple := cc.GetTransition() == raftpb.ConfChangeTransitionAuto && len(cc.GetChanges()) == 1
 	switch {
@@ -74,8 +76,9 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	if slices.Equal(again.Voters, c.Voters) && slices.Equal(again.learners(), c.learners()) {
 		return -1
 	}
-	// The members now differ, but that can happen even if c has every change. So check each member:
-	// its role in c must be the one that its last change gave it.
+	// The result differs from c. That does not prove that c lacks a change, because the loop above
+	// skips changes that are illegal the second time. So check each member: its role in c must be the
+	// one that its last change gave it.
 	judged := map[uint64]bool{}
 	for i := last; i >= 0; i-- {
 		for _, part := range slices.Backward(changes[i].GetChanges()) {

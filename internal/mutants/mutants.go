@@ -12,8 +12,10 @@ import (
 // Mutant is a copy of the library that is broken on purpose.
 type Mutant struct {
 	// Number identifies the mutant in the table that "raftsim mutants" prints. Mutants with a similar
-	// fault differ only in a letter: 3a and 3b. A Number that begins with H marks a held-out mutant.
-	// Those are not used to improve the checks, so they show how good the checks are.
+	// fault differ only in a letter: 3a and 3b.
+	//
+	// A Number that begins with H marks a held-out mutant. The checks are never tuned to held-out
+	// mutants, so these mutants show how well the checks find unknown faults.
 	Number string
 
 	// Name is short and unique, and can be used on a command line.

@@ -6,7 +6,8 @@ package prefetch
 import "unsafe"
 
 // Ahead returns the element of s that a loop will reach a few steps after element i, or nil if
-// there is none. These steps leave enough time to load an object.
+// there is none. If the loop prefetches that element's data now, they are loaded by the time it
+// gets there.
 func Ahead[E any](s []E, i int) *E {
 	const distance = 4
 	if i+distance < len(s) {

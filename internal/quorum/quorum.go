@@ -15,8 +15,8 @@ func Majority(n int) int { return n/2 + 1 }
 // the results for the two halves. For an empty half, Committed returns math.MaxUint64, so that the
 // other half decides.
 //
-// Callers usually pass a slice of a [9]uint64 on their stack. For so few elements, insertion sort
-// is fastest.
+// acked is usually so short that callers keep it in a [9]uint64 on their stack. For so few
+// elements, insertion sort is fastest.
 func Committed(acked []uint64) uint64 {
 	n := len(acked)
 	if n == 0 {

@@ -3,8 +3,8 @@ package race
 
 import "testing"
 
-// Fewer returns a smaller number of runs under the race detector. Each run has only one goroutine,
-// so a few runs show everything that the detector can find.
+// Fewer returns the number of runs for a test: n normally, and fewer under the race detector. Each
+// run has only one goroutine, so more runs would not help the detector find a race.
 func Fewer(n uint64) uint64 {
 	if Enabled {
 		return max(1, n/12)

@@ -132,6 +132,6 @@ func (d *Disk) Commit(index uint64) error {
 	return nil
 }
 
-// Sync implements replica.Persistent. It does nothing: the simulator copies the file after each
-// Sync, and uses the copy after a power failure.
+// Sync implements replica.Persistent. It need not sync the file, because the simulator provides the
+// durability: it copies the file after each Sync, and uses that copy after a power failure.
 func (d *Disk) Sync() error { return nil }

@@ -52,8 +52,8 @@ func OpenAuthority(dir string) (*Authority, error) {
 	return a, nil
 }
 
-// create creates the authority. After a crash or a mistake, only one of its two files may exist.
-// Then create returns an error instead of replacing that file.
+// create creates the two files of the authority. If one of them already exists, for example after a
+// crash or a mistake, create returns an error instead of replacing that file.
 func (a *Authority) create() error {
 	files := a.files("ca")
 	for _, path := range []string{files.Cert, files.Key} {
@@ -140,8 +140,8 @@ func (a *Authority) issue(name string, template *x509.Certificate, life time.Dur
 	if err != nil {
 		return files, err
 	}
-	// A member that reads between the next two writes gets a key and a certificate that do not
-	// match. It keeps its old pair, and reads the files again later.
+	// If a member reads the files between the next two writes, it gets a key and a certificate that
+	// do not match. That is harmless: the member keeps its old pair, and reads the files again later.
 	if err := writePEM(files.Key, "PRIVATE KEY", keyDER, 0o600); err != nil {
 		return files, err
 	}

@@ -177,8 +177,8 @@ func TestNewCertificateIsChecked(t *testing.T) {
 	}
 }
 
-// The files have a new certificate that is not valid yet. The old one stays in use until the new
-// one is valid.
+// If a new certificate in the files is not valid yet, the old certificate stays in use until the
+// new one becomes valid.
 func TestCertificateThatIsNotValidYet(t *testing.T) {
 	next := issue(authority(t), "blue", 1, time.Hour)
 	synctest.Test(t, func(t *testing.T) { // the clock of synctest begins in the year 2000

@@ -65,9 +65,9 @@ func (f Files) pair(c contents) (tls.Certificate, error) {
 	return pair, nil
 }
 
-// authorities parses all certificates of a file, which must have at least one. One damaged
-// certificate fails the whole file. If it were skipped, the loss would show only later, when
-// members signed by that authority are refused.
+// authorities parses all certificates of a file, which must have at least one. If any certificate
+// is damaged, authorities returns an error. Skipping that certificate would hide the damage until a
+// member whose certificate this authority has signed is refused.
 func authorities(file string, data []byte) ([]*x509.Certificate, error) {
 	_, parts, err := blocks(file, data)
 	if err != nil {

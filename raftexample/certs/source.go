@@ -70,8 +70,8 @@ func (f Files) parse(c contents) (*credentials, error) {
 		return nil, err
 	}
 	p.pool = poolOf(known)
-	// While certificates are being replaced, the file may have the old and the new authority, and
-	// the old authority may expire. So only the authority that expires last limits p.ends.
+	// While certificates are being replaced, the CA file may list both the old and the new authority.
+	// It does no harm if the old one expires. So only the authority that expires last limits p.ends.
 	last := slices.MaxFunc(known, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	p.ends = earlier(p.ends, last.NotAfter)
 	return p, nil
@@ -135,8 +135,8 @@ func (s *Source) judge(c contents) (*credentials, error) {
 	return p, nil
 }
 
-// current returns the certificates to use now. It reads the files for every handshake, which is
-// cheap, because they are small. So it never misses a change, and needs no goroutine.
+// current returns the certificates to use now. It reads the files at every handshake, so it never
+// misses a change and needs no goroutine to watch them. Reading is cheap, because the files are small.
 func (s *Source) current() *credentials {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -182,8 +182,8 @@ func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
 func (s *Source) Ends() time.Time { return s.current().ends }
 
 const (
-	// Warnings begin 14 days before a certificate expires, but only in the last third of its
-	// lifetime. Otherwise, a short-lived certificate would cause warnings all the time.
+	// Warnings begin when a certificate has less than 14 days left, and also less than a third of its
+	// lifetime. Without the second condition, a short-lived certificate would always cause warnings.
 	expiryNotice = 14 * 24 * time.Hour
 	noticeOfLife = 3
 )
@@ -244,9 +244,9 @@ func (s *Source) ToPeers(cluster string) *tls.Config {
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return s.current().cert, nil
 		},
-		// This turns off the default verification, which checks the host name and never reads the
-		// authorities again. VerifyConnection replaces it: it checks that the certificate is that
-		// of a member, and is signed by a current authority.
+		// InsecureSkipVerify turns off the default verification, which would check the host name and
+		// would not notice new authorities. VerifyConnection checks instead that the certificate
+		// belongs to a member, and is signed by a current authority.
 		InsecureSkipVerify: true,
 		VerifyConnection: func(cs tls.ConnectionState) error {
 			return s.verifyServer(cs.PeerCertificates, cluster)

@@ -245,8 +245,8 @@ func (r *run) writeMuch(ctx context.Context) {
 	}
 }
 
-// requireStopped gives a member time to stop. If it stops, its log must contain one of the given
-// texts. It is no error if the member goes on.
+// requireStopped waits up to limit for a member to stop. Despite the name, the member may also keep
+// running. But if it stops, its log must contain one of the texts in says.
 func (r *run) requireStopped(n *node, limit time.Duration, says ...string) error {
 	status, err := n.awaitExit(limit)
 	if err != nil {

@@ -347,8 +347,9 @@ func (v *watch) see(in access, o outcome, took time.Duration, said string) {
 	case !write && o != served:
 		v.failedReads, v.said = v.failedReads+1, said
 	case in.once && o == unanswered:
-		// Do not count a missing answer as a failure: even a clean shutdown closes connections that
-		// the member has not accepted yet, and this write must not be sent again.
+		// Even a clean shutdown closes the connections that the member has not accepted yet. Other
+		// writes are then sent again, but this write must not be. So its missing answer does not count
+		// as a failure.
 		v.unanswered++
 	case write && o != served:
 		v.failedWrites, v.said = v.failedWrites+1, said
@@ -371,8 +372,8 @@ func (w *clients) begin() (call int64, done func()) {
 	return call, func() {}
 }
 
-// startWatch starts to record operations. The returned function ends the recording. It first waits
-// for the operations in progress, so that the result includes those that hang.
+// startWatch starts to record operations, until stop is called. stop waits for the operations in
+// progress, so that its result includes operations that hang.
 func (w *clients) startWatch() (stop func() *watch) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -88,8 +88,9 @@ type cluster struct {
 	tick time.Duration
 	net  fabric
 	http *http.Client
-	// fresh sends the writes that must not be repeated, each on a new connection. A member may close
-	// a reused connection at any time, and the outcome of the write would then be unknown.
+	// fresh sends the writes that must not be repeated. It opens a new connection for each write,
+	// because a member may close a reused connection at any time, which would leave the outcome of
+	// the write unknown.
 	fresh *http.Client
 
 	mu    sync.Mutex

@@ -25,10 +25,13 @@ func flipBit(f *os.File, size int64, rng *rand.Rand) error {
 
 func truncate(f *os.File, size int64, rng *rand.Rand) error { return f.Truncate(rng.Int64N(size)) }
 
-// damage kills a member, damages one of its files, restarts it, and makes it read all its data. If
-// the damage does not matter, the member may go on. If the member stops, it must report the damage.
-// If it returned wrong data, the check of the histories would fail. At the end, a new member
-// replaces the damaged one.
+// damage kills a member, damages one of its files, restarts the member, and makes it read all its
+// data. The member may react in two ways:
+//   - It stops. Then it must report the damage.
+//   - It goes on, because the damage does not matter. If it serves wrong data, the check of the
+//     histories fails.
+//
+// At the end, a new member replaces the damaged one.
 func (r *run) damage(ctx context.Context, how func(f *os.File, size int64, rng *rand.Rand) error) error {
 	n := r.some(1)[0]
 	r.c.kill(n)

@@ -162,8 +162,8 @@ func choose(words string) []attack {
 	return chosen
 }
 
-// prepare creates the directory and the small file system. The returned function removes them. But
-// that function keeps the directory if the user chose it, or if a promise was broken.
+// prepare creates the directory of the run and the small file system. clean removes both, except
+// that the directory stays if the user chose it, or if a promise was broken.
 func (r *run) prepare() (clean func() error, err error) {
 	clean = func() error { return nil }
 	dir := r.o.dir
@@ -229,8 +229,8 @@ func (r *run) all(ctx context.Context) (err error) {
 	return r.load.readAll(ctx)
 }
 
-// goesOn reports whether another attack follows after n attacks. The run ends when a promise is
-// broken, or when the time is over and every attack named by -attacks has run.
+// goesOn reports whether another attack follows after n attacks. A broken promise ends the run at
+// once. Otherwise the run goes on until the time is over and every attack named by -attacks has run.
 func (r *run) goesOn(n int, since time.Duration) bool {
 	return len(r.broken) == 0 && (since < r.o.length || r.o.attacks != "" && n < len(r.chosen))
 }

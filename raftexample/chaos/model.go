@@ -27,8 +27,8 @@ var methods = map[verb]string{
 	get: http.MethodGet, put: http.MethodPut, create: http.MethodPut, swap: http.MethodPut, del: http.MethodDelete,
 }
 
-// access is an operation on a key. All written values differ, so the value in a read shows which
-// write the read follows.
+// access is an operation on a key. No two writes have the same value, so the value that a read
+// returns identifies the write that stored it.
 type access struct {
 	key      string
 	verb     verb
@@ -43,8 +43,8 @@ func (a access) writes() bool { return a.verb == put || a.verb == create || a.ve
 type seen struct {
 	// value is the value that was read, or "" if there was none.
 	value string
-	// revision is the key's revision after the operation. It is 0 if the key does not exist. If the
-	// outcome is unknown, it is 0, unless withRevisions finds the revision.
+	// revision is the key's revision after the operation, or 0 if the key does not exist. After an
+	// unknown outcome, revision is also 0, unless withRevisions fills it in.
 	revision uint64
 	// refused: the condition was false, so the operation had no effect.
 	refused bool
@@ -87,8 +87,8 @@ func (h keyState) written(value string, out seen) (bool, keyState) {
 	return true, keyState{value, out.revision, out.revision}
 }
 
-// holds reports whether the condition of the operation is true in state h. A swap never matches
-// notKnown: it expects a revision that a client has read.
+// holds reports whether the condition of the operation is true in state h. The condition of a swap
+// is false if h.revision is notKnown, because a swap expects a revision that a client has read.
 func (h keyState) holds(in access) bool {
 	switch in.verb {
 	case create:
@@ -173,9 +173,10 @@ type list struct {
 	revisions map[string]uint64
 }
 
-// tornLists describes the list answers that are not consistent snapshots. Each answer has a log
-// index. A torn answer shows a write from after that index, or misses a write from before it. The
-// histories of single keys would not reveal this fault.
+// tornLists describes the torn answers to list requests: those that are not consistent snapshots.
+// Each answer names the log index at which it was read. It is torn if it shows a write from after
+// that index, or misses a write up to that index. The histories of single keys would not reveal
+// this fault.
 func (w *clients) tornLists() []string {
 	known, deleted := w.knownRevisions()
 	var torn []string

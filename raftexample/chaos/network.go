@@ -45,9 +45,11 @@ type place struct {
 	within []string
 }
 
-// network is a proxy between the members that injects faults. Unlike namespaces, it works on every
-// machine. Each member connects to its own port of the proxy and sends the address that it wants to
-// reach, so the proxy knows both ends.
+// network is a proxy between the members that injects faults. Unlike the type namespaces, it works
+// on every machine.
+//
+// The proxy knows both ends of each connection. Each member dials a separate port of the proxy,
+// which identifies the source. The member then sends the address of the destination.
 type network struct {
 	mu      sync.Mutex
 	members map[string]uint64 // member ids, by peer address
@@ -192,8 +194,8 @@ func (n *network) serve(from uint64, near net.Conn) {
 	n.mu.Unlock()
 }
 
-// carry copies bytes to the other side. While the link is silent, carry delays the bytes and the
-// end of the connection.
+// carry copies the bytes of one direction of a connection. While the link is silent, carry holds
+// back the bytes, and also delays closing the connection.
 func (n *network) carry(p *pipe, l link, to io.Writer, from io.Reader) {
 	defer p.close()
 	buf := make([]byte, 32<<10)

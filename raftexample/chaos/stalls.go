@@ -17,8 +17,8 @@ const (
 )
 
 // stalls measures how long the machine needs to wake a goroutine, and to sync a small file next to
-// the members' data. Long times help to explain exceeded limits, but do not excuse them: the
-// members may cause the long times.
+// the members' data. A long stall helps to explain why the cluster exceeded a time limit. The limit
+// still applies, because the members themselves may have caused the stall.
 type stalls struct{ longest atomic.Int64 } // the longest stall since the last reset
 
 // watchStalls starts the measurements, with a file in dir. They go on until stop is called.

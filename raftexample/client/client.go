@@ -166,8 +166,8 @@ const (
 	maxPause   = time.Second
 )
 
-// do sends a request to one endpoint after the other, until a member answers with success or a
-// final refusal. The refusal is returned as the error. The error is an attemptsError if ctx
+// do sends a request to one endpoint after the other, until a member answers with success or with a
+// final refusal. do returns such a refusal as the error. It gives up with an attemptsError if ctx
 // ends, if the request must not be repeated, or if no endpoint can ever answer.
 func (c *Client) do(ctx context.Context, rq request) (answer, error) {
 	pause := firstPause
@@ -229,8 +229,8 @@ func (c *Client) alone(ctx context.Context, endpoint string, rq request) (answer
 	if err := errors.Join(err, resp.Body.Close()); err != nil {
 		return answer{}, err
 	}
-	// A member's answer has no body if the request is a DELETE, or a POST other than a batch. A body
-	// then comes from another kind of server. For other requests, the caller checks the body.
+	// A member answers a DELETE, or a POST other than a batch, without a body. If such an answer has
+	// a body, the server is not a member. For other requests, the caller checks the body.
 	bodiless := rq.method == http.MethodDelete || rq.method == http.MethodPost && rq.path != batchPath
 	if bodiless && len(body) > 0 {
 		return answer{}, notAMember(resp.Status, body)
@@ -288,8 +288,8 @@ type attemptsError struct {
 	last      []error
 }
 
-// add records the last error of an endpoint. If over is true, the caller's context has ended. Then
-// err says nothing about the endpoint, so it does not replace an earlier error.
+// add records err as the last error of an endpoint. over means that the caller's context has ended.
+// In that case, err says nothing about the endpoint, so add keeps an earlier error if there is one.
 func (a attemptsError) add(endpoint uint64, err error, over bool) {
 	if a.last[endpoint] == nil || !over {
 		a.last[endpoint] = err

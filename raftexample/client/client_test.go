@@ -116,8 +116,9 @@ func TestRetryKeepsIdempotencyKey(t *testing.T) {
 		require.Equal(t, "Bearer secret", r.Header.Get("Authorization"))
 		require.Equal(t, "v", append(firstBodies, secondBodies...)[i])
 	}
-	// The first member breaks the connection at the second request. Then net/http may repeat this
-	// request, because it has an idempotency key.
+	// The first member breaks the connection at its second request. net/http may then repeat the
+	// request by itself, because the request has an idempotency key. So this member may get more than
+	// two requests.
 	require.GreaterOrEqual(t, len(firstRequests), 2)
 	require.Len(t, secondRequests, 2)
 	require.Len(t, names, 1)

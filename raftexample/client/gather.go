@@ -19,9 +19,11 @@ import (
 
 const (
 	batchPath = "/batch"
-	// maxUnderWay limits the requests in progress for one endpoint, separately for reads and
-	// writes. Full batches are sent even beyond this limit. Two requests keep the member busy: one
-	// travels while the other is served. A higher limit would only make the batches smaller.
+	// maxUnderWay limits the requests in progress for one endpoint, separately for reads and writes.
+	// Only full batches may exceed the limit.
+	//
+	// Two requests are enough to keep the member busy: one is on the network while the member serves
+	// the other. A higher limit would only make the batches smaller.
 	maxUnderWay = 2
 	// maxGatherValue is the largest value in a batch. Larger ones are sent separately.
 	maxGatherValue = 16 << 10
@@ -61,9 +63,9 @@ func (ls *lanes) of(op *api.BatchOp) *lane {
 	return &ls.writes
 }
 
-// A lane sends either the reads or the writes for one endpoint, with at most maxUnderWay requests
-// in progress. At this limit, further operations wait. They are sent as one batch when a request
-// ends, or as soon as the batch is full.
+// A lane sends either the reads or the writes for one endpoint. While maxUnderWay requests are in
+// progress, further operations wait. The lane sends them as one batch when a request ends, or
+// earlier if they fill a batch.
 type lane struct {
 	c              *Client
 	endpoint       string
@@ -149,8 +151,9 @@ func (l *lane) alone(ctx context.Context, op *api.BatchOp) (answer, error) {
 	return a, err
 }
 
-// enter counts a new request as in progress and returns true, if maxUnderWay allows another one.
-// Otherwise, enter returns false, and adds w to the waiting operations unless w is nil.
+// enter asks to start a request. If fewer than maxUnderWay requests are in progress, enter
+// increments l.underWay and returns true. Otherwise it returns false, and adds w to the waiting
+// operations unless w is nil.
 func (l *lane) enter(w *waiter) (counted bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -174,10 +177,12 @@ func (l *lane) sendFull() {
 	}
 }
 
-// abandon gives up an operation whose context has ended. A waiting operation is never sent, and the
-// result of a sent one is ignored. There is one exception: if the lane has already told the caller
-// to send the operation itself, abandoned is false. The caller must then send it, because the lane
-// may already count that request as in progress.
+// abandon gives up an operation whose context has ended. If the operation still waits, it will not
+// be sent. If it was sent, its result is ignored.
+//
+// abandon returns abandoned == false if the lane has already told the caller to send the operation
+// as a separate request. The caller must still do so: l.underWay may already include that request,
+// and goes down only when the request ends.
 func (l *lane) abandon(w *waiter) (abandoned, sent bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -276,8 +281,8 @@ func (w *waiter) settle(a answer, err error) {
 
 // exchange sends a batch, and sets the outcomes of its operations.
 //
-// A batch may contain writes that must not be sent twice. It is a POST, which net/http never
-// repeats after sending a part of it.
+// A batch may contain writes that must not be sent twice, so net/http must not repeat the request
+// by itself. The request is a POST, and net/http never repeats a POST after sending a part of it.
 func (l *lane) exchange(ctx context.Context, b *batch) {
 	var body bytes.Buffer
 	body.WriteString(`{"ops":[`)
@@ -327,8 +332,8 @@ func (l *lane) settle(b *batch, results []api.BatchResult, err error) {
 }
 
 // refusesBatches reports whether err means that the endpoint accepts no batches, though it may
-// accept separate requests. The endpoint may be an older member, or a proxy with a lower size
-// limit. It has executed no operation of the batch.
+// accept separate requests. Such an endpoint may be an older member, or a proxy with a lower size
+// limit. After such an error, no operation of the batch was executed.
 func refusesBatches(err error) bool {
 	refusal, ok := errors.AsType[*Error](err)
 	return ok && slices.Contains([]int{

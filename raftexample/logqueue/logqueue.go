@@ -15,8 +15,9 @@ const (
 	maxBytes = 1 << 20
 )
 
-// Writer is an io.Writer whose Write never blocks. A goroutine passes the lines on. If the reader
-// has gone, or has stalled so that too many lines wait, lines are dropped and counted.
+// Writer is an io.Writer whose Write never blocks: it queues the line, and a goroutine writes the
+// line to the output. Lines are dropped and counted if the reader of that output has gone, or is so
+// slow that the queue is full.
 type Writer struct {
 	to io.Writer
 	// notice returns the line that says how many lines were dropped.

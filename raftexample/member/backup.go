@@ -20,10 +20,11 @@ type Remains struct {
 	Commit uint64
 }
 
-// BackUpRemains writes a backup of a member that does not run. The backup has the state after all
-// entries in the member's log, including those after its commit index. dir is only read. scratch
-// must not exist: BackUpRemains creates this directory for a copy of the data, and removes it at
-// the end.
+// BackUpRemains writes a backup of the stopped member in dir, without changing dir. The backup has
+// the state after all entries in the member's log, including those after its commit index.
+//
+// BackUpRemains copies the data into the directory scratch, which must not exist yet. It removes
+// scratch at the end.
 func BackUpRemains(dir, scratch string, w io.Writer) (left Remains, err error) {
 	me, err := readIdentity(dir)
 	if err != nil {

@@ -15,19 +15,22 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// A member that has lost its data must not start again under its id. It has forgotten its votes
-// and entries, and could help to elect a leader that lacks acknowledged writes.
+// A member that has lost its data must not start again under its id. It has forgotten its votes and
+// entries, and could help to elect a leader that lacks acknowledged writes.
 //
-// So each new data directory gets a random number, which the code calls the life of the member.
-// Before a member starts for the first time, it introduces itself to the others: it sends them its
-// id and its life. They store this life, and refuse any other life of the same id. The member
-// starts when a majority of the others has stored its life and none has refused it. Any two such
-// majorities have a member in common. So if a member has lost its data and comes back with a new
-// life, another member refuses it. The new member also stores the lives that the others know, so
-// that these are still known when the first members are gone.
+// To detect such a loss, each new data directory gets a random number, which the code calls the life
+// of the member. Before a member starts for the first time, it introduces itself to the others: it
+// sends them its id and its life. They store this life, and refuse any other life of the same id. The
+// member starts when a majority of the others has stored its life and none has refused it.
 //
-// During this introduction, some members may be down, run an earlier version, or not exist yet. So
-// every running member also introduces itself to members that do not know it yet.
+// A member that has lost its data comes back with a new life, and needs such a majority again. Any two
+// majorities have a member in common. That member has stored the old life, and refuses the new one.
+//
+// A new member also stores the lives that the others know. So these lives are still known when the
+// first members are gone.
+//
+// Some members miss the introduction, because they are down, run an earlier version, or do not
+// exist yet. So every running member also introduces itself to members that do not know it yet.
 
 const (
 	livesPath = peerPrefix + "/lives"
@@ -188,9 +191,9 @@ func (m *Member) welcomed(in *introduction, answers []introduced) error {
 	return nil
 }
 
-// forgetRemoved ends the wait for members that were removed from the cluster. They never answer,
-// but --cluster may still list them. forgetRemoved does nothing until a running member has
-// answered, because only running members know of removals.
+// forgetRemoved stops waiting for members that were removed from the cluster. --cluster may still
+// list such members, but they never answer. Only running members know of removals, so forgetRemoved
+// does nothing until a running member has answered.
 func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
 	if !in.hasMemberList {
 		return

@@ -57,9 +57,9 @@ func (mon *monitor) handler() http.Handler {
 	return promhttp.HandlerFor(mon.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 }
 
-// hosts returns the host names that clients may use, or nil for any. Limiting them stops foreign
-// web pages that use DNS rebinding. With a token or TLS, such pages fail anyway, so any name is
-// allowed.
+// hosts returns the host names that clients may use, or nil if any name is allowed. The restriction
+// keeps foreign web pages from reaching the member by DNS rebinding. With a token or TLS, such
+// pages fail anyway, so no restriction is needed.
 func (m *Member) hosts() []string {
 	if m.security.token != nil || m.security.clients != nil {
 		return nil

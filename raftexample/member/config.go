@@ -38,9 +38,11 @@ type Config struct {
 	ClusterName string
 	// Dir is the data directory of this member. It is created if it does not exist.
 	Dir string
-	// Cluster lists members with their URLs for peers, including this one. For a new cluster,
-	// it must list all members; for a joining member, some members that it can reach. Later, the
-	// members come from the log. Then these URLs only help to reach members that have moved.
+	// Cluster lists members with their URLs for peers, and must include this member.
+	//   - For a new cluster, it must list all members.
+	//   - For a joining member, it must list some members that can be reached.
+	//   - After the first start, the members come from the log. The URLs here then only help to reach
+	//     members that have moved.
 	Cluster []raftnode.Member
 	// Join: the cluster exists already, and this member was added to it or will be. Later starts do
 	// not need Join.

@@ -94,8 +94,8 @@ func (c *cluster) writeOnce(ids ...uint64) (writes func() int64, stop func()) {
 	return all.Load, func() { close(ended); wg.Wait() }
 }
 
-// Every write must succeed while the leader changes, even a write that was on its way to the old
-// leader. The member that received this write then proposes it again to the new leader.
+// Every write must succeed while the leader changes. This includes a write that a member had
+// already forwarded to the old leader: that member must propose the write again to the new leader.
 func TestWriteSucceedsWhileLeaderChanges(t *testing.T) {
 	c := newCluster(t, 5, member.Config{RequestTimeout: patience})
 	c.put(c.leader(), "a", "0")

@@ -52,8 +52,8 @@ const databaseDir = "db"
 func claim(dir string, id uint64, cluster string, join bool) (identity, error) {
 	me, err := readIdentity(dir)
 	stored, readErr := hasEntries(filepath.Join(dir, databaseDir))
-	// The operator may correct a wrong cluster name if the member has never started, because no
-	// other member relies on it yet.
+	// If the member has never started, no other member relies on its cluster name yet. So the
+	// operator may still correct a wrong name.
 	misnamed := err == nil && me.ID == id && me.Cluster != cluster && !me.Admitted && !me.Stored && !stored
 	isNew := errors.Is(err, fs.ErrNotExist) || misnamed
 	switch {

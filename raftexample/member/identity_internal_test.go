@@ -118,7 +118,8 @@ func TestIdentityOfFirstMemberIsKnown(t *testing.T) {
 }
 
 // A joining member must wait for two things: a list of all members, and answers from a majority of
-// them. A member that is still starting answers without a list.
+// those members. An answer does not always include the list: a member that is itself still starting
+// sends none.
 func TestStartJoinNeedsListOfMembers(t *testing.T) {
 	var members atomic.Value
 	members.Store(`[]`)

@@ -64,9 +64,9 @@ func hostOf(m raftnode.Member) string {
 	return u.Hostname()
 }
 
-// listenAt listens at addr. If a machine or pod has just started, its name or address may not exist
-// yet. Then listenAt retries until ctx ends. Its log lines name the given command-line flag as the
-// way to choose another address.
+// listenAt listens at addr. If a machine or pod has just started, the name or address in addr may
+// not exist yet. In that case, listenAt retries until ctx ends. flag is the command-line flag that
+// sets addr; the log lines mention it.
 func (m *Member) listenAt(ctx context.Context, addr, flag string) (net.Listener, error) {
 	var told time.Time
 	for {

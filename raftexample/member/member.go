@@ -132,9 +132,9 @@ const expiryPause = 12 * time.Hour
 // open opens the data and starts the raft node.
 func (m *Member) open(ctx context.Context) (err error) {
 	dir := filepath.Join(m.cfg.Dir, databaseDir)
-	// Create the database only after the other members have admitted this one. The database stores
-	// the name of the cluster, and the operator can correct a wrong name only until the database
-	// exists.
+	// Create the database only after the other members have admitted this one, which shows that the
+	// cluster name is right. The database stores that name, so the operator cannot correct a wrong
+	// name once the database exists.
 	stored, err := hasEntries(dir)
 	if err == nil && !stored {
 		err = m.awaitAdmission(ctx)

@@ -363,8 +363,8 @@ func filesOf(t *testing.T, dir string) map[string]string {
 	return files
 }
 
-// A backup must not write into the data directory. If root makes the backup, the member could not
-// use files that the backup creates.
+// A backup must not write into the data directory. The backup may run as root, and the member could
+// then not use the files that the backup created there.
 func TestBackupOfStoppedMemberOnlyReads(t *testing.T) {
 	cfg := stoppedWithData(t)
 	before := filesOf(t, cfg.Dir)

@@ -67,8 +67,8 @@ func (m *Member) fromCluster(next http.Handler) http.Handler {
 }
 
 // serveMembership answers with the current list of members. The read is linearizable, because the
-// sender uses the list to find out whether it was removed. If the request has the id of a removed
-// member, the answer is status 410.
+// asking member uses the answer to find out whether it was removed. If the request has the id of a
+// removed member, the answer is status 410.
 func (m *Member) serveMembership(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithTimeout(r.Context(), membershipWait)
 	defer cancel()

@@ -26,8 +26,8 @@ type record struct {
 // errRecordClosed: the member has stopped, and another member may already use its data directory.
 var errRecordClosed = errors.New("the member has ended")
 
-// close prevents further writes. Aborted requests may still run for a while, and must not write
-// into the directory, which the next member may already use.
+// close prevents further writes to the data directory. Aborted requests may still run for a while
+// after the member has stopped. By then, another member may use the directory.
 func (r *record) close() {
 	r.mu.Lock()
 	defer r.mu.Unlock()

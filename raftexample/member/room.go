@@ -21,7 +21,7 @@ import (
 const (
 	// roomPause is the time between measurements of the free space.
 	roomPause = time.Second
-	// roomAge is how long a measurement of the free space may be used for writes. It is short,
+	// roomAge is how long writes may rely on a measurement of the free space. This time is short,
 	// because other members may fill the same disk.
 	roomAge = 50 * time.Millisecond
 	// One byte of a value may need up to roomFactor bytes on disk: in the log, in the state, and
@@ -60,8 +60,8 @@ func (r *room) take(size int) (done func(), ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	n := uint64(size)
-	// Measure again if the last result is too old or leaves no room. But if writes are refused
-	// already, wait for the next regular measurement.
+	// Measure again if the last result is too old, or shows no room for this write. But while writes
+	// are being refused (r.low), rely on the periodic measurement.
 	if !r.low && (!r.fits(n) || time.Since(r.measuredAt) > roomAge) {
 		r.measureLocked(n)
 	}
@@ -123,17 +123,17 @@ func (r *room) measureLocked(n uint64) {
 // changes of the members, and the first entry of a new leader are that small.
 const smallAppend = 4 << 10
 
-// refusedCommitWait is how long the other members get to commit an entry that this one refused. If
-// they fail, they probably need this member for a majority. Then even large appends may use as much
-// of the disk reserve as small ones.
+// refusedCommitWait is how long the other members get to commit an entry that this member has
+// refused. If the entry is still uncommitted after this time, they probably need this member for a
+// majority. This member then lets large appends use as much of the disk reserve as small ones.
 const refusedCommitWait = time.Second
 
 // admitAppend reports whether there is room for the entries of an append. It gets the index of the
 // first entry, the commit index of the leader, and the total size of the entries in bytes.
 //
 // Refusing entries is better than filling the disk. With a full disk, the member would stop, and
-// could not start again. After a refusal, it only falls behind until there is room. But if the
-// others need this member for a majority, nothing is committed meanwhile.
+// could not start again. A member that refuses entries only falls behind until it has room. The
+// price: if the others need this member for a majority, nothing is committed until then.
 func (r *room) admitAppend(first, commit uint64, size int) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -155,11 +155,11 @@ func (r *room) admitPart(size int) bool {
 	return r.admit(size, false)
 }
 
-// admit reports whether there is room for this many bytes from another member.
+// admit reports whether there is room for size bytes from another member.
 //
-// When less than the reserve is free, this member refuses the writes of its clients. But a leader
-// with more room still sends appends. This member accepts them until only half of the reserve is
-// free, and urgent ones until only an eighth is free.
+// When less than the reserve is free, this member refuses the writes of its own clients. But a
+// leader with more room still sends appends. This member accepts an append if half of the reserve
+// stays free. For an urgent append, an eighth of the reserve is enough.
 func (r *room) admit(size int, urgent bool) bool {
 	if r.reserve == 0 {
 		return true
@@ -235,9 +235,9 @@ type roomAnswer struct {
 	Full bool `json:"full"`
 }
 
-// shortage records whether so many disks are full that no majority has room. If so, this member
-// refuses all puts. A put in the log could not be committed, and would block all later entries,
-// even deletes.
+// shortage records whether so many disks are full that no majority has room. During a shortage,
+// this member refuses all puts. If a put entered the log, it could not be committed, and would
+// block all later entries, even deletes.
 type shortage struct {
 	// full has the ids of members with a full disk, or nil while enough others have room.
 	full atomic.Pointer[[]uint64]
@@ -293,8 +293,8 @@ func (m *Member) askForRoom(ctx context.Context) {
 	}
 }
 
-// handOverForRoom transfers leadership from this member, whose disk is full, to a voter with room.
-// A leader must store all writes, and cannot fall behind like a follower.
+// handOverForRoom transfers leadership from this member, whose disk is full, to a voter with room. A
+// follower with a full disk can refuse entries and fall behind, but a leader must store every write.
 func (m *Member) handOverForRoom(ctx context.Context, voters []raftnode.Member, full []uint64) {
 	for _, p := range m.node.Status().Peers { // only the leader has Peers in its status
 		isVoter := slices.ContainsFunc(voters, func(v raftnode.Member) bool { return v.ID == p.ID })

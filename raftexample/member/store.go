@@ -17,9 +17,9 @@ import (
 // forwardPause is the time between attempts to reach the leader. A new leader is tried at once.
 const forwardPause = 50 * time.Millisecond
 
-// localApplyWait limits how long a member waits to apply a membership change that it has forwarded
-// to the leader. The wait begins when the leader has made the change, and delays the answer to the
-// client.
+// localApplyWait limits a wait after a member has forwarded a membership change. When the leader
+// has made the change, the member waits until it has applied the change too. Only then does it
+// answer the client.
 const localApplyWait = time.Second
 
 // store is the httpapi.Store for clients. It uses the local node, and the leader for requests
@@ -119,9 +119,9 @@ func (s *store) attempt(ctx context.Context, leader uint64, here func() error, m
 	if err := s.peers.forward(ctx, leaderURL, method, path, body); err != nil {
 		return err
 	}
-	// The change has taken effect. Wait until this member has applied it, too, so that the client's
-	// next request here sees the change. An error does not matter: if the change has removed this
-	// member, the wait cannot succeed.
+	// The leader has made the change. Wait until this member has applied it too, so that the client's
+	// next request to this member sees the change. Ignore an error of the wait, because the change
+	// has succeeded anyway. For example, the wait fails if the change removed this member.
 	ctx, cancel := context.WithTimeout(ctx, localApplyWait)
 	defer cancel()
 	_ = s.Barrier(ctx)

@@ -17,8 +17,9 @@ const (
 	strangerPause = time.Minute
 )
 
-// strangers are members that this one does not know. Their number is limited, because each needs
-// connections, memory and metrics. Without TLS, one client can pretend to be many members.
+// strangers records the peers that connect to this member but are not in its list of members. Each
+// stranger costs connections, memory and metrics. Without TLS, one client can pretend to be many
+// strangers. So their number is limited.
 type strangers struct {
 	mu sync.Mutex
 	// seen has the unknown members, with the last time at which each was connected.

@@ -12,7 +12,7 @@ import (
 const urlPause = time.Second
 
 // checkURL logs a warning if the cluster knows this member by another URL than the one in Config.
-// It checks twice: at once against the local data, which may be out of date, and again when there
+// It checks at once against the local data. These may be out of date, so it checks again when there
 // is a leader.
 func (m *Member) checkURL(ctx context.Context) {
 	if raftnode.CheckPeerURL(m.cfg.self().URL) != nil {
@@ -52,15 +52,17 @@ func (m *Member) compareURL(members []raftnode.Member) {
 		"theirs", known.URL, "own", own, "command", move)
 }
 
-// movedTicks is the number of ticks between calls of lookElsewhere. With the default tick, this is
-// as long as dialTimeout, so that an attempt to connect can end before the next call.
+// movedTicks is the number of ticks between calls of lookElsewhere. With the default tick, this
+// interval equals dialTimeout. So an attempt to connect can finish before the next call switches to
+// the other URL.
 const movedTicks = 20
 
-// lookElsewhere helps to reach members whose URLs have changed. Members know each other's URLs from
-// the log, and only a leader can write new URLs there. But if a majority moves at the same time, no
-// leader can be elected. So if a peer's URL in Config.Cluster differs from the one in the log, the
-// transport tries both in turn until it connects. This is safe, because the handshake checks the
-// peer's id.
+// lookElsewhere helps to reach members whose URLs have changed. If a peer's URL in Config.Cluster
+// differs from its URL in the log, the transport tries both in turn until it connects. Trying a
+// wrong URL is safe, because the handshake checks the peer's id.
+//
+// The URLs in the log are not enough, because only a leader can update them. If a majority moves at
+// the same time, the members cannot reach each other at the old URLs, and so cannot elect a leader.
 func (m *Member) lookElsewhere() {
 	members := m.node.Members()
 	for _, p := range m.transport.Stats().Peers {
