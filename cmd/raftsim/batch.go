@@ -8,8 +8,9 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// batch simulates many seeds on several cores. If failures end it early, the report leaves out all
-// seeds above the last reported failure. So the report is the same on any number of cores.
+// batch simulates many seeds on several cores. If failures end the batch early, some cores may
+// already have run higher seeds. The report omits all seeds above the last reported failure, so
+// that it is the same on any number of cores.
 type batch struct {
 	spec     spec
 	seeds    seedRange
@@ -193,8 +194,8 @@ type ledger struct {
 	// next is the lowest seed not counted yet. early holds the outcomes of higher seeds.
 	next  uint64
 	early map[uint64]outcome
-	// failed counts all failing seeds so far, even if the report does not cover them yet. The batch
-	// ends after maxFailures failing seeds.
+	// failed is the number of failing seeds so far, including those that are not in the report yet.
+	// The batch ends after maxFailures failing seeds.
 	maxFailures, failed int
 	sum                 *runReport
 	// ended counts all seeds that have ended, even if the report does not cover them yet.

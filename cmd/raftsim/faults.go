@@ -13,8 +13,8 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// typicalRates has a rate for each fault. This rate is used if the user turns the fault on without a
-// rate, and the seed gives it the rate 0.
+// typicalRates has a fallback rate for each fault. If the user turns a fault on without a rate, the
+// rate is drawn from the seed. If the drawn rate is 0, the fallback rate is used.
 var typicalRates = rafttest.Faults{
 	Drop: 0.1, Duplicate: 0.05, Reorder: 0.1, Late: 0.01,
 	Delay: 5 * time.Millisecond, Uneven: true, SnapshotLoss: 0.2, Partition: 1, Flap: 1,

@@ -137,7 +137,8 @@ func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, o
 type hunt struct{ model, bounds string }
 
 // hunts returns the models to explore with each broken copy: those of package rafttest, and two
-// more for faults that rarely show. These two allow only a few kinds of actions, but long runs.
+// more for faults that are hard to trigger. These two models allow only a few kinds of actions, but
+// long runs.
 func hunts() []hunt {
 	var all []hunt
 	for _, m := range rafttest.Models() {

@@ -34,8 +34,8 @@ func simulateMachine(seed uint64, _ *rafttest.Pulse) (outcome, error) {
 	return o, err
 }
 
-// showMachine shrinks a failing run and writes its schedule to a file. A test with this text in
-// rafttest.Machine.Schedule repeats the run.
+// showMachine shrinks a failing run and writes its schedule to a file. To repeat the run in a test,
+// set rafttest.Machine.Schedule to the contents of that file.
 func (f *runFlags) showMachine(ctx context.Context, broken *failure) error {
 	machine := machineOf(broken.Seed)
 	found, err := machine.Simulate(broken.Seed)

@@ -145,8 +145,11 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 const maxTraced = 200_000
 
 // show repeats a failing run, shrinks it to a short schedule, and writes files that show this
-// schedule. If no schedule breaks the rule again, the files show the whole run, unless it is too
-// long for a page. If repeating the run takes longer than f.shrink, show writes nothing.
+// schedule. There are two exceptions:
+//
+//   - If no schedule breaks the rule again, the files show the whole run. If the run is too long
+//     for an HTML page, show writes nothing.
+//   - If repeating the run takes longer than f.shrink, show writes nothing.
 func (f *runFlags) show(ctx context.Context, broken *failure, std streams) error {
 	if f.machine {
 		return f.showMachine(ctx, broken)

@@ -21,7 +21,7 @@ const doesNotReturn rafttest.Rule = "does not return"
 
 const (
 	// mostIdle limits the time of one action. The slowest action is the check of a long history,
-	// which takes half of this time.
+	// which runs for up to half of mostIdle.
 	mostIdle = 20 * time.Second
 	// An action also counts as hanging if it has run for hungryIdle, and the memory in use has
 	// grown by more than mostGrowth bytes meanwhile.

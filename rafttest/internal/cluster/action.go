@@ -111,8 +111,8 @@ func recorded(a *Action) Action {
 	return r
 }
 
-// Selector describes a message by its contents. So a replay finds the message even if other actions
-// were removed from the run. If several messages match equally well, the oldest one is taken.
+// Selector describes a message by its contents, which lets a replay find the message even if other
+// actions were removed from the run. If several messages match equally well, the oldest one is chosen.
 type Selector struct {
 	Type           raftpb.MessageType
 	From, To       uint64
@@ -198,8 +198,8 @@ func closest(s *Selector, packets []*Packet) *Packet {
 	return best
 }
 
-// gap returns how far the terms and indexes in m are from those in s. They may differ because
-// removing actions from a run changes the terms and indexes of later messages.
+// gap returns how much the terms and indexes in m differ from those in s. They may differ in a
+// shortened run: removing an action changes the terms and indexes of later messages.
 func (s *Selector) gap(m *raftpb.Message) int {
 	return gap(m.Term, s.Term) + gap(m.Index, s.Index) + gap(m.LogTerm, s.LogTerm) + gap(m.Commit, s.Commit)
 }
@@ -207,7 +207,7 @@ func (s *Selector) gap(m *raftpb.Message) int {
 func gap(a, b uint64) int { return int(min(max(a, b)-min(a, b), 1<<20)) }
 
 // PossibleActions returns actions that may have an effect now: deliveries, writes, applied batches,
-// crashes and restarts. It adds ActTimeout only if the argument is true.
+// crashes and restarts. If timeouts is set, the list also includes ActTimeout.
 func (c *Cluster) PossibleActions(timeouts bool) []Action {
 	var list []Action
 	for _, p := range c.InFlight {

@@ -68,8 +68,8 @@ func (s *Selector) appendTo(b []byte) []byte {
 	return appendSet(b, "digest", uint64(s.Digest))
 }
 
-// In the text of a configuration change, a sign says what happens to a member: + adds a voter. A
-// word names the kind of transition.
+// These are the symbols in the text of a configuration change. A sign says what happens to a
+// member: for example, "+" adds a voter. A word names the kind of transition.
 var (
 	changeSigns = [...]byte{
 		raftpb.ConfChangeAddNode: '+', raftpb.ConfChangeRemoveNode: '-', raftpb.ConfChangeUpdateNode: '=',

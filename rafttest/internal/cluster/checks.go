@@ -145,8 +145,9 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		}
 	}
 	if s.RaftState == raft.StateLeader {
-		// A new leader may have learned its commit index from the answers to its vote requests. Then
-		// skip checkDurable: a quorum of another configuration may have committed the entries.
+		// A new leader may have learned its commit index from the answers to its vote requests.
+		// Those entries may have been committed by a quorum of another configuration, so
+		// checkDurable is skipped in this case.
 		if m.seen.status.RaftState == raft.StateLeader || s.Commit >= known {
 			c.checkDurable(m, s.Commit)
 		}
@@ -361,7 +362,7 @@ func contentOf(ents []*raftpb.Entry) (sum uint64) {
 }
 
 // checkUnchanged checks that the library has not changed entries since it returned them in a Ready.
-// To do so, it compares their checksum with the one from that time.
+// The argument was is the checksum that the entries had at that time.
 func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, what string) {
 	if contentOf(ents) != was {
 		c.broken(Invariants, m, "the entries of %s have changed since Ready returned them", what)
@@ -369,8 +370,8 @@ func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, wh
 }
 
 // checkConfiguration checks that a member uses the configuration that results from its applied
-// entries. It skips a member that still has a snapshot to apply: the library then ignores all
-// configurations older than that snapshot.
+// entries. While a snapshot waits to be applied, the library ignores all configurations older than
+// that snapshot. So the check skips a member with such a snapshot.
 func (c *Cluster) checkConfiguration(m *Member) {
 	if slices.ContainsFunc(m.Batches, func(b Batch) bool { return b.Snapshot != nil }) {
 		return
@@ -381,9 +382,11 @@ func (c *Cluster) checkConfiguration(m *Member) {
 	}
 }
 
-// checkCommitSynced checks that the commit index on disk covers each applied configuration change.
-// If it did not, a crash could undo the change, and the member could need the vote of a removed
-// member.
+// checkCommitSynced checks a configuration change that Ready returns to be applied. A commit index
+// that covers the change must be synced to disk, or be part of a write that will be synced.
+//
+// Without that commit index, a crash could take the member back to the previous configuration.
+// There it could need the vote of a member that the change has removed.
 func (c *Cluster) checkCommitSynced(m *Member, rd *raft.Ready, change uint64) {
 	if m.Disk.hardSynced.GetCommit() >= change || (rd.MustSync && rd.HardState.GetCommit() >= change) {
 		return

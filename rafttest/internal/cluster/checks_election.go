@@ -41,9 +41,11 @@ func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	}
 }
 
-// checkTransferTarget checks the receiver of a MsgTimeoutNow. The receiver must be a voter, and have
-// the leader's whole log (thesis §3.10). A later leader may have replaced some of these entries
-// since, so the check also passes if the receiver has acknowledged the whole log.
+// checkTransferTarget checks the receiver of a MsgTimeoutNow. The receiver must be a voter, and
+// have the leader's whole log (thesis §3.10).
+//
+// It is enough that the receiver has acknowledged the whole log. After that acknowledgement, a
+// later leader may have replaced some of the receiver's entries.
 func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	last := m.Node.BasicStatus().LastIndex
 	term, err := m.Node.Term(last)
@@ -58,7 +60,7 @@ func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 }
 
 // checkNoConfigGap checks that a candidate has applied every configuration change up to its commit
-// index, and every one in its log except the last.
+// index. Of all the changes in its log, only the last may be unapplied.
 func (c *Cluster) checkNoConfigGap(m *Member, s *raft.BasicStatus) {
 	change := c.Truth.LastChange(s.Commit)
 	if change > c.Truth.bootstrapped {
@@ -71,9 +73,10 @@ func (c *Cluster) checkNoConfigGap(m *Member, s *raft.BasicStatus) {
 	c.checkTwoChanges(m, s)
 }
 
-// checkTwoChanges checks that a candidate's log has at most one unapplied configuration change. A
-// leader applies each change before it proposes the next one. So if a log has two changes, the
-// first is committed, and the member must apply it before it campaigns.
+// checkTwoChanges checks that a candidate's log has at most one unapplied configuration change.
+//
+// A leader proposes a change only after the previous one is committed and applied. So if a log has
+// two changes, the first is committed, and the member must apply it before it campaigns.
 func (c *Cluster) checkTwoChanges(m *Member, s *raft.BasicStatus) {
 	first := uint64(0)
 	for i := max(m.Applied, c.Truth.bootstrapped) + 1; i <= s.LastIndex; i++ {
@@ -180,8 +183,9 @@ func (m *Member) promisedTo(term uint64) uint64 {
 	return raft.None
 }
 
-// hasVotedFor reports whether the member has voted for candidate id in this term. A vote for another
-// member counts once it is sent. The member's vote for itself counts once it is durable.
+// hasVotedFor reports whether the member has voted for candidate id in this term. A vote for
+// another member is included as soon as it is sent. The member's vote for itself is included as
+// soon as it is durable.
 func (m *Member) hasVotedFor(id, term uint64) bool {
 	return m.promisedTo(term) == id || (m.ID == id && m.Disk.DurableTerm() == term && m.Disk.vote() == id)
 }

@@ -51,8 +51,9 @@ func (m *Member) heartbeatArrived(msg *raftpb.Message) {
 	}
 }
 
-// heartbeatAnswered records that the answer to a heartbeat was sent. From then on the leader may
-// rely on the member's promise to grant no votes, which began when the heartbeat arrived.
+// heartbeatAnswered records that a member has sent the answer to a heartbeat. From now on, the
+// leader may rely on the member's promise to grant no votes. The time of the promise is counted
+// from the arrival of the heartbeat.
 func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 	m.unanswered = slices.DeleteFunc(m.unanswered, func(h heartbeat) bool {
 		if h.term != msg.Term || !bytes.Equal(h.round, msg.Context) {
@@ -63,9 +64,11 @@ func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 	})
 }
 
-// extendPromises is called before a member gets n ticks at once. Its clock was behind, so a
-// heartbeat recorded at the current tick may really have arrived up to n-1 ticks later. Such a
-// heartbeat began a promise to grant no votes, and this promise is extended by n-1 ticks.
+// extendPromises is called before a member gets n ticks at once.
+//
+// Each heartbeat begins a promise to grant no votes, counted from the tick of its arrival. But the
+// member's clock has been behind. So a heartbeat that was recorded at the current tick may really have
+// arrived up to n-1 ticks later. extendPromises extends the promises of such heartbeats by n-1 ticks.
 func (m *Member) extendPromises(n uint64) {
 	if n < 2 {
 		return

@@ -49,14 +49,15 @@ func (c *Cluster) checkNoProposals(m *Member, s, was *raft.BasicStatus) {
 	}
 }
 
-// window holds the appends that a leader has sent to a follower, and that the follower has not
-// acknowledged. It holds only appends with entries. Each of them begins where the one before it
-// ends. A new window begins in each term, and when the follower is removed and added again. The
-// checks compute the window from the messages, not from the leader's state:
+// window holds the appends with entries that a leader has sent to a follower, and that the follower
+// has not acknowledged. Each append begins where the previous one ends.
 //
-//   - When the follower acknowledges an index, all appends up to this index leave the window.
+// The checks compute the window from the messages, not from the leader's state:
+//
+//   - When the follower acknowledges an index, all appends up to this index are removed.
 //   - When the leader sends a snapshot or continues at another index, or when the follower rejects
-//     an append, all appends leave the window.
+//     an append, all appends are removed.
+//   - A new window begins in each term, and when the follower rejoins the cluster after a removal.
 type window struct {
 	term, epoch uint64
 	// acked is the highest acknowledged index, and last the highest index that was sent.

@@ -80,8 +80,8 @@ func (c *Cluster) checkOneChange(m *Member, e *raftpb.Entry) {
 	}
 }
 
-// checkSent checks a message before it is sent. For example, the term, the vote or the entries that
-// it promises must be on disk.
+// checkSent checks a message before it is sent. For example, if the message promises a term, a vote
+// or entries, these must be on disk.
 func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 	d := m.Disk
 	switch msg.Type {
@@ -270,9 +270,9 @@ func isQuorum(cs *raftpb.ConfState, ids []uint64, set int) bool {
 	return half == nil
 }
 
-// minority counts the voters for which counts(id) is true, first in Voters, then in VotersOutgoing.
-// It returns the first set in which these voters are not a majority, and their number. If they are a
-// majority in both sets, it returns nil.
+// minority checks whether the voters that satisfy counts(id) are a majority, first of Voters, then
+// of VotersOutgoing. It returns the first set in which they are not a majority, and how many of
+// them are in that set. If they are a majority of both sets, it returns nil.
 func minority(cs *raftpb.ConfState, counts func(id uint64) bool) (half []uint64, n int) {
 	for _, half := range [2][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		n := 0

@@ -6,7 +6,7 @@ import (
 )
 
 // timing is what the checks remember of a member for rules about time. Package explore ignores
-// these values when it compares states: with them, hardly any two states would be equal.
+// these values when it compares states. If it compared them, hardly any two states would be equal.
 type timing struct {
 	// term is the term in which the member leads, and config is the member's ConfigVersion.
 	term, config uint64
@@ -17,7 +17,7 @@ type timing struct {
 	// heard is the tick at which each member last answered, by id.
 	heard []uint64
 	// jointTicks counts the ticks since the leader became able to propose the end of a joint
-	// configuration. It is 0 again when the leader has proposed it.
+	// configuration. The count is reset to 0 when the leader has proposed that change.
 	jointTicks int
 	// leaderHeardAt is the tick of the last message from a leader of the member's term.
 	leaderHeardAt uint64

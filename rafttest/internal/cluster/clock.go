@@ -2,8 +2,8 @@ package cluster
 
 import "github.com/raft/raft"
 
-// With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. They do so
-// earlier if the library holds back further entries until it gets the acknowledgement.
+// With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. A member
+// acknowledges earlier if the library needs the acknowledgement before it returns more entries.
 const lateAckTicks = 32
 
 // tick advances a member's clock by one tick. The member handles all effects of a tick before the

@@ -39,8 +39,8 @@ type write struct {
 	content uint64
 }
 
-// Units counts the parts of a write: the snapshot, each entry, and the hard state, in this order. A
-// crash may leave only the first ones on disk.
+// Units returns the number of parts of a write. The parts are written in this order: the snapshot,
+// each entry, and the hard state. After a crash, only a prefix of them may be on disk.
 func (w *write) Units() (n uint64) {
 	n = uint64(len(w.entries))
 	if w.snapshot != nil {

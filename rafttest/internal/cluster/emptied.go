@@ -23,18 +23,19 @@ func (c *Cluster) removedSince(id uint64) uint64 {
 // MayBeEmptied reports whether m, a removed member that is down, may return with an empty disk.
 // These conditions must hold:
 //
-//   - Every other member has applied a configuration without m, so it does not count m's earlier
-//     votes and acknowledgements. Members that were removed without applying such a configuration
-//     do not matter: after m has returned, they never start again.
+//   - Every other member has applied a configuration without m, and so no longer relies on m's
+//     earlier votes and acknowledgements. Removed members are exempt: those that have not applied
+//     such a configuration never start again after m has returned.
 //   - No member can ask m for a vote in a term in which m may have voted. To ensure this, no other
-//     member may be in a lower term than m, or campaign in m's term. No leader's message of a lower
-//     term, and no vote request of m's term or a lower one, may be on its way to m.
-//   - No read request of m, and no answer to one, is on its way. Before m learns its new epoch, it
-//     may give a new request the key of an old one.
-//   - No other member has returned with an empty disk. Old messages may give m an old
-//     configuration, in which it may campaign. It then needs the vote of a member that has kept its
-//     disk. If m was ever the only voter, it would need no other vote. In this case, no leader's
-//     message of m's term may be on its way to m, either.
+//     member may be in a lower term than m, or campaign in m's term. Two kinds of messages must not
+//     be on their way to m: a leader's message of a lower term than m's, and a vote request of m's
+//     term or a lower one.
+//   - No read request of m, and no answer to one, is on its way. Until m learns its new epoch, it
+//     may reuse the key of an old request, and mistake the old answer for the new one.
+//   - No other member has returned with an empty disk. Old messages may give m an old configuration,
+//     and m may campaign in it. To win, m must then need the vote of a member that still has its disk.
+//   - If m was ever the only voter, no leader's message of m's term is on its way to m, either.
+//     Such a message could give m the old configuration in which it needs no other vote.
 func (c *Cluster) MayBeEmptied(m *Member) bool {
 	if !m.Removed || m.RemovedAt == 0 || m.Up() || (c.emptied != raft.None && c.emptied != m.ID) {
 		return false
@@ -129,9 +130,11 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 }
 
 // checkReadKey checks that a member never uses the same key for two read requests, not even after a
-// restart or after it was removed and added again. Otherwise the answer to the old request could
-// serve the new one. The check skips requests with an old epoch. They come from a member that does
-// not know yet that it was removed and added again.
+// restart or after it was removed and added again. If a key were reused, the answer to the old
+// request could be mistaken for the answer to the new one.
+//
+// The check skips requests with an old epoch. Their sender does not know yet that it was removed
+// and added again.
 func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
 	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch {
 		return

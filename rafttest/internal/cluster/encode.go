@@ -150,9 +150,12 @@ func (w *Encoder) Memory(id uint64, g *Memory) {
 	w.numbers(g.Term, g.epoch, g.index)
 }
 
-// Truth writes the committed entries, the configurations and the leaders. It leaves out uncommitted
-// entries. An uncommitted entry that is still in a log or a message is encoded there. The remaining
-// ones cannot conflict with a new entry, because their terms have no leader any more.
+// Truth writes the committed entries, the configurations and the leaders. It omits uncommitted
+// entries, for these reasons:
+//
+//   - An entry that is still in a log or a message is encoded with that log or message.
+//   - Any other entry belongs to a term that no longer has a leader. No new entry can get that
+//     term, so no new entry can conflict with the omitted one.
 func (w *Encoder) Truth(t *Truth) {
 	w.numbers(uint64(len(t.committed)))
 	for _, e := range t.committed {
@@ -191,8 +194,8 @@ type Memory struct {
 	IsVote bool
 }
 
-// Clone returns a copy of m that shares the state machine with m. Call CopyMachine before one of
-// them applies a command.
+// Clone returns a copy of m that shares the state machine with m. Call CopyMachine before m or the
+// copy applies a command.
 func (m *Member) Clone() *Member {
 	c := *m
 	c.Disk = m.Disk.clone()

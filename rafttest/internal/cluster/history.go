@@ -227,8 +227,8 @@ func (c *Cluster) ExplainHistory(model *porcupine.Model) {
 }
 
 // explain describes the first answer that is not linearizable, and the last few answers before it.
-// If the cause is a mistake in the model, explain describes that instead. It returns "" if the
-// search takes longer than limit.
+// If the cause is a mistake in the model, explain describes the mistake instead. It returns "" if
+// the search takes longer than limit.
 func explain(model porcupine.Model, ops []porcupine.Operation, limit time.Duration) string {
 	parts := [][]porcupine.Operation{ops}
 	if model.Partition != nil {

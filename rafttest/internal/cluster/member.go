@@ -25,14 +25,15 @@ type Member struct {
 	// ackDue: the member has applied entries, and has not acknowledged them to the library yet.
 	ackDue bool
 
-	// Started: the member was started at least once. Removed: it was stopped because it was removed
-	// from the configuration. Lost: it can never start again, for example because its disk is lost.
+	// Started: the member was started at least once.
+	// Removed: it was stopped because it was removed from the configuration.
+	// Lost: it can never start again, for example because its disk is lost.
 	Started, Removed, Lost bool
-	// RemovedAt is the index of the configuration that was the newest when this member was stopped.
-	// It is 0 if that configuration still contained the member.
+	// RemovedAt is the index of the cluster's newest configuration at the time when this member was
+	// stopped. It is 0 if that configuration still contained the member.
 	RemovedAt uint64
 	// emptiedAt is the number of the last message that was sent before the member returned with an
-	// empty disk. It is 0 if the member has never done that.
+	// empty disk. It is 0 if the member has never returned with an empty disk.
 	emptiedAt uint64
 	// keys are the keys of the read requests that the member has sent since its first start.
 	keys map[string]struct{}
@@ -61,8 +62,8 @@ type Member struct {
 	// Impaired is a fault of the member that remains when the other members recover.
 	Impaired Impairment
 	timing   timing
-	// Paused: the member is suspended. MissedTicks counts the ticks that it has missed in this
-	// pause. Only ticks for all members count (ActTick with Member 0).
+	// Paused: the member is suspended. MissedTicks is the number of ticks that it has missed in
+	// this pause. It includes only ticks that went to all members (ActTick with Member 0).
 	Paused      bool
 	MissedTicks int
 }

@@ -80,9 +80,11 @@ func (c *Cluster) logsOf(m *Member) [][]*raftpb.Entry {
 }
 
 // QuorumWithout reports whether the cluster can elect a leader and commit entries without the
-// excluded members. The remaining members may use different configurations. In an election, they
-// learn the highest commit index among them, and so the configuration at this index. They must be a
-// quorum in that configuration and in all later ones.
+// excluded members.
+//
+// The remaining members may use different configurations at first. In an election, they all learn
+// the highest commit index that any of them has, and move on to the configuration at that index. So
+// they must be a quorum in that configuration and in all later ones.
 func (c *Cluster) QuorumWithout(excluded []uint64) bool {
 	known := max(c.commitWithout(excluded), c.Truth.bootstrapped)
 	configs := c.Truth.Configs
@@ -107,9 +109,9 @@ func (c *Cluster) hasQuorum(conf *raftpb.ConfState, excluded []uint64) bool {
 	return half == nil
 }
 
-// commitWithout returns the highest commit index among the members that are not excluded. A member
-// counts only if it is a voter in the configuration at its commit index. The reason is that only
-// voters tell others their commit index in an election.
+// commitWithout returns the highest commit index among the members that are not excluded. Only
+// voters tell others their commit index in an election. So commitWithout ignores a member that is
+// not a voter in the configuration at its own commit index.
 func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	for _, m := range c.Members {
 		if !m.Started || !m.Sound() || m.Removed || slices.Contains(excluded, m.ID) {
@@ -127,8 +129,9 @@ func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	return index
 }
 
-// settle waits until the cluster is at rest, and then stops the removed members. If the wait times
-// out and removed members may be the reason, settle stops them first and waits again.
+// settle waits until the cluster is at rest, and then stops the removed members. Removed members
+// that still run may be what keeps the cluster from coming to rest. So if the wait times out,
+// settle stops such members and waits once more.
 func (r *Recovery) settle() bool {
 	settled := r.Wait(r.SettleBound, r.C.atRest)
 	if !settled && r.C.Violation == nil && r.C.removedDisturb() && r.C.StopOutsiders(r.C.Newest(), r.Request) {
@@ -144,8 +147,8 @@ func (r *Recovery) settle() bool {
 	return true
 }
 
-// removedDisturb reports whether a removed member that goes on campaigning can depose a leader. It
-// cannot if both pre-vote and check-quorum are on.
+// removedDisturb reports whether a removed member that goes on campaigning can depose a leader.
+// This is possible if pre-vote or check-quorum is off.
 func (c *Cluster) removedDisturb() bool {
 	return len(c.Truth.Configs) > 0 && (c.Setup.DisablePreVote || c.Setup.DisableCheckQuorum)
 }
@@ -244,8 +247,9 @@ func (r *Recovery) calm() bool {
 	return r.C.Violation == nil
 }
 
-// transferLeadership checks that a transfer succeeds in a cluster at rest. It may need several
-// attempts: without pre-vote, a deaf member campaigns again and again, and disturbs the transfer.
+// transferLeadership checks that a transfer succeeds in a cluster at rest. The transfer may need
+// several attempts: without pre-vote, a member that receives no messages campaigns again and again,
+// and each campaign can disturb the transfer.
 func (r *Recovery) transferLeadership() bool {
 	for n := 1; r.C.Violation == nil; n++ {
 		lead := r.C.Leader()
@@ -309,9 +313,11 @@ func (c *Cluster) checkReads(lead *Member) {
 	}
 }
 
-// checkReplicates checks that a leader at rest would send new entries to every healthy member at
-// once. The check is skipped if the leader was just told that messages to a follower may be lost:
-// the leader may then still be waiting for a heartbeat response from that follower.
+// checkReplicates checks that a leader at rest would send new entries to every healthy member
+// without delay.
+//
+// After a report that messages to a follower may be lost, the leader waits for a heartbeat response
+// from that follower. So the check is skipped shortly after such a report.
 func (c *Cluster) checkReplicates(lead *Member) {
 	if !lead.Healthy() || c.Violation != nil || lead.ticks-lead.timing.reportedAt <= 3*uint64(c.Setup.HeartbeatTick) {
 		return

@@ -117,7 +117,7 @@ func (c *Cluster) change(m *Member, cc *raftpb.ConfChangeV2, thisTermOnly bool) 
 }
 
 // applyBatches applies the n oldest batches, and acknowledges them together. With Setup.LateAcks,
-// it leaves the acknowledgement for later, unless one of the batches is a snapshot.
+// the acknowledgement is postponed, unless one of the batches is a snapshot.
 func (c *Cluster) applyBatches(m *Member, n int) bool {
 	if len(m.Batches) < n {
 		return false

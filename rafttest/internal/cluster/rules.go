@@ -78,14 +78,15 @@ const (
 	// for two election timeouts (thesis §6.2).
 	QuorumKeepsLeader Rule = "a quorum keeps the leader"
 	// LateTicks: if a member gets several ticks at once, as after a pause, these ticks start no
-	// election and end no leadership. So the member can first handle the messages that wait for it.
+	// election and make no leader step down. This gives the member time to handle the messages that
+	// arrived during the pause.
 	LateTicks Rule = "late ticks end no timeout"
 	// TransferHoldsProposals: during a transfer of leadership, the leader accepts no proposals and
 	// makes none of its own, so that the target can catch up (thesis §3.10).
 	TransferHoldsProposals Rule = "transfer holds proposals"
-	// BoundProposals: the entry for RawNode.ProposeIn(term, ...) always has that term. If the
-	// proposer applies an entry of a later term and has not applied the proposal yet, no member
-	// ever applies the proposal.
+	// BoundProposals: a proposal made with RawNode.ProposeIn(term, ...) is appended only in that
+	// term. If the proposer applies an entry of a later term without having applied the proposal,
+	// no member ever applies the proposal.
 	BoundProposals Rule = "bound proposals"
 	// Limits: messages, windows and queues respect the limits of Config.
 	Limits Rule = "limits"

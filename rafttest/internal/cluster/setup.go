@@ -34,10 +34,10 @@ type Setup struct {
 	// may be compacted.
 	LateAcks bool
 
-	// TornBootstrap, if not 0, makes each member crash during its first write. The parts of this
-	// write are its entries and the hard state. The member with the id i keeps the first
-	// (TornBootstrap+i-2) % (parts+1) of them. A member that lacks parts is bootstrapped again or,
-	// in some clusters, gets the missing entries from the leader.
+	// TornBootstrap, if not 0, makes each member crash during its first write. This write has n
+	// parts: the entries and the hard state. On the member with the id i, the first
+	// (TornBootstrap+i-2) % (n+1) parts survive the crash. A member that lacks parts is
+	// bootstrapped again or, in some clusters, gets the missing entries from the leader.
 	TornBootstrap int
 
 	// NewStateMachine creates a state machine; nil means a map from keys to values.

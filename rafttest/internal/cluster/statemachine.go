@@ -157,13 +157,14 @@ type Workload struct {
 	Model porcupine.Model
 }
 
-// MaxClients is the largest number of clients in a run with random actions. The requests in the
-// final check of a schedule have higher client numbers.
+// MaxClients is the largest number of clients in a run with random actions. Client numbers above
+// MaxClients are used for the requests in the final check of a schedule.
 const MaxClients = 10
 
-// CompleteWorkload returns w, with the default Command and Question if these are not set. If w is
-// nil, it returns the default workload. The default Model does not fit a user's state machine, so
-// it is left out if ownMachine is set. Answers are then not checked.
+// CompleteWorkload returns w, with the default Command and Question if these are not set.
+//
+// If w is nil, it returns the default workload. The default Model does not fit a user's state
+// machine. So if ownMachine is set, the default workload has no Model, and answers are not checked.
 func CompleteWorkload(w *Workload, ownMachine bool) *Workload {
 	standard := RegistersWorkload()
 	if w == nil {
@@ -182,8 +183,8 @@ func CompleteWorkload(w *Workload, ownMachine bool) *Workload {
 	return &given
 }
 
-// RegistersWorkload returns the workload for the default state machine. Clients use only three keys
-// at a time, and new ones after every 64 operations. This keeps the history of each key short.
+// RegistersWorkload returns the workload for the default state machine. Clients use only three keys at
+// a time, and switch to three new keys after every 64 operations. So the history of each key is short.
 func RegistersWorkload() *Workload {
 	key := func(r *rand.Rand, number uint64) string { return fmt.Sprintf("k%c%d", 'a'+r.IntN(3), number/64) }
 	return &Workload{

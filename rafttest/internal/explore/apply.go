@@ -112,8 +112,8 @@ func (w *worker) absorb(n *node) {
 }
 
 // idle reports whether a message can never have an effect. Examples are an answer of an earlier
-// term, an answer to a campaign that has ended, and an acknowledgement that is superseded. As a last
-// check, this function delivers the message to a copy of the receiver.
+// term, an answer to a campaign that has ended, and an acknowledgement that is superseded. To
+// confirm that such a message changes nothing, the function delivers it to a copy of the receiver.
 func (w *worker) idle(n *node, m *move) bool {
 	msg, f := w.messages.at(m.message), &w.members.at(n.members[m.member-1]).facts
 	switch {
@@ -134,8 +134,9 @@ func (w *worker) idle(n *node, m *move) bool {
 	return o.idle && o.violation == nil
 }
 
-// ticked advances the clock of a member by one tick. A node stores the number of ticks of the
-// slowest clock, and how far the others are ahead of it. A member that is down has no clock.
+// ticked advances the clock of a member by one tick. n.used[spendTick] is the time of the slowest
+// clock, and n.ahead says how far each clock is ahead of that time. Members that are down are
+// ignored in finding the slowest clock.
 func (w *worker) ticked(n *node, member uint8) {
 	n.ahead[member-1]++
 	least := ^uint8(0)

@@ -23,17 +23,21 @@ type Budget struct {
 	Terms int
 	// Timeouts counts campaigns of members that do not hear from a leader.
 	Timeouts int
-	// Heartbeats counts ticks of leaders. A leader ticks only if a heartbeat can help another
-	// member, for example a member that lacks entries. Before the tick, all messages from and to
-	// the leader are lost, because they could help in the same way.
+	// Heartbeats limits the ticks of leaders. A leader ticks only if a heartbeat can help another
+	// member, for example a member that lacks entries. A message in flight from or to the leader
+	// could have the same effect as the heartbeat, so all such messages are lost before the tick.
 	Heartbeats int
-	// Proposals, Reads and Changes are requests to leaders. With Model.ReadAnywhere, followers also
-	// get reads. Transfers go from leaders to any other member. Compactions remove all applied
-	// entries of a member's log.
+	// These limit the number of requests of each kind:
+	//
+	//   - Proposals, Reads and Changes go to leaders. With Model.ReadAnywhere, followers also get
+	//     reads.
+	//   - Transfers move leadership from a leader to any other member.
+	//   - Compactions remove all applied entries from a member's log.
 	Proposals, Reads, Changes, Transfers, Compactions int
-	// Crashes limits the number of crashes. Stalls limits how often a disk stops completing writes.
-	// A stall lasts until the member crashes. A crash may keep any prefix of the pending writes:
-	// those of the member's last action, and those delayed by a stall.
+	// Crashes limits the number of crashes. Any prefix of a member's pending writes may survive its
+	// crash. Pending writes are those of the member's last action, and those delayed by a stall.
+	//
+	// Stalls limits how often a disk stops completing writes. A stall lasts until the member crashes.
 	Crashes, Stalls int
 	// Drops lose a message. Duplicates deliver a message again, after the messages that are on the
 	// same link at that time. Reorders let a message overtake earlier ones.
@@ -41,21 +45,23 @@ type Budget struct {
 }
 
 // Model describes a search by Explore: a cluster, and how often each event may happen to it. A
-// state has the members, their disks, the network, and what the checks remember. Simplifications:
+// state consists of the members, their disks, the network, and what the checks remember.
 //
-//   - Without Ticks, time does not exist: a member that does not lead may time out whenever the
-//     budget allows it. Setup.DisableCheckQuorum must then be set, so that nothing else depends on
-//     time.
+// The search makes these simplifications:
+//
+//   - Without Ticks, time does not exist: a member that does not lead may time out whenever the budget
+//     allows it. Setup.DisableCheckQuorum must then be set, so that nothing else depends on time.
 //   - A link leads from one member to another. Messages on the same link arrive in order, except
 //     for Reorders. Messages on different links have no order.
 //   - A message is lost at the moment when a later message on its link arrives. If no later message
 //     arrives, the loss needs no budget.
-//   - A member crashes right before its next action, and restarts at once. To others, a member that
-//     is down looks like one that receives its messages late.
-//   - A write is durable at once. If the member crashes right after it, or its disk stalls, the
-//     write stays pending until the crash. Slow disks are not simulated otherwise, because slow
-//     links have almost the same effect. The difference is that a slow disk delays only some of a
-//     member's messages. SlowWrites includes such disks: writes may then end at any time.
+//   - A member crashes right before its next action, and restarts at once. Downtime is not needed:
+//     to the others, a member that is down looks like one that receives its messages late.
+//   - A write is durable at once, unless the member crashes right after the write or its disk
+//     stalls. In these two cases, the write stays pending until the crash.
+//   - Slow disks are simulated only with SlowWrites, which lets a write complete at any time. Slow
+//     links have almost the same effect, except that a slow disk delays only some of a member's
+//     messages.
 //   - Committed entries are applied at once. With SlowApply, configuration changes are applied at
 //     any time.
 //   - Answers that are too late to have any effect are delivered at once.
@@ -86,8 +92,9 @@ type Model struct {
 
 	// Workers is the number of cores to use; 0 means all.
 	Workers int
-	// MostStates limits the number of states; 0 means no limit. A search that reaches this limit
-	// still visits the other states that are equally many moves from the first state.
+	// MostStates limits the number of states; 0 means no limit. The search may exceed the limit,
+	// because it first completes the current level: all states at the same distance from the first
+	// state.
 	MostStates uint64
 	// Progress, if set, is called once a second with the progress of the search.
 	Progress func(Exploration)

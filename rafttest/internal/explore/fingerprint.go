@@ -16,8 +16,9 @@ func digest(b []byte) fingerprint {
 	return fingerprint{hi: binary.LittleEndian.Uint64(sum[:]), lo: binary.LittleEndian.Uint64(sum[8:])}
 }
 
-// plus adds the fingerprint of part i of a sequence. The result does not depend on the order of the
-// calls. Each i has its own odd factor, so that equal parts in different places count differently.
+// plus adds to f the fingerprint of part i of a sequence. The result does not depend on the order
+// of the calls. The fingerprint is multiplied by an odd factor that depends on i, so the same part
+// adds a different value at each position.
 func (f *fingerprint) plus(part fingerprint, i int) {
 	factor := placeFactor*uint64(i) + 1
 	f.hi += part.hi * factor

@@ -7,8 +7,10 @@ import (
 
 // move is a transition from one node to another: something happens to one member.
 //
-// A lost message or a crash is part of the next move, so it adds no state of its own. A message is
-// lost when a later one on its link arrives. A member crashes right before its next action.
+// Losses and crashes are usually not separate moves, so they add no states of their own:
+//
+//   - The loss of a message is part of the move that delivers a later message on the same link.
+//   - The crash of a member is part of the move with that member's next action.
 type move struct {
 	kind   cluster.ActionKind
 	spends expense
@@ -18,8 +20,9 @@ type move struct {
 	// message is the message that the move delivers, and place is its position on the link.
 	message     uint32
 	link, place uint8
-	// drops is the number of messages that are lost before the move. A delivery loses the oldest
-	// messages on its link. A tick loses all messages from and to the member.
+	// drops is the number of messages that are lost before the move. If the move is a delivery,
+	// these are the oldest messages on its link. If the move is a tick, they are all messages from
+	// and to the member.
 	drops uint8
 	// If crashBefore is not 0, the member crashes before the move. Its disk keeps the first
 	// crashBefore-1 units (snapshots, entries or hard states) of the pending writes.
@@ -127,8 +130,10 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 }
 
 // heartbeatHelps reports whether a heartbeat of this leader would help another member, for example
-// one that lacks entries. lost is the number of messages on their way from and to the leader. The
-// move must drop them all, because any of them could have the same effect as the heartbeat.
+// one that lacks entries.
+//
+// The result lost is the number of messages on their way from and to the leader. Any of them could
+// have the same effect as the heartbeat, so the move that sends the heartbeat must drop them all.
 func (x *explorer) heartbeatHelps(n *node, id uint8, lead *facts) (helps bool, lost int) {
 	for i := range x.size {
 		other := uint64(i + 1)
@@ -174,8 +179,9 @@ func (x *explorer) snapshotFlies(n *node, from, to uint8) bool {
 	return false
 }
 
-// addCrashesBefore appends a copy of each move in to[from:], with a crash before the move. For a
-// running member that has no such move, it appends a move that is only a crash.
+// addCrashesBefore appends a copy of each move in to[from:], with a crash before the move. It does
+// not copy ActWrite and ActApply. If none of a running member's moves is copied, it appends a move
+// in which that member only crashes and restarts.
 func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	var busy [maxExplored]bool
 	for _, m := range to[from:] {

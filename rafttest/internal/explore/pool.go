@@ -9,8 +9,9 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// pool stores each different value once, under a number. Reading a value needs no lock: a goroutine
-// can learn a number only by synchronizing with the goroutine that stored the value.
+// pool stores each different value once, under a number. Reading a value needs no lock. The reader
+// must know the value's number, and it can have learned the number only by synchronizing with the
+// goroutine that stored the value.
 type pool[T any] struct {
 	mu     sync.Mutex
 	ids    map[fingerprint]uint32
@@ -50,8 +51,8 @@ func (p *pool[T]) keep(f fingerprint, create func() T) uint32 {
 	return id
 }
 
-// pools hold the parts of all states found. A state refers to its parts by number. Most moves lead
-// to known parts, so this saves memory.
+// pools hold the parts of all states found. Each part is stored once, and states refer to it by
+// number. This saves memory, because most new states consist of parts that are already stored.
 type pools struct {
 	namings  []naming
 	members  pool[pooledMember]

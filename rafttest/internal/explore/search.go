@@ -22,8 +22,9 @@ type explorer struct {
 	// start is the cluster in the first state.
 	start *cluster.Cluster
 	first chunk
-	// levels holds the nodes, grouped by their distance from the first state. Each node keeps the
-	// key of the move that leads to it, so the search can trace back the moves to a broken rule.
+	// levels holds the nodes, grouped by their distance from the first state. Each node stores the
+	// key of the move that leads to it. When a rule is broken, the search follows these keys back
+	// to the first state.
 	levels []level
 
 	// If keepLateMessages is set, messages that can have no effect stay on their links. Otherwise
@@ -145,8 +146,9 @@ type broken struct {
 	violation *cluster.Violation
 }
 
-// expand tries all moves from the nodes of a level, and stores the new nodes as the next level. If
-// moves break a rule, it returns the one with the smallest key. The next level may then lack nodes.
+// expand tries all moves from the nodes of a level, and stores the new nodes as the next level. Of
+// the moves that break a rule, expand returns the one with the smallest key. If there is such a
+// move, the next level may be incomplete.
 func (x *explorer) expand(ctx context.Context, at *level) *broken {
 	results := make([][]chunk, len(at.chunks))
 	var next, worst atomic.Int64

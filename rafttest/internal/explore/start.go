@@ -54,8 +54,10 @@ func (x *explorer) alike() []uint64 {
 	return ids
 }
 
-// begin creates the cluster at the start of the search. It compacts all logs: the bootstrap entries
-// list the members in a fixed order, so the members would not be interchangeable otherwise.
+// begin creates the cluster at the start of the search.
+//
+// The search treats members as interchangeable, but the bootstrap entries list them in a fixed
+// order. So begin compacts all logs, which removes these entries.
 func (x *explorer) begin() (*cluster.Cluster, error) {
 	c, err := cluster.NewCluster(&x.setup, true)
 	if err != nil {

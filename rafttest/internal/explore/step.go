@@ -153,8 +153,8 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 	return true
 }
 
-// settle performs the steps that the model does not separate from the last action: writes become
-// durable, committed entries are applied, and a crashed member restarts.
+// settle performs the steps that, in this model, belong to the same move as the last action: writes
+// become durable, committed entries are applied, and a crashed member restarts.
 func (x *explorer) settle(c *cluster.Cluster, m *cluster.Member, atomic bool) {
 	for !m.Lost && c.Violation == nil {
 		a := cluster.Action{Member: m.ID}

@@ -23,8 +23,8 @@ type tableSlot struct {
 }
 
 // offer records that the move with this key reaches the state f. It reports whether the state is
-// new (added), and whether the key is the smallest so far for this state (better). The table keeps
-// the smallest key, so its contents do not depend on the order of the calls.
+// new (added), and whether the key is the smallest so far for this state (better). For each state,
+// the table stores only the smallest key, so its contents do not depend on the order of the calls.
 func (t *table) offer(f fingerprint, key, level uint64) (added, better bool) {
 	s := &t.shards[f.hi%tableShards]
 	s.mu.Lock()

@@ -9,8 +9,8 @@ import (
 // Mark identifies a situation that simulations should reach.
 type Mark int
 
-// names[m] is the name of the Mark m. The map former holds the names that situations had in earlier
-// versions of this package. Marks.Count accepts current and former names.
+// names[m] is the name of the Mark m. The map named former finds a Mark by a name that it had in an
+// earlier version of this package. Marks.Count accepts both current and earlier names.
 var (
 	names  []string
 	former = map[string]Mark{}

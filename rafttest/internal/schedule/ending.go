@@ -37,8 +37,8 @@ func newEnding(c *cluster.Cluster, s *Schedule, w *cluster.Workload) *ending {
 }
 
 // run performs the phases of the check, up to the given one. Phase 0 heals the cluster, and the
-// others check that it recovers. run returns the last phase performed. If a rule was broken, that
-// happened in this phase.
+// later phases check that the cluster recovers. run stops at a phase that breaks a rule. It returns
+// the last phase performed.
 func (e *ending) run(last int) int {
 	if !e.heal() || last == 0 {
 		return 0
@@ -108,7 +108,8 @@ func (e *ending) heal() bool {
 }
 
 // impair applies the faults in Schedule.Impaired, and returns the impaired members. Without
-// check-quorum, all these members are down, because an impaired leader would never step down.
+// check-quorum, a leader that is impaired but running would never step down. So in that case,
+// impair marks all these members as down.
 func (e *ending) impair() (rest []uint64) {
 	for _, imp := range e.impaired {
 		m := e.c.Member(imp.Member)
@@ -171,8 +172,8 @@ func (e *ending) work(m *cluster.Member) {
 	}
 }
 
-// hand delivers a message, or drops it if its sender or receiver is impaired. The sender of a
-// snapshot learns the outcome.
+// hand delivers a message. It drops the message instead if the sender is mute, or if the receiver
+// is deaf or down. If the message is a snapshot, hand reports the outcome to the sender.
 func (e *ending) hand(p *cluster.Packet) {
 	from, to, snapshot := p.Sender, p.Message.GetTo(), p.Message.GetType() == raftpb.MsgSnap
 	receiver := e.c.Member(to)

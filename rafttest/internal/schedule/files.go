@@ -82,8 +82,10 @@ type GoTest struct {
 }
 
 // WriteGoTest writes a file with a Go test that repeats the schedule. The test fails as long as the
-// schedule breaks a rule. If the run had its own state machine or workload, t should have a Go
-// expression for it. Otherwise the test fails until you add the expression to the file.
+// schedule breaks a rule.
+//
+// If the run had its own state machine or workload, set t.StateMachine or t.Workload to a Go
+// expression for it. If the expression is missing, the test fails until you add it to the file.
 func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 	if t.Package == "" {
 		t.Package = "raft_test"

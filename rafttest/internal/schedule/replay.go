@@ -6,8 +6,8 @@ type player struct {
 	s   *Schedule
 	c   *cluster.Cluster
 	out Outcome
-	// The check at the end of a fair schedule has phases. lastPhase is the last one to perform, and
-	// brokenIn the one in which a rule was broken.
+	// The check at the end of a fair schedule has phases. lastPhase is the last phase to perform.
+	// brokenIn is the phase in which a rule was broken.
 	lastPhase, brokenIn int
 	// stop, if not nil, is called regularly. If it returns true, the replay ends.
 	stop func() bool

@@ -10,7 +10,7 @@ import (
 )
 
 // legalSchedules are correct runs, described by their names. The checks of the simulated cluster
-// must accept them. If a check is too strict, it fails at the last action of the run.
+// must accept them. In each run, the last action is the one that too strict a check would reject.
 var legalSchedules = map[string]string{
 	"a deposed leader transfers leadership to a member whose log was overwritten since": `
 members: 5

@@ -16,8 +16,8 @@ type Schedule struct {
 	// Fair adds a check after the actions: all messages in flight are lost, faults end, and the
 	// cluster must recover and serve its clients.
 	Fair bool
-	// Impaired are the members that do not recover at the end of a fair schedule. If the others are
-	// no quorum, the cluster need not recover.
+	// Impaired are the members that do not recover at the end of a fair schedule. If the remaining
+	// members do not form a quorum, the cluster need not recover.
 	Impaired []Impaired
 	// Rule is the rule that the schedule breaks, or "".
 	Rule cluster.Rule

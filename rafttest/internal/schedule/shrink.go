@@ -9,10 +9,11 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// Shrink returns a short schedule that breaks the same rule as s. It removes actions and members,
-// combines ticks, and resets settings to their defaults. It stops when no further step helps, when
-// it has replayed a limited number of actions, or when ctx ends. It does not change s. If s does not
-// break its rule, Shrink returns s.
+// Shrink returns a short schedule that breaks the same rule as s. It does not change s. If s does
+// not break its rule, Shrink returns s.
+//
+// Shrink removes actions and members, combines ticks, and resets settings to their defaults. It stops
+// when no further step helps, when it has reached its limit of replayed actions, or when ctx ends.
 //
 // If progress is not nil, Shrink calls it regularly with the number of actions left and the number
 // of schedules tried.
@@ -69,8 +70,8 @@ const (
 // spend subtracts the cost of a replay from the budget: its actions, and 50 for the new cluster.
 func (sh *shrinker) spend(actions int) { sh.budget -= actions + 50 }
 
-// begin replays the schedule, and reports whether it breaks its rule. If the rule is broken in the
-// final check of a fair schedule, begin stores the phase in which that happens in lastPhase.
+// begin replays the schedule, and reports whether the schedule breaks its rule. If the rule is
+// broken in the final check of a fair schedule, begin sets lastPhase to the failing phase.
 func (sh *shrinker) begin() bool {
 	p, err := sh.best.player()
 	if err != nil || sh.done() {
@@ -111,7 +112,8 @@ const (
 )
 
 // relyOnClocks returns how Shrink may change the clocks. Leases are safe only if clock drift is
-// bounded. If Shrink increased the drift, a correct library could break the rule, too.
+// bounded, and changing the ticks of a schedule can increase the drift. Then even a correct library
+// could break the rule. So if the rule depends on leases, the clocks must stay as recorded.
 func (s *Schedule) relyOnClocks() clockCare {
 	if !s.Setup.LeaseReads {
 		return anyTime
@@ -136,8 +138,8 @@ func (s *Schedule) without(from, to int) *Schedule {
 	return &c
 }
 
-// filtered returns the schedule with only those actions for which the given function returns true.
-// The function may also change these actions.
+// filtered returns the schedule with only those actions for which keep returns true. keep may also
+// change these actions.
 func (s *Schedule) filtered(keep func(*cluster.Action) bool) *Schedule {
 	c := *s
 	c.Actions = nil
@@ -189,8 +191,9 @@ func (sh *shrinker) timeIsUp() bool {
 	return sh.ctx.Err() != nil || (!sh.until.IsZero() && time.Now().After(sh.until))
 }
 
-// performed replays s, and returns a schedule with only the actions that were possible up to the
-// violation. These actions identify their messages exactly. If time runs out, it returns s.
+// performed replays s up to the violation, and returns a schedule with only the actions that the
+// replay could perform. These actions identify their messages exactly. If time runs out, the result
+// is s.
 func (sh *shrinker) performed(s *Schedule) *Schedule {
 	p, err := s.player()
 	if err != nil {

@@ -14,8 +14,9 @@ const mostForSubsets = 5
 // Two members are removed at once only from schedules with fewer actions than this.
 const mostForPairsOfMembers = 2000
 
-// fewMembers removes members, with all their actions. In a small cluster, it first tries to keep
-// only one, two or three members. Then it removes one or two at a time.
+// fewMembers removes members, with all their actions. In a small cluster, it first tries subsets of
+// one, two or three members. If no subset breaks the rule, or the cluster is larger, it removes one
+// or two members at a time.
 func (sh *shrinker) fewMembers() {
 	n := sh.best.members()
 	if n <= mostForSubsets {
@@ -98,8 +99,9 @@ func (s *Schedule) withoutMember(id uint64) *Schedule {
 	return s.merging(id, 0)
 }
 
-// merging returns the schedule without member id. Its actions go to the member with the id into, or
-// are removed if into is 0. Ids above the removed one decrease by one.
+// merging returns the schedule without the member id. The member named by into takes over the
+// actions of the removed member. If into is 0, these actions are dropped. Ids above the removed one
+// decrease by one.
 func (s *Schedule) merging(id, into uint64) *Schedule {
 	r := renaming{gone: id, into: into}
 	founder := id <= uint64(s.Setup.Members) && s.Setup.Members > 1

@@ -25,7 +25,7 @@ func (sh *shrinker) polish() {
 }
 
 // better removes all actions from c that are not needed to break the rule. If c is then shorter
-// than the best schedule, it becomes the best one.
+// than sh.best, c replaces sh.best.
 func (sh *shrinker) better(c *Schedule) bool {
 	if !sh.breaks(c) {
 		return false

@@ -161,8 +161,9 @@ func (sh *shrinker) sameTime() bool {
 
 // inStep returns variants of s in which all clocks advance together:
 //
-//   - For each member, all clocks follow the ticks of this member.
-//   - For each k from 1 to the number of members, all clocks advance once for every k ticks in s.
+//   - One variant for each member: all clocks tick whenever this member ticks in s.
+//   - One variant for each k from 1 to the number of members: all clocks tick once for every k
+//     ticks in s, of whichever member.
 func (s *Schedule) inStep() []*Schedule {
 	var ids []uint64
 	for i := range s.Actions {

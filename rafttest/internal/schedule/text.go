@@ -12,8 +12,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// The text of a schedule is a first line, a line for each setting that is not 0, false or empty, an
-// empty line, and a line for each action:
+// The text of a schedule consists of a title line, one line for each setting, an empty line, and
+// one line for each action. Settings that are 0, false or empty are omitted. For example:
 //
 //	raft schedule 1
 //	breaks: "election safety"

@@ -53,8 +53,8 @@ func (s *simulation) clientTurn(e *event) {
 	s.do(a)
 }
 
-// server returns the member that a client sends its request to, or nil. Half of the time, it is a
-// member that believes that it is the leader.
+// server returns the member that a client sends its request to, or nil. Half of the time, server
+// chooses a member that considers itself the leader.
 func (s *simulation) server() *cluster.Member {
 	if s.rng.IntN(2) == 0 {
 		return s.anyUp()

@@ -43,8 +43,8 @@ func DrawFaults(seed uint64) *Faults {
 func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 	r := rand.New(rand.NewPCG(seed, 0x5eed))
 	s, f := drawSetup(r), drawFaults(r)
-	// These settings are computed from the seed, not drawn from r. Further draws from r would
-	// change the rest of every run.
+	// These settings are computed from the seed, not drawn from r. An additional draw would shift
+	// all later random numbers, and so change the run of every seed.
 	s.LateAcks = seed%4 == 3
 	if seed%6 == 2 {
 		f.TickPairs = 0.5 + 0.5*float64(seed/6%2)
@@ -79,8 +79,8 @@ func (f *Faults) storm(r *rand.Rand, s *cluster.Setup) {
 	s.MaxSizePerMsg, s.MaxInflightBytes, s.MaxInflightMsgs = []uint64{1, 1, 100}[r.IntN(3)], 0, 1+r.IntN(3)
 }
 
-// leases changes the faults so that leaders are cut off while other members are connected, and
-// members restart before the lease of a leader ends.
+// leases changes the faults to provoke two situations: a leader is cut off while the other members
+// stay connected, and a member restarts before the leader's lease has expired.
 func (f *Faults) leases(r *rand.Rand, s *cluster.Setup) {
 	s.LeaseReads, s.DisableCheckQuorum, s.HeartbeatTick = true, false, 1+r.IntN(5)
 	f.Partition, f.Flap, f.Transfer = 8*r.Float64(), 2*r.Float64(), 4*r.Float64()
@@ -90,8 +90,8 @@ func (f *Faults) leases(r *rand.Rand, s *cluster.Setup) {
 	f.Drift = 0.9 // Faults.bound lowers it to what the leases allow
 }
 
-// stragglers changes the faults so that cut-off members go on appending entries, while the other
-// members compact their whole logs. So snapshots reach members with conflicting logs.
+// stragglers changes the faults so that members with conflicting logs get snapshots. Members that
+// are cut off go on appending entries, while the other members compact their whole logs.
 func (f *Faults) stragglers(r *rand.Rand, s *cluster.Setup) {
 	f.Partition, f.Compact, f.Crash = 2+4*r.Float64(), 30+60*r.Float64(), 2*r.Float64()
 	f.SlowDisk, f.Delay = time.Duration(1+r.IntN(20))*time.Millisecond, time.Duration(r.IntN(3))*time.Millisecond

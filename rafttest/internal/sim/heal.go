@@ -89,7 +89,8 @@ func (s *simulation) Ask() {
 func (s *simulation) Silence() { s.silent = true }
 
 // impair chooses at random how a member stays impaired: down, deaf, mute, or with a stalled disk.
-// Without CheckQuorum, the member is always down, because an impaired leader would never step down.
+// Without CheckQuorum, a leader that is impaired but running would never step down. So in that
+// case, impair always chooses down.
 func (s *simulation) impair(m *cluster.Member) {
 	m.Impaired = cluster.Down
 	if m.Up() && !s.c.Setup.DisableCheckQuorum {

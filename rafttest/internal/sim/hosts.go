@@ -66,8 +66,9 @@ func (s *simulation) current(e *event) (*cluster.Member, *host, bool) {
 	return m, h, m.Up() && h.starts == e.b
 }
 
-// After faults have ended, the time between two ticks has these limits, in microseconds. Without
-// limits, a deaf member with a much faster clock could keep the others from electing a leader.
+// After faults have ended, the time between two ticks has these limits, in microseconds. A member
+// that receives no messages campaigns again and again. If its clock were much faster than the
+// others, these campaigns could prevent the election of a leader.
 const minCalmTick, maxCalmTick = 8_500, 11_500
 
 func (s *simulation) tickHost(e *event) {
@@ -225,9 +226,9 @@ func (s *simulation) resumeHost(e *event) {
 	}
 }
 
-// resume ends the suspension of a member. At random, the member first gets either the messages that
-// have waited, or the ticks that it has missed. A leader always gets the ticks first: otherwise it
-// could serve reads by a lease that has ended.
+// resume ends the suspension of a member. The member gets the messages that have waited and the
+// ticks that it has missed. Which of the two come first is random, except that a leader always gets
+// the ticks first. Without them, the leader could serve reads by a lease that has expired.
 func (s *simulation) resume(m *cluster.Member, h *host) {
 	h.starved = false
 	if !h.frozen {

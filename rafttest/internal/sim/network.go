@@ -15,15 +15,15 @@ import (
 type network struct {
 	// cut holds the cut links: if bit b-1 of cut[a] is set, messages from a to b are lost.
 	cut [cluster.MaxIDs + 1]uint64
-	// last[a][b] is the arrival time of the last ordered message from a to b. The next ordered
-	// message must not arrive earlier.
+	// links and types hold factors for the rates of message faults. The rates for a message are
+	// multiplied by the factor for its link and by the factor for its type.
 	last [cluster.MaxIDs + 1][cluster.MaxIDs + 1]uint64
 	// links and types are factors for the rates of message faults. Each link and each message type
 	// has its own factor.
 	links [cluster.MaxIDs + 1]float64
 	types [32]float64
-	// healedAt is the time at which faults last ended. A message from before that time is lost
-	// unless it arrives within 0.2 seconds after healedAt.
+	// healedAt is the time at which faults last ended. A message that was sent before healedAt is
+	// lost if it would arrive more than 0.2 seconds after healedAt.
 	healedAt uint64
 	// epoch is the number of the last partition. The planned end of an earlier partition is
 	// ignored.
@@ -266,8 +266,8 @@ func (s *simulation) healLater() {
 	}
 }
 
-// partHalves partitions a joint configuration. The leader and the new voters are on one side, and
-// the remaining old voters on the other.
+// partHalves partitions a joint configuration. It cuts the old voters, except the leader, off from
+// the leader and from the newly added voters.
 func (s *simulation) partHalves(lead *cluster.Member) {
 	outgoing := lead.Config.GetVotersOutgoing()
 	for _, id := range s.c.Voting() {

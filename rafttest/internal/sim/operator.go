@@ -14,9 +14,10 @@ func (s *simulation) changing() bool {
 	return lead == nil || s.c.Truth.LastChange(s.c.Truth.Commit()) > lead.Applied
 }
 
-// change proposes a configuration change at the leader or, sometimes, at another member. Half of
-// the changes use ProposeConfChangeIn, and half of those go to a random member. So followers
-// forward such changes, and the leader may get them in a later term.
+// change proposes a configuration change at the leader or, sometimes, at another member.
+//
+// Half of the changes use ProposeConfChangeIn, and half of those go to a random member. This tests
+// the case in which a follower forwards such a change, and the leader gets it in a later term.
 func (s *simulation) change() {
 	bound := s.events % 2
 	m := s.c.Leader()

@@ -52,9 +52,14 @@ type Faults struct {
 	Uneven bool
 	// SnapshotLoss is the probability that a snapshot is lost, in [0, 1].
 	SnapshotLoss float64
-	// Partition cuts links in one of these patterns: two separate sides, one direction only, two
-	// sides with one common member, a ring of overlapping majorities, a chain, a star, or a single
-	// link. Flap cuts and heals one link again and again.
+	// Partition cuts links in one of these patterns:
+	//
+	//   - two separate sides, or two sides with one common member
+	//   - one direction only
+	//   - a ring of overlapping majorities, a chain, or a star
+	//   - a single link
+	//
+	// Flap cuts and heals one link again and again.
 	Partition, Flap float64
 
 	// Crash stops a member, and restarts it after a while. CrashLoop does so several times in a

@@ -7,9 +7,9 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// Pulse shows other goroutines the progress of a run, and lets them stop it. If Beats does not grow
-// for a long time during a run, the run hangs. The zero value is ready for use by one run. A Pulse
-// has no influence on a run, except that Stop ends it.
+// Pulse shows other goroutines the progress of a run, and lets them stop the run. It has no other
+// influence on the run. If Beats does not grow for a long time, the run hangs. The zero value is
+// ready for use by one run.
 type Pulse struct {
 	stopped atomic.Bool
 	beats   atomic.Uint64

@@ -25,9 +25,12 @@ func (s *simulation) capture() (Result, *schedule.Schedule) {
 	return r, s.schedule(r.Violation)
 }
 
-// schedule returns a schedule of the recorded run. If the run has broken a rule, it replays several
-// variants: with or without the actions after the faults ended, and with or without a final check.
-// It returns the first variant that breaks the same rule. If none does, Schedule.Rule is empty.
+// schedule returns a schedule of the recorded run.
+//
+// If the run has broken a rule, this method replays several variants of the schedule, and returns
+// the first that breaks the same rule. The variants differ in whether they include the actions
+// after the end of the faults, and whether they have a final check. If no variant breaks the rule,
+// Schedule.Rule is empty.
 func (s *simulation) schedule(v *cluster.Violation) *schedule.Schedule {
 	all := s.c.Actions
 	before := all
