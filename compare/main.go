@@ -45,8 +45,8 @@ type kind struct {
 // kinds returns all kinds of work. Those that write to disk use directories below dir. If separate
 // is true, some measurements run in their own processes.
 func kinds(dir string, separate bool) []kind {
-	// The notes below the tables name dir, because the results depend on it: a sync costs nothing
-	// on a file system in memory.
+	// The notes below the tables name dir, because the results depend on its file system. For example,
+	// a sync costs nothing on a file system in memory.
 	below := "; data below " + dir
 	return []kind{
 		{"core", inmem.Core, inmem.Settings()},
@@ -167,8 +167,8 @@ func (o options) extent(rounds int) string {
 	return text
 }
 
-// checkFiles checks the flags that name files and directories. It runs before the measurements, so
-// that a wrong path does not cause the loss of their results.
+// checkFiles checks the flags that name files and directories. It runs before the measurements: if a
+// wrong path were noticed only afterwards, the results would be lost.
 func (o options) checkFiles(cases []measure.Case) error {
 	if info, err := os.Stat(o.dir); err != nil {
 		return fmt.Errorf("-dir: %w", err)

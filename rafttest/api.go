@@ -14,25 +14,29 @@ import (
 	"github.com/raft/raft/rafttest/trace"
 )
 
-// These types are defined in packages below rafttest/internal, but go doc shows only the
-// comments of this file. So the comments name all fields and methods.
+// The following types are aliases of types below rafttest/internal. For an alias, go doc shows only
+// the comment in this file. So each comment names all fields and methods of its type.
 
-// Options say what to simulate. All fields have defaults. The Seed decides everything that is
-// random, including the cluster and its faults if they are not set. Members, Setup and
-// NewStateMachine describe the cluster. Duration and Faults say what happens to it, and Workload
-// says what clients do. Marks and Pulse show what a run does.
+// Options say what to simulate. All fields have defaults.
+//
+//   - Seed decides everything that is random, including the cluster and its faults if not set.
+//   - Members, Setup and NewStateMachine describe the cluster.
+//   - Duration and Faults say what happens to the cluster. Workload says what clients do.
+//   - Marks and Pulse let you observe a run.
 //
 // For details, run go doc rafttest/internal/sim.Options.
 type Options = sim.Options
 
-// Setup configures a cluster. A run depends only on its Setup and its actions. These fields mean
-// the same as in raft.Config: ElectionTick, HeartbeatTick, MaxInflightMsgs, MaxSizePerMsg,
-// MaxInflightBytes, MaxCommittedSizePerReady, MaxUncommittedSize, MaxPendingReads, LeaseReads,
-// LeaseDriftTicks, DisablePreVote and DisableCheckQuorum. DisableForwarding sets
-// DisableProposalForwarding. Members is the initial number of members. Seed or FixedTimeouts
-// decides the election timeouts. Advance and LateAcks say how members acknowledge work. With
-// TornBootstrap, members crash at their first start. NewStateMachine creates the state machines of
-// the members.
+// Setup configures a cluster. A run depends only on its Setup and its actions.
+//
+//   - Members is the initial number of members. NewStateMachine creates their state machines.
+//   - Seed decides the election timeouts, unless FixedTimeouts is set.
+//   - Advance and LateAcks say how members acknowledge work.
+//   - TornBootstrap makes members crash at their first start.
+//   - DisableForwarding sets raft.Config.DisableProposalForwarding.
+//   - These fields mean the same as in raft.Config: ElectionTick, HeartbeatTick, MaxInflightMsgs,
+//     MaxSizePerMsg, MaxInflightBytes, MaxCommittedSizePerReady, MaxUncommittedSize,
+//     MaxPendingReads, LeaseReads, LeaseDriftTicks, DisablePreVote and DisableCheckQuorum.
 //
 // For details, run go doc rafttest/internal/cluster.Setup.
 type Setup = cluster.Setup
@@ -64,8 +68,8 @@ type OptionError = cluster.OptionError
 //	Restore(snapshot []byte) error          replaces the state with that of a snapshot
 type StateMachine = cluster.StateMachine
 
-// Workload describes the clients. The functions Command and Question draw their random requests.
-// Model decides which answers are right.
+// Workload describes the clients. Command and Question are functions that generate the clients'
+// random requests. Model decides which answers are right.
 //
 // For details, run go doc rafttest/internal/cluster.Workload.
 type Workload = cluster.Workload
@@ -78,17 +82,20 @@ type Operation = cluster.Operation
 // map from keys to values.
 func RegisterModel() porcupine.Model { return cluster.RegisterModel() }
 
-// Marks counts how often runs reached certain situations ("sometimes" assertions). A simulation
-// that never reaches a situation does not test it. Names lists the situations that were reached,
-// and Missing the others. Count returns how often one situation was reached. Add adds other Marks.
+// Marks counts how often runs reached certain situations ("sometimes" assertions). It shows which
+// situations a simulation has not tested.
+//
+// Names lists the situations that were reached, and Missing lists those that were not. Count returns
+// how often one situation was reached. Add adds the counts of another Marks.
 type Marks = marks.Marks
 
 // NewMarks returns empty counters.
 func NewMarks() *Marks { return marks.NewMarks() }
 
-// Pulse shows other goroutines the progress of a run, and lets them stop it. Beats counts the
-// actions, and Doing describes the last one. Judging reports whether the answers to the clients
-// are being checked. Stop ends the run. The zero value is ready for use by one run.
+// Pulse lets other goroutines watch and stop a run. The zero value is ready for use by one run.
+//
+// Beats returns the number of actions so far, and Doing describes the last one. Judging reports
+// whether the answers to the clients are being checked. Stop ends the run.
 type Pulse = sim.Pulse
 
 // Sim is one simulated run, with virtual time, one queue of events and one source of random
@@ -98,32 +105,40 @@ type Sim = sim.Sim
 // New prepares a run.
 func New(o Options) (*Sim, error) { return sim.New(o) }
 
-// Result is the result of the run with the given Seed. Violation is the first broken rule, or nil.
-// Stopped: a Pulse ended the run. Undecided: checking the clients' answers took longer than ten
-// seconds. Events, Messages, Commits, Operations and VirtualTime say how much has happened.
+// Result is the result of a run.
+//
+//   - Seed is the seed of the run. Violation is the first broken rule, or nil.
+//   - Stopped is set if Pulse.Stop ended the run.
+//   - Undecided is set if checking the clients' answers took longer than ten seconds.
+//   - Events, Messages, Commits, Operations and VirtualTime say how much has happened.
 type Result = sim.Result
 
-// Capture performs a run, and returns its result and a schedule that repeats it. Some rules must
-// hold only after the faults have ended. If the run breaks such a rule, the schedule has Fair set:
-// after its last action there are no more faults. If no schedule breaks the rule again,
-// Schedule.Rule is "", and only a run with the same options can show the failure.
+// Capture performs a run, and returns its result and a schedule that repeats it.
+//
+// Some rules apply only after the faults have ended. If the run breaks such a rule, Schedule.Fair is
+// set: a replay then ends all faults after the last action, and checks that the cluster recovers.
+//
+// If no schedule reproduces the failure, Schedule.Rule is "". To see such a failure again, repeat
+// the run with the same options.
 func Capture(o Options) (Result, *Schedule, error) { return sim.Capture(o) }
 
 // Trace performs a run, and returns its result and all its events. Equal options give equal traces.
 func Trace(o Options) (Result, *trace.Trace, error) { return sim.Trace(o) }
 
-// Schedule is a cluster and a list of actions. It can be repeated, shortened and stored in a file.
+// Schedule is a cluster and a list of actions. The fields Setup, Actions, Fair, Impaired and
+// Workload say what happens. Rule is the rule that the schedule breaks. The methods are:
 //
-// The fields Setup, Actions, Fair, Impaired and Workload say what happens, and Rule is the rule that
-// the schedule breaks. Replay repeats the schedule. Trace also records what happens. Shrink searches
-// for a shorter schedule. WriteTo and String give the text that ParseSchedule reads. WriteGoTest
-// writes a test that repeats the schedule, and WriteFiles writes all files that show it.
+//   - Replay repeats the schedule. Trace repeats it and records what happens.
+//   - Shrink searches for a shorter schedule.
+//   - WriteTo and String give the text that ParseSchedule reads.
+//   - WriteGoTest writes a test that repeats the schedule.
+//   - WriteFiles writes the text, the trace and the test into a directory.
 //
 // For details, run go doc -all rafttest/internal/schedule.
 type Schedule = schedule.Schedule
 
-// ParseSchedule parses the text of a schedule. If the run had its own state machine or workload, set
-// these in the schedule before you replay it.
+// ParseSchedule parses the text of a schedule. The text contains no state machine and no workload.
+// If the run had its own, set them in the schedule before you replay it.
 func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 
 // ErrSchedule is matched by errors about the text of a schedule.
@@ -133,26 +148,30 @@ var ErrSchedule = schedule.ErrSchedule
 // (receives no messages), "mute" (its messages are lost) or "stalled" (its writes never end).
 type Impaired = schedule.Impaired
 
-// Outcome is the result of replaying a schedule: the first Violation or nil, the number of
-// actions that were Done, and the highest committed index as Commits.
+// Outcome is the result of replaying a schedule. Violation is the first broken rule, or nil. Done is
+// the number of actions performed. Commits is the highest committed index.
 type Outcome = schedule.Outcome
 
-// GoTest describes a Go test that repeats a schedule: its Package ("" means raft_test), its Name
-// ("" means one made from the rule), and expressions for the run's own StateMachine and Workload.
+// GoTest describes a Go test that repeats a schedule. Package defaults to raft_test, and Name to a
+// name made from the rule. If the run had its own state machine or workload, StateMachine and
+// Workload are Go expressions for them.
 type GoTest = schedule.GoTest
 
-// Action is one event of a cluster. Its Kind says which of the other fields it has: the Member
-// that it happens to, a Target, a number N, the Data of a request, a configuration Change, or
-// the Message that is delivered or lost. String formats it as a line of a Schedule.
+// Action is one event of a cluster. String formats it as a line of a Schedule.
+//
+// Kind says which of the other fields are used: Member (where the event happens), Target (another
+// member), N (a number), Data (a client's request), Change (a configuration change) and Message (the
+// message that is delivered or lost).
 //
 // For details, run go doc rafttest/internal/cluster.Action.
 type Action = cluster.Action
 
-// Selector describes a message by its contents. So a replay finds the message even if other actions
-// were removed from the schedule. If several messages fit equally well, the oldest one is taken.
-// The fields are those of a raftpb.Message: Type, From, To, Term, Index, LogTerm, Commit, the
-// number of Entries, Reject and Context. Digest distinguishes messages whose other fields are
-// equal; 0 matches all.
+// Selector describes a message by its contents, so that a replay finds the message even if other
+// actions were removed from the schedule. If several messages fit equally well, the oldest is used.
+//
+// Type, From, To, Term, Index, LogTerm, Commit, Reject and Context are as in a raftpb.Message.
+// Entries is the number of entries. Digest distinguishes messages whose other fields are equal; a
+// Digest of 0 matches every message.
 type Selector = cluster.Selector
 
 // ActionKind says what an action does. String returns its name in a Schedule.
@@ -247,32 +266,39 @@ const Many = explore.Many
 
 // Model describes a search by Explore: a cluster, and how often each event may happen to it.
 //
-// Setup is the cluster, and Joiners is the number of members that may be added. With Leader, member
-// 1 leads at the beginning. Budget limits the events. Changes are the configuration changes that
-// may be proposed. ReadAnywhere, SlowWrites, SlowApply, Ticks and Drift allow more events. Workers,
-// MostStates and Progress control the search. Name and About describe the model.
+//   - Name and About describe the model.
+//   - Setup is the cluster. If Leader is set, member 1 leads at the beginning.
+//   - Joiners is the number of members that may be added.
+//   - Changes are the configuration changes that may be proposed.
+//   - Budget limits the events. ReadAnywhere, SlowWrites, SlowApply, Ticks and Drift allow more.
+//   - Workers, MostStates and Progress control the search.
 //
 // For details and simplifications, run go doc rafttest/internal/explore.Model.
 type Model = explore.Model
 
-// Budget limits how often each kind of event may happen on the way to a state: Timeouts,
-// Heartbeats, Proposals, Reads, Changes, Transfers, Compactions, Crashes, Stalls, Drops,
-// Duplicates and Reorders. 0 means never, and Many any number of times. Terms is the highest term.
+// Budget limits how often each kind of event may happen on the way to a state. The limits are
+// Timeouts, Heartbeats, Proposals, Reads, Changes, Transfers, Compactions, Crashes, Stalls, Drops,
+// Duplicates and Reorders. A limit of 0 forbids the event, and the constant Many allows any number.
+// The field Terms is the highest term that a member may reach.
 //
 // For details, run go doc rafttest/internal/explore.Budget.
 type Budget = explore.Budget
 
-// Exploration is the progress or result of a Model's search. It has the numbers of States and Moves
-// found, the Depth, and the number of states Left to visit. Violation is the broken rule or nil, and
-// Schedule leads to it. Elapsed, Rate and Memory show the costs. Marks counts the situations
-// reached. Complete reports whether all states were visited and no rule was broken. String formats
-// the Exploration in one line.
+// Exploration is the progress or result of a Model's search. String formats it in one line.
+//
+//   - States and Moves are the numbers of states and transitions found.
+//   - Depth is the depth reached. Left is the number of states that remain to be visited.
+//   - Violation is the broken rule, or nil. Schedule leads to the violation.
+//   - Elapsed, Rate and Memory show the costs. Marks counts the situations reached.
+//   - Complete reports whether all states were visited and no rule was broken.
 type Exploration = explore.Exploration
 
 // Explore visits all states that a model can reach, breadth first, and makes all checks of safety
-// after every move. It ends when all states were visited, at the end of the first level on which a
-// rule is broken, at Model.MostStates, or when ctx ends. The result does not depend on the number of
-// workers. Explore returns an error if the model is invalid.
+// after every move. The result does not depend on the number of workers. Explore returns an error if
+// the model is invalid.
+//
+// The search stops early if it reaches Model.MostStates, if ctx ends, or if a rule is broken. After
+// a broken rule, it still completes the current level of the breadth-first search.
 func Explore(ctx context.Context, m Model) (Exploration, error) { return explore.Explore(ctx, m) }
 
 // Models returns the models that come with the package. Each is explored within seconds.

@@ -86,7 +86,7 @@ const (
 	machineShrinkTime = 20 * time.Second
 )
 
-// Run fails the test if the machine, or the cluster with it, breaks a rule. If a seed fails in a
+// Run fails the test if the machine breaks a rule, alone or in a cluster. For a failure in a
 // cluster, the message contains a short test that repeats the failure.
 func (m Machine[M, C, R]) Run(t testing.TB) {
 	t.Helper()

@@ -148,8 +148,9 @@ func (t *machineTest) after(seed uint64, numbers []uint64) string {
 	return "after " + strings.Join(list, ", ") + ": "
 }
 
-// checkSnapshot compares a machine with a copy that continues from its snapshot. Before the
-// snapshot is written, the machine applies more commands. They must not change the snapshot.
+// checkSnapshot compares a machine with a copy that continues from the machine's snapshot. Between
+// taking the snapshot and writing it, the machine applies more commands. These commands must not
+// change the snapshot.
 func (t *machineTest) checkSnapshot(seed uint64, numbers []uint64) *MachineFailure {
 	cut := slices.Index(numbers, snapshotHere)
 	if cut < 0 {

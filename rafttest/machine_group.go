@@ -95,9 +95,9 @@ func (g *machineGroup) all(are func(replicasim.View) bool) bool {
 	})
 }
 
-// atRest reports whether nothing is left to do: all members follow one leader and have applied the
-// same entries, and no client waits. A removed group is at rest when its data are removed from all
-// hosts.
+// atRest reports whether the group has nothing to do: all members follow one leader and have applied
+// the same entries, and no client waits. For a removed group, atRest reports whether all hosts have
+// removed its data.
 func (g *machineGroup) atRest() bool {
 	if g.over {
 		return !slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.removed })
@@ -121,8 +121,8 @@ func (g *machineGroup) atRest() bool {
 	return !slices.ContainsFunc(g.truth.clients, func(c *machineClient) bool { return !c.over && g.has(c.member) })
 }
 
-// knowsOne reports whether a removed member has any current member in its member list. Only then
-// can it learn that it was removed.
+// knowsOne reports whether the member list of a removed member contains any current member. If not,
+// the removed member has no one to ask, and cannot learn that it was removed.
 func knowsOne(removed, now replicasim.View) bool {
 	for id := range removed.Members {
 		if _, is := now.Members[id]; is {

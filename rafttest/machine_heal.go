@@ -47,10 +47,12 @@ func (r *machineRun) serve(m *machineMember) {
 // Commands that are not in the plan have numbers above lastCommand.
 const lastCommand = 1000
 
-// checkResting tests groups that rest, which means that they are idle and send no heartbeats. It
-// wakes the groups one by one, and waits until they rest again. Then it stops the host of a leader.
-// The other hosts must notice this, elect new leaders, and rest. Then one of these hosts restarts,
-// and the groups must rest again. Then the stopped host starts again, and must catch up.
+// checkResting tests groups that rest, which means that they are idle and send no heartbeats. After
+// each of these steps, the groups must rest again:
+//   - The groups are woken one by one.
+//   - The host of a leader stops. The other hosts must notice this, and elect new leaders.
+//   - One of the other hosts restarts.
+//   - The stopped host starts again, and must catch up.
 func (r *machineRun) checkResting() {
 	groups := r.running()
 	each := func(are func(replicasim.View) bool) func() bool {

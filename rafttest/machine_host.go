@@ -29,8 +29,8 @@ type machineHost struct {
 	// The steps at which the faults eventStall, eventSlow, eventLag and eventFull end on this host.
 	stalledUntil, slowUntil, lagUntil, fullUntil int
 	lastTick                                     int // the last tick passed to the host
-	// The steps at which the current write to the log began and ends. If there is no such write,
-	// writeEnds is 0.
+	// writeBegan and writeEnds are the steps at which the current write to the log began and will end.
+	// If no write is in progress, writeEnds is 0.
 	writeBegan, writeEnds int
 	// active: the host has work to do.
 	active bool

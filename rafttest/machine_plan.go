@@ -24,9 +24,9 @@ type machinePlan struct {
 	events []machineEvent
 }
 
-// machineEvent is a request or a fault at a step of the clock. The field what holds its kind, which
-// decides the meaning of the fields member, other and length. The field group holds the slot of the
-// group that the event concerns (machineGroup.slot).
+// machineEvent is a request or a fault at a step of the clock. The field "what" is the kind of the
+// event. The meaning of "member", "other" and "length" depends on that kind. The field "group" is
+// the slot of the affected group (machineGroup.slot).
 type machineEvent struct {
 	at            int
 	what          string
@@ -163,8 +163,8 @@ func (w *planWriter) write(n uint64) {
 	w.events = append(w.events, e)
 }
 
-// newHost returns a host for a new member, or 0 if there is none. Sometimes it returns a host on
-// which the group already has or had a member.
+// newHost returns a host for a new member, or 0 if no host is free. Sometimes it deliberately
+// returns an invalid host: one on which the group already has or had a member.
 func (w *planWriter) newHost(placed []uint64) uint64 {
 	if w.rng.IntN(8) == 0 {
 		return placed[w.rng.IntN(len(placed))] // an invalid choice, to test that the group refuses it

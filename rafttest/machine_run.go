@@ -109,8 +109,8 @@ func (r *machineRun) step() {
 	}
 }
 
-// shrink searches for a shorter schedule that breaks the same rule. It removes events, first many
-// at once. Then it tries fewer hosts and groups. It stops when ctx ends.
+// shrink searches for a shorter schedule that breaks the same rule, until ctx ends. First it removes
+// events, in ever smaller batches. Then it tries fewer hosts and fewer groups.
 func (t *machineTest) shrink(ctx context.Context, f *MachineFailure) *MachineFailure {
 	if f.Schedule == "" {
 		return f

@@ -14,8 +14,10 @@ func TestMachineInMemory(t *testing.T) {
 
 func TestMachineOnDisk(t *testing.T) { testmachine.OnDisk.Run(t) }
 
-// The only voter of the new configuration is down when the change is committed. After its restart,
-// it needs the vote of the replaced member. So the replaced member must keep running until then.
+// A replaced member must keep running until a voter knows that the change is committed.
+//
+// The only voter of the new configuration is down when the change is committed. It restarts without
+// knowing of the commit, so it still needs the vote of the replaced member.
 func TestMachineReplacedMemberWaitsForAVoter(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = `seed 400329, 1 members, snapshots after 1839 bytes
@@ -27,9 +29,10 @@ func TestMachineReplacedMemberWaitsForAVoter(t *testing.T) {
 	machine.Run(t)
 }
 
-// After a restart, the applied index of a machine on disk can be higher than the commit index. A
-// snapshot for another member must wait until the commit index has caught up. Otherwise, that member
-// applies commands twice.
+// A snapshot for another member must wait until the commit index has reached the applied index.
+//
+// After a restart, a machine on disk can be ahead of the commit index. A snapshot taken then would
+// contain commands beyond its own index, and the receiver would apply these commands twice.
 func TestMachineSnapshotWaitsForTheLog(t *testing.T) {
 	machine := testmachine.OnDisk
 	machine.Schedule = `seed 3878, 4 members, snapshots after 514 bytes, 2 groups
@@ -46,8 +49,8 @@ func TestMachineSnapshotWaitsForTheLog(t *testing.T) {
 	machine.Run(t)
 }
 
-// The message that commits the removal of a member also tells this member to rest. The member
-// must still wake up and end.
+// A removed member must stop, even if its group rests. Here the message that commits the removal
+// also tells the member to rest, so the member must wake up again in order to stop.
 func TestMachineRemovedMemberOfARestingGroupEnds(t *testing.T) {
 	machine := testmachine.OnDisk
 	machine.Schedule = `seed 446, 3 members, snapshots after 2741 bytes, 2 groups, idle groups rest
@@ -56,9 +59,10 @@ func TestMachineRemovedMemberOfARestingGroupEnds(t *testing.T) {
 	machine.Run(t)
 }
 
-// A leader that is being replaced transfers leadership to another member, which completes the
-// change. That member's host then leads more groups than before. Still, it must not transfer this
-// group's leadership back to balance the load.
+// Load balancing must not give leadership back to a member that is being replaced.
+//
+// The leader is being replaced, and transfers leadership to another member, which completes the
+// change. The new leader's host now leads one more group, so it may want to hand one over.
 func TestMachineReplacedMemberLeadsNoMore(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = `seed 200986, 4 members, snapshots after 490 bytes, 4 groups, idle groups rest
@@ -70,8 +74,8 @@ func TestMachineReplacedMemberLeadsNoMore(t *testing.T) {
 	machine.Run(t)
 }
 
-// The groups have two members or fewer, and rest while a state machine still applies the last
-// entry. The final check must wait until this entry is applied.
+// The final check must wait until the state machines have applied the last entry. Here the groups
+// have at most two members, and begin to rest while a state machine still applies that entry.
 func TestMachineFinalCheckWaitsForTheStateMachines(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = "seed 238, 2 members, snapshots after 722 bytes, 3 groups, idle groups rest"

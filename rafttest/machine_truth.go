@@ -10,9 +10,10 @@ import (
 )
 
 // machineTruth holds the log that the members of a group have applied, and a single copy of the
-// machine that executes the same log. The answer to a command is right if the single copy gives the
-// same answer. For linearizability, the command's place in the log matters too: if any client saw
-// the effect of an entry before the command was sent, the command must follow that entry.
+// machine that executes the same log. The answer to a command is right if:
+//   - the single copy gives the same answer, and
+//   - in the log, the command follows every entry whose effect any client saw before the command was
+//     sent. Linearizability requires this order.
 type machineTruth struct {
 	r       *machineRun
 	group   *machineGroup

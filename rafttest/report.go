@@ -42,9 +42,9 @@ type Failure struct {
 //	recorded.txt      the schedule of the whole run
 //	run.txt           what happened in the whole run
 //
-// If no schedule breaks the rule each time, the first five files are missing, and run.html shows
-// the whole run. Files that would show more than 200,000 actions are left out, except for
-// schedules.
+// If no schedule reproduces the failure reliably, Report writes only run.txt and run.html, which
+// shows the whole run as a page. Files that would show more than 200,000 actions are left out,
+// except for schedules.
 func Report(ctx context.Context, dir string, o Options) (*Failure, error) {
 	return report(ctx, dir, o, GoTest{})
 }
@@ -135,10 +135,10 @@ const shrinkTime = 30 * time.Second
 // Check performs n runs, with the seeds from o.Seed on. If a run breaks a rule, Check fails the
 // test, and reports the run in a directory below testdata/rafttest.
 //
-// If checking the answers of a run takes longer than ten seconds, Check logs the seed and goes on
-// with the next run. If this happens in all runs, the test fails. If it happens in some, Check
-// writes their number to the standard error. When a test passes, go test shows this output if it
-// runs in the directory of the package; go test ./... shows it only with -v.
+// A run is undecided if checking its answers takes longer than ten seconds. Check logs the seed of
+// such a run, and goes on. If all runs are undecided, the test fails. If only some are, Check writes
+// their number to standard error. For a passing test, go test shows that output when run in the
+// package's directory; go test ./... shows it only with -v.
 func Check(t testing.TB, o Options, n int) {
 	t.Helper()
 	var test GoTest

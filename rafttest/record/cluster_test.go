@@ -100,8 +100,8 @@ func (c *cluster) start(m *member) {
 	m.writes, m.applying, m.acks = nil, nil, nil
 }
 
-// did stores a call and its error, which requireSame later compares with the replay. The caller
-// adds other results to the returned Step.
+// did stores a call and its error; requireSame later compares them with the replay. The caller adds
+// the call's other results to the returned Step.
 func (m *member) did(kind record.Kind, err error) *record.Step {
 	life := &m.lives[len(m.lives)-1]
 	*life = append(*life, record.Step{Input: record.Input{Kind: kind}, Err: err})
@@ -362,8 +362,8 @@ func drawChange(t *rapid.T, n int) raftpb.ConfChangeI {
 	return cc
 }
 
-// requireSame checks that the replay of each recording has the same effects as the member's
-// calls. If a member was killed, its last calls may be missing, but every Ready must be there.
+// requireSame checks that replaying each member's recording has the same effects as the original
+// calls. If a member was killed, the recording may lack its last calls, but never a Ready.
 func (c *cluster) requireSame() {
 	for _, m := range c.members {
 		var lives [][]record.Step

@@ -21,11 +21,10 @@
 // file. Of the outputs, only digests and a few small values are recorded. They show whether a
 // replay has the same results.
 //
-// Replay a recording with the version of this library that made it, because other versions may send
-// other messages or draw other random numbers. Result.Library names that version. Later versions
-// can read the recording, too. If the behaviour differs, Replay stops at the first difference;
-// Trace reports it, and then shows the effects that the following inputs have in the current
-// version.
+// Replay a recording with the version of this library that made it; Result.Library names that
+// version. Later versions can read the recording, too, but they may send other messages or draw
+// other random numbers. Replay stops at the first such difference. Trace reports the difference,
+// and then shows the effects that the following inputs have in the current version.
 //
 // A recording contains the proposals of clients and the contents of snapshots, so protect it
 // like the log. It grows without limit, by about as many bytes as the member receives. Begin a

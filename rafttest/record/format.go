@@ -5,12 +5,15 @@ import (
 	"hash/crc32"
 )
 
-// A recording has one part for each start of the member. A part begins with the magic and a byte
-// for the version of the format. Blocks follow. A block consists of its length, its checksum, and
-// whole records. Each call is a sequence of records: the input, the answers of the storage and the
-// random source during the call, and the result, if it is recorded. A record is a byte for its
-// type, and then fields. Numbers are varints, and digests have eight bytes. All other fields begin
-// with their length.
+// The format of a recording:
+//   - A recording has one part for each start of the member.
+//   - A part consists of the magic, a byte for the version of the format, and blocks.
+//   - A block consists of its length, its checksum, and whole records.
+//   - A record consists of a byte for its type, and fields. Numbers are varints, and digests have
+//     eight bytes. All other fields begin with their length.
+//
+// Each call of the member is a sequence of records: the input, the answers of the storage and the
+// random source during the call, and the result, if it is recorded.
 
 // magic marks the start of a member in the file. Its first byte is 0. No block begins with 0,
 // because a block begins with its length, and is never empty.

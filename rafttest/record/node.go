@@ -28,8 +28,9 @@ type options struct {
 // bytes. Without digests, a replay notices fewer differences.
 func WithoutDigests() Option { return func(o *options) { o.digests = false } }
 
-// New is like raft.NewRawNode(cfg), but the Node also writes all its inputs to w, from the start on.
-// The Node writes at every Ready and every error, and otherwise after a few KiB.
+// New is like raft.NewRawNode(cfg), but the Node also records all its inputs in w, from the start
+// on. The Node buffers the inputs. It writes them to w at every Ready, at every error, and whenever
+// a few KiB have accumulated.
 func New(cfg *raft.Config, w io.Writer, opts ...Option) (*Node, error) {
 	o := options{digests: true}
 	for _, opt := range opts {

@@ -78,8 +78,8 @@ func (r *reader) damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: before byte %d: %w", ErrFormat, r.offset, fmt.Errorf(format, args...))
 }
 
-// readBlock reads the next block. If a start of the member comes first, readBlock also reads the
-// magic and the version of the format.
+// readBlock reads the next block. If the member started before this block, the magic and the version
+// of the format come first, and readBlock reads them too.
 func (r *reader) readBlock() error {
 	begun, err := r.begins()
 	for err == nil && begun {

@@ -346,8 +346,8 @@ func (s durable) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return hs, &raftpb.ConfState{Voters: []uint64{1}}, err
 }
 
-// The entries contain a configuration change that the application has skipped. This is allowed for
-// a storage that reports the applied index. Both the recorded and the replayed member must start.
+// If the storage reports the applied index, the application may have skipped a configuration change.
+// A member with such a storage must start both when it is recorded and in the replay.
 func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	storage := raft.NewMemoryStorage()
 	require.NoError(t, storage.Append([]*raftpb.Entry{
@@ -374,8 +374,8 @@ func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	require.EqualError(t, err, want.Error())
 }
 
-// A program may send the messages of TakeAcks, and then be killed. So the inputs that led to these
-// messages must be written before TakeAcks returns.
+// The inputs that led to the messages of TakeAcks must be written before TakeAcks returns, because
+// the program may be killed right after it has sent these messages.
 func TestTakeAcksWritesRecording(t *testing.T) {
 	var file bytes.Buffer
 	node, err := record.New(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}, &file)

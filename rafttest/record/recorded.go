@@ -24,10 +24,11 @@ func (r recorded) answer(kind Kind, args ...uint64) *record {
 	return r.p.answer(&asked)
 }
 
-// answer returns the recorded result of a Storage or Rand call that the core makes. The result must
-// be the next record. If it is not, the replay differs, and answer ends the core's call by a panic.
-// Only Trace continues after a difference. From then on, answer searches all remaining records of
-// the current input.
+// answer returns the recorded result of a Storage or Rand call that the core makes. This result must
+// be the next record. Otherwise, the replay differs from the recording:
+//   - In Replay, answer panics to abort the core's call.
+//   - In Trace, the replay goes on. From then on, answer searches for each result in all remaining
+//     records of the current input.
 func (p *player) answer(asked *record) *record {
 	if p.difference == nil {
 		rec, err := p.next(asked)
@@ -89,8 +90,9 @@ func (rec *record) question() string {
 	return questionNames[rec.kind] + "(" + strings.Join(args, ", ") + ")"
 }
 
-// errNotRecorded is returned if the recording has no answer for a read of the storage. This
-// happens if a visit function inspects the member, and after a difference.
+// errNotRecorded is returned if the recording has no answer for a read of the storage. Such a read
+// can come from a visit function that inspects the member, or from a member that already differs
+// from the recording.
 var errNotRecorded = errors.New("record: this part of the storage was not recorded")
 
 func (r recorded) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {

@@ -28,8 +28,8 @@ type Step struct {
 	// Rand, the original text is not recorded.
 	Panic string
 
-	// Node is the member after the call. You may inspect it, for example by Status, but not
-	// change it. It is nil if KindStart returned an error.
+	// Node is the member after the call. You may inspect it, for example with Status, but must not
+	// change it. Node is nil if the call was a start (KindStart) that failed.
 	Node *raft.RawNode
 }
 
@@ -59,14 +59,16 @@ func (e *DifferenceError) Error() string {
 	return fmt.Sprintf("record: input %d, %v: %s", e.Step.Number, e.Step.Input, e.Detail)
 }
 
-// Replay repeats a recording. It creates the member with a Storage and a Rand that give the
-// recorded answers, and passes the recorded inputs to the member. After each input, it calls
-// visit, if visit is not nil. It stops at the first effect that differs from the recording.
+// Replay repeats a recording. It creates the member with a Storage and a Rand that give the recorded
+// answers, and passes the recorded inputs to the member. After each input, it calls visit, if visit
+// is not nil. It stops at the first effect that differs from the recording.
 //
-// It returns a *DifferenceError if an effect differs, an error that matches ErrFormat if the
-// recording is damaged, and the error of r if reading fails. A truncated recording is no error: see
-// Result. The memory that Replay needs for reading depends on the largest record. In addition, the
-// member needs as much memory as in the recorded run.
+// Replay returns a *DifferenceError if an effect differs, an error that matches ErrFormat if the
+// recording is damaged, and r's error if reading fails. A truncated recording is not an error: see
+// Result.Truncated.
+//
+// Replay needs as much memory as the recorded member did, plus an amount for reading that depends on
+// the largest record.
 func Replay(r io.Reader, visit func(Step)) (Result, error) {
 	p := &player{in: newReader(r), visit: visit}
 	return p.run()
@@ -90,15 +92,15 @@ type player struct {
 
 	// onDifference, if not nil, gets the first difference. The replay then goes on while it can.
 	onDifference func(*DifferenceError)
-	// difference is the first difference from the recording, if the replay goes on after it. From
-	// then on, rest holds the remaining records of the current call, and player.answer searches
-	// them.
+	// difference is the first difference from the recording. It is set only if the replay goes on
+	// after differences. Once it is set, player.answer searches the field rest, which holds the
+	// remaining records of the current call.
 	difference *DifferenceError
 	rest       []record
 }
 
-// continueAfter reports whether err is the first difference, and the replay can go on after it. If
-// so, it stores the difference.
+// continueAfter reports whether the replay goes on after err. It does if err is the first difference
+// and onDifference is set. In that case, continueAfter stores err in p.difference.
 func (p *player) continueAfter(err error) bool {
 	return p.onDifference != nil && p.difference == nil && errors.As(err, &p.difference)
 }

@@ -104,9 +104,9 @@ func TestTraceDifferenceInSameVersionIsViolation(t *testing.T) {
 	}
 }
 
-// The recordings in testdata were made by earlier versions of the library. They must stay readable,
-// even if a member behaves differently today. They are recordings of the function story, written by
-// a test run with -update.
+// Recordings made by earlier versions of the library must stay readable, even if a member behaves
+// differently today. The recordings in testdata are of the function story; a test run with -update
+// wrote them.
 func TestTraceShowsOldRecordings(t *testing.T) {
 	proposals := map[byte][]string{} // by version of the format
 	for _, file := range samples(t) {
@@ -169,8 +169,8 @@ func TestReplayDifferenceInStorageReads(t *testing.T) {
 	}
 }
 
-// A call that reads a lot is recorded in several blocks. If a recording ends within such a call, it
-// counts as truncated, although all its blocks are complete.
+// A recording that ends within a call counts as truncated, even if all its blocks are complete. This
+// can happen because a call that reads many entries is recorded in several blocks.
 func TestReplayCallInSeveralBlocks(t *testing.T) {
 	storage := raft.NewMemoryStorage()
 	require.NoError(t, storage.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{

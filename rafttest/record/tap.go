@@ -80,8 +80,8 @@ func (d dice) IntN(n int) int {
 	return v
 }
 
-// sentinels are the errors of a Storage that a replay can distinguish. Each has one bit in a
-// recording, so add new ones only at the end.
+// sentinels are the errors of a Storage that a replay can distinguish. The position of an error in
+// this list is its bit in a recording, so add new errors only at the end.
 var sentinels = []error{
 	raft.ErrCompacted, raft.ErrUnavailable, raft.ErrSnapshotTemporarilyUnavailable, raft.ErrSnapOutOfDate,
 	raft.ErrDataLoss,

@@ -24,12 +24,12 @@ import (
 // The log in the trace may lack entries from before the first recorded start. The recording contains
 // such an entry only if the member has read it from its storage.
 //
-// Trace returns the same errors as Replay. If the recording is damaged, the trace ends there. If
-// the member behaves differently from the recording, the trace shows the difference, and goes on
-// with the effects of the following inputs, until the member panics. After the difference, the
-// storage returns an error if the recording has no answer. The difference is a violation if the
-// same version of the library made the recording. Otherwise, it is an event of the kind
-// "otherwise".
+// Trace returns the same errors as Replay. If the recording is damaged, the trace ends there.
+//
+// If the member behaves differently from the recording, the trace shows the first difference: as a
+// violation if the same version of the library made the recording, and else as an event whose Kind
+// is "otherwise". The trace then goes on with the following inputs, unless the member panics. From
+// there on, a read of the storage fails if the recording has no answer for it.
 func Trace(r io.Reader) (*trace.Trace, error) { return traceWith(r, libraryVersion()) }
 
 // traceWith makes a trace. version is the version of this program's library.
@@ -377,8 +377,10 @@ func (l *logView) follow(s Step) (from uint64, ents []trace.Entry) {
 }
 
 // begin updates the view of the log when the member starts: it adds the entries that the core has
-// read from its storage. If the member's log reaches further than the view, the recording lacks some
-// entries. The view is then emptied first, so that it has no gap.
+// read from its storage.
+//
+// If the member's log reaches further than the view, the recording lacks some entries, and adding
+// later ones could create a gap. In that case, begin first empties the view.
 func (l *logView) begin(st raft.BasicStatus) {
 	l.from = max(l.first, 1)
 	if l.first == 0 || l.last() < st.LastIndex {

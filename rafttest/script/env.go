@@ -168,8 +168,8 @@ type member struct {
 	node    *raft.RawNode // nil if it is down
 	shown   role
 
-	// taken holds the Readys that were received but not acknowledged, oldest first. storeTo sets the
-	// snapshot, entries and hard state of a Ready to nil once they are stored.
+	// taken holds the Readys that were received but not acknowledged, oldest first. When storeTo has
+	// stored one of them, it sets that Ready's Snapshot, Entries and HardState to nil.
 	taken []raft.Ready
 	// applying are the entries that were handed out to be applied, and are not applied yet.
 	applying []*raftpb.Entry

@@ -138,8 +138,8 @@ var commands = map[string]func(*env, *args) error{
 	"applied":  (*env).showApplied,
 }
 
-// args holds the arguments of a command. The command removes them one by one, and then calls
-// finish, which reports the first invalid argument, or any that are left.
+// args holds the arguments of a command. The command removes them one by one, and then calls finish.
+// finish reports the first invalid argument, or an argument that was not removed.
 type args struct {
 	words []string // arguments without a value, in order
 	named map[string][]string

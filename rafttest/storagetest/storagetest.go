@@ -9,8 +9,8 @@
 //		})
 //	}
 //
-// Run makes writes that raft would make, and a few that every store must refuse. So a store may
-// refuse every write that breaks these rules:
+// Apart from a few writes that every store must refuse, Run makes only writes that raft would make.
+// These follow the rules below, so a store is free to refuse any write that breaks a rule:
 //
 //   - New entries follow the log, or replace entries that are not committed.
 //   - Terms never decrease, and there is one vote in a term.
@@ -68,8 +68,9 @@ type Reopener interface {
 // system keeps all written data, synced or not. If power fails, only synced data are left.
 //
 // When a member starts, it relies on everything that its storage returns, and may tell other
-// members about it. But the last process may have ended between a write and its sync. So a store
-// must sync its files when it is opened, before it returns any data.
+// members about it. But the last process may have ended between a write and its sync, and a power
+// failure could still lose that write. So a store must sync its files when it is opened, before it
+// returns any data.
 type PowerLoser interface {
 	Store
 	// SaveUnsynced is like Save, but returns before the sync. Only Restart is called after it.

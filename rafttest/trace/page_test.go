@@ -79,7 +79,7 @@ func TestPageShowsViolation(t *testing.T) {
 	}, got.Cells)
 	assert.Equal(t, []string{"2"}, got.Members)
 	// The causes of an event are the last event that changed its member, the event that sent its
-	// message, and the causes of both.
+	// message, and, recursively, the causes of these two events.
 	assert.Equal(t, strings.Fields("0 1 4 6 7 9 10 11 14 15 16 19 20 16"), got.Causes)
 	assert.Equal(t, 8, got.Dimmed)
 }

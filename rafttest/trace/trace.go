@@ -253,8 +253,8 @@ func (t *Trace) checkPlace(place int) error {
 	return nil
 }
 
-// Until returns the beginning of the trace, up to this virtual time. Messages on their way at that
-// time are pending. A violation found later is left out.
+// Until returns the part of the trace up to the virtual time end. Messages that are still on their
+// way at that time have the fate Pending. A violation found later is left out.
 func (t *Trace) Until(end time.Duration) *Trace {
 	cut := *t
 	for i, e := range t.Events {

@@ -25,10 +25,11 @@ type dragonHost struct {
 	cfg  hostConfig
 }
 
-// dragonExpert returns the settings with which dragonboat was fastest on two cores. For many
-// groups, it sets one shard instead of 16, so that the writes of all groups share a sync. That
-// shard gets the memory of all 16. Dragonboat's other log, plugin/tan, is slower, because it syncs
-// a file for each group.
+// dragonExpert returns the settings with which dragonboat was fastest on two cores. If there are
+// several groups, the log has one shard instead of 16, so that the writes of all groups share a
+// sync. That shard gets the memory of all 16.
+//
+// Dragonboat's other log, plugin/tan, is not used: it syncs a file for each group, and is slower.
 func dragonExpert(groups int) config.ExpertConfig {
 	engine, log := config.GetDefaultEngineConfig(), config.GetSmallMemLogDBConfig()
 	if groups == 1 {

@@ -108,8 +108,8 @@ func measureRoundTrip() (median time.Duration, err error) {
 	}, func() {})
 }
 
-// medianOf returns the median time of n calls of f. After each of them, it calls the function rest,
-// whose time does not count.
+// medianOf returns the median time of n calls of f. After each call of f, it calls the function
+// rest, which is not timed.
 func medianOf(n int, f func() error, rest func()) (time.Duration, error) {
 	took := make([]time.Duration, n)
 	for i := range took {

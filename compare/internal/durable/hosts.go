@@ -81,12 +81,12 @@ type hosts struct {
 // groupState holds the last known leader of a group, and the number of writes to the group.
 type groupState struct{ leader, writes atomic.Uint64 }
 
-// The clients ask for a group's leader again after every askLeader writes to the group. If there is
-// only one group, they never ask, because its leader does not change.
+// Clients ask again who leads a group once per askLeader writes to that group. If there is only one
+// group, its leader does not change, so the clients never ask again.
 const askLeader = 32
 
-// startHosts starts a host for each counter, and cfg.Child if it is set. Then it waits until each
-// group has a leader.
+// startHosts starts one host in this process for each counter. If cfg.Child is set, it starts that
+// host in a child process. Then it waits until each group has a leader.
 func (lib hostLibrary) startHosts(dir string, counters []*load.Counter, cfg hostConfig) (*hosts, error) {
 	count := len(counters)
 	if cfg.Child != 0 {
@@ -199,8 +199,8 @@ func (h *hosts) waitLeaders(stopped uint64) error {
 	return nil
 }
 
-// leader asks the hosts in this process who leads a group. Answers that name the stopped host do
-// not count. Without any other answer, leader returns 0.
+// leader asks the hosts in this process which host leads a group. It ignores answers that name the
+// stopped host. If no host names another leader, it returns 0.
 func (h *hosts) leader(group, stopped uint64) uint64 {
 	for _, host := range h.running {
 		if leader := host.leader(group); leader != 0 && leader != stopped {
@@ -231,9 +231,9 @@ func (h *hosts) write(ctx context.Context, data []byte) error {
 	}
 }
 
-// errDropped means that the host did not propose the write, because it knows no leader. An idle
-// group sends no heartbeats, so the host may never learn of a leader. The client must try another
-// host.
+// errDropped means that the host did not propose the write, because it knows no leader. The client
+// must try another host. Waiting may not help: an idle group sends no heartbeats, so this host may
+// never learn of a leader.
 var errDropped = errors.New("the host knows no leader")
 
 // at returns the host with this id. If that host runs in another process, it returns host 1.

@@ -41,8 +41,8 @@ func Core(scale measure.Scale) (cases []measure.Case) {
 	return cases
 }
 
-// commit measures n proposals, which it makes in batches. All members apply a batch before the next
-// one begins. The parameter at is the number of proposals in a batch.
+// commit measures n proposals, which it makes in batches. The parameter at is the number of
+// proposals in a batch. All members apply a batch before the next one begins.
 func commit(g *group, n, at, size int) (measure.Sample, error) {
 	// The first commits allocate memory that later ones reuse, so they are not measured.
 	if err := commitAll(g, measure.Payloads(4*at, size), at); err != nil {

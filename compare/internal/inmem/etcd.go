@@ -23,8 +23,9 @@ type etcdMember struct {
 	disk  *etcd.MemoryStorage
 	// reads counts the reads. The count identifies a read: it is sent as the context of ReadIndex.
 	reads uint64
-	// If batches is set, Propose only collects the proposals, and handle passes them to the RawNode
-	// in one message. Otherwise, the leader sends each follower one append for each proposal.
+	// If batches is set, Propose only collects the proposals, and the method handle passes them to the
+	// RawNode in one message. Without batches, each proposal is a message of its own, and causes a
+	// separate append to each follower.
 	batches  bool
 	gathered []*raftpb.Entry // the proposals since the last Ready
 }

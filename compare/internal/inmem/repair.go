@@ -54,8 +54,8 @@ type history []uint64
 // prefix is the number of entries that all logs have in common. It is also the commit index.
 const prefix = 100
 
-// histories returns the logs of three members. After the common prefix, all entries of member 3
-// conflict with the others: their terms are even, and those of members 1 and 2 are odd.
+// histories returns the logs of three members. After the common prefix, member 3 has only even
+// terms, and members 1 and 2 have only odd ones. So the logs conflict at every later index.
 func histories(entries, terms int) []history {
 	leader := history(slices.Repeat([]uint64{1}, prefix))
 	follower := slices.Clone(leader)

@@ -127,8 +127,8 @@ func Agreed(members ...*Counter) (first measure.Work, err error) {
 // FreeAddresses returns unused local addresses, for libraries that open their own listeners.
 func FreeAddresses(n int) (addresses []string, err error) {
 	for attempts := 0; len(addresses) < n; attempts++ {
-		// Choose a port that is not used for outgoing connections, nor by the examples of
-		// raftexample. So it stays free until the library listens on it.
+		// Choose a port that neither outgoing connections nor the examples of raftexample use. Such a
+		// port stays free between the return of this function and the library's Listen.
 		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 14_000+rand.IntN(4000)))
 		if err != nil {
 			if attempts < 1000 {

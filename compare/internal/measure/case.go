@@ -43,9 +43,9 @@ type Work struct {
 	Digest uint64
 }
 
-// Add counts an operation with this data. The digest depends on the order of the operations. To
-// save time, it covers only the first and last eight bytes of the data. The first ones identify the
-// payload. The last ones show that it is complete.
+// Add counts an operation with this data. The digest depends on the order of the operations. To save
+// time, only the first and the last eight bytes of the data are hashed: the first eight identify the
+// payload, and the last eight show that the payload is complete.
 func (w *Work) Add(data []byte) {
 	w.Done++
 	w.Bytes += uint64(len(data))

@@ -23,8 +23,8 @@ type panel struct {
 	cases []Result
 }
 
-// panels sorts the cases with a Concurrency into panels. Cases belong to the same panel if they have
-// the same Group. If their Names have a comma, the text before the comma must be the same, too.
+// panels sorts the cases that have a Concurrency into panels. Two cases share a panel if they have
+// the same Group and, if their Names contain a comma, the same text before the comma.
 func panels(results []Result) (res []*panel) {
 	for _, r := range results {
 		if r.Case.Concurrency == 0 {

@@ -30,10 +30,12 @@ type Series struct {
 	Values     []float64
 }
 
-// Run runs all cases in several rounds, and reports the start of each case to the writer progress.
-// In a round, the sides of a case run one after another. Their order changes from round to round.
+// Run runs all cases in several rounds, and reports the start of each case to the parameter
+// progress. In a round, the sides of a case run one after another, in an order that changes from
+// round to round.
+//
 // Run stops if the Work of a side differs from that of the first side, or if a side without MayFail
-// fails. It then returns an error and the results of the complete rounds.
+// fails. Run then returns an error and the results of the complete rounds.
 func Run(cases []Case, rounds int, progress io.Writer) (results []Result, complete int, err error) {
 	results = make([]Result, len(cases))
 	for i := range cases {
@@ -63,8 +65,9 @@ func (r *Result) cut(rounds int) {
 	}
 }
 
-// turn returns the index of the side that runs k-th in a round. The order changes from round to
-// round, because the garbage and unfinished disk writes of one side may slow down the next one.
+// turn returns the index of the side that runs k-th in a round. The garbage and unfinished disk
+// writes of one side may slow down the next side. To spread this disadvantage, the order changes
+// from round to round.
 func turn(k, round, n int) int {
 	if round%2 == 1 {
 		k = n - k

@@ -8,9 +8,11 @@ import (
 	"strings"
 )
 
-// WriteTables writes a Markdown table for each group. A cell has the median and, in parentheses,
-// the lowest and the highest value. A ratio says how many times better the first library is. It
-// compares the medians; the parentheses have the lowest and the highest ratio of a round.
+// WriteTables writes a Markdown table for each Case.Group. A cell shows the median and, in
+// parentheses, the lowest and the highest value.
+//
+// A ratio cell shows how many times better the first library's median is. Its parentheses show the
+// lowest and the highest ratio within a single round.
 func WriteTables(w io.Writer, results []Result) error {
 	var b strings.Builder
 	for len(results) > 0 {
@@ -74,9 +76,9 @@ func appendNew(names []string, name string) []string {
 	return append(names, name)
 }
 
-// writeCells writes a cell with a figure of a library. If the parameter ratio is set, a second cell
-// says how many times better the first library is. If the given library has failed, its cell in the
-// first row of the case shows the reason.
+// writeCells writes the cell for one figure of a library. If ratio is set, it adds a cell that says
+// how many times better the table's first library is. The parameter first marks the first row of a
+// case: there, a library that has failed shows the reason instead of the figure.
 func writeCells(b *strings.Builder, r *Result, figure, library string, ratio, first bool) {
 	side := r.side(library)
 	series := side.Series(figure)

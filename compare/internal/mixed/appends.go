@@ -67,8 +67,8 @@ func (p *pair) checkAppend(m *raftpb.Message, sender *host, before, now effects)
 	return nil
 }
 
-// checkAcks returns an error if a member acknowledges an entry of an append, but has an entry of
-// another term in its log.
+// checkAcks returns an error if a member acknowledges an index, although its log and the append have
+// different terms at that index.
 func (p *pair) checkAcks(d difference) error {
 	if !d.got(raftpb.MsgApp) {
 		return nil
@@ -103,8 +103,8 @@ func termIn(m *raftpb.Message, index uint64) uint64 {
 	return 0
 }
 
-// checkOverlap returns an error if two appends have different entries at the same index. The
-// encoding of a configuration change may differ, because etcd's raft also encodes zeros.
+// checkOverlap returns an error if two appends have different entries at the same index. Two
+// encodings of one configuration change count as equal: only etcd's raft encodes zero fields.
 func checkOverlap(ours, theirs []*raftpb.Message) error {
 	terms, entries := map[uint64]uint64{}, map[uint64]*raftpb.Entry{}
 	for _, m := range ours {

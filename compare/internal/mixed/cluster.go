@@ -50,8 +50,8 @@ type cluster struct {
 
 // Seen counts events, so that a test can check that they have happened.
 type Seen struct {
-	// Leaders, Reads and Snapshots have two counts: first for this library, then for etcd's raft. A
-	// snapshot counts for its sender's library, and only if the receiver runs the other library.
+	// Leaders, Reads and Snapshots each have two counters: [0] for this library, [1] for etcd's raft.
+	// Snapshots counts, by sender, only those sent from one library to the other.
 	Leaders, Reads, Snapshots [2]int
 	Commands, Changes, Joint  int
 	Crashes                   int
@@ -76,8 +76,8 @@ func newCluster(seed uint64, ourVoters, theirVoters int, seen *Seen) (*cluster, 
 	return c, nil
 }
 
-// add starts a member, which runs this library if the parameter our is set, and etcd's raft
-// otherwise. Without voters, the member joins an existing cluster.
+// add starts a member. The member runs this library if the parameter our is set, and etcd's raft
+// otherwise. If voters is empty, the member joins an existing cluster.
 func (c *cluster) add(id uint64, voters []uint64, our bool) error {
 	p := &place{up: true, library: 1}
 	var err error
@@ -141,8 +141,8 @@ func (c *cluster) give(id uint64, what string, do func(*host) error) {
 	c.settle(id, noCrash)
 }
 
-// settle lets a member handle its Readys, and then checks its state. But if a crash point is given,
-// the member crashes at this point, and is not checked.
+// settle lets a member handle its Readys, and then checks the member's state. If a crash point is
+// given, the member crashes at that point instead of being checked.
 func (c *cluster) settle(id uint64, crash crashPoint) {
 	p := c.members[id]
 	if err := p.work(crash); err != nil {

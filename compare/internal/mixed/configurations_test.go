@@ -11,9 +11,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// All members of a mixed cluster must compute the same configuration from the same changes. The
-// changes are random. They include changes of member 0, repeated changes, and illegal ones, at
-// which etcd's raft panics.
+// Both libraries must compute the same configuration from the same changes. The changes are random,
+// and include changes of member 0, repeated changes, and illegal changes. If etcd's raft panics at a
+// change, this library must refuse that change.
 func TestConfigurationsMatchEtcd(t *testing.T) {
 	legal, illegal := 0, 0
 	for seed := range uint64(3000) {

@@ -126,7 +126,8 @@ func (d difference) readToItsEnd() bool {
 }
 
 // learnedFromVotes recognizes this difference: a vote message shows that a configuration change is
-// committed. Only our member learns this. It applies the change, and may end its campaign.
+// committed, but only our member learns of the commit. Our member applies the change, and may end
+// its campaign.
 func (d difference) learnedFromVotes() bool {
 	m := d.input.message
 	if m == nil || m.RejectHint == 0 || d.theirs.commit != d.before.commit {
@@ -134,8 +135,8 @@ func (d difference) learnedFromVotes() bool {
 	}
 	named := m.Commit
 	if m.RejectHint == d.before.lastTerm {
-		// Our last entry has the same term as the committed entry that the message names. So the
-		// two logs match up to the earlier of these two entries.
+		// The message names a committed entry, and our last entry has the same term. Both entries come
+		// from one leader, so the two logs match up to the earlier entry.
 		named = min(named, d.before.lastIndex)
 	}
 	if d.ours.commit != named {
@@ -159,8 +160,8 @@ func (d difference) learnedFromVotes() bool {
 }
 
 // refusalFollowed recognizes this difference: after a rejected append, our leader continues at the
-// index that the follower has named, or before it after several rejections. etcd's raft may start
-// over from the last acknowledged index.
+// index that the follower has named. After several rejections, it may continue at a lower index.
+// etcd's raft may instead start over from the last acknowledged index.
 func (d difference) refusalFollowed() bool {
 	if !d.onlyAppends() || !d.got(raftpb.MsgAppResp) || !d.input.message.Reject {
 		return false
@@ -173,9 +174,10 @@ func (d difference) refusalFollowed() bool {
 }
 
 // endsElsewhere reports whether both members sent appends that begin at the same index but differ in
-// length. Our append may be shorter: it may end at the last entry in the storage, and entries that
-// are only in memory follow in another append. Our append may also have more entries, because we
-// encode an empty entry in fewer bytes.
+// length. Our append may have:
+//   - fewer entries, because it stops at the last entry in the storage. The entries that are only in
+//     memory follow in another append.
+//   - more entries, because we encode an empty entry in fewer bytes, so more fit in a message.
 func (d difference) endsElsewhere() bool {
 	ours, theirs := firstAppend(d.onlyOurs()), firstAppend(d.onlyTheirs())
 	if !d.onlyAppends() || ours == nil || theirs == nil || ours.Index != theirs.Index || len(ours.Entries) == 0 {
@@ -191,9 +193,11 @@ func (d difference) endsElsewhere() bool {
 	return len(ours.Entries) < len(theirs.Entries) || len(theirs.Entries) > 0 && theirSize > maxSizePerMsg
 }
 
-// probedAtOtherMoments allows differences in empty appends, which probe a follower. Our leader may
-// also send an additional snapshot, send a probe instead of a snapshot, or send nothing while it
-// waits for the answer to a probe.
+// probedAtOtherMoments recognizes differences in how the leaders probe a follower. A probe is an
+// empty append. Either leader may send probes that the other does not. Our leader may also:
+//   - send an additional snapshot,
+//   - send a probe instead of a snapshot, or
+//   - send nothing while it waits for the answer to a probe.
 func (d difference) probedAtOtherMoments() bool {
 	if !d.onlyAppends() {
 		return false
@@ -339,10 +343,11 @@ func withoutProbes(messages []*raftpb.Message) []*raftpb.Message {
 }
 
 // runPair runs a cluster of three voters. One of them is a pair: a member of each library, with the
-// same inputs. The function alter may change the pair before the run. runPair returns how often
-// each known difference has occurred, by name, or an error for an unknown difference. The random
-// source of the process (crypto/rand.Reader) must return only zeros, so that both libraries use the
-// same election timeouts.
+// same inputs. The function alter may change the pair before the run. runPair returns how often each
+// known difference has occurred, by name, or an error for an unknown difference.
+//
+// The caller must make crypto/rand.Reader return only zeros. etcd's raft draws its election timeouts
+// from that reader, and with zeros it gets the same timeouts as our member.
 func runPair(seed uint64, alter func(*pair)) (seen map[string]int, err error) {
 	ours := 1 + int(seed%2)
 	c, err := newCluster(seed, ours, 3-ours, &Seen{})

@@ -59,9 +59,9 @@ type host struct {
 	reads map[uint64]uint64
 }
 
-// newOurs returns a member of this library, and newTheirs one of etcd's raft. The cluster begins
-// with these voters. Without voters, the member joins an existing cluster. The function rand makes
-// the random source for each start.
+// newOurs returns a member that runs this library; newTheirs returns one that runs etcd's raft.
+// voters are the initial voters of the cluster, or empty if the member joins an existing cluster.
+// The function rand makes the random source for each start.
 func newOurs(id uint64, voters []uint64, out outside, binds bool, rand func() raft.Rand) (*host, error) {
 	storage := raft.NewMemoryStorage()
 	m := &host{id: id, out: out, disk: storage, binds: binds, start: func(applied uint64) (node, error) {
@@ -181,8 +181,9 @@ func (m *host) work(crash crashPoint) error {
 	return nil
 }
 
-// send sends messages. It replaces a stored snapshot by a snapshot of the current state. The stored
-// configuration may lack the receiver, and etcd's raft would then refuse the snapshot.
+// send sends messages. In a MsgSnap, it replaces the stored snapshot by one of the current state.
+// The stored snapshot may be older than the receiver's membership, and etcd's raft refuses a
+// snapshot whose configuration lacks the receiver.
 func (m *host) send(messages []*raftpb.Message) {
 	for _, msg := range messages {
 		if msg.Type == raftpb.MsgSnap {

@@ -115,9 +115,9 @@ func decodeState(b []byte) (state, error) {
 	return state{index: at(0), commands: at(1), digest: at(2)}, nil
 }
 
-// bind appends a term and a zero byte to a command. checkBound later checks that the command's entry
-// has this term. The zero byte marks the command as bound: the length of all other commands is a
-// multiple of 8 bytes.
+// bind appends a term and a zero byte to a command, so that checkBound can later check that the
+// command's entry has this term. The extra byte lets checkBound recognize such a command by its
+// length: the length of all other commands is a multiple of 8.
 func bind(command []byte, term uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(command, term), 0)
 }

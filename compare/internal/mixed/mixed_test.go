@@ -42,8 +42,8 @@ func TestMixedClusters(t *testing.T) {
 	}
 }
 
-// run sets the seed of the process's random source, and then calls Run. etcd's raft draws its
-// election timeouts from this source. So without the seed, a run could not be repeated.
+// run seeds the random source of the process, and then calls Run. The seed makes the run repeatable,
+// because etcd's raft draws its election timeouts from this source.
 func run(t *testing.T, seed uint64, ours, theirs int, seen *Seen) error {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)

@@ -105,8 +105,9 @@ func newPair(id uint64, voters []uint64, out outside, weSpeak bool, differed fun
 	return p, errors.Join(ourErr, theirErr)
 }
 
-// take passes an input to both members. It ignores reads: each library uses its own contexts in
-// the heartbeats for a read, so an answer would fit only one member of the pair.
+// take passes an input to both members, unless the input is a read. A read causes heartbeats, in
+// which each library puts its own context. The answers would carry only the speaker's context, so
+// the other member of the pair could not use them.
 func (p *pair) take(in input) error {
 	if in.what == "read" || in.message.GetType() == raftpb.MsgReadIndex {
 		return nil
@@ -205,8 +206,8 @@ func (e effects) equal(o effects) bool {
 		proto.Equal(e.conf, o.conf)
 }
 
-// alike reports whether two messages have the same meaning. The encoding of a configuration
-// change may differ, because etcd's raft also encodes zeros.
+// alike reports whether two messages have the same meaning. Two encodings of one configuration
+// change count as equal: only etcd's raft encodes zero fields.
 func alike(a, b *raftpb.Message) bool {
 	return raftpb.DescribeMessage(a) == raftpb.DescribeMessage(b)
 }

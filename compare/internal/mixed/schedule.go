@@ -15,9 +15,12 @@ import (
 const steps = 3000
 
 // Run runs a cluster with these numbers of voters, first with random faults and then without. It
-// returns an error for the first broken rule: two leaders in a term, different states or
-// configurations at the same index, a read that misses an applied entry, an unexpected error or
-// panic, or members that do not agree after the faults. It counts the events of the run in seen.
+// counts the events of the run in seen. It returns an error for the first of these violations:
+//   - two leaders in a term,
+//   - different states or configurations at the same index,
+//   - a read that misses an applied entry,
+//   - an unexpected error or panic,
+//   - members that do not agree after the faults.
 func Run(seed uint64, ourVoters, theirVoters int, seen *Seen) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -218,8 +221,8 @@ func (c *cluster) pass() {
 	}
 }
 
-// agree returns nil if the leader's configuration is not joint, and all its members have applied
-// the same entries, at least up to the given index.
+// agree returns nil if the leader's configuration is not joint, and all members of that
+// configuration have applied the same entries, at least up to the given index.
 func (c *cluster) agree(leader, index uint64) error {
 	now := c.members[leader].view()
 	if joint(now.conf) || now.applied < index {

@@ -11,9 +11,9 @@ import (
 const (
 	// maxTxnOps is the largest number of operations in a transaction, with etcd's default settings.
 	maxTxnOps = 128
-	// If maxUnderWay transactions are in progress, further operations wait until one of these ends,
-	// or until there are enough operations for a full transaction. This library's clients have the
-	// same limit. With a limit of 4 or 8, etcd is no faster.
+	// maxUnderWay limits the transactions in progress. At the limit, further operations wait until a
+	// transaction ends, or until enough of them wait to fill a transaction. This library's clients
+	// have the same limit. With a limit of 4 or 8, etcd is no faster.
 	maxUnderWay = 2
 )
 
@@ -101,8 +101,8 @@ func (g *gatherer) send(ops []*operation) {
 	}
 }
 
-// next returns the operations for the next transaction. It returns nil if there are none, or if too
-// many other transactions are in progress.
+// next returns the operations for the next transaction. It returns nil if no operations wait, or if
+// too many other transactions are in progress.
 func (g *gatherer) next() []*operation {
 	g.mu.Lock()
 	defer g.mu.Unlock()

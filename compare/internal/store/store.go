@@ -105,8 +105,8 @@ func (p product) run(dir string, clients, requests int, work func(cluster, int, 
 
 func key(i int) string { return fmt.Sprintf("key-%08d", i) }
 
-// writes makes a few writes to open the connections, and then measures writes. The Work in its
-// result describes the final content of the store.
+// writes measures write requests, after a few unmeasured ones that open the connections. The Work in
+// the result describes the final content of the store.
 func writes(c cluster, clients, requests int) (measure.Sample, error) {
 	warmUp := min(clients, requests)
 	values := measure.Payloads(warmUp+requests, valueSize)
