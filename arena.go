@@ -45,9 +45,9 @@ type slab[T any] struct {
 	begunAt uint64
 }
 
-// next returns an unused element. If the last block took more than a tick to fill, the load is low,
-// and the next block is small again. Large blocks would waste memory in a process with thousands of
-// members.
+// next returns an unused element. If the last block took more than a tick to fill, the load is low.
+// In that case next starts again with a small block, because large blocks would waste memory in a
+// process with thousands of members.
 func (s *slab[T]) next(now uint64) *T {
 	if s.used == len(s.block) {
 		size := nextSlab(len(s.block))

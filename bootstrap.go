@@ -19,9 +19,9 @@ import (
 func (rn *RawNode) Bootstrap(peers []Peer) error {
 	r := rn.raft
 	// A crash may have interrupted the first write of Bootstrap. Then the log has only some of the
-	// first entries, and the restarted member may have stored a HardState. Bootstrap can still
-	// complete the log, because no other member relies on this one yet: there is no leader before
-	// term 2, and this member has not voted.
+	// first entries, and the restarted member may have stored a HardState. Bootstrap may complete
+	// the log as long as no other member relies on this one. That is true if this member has not
+	// voted, and has not reached term 2, the first term that can have a leader.
 	interrupted := r.log.last() > 0 && r.term <= 1 && r.vote == None
 	if r.log.committed > 0 || r.hasHardState && !interrupted {
 		return errNotEmpty()

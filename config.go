@@ -40,9 +40,10 @@ type Config struct {
 	// Storage it is FirstIndex()-1, so the whole log is applied again. If the state machine starts
 	// from a later snapshot, set Applied to the index of that snapshot.
 	//
-	// If the state machine keeps its state on disk, follow two rules. Store the commit index of a
-	// Ready before the effects of its CommittedEntries, or together with them. And let
-	// Storage.InitialState return the configuration after entry Applied.
+	// If the state machine keeps its state on disk, follow two rules:
+	//   - Store the commit index of a Ready before the effects of its CommittedEntries, or
+	//     together with them.
+	//   - Let Storage.InitialState return the configuration after entry Applied.
 	Applied uint64
 
 	// ElectionTick sets the range of election timeouts: each is drawn from [ElectionTick,
@@ -63,17 +64,21 @@ type Config struct {
 	// 16 MiB.
 	MaxCommittedSizePerReady uint64
 
-	// MaxUncommittedSize limits the bytes of proposals in the leader's log that are not committed
-	// yet. More proposals are refused. But if all earlier proposals are committed, the next one may
-	// exceed this limit. The number of proposals is limited too, because each needs memory besides
-	// its data: to MaxUncommittedSize/96 or 1024, whichever is greater. A follower has the same
-	// limits for proposals that it has not sent to the leader yet. Default 64 MiB.
+	// MaxUncommittedSize limits the bytes of uncommitted proposals in the leader's log. A proposal
+	// that would exceed the limit is refused, unless all earlier proposals are committed. Default
+	// 64 MiB.
+	//
+	// Each proposal needs memory besides its data, so their number is limited too: to
+	// MaxUncommittedSize/96 or 1024, whichever is greater. A follower has the same two limits for
+	// proposals that it has not sent to the leader yet.
 	MaxUncommittedSize uint64
 
 	// MaxProposalSize limits the bytes of data in one proposal. A larger one is refused with
-	// DropTooLarge. An entry of this size must fit into a message of the transport: an entry
-	// that never reaches a follower would also stop all later ones. With NoLimit, the caller
-	// must check the size. Default: DefaultMaxProposalSize, which fits rafthttp.
+	// DropTooLarge. Default: DefaultMaxProposalSize, which fits rafthttp.
+	//
+	// An entry of this size must fit into a message of the transport. If an entry cannot reach a
+	// follower, that follower cannot accept any later entry either. With NoLimit, the caller must
+	// check the size.
 	MaxProposalSize uint64
 
 	// MaxInflightMsgs limits the unanswered appends to one follower. Default 256.
@@ -89,9 +94,11 @@ type Config struct {
 	MaxPendingReads int
 
 	// LeaseReads lets a leader with a lease answer reads without a round of messages. It is off by
-	// default because it relies on clocks (thesis §6.4.1). All members need the same setting. While
-	// one member counts ElectionTick ticks, each other member must count the same number, or differ
-	// by at most LeaseDriftTicks. After a pause, pass the missed ticks to TickN before you read.
+	// default because it relies on clocks (thesis §6.4.1). It requires the following:
+	//   - All members have the same setting.
+	//   - While one member counts ElectionTick ticks, the count of each other member differs from
+	//     that by at most LeaseDriftTicks.
+	//   - After a pause, the caller passes the missed ticks to TickN before it reads.
 	LeaseReads bool
 
 	// LeaseDriftTicks is the number of ticks by which a lease is shortened, because the members'
@@ -113,17 +120,20 @@ type Config struct {
 	DisableProposalForwarding bool
 
 	// Rand is the source of random numbers for election timeouts. By default, a timeout is computed
-	// from ID, term, log and time in ticks, so that equal inputs give equal outputs. But then one
-	// member may become the leader of many groups, because it computes the same timeouts in each.
-	// If you have many groups, give each its own source, such as rand.New(rand.NewPCG(group, ID)).
+	// from ID, term, log and time in ticks, so that equal inputs give equal outputs.
+	//
+	// With many groups, these inputs are often equal, and the same ID may win the election in many
+	// of them. So give each group its own source, such as rand.New(rand.NewPCG(group, ID)).
 	Rand Rand
 
 	// Yield lets other goroutines run before a Node begins to work. The Node's goroutine calls
-	// Yield after it was woken by a method call. Clients often propose at the same moment, because
-	// one commit has completed their previous proposals. If Yield lets these clients run first,
-	// their proposals share one Ready, one message and one write. runtime.Gosched does that. But if
-	// computations keep all processors busy, Gosched takes long, and delays every message. A
-	// RawNode never calls Yield. Default: the Node does not wait.
+	// Yield after it was woken by a method call. A RawNode never calls Yield. Default: the Node
+	// does not wait.
+	//
+	// Clients often propose at the same moment, because one commit has completed their previous
+	// proposals. If Yield lets these clients run first, their proposals share one Ready, one
+	// message and one write. You can use runtime.Gosched as Yield. But if computations keep all
+	// processors busy, Gosched takes long, and delays every message.
 	Yield func()
 
 	// Logger receives this member's log messages. Errors that need an operator have level Error.
@@ -163,7 +173,8 @@ var defaults = options{
 }
 
 // lastOptions are the options of the member that started last. In a process with thousands of
-// members, the next member usually has equal options. One shared copy stays in the CPU cache.
+// members, the next member usually has equal options, and then shares this copy. A single copy is
+// more likely to stay in the CPU cache.
 var lastOptions atomic.Pointer[options]
 
 func (c *Config) options() *options {

@@ -76,8 +76,9 @@ func (r *raft) tick() {
 	}
 }
 
-// A member frees spare memory every freeMemoryTicks ticks. That is rare enough to cost nothing under
-// load, and often enough to keep thousands of idle groups small. A power of two divides cheaply.
+// A member frees spare memory every freeMemoryTicks ticks. That is rare enough to cost nothing
+// under load, and often enough to keep thousands of idle groups small. The value is a power of two,
+// so that dividing by it is cheap.
 const freeMemoryTicks = 64
 
 // advanceClock also frees spare memory, once every freeMemoryTicks ticks.
@@ -124,16 +125,16 @@ const maxTicks = maxElectionTick
 // skip advances the clock, but brings no election, heartbeat or quorum check closer.
 func (r *raft) skip(late int) {
 	if r.clock.noVoteUntil == r.clock.now+uint64(r.cfg.ElectionTick) {
-		// The promise to grant no votes is newer than the last tick. Some of the skipped ticks may
-		// have passed before that moment, so they must not shorten the promise.
+		// This member promised to grant no votes after its last tick was counted. The skipped ticks
+		// may have passed before the promise was made, so they must not shorten it.
 		r.clock.noVoteUntil += uint64(late)
 	}
 	r.advanceClock(late)
 }
 
 // tickN counts n ticks at once, for a caller that was late. Messages that arrived during these
-// ticks may still be undelivered. So a timeout that ends during them takes effect only at the next
-// tick: no election starts now, and no leader steps down.
+// ticks may still be undelivered, and could prevent a timeout. So if a timeout expires during these
+// ticks, tickN defers it to the next tick: no election starts now, and no leader steps down.
 func (r *raft) tickN(n int) {
 	if n <= 1 {
 		if n == 1 {
@@ -228,16 +229,16 @@ func (r *raft) mayCampaign(transfer bool) error {
 	}
 	if pending != 0 {
 		// The leader may already have proposed the next change. Then this member's configuration is
-		// two changes old, and its majorities need not intersect those of the current one. So a
-		// term could have two leaders (thesis §4.1).
+		// two changes old, and its majorities need not intersect those of the newest configuration.
+		// If this member campaigned, a term could have two leaders (thesis §4.1).
 		return &CampaignError{Reason: fmt.Sprintf("the configuration change at %d is committed and not applied", pending)}
 	}
 	return nil
 }
 
-// unappliedConfChange returns the index of the last configuration change that is committed but
-// not applied, or 0. Compacted entries count as applied, even if the caller has not acknowledged
-// them yet. Repeated campaigns do not scan an entry twice.
+// unappliedConfChange returns the index of the last configuration change that is committed but not
+// applied, or 0. A compacted entry is treated as applied, even before the caller's AckApply. The
+// result is cached, so that repeated campaigns do not scan an entry twice.
 func (r *raft) unappliedConfChange() (index uint64, err error) {
 	l := &r.log
 	if l.applied == l.committed {
@@ -290,10 +291,12 @@ func (r *raft) becomeCandidate(transfer bool) {
 	r.requestVotes(raftpb.MsgVote, r.term, context)
 }
 
-// announceCommitted tells the other voters that the last configuration change is committed. That
-// change may have made this member a voter. The others may need its vote, but do not ask for it
-// until they know that the change is committed. This member lacks committed entries, so it cannot
-// campaign. It sends pre-vote requests only to carry the news, and ignores the answers.
+// announceCommitted tells the other voters that the last configuration change is committed. It does
+// so only if this member lacks committed entries, and therefore cannot campaign. It sends pre-vote
+// requests to carry the news, and ignores the answers.
+//
+// The change may have made this member a voter. The others may need its vote, but do not ask for it
+// until they know that the change is committed.
 func (r *raft) announceCommitted() {
 	if r.confIndex > 0 && r.conf.IsVoter(r.id) && r.log.last() < r.catchUp {
 		r.requestVotes(raftpb.MsgPreVote, r.term+1, nil)
@@ -314,10 +317,12 @@ func (r *raft) requestVotes(t raftpb.MessageType, term uint64, context []byte) {
 }
 
 // tellCommitted extends a vote message with the index and term of the last committed configuration
-// change. The old leader may have failed before it told all members that the change is committed.
-// Until members know this, they count votes by the old configuration, and may be unable to elect a
-// leader. The second argument is the committed index that the receiver has named in its request, or
-// 0. If that index already covers the change, nothing is added.
+// change. known is the committed index from the receiver's request, or 0. If known already covers
+// the change, nothing is added.
+//
+// The old leader may have failed before it told all members that the change is committed. Until
+// they learn of the commit, they count votes by the old configuration, and may be unable to elect a
+// leader.
 func (r *raft) tellCommitted(m *raftpb.Message, known uint64) {
 	if r.confIndex <= known {
 		return
@@ -344,8 +349,8 @@ func (r *raft) learnCommitted(m *raftpb.Message) error {
 		return nil
 	}
 	id := entryID{term: m.RejectHint, index: m.Commit}
-	// If this log ends before the committed entry, but in the same term, one leader appended both
-	// that entry and this log's last entry. So the last entry is committed, too.
+	// This log may end before the committed entry. If its last entry has the same term as the
+	// committed entry, one leader appended both. So the last entry is committed, too.
 	if last := r.log.lastID(); last.term == id.term {
 		id.index = min(id.index, last.index)
 	}
@@ -450,8 +455,8 @@ func (r *raft) countVote(from uint64, granted bool) {
 			r.becomeLeader()
 			return
 		}
-		// A configuration change may have been committed since the pre-vote began. Then this member
-		// may not campaign before it has applied the change.
+		// A configuration change may have been committed since the pre-vote began. This member must
+		// apply such a change before it becomes a candidate, so check again.
 		if err := r.mayCampaign(false); err != nil {
 			r.becomeFollower(r.term, None)
 			return
@@ -505,8 +510,9 @@ func (r *raft) stopLeading() {
 	r.reads.endRounds()
 }
 
-// holdsQuorum checks whether this leader heard from a quorum since the last check, and whether its
-// own disk has kept up. If not, the leader steps down, and holdsQuorum returns false (thesis §6.2).
+// holdsQuorum checks that this leader heard from a quorum since the last check, and that its own
+// disk has not stalled. If either check fails, the leader steps down, and holdsQuorum returns false
+// (thesis §6.2).
 func (r *raft) holdsQuorum() bool {
 	l := r.leader
 	stalled := r.log.durable < l.lastAtQuorumCheck

@@ -57,9 +57,11 @@ func TestElectionTimeoutIsRandom(t *testing.T) {
 	}
 }
 
-// A candidate that receives no messages cannot win, but it campaigns again and again. Each vote for
-// it restarts the voter's timer. If a voter always kept a long timeout, it might never campaign
-// itself. So voters draw a new timeout in each term.
+// A voter must draw a new election timeout in each term.
+//
+// A candidate that can send but not receive never wins, and campaigns again and again. Each time,
+// the voter grants its vote and restarts its timer. If the voter's timeout were always longer than
+// the candidate's, the voter would never campaign.
 func TestElectionTimeoutOfVoterChangesInEachTerm(t *testing.T) {
 	l := startMember(t, stored{term: 1, config: func(cfg *raft.Config) {
 		cfg.DisablePreVote = true

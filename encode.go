@@ -232,8 +232,9 @@ func (e *encoder) outbox(r *raft) {
 	e.byName(len(ready), func(i int) uint64 { return ready[i].To }, func(i int) { e.message(ready[i]) })
 }
 
-// writePosition returns the position, from 1, of the pending write that makes this version of the
-// hard state durable. It is 0 if the version is durable, and len(writes)+1 if no write has it yet.
+// writePosition returns which of the pending writes makes this version of the hard state durable: 1
+// for the oldest write, and so on. It returns 0 if the version is already durable, and
+// len(writes)+1 if no write contains it yet.
 func (o *outbox) writePosition(version uint64) int {
 	if version <= o.durableVersion {
 		return 0
@@ -246,9 +247,9 @@ func (o *outbox) writePosition(version uint64) int {
 	return n + 1
 }
 
-// held encodes the messages that wait for a write. Acknowledgements keep their order, because later
-// ones may replace earlier ones. Other messages that wait for the same write are released together,
-// so they are sorted by receiver.
+// held encodes the messages that wait for a write. Acknowledgements stay in their order, because
+// later ones may replace earlier ones. Other messages that wait for the same write are released
+// together. Their order has no effect, so they are sorted by receiver.
 func (e *encoder) held(o *outbox) {
 	held := o.waitingOrEmpty().held
 	e.count(len(held))

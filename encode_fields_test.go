@@ -17,7 +17,7 @@ import (
 var notEncoded = []struct {
 	because string
 	field   string // the path of a field; the path of a struct stands for all its fields
-	// The first function prepares the member, and may be nil. The second changes the field. The
+	// The function from prepares the member, and may be nil. The function to changes the field. The
 	// encoding must be the same before and after this change.
 	from, to func(r *raft)
 }{

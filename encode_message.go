@@ -61,8 +61,8 @@ func (e *encoder) message(m *raftpb.Message) {
 }
 
 // readKey encodes the key of a read. A key begins with the id of the member that asked for the
-// read. Usually that id equals the parameter owner. Then the id is left out, because the caller has
-// to encode the owner's new name separately.
+// read. If that id equals owner, as it usually does, readKey leaves the id out. The caller must
+// encode the owner's new name separately.
 func (e *encoder) readKey(key []byte, owner uint64) {
 	own := len(key) == readKeyBytes && binary.BigEndian.Uint64(key) == owner
 	e.flag(own)

@@ -115,8 +115,8 @@ func (b *body) state(n naming) []byte {
 	return s
 }
 
-// do makes a call, and returns an encoding of its effects, with the new ids of the members. A call
-// of Ready also returns the messages, with their original ids.
+// do makes the call c. It returns an encoding of the call's effects, in which the members have the
+// ids that n gives them. If c takes a Ready, do also returns its messages, with their original ids.
 func (b *body) do(c call, n naming) (outcome []byte, sent []*raftpb.Message) {
 	b.calls++
 	var err error
@@ -274,8 +274,8 @@ type call struct {
 	m      *raftpb.Message
 }
 
-// Both lists hold kinds of calls. The calls in the first list may happen at any time. The second
-// list adds the calls that save, apply, take a Ready and deliver a message. A kind that is listed
+// Both lists name kinds of calls. The list events has those that may happen at any time. The list
+// kinds adds the calls that save, apply, take a Ready and deliver a message. A name that is listed
 // several times is drawn more often.
 var (
 	events = []string{
@@ -295,9 +295,9 @@ type walks struct {
 	t    require.TestingT
 	rng  *rand.Rand
 	seen map[string]*body
-	// These fields are counters. met: comparisons of members that reached the same state on
-	// different paths. renamed: comparisons of members whose states are equal after a change of
-	// ids. roles: steps in each role.
+	// met counts the comparisons of members that reached the same state on different paths.
+	// renamed counts the comparisons of members whose states are equal after a change of ids.
+	// roles counts the steps in each role.
 	met, renamed int
 	roles        [4]int
 	// These maps are keyed by the receiver's id. They hold the messages that were sent in this

@@ -79,7 +79,7 @@ const (
 	// DropTooMuchUncommitted: Config.MaxUncommittedSize is reached. Try again after more commits.
 	DropTooMuchUncommitted
 	// DropNotMember: this leader was removed or made a learner, and will soon step down. Try again
-	// after an election. With Config.DisableStepDownOnRemoval, the leader accepts proposals.
+	// after an election. With Config.DisableStepDownOnRemoval, this reason does not occur.
 	DropNotMember
 	// DropForwardingDisabled: Config.DisableProposalForwarding is set, and this is not the leader.
 	DropForwardingDisabled

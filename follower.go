@@ -98,8 +98,9 @@ func (r *raft) acknowledge(m *raftpb.Message, index uint64) {
 	r.send(resp)
 }
 
-// rejectAppend rejects an append that does not fit this log. The response tells the leader the last
-// entry that both logs may share: the last one up to m.Index whose term is at most m.LogTerm.
+// rejectAppend rejects an append whose previous entry is not in this log. The response has a hint:
+// the last entry that both logs may share. That is this log's last entry with an index of at most
+// m.Index and a term of at most m.LogTerm.
 func (r *raft) rejectAppend(m *raftpb.Message) error {
 	hint, err := r.log.lastNotAfter(min(m.Index, r.log.last()), m.LogTerm)
 	if err != nil {
@@ -113,7 +114,7 @@ func (r *raft) rejectAppend(m *raftpb.Message) error {
 }
 
 // heartbeat handles MsgHeartbeat. The leader limits m.Commit to the last entry that this member has
-// acknowledged. So if the log ends before m.Commit, this member has lost entries.
+// acknowledged as stored. So if the log ends before m.Commit, this member has lost stored entries.
 func (r *raft) heartbeat(m *raftpb.Message) error {
 	if err := r.heardFrom(m); err != nil {
 		return err

@@ -129,8 +129,8 @@ func TestElectionLeaderWithSlowDiskStays(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, l.Status().RaftState)
 }
 
-// A late caller passes all missed ticks at once. Messages that arrived during these ticks may still
-// be undelivered. Until their delivery, no election may start, and no leader may step down.
+// Missed ticks that are passed to TickN at once must not start an election, or make a leader step
+// down. Messages that arrived during these ticks may still wait for delivery.
 func TestElectionIgnoresLateTicks(t *testing.T) {
 	for _, late := range []int{2, 9, 10, 11, 25, 1000} {
 		t.Run(fmt.Sprintf("%d late ticks", late), func(t *testing.T) {

@@ -53,9 +53,8 @@ func TestLimitsTickAllocatesNothing(t *testing.T) {
 	}
 }
 
-// In one heartbeat round, the leader ticks, each follower handles the heartbeat, and the leader
-// handles the answers. The messages of the previous round are reused. Only the slices that hold
-// them are allocated: at most one slice for every 8 messages.
+// A heartbeat round must allocate no messages: it reuses those of the previous round. Only the
+// slices for the messages are allocated, at most one for every 8 messages.
 func TestLimitsHeartbeatAllocations(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		t.Run(fmt.Sprintf("%d members", n), func(t *testing.T) {
@@ -212,8 +211,8 @@ func TestLimitsInflightSmallEntries(t *testing.T) {
 	assert.Equal(t, l.Status().LastIndex+1, progressOf(t, l.RawNode, 2).Next)
 }
 
-// The counted size of uncommitted entries must stay correct when leaders change. Otherwise
-// proposals would be dropped, or the log could exceed its limit.
+// A new leader must know the correct size of its uncommitted entries. If it counted too much, it
+// would drop proposals. If it counted too little, the log could exceed MaxUncommittedSize.
 func TestLimitsUncommittedSize(t *testing.T) {
 	payload := make([]byte, 40)
 	l := startLeader(t, stored{config: func(c *raft.Config) { c.MaxUncommittedSize = 100 }})

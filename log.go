@@ -61,12 +61,12 @@ type applying struct {
 	batches []appliedBatch
 	// bytes is the encoded size of the entries in all batches.
 	bytes uint64
-	// page holds entries that were read from the Storage, but not handed out yet. While its caller
-	// is busy, a Node may prepare the same Ready many times. With page, it reads the entries only
-	// once.
+	// page caches entries that were read from the Storage, but not handed out yet. While its caller
+	// is busy, a Node may prepare the same Ready many times. Without this cache, the Node would
+	// read the entries again each time.
 	page page
-	// These two fields cache the search of unappliedConfChange: the last index that it has scanned,
-	// and the index of the last configuration change that it has found.
+	// These two fields cache the work of unappliedConfChange. The field scanned is the last index
+	// that was searched. The field change is the index of the last configuration change found.
 	scanned, change uint64
 }
 
@@ -156,11 +156,12 @@ func (l *raftLog) resume(cfg *Config) error {
 	return nil
 }
 
-// checkConfig returns an error if the stored configuration lacks a change that is already applied.
-// With such an old configuration, a member could elect itself while the others have another leader.
-// So conf must contain all changes in the log up to Config.Applied, if that is set. An
-// AppliedStorage needs no such check, because it reports the applied index and the configuration
-// together.
+// checkConfig returns an error if the stored configuration conf lacks a change in the log up to
+// Config.Applied. With such an old configuration, a member could elect itself while the others have
+// another leader.
+//
+// The log is not checked if the applied index comes from an AppliedStorage, because such a storage
+// reports the applied index and the configuration together.
 func (l *raftLog) checkConfig(conf confchange.Config, cfg *Config) error {
 	if l.applied > 0 && len(conf.Voters) == 0 {
 		return fmt.Errorf("%w: Storage: entries up to %d are applied, and InitialState returned no voters: "+
@@ -366,9 +367,11 @@ func (l *raftLog) commitTo(index uint64) (advanced bool) {
 const startPageBytes = 1 << 20
 
 // commitKnownChanges raises the commit index to the second-to-last configuration change in the log.
-// That change is committed, because a leader proposes a change only after it applied the one
-// before. But a crash may have left a lower commit index. This member could then campaign in a
-// configuration that is two changes old, whose majorities need not intersect the current ones.
+// That change is committed, because a leader proposes a change only after it applied the one before.
+//
+// After a crash, the stored commit index may be lower. Without this correction, this member could
+// campaign in a configuration that is two changes old. The majorities of such a configuration need
+// not intersect the current ones.
 func (l *raftLog) commitKnownChanges() error {
 	var last, known uint64
 	err := l.scan(l.committed+1, l.last()+1, startPageBytes, func(ents []*raftpb.Entry) {
@@ -384,9 +387,10 @@ func (l *raftLog) commitKnownChanges() error {
 	return err
 }
 
-// lastNotAfter returns the last entry whose index and term are not greater than the given ones.
+// lastNotAfter returns the last entry whose index and term are not greater than the given ones. If
+// the search reaches a compacted entry whose term is unknown, it returns that index with term 0.
 // After a rejected append, follower and leader use it to find the last entry that both logs may
-// share. The search ends at a compacted entry whose term is no longer known.
+// share.
 func (l *raftLog) lastNotAfter(index, term uint64) (entryID, error) {
 	first := l.firstIndex() - 1
 	if index <= first {
@@ -449,8 +453,8 @@ func (l *raftLog) snapshotDurable(index uint64) {
 }
 
 // nextCommitted returns the next entries to apply. They are committed and durable on this member.
-// Together with the entries that are being applied, they take at most maxBytes. Only a single entry
-// may exceed this limit.
+// Their size, plus that of the entries that are still being applied, is at most maxBytes. But if
+// the first entry alone exceeds this limit, it is still returned.
 func (l *raftLog) nextCommitted(maxBytes uint64) ([]*raftpb.Entry, error) {
 	if !l.hasCommitted(maxBytes) {
 		return nil, nil
@@ -504,7 +508,8 @@ func (l *raftLog) hasCommitted(maxBytes uint64) bool {
 }
 
 // snapshotApplied reports whether the state machine has applied the last received snapshot. Until
-// it has, no later entries are handed out. So configurations are applied in the order of the log.
+// then, no later entries are handed out, so that no later configuration change can take effect
+// before the snapshot's configuration.
 func (l *raftLog) snapshotApplied() bool { return l.snapshot == nil && l.applied+1 >= l.first }
 
 // handOut records that entries were handed out to be applied, and releases them from memory.

@@ -2,9 +2,9 @@ package raft
 
 import "github.com/raft/raft/raftpb"
 
-// unstable is the tail of the log in memory: all entries that are not known to be durable. It also
-// keeps durable entries until they are handed out to be applied, unless they take too much memory.
-// This saves reads of the Storage.
+// unstable is the tail of the log in memory: all entries that are not known to be durable. To save
+// reads of the Storage, durable entries also stay here until they are handed out to be applied,
+// unless they need too much memory.
 //
 // Invariants: entries[i].Index == offset+i; offset-1 <= writingIndex <= last; durable <= last.
 // While snapshot is set, offset > snapshot's index, and the Storage is not read.
@@ -61,8 +61,9 @@ func (u *unstable) append(ents ...*raftpb.Entry) {
 	u.bytes += uint64(raftpb.EntriesSize(ents))
 }
 
-// truncate drops the entries after index. Slices that were handed out may still contain them, so
-// they must not be overwritten. Therefore the next append copies u.entries to a new array.
+// truncate drops the entries after index. Slices that were handed out may still refer to the
+// dropped entries, so their places in the array must not be overwritten. truncate therefore leaves
+// no spare capacity, which makes the next append copy u.entries to a new array.
 func (u *unstable) truncate(index uint64) {
 	if index < u.offset-1 {
 		u.entries, u.offset, u.bytes = nil, index+1, 0
@@ -84,8 +85,9 @@ func (u *unstable) durableTo(index uint64) {
 	}
 }
 
-// restore replaces the whole log by a snapshot. keep is the old commit index. The snapshot contains
-// the entries up to keep, so those that were durable still count as durable.
+// restore replaces the whole log by a snapshot. keep is the old commit index. Entries up to keep
+// are committed, so they agree with the snapshot: if they were durable, they remain so. Later
+// entries may conflict with the snapshot, and no longer count as durable.
 func (u *unstable) restore(s *raftpb.Snapshot, keep uint64) {
 	index := s.GetMetadata().GetIndex()
 	*u = unstable{

@@ -23,8 +23,10 @@ func (r *raft) proposeConfChange(term uint64, cc raftpb.ConfChangeI) error {
 }
 
 // checkConfChange returns an error if e is a configuration change that is not allowed now. proposed
-// is the number of entries in the proposal: a change must be proposed alone. Only one change may be
-// pending, so r.conf is the latest configuration in the log when e is checked against it.
+// is the number of entries in the proposal: a change must be proposed alone.
+//
+// A change is refused while an earlier one may be unapplied. After that check, r.conf is the latest
+// configuration in the log, and e can be checked against r.conf.
 func (r *raft) checkConfChange(e *raftpb.Entry, proposed int) error {
 	if e.GetType() == raftpb.EntryNormal {
 		return nil
@@ -107,9 +109,9 @@ func (r *raft) confChangedAsLeader() {
 	}
 }
 
-// leaveJointIfDue proposes to leave a joint configuration that ends automatically (§6). Every
-// leader tries until this succeeds, because the leader that began the joint configuration may have
-// failed.
+// leaveJointIfDue proposes to leave a joint configuration that ends automatically (§6). The leader
+// that began the joint configuration may have failed, so every later leader tries too, until one
+// succeeds.
 func (r *raft) leaveJointIfDue() {
 	if r.state != StateLeader || !r.conf.AutoLeave() || r.leader.pendingConf > r.log.applied ||
 		r.transfer.to() != None {

@@ -248,10 +248,11 @@ func TestMembershipRemovedLeaderDoesNotCountItself(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, l.Status().RaftState)
 }
 
+// Members must be able to learn from a removed member that its removal is committed.
+//
 // Leader 1 removes member 4, tells only member 4 that the removal is committed, and fails. Members
-// 2 and 3 have stored the removal, but do not know that it is committed. So they still need three
-// of four votes. If member 4 still runs, its answers to vote requests say that the removal is
-// committed. Then two votes are enough.
+// 2 and 3 still use the old configuration, so they need three of four votes. If member 4 still
+// runs, its answers to vote requests tell them of the commit. Then two of three votes are enough.
 func TestMembershipRemovalIsLearnedFromRemovedMember(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
@@ -284,9 +285,11 @@ func TestMembershipRemovalIsLearnedFromRemovedMember(t *testing.T) {
 	}
 }
 
+// A member must learn of a committed change from a refused vote, even if the refusal has an older
+// term.
+//
 // Only member 4, the leader that removed itself, knows that the removal is committed. Its log is
-// longer than the other logs, so it refuses to vote for other members. Member 2 must learn from a
-// refusal that the removal is committed, even though member 4 is in an older term.
+// longer than the other logs, so it refuses to vote for member 2, which is in a later term.
 func TestMembershipRemovalIsLearnedFromEarlierTerm(t *testing.T) {
 	c := newCluster(t, 4)
 	c.elect(4)
@@ -320,10 +323,11 @@ func TestMembershipRemovalIsLearnedFromEarlierTerm(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, c.members[2].Status().RaftState)
 }
 
-// A pre-candidate's last entry is its own removal, and it does not know that this entry is
-// committed. A refusal of its pre-vote names a committed entry at the same index or later. If both
-// entries have the same term, the same leader appended them. Then the removal is committed, too,
-// and the pre-candidate must become a follower.
+// A pre-candidate must become a follower when it learns that its own removal is committed.
+//
+// The removal is its last entry. A refusal of its pre-vote names a committed entry at the same
+// index or later. If the named entry has the term of the removal, one leader appended both, so the
+// removal is committed too.
 func TestMembershipRemovedCandidateStops(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -346,9 +350,11 @@ func TestMembershipRemovedCandidateStops(t *testing.T) {
 	}
 }
 
-// A member that lacks committed entries does not campaign. But it may be the only one to know that
-// a configuration change is committed, and the others may need its vote after that change. So it
-// announces the change in pre-vote requests, and ignores the answers.
+// A member that lacks committed entries must not campaign, but must still announce a committed
+// configuration change. It sends pre-vote requests for this purpose, and ignores the answers.
+//
+// It may be the only member that knows of the commit, and the others may need its vote in the new
+// configuration.
 func TestMembershipLaggingMemberAnnouncesChange(t *testing.T) {
 	l := startMember(t, stored{voters: []uint64{2, 3}, log: []uint64{1}})
 	added := changeEntry(t, 2, 1, changeOf(single(raftpb.ConfChangeAddNode, 1)))
@@ -400,8 +406,8 @@ func TestMembershipRemovedMemberIsIgnored(t *testing.T) {
 	}
 }
 
-// A removed leader that did not step down is added again. As soon as it has applied this change,
-// its own log counts for majorities, even for entries that were written before.
+// A removed leader that did not step down is added again. As soon as it has applied this change, it
+// must count itself towards majorities, even for entries that it stored before the change.
 func TestMembershipLeaderAddedAgainCountsItself(t *testing.T) {
 	l := startLeader(t, stored{config: func(c *raft.Config) { c.DisableStepDownOnRemoval = true }})
 	require.NoError(t, l.ProposeConfChange(changeOf(single(removeMember, 1))))

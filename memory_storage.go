@@ -175,9 +175,9 @@ func (s *MemoryStorage) Snapshot() (*raftpb.Snapshot, error) {
 	return s.snapshot, nil
 }
 
-// ApplySnapshot replaces the whole log by snap. It returns ErrSnapOutOfDate, and changes nothing,
-// if the storage has a snapshot at this index or later, or if the log was compacted up to this
-// index or beyond. A snapshot at index 0 gives an empty storage its configuration.
+// ApplySnapshot replaces the whole log by snap. If the storage's snapshot or its last compacted
+// entry is at snap's index or later, ApplySnapshot changes nothing and returns ErrSnapOutOfDate. A
+// snapshot at index 0 gives an empty storage its configuration.
 func (s *MemoryStorage) ApplySnapshot(snap *raftpb.Snapshot) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -203,13 +203,14 @@ func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 }
 
 // CreateSnapshot makes a snapshot of the state after entry i. From then on, Snapshot returns it.
-// data is the encoded state, and must not be changed afterwards. cs is the configuration after
-// entry i, which the last call of ApplyConfChange returned. If cs is nil, the configuration of the
-// last snapshot is used. If that is missing too, CreateSnapshot returns an error: a member that
-// starts from a snapshot without a configuration would never campaign.
+// data is the encoded state, and must not be changed afterwards. To shorten the log, call Compact.
+//
+// cs is the configuration after entry i, as returned by ApplyConfChange. If cs is nil, the
+// configuration of the last snapshot is used. If that is missing too, CreateSnapshot returns an
+// error: a member that starts from a snapshot without a configuration would never campaign.
 //
 // The error is ErrSnapOutOfDate if there is a snapshot at i or later, ErrCompacted if i lies before
-// FirstIndex()-1, and ErrUnavailable if after LastIndex. To shorten the log, call Compact.
+// FirstIndex()-1, and ErrUnavailable if i lies after LastIndex.
 func (s *MemoryStorage) CreateSnapshot(i uint64, cs *raftpb.ConfState, data []byte) (*raftpb.Snapshot, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -254,16 +255,17 @@ func (s *MemoryStorage) Compact(i uint64) error {
 	}
 	rest := s.entries[i-s.start.index:]
 	// Copy the rest to a new array, so that the old one can be freed. The log will probably grow to
-	// the same length again, so allocate that much now. To enlarge the array step by step would
-	// cost four times as much.
+	// its old length again, so allocate that much now. Growing the array step by step would cost
+	// four times as much.
 	room := max(len(rest), min(len(s.entries), maxRoom))
 	s.entries = append(make([]*raftpb.Entry, 0, room), rest...)
 	s.start = memoryStart{index: i, term: term}
 	return nil
 }
 
-// Append stores entries, which replace all stored ones from the first new index on. Compacted
-// entries are ignored. If the indexes have a gap, Append returns an error and changes nothing.
+// Append stores entries, which replace all stored ones from the first new index on. New entries at
+// indexes that are already compacted are ignored. If the indexes have a gap, Append returns an
+// error and changes nothing.
 func (s *MemoryStorage) Append(entries []*raftpb.Entry) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,7 +15,7 @@ import (
 //
 // Many methods wait for a result. If their context ends first, they return the error of the
 // context, and the call may still have an effect. If the node has stopped, they return ErrStopped,
-// and the call has no effect. There is one exception: TransferLeadership may have begun a transfer.
+// and the call has no effect. Only TransferLeadership may have begun its work despite ErrStopped.
 //
 // One goroutine must receive from Ready and acknowledge each Ready:
 //
@@ -39,9 +39,9 @@ type Node struct {
 	inbox chan task
 	ready chan Ready
 	// advanced receives a value for each call of Advance. The channel has no buffer, so Advance
-	// returns only when the goroutine handles the call. If the call waited in inbox instead, the
-	// caller could receive another Ready in the meantime, and the call would acknowledge that one,
-	// too.
+	// returns only when the goroutine handles the call. If Advance were queued in inbox instead,
+	// the caller could receive the next Ready first. The queued Advance would then acknowledge that
+	// Ready too early.
 	advanced chan struct{}
 
 	// ticks counts the ticks that are not handled yet. ticked wakes the goroutine.
@@ -83,8 +83,8 @@ const (
 	taskRead
 )
 
-// inboxSize is the number of calls that can be queued. Further calls wait. It also limits the
-// entries that proposeDirectly lets pile up before the next Ready.
+// inboxSize is the number of calls that can be queued. Further calls wait. inboxSize also limits
+// the entries that proposeDirectly lets pile up before the next Ready.
 const inboxSize = 1024
 
 // StartNode starts a member of a new cluster. Start every member with the same peers. This
@@ -379,8 +379,8 @@ func (n *Node) ApplyConfChange(cc raftpb.ConfChangeI) (cs *raftpb.ConfState, err
 }
 
 // Step queues a message from another member. It waits only while the queue is full. It returns
-// ErrStepLocalMsg for types that members never send. If the message has no effect for another
-// reason, this reason is logged at Debug.
+// ErrStepLocalMsg for types that members never send. Errors in handling the queued message are not
+// returned, but logged at level Debug.
 func (n *Node) Step(ctx context.Context, m *raftpb.Message) error {
 	if raftpb.IsLocalMsg(m.GetType()) {
 		return fmt.Errorf("%w: %v from %d", ErrStepLocalMsg, m.GetType(), m.GetFrom())

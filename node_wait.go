@@ -99,8 +99,8 @@ func (n *Node) transferWaitsFor() string {
 	return n.waitsFor("%d still leads", func(*raft) string { return "it has not caught up, or does not answer" })
 }
 
-// waitsFor says why a call has not ended. A follower formats the first argument with the leader's
-// id. The leader calls the second argument.
+// waitsFor says why a call has not ended. On a follower, the parameter other is the format of the
+// reason, and gets the leader's id. On the leader, the function own returns the reason.
 func (n *Node) waitsFor(other string, own func(*raft) string) string {
 	if !n.mu.TryLock() {
 		return "this member is busy"

@@ -35,8 +35,8 @@ type outbox struct {
 	version, durableVersion uint64
 
 	// handedVersion and handedCommit are the version and commit index of the last HardState handed
-	// out. If catchUp has changed since, handedCommit is NoLimit, so that the next Ready has a
-	// HardState.
+	// out. When catchUp changes, handedCommit is set to NoLimit. That differs from every commit
+	// index, so the next Ready has a HardState.
 	handedVersion, handedCommit uint64
 	// soft is the last SoftState that was handed out.
 	soft SoftState
@@ -56,8 +56,8 @@ type waiting struct {
 	forwarded, forwardedBytes uint64
 }
 
-// ensureWaiting returns o.waiting. If that is nil, it allocates one, with room for the first message and
-// the first writes in the same block of memory.
+// ensureWaiting returns o.waiting, allocating it if nil. The same allocation has room for the first
+// held message and the first writes.
 func (o *outbox) ensureWaiting() *waiting {
 	if o.waiting == nil {
 		w := &struct {
@@ -102,8 +102,9 @@ func (o *outbox) freeSpareMemory() {
 	}
 }
 
-// send queues m, and holds it back until everything that it promises is durable. The two numbers
-// are log indexes: the last durable entry, and the last entry that was handed out to be written.
+// send queues m, and holds it back until everything that it promises is durable. The parameter
+// durable is the index of the last durable entry. The parameter writing is the index of the last
+// entry that was handed out to be written.
 func (o *outbox) send(m *raftpb.Message, durable, writing uint64) {
 	if m.Type == raftpb.MsgReadIndexResp && m.Reject && len(o.ready.pending)+len(o.waitingOrEmpty().held) >= maxHeld {
 		return // drop this refusal: the follower asks again anyway
@@ -191,8 +192,8 @@ func (o *outbox) durable(m heldMessage, durable uint64) bool {
 // many messages are in the outbox, new refusals of read requests are dropped.
 const maxHeld = 1024
 
-// forward sends a proposal to the leader. If too many proposals are still pending, it does nothing
-// and returns false. This happens if the caller takes no messages, or the disk has stalled.
+// forward sends a proposal to the leader. If too many proposals are still in the outbox, it does
+// nothing and returns false. Proposals pile up if the caller takes no Ready, or the disk has stalled.
 func (o *outbox) forward(m *raftpb.Message, maxBytes uint64) bool {
 	n, size := uint64(len(m.Entries)), payloadBytes(m.Entries)
 	w := o.ensureWaiting()
@@ -234,8 +235,8 @@ func (o *outbox) repeats(m *raftpb.Message) bool {
 // sameAck reports whether a and b acknowledge the same entry to the same leader.
 func sameAck(a, b *raftpb.Message) bool { return acksToSameLeader(a, b) && a.Index == b.Index }
 
-// supersedes reports whether m can replace the last held message. Both must acknowledge entries to
-// the same leader, and must wait for a write that has not begun.
+// supersedes reports whether m can replace the last held message. That requires that both messages
+// acknowledge entries to the same leader, and wait for a write that was not handed out yet.
 func (o *outbox) supersedes(m *raftpb.Message, writing uint64) bool {
 	if o.waiting == nil || len(o.held) == 0 {
 		return false
@@ -268,8 +269,8 @@ func (o *outbox) release(durable uint64) {
 	o.held = kept
 }
 
-// takeAcks removes and returns the held acknowledgements whose writes were all handed out. The
-// argument is the index of the last entry in those writes.
+// takeAcks removes and returns the held-back acknowledgements that wait only for writes which were
+// already handed out. writing is the index of the last entry that was handed out to be written.
 func (o *outbox) takeAcks(writing uint64) (acks []*raftpb.Message) {
 	if o.waiting == nil || len(o.held) == 0 {
 		return nil
@@ -298,16 +299,17 @@ func (o *outbox) dropHeld() {
 	}
 }
 
-// truncateWrites is called when the log is truncated after index. It limits the pending writes to
-// entries up to index, so that their acknowledgement does not cover entries appended later.
+// truncateWrites is called when the log is truncated after index. It lowers the last index of each
+// pending write to at most index. Otherwise the acknowledgement of such a write would also cover
+// the new entries that replace the truncated ones.
 func (o *outbox) truncateWrites(index uint64) {
 	for i := range o.waitingOrEmpty().writes {
 		o.writes[i].last = min(o.writes[i].last, index)
 	}
 }
 
-// ack removes all writes up to mark, because they are durable now. It returns the last entry and
-// the last snapshot in them.
+// ack removes all writes up to mark, because they are durable now. The result has the indexes of
+// the last entry and of the last snapshot in these writes.
 func (o *outbox) ack(mark uint64) (done write) {
 	if o.waiting == nil {
 		return done

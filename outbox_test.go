@@ -378,9 +378,9 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 	require.Equal(t, "a", data(next.CommittedEntries), "only entries of the first Ready are durable")
 }
 
-// Each leader numbers epochs from 1. So a member that lost its disk may get its old epoch again
-// from another leader. The member's read keys must still differ from those before the loss. That is
-// why the keys contain the term.
+// A member's read keys must differ between terms, even if its epoch is the same. Each leader
+// numbers epochs from 1, so a member that lost its disk may get its old epoch again from another
+// leader. Only the term then distinguishes its new keys from those before the loss.
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
 		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}

@@ -33,8 +33,8 @@ type raft struct {
 	leaderEpoch uint64
 	// conf is the configuration after the last change that was applied.
 	conf confchange.Config
-	// confIndex is the index of a committed entry: the last configuration change that was handed
-	// out to be applied, or a later entry. See tellCommitted.
+	// confIndex is the index of the last configuration change that was handed out to be applied, or
+	// the index of a later entry. In both cases, that entry is committed. See tellCommitted.
 	confIndex uint64
 	// restored is the configuration of a received snapshot, or nil. It replaces conf once the
 	// snapshot is applied.
@@ -70,9 +70,10 @@ type restoredConf struct {
 type clock struct {
 	// now counts all ticks so far.
 	now uint64
-	// election counts the ticks since a follower last heard from its leader or granted a vote. On a
-	// candidate, it counts the ticks since the campaign began, and on a leader, since the last
-	// quorum check.
+	// election counts the ticks since an event that depends on the role:
+	//   - follower: it last heard from its leader, or granted a vote.
+	//   - candidate: its campaign began.
+	//   - leader: it last checked its quorum.
 	election int32
 	// timeout is the election timeout in ticks. It is less than 2*maxElectionTick.
 	timeout int32
@@ -90,17 +91,18 @@ type leadership struct {
 	lastEpoch uint64
 	// termStart is the index of the first entry of this term.
 	termStart uint64
-	// settleIndex is the index of the first entry that this leader appends after it applied the current
-	// configuration. Any append with this entry has a commit index that covers the configuration. So
-	// once the entry is committed, a majority has stored that the configuration is committed.
+	// settleIndex is the index of the first entry that this leader appends after it applied the
+	// current configuration. A follower that receives this entry also receives a commit index that
+	// covers the configuration, and stores both. So once the entry is committed, a majority has
+	// stored the fact that the configuration is committed.
 	settleIndex uint64
 	// pendingConf is the highest index that may hold a configuration change which is not
 	// applied yet. The next change waits until pendingConf is applied (thesis §4.1).
 	pendingConf uint64
 	// uncommitted is the size of the data in all uncommitted entries, in bytes.
 	uncommitted uint64
-	// lastAtQuorumCheck is the index of the last entry at the last quorum check. If this entry is not
-	// durable by the next check, the disk has stalled.
+	// lastAtQuorumCheck is the index at which the log ended at the previous quorum check. If that
+	// entry is not durable by the next check, the disk has stalled.
 	lastAtQuorumCheck uint64
 	// heartbeat counts the ticks since the last heartbeat.
 	heartbeat int32
@@ -137,8 +139,8 @@ func newRaft(cfg *Config) (*raft, error) {
 		return nil, err
 	}
 	// If there are neither committed entries nor voters, a crash may have interrupted the first
-	// write of Bootstrap. Then the log may lack some of the first voters, so its configuration
-	// changes must not count as committed.
+	// write of Bootstrap. The log may then add only some of the first voters. This member must not
+	// use such a partial configuration, so commitKnownChanges is skipped.
 	if log.committed > 0 || len(conf.Voters) > 0 {
 		if err := log.commitKnownChanges(); err != nil {
 			return nil, err
@@ -164,9 +166,10 @@ func newRaft(cfg *Config) (*raft, error) {
 	}
 	stored := hardStateOf(hs)
 	r.hasHardState, r.out.handedCommit = stored != hardState{}, stored.commit
-	// A crash may have lost the HardState that was written with the last entry. In that case, this
-	// member has sent no vote and no acknowledgement in the entry's term. So it enters that term,
-	// and is free to vote in it.
+	// A crash may have lost the HardState that was written with the last entry. Then the stored
+	// term is lower than the entry's term. Votes and acknowledgements are sent only once their term
+	// is durable, so this member has sent none in the entry's term. It enters that term, and is
+	// free to vote in it.
 	if last := log.lastID().term; last > r.term {
 		r.term, r.vote = last, None
 		r.out.version++
@@ -391,8 +394,9 @@ func (r *raft) becomeFollower(term, lead uint64) {
 	waited := r.clock.election
 	r.enter(StateFollower, term)
 	if was == StateFollower && lead == None {
-		// A higher term alone does not restart a follower's timer (§5.2). If it did, a member that
-		// cannot win could keep others from campaigning.
+		// A higher term alone does not restart a follower's timer (§5.2). Otherwise a member that
+		// cannot win could restart the others' timers with each campaign, and they would never
+		// campaign.
 		r.clock.election = waited
 	}
 	r.setLeader(lead)
@@ -418,8 +422,9 @@ func (r *raft) enter(state StateType, term uint64) {
 	r.state = state
 	r.clock.election = 0
 	if raised || state == StatePreCandidate {
-		// Followers draw a new timeout in each term, too. Otherwise a candidate that cannot win
-		// might always campaign before a follower with a long timeout (§5.2).
+		// Followers draw a new timeout in each term, too (§5.2). Otherwise a follower with a long
+		// timeout might never campaign: a candidate that cannot win could always time out first,
+		// get the follower's vote, and so restart the follower's timer.
 		r.drawTimeout()
 	}
 	r.tally = nil

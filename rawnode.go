@@ -65,15 +65,16 @@ func rawNode(r *raft) *RawNode {
 func (rn *RawNode) Tick() { rn.raft.tick() }
 
 // TickN counts n ticks at once, for a caller that was late. Call it before you pass waiting
-// messages to Step. If a timeout ends during these ticks, the member acts on it only at the next
-// tick. So a waiting message from the leader can still prevent an election. If n is less than 1,
-// TickN does nothing.
+// messages to Step. If a timeout expires during these ticks, the member acts on it only at the next
+// tick. Until then, a waiting message from the leader can still prevent an election. If n is less
+// than 1, TickN does nothing.
 func (rn *RawNode) TickN(n int) { rn.raft.tickN(n) }
 
-// Skip lets a program with many groups leave out the ticks of idle members. It counts the ticks for
-// which Tick was not called, but they do not bring the next election or heartbeat closer. Call Skip
-// before ReadIndex, because a lease (Config.LeaseReads) may have ended. Also call it before
-// TransferLeader, because the time limit of a transfer must not include earlier ticks.
+// Skip lets a program with many groups leave out the ticks of idle members. It advances the
+// member's clock by the ticks that were left out, but brings no election or heartbeat closer. Call
+// Skip before these methods:
+//   - ReadIndex, because a lease (Config.LeaseReads) may have expired during those ticks.
+//   - TransferLeader, or those ticks would later count against the transfer's time limit.
 func (rn *RawNode) Skip(ticks int) { rn.raft.skip(max(0, ticks)) }
 
 // Campaign starts an election now. On a leader, it does nothing and returns nil. The error
@@ -109,11 +110,12 @@ func (rn *RawNode) propose(term uint64, data []byte) error {
 // ProposeIn is like Propose, but only the leader of the given term may append data. If this member
 // is in another term, the error matches ErrProposalDropped, with the reason DropOtherTerm.
 //
-// This allows the caller to detect a lost proposal, because terms never decrease along the log.
-// Wait until this member has applied an entry of a later term. If it has not applied the proposal
-// before that entry, the proposal will never take effect, and it is safe to propose data again.
-// There is one exception. If this member received a snapshot, the proposal may be part of it. Only
-// the state machine can tell. See docs/proposals.md for the proof.
+// This lets the caller detect a lost proposal. Terms never decrease along the log, so the proposal
+// cannot follow an entry of a later term. If this member applies such an entry and has not applied
+// the proposal, the proposal will never take effect. It is then safe to propose data again.
+//
+// There is one exception: if this member received a snapshot, the proposal may be part of the
+// snapshot. Only the state machine can tell. See docs/proposals.md for the proof.
 func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 	if term == 0 {
 		return dropped(DropOtherTerm)
@@ -121,8 +123,8 @@ func (rn *RawNode) ProposeIn(term uint64, data []byte) error {
 	return rn.propose(term, data)
 }
 
-// ProposeConfChange proposes a configuration change. If it is not allowed now, because of an
-// unapplied change or the current configuration, the leader returns an error that matches
+// ProposeConfChange proposes a configuration change. The leader refuses it if an earlier change is
+// not applied yet, or if the current configuration does not allow it. The error then matches
 // ErrConfChangeRefused. A follower sends the change to the leader, and does not learn of a refusal.
 func (rn *RawNode) ProposeConfChange(cc raftpb.ConfChangeI) error {
 	return rn.raft.proposeConfChange(0, cc)
@@ -137,10 +139,10 @@ func (rn *RawNode) ProposeConfChangeIn(term uint64, cc raftpb.ConfChangeI) error
 	return rn.raft.proposeConfChange(term, cc)
 }
 
-// ApplyConfChange makes a committed configuration change take effect. Call it for each
-// committed entry that holds a change: when you apply the entry, and before you acknowledge it.
-// It returns the new configuration. Store that together with the applied state. If the error
-// matches ErrConfChangeRefused, the change has no effect on any member.
+// ApplyConfChange makes a committed configuration change take effect. Call it when you apply an
+// entry that contains a change, before you acknowledge that entry. Store the returned configuration
+// together with the applied state. If the error matches ErrConfChangeRefused, the change has no
+// effect on any member.
 func (rn *RawNode) ApplyConfChange(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	err := rn.raft.applyConfChange(cc)
 	return rn.raft.conf.ConfState(), err
@@ -175,8 +177,8 @@ func (rn *RawNode) Ready() (rd Ready, err error) {
 
 // Advance acknowledges that everything handed out so far is durable and applied.
 func (rn *RawNode) Advance() {
-	// Both calls acknowledge exactly what was handed out. So they can only return the fatal error
-	// of a stopped member, and later calls return it, too.
+	// Both calls acknowledge exactly what was handed out, so they cannot return ErrAck. They can only
+	// return the fatal error of a stopped member. It is safe to ignore: later calls return it, too.
 	_ = rn.raft.ackAppend(rn.raft.out.mark)
 	_ = rn.raft.ackApply(rn.raft.log.applyingIndex)
 }
@@ -190,10 +192,10 @@ func (rn *RawNode) AckAppend(mark uint64) error { return rn.raft.ackAppend(mark)
 // RawNode has other work.
 func (rn *RawNode) NeedsAckAppend() bool { return rn.raft.needsAckAppend() }
 
-// TakeAcks returns the held-back acknowledgements whose writes were all handed out. Send them to
-// the leader when the last of these writes is durable, and never before. No later Ready contains
-// these messages. So a program with many groups can send acknowledgements without calling AckAppend
-// and Ready for each group first.
+// TakeAcks lets a program with many groups acknowledge entries to the leader without first calling
+// AckAppend and Ready for each group. It returns the held-back acknowledgements that wait only for
+// writes which were already handed out. Send them when all these writes are durable, and never
+// before. No later Ready contains these messages.
 func (rn *RawNode) TakeAcks() []*raftpb.Message { return rn.raft.takeAcks() }
 
 // AckApply acknowledges that the state machine has applied all entries up to index. The same index
@@ -233,8 +235,8 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
 }
 
-// ReleaseMemory frees the memory that is kept for the next messages. Tick also does this from time
-// to time. So call ReleaseMemory only if you stop the ticks of an idle group.
+// ReleaseMemory frees the memory that is reserved for the next messages. Call it if you stop the
+// ticks of an idle group. Other groups do not need it: Tick frees this memory from time to time.
 func (rn *RawNode) ReleaseMemory() { rn.raft.freeSpareMemory() }
 
 // Status returns a copy of this member's state.

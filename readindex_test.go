@@ -120,9 +120,8 @@ func TestReadIndexWaitsForCommitInTerm(t *testing.T) {
 	}
 }
 
-// A follower that runs etcd's raft forwards read requests unchanged to its leader. If the member
-// that sent a request has become the leader since, it receives its own request. It must ignore this
-// request.
+// A member must ignore a read request that it has sent itself. Such a request can come back from a
+// former leader that runs etcd's raft, which forwards requests unchanged to the new leader.
 func TestReadIndexOwnRequestIsIgnored(t *testing.T) {
 	for _, role := range []raft.StateType{raft.StateFollower, raft.StateCandidate, raft.StateLeader} {
 		t.Run(role.String(), func(t *testing.T) {
@@ -240,8 +239,8 @@ func TestReadIndexForgetsOldRequests(t *testing.T) {
 	assert.Equal(t, []raft.ReadState{{ID: id, Index: 5}}, l.answerRead(requests[n-8], 5))
 }
 
-// A follower's read request may have to wait for a write. While the disk stalls, the request must
-// not be repeated, and later reads must join it, so that waiting requests do not pile up.
+// Read requests must not pile up on a follower whose disk stalls. While a request waits for a
+// write, the follower must not repeat it, and must add later reads to the same request.
 func TestReadIndexUnsentRequestIsNotRepeated(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.slow = true
@@ -300,9 +299,11 @@ func TestReadIndexKeysDifferAfterRestart(t *testing.T) {
 	require.NotEmpty(t, early)
 }
 
-// A member was removed, lost its disk and was added again, with a new epoch. An old message gives
-// it its former epoch back, so it may reuse keys of read requests from before the removal. Once it
-// learns its present epoch, it must ignore late answers to those keys, and send new requests.
+// Once a member learns a new epoch, it must ignore answers to its earlier read requests, and send
+// new requests.
+//
+// Here the member was removed, lost its disk and was added again. A delayed heartbeat first gives
+// it its former epoch, so its keys may equal those of requests from before the removal.
 func TestReadIndexForgetsKeysOfEarlierEpoch(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Epoch: 2})
@@ -344,8 +345,8 @@ func TestLeaseReadNeedsNoMessages(t *testing.T) {
 
 func TestLeaseDuration(t *testing.T) {
 	// Thesis §6.4.1: the lease begins when the leader sends its heartbeats, and lasts for an
-	// election timeout. It is shortened by the largest drift of the clocks, and by one tick
-	// because a follower's promise begins between two of its ticks.
+	// election timeout minus the largest drift of the clocks. One more tick is subtracted, because
+	// a follower's first tick may come right after the heartbeat.
 	for _, tt := range []struct {
 		late   int // ticks until the answers arrive
 		passed int // ticks between the answers and the read
@@ -488,9 +489,10 @@ func TestLeasePromise(t *testing.T) {
 	})
 }
 
-// The leader is cut off right after a round of heartbeats. The followers' clocks run as fast as
-// LeaseDriftTicks allows, and tick for the first time right after the heartbeat. When the followers
-// elect a new leader, the old leader's lease must have ended.
+// The old leader's lease must have ended when the followers elect a new leader.
+//
+// The test builds the worst case. The leader is cut off right after a round of heartbeats. The
+// followers' clocks tick right after the heartbeat, and run as fast as LeaseDriftTicks allows.
 func TestLeaseWithClockDrift(t *testing.T) {
 	for _, election := range []int{2, 3, 5, 10, 25} {
 		for _, drift := range []int{1, election / 5, election / 2, election - 1} {

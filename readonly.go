@@ -10,9 +10,9 @@ import (
 
 // reads holds the linearizable reads that wait for an index (thesis §6.4).
 //
-// On the leader, a read waits until an entry of this term is committed, and takes the commit index.
-// Then it waits until a quorum has answered a heartbeat round that began after the read. On a
-// follower, it waits for the leader's answer.
+// On the leader, a read waits until an entry of this term is committed. The commit index at that
+// time becomes the read's index. Then the read waits until a quorum has answered a heartbeat round
+// that began after the read. On a follower, a read waits for the leader's answer.
 type reads struct {
 	nextID uint64
 	states batch[ReadState]
@@ -81,8 +81,8 @@ func (rd *reads) confirmedRound() uint64 {
 	return rd.confirmed
 }
 
-// read is one pending read. A read of this member has only an id. For a read of another member, the
-// field from names that member, and the answer must repeat key and epoch.
+// read is one pending read. For a read of this member, only id is set. For a read of another member,
+// the other fields are set: that member's id, and the key and epoch that the answer must repeat.
 type read struct {
 	id    uint64
 	from  uint64
@@ -100,8 +100,8 @@ type roundStart struct {
 }
 
 // askedReads are reads that this member has sent to the leader in one request. If no answer comes,
-// the member sends another request with a new key. The answer to any of these requests is valid,
-// because the reads began before all of them. Only the last maxReadKeys keys are kept.
+// the member repeats the request with a new key. The reads began before the first request, so the
+// answer to any of the requests is valid. Only the last maxReadKeys keys are remembered.
 type askedReads struct {
 	keys        [][]byte
 	reads       []read
@@ -139,15 +139,17 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	return nil
 }
 
-// ownRead reports whether m is a read request that this member itself has sent. The request comes
-// back if this member has since become leader, and the former leader runs etcd's raft, which
-// forwards requests unchanged. The read failed when the old term ended, so the request is ignored.
+// ownRead reports whether m is a read request that this member itself has sent. This can happen if
+// the former leader runs etcd's raft, which forwards requests unchanged to the new leader, and this
+// member is that new leader. The read has already failed with the change of leader, so Step ignores
+// the request.
 func (r *raft) ownRead(m *raftpb.Message) bool {
 	return m.Type == raftpb.MsgReadIndex && m.From == r.id
 }
 
-// refuseRead rejects another member's read. Members that run etcd's raft send no epoch. They get no
-// response, because they would take the refusal for an answer with an index.
+// refuseRead rejects another member's read. A member that runs etcd's raft would mistake the
+// refusal for an answer with an index, so it gets no response. Its requests are recognized by their
+// missing epoch.
 func (r *raft) refuseRead(m *raftpb.Message) error {
 	if m.Epoch != 0 && r.term > 0 {
 		resp := r.newMessage(raftpb.MsgReadIndexResp, m.From)
@@ -241,7 +243,8 @@ func (r *raft) answer(batch readRound) {
 
 // leaseHolds reports whether this leader has a lease. During a lease, no other member can lead: a
 // quorum has answered a heartbeat, and thereby promised to grant no votes for an election timeout
-// after the heartbeat was sent. A leadership transfer overrides this promise.
+// after the heartbeat was sent. The promise does not apply to the target of a leadership transfer,
+// so there is no lease while such a target may campaign.
 func (r *raft) leaseHolds() bool {
 	if r.reads == nil || !r.reads.leased || r.transfer.targetMayCampaign() {
 		return false
@@ -249,8 +252,9 @@ func (r *raft) leaseHolds() bool {
 	return r.clock.now < r.reads.leaseStart+r.leaseTicks()
 }
 
-// leaseTicks returns how long a lease lasts. It subtracts one tick because a follower's promise to
-// grant no votes begins between two ticks, and so may be one tick shorter than ElectionTick.
+// leaseTicks returns how long a lease lasts. A follower's promise to grant no votes begins between
+// two of its ticks, so the promise may last up to one tick less than ElectionTick. The lease is
+// therefore one tick shorter, in addition to the drift.
 func (r *raft) leaseTicks() uint64 { return uint64(r.cfg.ElectionTick - 1 - r.cfg.LeaseDriftTicks) }
 
 // endRounds drops the heartbeat rounds and the lease of the term that has ended.
@@ -320,8 +324,8 @@ func (r *raft) askLeader(all ...askedReads) {
 	r.send(m)
 }
 
-// requestUnsent reports whether the last request for these reads is still in the outbox, because
-// the disk has stalled or the caller is busy.
+// requestUnsent reports whether the last request for these reads is still in the outbox. A request
+// stays there if the disk has stalled or the caller is busy.
 func (r *raft) requestUnsent(a *askedReads) bool {
 	return a.lastRequest.Epoch == r.leaderEpoch && r.out.unsent(a.lastRequest)
 }
@@ -329,7 +333,8 @@ func (r *raft) requestUnsent(a *askedReads) bool {
 const readKeyBytes = 40
 
 // readKey returns a unique key for a read request. The sequence number differs between requests,
-// and the incarnation between restarts. Members that had the same id differ in term or epoch.
+// and the incarnation between restarts. If a member is removed and added again with the same id,
+// its term or its epoch differs.
 func readKey(id, incarnation, sequence, term, epoch uint64) []byte {
 	key := make([]byte, 0, readKeyBytes)
 	for _, n := range [...]uint64{id, incarnation, sequence, term, epoch} {
@@ -339,8 +344,9 @@ func readKey(id, incarnation, sequence, term, epoch uint64) []byte {
 }
 
 // forgetKeys makes this member ignore all answers to its earlier requests. It is called when the
-// member learns its present epoch. If the member was removed and lost its disk, it may have used
-// the same keys before, and a late answer may belong to one of those older requests.
+// member learns a new epoch. The member may have been removed, lost its disk, and been added again.
+// Then its keys so far may equal keys from before the removal, and a late answer to an old request
+// could be mistaken for the answer to a new one.
 func (rd *reads) forgetKeys() {
 	if rd == nil {
 		return

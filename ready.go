@@ -34,10 +34,14 @@ type Ready struct {
 	// Transfers are the results of leadership transfers that this member began as leader.
 	Transfers []TransferResult
 
-	// MustSync is true if the write must be synced before it is acknowledged. This is so if the
-	// write has a snapshot, entries, a new term, vote or incarnation, or a commit index that allows
-	// a configuration change to be applied. If MustSync is false, at most HardState.Commit and
-	// CatchUp have changed. A crash may lose these changes.
+	// MustSync is true if the write must be synced before it is acknowledged. That is the case if
+	// the write has any of these:
+	//   - a snapshot or entries;
+	//   - a new term, vote or incarnation;
+	//   - a commit index that allows a configuration change to be applied.
+	//
+	// If MustSync is false, at most HardState.Commit and CatchUp have changed, and it is safe to
+	// lose these changes in a crash.
 	MustSync bool
 
 	// Mark is the number of this write, for AckAppend. If there is nothing to write, Mark is the
@@ -120,8 +124,8 @@ func (r *raft) nextReady(rd *Ready) error {
 		rd.Snapshot = r.log.snapshot
 	}
 	// The commit index of a configuration change must be synced before the change is applied. If a
-	// crash lost this index, this member would count votes by the old configuration, and might need
-	// the vote of a removed member.
+	// crash lost this index, the restarted member would not know that the change is committed. It
+	// would count votes by the old configuration, and might need the vote of a removed member.
 	rd.MustSync = len(rd.Entries) > 0 || rd.Snapshot != nil || r.out.version != r.out.handedVersion || change > 0
 	if rd.MustSync || rd.HardState != nil {
 		rd.Mark++
@@ -140,7 +144,7 @@ func lastConfChange(ents []*raftpb.Entry) uint64 {
 }
 
 // accept records that rd was handed out. rd must come from the last call of nextReady. Since that
-// call, the only allowed change is that proposals were appended to the log.
+// call, the member must not have changed, except that proposals may have been appended to its log.
 func (r *raft) accept(rd *Ready) {
 	last := r.log.writingIndex + uint64(len(rd.Entries))
 	if rd.Mark != r.out.mark {

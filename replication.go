@@ -158,17 +158,19 @@ func (r *raft) flushAll() {
 // mustStepDown reports whether this leader must step down because it is no longer a voter.
 func (r *raft) mustStepDown() bool { return !r.conf.IsVoter(r.id) && !r.cfg.DisableStepDownOnRemoval }
 
-// settleRemoval appends an empty entry after this leader has stopped being a voter. The followers
-// learn with that entry that the configuration is committed: see leadership.settleIndex. No other
-// entry would tell them, because the leader accepts no more proposals.
+// settleRemoval appends an empty entry after this leader has stopped being a voter. Before the
+// leader steps down, it must commit one more entry, which tells the followers that the
+// configuration is committed: see leadership.settleIndex. No proposal can be that entry, because
+// the leader accepts no more proposals.
 func (r *raft) settleRemoval() {
 	if r.log.last() < r.leader.settleIndex && r.mustStepDown() && r.transfer.to() == None {
 		r.appendOwn([]*raftpb.Entry{{}})
 	}
 }
 
-// resignIfRemoved makes a leader step down if it is no longer a voter. It waits until a majority
-// knows that the new configuration is committed, because that majority can elect another leader.
+// resignIfRemoved makes a leader step down if it is no longer a voter. The leader first waits until
+// a majority knows that the new configuration is committed. That majority can then elect another
+// leader without this member's vote.
 func (r *raft) resignIfRemoved() {
 	if r.failed == nil && r.mustStepDown() && r.configSettled() {
 		r.logger().Info("leader steps down", "term", r.term, "voter", false)
@@ -216,8 +218,8 @@ func (r *raft) sendAppend(pr *progress.Progress, s logSlice) {
 	m.Index, m.LogTerm, m.Entries = s.prev.index, s.prev.term, s.entries
 	m.Commit, m.Epoch = r.log.committed, pr.Epoch
 	// If an append has no entries, and its previous entry is at Match, it only tells the follower
-	// the commit index. It needs no response: the follower has stored all entries up to Match, and
-	// the next heartbeat repeats the commit index.
+	// the commit index. A response would only repeat Match, so none is needed. If the append is
+	// lost, the next heartbeat repeats the commit index.
 	m.NoAck = len(s.entries) == 0 && pr.State == progress.Replicate && pr.Match == s.prev.index
 	pr.SentAppend(len(s.entries), size, r.log.committed)
 	r.send(m)
@@ -253,9 +255,8 @@ func (r *raft) sendSnapshot(pr *progress.Progress) {
 	r.send(m)
 }
 
-// answeredBy returns the progress of the member that sent a response, and marks that member as
-// active. It returns nil if that member was removed. If the member was added again, it returns nil
-// for responses from before the removal.
+// answeredBy returns the progress of the member that sent the response m, and marks that member as
+// active. It returns nil if the member was removed after it sent m, even if it was added again since.
 func (r *raft) answeredBy(m *raftpb.Message) *progress.Progress {
 	pr := r.leader.table.Get(m.From)
 	if pr == nil || (m.Epoch != 0 && m.Epoch != pr.Epoch) {
@@ -293,8 +294,8 @@ func (r *raft) appendAcked(m *raftpb.Message) error {
 	return nil
 }
 
-// appendRejected handles a MsgAppResp that rejects an append. It goes on searching for the last
-// entry that both logs share, and skips whole terms (§5.3).
+// appendRejected handles a MsgAppResp that rejects an append. The leader continues its search for
+// the last entry that both logs share. The search skips whole terms (§5.3).
 func (r *raft) appendRejected(pr *progress.Progress, m *raftpb.Message) error {
 	if pr.SearchedFrom > 0 { // from the second rejection on, pr.Rejected needs an up-to-date firstIndex
 		if err := r.log.refreshFirst(); err != nil {
@@ -353,9 +354,9 @@ func (r *raft) broadcastHeartbeat() {
 	}
 }
 
-// sendHeartbeat sends a heartbeat. Its commit index is at most Match, because only entries up to
-// Match are known to match the leader's log. To save an allocation, it reuses the last heartbeat if
-// the contents are the same.
+// sendHeartbeat sends a heartbeat. The heartbeat's commit index is at most pr.Match, because the
+// follower's later entries may differ from the leader's. To save an allocation, the last heartbeat
+// is reused if the contents are the same.
 func (r *raft) sendHeartbeat(pr *progress.Progress, context []byte) {
 	commit := min(pr.Match, r.log.committed)
 	if last := pr.LastHeartbeat; last != nil && last.Commit == commit && slices.Equal(last.Context, context) {
@@ -390,9 +391,9 @@ func (r *raft) reportUnreachable(id uint64) {
 	}
 }
 
-// reportSnapshot handles the report that the transfer of a snapshot has succeeded or failed. After
-// the follower's next response, the leader probes the follower's log. If the transfer failed, this
-// leads to another snapshot.
+// reportSnapshot handles the report that the transfer of a snapshot has succeeded or failed. In
+// both cases, the leader waits for the follower's next response, and then probes the follower's
+// log. If the follower still needs compacted entries, the leader sends another snapshot.
 func (r *raft) reportSnapshot(id uint64, status SnapshotStatus) {
 	if r.state != StateLeader {
 		return

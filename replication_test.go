@@ -18,10 +18,11 @@ import (
 // TestClusterWithRandomFaults, messages are also lost, repeated and reordered (§5.5).
 
 func TestReplicationConsistencyCheck(t *testing.T) {
-	// Figure 2, AppendEntries, receiver: 2. reply false if the log does not contain an entry at
-	// prevLogIndex whose term matches prevLogTerm; 3. if an existing entry conflicts with a new
-	// one, delete it and all that follow it; 4. append any new entries not already in the log; 5.
-	// commit index: the lesser of leaderCommit and the index of the last new entry.
+	// Figure 2, AppendEntries, receiver:
+	// 2. Reply false if the log has no entry at prevLogIndex whose term matches prevLogTerm.
+	// 3. If an existing entry conflicts with a new one, delete it and all that follow it.
+	// 4. Append any new entries not already in the log.
+	// 5. The commit index is the lesser of leaderCommit and the index of the last new entry.
 	for _, tt := range []struct {
 		name       string
 		log        []uint64
@@ -333,8 +334,8 @@ func TestReplicationRepairCostIsBounded(t *testing.T) {
 	})
 }
 
-// Each read causes a heartbeat. When a slow follower answers the heartbeat, the leader must not
-// repeat the append that the follower is still writing.
+// Reads must not make the leader repeat an append for each of them. Each read causes a heartbeat,
+// and a slow follower answers these heartbeats while it is still writing the append.
 func TestReplicationReadsDoNotRepeatAppends(t *testing.T) {
 	l := startLeader(t, stored{})
 	l.ReportUnreachable(2) // from now on, the leader probes member 2

@@ -232,8 +232,9 @@ func TestRestartAfterTornWrite(t *testing.T) {
 	}
 }
 
-// A crash may lower the stored commit index. But if the log has two configuration changes, the
-// first one was certainly committed. The member must apply it before it campaigns.
+// If the log has two configuration changes, a restarted member must apply the first before it
+// campaigns. The first change is certainly committed, even if a crash has lowered the stored commit
+// index: a leader proposes a change only after it applied the one before.
 func TestRestartAppliesKnownChangeBeforeCampaign(t *testing.T) {
 	l := startMember(t, stored{log: []uint64{1}, commit: 1})
 	require.NoError(t, l.disk.Append([]*raftpb.Entry{
@@ -325,9 +326,9 @@ func TestRestartConfigurationMatchesApplied(t *testing.T) {
 	}
 }
 
-// The stored configuration is too old, so the member must not start. The last change in the log
-// does not reveal this, because it only leaves a joint configuration. The change before it does: it
-// adds voters 2 and 3, which the stored configuration lacks.
+// A member must not start if its stored configuration lacks any applied change, not only the last
+// one. Here the last change only leaves a joint configuration, and reveals nothing. But the change
+// before it adds voters 2 and 3, which the stored configuration lacks.
 func TestRestartConfigurationLacksOlderChange(t *testing.T) {
 	s := storageOf(t, &raftpb.HardState{Term: 3, Commit: 12}, []uint64{1},
 		changeEntry(t, 11, 3, changeOf(single(addVoter, 2), single(addVoter, 3))), leaveJoint(12, 3))
@@ -365,9 +366,10 @@ func TestRestartAppliedIndexOfStorage(t *testing.T) {
 	require.ErrorIs(t, err, storage.err)
 }
 
-// The application has rejected the last configuration change in the log, by passing an empty
-// change to ApplyConfChange. From the log alone, the stored configuration looks outdated. The
-// member can start only if the storage reports AppliedIndex.
+// If the application has rejected the last configuration change, the member can restart only if the
+// storage reports AppliedIndex. The application rejects a change by passing an empty one to
+// ApplyConfChange. The stored configuration then lacks a change that is in the log, and so looks
+// outdated.
 func TestRestartAfterRejectedChange(t *testing.T) {
 	storage := grown(t, []uint64{1, 2})
 	_, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: storage, Applied: 13})
@@ -377,9 +379,9 @@ func TestRestartAfterRejectedChange(t *testing.T) {
 	assert.Equal(t, []uint64{1, 2}, rn.Status().Config.Voters)
 }
 
-// A crash interrupted a member's first write, so its log has only the entry that adds the member
-// itself. The member must not use this partial configuration, even if another member names a later
-// committed entry.
+// A member must not use a partial first configuration, even if a vote request says that a later
+// entry is committed. Here a crash interrupted the write of Bootstrap, so the log has only the
+// entry that adds the member itself.
 func TestRestartIgnoresPartialConfiguration(t *testing.T) {
 	whole := startJoiner(t)
 	require.NoError(t, whole.Bootstrap([]raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}))
@@ -395,9 +397,9 @@ func TestRestartIgnoresPartialConfiguration(t *testing.T) {
 	assert.Equal(t, []uint64{1, 2, 3}, l.Status().Config.Voters)
 }
 
-// A member was removed, lost its disk, and was added again with the same id. While it catches up,
-// it may know only an old configuration, in which it is the only voter. Even after a restart, it
-// must not elect itself.
+// A member must not elect itself while it catches up, even after a restart. Here the member was
+// removed, lost its disk, and was added again with the same id. So far it has received only an old
+// configuration, in which it is the only voter.
 func TestRestartWhileCatchingUp(t *testing.T) {
 	for name, m := range map[string]*raftpb.Message{
 		"with the first entry": {Type: raftpb.MsgApp, Entries: []*raftpb.Entry{changeEntry(t, 1, 1, changeOf(single(addVoter, 1)))}},
@@ -425,9 +427,9 @@ func TestRestartWhileCatchingUp(t *testing.T) {
 	}
 }
 
-// A member must not campaign before its log reaches CatchUp, a commit index of the leader. A crash
-// may lose CatchUp after a snapshot was stored. Then the leader sends the snapshot again, and the
-// commit index in that message must restore CatchUp.
+// A snapshot that the leader sends again must restore CatchUp, from the commit index in the
+// message. A crash may have lost CatchUp after the snapshot was stored. Without CatchUp, the member
+// would campaign although it lacks committed entries.
 func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
 	l := startJoiner(t)
@@ -438,8 +440,9 @@ func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, l.Status().RaftState)
 }
 
-// A follower sets CatchUp when it rejects an append. That write need not be synced, so a crash may
-// lose it. CatchUp must therefore be stored again with the first entries, which are synced.
+// A follower must store CatchUp again together with its first entries, because that write is
+// synced. The follower first stores CatchUp when it rejects an append. That earlier write need not
+// be synced, so a crash may lose it.
 func TestRestartCatchUpIsStoredWithEntries(t *testing.T) {
 	l := startJoiner(t)
 	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 3, Term: 6, Index: 10, LogTerm: 6, Commit: 20})

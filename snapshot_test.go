@@ -197,8 +197,8 @@ func TestSnapshotProgressEnds(t *testing.T) {
 	}
 }
 
-// The report about a snapshot may be lost, arrive before or after the follower's own answer, or
-// contradict it. In all cases, the follower must catch up.
+// A follower that was sent a snapshot must catch up, whatever happens to the call of ReportSnapshot.
+// The report may be missing, come before or after the follower's answer, or contradict that answer.
 func TestSnapshotReportInAnyOrder(t *testing.T) {
 	for _, report := range []raft.SnapshotStatus{0, raft.SnapshotFinish, raft.SnapshotFailure} {
 		for _, before := range []bool{true, false} {

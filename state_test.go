@@ -130,8 +130,8 @@ func walk(path string, a, b reflect.Value, visit func(path string, a, b reflect.
 	}
 }
 
-// fieldsOf returns the paths of all fields in the state of r. A struct has no path of its own in
-// the result: only its fields do. The same holds for a pointer that walk follows.
+// fieldsOf returns the paths of all fields in the state of r. Structs, and pointers that walk
+// follows, are not listed themselves: only the fields inside them are.
 func fieldsOf(r *raft) map[string]bool {
 	fields := map[string]bool{}
 	v := reflect.ValueOf(*r)
@@ -160,8 +160,8 @@ func TestLimitsStructSizes(t *testing.T) {
 	require.LessOrEqual(t, unsafe.Sizeof(leadership{}), uintptr(128))
 }
 
-// appendOnly lists slices whose arrays a member and its clone may share. Their elements never change,
-// and the clone has no spare capacity in the shared array, so its appends go elsewhere.
+// appendOnly lists slices whose arrays a member and its clone may share. Their elements never
+// change. The clone's slice has no spare capacity, so an append on the clone allocates a new array.
 var appendOnly = map[string]bool{
 	".log.unstable.entries": true,
 	".out.ready.pending":    true, ".transfer.results.pending": true, ".reads.states.pending": true,

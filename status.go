@@ -26,8 +26,9 @@ type BasicStatus struct {
 	// If it has not changed, Status.Config has not changed either.
 	ConfigVersion uint64
 	// ConfigSettled is true if this member leads, and a majority of the current configuration has
-	// stored the fact that this configuration is committed. Then removed members can be stopped. It
-	// becomes false when this leader accepts another change, and is false in a joint configuration.
+	// stored the fact that this configuration is committed. Then removed members can be stopped.
+	// ConfigSettled is false in a joint configuration, and becomes false when this leader accepts
+	// another change.
 	ConfigSettled bool
 	// Lease is true if this leader would answer a read at once, by its lease (Config.LeaseReads).
 	Lease bool

@@ -197,9 +197,9 @@ func changes(before, after raft.Status) (seen []string) {
 
 // decisions lists the effects of each message on each role. A line has four results: for a message
 // without a term, with a lower term than the member, with the same term, and with a higher one.
-// "local" and "malformed" are errors without an effect. "ignored" means that the message has no
-// effect, and causes no error. "X=>2" is a message of type X to member 2, and "X!=>2" one that
-// refuses something.
+//   - "local" and "malformed" are errors without an effect.
+//   - "ignored" means no effect and no error.
+//   - "X=>2" is a message of type X to member 2. "X!=>2" is such a message with Reject set.
 const decisions = `
 -1, 19, 20, 21, 22, 24, 99, 101, 1073741824
   others                       | malformed                  | malformed                  | malformed                                              | malformed

@@ -14,8 +14,8 @@ type transfer struct {
 	target uint64
 	// began is the tick at which the transfer began.
 	began uint64
-	// timeoutNowSent is set if this leader has sent MsgTimeoutNow in this term. The receiver may
-	// campaign at any later time, even if the transfer has failed.
+	// timeoutNowSent is set if this leader has sent MsgTimeoutNow in this term. The target of that
+	// message may campaign at any later time, even if the transfer has failed.
 	timeoutNowSent bool
 	// awaitedTarget is the target of a transfer during which this leader stepped down. It is None again
 	// when the next leader is known.

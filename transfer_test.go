@@ -118,8 +118,8 @@ func TestTransferResult(t *testing.T) {
 	}
 }
 
-// A first transfer fails. Before its caller learns of that, a second transfer to the same target
-// begins. The failure must end only the first call.
+// The failure of a transfer must not end a later call of TransferLeadership. Here the later call
+// has the same target, and begins before the first caller has learned of the failure.
 func TestTransferResultOfEarlierTransfer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var late atomic.Bool
@@ -158,8 +158,8 @@ func TestTransferResultOfEarlierTransfer(t *testing.T) {
 	})
 }
 
-// etcd's raft does not know MsgTimeoutNowRefused, and sends no epoch. So a leader that sends no
-// epoch must not get this message.
+// A leader that runs etcd's raft must not get MsgTimeoutNowRefused, because it does not know this
+// type. Such a leader is recognized by the missing epoch in its messages.
 func TestTransferRefusalIsNotSentToEtcd(t *testing.T) {
 	l := startMember(t, stored{voters: []uint64{2, 3}, learners: []uint64{1}, term: 1})
 	assert.Empty(t, l.receive(&raftpb.Message{Type: raftpb.MsgTimeoutNow, From: 2, Term: 1}))

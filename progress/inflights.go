@@ -3,7 +3,7 @@ package progress
 import "slices"
 
 // Inflights is the window of appends that were sent to one follower and not answered yet, oldest
-// first. Their number and bytes are bounded by Limits. Memory grows until Rest frees it.
+// first. Limits bounds their number and bytes. The window's memory is freed only by Rest.
 type Inflights struct {
 	// w is nil until an append is added. Rest sets it to nil again if the window is empty.
 	w *window

@@ -126,12 +126,13 @@ func (p *Progress) Acked(index uint64) (advanced bool) {
 	return true
 }
 
-// Rejected handles a rejected append. The arguments are the index at which the logs do not match,
-// the last index at which they may match (the hint), and the index of the first entry that is not
-// compacted. Next moves back to the index after the hint. If the search has had a rejection before,
-// Next may move back further: see leap.
+// Rejected handles a rejected append. Its arguments are log indexes:
+//   - rejected: the index at which the logs do not match.
+//   - hint: the last index at which they may match.
+//   - first: the leader's first entry that is not compacted.
 //
-// If the answer is outdated, Rejected changes nothing and returns false.
+// Next moves back to hint+1. From the second rejection of a search on, Next may move back further:
+// see leap. If the answer is outdated, Rejected changes nothing and returns false.
 func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
 	switch {
 	case rejected <= p.Match:
@@ -158,8 +159,10 @@ func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
 const leapFactor = 4
 
 // leap moves Next back faster than the follower's hints do. A hint skips the entries of only one
-// term. So if the terms of both logs alternate, a search by hints takes many round trips. leap
-// stops at the first entry that is not compacted, because earlier entries need a snapshot.
+// term, so hints alone need many round trips if the logs differ in many terms.
+//
+// leap stops at the first entry that is not compacted. Going further would make the leader send a
+// snapshot, which the follower may not need.
 func (p *Progress) leap(rejected, first uint64) {
 	searched := p.SearchedFrom - rejected + 1
 	next := p.SearchedFrom - min(p.SearchedFrom, leapFactor*searched)

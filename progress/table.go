@@ -58,8 +58,8 @@ func (t Table) Rest() {
 // CommittedIndex returns the highest index that is durable on a quorum. In a joint configuration, a
 // quorum is a majority of each half (§6).
 func (t Table) CommittedIndex() uint64 {
-	// This does the same as quorumOf for Match, but without a function call for each member,
-	// because it runs for every acknowledgement.
+	// This code runs for every acknowledgement, so it must be fast. It computes the same as
+	// quorumOf would for Match, but saves a function call for each member.
 	var in, out [9]uint64
 	incoming, outgoing := in[:0], out[:0]
 	for i := range t {
