@@ -11,11 +11,11 @@ import (
 // A new member introduces itself to the other members before it takes part in its group. It is
 // admitted as soon as a majority of them has answered, if none has refused it.
 //
-// This keeps out a host that comes back without its data, and so without its votes. Each member
-// stores the directory id of every host that introduces itself (identity.go). If the same host
-// comes back with another directory, the member refuses it. A majority knows the old directory id,
-// and the host needs answers from a majority again. Any two majorities share a member, so at least
-// one member refuses the host.
+// Admission keeps out a host that comes back without its data, and so without its votes. Each
+// member stores the directory id of every host that introduces itself, and refuses that host if the
+// id changes (identity.go). A majority stored the old id at the first admission. After the loss,
+// the host needs answers from a majority again. Any two majorities share a member, so at least one
+// of these members knows the old id and refuses the host.
 
 // welcome is the answer to an introduction.
 type welcome struct {
@@ -102,8 +102,8 @@ type groupRecord struct {
 	Expelled []uint64 `json:",omitempty"`
 }
 
-// admit starts a group. A new member first introduces itself to the others. `former` is nil, unless
-// an earlier version of this package has stored the founders in the identity file.
+// admit starts a group. A new member first introduces itself to the others. `former` is usually nil.
+// It lists the founders if an earlier version of this package stored them in the identity file.
 func (e *engine) admit(g *group, members, former map[uint64]string) {
 	e.add(g)
 	g.configured = members
@@ -178,8 +178,8 @@ func (g *group) introduceAgain() {
 	g.introduce()
 }
 
-// reachable is called when another host has connected. New members on this host introduce
-// themselves to it, because it may have been down when they did so before.
+// reachable is called when another host has connected. That host may have been down and missed
+// earlier introductions. So each new member here that still needs its answer asks it again.
 func (e *engine) reachable(host uint64) {
 	for _, g := range e.order {
 		if a := g.joining; a != nil && a.others[host] != "" && a.answers[host] == nil {
@@ -195,8 +195,8 @@ func (g *group) introduced(f *frame) {
 		return
 	}
 	w := welcome{Founders: g.configured}
-	// The other members rely on Begun, so Begun must stay true after a crash. This is safe here,
-	// because g.record returns only a durable record.
+	// The other members rely on Begun, so a crash must not undo it. g.record returns a record only
+	// when it is durable, so Begun is not set too early.
 	if record, err := g.record(); err == nil && record != nil {
 		w = welcome{Begun: true, Founders: record.Founders, Members: g.members.addresses}
 	}
@@ -214,9 +214,9 @@ func (g *group) introduced(f *frame) {
 // introduceTo sends an introduction with this host's directory id. The answer repeats that id.
 func (g *group) introduceTo(id uint64) { g.sendData(id, frameIntroduction, []byte(g.engine.dirID)) }
 
-// welcomed handles the answer to an introduction. It ignores an answer that names another directory
-// id. Such an answer was meant for a directory that this host has lost. It must not count, because
-// its sender may refuse the new directory.
+// welcomed handles the answer to an introduction. An answer that names another directory id is
+// ignored. It was meant for a directory that this host has lost since, and the answering member may
+// refuse the new directory.
 func (g *group) welcomed(f *frame) {
 	w := &welcome{}
 	if err := json.Unmarshal(f.data, w); err != nil {

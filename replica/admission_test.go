@@ -72,8 +72,8 @@ func TestAdmissionAnswerIsDurable(t *testing.T) {
 	assert.Equal(t, welcome{Begun: true, Founders: members}, introduce())
 }
 
-// This host has lost its disk, so the others refuse it. Late answers to its introductions from
-// before the loss must not let its member begin.
+// A new member must ignore answers that were meant for an earlier directory of its host. Such
+// answers can arrive late, after the host has lost its disk.
 func TestAdmissionIgnoresLateAnswers(t *testing.T) {
 	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, nil)

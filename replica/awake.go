@@ -2,9 +2,9 @@ package replica
 
 import "github.com/raft/raft"
 
-// A group gets ticks unless it rests (rest.go). With thousands of groups, these ticks would take
-// more processor time than the commands. So if Config.Quiesce is set, a group's ticks also pause
-// between two commands, as long as the group does not wait for anything.
+// A group gets ticks unless it rests (rest.go). With thousands of groups, the ticks would cost more
+// processor time than the commands. So if Config.Quiesce is set, even a group that does not rest
+// gets no ticks between two commands, as long as it does not wait for anything.
 
 // awake is a group that does not rest. Its ticks can still be paused.
 type awake struct {
@@ -13,8 +13,9 @@ type awake struct {
 }
 
 const (
-	// A group whose ticks are paused still gets one tick in every pausedTicks. The value must be a
-	// multiple of electionTicks, because group.tick does its periodic work only at such multiples.
+	// A group whose ticks are paused still gets a tick every pausedTicks ticks, for its periodic
+	// work. group.tick does that work only if the tick's number is a multiple of electionTicks. So
+	// pausedTicks must be such a multiple, too.
 	pausedTicks = 4 * electionTicks
 	// waitPauseTicks is how long a group's ticks pause while it waits for a disk or for other
 	// members. Usually the wait ends earlier, and no tick is needed.
@@ -39,10 +40,10 @@ func (e *engine) unschedule(g *group) {
 	e.awake = e.awake[:last]
 }
 
-// pauseTicks decides when the group needs its next tick. New entries keep followers from
-// campaigning, as heartbeats do. So the group needs no tick until restAfter ticks after its last
-// entry, which is less than an election timeout. If the group waits for a disk or for other members,
-// the pause lasts at most waitPauseTicks.
+// pauseTicks decides when the group needs its next tick. Usually that is restAfter ticks after its
+// last entry. No heartbeat is needed before then: an entry resets the followers' election timers,
+// and restAfter is less than an election timeout. If the group waits for a disk or for other
+// members, the pause lasts at most waitPauseTicks.
 func (g *group) pauseTicks() {
 	if !g.engine.rests || g.resting {
 		return

@@ -14,8 +14,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// The ticks of a busy group pause. But commands that the leader refuses do not reach its followers,
-// so the leader must still send heartbeats. Otherwise the followers elect another leader.
+// A leader that refuses all commands must still send heartbeats, or its followers elect another
+// leader. The ticks of a busy group pause, because its entries do the job of heartbeats. But a
+// refused command produces no entry.
 func TestTicksWhileCommandsAreRefused(t *testing.T) {
 	machines, err := Simulated[*sum, []byte, uint64](func(string) *sum { return &sum{} })
 	require.NoError(t, err)
@@ -90,8 +91,8 @@ func newLeaderAtRest(t *testing.T) (m *engineMember, tick func()) {
 	return m, tick
 }
 
-// A leader hands over after a long rest. The ticks of the rest must not count: the next leader has
-// a whole election timeout to take over.
+// After a long rest, a handover must still get a whole election timeout. The ticks that passed
+// during the rest must not count towards that timeout.
 func TestLeaderAtRestHandsOver(t *testing.T) {
 	m, tick := newLeaderAtRest(t)
 	m.event(func(e *engine) { e.transfer(m.g, 2) })
@@ -101,8 +102,9 @@ func TestLeaderAtRestHandsOver(t *testing.T) {
 	}
 }
 
-// A leader gets a vote request and a tick in the same step. It leads no more, so it must not let the
-// group rest: if the candidate fails, this member must campaign.
+// A leader that has just been deposed must not let its group rest. A resting member gets no ticks,
+// so it could not campaign if the candidate fails. Here the vote request and a tick arrive in the
+// same step.
 func TestLeaderThatIsDeposedDoesNotRest(t *testing.T) {
 	m, tick := newLeaderAtRest(t)
 	m.in.frames = append(m.in.frames, frame{from: 2, kind: frameMessage, message: &raftpb.Message{
@@ -113,8 +115,8 @@ func TestLeaderThatIsDeposedDoesNotRest(t *testing.T) {
 	require.False(t, m.g.resting)
 }
 
-// A host learns of a new leader in the same step in which it notices that the host of the old
-// leader is silent. It must not forget the new leader.
+// A member must not forget its new leader because the old leader's host has fallen silent. Here the
+// member learns of both in the same step.
 func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, members)

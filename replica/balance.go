@@ -20,16 +20,15 @@ const (
 	mostHandovers = 500
 )
 
-// slower reports whether l shows a much slower disk than the other load does. A host with such a
-// disk should hand over its groups.
+// slower reports whether the host with load l has a much slower disk than the other host.
 func (l load) slower(other load) bool {
 	return l.write >= slowWrite && l.write/slowFactor >= other.write
 }
 
-// surplus returns how many groups a host with load l should hand over to a neighbour. A host whose
-// disk is much slower than the neighbour's hands over all groups. Otherwise, if the host leads n
-// more groups than the neighbour, it hands over a quarter of n. Half would be too many, because
-// other hosts may pick the same neighbour.
+// surplus returns how many groups a host with load l should hand over to a neighbour:
+//   - all of them, if the host's disk is much slower than the neighbour's;
+//   - otherwise a quarter of the difference, if the host leads more groups than the neighbour. Half
+//     would be too many, because other hosts may hand groups to the same neighbour.
 func (l load) surplus(other load) uint64 {
 	switch {
 	case l.slower(other):

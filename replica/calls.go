@@ -24,8 +24,8 @@ type call struct {
 
 	state atomic.Int32 // a callState
 
-	// result points to the variable for the state machine's result. err says why there is no
-	// result. When done has received a value, both belong to the caller.
+	// result points to the variable for the state machine's result. err says why there is no result.
+	// After the signal on the channel done, result and err belong to the caller.
 	result any
 	err    error
 	done   chan struct{}
@@ -74,7 +74,7 @@ func (c *call) abandon(cause error) error {
 	return &outcomeError{outcome: ErrUnknownOutcome, cause: cause}
 }
 
-// fail finishes a call with an error. If the call is not a read, the error says whether it may have
+// fail finishes a call with an error. Except for a read, the error says whether the call may have
 // an effect.
 func (c *call) fail(cause error) {
 	if c.kind == callRead {
@@ -116,8 +116,8 @@ func (q *queue) tick() {
 
 // calls are the commands and the membership changes for which callers of this group wait.
 //
-// Each call takes effect at most once. So it is proposed again only if its former proposal is
-// certainly lost (docs/proposals.md).
+// Each call must take effect at most once. So a call is proposed again only if its former proposal
+// is certainly lost (docs/proposals.md).
 type calls struct {
 	self uint64
 	// judge applies this package's own checks to a change of the members, before it is proposed.
@@ -128,15 +128,16 @@ type calls struct {
 	proposed []*call
 	first    uint64
 	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait
-	// in package raft, which holds messages back until the term is durable, and sends them in order.
+	// in package raft, which sends no proposal until the term is durable. Proposals are always sent
+	// in order.
 	firstUnsent uint64
 	fence       fence
 }
 
 // fence detects proposals that were lost on their way to the leader. This member sends the leader a
-// frameFence, which asks for its last log index. Every proposal that was sent before the frameFence
-// is in the log up to that index, or is lost. So once this member has applied the log up to that
-// index, all such proposals that it has not seen there are lost.
+// frameFence, which asks for the leader's last log index. A frameFence never overtakes a proposal.
+// So each earlier proposal is either in the log up to that index, or lost. Once this member has
+// applied the log up to that index, it knows which ones are lost.
 type fence struct {
 	// number identifies the latest frameFence. It starts at a random value, so that an answer from
 	// before a restart does not match.
@@ -223,14 +224,14 @@ func (q *calls) trim() {
 	}
 }
 
-// lost puts each call back into the queue if its proposal has a number below `end` and a term below
-// `before`. Use this method only if these proposals certainly have no effect.
+// The method lost moves a call back to the queue if its proposal has a number below `end` and a
+// term below `before`. Use it only if these proposals can never take effect.
 func (q *calls) lost(end, before uint64) {
 	q.proposeAgain(end, func(term uint64) bool { return term < before })
 }
 
-// proposeAgain moves calls from q.proposed back to the queue. It takes each call whose proposal has
-// a number below `end`, and for which lost(term of the proposal) is true.
+// proposeAgain moves calls from q.proposed back to the queue. It moves a call if the number of its
+// proposal is below `end`, and the callback `lost` returns true for the proposal's term.
 func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
 	var again []*call
 	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
@@ -277,8 +278,9 @@ func (q *calls) dropped(seq uint64, why error) {
 // errSnapshot says why an outcome is unknown: the member has received a snapshot.
 var errSnapshot = errors.New("this member lagged and received a snapshot, which may contain the effect")
 
-// replaced handles a received snapshot whose last entry has the given term. Calls that were proposed
-// in this term or earlier fail, because the snapshot may already contain their effects.
+// replaced handles a received snapshot whose last entry has the given term. The snapshot may or may
+// not contain the effects of calls that were proposed in this term or earlier. So these calls fail
+// with an unknown outcome.
 func (q *calls) replaced(term uint64) {
 	for i, c := range q.proposed {
 		if c != nil && c.term <= term {
@@ -335,9 +337,9 @@ func (q *calls) fenced(term, number, last uint64) {
 	}
 }
 
-// checkFence is called when the state machine was given all entries up to index. Once index reaches
-// q.fence.leaderLast, any proposal that the fence covers and that has not appeared in the log is
-// lost. Its call is proposed again.
+// checkFence proposes calls again if the fence shows that their proposals are lost. index is the
+// last entry that was given to the state machine. Once index has reached the leader's answer, each
+// proposal that the fence covers has either appeared in the log or is lost.
 func (q *calls) checkFence(index uint64) {
 	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
 		f.leaderLast = 0

@@ -26,8 +26,8 @@ func proposedCall(term uint64) *call {
 	return c
 }
 
-// To find lost proposals, this member asks the leader where its log ends. A proposal that this
-// member has not sent yet is not lost, and must not be proposed again.
+// A fence must not cover a proposal that this member has not sent yet. The leader's log lacks such
+// a proposal, but it is not lost, and must not be proposed again.
 func TestCallFenceCoversOnlySentProposals(t *testing.T) {
 	sent, held := proposedCall(3), proposedCall(3)
 	q := calls{self: 1, first: 10, proposed: []*call{sent, held}}
@@ -66,8 +66,8 @@ func TestCallAfterAbandonedCallIsOldest(t *testing.T) {
 	assert.Same(t, current, q.oldest())
 }
 
-// A caller that has just given up may still read how its call has ended. If the call was dropped,
-// the caller must find an error, and not a success.
+// A call that is dropped because its caller has given up must end with an error. The caller may
+// still look at c.err (see member.do), and would mistake nil for success.
 func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()})
 	require.NoError(t, err)
@@ -84,9 +84,9 @@ func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	}
 }
 
-// This member's command is in the log of leader A, but not in that of the next leader, B. This
-// member learns where B's log ends, so the command seems lost. Then A leads again and commits it.
-// The command must not be proposed a second time, or it would be applied twice.
+// A command must not be proposed again only because a later leader lacks it: it could be applied
+// twice. Here the command is in the log of leader A, but not in the log of the next leader, B. B's
+// answer to the fence makes the command seem lost. Then A leads again and commits it.
 func TestCallFenceOfReplacedLeader(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

@@ -112,8 +112,9 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	}
 	silent := 0
 	for _, id := range voters {
-		// group.wake counts all members on running hosts as heard, but some of them may have
-		// stopped. So count a member as silent if it has sent nothing since the group woke.
+		// When a group wakes, group.wake records all members on running hosts as heard, even members
+		// that have stopped. So g.hears is not enough: the member must also have sent something since
+		// the group woke.
 		at, _ := g.heard.get(id)
 		if id != g.engine.self && (!g.hears(id) || g.wokeAt > 0 && at <= g.wokeAt) {
 			silent++
@@ -133,10 +134,11 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 	return refusedMajority
 }
 
-// resignsFirst is called with the voters that a change would leave. If this leader is not among
-// them, it begins to hand leadership over, and returns true. That spares the group an election
-// timeout. It returns false if a handover is not needed, is not possible, or was tried recently.
-// Then this leader accepts the change itself.
+// resignsFirst begins a handover if a change would remove this leader. The handover spares the
+// group an election timeout. `voters` are the voters after the change.
+//
+// The result is false if a handover is not needed, is not possible, or was tried recently. In these
+// cases, this leader accepts the change itself.
 func (g *group) resignsFirst(voters []uint64) bool {
 	e := g.engine
 	tried := g.resignedAt > 0 && e.now < g.resignedAt+2*electionTicks
@@ -309,9 +311,8 @@ func (g *group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	return change, nil
 }
 
-// leave is called at each tick of a removed member. It refuses the member's calls. It ends the
-// member lingerTicks after another member has confirmed the removal. Until there is such a
-// confirmation, it asks the others for one.
+// leave is called at each tick of a removed member, and refuses the member's calls. The member asks
+// the others to confirm its removal. It ends lingerTicks after the first confirmation.
 func (g *group) leave(periodic bool) {
 	g.calls.refuse(ErrRemoved)
 	g.reads.end(ErrRemoved)

@@ -9,8 +9,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// A member may already be the leader while g.leads is still false. Even then, a change must be
-// checked before it gets into the log.
+// A new leader must check a change before the change gets into the log. This includes the moment
+// when package raft has already made the member the leader, but g.leads is still false.
 func TestMembershipChangeIsCheckedByNewLeader(t *testing.T) {
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, map[uint64]string{1: "a:1"}, nil)
 	change, err := newChange(raftpb.ConfChangeAddLearnerNode, 1, candidate(1, "a:1", 0))

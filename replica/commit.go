@@ -7,21 +7,20 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// deferred is work for the state machine that must wait until a write, identified by its mark, is
-// durable. All later work waits, too. There are two cases.
-//
-// A change of the members waits until the commit index is durable. Otherwise this member could
-// forget the change in a crash, and then need the vote of a removed member (docs/storage.md). A
-// received snapshot waits until it has replaced the log. Otherwise a crash could leave the new state
-// in the machine's database, together with the old log.
+// deferred is work for the state machine that must wait until the write with this mark is durable.
+// All later work waits, too. There are two cases:
+//   - A change of the members waits until the commit index is durable. Otherwise this member could
+//     forget the change in a crash, and then need the vote of a removed member (docs/storage.md).
+//   - A received snapshot waits until it has replaced the log. Otherwise, after a crash, the
+//     machine's database could have the new state while the log is still the old one.
 type deferred struct {
 	mark     uint64
 	snapshot *snapshotInfo
 	entries  []*raftpb.Entry
 }
 
-// waitsFor returns the number of the write that must be durable before the Ready's committed
-// entries are applied, or 0 for none.
+// waitsFor returns the mark of the write that must be durable before the Ready's committed entries
+// are applied, or 0 for none.
 func waitsFor(rd *raft.Ready) uint64 {
 	changes := slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool { return e.Type != raftpb.EntryNormal })
 	if changes {

@@ -58,9 +58,9 @@ type Config struct {
 	Quiesce bool
 
 	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken. If the last
-	// snapshot was larger than that, the next one is taken after as many bytes as the last one has.
-	// A member stores two snapshots, and the log since the older one. A Host with many groups takes
-	// snapshots earlier, so that its log stays small. Default 8 MiB.
+	// snapshot is larger than SnapshotBytes, its size is used instead. A member stores two snapshots,
+	// and the log since the older one. A Host with many groups takes snapshots earlier, so that its
+	// log stays small. Default 8 MiB.
 	SnapshotBytes int64
 
 	// SnapshotRate limits how many bytes per second are written to snapshots, and how many are sent
@@ -127,7 +127,8 @@ func (c *Config) checkMembers(members map[uint64]string) string {
 }
 
 // checkFounders returns why no group can begin with these members, or "". Only a member without a
-// log needs this check. Others take the members from the log, so an outdated Config does no harm.
+// log needs this check. A member with a log reads the members from there, so an outdated Config
+// does no harm.
 func checkFounders(members map[uint64]string) string {
 	owner := map[string]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(members)) {

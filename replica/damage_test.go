@@ -34,8 +34,8 @@ func damage(t *testing.T, dir, text string) {
 	t.Fatalf("%s does not hold %s", dir, text)
 }
 
-// A host finds damage when it starts. Only the groups that have lost data cannot start: group 7, and
-// those that had records in the same write.
+// If a host finds damage in its log when it starts, only the groups that have lost data fail to
+// start. Here these are group 7, and the groups that had records in the same write.
 func TestDamagedGroupDoesNotStart(t *testing.T) {
 	h := newHosts(t, 3)
 	const groups = 20

@@ -50,9 +50,9 @@ type engine struct {
 
 // input is what has happened since the last step.
 type input struct {
-	// ticked is set if one or more ticks have passed since the last step. Several ticks count as
-	// one. So if this process was suspended, the followers in it do not time out before they have
-	// read the messages that arrived meanwhile.
+	// ticked is set if one or more ticks have passed since the last step. Several ticks count as one.
+	// Otherwise, after this process was suspended, its followers would get all missed ticks at once,
+	// and could time out before they read the messages that arrived meanwhile.
 	ticked  bool
 	frames  []frame
 	calls   []groupCall
@@ -67,8 +67,8 @@ type groupCall struct {
 	c *call
 }
 
-// applied says that the state machine of a group has applied the log up to an index. An urgent
-// report makes the group run at once. Any other report waits until the group runs anyway.
+// applied reports that the state machine of a group has applied the log up to an index. The engine
+// handles an urgent report at once, and any other report when the group next has work.
 type applied struct {
 	g      *group
 	index  uint64
@@ -117,7 +117,7 @@ type ack struct {
 }
 
 // task is work for the state machine of a group, in this order: apply the entries, answer the
-// reads, take a snapshot. A task that restores a received snapshot does nothing else.
+// reads, take a snapshot. If the field restore is set, the task only restores that snapshot.
 type task struct {
 	g       *group
 	entries []*raftpb.Entry
@@ -260,9 +260,8 @@ func (e *engine) written(b *batch) {
 	e.batches.Put(b)
 }
 
-// largeBatch is the size in bytes from which a batch gets no more records. The next records go
-// into another batch. So even if many groups write much in one step, no batch comes near 1 GiB,
-// the most that the log takes at once.
+// When a batch has reached largeBatch bytes, further records go into a new batch. The log accepts
+// at most 1 GiB per batch, and many groups together could write more than that in one step.
 const largeBatch = 64 << 20
 
 // batch returns the batch for the next records of this step.

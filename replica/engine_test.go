@@ -214,8 +214,9 @@ func TestSnapshotArrivesBeforeTheLastOneIsRestored(t *testing.T) {
 	require.NoError(t, m.g.err)
 }
 
-// This member offers a snapshot that holds the state. Then its disk becomes full. It must not
-// replace the file by a snapshot without state, because a follower may be receiving the file.
+// A snapshot file that holds the state must not be replaced by one without state, because a
+// follower may be receiving the file. Here the member offers such a file, and then its disk becomes
+// full, which usually triggers a new snapshot.
 func TestSnapshotIsNotReplacedByOneWithoutState(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&diskSum{}), 1<<40)
 	m.append(3)
@@ -351,8 +352,8 @@ func TestLeaderPreferenceSkipsReplacedMember(t *testing.T) {
 	require.EqualValues(t, 1, g.preferred([]uint64{2}))
 }
 
-// A follower needs a snapshot, but the leader's disk has no room for it. Each attempt fills the
-// disk for a while. So the attempts must become rare.
+// If a snapshot does not fit on the leader's disk, the attempts to write it must become rare, even
+// though a follower needs it. Each attempt fills the disk for a while.
 func TestSnapshotRetriesBecomeRare(t *testing.T) {
 	machine := &largeSum{err: errors.New("no space left on device")}
 	m := newEngineMember(t, typed[uint64](machine), 1<<40)
@@ -387,8 +388,8 @@ func (s *largeSum) Snapshot() (func(io.Writer) error, error) {
 	return func(io.Writer) error { return s.err }, nil
 }
 
-// When a host is back, thousands of groups may have frames for it at the same time. The engine
-// must not encode many more than can be queued.
+// The engine must not encode many more frames for a host than the queue to that host can hold. When
+// a host comes back, thousands of groups may have frames for it at the same time.
 func TestFramesForOneHostAreLimited(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	large := &raftpb.Message{Type: raftpb.MsgApp, To: 2, Entries: []*raftpb.Entry{{Data: make([]byte, maxCommand)}}}
@@ -400,8 +401,8 @@ func TestFramesForOneHostAreLimited(t *testing.T) {
 	require.Less(t, size, maxQueued+2*maxCommand)
 }
 
-// The log refuses a batch of more than 1 GiB, and such an error would end all groups of the host. So
-// the engine must split large writes into several batches.
+// The engine must split large writes into several batches. The log refuses a batch of more than 1
+// GiB, and that error would end all groups of the host.
 func TestLargeWritesOfManyGroupsAreSplit(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.step()
@@ -429,8 +430,8 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 	}
 }
 
-// With a low Config.SnapshotRate, snapshots take very long. Meanwhile, only few others may begin,
-// because each keeps a copy of a state in memory.
+// If snapshots are slow, only a few more than mostSaving may run at once, because each needs memory
+// for a copy of a state. A low Config.SnapshotRate makes snapshots that slow.
 func TestSlowSnapshotsDoNotFillTheMemory(t *testing.T) {
 	e := newEngine(1)
 	for range 1000 {

@@ -15,9 +15,9 @@ var (
 	ErrUnknownOutcome = errors.New("replica: the outcome of the command is unknown")
 	// ErrRemoved: the cluster removed this member. Its id cannot be used again.
 	ErrRemoved = errors.New("replica: this member was removed from the cluster")
-	// ErrIdentity: the other members know this id from another directory, and may rely on the
-	// data there. If that directory was only moved, move it back. Otherwise replace this member by
-	// one with a new id. Never use a backup of the directory: it lacks later votes and commands.
+	// ErrIdentity: the other members know this member's id with another directory, and may rely on
+	// the data in that directory. If the directory was only moved, move it back. Otherwise replace
+	// this member by one with a new id. Never use a backup: it lacks later votes and commands.
 	ErrIdentity = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
 	// ErrFull: a disk is full; the message says which. Commands are refused until there is room.
 	ErrFull = raftlog.ErrFull
@@ -27,8 +27,8 @@ var (
 	ErrConfig = errors.New("replica: invalid config")
 )
 
-// If an error of the log says that data are damaged, explainLoss adds what to do. The caller names
-// what has lost data: "member" or "host".
+// If err says that data in the log are damaged, explainLoss adds advice on what to do. `who` is the
+// word for the owner of the data: "member" or "host".
 func explainLoss(who string, err error) error {
 	if !errors.Is(err, raftlog.ErrDamaged) {
 		return err

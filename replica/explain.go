@@ -125,7 +125,8 @@ func (g *group) reportOutside() {
 }
 
 // compareMembers logs once if the Config of this leader names members that the cluster never had.
-// It waits until this leader has applied an entry of its own term, and so knows all members.
+// It does nothing until this leader has applied an entry of its own term: only then does the leader
+// know all members.
 func (g *group) compareMembers() {
 	if g.membersCompared || !g.leads || g.applyingTerm < g.rn.BasicStatus().Term {
 		return

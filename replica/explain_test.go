@@ -101,8 +101,9 @@ func TestCallTimeoutNamesMove(t *testing.T) {
 	c.add(2, 2)
 }
 
-// Member 1 began alone. Later its Config also names member 2. That has no effect, because member 1
-// now takes the members from its log. Both members must log what to do.
+// If a Config names a member that is not in the cluster, both sides must log what to do. Member 1
+// begins alone, and member 2 starts without being added. Naming member 2 in the Config of member 1
+// does not help, because member 1 now reads the members from its Raft log.
 func TestLogNamesMembersThatAreNotInTheCluster(t *testing.T) {
 	var log logText
 	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

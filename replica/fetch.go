@@ -23,7 +23,7 @@ type snapshotRequest struct {
 }
 
 // snapshotOffer says which bytes follow: from Offset to the end of a file of Size bytes. If the
-// receiver has a part of another file, Offset is 0, so that it starts again.
+// receiver has a part of another file, Offset is 0, and the transfer starts from the beginning.
 type snapshotOffer struct{ Offset, Size int64 }
 
 const (
@@ -121,8 +121,8 @@ func (f *fetcher) run(ctx context.Context) (*snapshotInfo, error) {
 	return f.files.accept(partial.Name(), f.wanted)
 }
 
-// accept gives a received file its final name if it holds the wanted snapshot, and otherwise
-// deletes it. The file is already durable.
+// accept checks that a received file contains the wanted snapshot. If so, accept gives the file its
+// final name, and otherwise deletes it. The file is already durable.
 func (d *snapshotDir) accept(partial string, wanted *snapshotInfo) (*snapshotInfo, error) {
 	info, err := d.check(partial)
 	if err == nil && (info.Index != wanted.Index || info.Term != wanted.Term) {

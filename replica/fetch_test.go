@@ -78,8 +78,8 @@ func TestSnapshotTransferContinuesAfterBrokenConnections(t *testing.T) {
 	assert.True(t, bytes.Equal(want, have))
 }
 
-// The receiver has a part of one member's file, and then asks another member, whose file has other
-// bytes. So the transfer must start again from the beginning.
+// A transfer must start again from the beginning if it continues with another file. Here the
+// receiver has a part of one member's file, and then asks a member whose file has other bytes.
 func TestSnapshotTransferRestartsWithAnotherFile(t *testing.T) {
 	first, second := testDir(t), testDir(t)
 	for i, files := range []*snapshotDir{first, second} {

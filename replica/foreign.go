@@ -8,9 +8,11 @@ import (
 )
 
 // A new member whose Members name only itself begins a cluster of its own. If another cluster then
-// adds this member, the two logs may agree in terms and indexes, but not in their commands.
-// Therefore a member that has a log asks each unknown member who the founders of the group are. The
-// unknown member is ignored until its answer matches the founders in the asking member's log.
+// adds this member, the two logs may agree in terms and indexes, but not in their commands. Raft
+// would not notice that.
+//
+// So a member that has a log asks each unknown member for the founders of its group. It ignores the
+// unknown member until that member names the same founders as its own log.
 
 // foreign reports whether to ignore a frame, because its sender may belong to another cluster. It
 // asks an unknown sender for the founders of its group.
@@ -39,9 +41,9 @@ func (g *group) foreign(f *frame) bool {
 	return true
 }
 
-// compareFounders decides whether an unknown member belongs to this cluster. The frame names the
-// founders (first members) of the sender's group, and they must equal those in this log. Only their
-// ids count, because an address can be written in several ways.
+// compareFounders decides whether an unknown member belongs to this cluster. For that, its frame
+// must name the same founders as this member's log. Only the ids of the founders are compared,
+// because an address can be written in several ways.
 func (g *group) compareFounders(f *frame) {
 	var w welcome
 	record, err := g.record()
@@ -64,8 +66,8 @@ func (g *group) compareFounders(f *frame) {
 // foreignAdvice says what to do about a member that is being added, but belongs to another cluster.
 const foreignAdvice = "Remove it, and add one with a new id, an empty directory, and Members that name this cluster"
 
-// askCandidates finds out whether members that are being added belong to another cluster, so that
-// the error of Add can say so. It asks each unchecked one for the founders of its group.
+// askCandidates asks each member that is being added for the founders of its group, unless it was
+// checked before. If the member belongs to another cluster, the error of Add can then say so.
 func (g *group) askCandidates() {
 	for id := range g.members.candidates {
 		_, heard := g.heard.get(id)

@@ -10,8 +10,8 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// A member that has begun a cluster of its own cannot be added to another one. Without a check, its
-// log could seem to agree with that of the other cluster.
+// A member that has begun a cluster of its own cannot be added to another cluster. The logs of the
+// two clusters could agree in terms and indexes, although their commands differ.
 func TestMembershipRefusesMemberOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

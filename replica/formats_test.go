@@ -18,8 +18,10 @@ type addend struct{ N uint64 }
 func (s *total) Apply(a addend) uint64 { s.n += a.N; return s.n }
 
 // frozen returns the Config for a copy of a directory in testdata/format1.zip. This package wrote
-// these directories with SnapshotBytes 500, so a group with 50 commands has two snapshots and a
-// compacted log. Never write them again: for a new format, add an archive.
+// these directories with SnapshotBytes 500. With that setting, a group with 50 commands has two
+// snapshots and a compacted log.
+//
+// Never regenerate the archive. For a new format, add another one.
 func frozen(t *testing.T, name string) Config {
 	archive, err := zip.OpenReader(filepath.Join("testdata", "format1.zip"))
 	require.NoError(t, err)

@@ -16,8 +16,8 @@ import (
 const (
 	electionTicks = 10
 	// lingerTicks is how long a removed member still votes after another member has confirmed its
-	// removal. The others may not know yet that the removal is committed, and may still need this
-	// vote (docs/configuration-changes.md, "When a removed member may be stopped").
+	// removal. Some voters may not know yet that the removal is committed, and may still need the
+	// removed member's vote (docs/configuration-changes.md, "When a removed member may be stopped").
 	lingerTicks = 3 * electionTicks
 )
 
@@ -154,9 +154,11 @@ func (g *group) begin(c *call) {
 	}
 }
 
-// votes reports whether this member is a voter. Only a voter may tell another member that it was
-// removed, and so make it stop. A learner may know of the removal before the voters do. Voters that
-// do not know of it yet may still need the vote of the removed member.
+// votes reports whether this member is a voter.
+//
+// Only a voter may tell a removed member of its removal, because that news makes the member stop. A
+// learner may know of the removal before the voters do, and until the voters know of it, they may
+// need the removed member's vote.
 func (g *group) votes() bool { return slices.Contains(g.members.conf.GetVoters(), g.engine.self) }
 
 // isRemoved reports whether this member has applied its own removal, or learned of it from another
@@ -262,8 +264,9 @@ func (g *group) setMembers(m *membership) {
 
 // viewChanged tells the host the new leader or the new members.
 func (g *group) viewChanged() {
-	// Watch the hosts of all members, not only that of the leader. This host connects to each host
-	// that it watches. That makes each of them store the directory id of this host (identity.go).
+	// Watch the hosts of all members, not only the leader's host. This host connects to each host
+	// that it watches, and a host stores the directory id of every host that connects (identity.go).
+	// So all members learn this host's directory id.
 	for _, id := range slices.Sorted(maps.Keys(g.members.addresses)) { // always in the same order
 		g.engine.watch(id)
 	}
@@ -487,8 +490,8 @@ func (g *group) tick() {
 	if g.isRemoved() {
 		g.leave(periodic)
 	} else if periodic && g.lead == raft.None {
-		// This member may have been removed while it was down, and the voters that it knows may be
-		// gone, too. So it asks all members that it knows, including learners.
+		// This member may have been removed while it was down. The voters that it knows may be gone by
+		// now, and a former learner may be a voter. So it asks all members that it knows.
 		g.askIfRemoved()
 		g.reportOutside()
 	}

@@ -5,16 +5,15 @@ import (
 	"log/slog"
 )
 
-// groupHandler adds the number of a group to each log line. It takes less memory than Logger.With:
-// a host may have thousands of groups.
+// groupHandler adds the number of a group to each log line. It needs less memory than Logger.With,
+// which matters on a host with thousands of groups.
 type groupHandler struct {
 	slog.Handler
 	group uint64
 }
 
-// ofGroup returns a logger that adds the number of the group to each line. The lines of group 0
-// have no number: a member that was started with Open is in group 0, and its host has no other
-// group.
+// ofGroup returns a logger that adds the number of the group to each line. For group 0, it adds
+// nothing: that is the group of a member started with Open, whose host has no other group.
 func ofGroup(l *slog.Logger, group uint64) *slog.Logger {
 	if group == 0 {
 		return l

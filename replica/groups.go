@@ -25,7 +25,7 @@ type Host struct {
 // Group names a group of a Host, and the members that it begins with.
 type Group struct {
 	// ID is the number of the group. It is the same on all hosts of the group. Choose any number
-	// below 1<<64 - 1<<32, but never that of a group that was removed. Members that were started
+	// below 1<<64 - 1<<32, but never reuse the number of a removed group. Members that were started
 	// with Open are in group 0.
 	ID uint64
 
@@ -61,11 +61,14 @@ func newHost(cfg Config, many bool) (*Host, error) {
 // returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only the
 // time until Start returns.
 //
-// If a group fails, because its machine panics for example, its member ends. The other groups of
-// the host go on. A member can be started again when Done is closed. The error of Start matches
-// ErrConfig if the group is running already, ErrRemoved if its data were removed from this host,
-// and ErrFull if writes of the former run still wait for room on the disk. It matches
-// raft.ErrDataLoss if the disk has damaged data of the group.
+// If a group fails, for example because its machine panics, its member ends. The other groups of
+// the host go on. A member can be started again when Done is closed.
+//
+// The error of Start matches:
+//   - ErrConfig if the group is running already;
+//   - ErrRemoved if the group's data were removed from this host;
+//   - ErrFull if writes of the group's former run still wait for room on the disk;
+//   - raft.ErrDataLoss if the group's data on the disk are damaged.
 func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group, machine M) (*Member[M, C, R], error) {
 	codec, err := newCodec[C]()
 	if err != nil {
@@ -80,8 +83,8 @@ func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group,
 	return m, nil
 }
 
-// pendingOf returns the host's pool for calls with results of type R. All groups share the pool: if
-// each had its own, most calls would need new memory.
+// pendingOf returns the host's pool for calls with results of type R. All groups share the pool.
+// With one pool per group, most calls would find their pool empty and have to allocate.
 func pendingOf[R any](h *host) *sync.Pool {
 	pool, _ := h.pending.LoadOrStore(reflect.TypeFor[R](), &sync.Pool{New: func() any {
 		p := &pending[R]{}
@@ -103,12 +106,13 @@ func (h *Host) Groups() []uint64 {
 
 // Remove removes the data of a group from this host. Use it after the member has ended with
 // ErrRemoved, or to give up the whole group on all its hosts. The group must not be running here.
-// The group can never run on this host again, because the host forgets the votes that it gave in
-// this group. If the data were removed before, Remove returns nil. The error matches ErrConfig if
-// the group is running, or if it has no data on this host and was not started since NewHost.
+// Remove also deletes the votes that this host gave in the group, so the group can never run on
+// this host again. If the data were removed before, Remove returns nil.
 //
-// If the disk has no room for this, the error matches ErrFull: call Remove again when there is
-// room.
+// The error matches:
+//   - ErrConfig if the group is running;
+//   - ErrConfig if the group has no data on this host and was not started since NewHost;
+//   - ErrFull if the disk has no room to record the removal. Call Remove again when there is room.
 func (h *Host) Remove(group uint64) error {
 	host := h.host
 	release, err := host.claim(group)

@@ -122,8 +122,8 @@ type gated struct {
 
 func (g gated) Apply([]byte) int { <-g.gate; return 0 }
 
-// The worker applies short commands of several groups one after the other. A command that takes
-// long must not delay the other groups.
+// A slow command must not delay other groups, even though the worker usually applies the commands
+// of several groups one after the other.
 func TestCommandDelaysNoOtherGroup(t *testing.T) {
 	host := newHosts(t, 1).hosts[1]
 	const groups = 8
@@ -289,8 +289,8 @@ func TestRestingGroupAnswersOnEveryMember(t *testing.T) {
 	}
 }
 
-// Member 2 is closed, although its host still runs. The leader must refuse to remove member 3,
-// because that would leave no majority.
+// The leader of a resting group must refuse a change that would cost the group its majority. Here
+// member 2 is closed while its host still runs. Without member 3, only one of two voters would run.
 func TestRestingGroupKeepsItsMajority(t *testing.T) {
 	h := restingHosts(t, 2)
 	h.addEach(2, 1, 1)
@@ -314,8 +314,8 @@ func TestRestingGroupThatHasEndedIsNotWoken(t *testing.T) {
 	}
 }
 
-// A resting leader sends no heartbeats, so it expects no answers. Even so, it must notice when it
-// has lost its majority, and step down. Otherwise the metrics would show a healthy group.
+// A resting leader must step down when it has lost its majority, although it sends no heartbeats
+// and so misses no answers. Otherwise the metrics would show a healthy group.
 func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(h *hosts, id uint64) error{
@@ -394,8 +394,8 @@ func TestLeaderBalance(t *testing.T) {
 	require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
 }
 
-// Host 4 leads the fewest groups, but has no member in groups 1 to 12. The other hosts must still
-// share the work of leading these groups.
+// Hosts must balance their groups even if the host that leads the fewest cannot take any. Here that
+// is host 4, which has no member in groups 1 to 12.
 func TestLeaderBalanceWithoutCommonGroups(t *testing.T) {
 	h := newHosts(t, 4)
 	h.start(100, 1, 3, 4)
@@ -431,8 +431,8 @@ func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
 	}
 }
 
-// A host has several workers if it has many processors. Each worker notices that another host
-// leads fewer groups. Together they must not hand over too many.
+// The workers of a host together must not hand over more groups than needed, although each of them
+// notices that another host leads fewer. GOMAXPROCS is raised so that a host has several workers.
 func TestLeaderBalanceMovesNoMoreThanNeeded(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	h := newHosts(t, 3)
@@ -467,9 +467,11 @@ func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
 	}
 }
 
-// Host 3 is removed from group 1, and then gets a new address through Move in group 2. So group 1
-// still names the old address. Host 1 has one address of host 3 for all groups, and must keep the
-// new one, even if group 1 gets a new leader, or host 1 starts a group again.
+// A host's old address must not replace its new one, even if some group still names the old one.
+//
+// Host 3 is removed from group 1, and then gets a new address through Move in group 2. Group 1
+// never learns that address. Host 1 uses one address of host 3 for all groups. That address must
+// stay the new one when group 1 gets a new leader, and when host 1 starts a group again.
 func TestHostMoveAfterRemovalFromAnotherGroup(t *testing.T) {
 	t.Parallel()
 	h := newHosts(t, 3, func(cfg *replica.Config) {

@@ -12,9 +12,9 @@ import (
 	"time"
 )
 
-// Each connection begins with a greeting from the host that connects, and an answer. Each of the
-// two is a length (4 bytes, little-endian) and JSON. The bytes after that depend on the purpose of
-// the connection.
+// Each connection begins with a greeting from the host that connects, and an answer from the other
+// host. Both are sent as a length (4 bytes, little-endian), followed by JSON. The bytes after that
+// depend on the purpose of the connection.
 
 const (
 	protocolVersion = 1

@@ -58,15 +58,15 @@ type host struct {
 }
 
 const (
-	// logFileSize is smaller than the usual number of bytes between two snapshots. So the log soon
-	// has old files that it can use again instead of making new ones.
+	// logFileSize is smaller than the usual number of bytes between two snapshots. So a compaction
+	// usually frees whole files, which the log can reuse instead of creating new ones.
 	logFileSize = 4 << 20
 	// logCacheSize suffices for followers that keep up. Entries for the others come from the files.
 	logCacheSize = 8 << 20
 )
 
 // openHost opens the log, starts the workers, and listens. `many` is true for NewHost, and false for
-// Open. If it is true, the host can have several workers, and balances leadership with other hosts.
+// Open. With `many`, the host can have several workers, and balances leadership with other hosts.
 func openHost(cfg Config, many bool) (*host, error) {
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
@@ -204,9 +204,9 @@ func (h *host) send(to route, frames []byte) {
 	}
 }
 
-// heard is called when another host has connected, which shows that it is up. If connections to that
-// host have failed, this host retries at once. If no address of that host is known yet, the address
-// in the greeting is used.
+// heard is called when another host has connected, which shows that it is up. If connections to
+// that host have failed, this host retries at once. If this host has no address for it yet, it uses
+// the address in the greeting.
 func (h *host) heard(g *greeting) {
 	h.event(func(e *engine) {
 		e.priorities[g.From] = g.Priority

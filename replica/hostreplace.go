@@ -15,7 +15,7 @@ const replacedTogether = 64
 // group. The groups must run on the new host. The former host may be down.
 //
 // If Replace fails in some groups, it still goes on with the others, and the error says how many
-// failed. Call it again then: it skips groups in which the former host has no member.
+// failed. After an error, call Replace again. It skips groups in which the former host has no member.
 func (h *Host) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	h.host.mu.Lock()
 	members := slices.Collect(maps.Values(h.host.groups))

@@ -15,10 +15,12 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// A member that lost its directory must not begin again under its old id. It has forgotten its
-// votes and the entries that it acknowledged. So it could help to elect a leader that lacks
-// committed entries. Therefore each new directory gets a random id. The other members store the
-// directory id of each member, and refuse the same member with another directory.
+// A member that has lost its directory must not begin again under its old id. It has forgotten its
+// votes and the entries that it acknowledged, so it could help to elect a leader that lacks
+// committed entries.
+//
+// To detect the loss, each new directory gets a random id. The other members store the directory id
+// of each member, and refuse a member whose directory id has changed.
 
 // identity is the file that says to which member a directory belongs.
 type identity struct {
@@ -39,7 +41,7 @@ type identityRecord struct {
 }
 
 // openIdentity reads the identity of a member. If the directory has none, openIdentity creates one
-// with a new directory id. But if the log was already used, the identity must exist.
+// with a new directory id. But if the log was already used, a missing identity is an error.
 func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 	i, err := readIdentity(dir)
 	switch {
@@ -62,8 +64,8 @@ func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }
 
 // checkLog returns an error if a member has run here, but its log is gone, for example because a
-// file system is not mounted. The identity file is made after the log, so an identity file proves
-// that a log has existed.
+// file system is not mounted. The identity file is created only after the log. So if that file
+// exists, the log must exist, too.
 func checkLog(dir string) error {
 	if _, err := os.Stat(identityPath(dir)); err != nil {
 		return nil
@@ -148,9 +150,9 @@ func writeFile(path string, data []byte) error {
 // spareRoom is enough for the directory ids of about a hundred more members.
 const spareRoom = 4096
 
-// keepRoom reserves disk space for the next call of writeFile, by making its temporary file in
-// advance. So a member with a full disk can still store a new member's directory id. Otherwise it
-// would have to turn new members away, even its own replacement.
+// keepRoom reserves disk space for the next call of writeFile, by creating the temporary file in
+// advance. So even with a full disk, this member can store the directory id of a new member. If it
+// could not, it would have to refuse all new members, even the one that is to replace it.
 func keepRoom(path string, size int) {
 	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644) // if there is no room, the next writeFile may fail
 }

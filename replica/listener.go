@@ -27,8 +27,8 @@ type listener struct {
 	deliver func([]frame)
 	// heard is called when another host has connected to send frames.
 	heard func(g *greeting)
-	// note is identity.note: it stores a host's directory id at the first connection, and at later
-	// ones reports whether the id is still the same.
+	// note is the method identity.note. At a host's first connection, it stores the host's directory
+	// id. At later connections, it reports whether the id is still the same.
 	note func(host uint64, dirID string) (same bool, err error)
 	// serve answers a connection that is not for frames.
 	serve func(conn net.Conn, g *greeting) error

@@ -117,8 +117,8 @@ func (m *member) has(id uint64) bool {
 	return known
 }
 
-// add adds a member and waits until it is a voter. It replaces the member `former`, unless that is
-// 0. This works even if an earlier call has already added the new member.
+// add adds a member and waits until it is a voter. If `former` is not 0, the new member replaces
+// the member with that id. add works even if an earlier call has already added the new member.
 func (m *member) add(ctx context.Context, id uint64, address string, former uint64, options []ChangeOption) error {
 	if err := m.usable(id, address); err != nil {
 		return err
@@ -194,7 +194,7 @@ func (m *member) usable(id uint64, address string) error {
 }
 
 // candidate returns the changeDetails for adding a learner that becomes a voter when it has caught
-// up. At that point it replaces the member `former`, unless that is 0.
+// up. If `former` is not 0, the new voter replaces the member with that id.
 func candidate(id uint64, address string, former uint64) changeDetails {
 	return changeDetails{Addresses: map[uint64]string{id: address}, Candidates: map[uint64]uint64{id: former}}
 }

@@ -52,8 +52,10 @@ type ownLoad struct {
 const minMeasured = 20
 
 // measured updates the average time of a log write. The host calls it at each tick, with the number
-// and total time of the writes since the last update. With too few writes, it returns false, and
-// only lowers the old average a little. So an idle host does not count as slow for ever.
+// and total time of the writes since the last call that returned true.
+//
+// If these are too few writes for a new average, measured returns false, and lowers the old average
+// a little. Without that decay, a host that was slow and is now idle would count as slow for ever.
 func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 	if writes < minMeasured {
 		l.write.Store(l.write.Load() * 127 / 128)
@@ -67,8 +69,8 @@ func (l *ownLoad) measured(writes uint64, took time.Duration) bool {
 // writes are common.
 const hangingWrite = time.Second
 
-// waits is called with the time that the current write has taken so far. So a disk that hangs counts
-// as slow even before the write ends.
+// waits is called with the time that the current write has taken so far. From hangingWrite on, that
+// time is reported as the time per write. So a hanging disk counts as slow before the write ends.
 func (l *ownLoad) waits(d time.Duration) {
 	if d >= hangingWrite {
 		l.write.Store(max(l.write.Load(), d.Microseconds()))
@@ -104,8 +106,8 @@ func (e *engine) watch(id uint64) *neighbour {
 	return n
 }
 
-// sayAlive sends a sign of life to all neighbours. A host without groups stays silent: a failure of
-// its log may have ended all its groups, and the other hosts must notice that.
+// sayAlive sends a sign of life to all neighbours. An engine without groups sends none. Its groups
+// may have ended because the log has failed, and the other hosts learn of that from the silence.
 func (e *engine) sayAlive() {
 	if len(e.groups) == 0 {
 		return
@@ -117,8 +119,8 @@ func (e *engine) sayAlive() {
 	}
 }
 
-// forgetNeighbours forgets hosts that share no group with this one. It keeps a host that still
-// claims to share a group, until that host falls silent.
+// forgetNeighbours forgets hosts that share no group with this one. If such a host still claims to
+// share a group, it is forgotten only when it falls silent.
 func (e *engine) forgetNeighbours() {
 	if e.regrouped {
 		e.regrouped = false
@@ -164,9 +166,9 @@ func (e *engine) closes(id uint64) bool {
 	return n != nil && n.load.write == closing
 }
 
-// alive notes that the sender of a frame is running. A frameAlive also says how busy the sender is,
-// and whether its disk is full. If the sender was silent before, each resting leader on this host
-// wakes if its group has a member on the sender's host.
+// alive notes that the host that sent a frame is running. A frameAlive also says how busy that host
+// is, and whether its disk is full. If that host was silent until now, its members may have missed
+// entries. So alive wakes each resting leader here whose group has a member on that host.
 func (e *engine) alive(f *frame) {
 	n := e.neighbour[f.from]
 	if needed := f.numbers[2]&aliveShares != 0; f.kind == frameAlive && (n != nil || needed) {

@@ -8,9 +8,10 @@ import (
 
 // commitNotices decides whether a leader sends a commit notice: an empty MsgApp that only announces
 // a new commit index. Followers also learn the index from the next entries or heartbeat, so the
-// notice is usually left out. It is sent if many entries are committed together, or if one of them
-// is urgent: a change of the members, or a command that a follower has forwarded. If a follower's
-// read needs an omitted notice, tellReader sends it later.
+// notice is usually omitted. It is sent in three cases:
+//   - Many entries are committed together.
+//   - An urgent entry is committed: a change of the members, or a command forwarded by a follower.
+//   - A follower's read needs a notice that was omitted (see tellReader).
 type commitNotices struct {
 	// These are the indexes of the first and last urgent entry that still need a notice, or 0.
 	firstUrgent, lastUrgent uint64
@@ -32,7 +33,8 @@ func (n *commitNotices) noteUrgent(index uint64) {
 }
 
 // mayOmit reports whether the followers can wait for a heartbeat to learn this commit index. It
-// returns false if the index is not new: an empty MsgApp then has another purpose, and must be sent.
+// returns false if the index has not changed. In that case, an empty MsgApp is not a commit notice,
+// and must be sent.
 func (n *commitNotices) mayOmit(commit uint64) bool {
 	few := n.lastCommit < commit && commit <= n.lastCommit+fewEntries
 	waited := n.firstUrgent != 0 && n.firstUrgent <= commit
@@ -61,8 +63,9 @@ func (g *group) onlyCommits(m *raftpb.Message) (only bool) {
 // and the last acknowledgement may still be on its way.
 const heartbeatTicks = 3
 
-// tellReader is called with the leader's answer to a follower's read. It tells the follower that the
-// log is committed up to the read index, because that notice may have been left out.
+// tellReader is called when this leader answers a follower's read. The follower must know that the
+// log is committed up to the read index, but the commit notice for that index may have been
+// omitted. So tellReader sends the notice now.
 func (g *group) tellReader(answer *raftpb.Message) error {
 	if answer.Reject || g.engine.now >= g.notices.knownBy {
 		return nil

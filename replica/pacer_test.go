@@ -44,8 +44,8 @@ func TestSnapshotRateLimit(t *testing.T) {
 	})
 }
 
-// Many groups send their snapshots at the same time, for example when a host is replaced. None may
-// pause so long that its receiver gives up.
+// When many transfers share the snapshot rate, no transfer may pause so long that its receiver
+// gives up. Many groups send their snapshots at once when a host is replaced, for example.
 func TestSnapshotRateIsSharedByManyTransfers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPacer(t.Context(), minSnapshotRate)

@@ -48,8 +48,9 @@ type peer struct {
 	refused func(host uint64, err error)
 
 	mu sync.Mutex
-	// addresses are up to maxAddresses addresses of the host. The next connection uses the first. If
-	// that fails, the others are tried, because a group may have named an old address.
+	// addresses are up to maxAddresses addresses of the host. The next connection uses the first. The
+	// first may be outdated, because a group may have named an old address. So after a failure, the
+	// others are tried.
 	addresses []string
 	worked    string // the address of the last connection that succeeded
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
@@ -263,7 +264,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 var errUnused = errors.New("replica: nothing was sent for a long time")
 
 // giveUp reports whether the connection is unused: p.sends still has the given value, and no frames
-// wait. If so, it stops direct writes, so that later frames wait for a new connection.
+// wait. If so, giveUp also disables direct writes, so that later frames wait for a new connection.
 func (p *peer) giveUp(sends uint64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -13,9 +13,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// peer.send writes small amounts directly, and leaves large ones to the peer's goroutine. The test
-// receives nothing at first, so the socket's buffer fills, and writes become partial. Even then, all
-// bytes must arrive in order.
+// All bytes must arrive in order, whether peer.send writes them directly (small amounts) or the
+// peer's goroutine writes them (large amounts). The test reads nothing at first, so that the
+// socket's buffer fills and writes become partial.
 func TestFrameOrder(t *testing.T) {
 	listener, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -49,8 +49,8 @@ func TestFrameOrder(t *testing.T) {
 	require.Error(t, <-ended)
 }
 
-// The queue can overflow, for example when all commands that waited for a leader are sent at once.
-// Only the frames that do not fit may be lost.
+// If the queue overflows, only the frames that do not fit may be lost. It can overflow when all
+// commands that waited for a leader are sent at once, for example.
 func TestFrameQueueDropsOnlyExcessFrames(t *testing.T) {
 	lost := 0
 	p := newPeer(route{host: 2}, "", nil, slog.New(slog.DiscardHandler), func(uint64) { lost++ }, nil)

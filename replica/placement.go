@@ -58,8 +58,8 @@ func (p *placement) claim(group uint64) (release func(), err error) {
 }
 
 // checkSettled returns an error if a claimed group cannot be started or removed now. That is so if
-// the log has failed, or if writes from the group's last run still wait for room on the disk. Such
-// writes are in the given batches, which belong to the group's worker.
+// the log has failed, or if writes from the group's last run still wait for room on the disk.
+// `refused` holds the batches of the group's worker that wait for room.
 func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 	if err := p.log.Err(); err != nil {
 		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
@@ -71,8 +71,8 @@ func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 	return fmt.Errorf("group %d: %w: its last writes wait for room; free some, and try again", group, ErrFull)
 }
 
-// checkKnown returns an error if the list of removed groups is damaged, and this group may have
-// been in it. Groups that have data on this host may run.
+// checkKnown returns an error if this group may have been removed from this host. That is so if the
+// list of removed groups is damaged, and the group has no data here.
 func (p *placement) checkKnown(group uint64) error {
 	if p.removed.lost == nil || p.log.Has(group) {
 		return nil
@@ -80,9 +80,9 @@ func (p *placement) checkKnown(group uint64) error {
 	return fmt.Errorf("replica: this host can take no new groups, because it lost the list of those that were removed: choose another host for group %d: %w", group, p.removed.lost)
 }
 
-// remove removes the data of a claimed group, and stores that the group must not run here again. It
-// also drops the group's writes from the batches that wait for room on the disk. The function write
-// must make a batch durable. After an error, call remove again.
+// remove deletes the data of a claimed group, and records that the group must not run here again.
+// It also drops the group's writes from the batches that wait for room on the disk. The callback
+// `write` must make a batch durable. After an error, call remove again.
 func (p *placement) remove(group uint64, refused *refusedBatches, write func(*raftlog.Batch) error) error {
 	p.removing.Lock()
 	defer p.removing.Unlock()

@@ -21,8 +21,8 @@ func TestReadWaitsForIndex(t *testing.T) {
 	assert.Empty(t, r.ready(7))
 }
 
-// When the leader answers a follower's read, the leader's log no longer has the entry for which the
-// read waits. This must not be an error.
+// It must not be an error if the leader answers a follower's read so late that the entry at the
+// read index is no longer in the leader's log.
 func TestReadOnFollowerIsAnsweredLate(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

@@ -33,8 +33,9 @@ type Recovery struct {
 // lost for good. The member must not be running. Choose the member whose Status had the highest
 // LastIndex. After Recover, open that member with the same Config, and add new members.
 //
-// Stop the other old members first. They can never come back, because this one refuses their
-// connections. But if a majority of them still works, there are two clusters.
+// Stop the other old members before you call Recover. If a majority of them still works, there will
+// be two clusters. The old members can never come back, because the recovered member refuses their
+// connections.
 //
 // For the directory of a Host, the error matches ErrConfig: use RecoverGroups.
 func Recover(dir string) (r *Recovery, err error) {
@@ -136,9 +137,9 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 	if err := b.Save(group, nil, entries, next); err != nil {
 		return nil, err
 	}
-	// This log may not name all former members, but all must be refused. So add a founder with a
-	// random id to the record. Members whose records name different founders ignore each other
-	// (foreign.go).
+	// All former members must be refused, but this log may not name them all. Members ignore an
+	// unknown member whose record names other founders (foreign.go). So add a founder with a random
+	// id to this record: then the record of no former member matches it.
 	note, err := json.Marshal(groupRecord{Founders: map[uint64]string{id: members.addresses[id], rand.Uint64(): ""}, Expelled: others})
 	if err == nil {
 		err = b.SetNote(group, note)

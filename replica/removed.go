@@ -11,20 +11,20 @@ import (
 )
 
 // removedGroups are the groups that were removed from a host. The list is stored in the log, in
-// pieces called pages. So a removal writes only one page, however long the list is.
+// pieces called pages. A removal writes only the newest page, however long the list is.
 type removedGroups struct {
 	all ranges
 	// page is the newest page. It is stored as the raftlog note of a dummy group, number pageID.
 	page   ranges
 	pageID uint64
-	// lost is the error if a page is damaged, or nil. If it is set, some removed groups are not
-	// known any more.
+	// lost is the error from a damaged page, or nil. If it is set, the list lacks the groups of that
+	// page.
 	lost error
 }
 
 const (
-	// The group numbers from firstPageID to lastPageID are reserved for storing the list of removed
-	// groups, one page each. The pages take these numbers from lastPageID downwards.
+	// The group numbers from firstPageID to lastPageID are reserved for the pages of the list of
+	// removed groups. Each page uses one number, counting down from lastPageID.
 	firstPageID = lastPageID - 1<<32 + 1
 	lastPageID  = math.MaxUint64
 	// pageRanges is the largest number of ranges in a page.

@@ -29,9 +29,9 @@ func TestRanges(t *testing.T) {
 	require.Len(t, r, 11, "one range between two gaps: %v", r)
 }
 
-// Databases give each group a new number, and a host gets only some of them. So the numbers of its
-// removed groups have gaps. Each removal must write little, and after a restart, the host must
-// still know all removed groups.
+// Each removal must write little, and a host must know all removed groups after a restart, even if
+// their numbers have gaps. Gaps are usual: a database gives each group a new number, and places
+// only some of the groups on this host.
 func TestRemovedGroupsWithGaps(t *testing.T) {
 	fs := memfs.New()
 	open := func() *placement {
@@ -65,8 +65,8 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 	require.ErrorIs(t, err, ErrConfig)
 }
 
-// After damage to the list of removed groups, a host goes on with its groups. But it takes no new
-// groups: such a group may have been removed from this host before, and its votes are forgotten.
+// If its list of removed groups is damaged, a host still runs its groups, but refuses new ones. A
+// group that looks new may have been removed from this host, which has then forgotten its votes there.
 func TestDamagedListOfRemovedGroups(t *testing.T) {
 	fs := memfs.New()
 	open := func() *placement {

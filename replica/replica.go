@@ -123,7 +123,7 @@ func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 
 // ReadStale is like Read, but the state may be older, by up to maxAge: it includes every command
 // that was answered more than maxAge ago. If this member's state is new enough, ReadStale sends no
-// messages. It then waits only while the state is being changed.
+// messages, and waits only if the state machine is being changed at that moment.
 func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f func(M)) error {
 	if !m.fresh.within(time.Since(m.opened), maxAge) {
 		return m.Read(ctx, f)
@@ -170,8 +170,8 @@ func (m *Member[M, C, R]) see(f func(M)) error {
 	return nil
 }
 
-// do gives a call to the engine, and waits until the call has ended. After an error, the engine may
-// still use the call.
+// do gives a call to the engine, and waits until the call has ended. If this method returns an
+// error, the engine may still be using the call.
 func (m *member) do(ctx context.Context, c *call) error {
 	c.slots = m.slots
 	if !m.slots.enter(ctx, m.ended) {

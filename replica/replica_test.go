@@ -231,8 +231,8 @@ func TestMembershipRefusesMemberWithoutItsData(t *testing.T) {
 	require.ErrorIs(t, c.ended(3), replica.ErrIdentity)
 }
 
-// Members 4 and 5 join while member 3 is down. When member 3 is back, members 4 and 5 must store
-// the id of its directory. Otherwise they would later accept member 3 with an empty directory.
+// Members must store the directory id of a member that was down when they joined. Otherwise they would
+// later accept that member with an empty directory. Here members 4 and 5 join while member 3 is down.
 func TestMembersStoreTheDirectoryOfEachOther(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -522,8 +522,8 @@ func (s *sleeper) Apply(command []byte) int {
 	return s.last.Apply(command)
 }
 
-// The recovered member was down when members 4 and 5 were added. It must refuse these two as well,
-// although its log does not name them.
+// A recovered member must refuse all former members, even those that its log does not name. Here
+// members 4 and 5 were added while it was down.
 func TestRecoverRefusesUnknownFormerMembers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -647,8 +647,8 @@ func TestMembershipRemoveSelf(t *testing.T) {
 	}
 }
 
-// The user may close the state machine as soon as the member has ended. So no read may use it any
-// more.
+// A member must not end while a read uses its state machine, and must allow no read afterwards. The
+// reason is that the user may close the machine as soon as the member has ended.
 func TestReadEndsBeforeMember(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.members[1]

@@ -21,19 +21,20 @@ import (
 // majorities and not on clocks (Config.LeaseReads of package raft is not used here).
 
 const (
-	// A leader lets its group rest after restAfter ticks without new entries, if the last tick was
-	// idle, too. The leader may send no heartbeats during these ticks (awake.go), so restAfter must
-	// be less than electionTicks.
+	// A leader lets its group rest after restAfter ticks without new entries, if the group was also
+	// idle during the last tick. Heartbeats may pause during these ticks (awake.go). restAfter must
+	// be less than electionTicks, or the followers would campaign during that pause.
 	restAfter = 8
 	// Spare memory is released every releaseTicks ticks.
 	releaseTicks = 64
-	// After a leader's host falls silent, its successor waits successionTicks before it campaigns.
-	// The other members need this time to notice the silence; until then, they refuse to vote.
+	// After a leader's host falls silent, the member that is to lead next waits successionTicks
+	// before it campaigns. The other members refuse to vote until they notice the silence, too.
 	successionTicks = 2
 )
 
-// silenced handles a host that has fallen silent. The groups that it leads elect other leaders. A
-// leader on this host wakes if it has lost its majority, so that check-quorum makes it step down.
+// silenced handles a host that has fallen silent. The groups that the silent host leads elect other
+// leaders. If a resting leader on this host has lost its majority, it wakes, so that check-quorum
+// makes it step down.
 func (e *engine) silenced(host uint64) {
 	for _, g := range e.order {
 		if g.resting && g.leads && g.majoritySilent() {
@@ -66,9 +67,9 @@ func (g *group) majoritySilent() bool {
 	return false
 }
 
-// campaignIfFirst picks one of these voters by the group's number. If it picks this member, this
-// member campaigns soon, so the group need not wait for an election timeout. All voters pick the
-// same one. Different groups pick different voters, which spreads the leaders over the hosts.
+// campaignIfFirst makes this member campaign soon if it is the first choice among the voters. The
+// group then need not wait for an election timeout. The choice depends on the group's number. So all
+// members of a group choose the same voter, and the leaders of many groups spread over the hosts.
 func (g *group) campaignIfFirst(voters []uint64) {
 	if len(voters) > 0 && voters[g.id%uint64(len(voters))] == g.engine.self {
 		g.campaignAt = g.engine.now + successionTicks
@@ -105,8 +106,9 @@ func (g *group) restIfIdle() {
 	g.rest()
 }
 
-// seemsAlive reports whether a member seems to run. A group must not rest if a member has stopped on
-// a running host, because a resting leader only notices the silence of whole hosts.
+// seemsAlive reports whether a member seems to run. A group must not rest if one of its members has
+// stopped while that member's host still runs. A resting leader watches only hosts, so it would not
+// notice that the member is gone.
 func (g *group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 	at, ever := g.heard.get(p.ID)
 	return ever && at > g.busyAt || p.RecentActive && last > g.oldAcksUpTo
@@ -176,9 +178,9 @@ func (e *engine) releaseMemory() {
 	}
 }
 
-// announceEnd wakes the other members when this one ends. If the group rested, they would not notice
-// the end, because this host goes on sending signs of life. If the whole host ends, no member is
-// woken, because the other hosts notice the silence.
+// announceEnd wakes the other members when this member ends. Resting members watch only hosts, and
+// this host goes on sending signs of life, so they would not notice the end. If the whole host is
+// closing, announceEnd does nothing: the other hosts will notice its silence.
 func (g *group) announceEnd() {
 	if e := g.engine; e.rests && g.started && !g.isRemoved() && !e.load.closing.Load() {
 		for id := range g.members.addresses {

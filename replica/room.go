@@ -12,10 +12,11 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// When a host's log cannot grow, the host refuses new commands. It keeps some room for commands
-// that were accepted before. Elections, reads, changes of the members and compactions go on. The
-// host tells the other hosts that its disk is full. Then leadership moves to hosts with room, and
-// leaders refuse commands that no majority could store.
+// When a host's log cannot grow, the host refuses new commands. It reserves some room for commands
+// that were accepted before. Elections, reads, changes of the members and compactions go on.
+//
+// The host also tells the other hosts that its disk is full. Leadership then moves to hosts with
+// room, and leaders refuse commands that no majority could store.
 
 const (
 	// fullAllowance is the number of bytes of entries that a host still accepts when its disk
@@ -40,8 +41,9 @@ func (e *engine) setFull(why error) {
 	}
 }
 
-// freeLog frees disk space. It deletes the older snapshot, and the log before the newest one: a
-// restart needs neither. It also begins a new snapshot, so that more of the log can be deleted.
+// freeLog frees disk space. A restart needs only the newest snapshot and the log after it, so
+// freeLog deletes older snapshots and entries. It also begins a new snapshot, so that more of the
+// log can be deleted.
 func (g *group) freeLog() {
 	if !g.started {
 		return
@@ -155,8 +157,8 @@ func (h *host) watchRoom() {
 	}
 }
 
-// refusedBatches keeps the batches for which the log had no room. Later batches of the same groups
-// would leave a gap in the log, so they wait here too.
+// refusedBatches stores the batches for which the log had no room. Later batches of the same groups
+// wait here too: writing them first would leave a gap in the log.
 type refusedBatches struct {
 	mu      sync.Mutex
 	batches []*batch
@@ -197,8 +199,8 @@ func (r *refusedBatches) written(b *batch) {
 	}
 }
 
-// drop removes the last writes of an ended group from the kept batches, so that the group can be
-// removed. It returns false if some of these batches are being written at the moment.
+// drop removes the writes of an ended group from the refused batches, so that the group can be
+// removed. It returns false if a refused batch is being written again at the moment.
 func (r *refusedBatches) drop(log *raftlog.Log, group *raftlog.Group) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()

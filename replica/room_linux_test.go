@@ -23,8 +23,8 @@ import (
 // slowTick is for tests that keep the processor busy, and do not measure time.
 const slowTick = 100 * time.Millisecond
 
-// onSmallDisk runs the test again in a new process, which is allowed to mount a disk. There it
-// returns the directory of a disk with this size in MiB. In the first process, it returns "".
+// onSmallDisk runs the test again in a child process, which is allowed to mount a disk. In the
+// child, it returns the directory of a disk with this size in MiB. In the parent, it returns "".
 func onSmallDisk(t *testing.T, size int) string {
 	const inside = "REPLICA_TEST_ON_SMALL_DISK"
 	if os.Getenv(inside) != "" {
@@ -138,8 +138,8 @@ func TestDiskFullOnAllHosts(t *testing.T) {
 	resume(t, free, c.members[2])
 }
 
-// Clients write so fast that the last file of the log is full before the members notice. Accepted
-// commands wait for room. None is lost or applied twice.
+// No command is lost or applied twice if the disk fills up under load. Clients write so fast that
+// the last file of the log is full before the members notice. Accepted commands then wait for room.
 func TestDiskFullDuringManyWrites(t *testing.T) {
 	t.Parallel()
 	c, free := clusterOnFullDisk(t, 200, 1, 2, 3)

@@ -10,8 +10,9 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// The log has refused a batch for lack of room. The worker must keep the batch before it wakes
-// host.watchRoom, which submits all kept batches again. Otherwise the batch could be left behind.
+// If the log has no room for a batch, the worker must add the batch to w.refused before it wakes
+// host.watchRoom. That goroutine resubmits only the batches that it finds there, so it could miss a
+// batch that is added later.
 func TestDiskFullBatchIsKeptBeforeItIsReported(t *testing.T) {
 	log, err := raftlog.Open(t.TempDir(), raftlog.Options{Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)

@@ -139,8 +139,8 @@ const (
 	slowRuns = 100
 )
 
-// took is called with the time that a worker has spent on tasks of the group. If that was too long,
-// the next tasks go to another goroutine.
+// took records how long a worker has spent on tasks of the group. If d exceeds quickRun, the
+// group's next tasks run on a goroutine of their own.
 func (r *runner) took(d time.Duration) {
 	if d > quickRun {
 		r.mu.Lock()
@@ -357,7 +357,8 @@ func restoreSnapshot(ctx context.Context, files *snapshotDir, info *snapshotInfo
 }
 
 // save takes a snapshot, and writes it in the background while more commands are applied. If the
-// machine keeps its state on disk, save also syncs that state, because the snapshot may not hold it.
+// machine keeps its state on disk, the snapshot may omit the state. So save first syncs such a
+// machine.
 func (r *runner) save(g *group, info *snapshotInfo) {
 	write := func(io.Writer) error { return nil }
 	if !info.stateless {

@@ -32,8 +32,8 @@ type snapshotDir struct {
 const (
 	// Complete files end in snapshotSuffix.
 	snapshotSuffix = ".snap"
-	// Files that are being written end in unfinishedSuffix. Files that are being received end
-	// in partialSuffix; after a broken connection, the transfer continues with them.
+	// The name of a file ends in unfinishedSuffix while the file is being written, and in partialSuffix
+	// while it is being received. After a broken connection, the transfer continues the partial file.
 	unfinishedSuffix = ".tmp"
 	partialSuffix    = ".part"
 )
@@ -253,8 +253,8 @@ func (d *snapshotDir) check(name string) (*snapshotInfo, error) {
 	return r.header.info(f.Size())
 }
 
-// keepOnly removes old snapshot files, except those in keep. Files that are newer than all in keep
-// were written in the meantime, and stay.
+// keepOnly removes old snapshot files, except those listed in `keep`. It does not remove files that
+// are newer than all listed ones: they were written after the list was made.
 func (d *snapshotDir) keepOnly(keep []*snapshotInfo) error {
 	if len(keep) == 0 {
 		return nil

@@ -14,9 +14,10 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// A snapshot file begins with snapshotMagic. Then come blocks. The first one holds a snapshotHeader
-// as JSON; a large header takes several blocks. The next ones hold the state that the state machine
-// has written. The last one is empty, and marks the end of the file.
+// A snapshot file consists of snapshotMagic, followed by blocks with this content:
+//   - a snapshotHeader as JSON, in one block, or in several if it is large;
+//   - the state that the state machine has written, in any number of blocks;
+//   - one empty block, which marks the end of the file.
 //
 // Each block consists of the length of its data, a checksum, and the data. Length and checksum have
 // 4 bytes each, little-endian. The checksum covers the data of this block and of all blocks before

@@ -122,8 +122,8 @@ func TestSnapshotAfterManyReplacedMembers(t *testing.T) {
 	require.Equal(t, members.removed, checked.members.removed)
 }
 
-// A receiver says that the newest snapshot is damaged. So the leader must offer the older one. But
-// it must keep both files, because the receiver may be wrong.
+// If a receiver reports the newest snapshot as damaged, the leader must offer the older one. The
+// leader must not delete either file, because the receiver may be wrong.
 func TestSnapshotRefusedByReceiverIsKept(t *testing.T) {
 	first, second := &snapshotInfo{Index: 10}, &snapshotInfo{Index: 20}
 	s := snapshots{kept: []*snapshotInfo{first, second}, refused: []uint64{20}}

@@ -30,8 +30,8 @@ const fetchTicks = 3 * electionTicks
 type snapshots struct {
 	kept []*snapshotInfo // the durable files, the oldest first
 	// refused are the indexes of files that a receiver found damaged or missing. Such a file is not
-	// offered again. It stays until there are newer ones, because the receiver may be wrong, and the
-	// log alone is not enough for a restart.
+	// offered again. But it is deleted only when there are newer ones: the receiver may be wrong, and
+	// this member may need the file for a restart.
 	refused  []uint64
 	interval int64 // Config.SnapshotBytes
 	logged   int64 // the bytes of log since the last snapshot
@@ -49,7 +49,8 @@ type snapshots struct {
 	failures int
 	retryAt  uint64
 	// stateAt is the last index that the machine's state on disk included when this member started.
-	// It may exceed group.applyingIndex, because the stored commit index may lag behind that state.
+	// It may exceed group.applyingIndex: after a restart, applyingIndex at first rises only to the
+	// stored commit index, and the machine may have applied more than that.
 	stateAt   uint64
 	fetching  *snapshotInfo // the snapshot whose file is being received, or nil
 	announced *frame        // the MsgSnap that offered the snapshot being received
@@ -105,8 +106,8 @@ func (s *snapshots) endTransfer(to uint64) bool {
 // state after all entries that were given to the state machine.
 func (g *group) saveSnapshot() *snapshotInfo {
 	s := &g.snapshots
-	// Wait until the log has grown by at least the size of the last snapshot. Then snapshots make up
-	// at most half of the bytes written, and so take about half of the writing time at most.
+	// Wait until the log has grown by at least the size of the last snapshot. This limits snapshots
+	// to half of all bytes written, and so to about half of the time spent on writing.
 	limit := g.engine.snapshotInterval(s.interval)
 	if last := s.newest(); last != nil {
 		limit = max(limit, last.size)
@@ -147,7 +148,8 @@ func (g *group) saveWanted() {
 const maxRetryShift = 6
 
 // tried is called after each attempt to write a snapshot that holds the state. Each failure doubles
-// the pause before the next attempt, because a snapshot that does not fit fills the disk each time.
+// the pause before the next attempt. The reason: if the snapshot is too large for the disk, each
+// attempt fills the disk for a while.
 func (s *snapshots) tried(now uint64, err error) {
 	if err == nil {
 		s.failures, s.retryAt = 0, 0
@@ -215,9 +217,9 @@ func (g *group) compact() {
 	}
 }
 
-// haveSnapshot reports whether package raft can handle a message that offers a snapshot. It can if
-// the file has arrived, or is not needed. Otherwise haveSnapshot begins to receive the file, unless
-// the disk is full. Package raft then gets the message when the file has arrived.
+// haveSnapshot reports whether a MsgSnap can go to package raft now: the snapshot's file has
+// arrived, or is not needed. If the file is missing, haveSnapshot begins to fetch it, unless the
+// disk is full. When the file has arrived, engine.fetched passes the message on.
 func (g *group) haveSnapshot(f *frame) bool {
 	meta := f.message.Snapshot.GetMetadata()
 	s := g.rn.BasicStatus()
@@ -295,8 +297,8 @@ func (g *group) dropSnapshots() {
 	g.engine.out.effects = append(g.engine.out.effects, dropSnapshots{g: g, keep: keep})
 }
 
-// watchSnapshots tells the leader that this member is still receiving a snapshot. On a leader, it
-// tells package raft which followers have stopped receiving.
+// watchSnapshots has one job for each role. A follower that is receiving a snapshot sends the
+// leader signs of life. A leader reports a transfer to package raft as failed if these signs stop.
 func (g *group) watchSnapshots(periodic bool) {
 	now := g.engine.now
 	if info := g.snapshots.fetching; info != nil && periodic {

@@ -8,10 +8,11 @@ import (
 )
 
 // A follower is spare if a majority of the members usually stores an entry before this follower
-// does. Then no caller waits for its disk. The leader sends a spare follower the entries in a
-// frameSpare. This allows the follower to sync a few appends together. If another follower fails,
-// the spare one is needed again. The leader notices this when the spare follower acknowledges an
-// entry that is not committed yet.
+// does. No caller waits for the disk of such a follower. The leader sends it entries in a
+// frameSpare, which allows it to sync a few appends together.
+//
+// If another follower fails, the majority needs the spare one again. The leader notices this when
+// the spare follower acknowledges an entry that is not committed yet.
 
 // mayDelaySync reports whether the sync of this Ready may be delayed, because no caller waits for
 // it. That is so only on a follower, and only if the leader sent all the entries in a frameSpare.
@@ -28,9 +29,9 @@ func (g *group) endSyncDelay() {
 	}
 }
 
-// isSpare reports whether the receiver of a message may delay the sync of its entries. The receiver
-// must be a spare follower, and none of its callers may wait for these entries. There must also be
-// few entries: with many, a delay would save nothing.
+// isSpare reports whether the receiver of a message may delay the sync of the message's entries.
+// The receiver must be a spare follower, and no call made on that follower may wait for the
+// entries. There must also be few entries: with many, a delay would save nothing.
 func (g *group) isSpare(m *raftpb.Message) bool {
 	return m.Type == raftpb.MsgApp && m.Index == g.applyingIndex && len(m.Entries) <= fewEntries && g.notices.firstUrgent == 0 &&
 		slices.Contains(g.spares, m.To)

@@ -16,8 +16,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// maxApplyingPerGroup limits the bytes of entries that each group of a Host applies at a time. After
-// a restart, all groups may have much to apply.
+// maxApplyingPerGroup limits the bytes of entries that each group of a Host applies at a time. This
+// saves memory after a restart, when all groups may have much to apply at once.
 const maxApplyingPerGroup = 4 * reportEvery
 
 // maxCalls limits the calls of a group that run at the same time. More calls wait.
@@ -143,9 +143,11 @@ func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine
 	return g, nil
 }
 
-// begin sets up the state from which the state machine continues: the state that it keeps on disk,
-// or else that of the newest snapshot. It returns the usable snapshots that are not newer than this
-// state. The entries after the newest returned snapshot are applied later.
+// begin sets up the state from which the state machine continues. That is the machine's own state
+// on disk if it can be used, and otherwise the state of the newest snapshot.
+//
+// The result lists the usable snapshots that are not newer than this state. The entries after the
+// last of these snapshots are applied later.
 func (r *runner) begin(ctx context.Context, usable []*snapshotInfo, log *raftlog.Group) ([]*snapshotInfo, error) {
 	if r.disk != nil {
 		applied, err := r.disk.Applied()
@@ -248,8 +250,8 @@ func (g *group) bootstrap(addresses map[uint64]string) error {
 	return g.rn.Bootstrap(peers)
 }
 
-// usableSnapshots returns the intact snapshots that fit the log, the oldest first. If there are
-// none, the log must still have its first entry.
+// usableSnapshots returns the intact snapshots that fit the log, the oldest first. It returns an
+// error if there is no such snapshot and the log no longer begins at index 1.
 func usableSnapshots(logger *slog.Logger, files *snapshotDir, log *raftlog.Group) ([]*snapshotInfo, error) {
 	names, err := files.list(snapshotSuffix)
 	if err != nil {

@@ -89,8 +89,8 @@ func TestConfigIsValidated(t *testing.T) {
 	}
 }
 
-// A member that has a log takes the members from the log. So its Config may name members with
-// which no cluster could begin.
+// After a restart, Config.Members may name members with which no cluster could begin. They do no
+// harm, because the member reads the members from its log.
 func TestConfigMembersAreUncheckedAfterRestart(t *testing.T) {
 	c := newCluster(t, 1)
 	c.add(1, 1)

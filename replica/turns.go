@@ -9,15 +9,15 @@ import "slices"
 const (
 	// mostSaving limits how many groups of a worker take a snapshot at the same time.
 	mostSaving = 16
-	// A snapshot may never end, and would then block the waiting groups. So if no snapshot has begun
-	// for longTurn ticks, the limit rises by one. Each further rise takes twice as long, up to
-	// longTurn<<maxStuckShift ticks: the snapshots may just be slow, and each holds a copy of a
-	// state.
+	// A snapshot that never ends would block the waiting groups. So if no snapshot has begun for
+	// longTurn ticks, the limit rises by one. But the snapshots may just be slow, and each further
+	// one needs memory for a copy of a state. So the wait doubles with each rise, up to
+	// longTurn<<maxStuckShift ticks.
 	longTurn      = 10 * electionTicks
 	maxStuckShift = 5
-	// A group takes a snapshot at the latest when its log has grown by its share of sharedLog bytes.
-	// All groups of a host have equal shares, of at least minInterval bytes. Without this rule, the
-	// log of many groups would take much room, and a restart would take long.
+	// The groups of a host divide sharedLog bytes of log equally, but each gets at least minInterval
+	// bytes. A group takes a snapshot at the latest when its log has grown by its share. Without this
+	// rule, the log of many groups would be large, and a restart would be slow.
 	sharedLog   = 1 << 30
 	minInterval = 256 << 10
 )

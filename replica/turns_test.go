@@ -73,8 +73,8 @@ func (h hanging) Snapshot() (func(io.Writer) error, error) {
 	return func(io.Writer) error { <-h.gate; return nil }, nil
 }
 
-// Only 16 groups may take a snapshot at the same time. The snapshots of the first 16 groups never
-// end. The other groups must still get their turn.
+// Snapshots that never end must not keep other groups from taking theirs. Here the snapshots of the
+// first 16 groups never end, and only 16 groups may take a snapshot at the same time.
 func TestSnapshotsThatHangDoNotStopOthers(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
 	host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]

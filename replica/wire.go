@@ -25,9 +25,9 @@ type frame struct {
 	data    []byte          // for frameIntroduction and frameWelcome
 }
 
-// A host sends its frames to another one on two connections, which are called lanes. So heartbeats
-// do not wait behind large commands: late heartbeats could make a follower campaign. Frames arrive
-// in order only within a lane.
+// A lane is one of the two connections on which a host sends frames to another host. With a single
+// connection, heartbeats would wait behind large commands, and a follower could time out and
+// campaign. Frames arrive in order only within a lane.
 type lane uint8
 
 const (
@@ -147,7 +147,7 @@ func uvarintLen(v uint64) int {
 // messages allocates messages in blocks, which saves allocations.
 type messages []raftpb.Message
 
-// A message that takes at least largeMessage bytes is allocated alone, not in a block. Otherwise its
+// A message of at least largeMessage bytes is allocated alone, not in a block. In a block, its
 // entries would stay in memory as long as any other message of the block is in use.
 const largeMessage = 4 << 10
 
@@ -201,8 +201,8 @@ func decodeFrame(b []byte, from uint64, ms *messages) (frame, error) {
 	return f, nil
 }
 
-// growFrame is the step by which the buffer for a large frame grows. So a wrong length cannot make
-// the host allocate much memory.
+// The buffer for a large frame grows by growFrame bytes at a time, as the data arrive. So a frame
+// that claims a wrong length cannot make the host allocate much memory.
 const growFrame = 1 << 20
 
 func readFrame(r *bufio.Reader, from uint64, ms *messages) (frame, error) {

@@ -87,7 +87,7 @@ func (w *worker) event(f func(*engine)) bool {
 }
 
 // run passes inputs to the engine until ctx ends, or until worker.watch has moved this loop to
-// another goroutine. All groups must have ended before ctx does.
+// another goroutine. Cancel ctx only after all groups have ended.
 func (w *worker) run(ctx context.Context) {
 	var in input
 	for {
@@ -112,8 +112,8 @@ func (w *worker) run(ctx context.Context) {
 // worker.gather stops waiting when no new call has arrived for gatherPause.
 const gatherPause = 10 * time.Microsecond
 
-// gather lets callers that have just got an answer run first, so that their next calls are
-// handled together. Otherwise the first of these calls would be written alone, and the others
+// gather yields to callers that have just got an answer, so that the next step handles their next
+// calls together. Otherwise the first of these calls would be written alone, and the other calls
 // would have to wait until that write is durable.
 func (w *worker) gather() {
 	runtime.Gosched()
@@ -210,8 +210,8 @@ func (in *input) reset() {
 	}
 }
 
-// maxKept is the largest slice in bytes that is kept for its next use. Larger ones are freed, so
-// that a burst does not take memory for ever.
+// maxKept is the size in bytes up to which a slice is reused. Larger slices are freed, so that the
+// memory for a burst is not tied up for ever.
 const maxKept = 1 << 20
 
 // emptied returns s without its elements, to be used again. It returns nil if s is too large.
@@ -268,9 +268,10 @@ func (w *worker) perform(out *output) {
 	}
 }
 
-// written is called when the write of a batch has ended. It tells the engine that the batch is
-// durable. If the disk is full, the batch is kept and written later. After any other error, the log
-// accepts no more writes, so all groups end.
+// written is called when the write of a batch has ended. What follows depends on err:
+//   - nil: the engine learns that the batch is durable.
+//   - A full disk: the batch waits in w.refused, and is written later.
+//   - Any other error: the log accepts no more writes, so all groups end.
 func (w *worker) written(b *batch, err error) {
 	if err != nil {
 		if !w.refused.take(b, err) {
