@@ -21,11 +21,12 @@ import (
 // never calls these methods within Send or SendSnapshot, so the caller of Send may hold locks that
 // these methods need. Several calls may run at the same time, but none after Stop has returned.
 type Raft interface {
-	// Process passes a message from a peer to the member, as Node.Step does. It may keep and change
-	// the message. It is allowed to wait for room in a queue, because this delays only the stream
-	// that carried the message. It must not wait for a leader, and must return when ctx ends. If
-	// Process returns an error, the Transport counts and logs it. The stream goes on, but the
-	// transfer of a snapshot fails.
+	// Process passes a message from a peer to the member, as Node.Step does. Process may keep and
+	// change the message. It may wait for room in a queue, because this delays only the stream that
+	// carried the message. It must not wait for a leader, and must return when ctx ends.
+	//
+	// The Transport counts and logs an error of Process. If the message was a snapshot, its
+	// transfer fails. For any other message, the stream goes on.
 	Process(ctx context.Context, m *raftpb.Message) error
 	// ReportUnreachable reports that messages to a peer may have been lost. One call can stand for
 	// many messages. It must return soon.
@@ -42,12 +43,14 @@ type Raft interface {
 // SnapshotSink stores the bodies of snapshots that peers send.
 type SnapshotSink interface {
 	// ReceiveSnapshot stores body durably, so that the application finds it when m.Snapshot arrives
-	// in a Ready. Reading body returns io.EOF only after the last byte, and only if length and
-	// checksum are right. After any other error, ReceiveSnapshot must discard what it has stored
-	// and return the error. It may change m; after it returns nil, the Transport passes m to
-	// Raft.Process. Calls for different senders may run at the same time, but only one for each
-	// sender. ctx ends with the connection: when it is lost or replaced by a newer one, when the
-	// sender is removed, or when the Transport stops.
+	// in a Ready. ReceiveSnapshot may change m. If it returns nil, the Transport passes m to
+	// Raft.Process.
+	//
+	// Reading body returns io.EOF only after the last byte, and only if length and checksum are right.
+	// After any other error, ReceiveSnapshot must discard what it has stored and return the error.
+	//
+	// Calls for different senders may run at the same time, but only one for each sender. ctx ends
+	// when the connection is lost or replaced, the sender is removed, or the Transport stops.
 	ReceiveSnapshot(ctx context.Context, m *raftpb.Message, body io.Reader) error
 }
 
@@ -93,41 +96,46 @@ type Config struct {
 	// AdmitPeer decides whether to accept a connection from an unknown member: one that is not a
 	// peer here, and was not removed from the cluster. The Transport calls AdmitPeer after all
 	// other checks. url is the unknown member's AdvertiseURL, or "". If AdmitPeer returns true, the
-	// Transport adds the member with that URL, as AddPeer does. If this member lags behind, it may
-	// not know a new member that needs its vote. So AdmitPeer should return true if TLS proves that
-	// the sender belongs to the cluster. Default: refuse.
+	// Transport adds the unknown member with that URL, as AddPeer does. Default: refuse.
+	//
+	// AdmitPeer should return true if TLS proves that the sender belongs to the cluster. The sender
+	// may be a new member that needs this member's vote, while this member lags behind and has not
+	// yet learned of the addition.
 	AdmitPeer func(id uint64, url string) bool
 
-	// TLS is used to dial peers; the Transport clones it. If this field is set, all URLs must be
-	// https, and peers must connect over TLS. If it holds a client certificate, each peer must
-	// present a certificate too, and the http.Server must verify that certificate
-	// (tls.RequireAndVerifyClientCert). Default: plain TCP.
+	// TLS is used to dial peers; the Transport clones it. If TLS is set, all URLs must be https,
+	// and peers must connect over TLS. If TLS includes a client certificate, a peer that connects
+	// to this member must present a certificate too. The http.Server must then verify the peer's
+	// certificate (tls.RequireAndVerifyClientCert). Default: plain TCP.
 	TLS *tls.Config
 
-	// OnRemoved is called when a peer answers that this member was removed from the cluster. It is
-	// called once for each peer, and again only if that peer has accepted a connection since. The
-	// member should keep running for some more election timeouts, and then stop for good. If the
-	// leader fails in that time, the other members may still need this member's vote
-	// (docs/configuration-changes.md). OnRemoved must return soon and must not call Stop; it may
-	// start a timer, close a channel or end a context. Default: the refusal only appears in the log
-	// and in the Stats.
+	// OnRemoved is called when a peer answers that this member was removed from the cluster. This
+	// member should then keep running for some more election timeouts before it stops for good: if
+	// the leader fails in that time, the others may still need this member's vote
+	// (docs/configuration-changes.md).
+	//
+	// OnRemoved is called once for each peer, and again only if that peer has accepted a connection
+	// since. It must return soon and must not call Stop; it may start a timer, close a channel or
+	// end a context. Default: the refusal only appears in the log and in the Stats.
 	OnRemoved func(by uint64)
 
 	// VerifyPeer checks that the certificate of a connection belongs to the member with that id.
 	// The Transport calls it for every connection, dialled or accepted. VerifyPeer requires
-	// Config.TLS. If Config.TLS has no client certificate, the Transport demands none from peers
-	// that connect. Then cs may hold no certificate, or an unverified one. Default: a peer with any
-	// verified certificate may use any id.
+	// Config.TLS. Default: a peer with any verified certificate may use any id.
+	//
+	// If Config.TLS has no client certificate, the Transport also accepts connections from peers
+	// without one. For an accepted connection, cs may then hold no certificate, or an unverified one.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
 	// DialContext opens connections to peers, without TLS: the Transport adds TLS itself if it is
 	// configured. Default: a net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
-	// Logger logs at three levels. Info: a connection to a peer was made or lost, or a snapshot was
-	// transferred. Warn: something was refused, a snapshot failed, or a connection replaced an open
-	// one. Error is for problems that an operator must correct: this member was removed, or a
-	// message or snapshot is too large. Default: none.
+	// Logger logs at three levels. Default: no logging.
+	//   - Info: a connection to a peer was made or lost, or a snapshot was transferred.
+	//   - Warn: something was refused, a snapshot failed, or a connection replaced an open one.
+	//   - Error: an operator must act, because this member was removed, or because a message or
+	//     snapshot is too large.
 	Logger *slog.Logger
 
 	// MaxFrameSize limits the encoded size of a message in bytes, for sending and receiving. Only
@@ -135,26 +143,29 @@ type Config struct {
 	// StreamStats.LastTooLarge. Default 64 MiB, at most 1 GiB.
 	//
 	// A frame must have room for the largest proposal: set raft.Config.MaxProposalSize to the
-	// result of the method MaxProposalSize. MaxFrameSize must also be at least seven times
-	// raft.Config.MaxSizePerMsg. The reason is that a decoded message may take at most four times
-	// MaxFrameSize in memory, and small entries take much more memory than their encoded size.
+	// result of the method MaxProposalSize.
+	//
+	// MaxFrameSize must also be at least seven times raft.Config.MaxSizePerMsg. The reason is that
+	// an append of very small entries needs up to 26 times MaxSizePerMsg in memory, and a decoded
+	// message may need at most four times MaxFrameSize.
 	MaxFrameSize int
 
 	// MaxSnapshotSize limits the size of a snapshot's body in bytes, for sending and receiving.
 	// Default 16 GiB.
 	MaxSnapshotSize int64
 
-	// MaxSnapshotData limits the size of Snapshot.Data in bytes, for sending and receiving. Both
-	// sides hold the data in memory. While the data arrive, the receiver may need up to twice their
-	// size. Several peers may send snapshots at the same time, but each only one. Larger state goes
-	// through SendSnapshot, as a body. Default 1 GiB.
+	// MaxSnapshotData limits the size of Snapshot.Data in bytes, for sending and receiving. Send
+	// larger state as a body, with SendSnapshot. Default 1 GiB.
+	//
+	// Both sides hold Snapshot.Data in memory. While the data arrive, the receiver may need up to
+	// twice their size. It may receive one snapshot from each peer at the same time.
 	MaxSnapshotData int
 
 	// QueueLength limits the messages in the queue of each stream. Default 4096.
 	QueueLength int
 
 	// QueueBytes limits the memory that entries use in the queue of each stream, in bytes. An empty
-	// queue takes a message of any size. Default 64 MiB.
+	// queue accepts a message of any size. Default 64 MiB.
 	QueueBytes int
 
 	// BatchBytes is the encoded size at which a batch of messages is written, even if more messages
@@ -175,9 +186,9 @@ type Config struct {
 	// arrives, each 64 KiB must also arrive within that time. At least 2*PingInterval. Default 5 s.
 	IdleTimeout time.Duration
 
-	// SnapshotTimeout is how long a receiver waits for the next 64 KiB of a snapshot. A sender
-	// waits until the receiver has stored the snapshot, as long as the receiver's pings arrive
-	// within IdleTimeout. Default 1 min.
+	// SnapshotTimeout is how long a receiver waits for the next 64 KiB of a snapshot. Default 1
+	// min. A sender has no such limit while it waits for the receiver to store the snapshot. It
+	// only requires a ping from the receiver within each IdleTimeout.
 	SnapshotTimeout time.Duration
 
 	// BackoffMin and BackoffMax bound the time between attempts to connect, and between attempts to

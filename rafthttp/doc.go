@@ -22,9 +22,9 @@
 //
 // # Limits
 //
-// A message over Config.MaxFrameSize cannot be delivered, but Raft sends it again and again. So the
-// limits of package raft must fit: set raft.Config.MaxProposalSize to what Config.MaxProposalSize
-// returns. The defaults fit each other. If a message is still too large, the sender drops only this
+// A message over Config.MaxFrameSize cannot be delivered, but Raft sends it again and again. So Raft
+// must not make such messages: set raft.Config.MaxProposalSize to what Config.MaxProposalSize
+// returns. The defaults already match. If a message is still too large, the sender drops only this
 // message. StreamStats.LastTooLarge and a log line at level Error name the message and the limit.
 // Members tell each other their MaxFrameSize, so a sender applies the receiver's limit, too.
 //
@@ -76,11 +76,12 @@
 // Raft-From is the member that answers, and Raft-To the one that asked. Raft-Max-Frame is the
 // largest frame that the answering member accepts; members of older versions leave it out. The
 // sender checks all these headers. Any other answer is a refusal: its header Raft-Refused holds the
-// Reason, its body a sentence. A receiver checks the version before all other headers, because a
-// later version may give them another meaning. A sender asks for the lowest version that supports
-// the stream. With TLS, both sides check certificates and call Config.VerifyPeer. A second
-// connection for the same stream ends the first one, which must be dead: a sender opens a new
-// connection only after it has lost the old one.
+// Reason, its body a sentence.
+//
+// A receiver checks the version before all other headers, because a later version may give them
+// another meaning. A sender asks for the lowest version that supports the stream. With TLS, both
+// sides check certificates and call Config.VerifyPeer. A sender opens a second connection for a
+// stream only after it has lost the first. So the receiver then ends the first connection, too.
 //
 // # Frames
 //
@@ -89,11 +90,12 @@
 // frames. A frame is a length as a varint, and a payload of that many bytes: an encoded
 // raftpb.Message. A frame of length 0 is a ping. Both sides send one every Config.PingInterval, and
 // close the connection after Config.IdleTimeout without a byte. So a broken link is noticed even if
-// there is nothing to send. The receiver sends only pings. But if it refuses to go on, it says why
-// in a last frame: the Reason, a line feed and a sentence. A length over Config.MaxFrameSize, or a
-// payload that is not a message, ends the connection. A message that names another sender or
-// receiver is refused, and the stream goes on; only MsgTransferLeader may name another sender,
-// which is the target of the transfer.
+// there is nothing to send.
+//
+// The receiver sends only pings, until it refuses to go on. Then it says why in a last frame: the
+// Reason, a line feed and a sentence. A length over Config.MaxFrameSize, or a payload that is not a
+// message, ends the connection. A message whose From or To differs from the handshake is refused,
+// but the stream goes on. Only MsgTransferLeader may have another From: the target of the transfer.
 //
 // The receiver reads a frame in pieces of 64 KiB, and allocates memory only as they arrive. Each
 // piece must arrive within Config.IdleTimeout. A message that would take more than four times
@@ -104,12 +106,13 @@
 // On a snapshot stream the first frame is the message. The second frame, a varint, announces the
 // body: 0 for no body, 1 for a body of unknown size, n+2 for a body of n bytes. The body comes in
 // frames of 64 KiB, of which the last may be shorter, and ends with an empty frame. The trailer
-// follows: a frame with the body's size, 8 bytes big-endian, and the SHA-256 of everything before
-// the empty frame except the lengths of the body's frames. When the receiver has stored the body
-// and passed the message to Raft, it sends the frame "accepted". If something fails, it sends a
-// Reason as above. On this stream, only the receiver sends pings, and the sender waits for as long
-// as they arrive. If the connection ends without "accepted", the transfer has failed.
-// Raft.ReportSnapshot reports the outcome either way.
+// follows: a frame with the body's size (8 bytes, big-endian) and a SHA-256. The hash covers
+// everything before the empty frame, except the lengths of the body's frames.
+//
+// When the receiver has stored the body and passed the message to Raft, it sends the frame
+// "accepted". If something fails, it sends a Reason as above. On this stream, only the receiver
+// sends pings, and the sender waits for as long as they arrive. If the connection ends without
+// "accepted", the transfer has failed. Raft.ReportSnapshot reports the outcome either way.
 //
 // In version 2 the body is Snapshot.Data, which the message leaves out and the receiver puts back.
 // The sender uses version 2 if a snapshot has no other body, and its message does not fit into a

@@ -63,9 +63,11 @@ func newFrameReader(r io.Reader, limit int, resetDeadline func()) *frameReader {
 }
 
 // next returns the payload of the next frame, or nil for a ping. The payload is valid until the
-// next call. The error is io.EOF if the input ends between frames, io.ErrUnexpectedEOF if it ends
-// within a frame, a *RefusedError if the length of a frame is invalid or over the limit, or an
-// error of the connection.
+// next call. The error is one of these:
+//   - io.EOF if the input ends between frames;
+//   - io.ErrUnexpectedEOF if the input ends within a frame;
+//   - a *RefusedError if the length of a frame is invalid or over the limit;
+//   - an error of the connection.
 func (f *frameReader) next() ([]byte, error) {
 	if _, err := f.br.Discard(f.unread); err != nil {
 		return nil, err
@@ -143,9 +145,9 @@ func (f *frameReader) readLarge(size int) ([]byte, error) {
 	return buf, nil
 }
 
-// withRoom returns buf with room for n more bytes. To make room, it doubles the buffer, up to size,
-// the length that the peer has announced. Allocating size bytes at once would let a peer use up the
-// memory: it could announce large frames and never send them.
+// withRoom returns buf with room for n more bytes. To make room, it doubles the buffer, but not
+// beyond size, which is the length that the peer has announced. If withRoom allocated size bytes at
+// once, a peer could use up the memory by announcing large frames that it never sends.
 func withRoom(buf []byte, n, size int) []byte {
 	if cap(buf)-len(buf) >= n {
 		return buf
@@ -218,8 +220,8 @@ func payloadCost(b []byte) (int64, error) {
 }
 
 // nestedMembers counts the ids of members in an encoded ConfState. The field numbers in path lead
-// from the message b to the ConfState. For a packed list of ids, nestedMembers counts the bytes
-// instead, which are at least as many.
+// from the message b to the ConfState. In a packed list of ids, each byte counts as one id. So the
+// result may be too high, but never too low.
 func nestedMembers(b []byte, path ...protowire.Number) (int, error) {
 	members := 0
 	err := eachField(b, func(num protowire.Number, value []byte) error {

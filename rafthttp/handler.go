@@ -15,9 +15,9 @@ import (
 
 var errReplaced = errors.New("rafthttp: the sender made a newer connection")
 
-// unreadBodyTimeout limits how long the server waits for the body of a refused request. A handshake
-// has no body, but an invalid request may announce one. The server reads such a body before it
-// closes the connection.
+// unreadBodyTimeout limits how long the server waits for the body of a refused request. A valid
+// handshake has no body. But if a request announces one, the server tries to read it before closing
+// the connection, and the body may never arrive.
 const unreadBodyTimeout = time.Second
 
 // inboundKey identifies a stream from a peer. There is at most one connection for each stream.

@@ -36,10 +36,11 @@ func membersOf(cs *raftpb.ConfState) []uint64 {
 }
 
 // SetMembers tells the adapter the new configuration: the result of ApplyConfChange, or the
-// ConfState of a snapshot. It returns the members that this change removed. If they connect again,
-// this member refuses them because they were removed, and their Config.OnRemoved is called. To add
-// a removed member again, give it a new id: other members refuse its old id until they have applied
-// the second addition.
+// ConfState of a snapshot. It returns the members that this change removed. If a removed member
+// connects again, the Transport refuses it, and Config.OnRemoved is called on the removed member.
+//
+// To add a removed member again, give it a new id. With its old id, each other member would refuse
+// it until that member has applied the change that adds it again.
 //
 //	for _, id := range adapter.SetMembers(cs) {
 //		transport.RemovePeer(id)
@@ -61,11 +62,12 @@ func (a *NodeAdapter) SetMembers(cs *raftpb.ConfState) (left []uint64) {
 	return left
 }
 
-// MarkRemoved tells the adapter which members were removed from the cluster earlier. They are
-// refused like those that SetMembers has returned. The Raft log loses this information when it is
-// compacted. So the application must keep the ids of removed members in its state machine, and call
-// MarkRemoved whenever the state machine was restored: at start, and for each snapshot. Ids of
-// current members have no effect.
+// MarkRemoved tells the adapter which members were removed from the cluster earlier. The Transport
+// refuses these members, like those that SetMembers returns. Ids of current members have no effect.
+//
+// After a compaction, the Raft log no longer shows which members were removed. So the application
+// must keep their ids in its state machine. It must call MarkRemoved whenever it has restored the
+// state machine: at start, and for each snapshot.
 func (a *NodeAdapter) MarkRemoved(ids ...uint64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()

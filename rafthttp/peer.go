@@ -56,8 +56,8 @@ func (p *peer) acceptedUs(c *conn) {
 	p.removedUs.Store(false)
 }
 
-// refusedUs calls OnRemoved if the peer has refused a connection because this member was removed,
-// but only once until the peer accepts a connection again.
+// refusedUs calls OnRemoved if err says that this member was removed from the cluster. After one
+// such call, it makes no other until the peer has accepted a connection again.
 func (p *peer) refusedUs(err error) {
 	refused, ok := errors.AsType[*RefusedError](err)
 	if ok && refused.Reason == ReasonRemoved && !p.removedUs.Swap(true) {
@@ -103,9 +103,9 @@ func (p *peer) retire() {
 	time.AfterFunc(p.t.cfg.WriteTimeout, p.cancel)
 }
 
-// kindOf returns the stream for a message. All appends take the same stream, because an append that
-// overtakes another looks like a gap to the follower. Proposals take it too, as they may be large.
-// All other messages except snapshots are small and urgent, so they take another stream.
+// kindOf returns the stream for a message. All appends use the bulk stream, so that they stay in
+// order: to the follower, an append that overtakes another looks like a gap. Proposals use the bulk
+// stream because they may be large. The messages of the control stream are small and urgent.
 func kindOf(m *raftpb.Message) streamKind {
 	switch m.Type {
 	case raftpb.MsgApp, raftpb.MsgProp:

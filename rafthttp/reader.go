@@ -18,8 +18,9 @@ func (t *Transport) receiveStream(in *inbound, c *conn) {
 	t.logConnectionEnd(in, err)
 }
 
-// startPings sends pings until the function stop is called. The pings go on while Raft or the sink
-// is slow, so that the sender keeps the connection. stop waits until the last ping is written.
+// startPings sends pings until the returned function is called. That function waits until the last
+// ping is written. The pings go on while Raft or the sink is slow, so that the sender does not
+// close the connection as idle.
 func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 	ctx, cancel := context.WithCancel(in.ctx)
 	var pings sync.WaitGroup

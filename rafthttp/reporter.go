@@ -14,7 +14,8 @@ import (
 const unreachableInterval = 100 * time.Millisecond
 
 // reporter calls Raft.ReportUnreachable, Raft.ReportSnapshot and Config.OnRemoved from its own
-// goroutine. So other goroutines do not wait for these calls, and may hold locks that Raft needs.
+// goroutine. Other goroutines only queue a report, and do not wait for the call. So they cannot
+// deadlock, even if they hold a lock that Raft needs.
 type reporter struct {
 	raft      Raft
 	onRemoved func(by uint64) // nil if the user has set none
@@ -71,8 +72,8 @@ func (r *reporter) add(added report) {
 	r.wake.signal()
 }
 
-// run makes the reports until ctx ends. After a report of an unreachable member, later reports of
-// this kind wait for unreachableInterval. All other reports are made at once.
+// run makes the reports until ctx ends. After calling ReportUnreachable, it holds back new reports
+// of unreachable members for unreachableInterval. It makes all other reports at once.
 func (r *reporter) run(ctx context.Context) {
 	ready := time.NewTimer(0)
 	defer ready.Stop()

@@ -224,8 +224,9 @@ func (s *snapshotSender) write(b []byte) error {
 	return nil
 }
 
-// readChunk fills chunk, unless the body ends before. It cannot use io.ReadFull, which returns
-// io.ErrUnexpectedEOF for a short last chunk: a truncated body may return the same error.
+// readChunk fills chunk, unless the body ends before. io.ReadFull would return io.ErrUnexpectedEOF
+// for a short last chunk, which is normal. But a truncated body may return the same error, and the
+// caller could not tell the two cases apart. So readChunk does not use io.ReadFull.
 func readChunk(body io.Reader, chunk []byte) (n int, err error) {
 	for n < len(chunk) && err == nil {
 		var read int

@@ -93,7 +93,7 @@ type snapshotBody struct {
 	size  int64
 	chunk []byte
 	// sawShortChunk is set after a chunk of less than chunkBytes. Only the last chunk may be short.
-	// Otherwise tiny chunks could drag out a transfer, because each chunk restarts the timeout.
+	// Each chunk restarts the timeout, so without this rule, tiny chunks could drag out a transfer.
 	sawShortChunk bool
 	err           error
 }

@@ -71,13 +71,13 @@ type StreamStats struct {
 type SnapshotStats struct {
 	// Sending and Receiving report whether there is a transfer now.
 	Sending, Receiving bool
-	// Sent counts the successful transfers to the peer, and SendFailed the failed ones. SentBytes
-	// counts the bytes of their bodies, partly sent ones included. SendBusy counts the transfers in
-	// SendFailed that were refused because another one was running.
+	// Sent counts the successful transfers to the peer, and SendFailed the failed ones. SendBusy
+	// counts those failures that occurred because another transfer was running. SentBytes counts
+	// the body bytes that were sent, even in failed transfers.
 	Sent, SendFailed, SendBusy, SentBytes uint64
 	// LastError is the error of the last failed transfer to the peer, or nil.
 	LastError error
 	// Received counts the successful transfers from the peer, and ReceiveFailed the failed ones.
-	// ReceivedBytes counts the bytes of their bodies, partly received ones included.
+	// ReceivedBytes counts the body bytes that were received, even in failed transfers.
 	Received, ReceiveFailed, ReceivedBytes uint64
 }

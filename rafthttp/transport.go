@@ -116,8 +116,9 @@ func (t *Transport) UpdatePeer(id uint64, url string) error {
 	return nil
 }
 
-// RemovePeer removes a peer, or does nothing if it is unknown. Its connections end soon afterwards;
-// messages sent before are still written if the peer reads them without delay.
+// RemovePeer removes a peer, or does nothing if the peer is unknown. The peer's connections end
+// soon afterwards. Messages that are already queued are still written, if the peer reads them
+// without delay.
 func (t *Transport) RemovePeer(id uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -134,11 +135,12 @@ func (t *Transport) RemovePeer(id uint64) {
 	}
 }
 
-// Send queues messages for the members named in To, in order, and returns at once. It drops and
-// counts messages that it cannot queue. Raft.ReportUnreachable reports such losses. The Transport
-// reads the messages until they are written, so do not change them. For a MsgSnap, Send acts like
-// SendSnapshot without a body. Snapshot.Data may exceed Config.MaxFrameSize, but not
-// Config.MaxSnapshotData.
+// Send queues messages for the members named in To, in order, and returns at once. Do not change
+// the messages afterwards, because the Transport reads them until they are written. If Send cannot
+// queue a message, it drops and counts it, and Raft.ReportUnreachable reports the loss.
+//
+// For a MsgSnap, Send acts like SendSnapshot without a body. Snapshot.Data may exceed
+// Config.MaxFrameSize, but not Config.MaxSnapshotData.
 func (t *Transport) Send(msgs []*raftpb.Message) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -157,15 +159,14 @@ func (t *Transport) Send(msgs []*raftpb.Message) {
 	}
 }
 
-// SendSnapshot sends a snapshot over its own connection: m, of type MsgSnap, and then body. It
-// returns at once. The receiver passes body to its SnapshotSink, and then m to Raft.
-// Raft.ReportSnapshot reports the outcome, even if nothing was sent. While a transfer runs, others
-// to the same member fail.
+// SendSnapshot sends a snapshot over a separate connection: first m, of type MsgSnap, and then
+// body. It returns at once. Do not change m afterwards. The receiver passes body to its
+// SnapshotSink, and then m to Raft. Raft.ReportSnapshot reports the outcome, even if nothing was
+// sent. While a transfer runs, further transfers to the same member fail.
 //
 // size is the number of bytes in body, or -1 if unknown. If body has another size, the transfer
 // fails. body may be nil if m holds the whole state. Otherwise the Transport reads body and always
-// closes it. It may call Close during a Read, and Close must end the Read. Do not change m
-// afterwards.
+// closes it. The Transport may call Close during a Read; Close must then make the Read return.
 func (t *Transport) SendSnapshot(m *raftpb.Message, body io.ReadCloser, size int64) {
 	if !t.trySnapshot(m, body, size) && body != nil {
 		closeBody(body)
@@ -190,8 +191,8 @@ func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int6
 	return t.startSnapshot(p, m, body, size)
 }
 
-// receiver returns the peer to which m is addressed. If that member was not added, receiver reports
-// it to Raft as unreachable.
+// receiver returns the peer to which m is addressed. If m.To is not a peer, the method reports m.To
+// to Raft as unreachable.
 func (t *Transport) receiver(m *raftpb.Message) (*peer, bool) {
 	// From must be this member, except in a MsgTransferLeader, where it names the target.
 	ours := m.GetFrom() == t.cfg.ID || m.GetType() == raftpb.MsgTransferLeader
@@ -252,10 +253,10 @@ func (t *Transport) Stats() Stats {
 	return out
 }
 
-// Stop ends all connections and waits for all goroutines of the Transport. When it has returned, no
-// method of Raft or of the SnapshotSink runs. Messages that are not written yet are dropped and
-// snapshot transfers end, without a report. Send does nothing after Stop. Stop may be called
-// several times, but never from a method of Raft or of the SnapshotSink.
+// Stop ends all connections and waits for all goroutines of the Transport. It drops unwritten
+// messages and ends snapshot transfers, and reports neither to Raft. After Stop has returned, no
+// method of Raft or of the SnapshotSink runs, and Send does nothing. Stop may be called several
+// times, but never from a method of Raft or of the SnapshotSink.
 func (t *Transport) Stop() {
 	t.mu.Lock()
 	t.stopped = true

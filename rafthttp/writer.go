@@ -278,8 +278,9 @@ func (b *batch) drop() {
 	clear(b.msgs)
 }
 
-// refuseLarge drops a message that is too large for the peer. If the message were sent, the peer
-// would end the connection. refuseLarge reports the loss, so that Raft does not wait for an answer.
+// refuseLarge drops a message that is too large for the peer, because the peer would end the
+// connection on receiving it. refuseLarge reports the peer as unreachable, so that Raft does not
+// wait for an answer.
 func (w *streamWriter) refuseLarge(m *raftpb.Message, err error) {
 	err = fmt.Errorf("%v to %d: %w", m.Type, m.To, err)
 	w.count(func(s *StreamStats) {

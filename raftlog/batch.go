@@ -108,14 +108,15 @@ func sameTerm(entries []*raftpb.Entry) int {
 	return n
 }
 
-// CreateSnapshot adds a snapshot of the state after the entry with this index. Once the batch is
-// written, Group.Snapshot returns the snapshot with its data, and InitialState returns its
-// configuration. The data should be small, such as a file name, because the log stores them. The
-// entries stay in the log until Compact removes them.
+// CreateSnapshot adds a snapshot of the state after the entry with this index. That entry must be
+// durable. Once the batch is written, Group.Snapshot returns the snapshot with its data, and
+// InitialState returns its configuration. The data should be small, such as a file name, because
+// the log stores them. The entries stay in the log until Compact removes them.
 //
-// The entry must be durable. The error is raft.ErrSnapOutOfDate if there already is a snapshot at
-// this index or later. It is raft.ErrCompacted if the index lies before FirstIndex()-1, and
-// raft.ErrUnavailable if it lies after LastIndex.
+// The error is:
+//   - raft.ErrSnapOutOfDate if there already is a snapshot at this index or later;
+//   - raft.ErrCompacted if the index lies before FirstIndex()-1;
+//   - raft.ErrUnavailable if the index lies after LastIndex.
 func (b *Batch) CreateSnapshot(g *Group, index uint64, cs *raftpb.ConfState, data []byte) error {
 	if index <= g.tail.snapshot {
 		return fmt.Errorf("raftlog: group %d: create a snapshot at %d, have %d: %w", g.id, index, g.tail.snapshot, raft.ErrSnapOutOfDate)
@@ -132,11 +133,12 @@ func (b *Batch) CreateSnapshot(g *Group, index uint64, cs *raftpb.ConfState, dat
 	return nil
 }
 
-// Compact removes the entries up to this index, but keeps the term of the last one. The state
-// machine must have applied these entries. The log reuses a file when no group needs it any more.
+// Compact removes the entries up to this index, but keeps the term of the entry at the index. That
+// entry must be durable, and the state machine must have applied it. The log reuses a file when no
+// group needs the file any more.
 //
-// The last of these entries must be durable. The error is raft.ErrCompacted if it was already
-// removed, and raft.ErrUnavailable if it lies after LastIndex.
+// The error is raft.ErrCompacted if the entry at the index was already removed, and
+// raft.ErrUnavailable if the index lies after LastIndex.
 func (b *Batch) Compact(g *Group, index uint64) error {
 	term, err := g.Term(index)
 	if g.removed {

@@ -230,8 +230,8 @@ func powerOffAt(fs *memfs.FS, number int) {
 	}
 }
 
-// Repeat the same writes, and let the power fail at each operation in turn, and once more during
-// the recovery. The log must not lose durable records.
+// The log must not lose durable records, whenever the power fails. Each run makes the same writes,
+// and the power fails one operation later than in the run before. It fails again during recovery.
 func TestPowerFailureAtEveryOperation(t *testing.T) {
 	race.Skip(t)
 	for number, finished := 1, false; !finished; number++ {
@@ -289,9 +289,11 @@ func TestPowerFailuresInARow(t *testing.T) {
 	}
 }
 
-// The power fails during a write and, after a restart, during a second one. Each time, only some
-// sectors reach the disk. The two writes differ only in their first sector, so sectors of the
-// second write could complete the first one. Open must not read such a mixture.
+// Open must not read a frame that is a mixture of two interrupted writes.
+//
+// The power fails during a write and, after a restart, during a second write to the same place.
+// Each time, only some sectors reach the disk. The two writes differ only in their first sector, so
+// the second write could supply the sectors that the first one lacks.
 func TestTornWriteStaysCutOff(t *testing.T) {
 	race.Skip(t)
 	torn := 0

@@ -23,8 +23,8 @@
 //
 // Only one goroutine at a time may use a RawNode. Only that goroutine may add records of its Group
 // to batches. It must write these batches in the order in which it filled them. The methods of
-// raft.Storage may be called from any goroutine, even during a write. When Log.Write has returned,
-// they return the new records. They may do so a little earlier.
+// raft.Storage may be called from any goroutine, even during a write. New records become visible to
+// these methods shortly before Log.Write returns.
 //
 // # Errors
 //

@@ -116,9 +116,9 @@ func (d *dump) file(i int) error {
 	return d.err
 }
 
-// readLiveFile reads a file to which the log may be writing. A concurrent write can make a frame
-// seem missing, although a later frame is there. Then readLiveFile reads the file again, until no
-// frame is missing or the same one is missing twice.
+// readLiveFile reads a file to which the log may be writing. The read may pass a frame's place just
+// before the frame is written, and then find a later frame. This looks like a missing frame. So
+// readLiveFile repeats the read until no frame is missing, or the same frame is missing twice.
 func readLiveFile(f *file) (content []byte, err error) {
 	for before := int64(0); ; {
 		if content, err = readFile(f.file, f.size, content[:0]); err != nil {

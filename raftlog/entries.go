@@ -7,11 +7,12 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// All entries of a record have the same term. The body of the record begins with this term, the
-// index of the first entry, and the number of entries. Then come the entries. Each has a head (a
-// varint) and data. The lowest two bits of the head are the entry's type, and the other bits are
-// the size of the data. The type encodedWhole means that the data are the whole entry in protobuf.
-// This type is used for entries with more fields, for example those of a later version.
+// The body of a record of entries begins with the term, which all its entries share, the index of the
+// first entry, and the number of entries. Then come the entries, each as a head (a varint) and data.
+// The lowest two bits of the head are the entry's type. The other bits are the size of the data.
+//
+// An entry may have more fields than this format can hold, for example those of a later version.
+// Then its head has the type encodedWhole, and its data are the whole entry in protobuf.
 const (
 	typeBits     = 2
 	encodedWhole = 1<<typeBits - 1
@@ -45,8 +46,8 @@ func entryHead(e *raftpb.Entry) uint64 {
 
 func plainHead(e *raftpb.Entry) uint64 { return uint64(len(e.Data))<<typeBits | uint64(e.Type) }
 
-// appendEntries appends the size and the body of a record of entries, except for the checksum at
-// the end of the body. The size includes this checksum, which the caller must append.
+// appendEntries appends the size and the body of a record of entries. The body ends with a
+// checksum, which the caller must append. The size already includes this checksum.
 func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 	count := uint64(len(entries))
 	size := uvarintSize(first.term) + uvarintSize(first.index) + uvarintSize(count) + checksumSize

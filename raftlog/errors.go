@@ -15,8 +15,10 @@ var (
 	// ErrFull: there is no room for new entries. Nothing was written; write the same batches again
 	// later. Batches without entries may still fit, so that groups can be compacted.
 	ErrFull = errors.New("raftlog: the disk is full")
-	// ErrOrder: a batch was already written, or an earlier batch of one of its groups is not
-	// written yet, or one of its groups was removed. The call has written nothing.
+	// ErrOrder: the call has written nothing, for one of these reasons:
+	//   - a batch was already written;
+	//   - a batch has records of a group whose earlier batch is not written yet;
+	//   - a batch has records of a removed group.
 	ErrOrder = errors.New("raftlog: batches out of order")
 	// ErrRemoved: the group was removed. Log.Group returns a new one for the same number.
 	ErrRemoved = errors.New("raftlog: the group was removed")

@@ -19,8 +19,9 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// After one failed write or sync, the log stops. When the process restarts, Open may read data that
-// are in the system's cache but never reached the disk. So Open must write these data again.
+// After one failed write or sync, the log stops, and the next Open must make all data that it reads
+// durable. That Open may read data that are in the system's cache but never reached the disk. The
+// test checks that these data survive a power failure.
 func TestFailedOperationIsFinal(t *testing.T) {
 	race.Skip(t)
 	for after := 1; after < 200; after++ {
@@ -249,8 +250,8 @@ func TestRemovedGroup(t *testing.T) {
 	require.Len(t, firstData(t, log, 1), 20)
 }
 
-// After the log has refused a batch, one of the batch's groups can be removed. The records of the
-// other group are still written.
+// A group can be removed even if it has records in a batch that the log has refused. The batch can
+// then still be written, with the records of another group.
 func TestWithdrawnGroupIsRemoved(t *testing.T) {
 	fs, log := newLog(t)
 	require.NoError(t, save(log, 1, entry(1, 10)))
@@ -350,8 +351,9 @@ func TestGroupIsSettledWhenItsBatchesAreWritten(t *testing.T) {
 	}
 }
 
-// On a full disk, the log makes room by copying the needed records of one file to another. An entry
-// of more than half a file does not fit next to these copies, so the log must refuse it.
+// On a full disk, the log must refuse an entry of more than half a file with ErrFull. The log tries
+// to make room by copying the needed records of one file to another, but the entry does not fit
+// next to these copies.
 func TestEntryOfMoreThanHalfAFileOnFullDisk(t *testing.T) {
 	for size := 20 << 10; size < 64<<10; size += 4 << 10 {
 		fs, log := newLog(t)
@@ -376,8 +378,8 @@ func TestMakeRoomOnFullDiskEnds(t *testing.T) {
 	require.ErrorIs(t, log.MakeRoom(), raftlog.ErrFull)
 }
 
-// On a full disk, compactions fill the last file to its end. Then the oldest file becomes free,
-// and the log must still have room to record that.
+// Even on a full disk, the log must have room for the record that releases a file. The test fills
+// the last file with records of compactions, and then removes the group that needs the oldest file.
 func TestFullDiskHasRoomToReleaseAFile(t *testing.T) {
 	race.Skip(t)
 	reopened := func(fs *memfs.FS) *raftlog.Log {

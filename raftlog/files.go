@@ -116,10 +116,10 @@ func (fs *files) close() error {
 	return errors.Join(errs...)
 }
 
-// The index stores only one position for a run of a group's entries that lie close together in a
-// file. minGap limits the distance in bytes between the first and the last entry of a run. With a
-// larger limit, the index needs less memory, but readers must skip more bytes. The limit doubles
-// with every million positions, so that the index of a large log stays small.
+// The index stores only one position for a span: entries of a group that lie close together in a
+// file. The distance between the first and the last entry of a span is limited. With a larger
+// limit, the index needs less memory, but readers must skip more bytes. The limit begins at minGap
+// bytes. It doubles with every million positions, so that the index of a large log stays small.
 const minGap = 32 << 10
 
 // near reports whether the index can add entries of this term at this position to the span s.

@@ -72,8 +72,10 @@ func decodeFileHeader(b []byte) (fileHeader, error) {
 
 // seal is the start value of the checksum in each frame header. It is computed from the id of the
 // log and the number of the file. The checksum also covers the offset of the frame. So a frame is
-// valid only where it was written: a copy in the data of an entry, an old frame in a reused file,
-// and a frame of another log are invalid.
+// valid only in the log, in the file and at the offset where it was written. These are invalid:
+//   - a copy of a frame in the data of an entry;
+//   - an old frame in a reused file, because the file has a new number;
+//   - a frame of another log.
 type seal uint64
 
 func newSeal(log uint64, file uint32) seal {
@@ -137,8 +139,8 @@ func (s seal) frames(file []byte, start, end int64, visit func(offset int64, pay
 }
 
 // nextFrameHeader returns the offset of the next valid frame header after this offset, or 0 if
-// there is none. The log begins a frame only when all earlier ones are durable. So the header
-// proves that everything before it was durable.
+// there is none. The log begins a frame only when all earlier frames are durable. So if a header is
+// found, all frames before it were durable once.
 func (s seal) nextFrameHeader(file []byte, offset int64) int64 {
 	for at := offset + alignment; at+frameHeaderSize <= int64(len(file)); at += alignment {
 		header := file[at : at+frameHeaderSize]

@@ -111,7 +111,7 @@ func (f osFile) Sync() error { return syncData(f.File) }
 func (f osFile) syncInBackground() error { return syncInBackground(f.File) }
 
 // backgroundFile is a File with a second way to sync. syncInBackground takes a little longer than
-// Sync, but leaves the processor to other goroutines.
+// Sync, but other goroutines can use the processor meanwhile.
 type backgroundFile interface{ syncInBackground() error }
 
 // syncOnBusyHost syncs a file in the background if the file supports that, and normally if not.

@@ -24,15 +24,15 @@ type Group struct {
 	removalWritten bool
 	tallied        tallied
 
-	// mu guards the fields below. Other goroutines change only Group.recent and Group.applied, so
-	// the writing goroutine may read the remaining fields without mu.
+	// mu guards the fields below. The goroutine that writes to the log may read most of them without
+	// mu, because no other goroutine changes them. The exceptions are the fields recent and applied.
 	mu sync.Mutex
 	groupState
 	applied uint64 // see SetApplied
 }
 
-// groupTail describes the log after all records that were added to batches, even if they are not
-// written yet. It holds only what is needed to check new records.
+// groupTail describes the group's log as it will be when all records that were added to batches are
+// written. It holds only the indexes that are needed to check new records.
 type groupTail struct {
 	start    uint64 // the index before the first entry
 	last     uint64
@@ -46,8 +46,9 @@ func (g *Group) ID() uint64 { return g.id }
 // index i. InitialState then returns the configuration after entry i (see SetConfState), and a
 // commit index of at least i. Call SetApplied before raft.NewRawNode, and set Config.Applied to i.
 //
-// The error is raft.ErrCompacted if entries after i were removed: then the state machine needs a
-// snapshot. It is raft.ErrUnavailable if the log ends before i: then the log has lost entries.
+// The error is raft.ErrCompacted if entries after i were removed; the state machine then needs a
+// snapshot. The error is raft.ErrUnavailable if the log ends before i, which means that the log has
+// lost entries.
 func (g *Group) SetApplied(i uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -156,8 +157,9 @@ func (g *Group) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	}
 }
 
-// read makes one attempt to read the entries. If the log changes meanwhile, old and new entries
-// could be mixed. Then read returns no entries and whole is false: the caller must try again.
+// read makes one attempt to read the entries. If the log changes during the attempt, the result
+// could mix old and new entries. In that case, read returns no entries and sets the result whole to
+// false, and the caller must try again.
 func (g *Group) read(lo, hi, maxBytes uint64) (entries []*raftpb.Entry, whole bool, err error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -360,8 +362,8 @@ func (s *groupState) replaceEntries(files *files, r *record, at position) {
 		s.recent = s.recent[:keep]
 	}
 	s.index.replace(files, r.at, r.last, at)
-	// The span before the new entries may hold only compacted ones. Remove this span, so that the
-	// log can reuse its file.
+	// The span before the new entries may hold only compacted entries. If so, remove that span, so
+	// that the log can reuse its file.
 	s.index.compact(files, s.start.index)
 	if r.entries == nil {
 		s.recent = nil

@@ -9,9 +9,10 @@ import (
 type position struct{ file, offset uint32 }
 
 // span says where consecutive entries of one term are stored: those from index span.first up to the
-// next span. To find them, read the group's records in the file, starting at span.at. The first
-// copy of an entry that a reader finds is the valid one, because entries that replace others begin
-// a new span.
+// next span. To find them, read the group's records in the file, starting at span.at.
+//
+// The file may hold several entries with the same index. The first one from span.at on is the valid
+// one: if a later one had replaced it, a new span would begin at the later one.
 type span struct {
 	first uint64
 	term  uint64
@@ -57,8 +58,9 @@ func (x *index) replace(files *files, first entryID, last uint64, at position) {
 	x.last = last
 }
 
-// truncate removes the entries from this index on. The next entries will begin a new span, so that
-// a reader does not find the removed ones.
+// truncate removes the entries from this index on. Their records stay in the file. If the last span
+// grew over these records, a reader would find the removed entries instead of the new ones. So
+// truncate marks that span as closed.
 func (x *index) truncate(files *files, first uint64) {
 	n := len(x.spans)
 	for ; n > 0 && x.spans[n-1].first >= first; n-- {

@@ -24,10 +24,11 @@ type Options struct {
 	// Logger logs damage, failures, and the progress of Open. nil means slog.Default().
 	Logger *slog.Logger
 	// OnDamage is called if the log finds during a write that a group has lost data. It must return
-	// soon, and must not use the log. With OnDamage, a damaged file makes only those groups
-	// unusable that have lost data, and Group.Err returns the reason. But if Open cannot tell which
-	// groups these are, it returns a *DamageError. Without OnDamage, Open returns this error for
-	// any damage that it finds.
+	// soon, and must not use the log.
+	//
+	// If OnDamage is nil, Open returns a *DamageError for any damage that it finds. If OnDamage is
+	// set, only the groups that have lost data become unusable, and Group.Err returns the reason.
+	// But Open still returns a *DamageError if it cannot tell which groups have lost data.
 	OnDamage func(*Group)
 
 	// FS is the file system; nil means that of the operating system.
@@ -122,10 +123,12 @@ func (l *Log) Group(id uint64) *Group {
 	return g
 }
 
-// Settled reports whether all records of the group that were added to batches are written. It
-// ignores the records of CreateSnapshot and SetConfState. Records in a batch that the log has
-// refused count as unwritten. Do not start another raft.RawNode with the group before Settled
-// returns true. No other goroutine may use the group during the call.
+// Settled reports whether the log has written all of the group's records that were added to
+// batches. It ignores the records of CreateSnapshot and SetConfState. Records in a batch that the
+// log has refused count as unwritten.
+//
+// Do not start another raft.RawNode with the group before Settled returns true. No other goroutine
+// may use the group during the call.
 func (l *Log) Settled(g *Group) bool {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -294,9 +297,9 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	return l.retire()
 }
 
-// severalGroups reports whether the batches hold records of several groups. If so, the host is
-// probably busy. For speed, severalGroups compares only the last record of each batch with the
-// first record of the first batch.
+// severalGroups reports whether the batches hold records of several groups. The log takes this as a
+// sign of a busy host. For speed, severalGroups compares only the last record of each batch with
+// the first record of the first batch, so it may miss a group.
 func severalGroups(batches []*Batch) bool {
 	var first *Group
 	for _, b := range batches {
@@ -338,10 +341,12 @@ func (l *Log) confirmLast() {
 	}
 }
 
-// confirm writes an empty frame after the last one, to prove that the last frame was durable. If
-// the last frame is damaged later, Open then reports the damage. Without the empty frame, Open
-// would ignore the damaged frame, because an interrupted write looks the same. The empty frame is
-// not synced, and the next frame overwrites it.
+// confirm writes an empty frame after the last frame with records. The empty frame is not synced,
+// and the next frame overwrites it.
+//
+// The empty frame proves that the frame before it was durable. Without this proof, later damage to
+// that frame would look like an interrupted write, and Open would ignore the frame instead of
+// reporting the damage.
 func (l *Log) confirm() error {
 	f := l.files.current()
 	if f.end+frameHeaderSize > f.size {

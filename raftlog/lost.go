@@ -8,9 +8,9 @@ import (
 )
 
 // With Options.OnDamage, damage to a file makes only those groups unusable that have lost records.
-// But the damaged bytes may have been records of any group. So the log counts the records of each
-// group in a file, and writes these counts now and then. Open compares the counts with the records
-// that it can still read.
+// But the damaged bytes do not show to which groups they belonged. So the log counts the records of
+// each group in a file, and writes these counts now and then. If Open can read fewer records of a
+// group than were counted, that group has lost records.
 
 // tally counts the records in one file.
 type tally struct {
@@ -27,7 +27,8 @@ type tally struct {
 }
 
 // The log writes the record counts of a file each time the file has grown by tallyBytes per group,
-// and by at least minTally bytes. So the counts take about 1% of the file.
+// and by at least minTally bytes. One group's count needs about 5 bytes, so the counts fill about
+// 1% of the file.
 const (
 	tallyBytes = 512
 	minTally   = 4 << 10
@@ -128,8 +129,9 @@ func (l *Log) beginTally(file uint32) {
 	l.tally = next
 }
 
-// addTally adds the record counts (kindCount) to l.ownBatch if it is time to write them, and if
-// they fit into the given room. On a full disk it adds nothing: other records need the room.
+// addTally adds the record counts (kindCount) to l.ownBatch if they are due and fit into the given
+// room. It adds nothing while there is no spare file: the disk may be full, and other records need
+// the room.
 func (l *Log) addTally(room int) {
 	if l.opts.OnDamage == nil || len(l.spares.names) == 0 {
 		return
@@ -166,8 +168,8 @@ func (l *Log) tallyRead(r *record, at position) error {
 	if former {
 		return err
 	}
-	// Records that were lost to damage are missing from l.tally. Use the higher counts in r, so
-	// that the counts that the log writes later are right, too.
+	// l.tally counts only the records that could be read, but r also counts those that were lost to
+	// damage. Add the difference to l.tally, so that the next record of kindCount includes it.
 	counts := l.tally.counts()
 	for id, n := range c.groups {
 		if have := counts[id]; have < n {
@@ -270,9 +272,9 @@ func (l *Log) read(f *file, b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// visit calls the given function for the intact records in all frames from this offset on, even
-// after damage. It returns the offset at which the last intact frame ends. Only a damaged or
-// incomplete frame can follow there.
+// visit calls the given function for each intact record, from the frame at this offset to the end
+// of the file. It continues after damage. It returns the offset at which the last intact frame
+// ends. If another frame begins at that offset, it is damaged or incomplete.
 func (f *file) visit(content []byte, at int64, visit func(r *record, at position) error) (stop int64, err error) {
 	for at > 0 {
 		if stop, _, err = f.frames(content, at, visit); err != nil {
@@ -305,8 +307,8 @@ func (g *Group) lose(r *record, file uint32) {
 	}
 }
 
-// Err returns nil, or a *DamageError if the group has lost data: see Options.OnDamage. Then the
-// group can only be removed, and its methods of raft.Storage also return this error.
+// Err returns a *DamageError if the group has lost data (see Options.OnDamage), and otherwise nil. A
+// group that has lost data can only be removed. Its methods of raft.Storage return the same error.
 func (g *Group) Err() error {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -308,8 +308,8 @@ func TestDamageIsFoundWhileEntriesAreMoved(t *testing.T) {
 	}
 }
 
-// A failing disk damages one place after another. After each damage, lost groups are removed and
-// begin again, and the other groups continue. The log must never miss that a group has lost data.
+// The log must notice each loss of data, even if a failing disk damages one place after another.
+// After each damage, the test removes the lost groups and starts them empty. The others continue.
 func TestRepeatedDamage(t *testing.T) {
 	race.Skip(t)
 	lost, refused := 0, 0
@@ -346,7 +346,7 @@ func TestRepeatedDamage(t *testing.T) {
 }
 
 // flipSome flips up to three bits in the records of a file. It does not touch the empty frame after
-// the last record: without this frame, a damaged last frame looks like an interrupted write.
+// the last record. Open needs that empty frame to tell a damaged last frame from an interrupted write.
 func flipSome(t *testing.T, fs *memfs.FS, rng *rand.Rand) {
 	names, err := fs.List(dir)
 	require.NoError(t, err)

@@ -8,9 +8,10 @@ import (
 	"slices"
 )
 
-// The log reuses its files in order. A group that is slow or idle would keep the oldest file in
-// use, and so all later files too. Therefore writes also copy the needed data, piece by piece, from
-// the oldest file to the end of the log. Then the oldest file can be reused.
+// The log reuses its files in order: no file is reused before the oldest one. A slow or idle group
+// may need its data in the oldest file for a long time, and would block all reuse. Therefore writes
+// also copy the needed data, piece by piece, from the oldest file to the end of the log. When all
+// these data are copied, the oldest file can be reused.
 
 const (
 	// The log copies data out of its oldest file only if it has more than minFiles files, or if the
@@ -27,7 +28,8 @@ type moving struct {
 }
 
 // worthMoving reports whether the entries that the groups still need fill at most half of the log's
-// files. If so, the log copies on average at most one byte for each byte that it frees.
+// files. If so, an average file holds no more needed bytes than unneeded ones. Emptying it then
+// copies at most one byte for each byte that it frees.
 func (l *Log) worthMoving() bool {
 	size := uint64(0)
 	for _, f := range l.files.list {
@@ -49,9 +51,9 @@ func (l *Log) startMoving() {
 	slices.SortFunc(l.moving.groups, func(a, b *Group) int { return cmp.Compare(b.id, a.id) })
 }
 
-// addOwnRecords fills l.ownBatch with the log's own records: see addTally and addReuseRecords. They
-// go into the same frame as the caller's batches, which have the given size. If the current file
-// has no room for both, addOwnRecords leaves l.ownBatch empty.
+// addOwnRecords fills l.ownBatch with the log's own records: see addTally and addReuseRecords.
+// These records go into the same frame as the caller's batches, which have the given size. If that
+// frame would not fit into the current file, l.ownBatch stays empty.
 func (l *Log) addOwnRecords(size int) error {
 	f := l.files.current()
 	room := int(f.size-f.end) - frameHeaderSize - size - alignment
@@ -69,9 +71,9 @@ func (l *Log) addOwnRecords(size int) error {
 	return nil
 }
 
-// addReuseRecords adds records to l.ownBatch, so that the log can reuse its oldest files. If no
-// group needs the oldest file, addReuseRecords adds a record of kindRelease. It also adds copies of
-// the data that groups still need from the oldest file, up to about the given number of bytes.
+// addReuseRecords adds records to l.ownBatch, so that the log can reuse its oldest files:
+//   - a record of kindRelease, if no group needs the oldest file;
+//   - copies of data that groups still need from the oldest file, up to about the given size.
 func (l *Log) addReuseRecords(piece int) error {
 	if first := l.files.oldestHeld(); first > l.files.list[0].number {
 		if err := l.ownBatch.append(&Group{}, &record{kind: kindRelease, file: first}); err != nil {

@@ -2,9 +2,9 @@ package raftlog
 
 import "errors"
 
-// Linux caches data that were written together in one piece of memory (a folio) of one or more
-// pages. When one byte changes, Linux writes the whole piece to disk again. So a small frame should
-// change only small pieces, and a large frame should be written as a few large pieces.
+// Linux caches the data of one write in a folio: a piece of memory of one or more pages. When one
+// byte changes, Linux writes the whole folio to disk again. So a small frame should change only
+// small folios. A large frame should still use a few large folios.
 
 const (
 	pageSize = 4096
@@ -12,17 +12,19 @@ const (
 	zeroPiece = 256 << 10
 )
 
-// fillPage appends zeros to a frame, up to the end of its last page. So the system can write this
-// page without reading it first. The zeros never make the file longer.
+// fillPage appends zeros to a frame, up to the end of the frame's last page, but not beyond the end
+// of the file. The reason is that the system may have to read a page from disk before it can change
+// only a part of it.
 func (f *file) fillPage(frame []byte) []byte {
 	var zeros [pageSize]byte
 	end := f.end + int64(len(frame))
 	return append(frame, zeros[:min(-end&(pageSize-1), max(0, f.size-end))]...)
 }
 
-// write writes a frame, padded by fillPage, after the last frame of the file. The last page gets a
-// separate write, so that Linux caches it apart from the other pages. When the next frame begins in
-// that page, Linux then writes only that page to disk again.
+// write writes a frame, padded by fillPage, after the last frame of the file. The next frame
+// usually begins in the last page of this one. So that page gets a separate write, which makes
+// Linux cache it apart from the other pages. Then the next frame does not cause the other pages to
+// be written to disk again.
 func (f *file) write(frame []byte) error {
 	if last := (f.end+int64(len(frame))-1)&^(pageSize-1) - f.end; last > 0 {
 		if _, err := f.file.WriteAt(frame[last:], f.end+last); err != nil {
@@ -63,8 +65,8 @@ func dropPageCache(f File) bool { return advise(f, adviceDontNeed) }
 
 // These are POSIX_FADV_NORMAL, POSIX_FADV_RANDOM and POSIX_FADV_DONTNEED of Linux.
 const (
-	// adviceNormal: reads load large pieces of a file into memory. The last file must not use this
-	// advice: each new frame would change a large piece, which Linux then writes to disk again.
+	// adviceNormal: reads load a file into large folios. The last file must not use this advice:
+	// each new frame would change a large folio, and Linux would write all of it to disk again.
 	adviceNormal   = 0
 	adviceRandom   = 1 // reads load single pages
 	adviceDontNeed = 4

@@ -63,8 +63,8 @@ func (k recordKind) String() string {
 type record struct {
 	kind  recordKind
 	group uint64
-	// record.at names the first entry for kindEntries and kindCopy, and the last removed entry for
-	// kindCompact. For kindConfState, only at.index is set.
+	// For kindEntries and kindCopy, record.at names the first entry. For kindCompact, it names the
+	// last removed entry. For kindConfState, only at.index is set.
 	at   entryID
 	last uint64 // the index of the last entry
 	size int    // the size of the encoded record

@@ -26,8 +26,8 @@ func (l *Log) recover(numbers []uint32) error {
 	return l.readFiles()
 }
 
-// firstNeeded returns the number of the oldest file that is still part of the log. This number is
-// in the header of the newest file, unless a record in that file has updated it.
+// firstNeeded returns the number of the oldest file that is still part of the log. The header of
+// the newest file holds this number, but a record in the newest file may hold a later value.
 func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 	h, f, err := l.readHeader(newest)
 	if err != nil {
@@ -131,9 +131,9 @@ const reportEvery = 256 << 20
 // readFrames applies the records of a file. It returns the offsets at which the last frame ends
 // (stop) and begins (last).
 //
-// If a crash interrupted the last write to the log, the last frame is incomplete. That frame was
-// never acknowledged, so it is ignored. But an invalid frame that is followed by a valid one was
-// durable once. In that case, the file is damaged.
+// An invalid frame at the end of the log is ignored: a crash has interrupted its write, and it was
+// never acknowledged. But if a valid frame follows an invalid one, the file is damaged. The log
+// writes a frame only when all earlier ones are durable, so no crash can explain the invalid frame.
 func (l *Log) readFrames(f *file, b []byte) (stop, last int64, err error) {
 	for at := int64(firstFrame); ; {
 		end, begin, err := f.frames(b, at, l.replay)
@@ -209,9 +209,10 @@ func (l *Log) readLast(f *file, b []byte) error {
 // syncRecovered makes all records that Open has read durable. It also makes sure that no later Open
 // reads an incomplete frame that this Open has ignored.
 //
-// An empty frame at the end of the file proves that the last sync succeeded. Without this proof,
-// that sync may have failed. Then the last frame with records may be only in the system's cache,
-// and another sync would skip it. So syncRecovered writes that frame again.
+// An empty frame after the last records proves that the last sync succeeded. Without this proof,
+// that sync may have failed, and the last frame with records may be only in the system's cache.
+// Another sync is not enough, because the system does not retry the data of a failed sync. So
+// syncRecovered writes that frame again before it syncs.
 func (l *Log) syncRecovered(f *file, b []byte, last int64) error {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return err

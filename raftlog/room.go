@@ -8,8 +8,9 @@ import (
 
 // spares are files that are ready to become files of the log. They are full of zeros, or were files
 // of the log before. Their size and blocks are already on disk, so a sync stores only the new data.
-// While there is no spare file, new entries may fill only half of the last file. So even on a full
-// disk, there is room for compactions.
+//
+// On a full disk, there may be no spare file. New entries may then fill only half of the log's last
+// file. The other half is reserved for other records, above all those of compactions.
 type spares struct {
 	names []string
 	last  uint32 // the highest number of a spare file
@@ -111,9 +112,9 @@ func (l *Log) makeRoom(size int, n need) error {
 	return nil
 }
 
-// maxRoomSteps returns the largest number of steps in one search for room. On a full disk, the log
-// copies records from one file to another, which could go on forever. After three steps for each
-// file, copying frees no more room.
+// maxRoomSteps limits the number of steps in one search for room. Without a limit, a log on a full
+// disk could copy records from one file to another forever. The limit is about three steps for each
+// file; further copying would free no more room.
 func (l *Log) maxRoomSteps() int { return 3 * (len(l.files.list) + 2) }
 
 var errNoGain = errors.New("the disk is full, and moving records within the log frees no more room")
@@ -172,9 +173,11 @@ func (s *spares) clearFull() {
 }
 
 // Full returns nil as long as the log can grow. Otherwise, it returns an error that matches ErrFull
-// and names the directory. The error comes early: there is still room for entries that the caller
-// has already accepted, but the caller must accept no new ones. Full returns nil again after a
-// compaction has freed enough room, or after a call of MakeRoom when the disk has room.
+// and names the directory. The caller must then accept no new entries. Full returns the error
+// before writes fail, so there is still room for entries that the caller has already accepted.
+//
+// Full returns nil again after a compaction has freed enough room, or after MakeRoom has found room
+// on the disk.
 func (l *Log) Full() error {
 	if full := l.spares.full.Load(); full != nil {
 		return full

@@ -5,14 +5,15 @@ import (
 	"hash/crc32"
 )
 
-// A frame may hold records of thousands of groups. One damaged byte must not make all of them
-// unusable. So with Options.OnDamage, a large frame begins with a record of kindSums: it divides
-// the other records into pieces of 4 KiB, and holds a checksum of each piece. After damage, Open
-// can still read the records in intact pieces.
+// One damaged byte makes the checksum of a whole frame fail. But a frame may hold records of
+// thousands of groups, which must not all become unusable. So with Options.OnDamage, a large frame
+// begins with a record of kindSums. This record divides the rest of the frame into pieces of 4 KiB,
+// each with its own checksum. After damage, Open can still read the records in intact pieces.
 //
-// The body of a record of kindSums begins with the total size of the pieces. Then come, for each
-// piece, its checksum and the offset of the first record that begins in it. At the end is a
-// checksum of the body itself.
+// The body of a record of kindSums consists of:
+//   - the total size of the pieces;
+//   - for each piece, its checksum and the offset of the first record that begins in it;
+//   - a checksum of the body itself.
 const (
 	pieceSize = 4 << 10
 	sumSize   = 6

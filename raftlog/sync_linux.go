@@ -17,10 +17,10 @@ func syncData(f *os.File) error {
 	}
 }
 
-// syncInBackground is like syncData, but leaves the processor to other goroutines, and takes a
-// little longer. A goroutine that blocks in a system call often keeps its processor (the runtime's
-// P). So this function only starts the sync (io_submit), and then waits in the runtime's network
-// poller.
+// syncInBackground is like syncData, but other goroutines can use the processor (the runtime's P)
+// meanwhile. It takes a little longer. A goroutine that blocks in a system call often does not give
+// up its P. So this function only starts the sync (io_submit), and then waits in the runtime's
+// network poller.
 func syncInBackground(f *os.File) error {
 	s, err := takeSyncer()
 	if err != nil {
@@ -90,7 +90,7 @@ func takeSyncer() (*syncer, error) {
 }
 
 // release keeps the syncer for the next sync, or closes it if enough syncers are idle. The kernel
-// takes 30 ms to close one, so another goroutine does that.
+// takes 30 ms to close a syncer, so release closes it in a new goroutine.
 func (s *syncer) release() {
 	select {
 	case idleSyncers <- s:
@@ -107,8 +107,9 @@ func (s *syncer) submit(f *os.File) error {
 	return nil
 }
 
-// wait waits until the sync has ended, and returns its result. The kernel reports a failed sync
-// only once. So the result must not be lost, even if the eventfd cannot be read.
+// wait waits until the sync has ended, and returns its result. It fetches the result even if the
+// eventfd cannot be read. The kernel reports a failed sync only once, so another sync could not
+// replace a lost result.
 func (s *syncer) wait() error {
 	var count [8]byte
 	_, _ = s.done.Read(count[:]) // if this fails, io_getevents waits instead

@@ -112,7 +112,8 @@ func (w *Writer) run() {
 }
 
 // confirmAfter is the pause between a write and the empty frame that proves it durable (see
-// Log.confirm). Without the pause, the empty frame would often delay the client's next write.
+// Log.confirm). Often the next batch is submitted right after a write. Without the pause, that
+// batch would have to wait until the empty frame is written.
 const confirmAfter = 10 * time.Millisecond
 
 func (w *Writer) confirmLater() {

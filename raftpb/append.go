@@ -15,9 +15,9 @@ const (
 	tagEntryData  = 4<<3 | 2
 )
 
-// AppendEntry appends the encoding of e to b, and returns the longer slice. The encoding has
-// EntrySize bytes. It is the same as that of proto.MarshalOptions.MarshalAppend, but needs no
-// reflection except for fields of later versions.
+// AppendEntry appends the encoding of e to b, and returns the longer slice. It appends EntrySize
+// bytes, the same bytes as proto.MarshalOptions.MarshalAppend. Only fields of later versions need
+// reflection.
 func AppendEntry(b []byte, e *Entry) []byte {
 	if e == nil {
 		return b
@@ -59,9 +59,9 @@ const (
 	tagMessageNoAck      = 101 << 3
 )
 
-// AppendMessage appends the encoding of m to b, and returns the longer slice. The encoding has
-// MessageSize bytes. It is the same as that of proto.MarshalOptions.MarshalAppend. Only
-// snapshots and fields of later versions need reflection, and only they can cause an error.
+// AppendMessage appends the encoding of m to b, and returns the longer slice. It appends
+// MessageSize bytes, the same bytes as proto.MarshalOptions.MarshalAppend. Only snapshots and
+// fields of later versions need reflection, and only they can cause an error.
 func AppendMessage(b []byte, m *Message) ([]byte, error) {
 	if m.Snapshot != nil || m.unknownFields != nil {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)

@@ -1,12 +1,12 @@
 // Package raftpb holds the messages that members exchange and the records they make durable.
-// Bytes and meanings are those of etcd's raft, so that members of both libraries can form one
-// cluster, and each can read the data that the other has stored.
+// Their encoding and meaning are the same as in etcd's raft. So members of both libraries can form
+// one cluster, and each library can read the data that the other has stored.
 //
 // # Ownership
 //
 // When the application has passed a message to the library, or the library to the application,
-// neither side may change it any more. This includes the entries, data and snapshots that it points
-// to. Messages of one sender may share entries with each other and with its log. To change
+// neither side may change the message any more, nor the entries, data and snapshots that it points
+// to. The same entry may be part of several messages, and of the sender's log. To change
 // something, copy it first.
 //
 // # Fields by message type
@@ -58,7 +58,7 @@
 //
 // etcd's raft does not know epoch, no_ack, MsgTimeoutNowRefused, the reject of MsgReadIndexResp,
 // and the committed change in votes. It does not send them, and it answers every append, even one
-// with no_ack. The field vote belongs to messages that this library does not use.
+// with no_ack. The field "vote" is only for messages that this library does not use.
 package raftpb
 
 //go:generate env GOWORK=off go -C ../tools run ./genproto

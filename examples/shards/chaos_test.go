@@ -38,9 +38,10 @@ const (
 	chaosClients = 48
 )
 
-// runChaosHost runs a host with replica.Config.Quiesce. The arguments are its id, its directory,
-// its address for other hosts, its address for clients, and the addresses of all hosts as JSON. The
-// addresses of the hosts are those of proxies, which can break the connections.
+// runChaosHost runs a host with replica.Config.Quiesce. args holds, in this order:
+//   - the host's id and its directory;
+//   - the addresses at which it listens for other hosts and for clients;
+//   - the addresses of all hosts, as JSON. They lead to proxies, which can break the connections.
 func runChaosHost(args []string) {
 	slog.SetLogLoggerLevel(slog.LevelError)
 	id, err := strconv.ParseUint(args[0], 10, 64)

@@ -18,9 +18,10 @@ type operation struct {
 	start, end time.Duration
 }
 
-// checkHistory returns an error if the operations on a counter are not linearizable. As each
-// addition adds 1, the counter passes all values in order. So for each value, it is enough to know
-// the earliest and the latest time at which the counter can have reached it.
+// checkHistory returns an error if the operations on a counter are not linearizable. Each addition
+// adds 1, so the counter goes through all values in order. For each value, checkHistory computes
+// the earliest and the latest time at which the counter can have reached it. No search over the
+// possible orders of the operations is needed.
 func checkHistory(history []operation) error {
 	last := 0
 	for _, o := range history {

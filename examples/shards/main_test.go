@@ -66,8 +66,8 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 	assert.Zero(t, c.Exited(3))
 }
 
-// The other hosts refuse a host that lost its disk. So all groups on this host fail, and its
-// process ends with an error.
+// The process of a host ends with an error if all its groups have failed. Here they fail because
+// the host has lost its disk, and the other hosts refuse it.
 func TestHostWithoutGroupsEnds(t *testing.T) {
 	dir := t.TempDir()
 	c := newCluster(t, dir)

@@ -101,9 +101,9 @@ func (s *FS) Ops() int {
 	return s.ops
 }
 
-// begin counts an operation and returns the error of Fault. If done is true, the caller must
-// perform the operation. done is true even if Fault returns ErrPower: the power went off during the
-// operation, so its effect may survive.
+// begin counts an operation and returns the error of Fault. The result done tells the caller to
+// perform the operation. It is true if there is no error, and also if Fault returns ErrPower: the
+// power goes off during the operation, so the operation's effect may survive.
 func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	if s.off {
 		return false, ErrPower

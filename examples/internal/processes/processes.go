@@ -64,8 +64,8 @@ func New(t *testing.T, args func(id int) []string) *Cluster {
 }
 
 // freePorts returns a base port p for which the ports of all members, p+id and p+1000+id, are free.
-// It takes ports below 14,000, because the tests of other packages may run at the same time, and
-// take higher ones.
+// All these ports are below 14,000. Higher ports are left to the tests of other packages, which may
+// run at the same time.
 func freePorts(t *testing.T) int {
 	for range 100 {
 		port := 10_000 + rand.IntN(2900)
