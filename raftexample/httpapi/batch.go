@@ -24,9 +24,9 @@ const (
 	// maxBatchValues limits the total size of the values in the answer to a batch. It is at least
 	// MaxValueBytes, so that one value always fits.
 	maxBatchValues = MaxValueBytes
-	// maxBatchFound limits the total size of the values that a batch looks up. A batch skips a
-	// value that does not fit into the answer, and goes on, because a smaller one may fit. Skipped
-	// values count towards this limit, too.
+	// maxBatchFound limits the total size of the values that a batch looks up, including those that
+	// it skips. A batch skips a value that does not fit into the answer, and goes on, because a
+	// smaller value may still fit.
 	maxBatchFound = 2 * maxBatchValues
 	// maxBatched limits the number of operations in all batches in progress.
 	maxBatched = 4 * MaxBatchOps
@@ -100,9 +100,12 @@ func decodeOp(d *json.Decoder, body []byte) (op BatchOp, err error) {
 	return op, checkOp(&op)
 }
 
-// checkForm refuses unclear input that the JSON decoder would accept: field names with capital
-// letters, duplicate fields, a list of numbers as the value, and null. A null may be a condition
-// that the client forgot to set, and must not mean "no condition". The input must be valid JSON.
+// checkForm refuses unclear input that the JSON decoder would accept. op must be valid JSON. It
+// must not contain:
+//   - a field name with capital letters, or the same field twice;
+//   - a list of numbers as the value;
+//   - null. A null may be a condition that the client forgot to set, so it must not mean "no
+//     condition".
 func checkForm(op []byte) error {
 	seen := 0
 	for {

@@ -352,9 +352,9 @@ func TestBatchReadSizeLimit(t *testing.T) {
 	}
 }
 
-// If a value does not fit into the answer, the batch skips it and goes on, because a smaller one
-// may fit. The total size of all lookups, skipped or not, is limited too. Otherwise a short batch
-// could make the store read a gigabyte.
+// The total size of the values that a batch looks up must be limited, including values that it
+// skips because they do not fit into the answer. The batch goes on after a skipped value, since a
+// smaller one may fit. So without the limit, a short batch could make the store read a gigabyte.
 func TestBatchLookupSizeLimit(t *testing.T) {
 	store := newFakeStore("full", strings.Repeat("v", httpapi.MaxValueBytes))
 	taken := 0
@@ -384,8 +384,8 @@ func TestBatchAnswersShareMemoryLimit(t *testing.T) {
 	require.Equal(t, 200, postBatch(t, h, gets("half")...)[0].Status, "the first answer has returned its share")
 }
 
-// An answer needs memory for each operation, even without values. If other requests have reserved
-// all memory, the batch must be refused before any operation takes effect.
+// If other requests have reserved all memory, a batch must be refused before any operation takes
+// effect. This is also true for a batch without reads: its answer needs memory for each result.
 func TestBatchWithoutMemoryHasNoEffect(t *testing.T) {
 	store := newFakeStore()
 	h := httpapi.New(store, httpapi.Options{MaxBodyBytes: httpapi.MaxValueBytes})
@@ -463,8 +463,9 @@ func TestBatchErrorIsShort(t *testing.T) {
 	}
 }
 
-// All batches in progress share a limit of operations, because each write needs a goroutine.
-// Batches whose answers are ready do not count, even if a client reads slowly.
+// The number of operations in all running batches together is limited, because each write needs a
+// goroutine. A batch stops using the limit once its answer is ready, even if the client reads
+// slowly.
 func TestBatchOperationsAreLimited(t *testing.T) {
 	const most = 4
 	store := newBlockingStore()

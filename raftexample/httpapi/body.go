@@ -20,12 +20,13 @@ const freeBytes = 16 << 10
 // such a body before it reuses or closes the connection.
 const unreadBodyTimeout = time.Second
 
-// LimitBodies wraps a handler, and sets a short deadline for the body of each request. This is
-// enough for bodies that the handler ignores. To receive a body, the handler must set a later
-// deadline.
+// LimitBodies wraps a handler, and sets a short read deadline for each request with a body. The
+// deadline is meant for bodies that the handler ignores. To receive a body, the handler must set a
+// later deadline.
 //
-// A request without a body gets no deadline. While the handler runs, the server reads from the
-// connection, to notice when the client closes it. A deadline would end this reading.
+// A request without a body gets no deadline. While the handler of such a request runs, net/http
+// reads from the connection to detect a disconnect. If that read timed out, net/http would cancel
+// the request's context.
 func LimitBodies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.ContentLength != 0 {
@@ -111,21 +112,23 @@ func (s *reservation) release() {
 }
 
 const (
-	// maxReads limits the number of requests that look up a value at the same time. Memory for a
-	// value can only be reserved after the database has loaded it. Until then, each lookup may hold
-	// a value of the largest size.
+	// maxReads limits the number of requests that look up a value at the same time. This also
+	// limits the memory that is not reserved yet: a request can reserve memory for a value only
+	// after the database has loaded the value.
 	maxReads = 16
-	// maxLists limits the number of key listings that are read at the same time. Memory for a
-	// listing can only be reserved after it is read, because its size is unknown before.
+	// maxLists limits the number of key listings that are read at the same time. This also limits
+	// the memory that is not reserved yet: the size of a listing is known only after it is read.
 	maxLists = 4
 	// maxWaitingLists limits the number of list requests in progress, including waiting ones. In a
 	// longer queue, requests would wait too long.
 	maxWaitingLists = 64
 )
 
-// read calls the function take, which reads from the store. Unless stale is set, read first calls
-// Store.Barrier. Before take returns an error, it must drop the data that it has read: no memory is
-// reserved for these data, and hundreds of requests may fail at the same time.
+// read calls the given function, which reads from the store. Unless stale is set, read first calls
+// Store.Barrier.
+//
+// If the function fails, it must keep no reference to the data that it has read. No memory is
+// reserved for these data, so hundreds of failing requests could together exceed the memory limit.
 func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Context) error) error {
 	ctx, end, err := h.begin(ctx)
 	if err != nil {
@@ -181,8 +184,8 @@ func (h *Handler) receive(w http.ResponseWriter, r *http.Request, limit int64, h
 	if err != nil {
 		return nil, err
 	}
-	// Clear the deadline. After the body, the server reads from the connection to notice when the
-	// client closes it, and the deadline would end this reading.
+	// Clear the deadline. After the body, net/http goes on reading from the connection to detect a
+	// disconnect. If that read timed out, net/http would cancel the request's context.
 	return data, setReadDeadline(w, time.Time{})
 }
 

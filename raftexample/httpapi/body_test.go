@@ -172,8 +172,8 @@ func (c *endedClient) SetReadDeadline(time.Time) error {
 	return nil
 }
 
-// If the server closes a connection to make room for another, the request fails. This is not
-// logged, because a flood of connections causes thousands of such failures.
+// A request that fails because the server has closed its connection to make room must not be
+// logged. A flood of connections causes thousands of such failures.
 func TestConnectionClosedIsNotLogged(t *testing.T) {
 	// The index in this list is the number of SetReadDeadline calls that succeed.
 	for deadlines, status := range []int{400, 400, 400, 204} {

@@ -11,7 +11,8 @@ import (
 )
 
 // conns limits the number of connections of a server. To make room for a new connection, it closes
-// the connection that has waited longest for its client. So stuck clients cannot block new ones.
+// the one on which the server has waited longest for the client. So stuck clients cannot lock out
+// new clients.
 type conns struct {
 	max int
 	// closing is called for each connection that is closed to make room.
@@ -108,9 +109,12 @@ func (c *conns) changed(conn net.Conn, state http.ConnState) {
 	}
 }
 
-// add adds conn. If there is no room, add returns the connection that has waited longest for its
-// client. If all other connections are waiting for the store, add returns conn itself. The caller
-// must close the returned connection: a close may take long, so add must not do it under mu.
+// add registers conn, and returns a connection that the caller must close to stay within the limit:
+//   - nil if there is room;
+//   - otherwise, the connection that has waited longest for its client;
+//   - conn itself if all other connections are waiting for the store.
+//
+// add does not close the connection, because it holds mu, and a close may take long.
 func (c *conns) add(conn net.Conn) (left net.Conn) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -166,8 +170,10 @@ func hangUp(conn net.Conn) {
 }
 
 // protectConn keeps the request's connection from being closed to make room, until done is called.
-// So the client gets the store's answer. ok is false if three quarters of MaxConns are protected
-// already. The last quarter stays available for health checks, even if the store is stuck.
+// This ensures that the client gets the store's answer.
+//
+// At most three quarters of MaxConns can be protected; beyond that, ok is false. So even if the
+// store is stuck, a quarter of the connections stays available for health checks.
 func protectConn(ctx context.Context) (done func(), ok bool) {
 	g, ok := ctx.Value(connKey{}).(*connGuard)
 	if !ok {

@@ -67,8 +67,9 @@ func (s oneValue) ListStale(kvstore.ListRequest) (kvstore.List, error) {
 	return kvstore.List{Items: []kvstore.Item{{Key: []byte("a"), Value: kvstore.Value{Data: s.read()}}}}, nil
 }
 
-// If the answer to a list needs too much memory, the request is refused. The values must be freed
-// before the refusal is sent, because hundreds of such requests may exist at the same time.
+// A list request that is refused for lack of memory must free the values that it has read before it
+// sends the refusal. No memory is reserved for these values, and hundreds of requests may be
+// refused at the same time.
 func TestListFreesValuesBeforeRefusal(t *testing.T) {
 	c := &conns{max: 8, open: map[net.Conn]*connEntry{}}
 	conn, _ := net.Pipe()

@@ -149,9 +149,9 @@ func TestConnectionLimitClosesClientsThatDoNotRead(t *testing.T) {
 	for range 3 * limit {
 		dial(t, addr, strings.Repeat("GET /kv/large HTTP/1.1\r\nHost: x\r\n\r\n", 50))
 	}
-	// The server does not close a connection while the store works on its request. These clients
-	// never read, so the socket buffers fill up, and the server must wait for the clients. From
-	// then on, it may close their connections.
+	// At first, a new client may be refused: the server does not close a connection while the store
+	// works on its request. But the clients above never read, so their socket buffers fill up. The
+	// server then waits for them, and may close their connections to make room.
 	require.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + addr + "/kv/none")
 		if err != nil {
@@ -251,8 +251,8 @@ func TestAnswersShareMemoryLimit(t *testing.T) {
 	require.Equal(t, 200, request(t, h, "GET", "/kv/large", "").Code, "the first answer has returned its share")
 }
 
-// The size of a value or list is unknown until the store has read it. So the number of reads at the
-// same time is limited, to limit their memory.
+// Only a limited number of reads may run at the same time. A read can reserve memory only after the
+// store has loaded the value or list, so nothing else limits the memory for loading.
 func TestReadsAreLimited(t *testing.T) {
 	for _, tt := range []struct {
 		name, path    string

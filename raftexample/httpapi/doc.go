@@ -24,16 +24,17 @@
 // ?created=true, a PUT that creates the key gets status 201 instead of 204. No answer may be
 // cached.
 //
-// The ETag of a key is its revision in quotes. GET and PUT return it. A PUT or DELETE with If-Match
-// takes effect only if the key has that revision (* means any), and a PUT with If-None-Match: *
-// only if the key does not exist. Otherwise the answer is 412, with the current ETag. A GET follows
-// RFC 9110: the answer is 304 if If-None-Match contains the key's revision, and 412 if If-Match
-// does not contain it.
+// The ETag of a key is its revision in quotes. GET and PUT return it. Requests may have conditions:
+//   - A PUT or DELETE with If-Match takes effect only if the key has that revision (* means any).
+//   - A PUT with If-None-Match: * takes effect only if the key does not exist.
+//   - A write whose condition is false gets 412, with the current ETag.
+//   - A GET follows RFC 9110: the answer is 304 if If-None-Match contains the key's revision, and
+//     412 if If-Match does not contain it.
 //
-// A PUT or DELETE with an Idempotency-Key takes effect once, even if it is sent several times or
-// to several members. Later attempts get the first answer, with Idempotency-Replayed: true. The
-// cluster remembers the last [kvstore.MaxReplies] of these keys; after that, an attempt counts as a
-// new request. If an Idempotency-Key is used for another request, the answer is 422.
+// A PUT or DELETE with an Idempotency-Key takes effect once, even if it is sent several times or to
+// several members. Later attempts get the first answer, with Idempotency-Replayed: true. The
+// cluster remembers the last [kvstore.MaxReplies] idempotency keys. An attempt with a forgotten one
+// is a new request. If an Idempotency-Key is used for another request, the answer is 422.
 //
 // # Lists
 //

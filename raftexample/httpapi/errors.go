@@ -21,8 +21,8 @@ type statusError struct {
 
 func (e *statusError) Error() string { return e.msg }
 
-// maxErrorBytes limits the length of an error message. A message may repeat long input from the
-// client, and stays in memory until the client has read it.
+// maxErrorBytes limits the length of an error message. A message may quote long input from the
+// client, and it uses memory until the client has read the answer.
 const maxErrorBytes = 512
 
 func errorf(status int, format string, args ...any) error {
@@ -111,8 +111,9 @@ const (
 // ErrorBody is the body of every error answer.
 type ErrorBody = api.ErrorBody
 
-// fail answers with err, even if the client seems to be gone. The client may have closed only its
-// sending side, and if fail wrote nothing, net/http would answer with status 200.
+// fail answers with err, even if the client seems to be gone. Such a client may have closed only
+// its sending side, and may still read the answer. If fail wrote nothing, net/http would send that
+// client status 200.
 func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	status, body := h.refusal(r, err)
 	if status == http.StatusServiceUnavailable {

@@ -33,9 +33,10 @@ type Options struct {
 	Timeout time.Duration
 	// BodyTimeout limits the time for receiving a body. Default 10 s.
 	BodyTimeout time.Duration
-	// MaxBodyBytes limits the memory for the bodies of all requests together. The bodies of all
-	// answers have a second limit of the same size. The first 16 KiB of each body do not count.
-	// Requests beyond a limit get status 503. The minimum is MaxValueBytes. Default 32 MiB.
+	// MaxBodyBytes limits the memory for the bodies of all requests together. A separate limit of
+	// the same size applies to the bodies of all answers. The first 16 KiB of each body are exempt.
+	// A request that would exceed either limit gets status 503. The minimum is MaxValueBytes.
+	// Default 32 MiB.
 	MaxBodyBytes int64
 	// MaxConns limits the connections of NewServer. If a new connection exceeds the limit, the
 	// server closes the connection that has waited longest for its client. Requests to the store
@@ -80,8 +81,8 @@ type Handler struct {
 	answers *semaphore.Weighted
 	reads   *semaphore.Weighted
 	lists   *semaphore.Weighted
-	// A list request first acquires waitingLists, which limits the requests in progress. It then
-	// waits for Handler.lists, which limits those that read at the same time.
+	// Two semaphores limit list requests. waitingLists limits all that are in progress, waiting or
+	// reading. Handler.lists limits those that read at the same time.
 	waitingLists *semaphore.Weighted
 	backups      *semaphore.Weighted
 	batched      *semaphore.Weighted

@@ -150,8 +150,10 @@ func newCommand(op kvstore.Op, key string, condition kvstore.Condition, idempote
 	return kvstore.Command{Op: op, Key: []byte(key), If: condition, Idempotency: []byte(idempotency)}, nil
 }
 
-// apply executes a write. The returned revision is the key's new revision after a put, its current
-// revision if the condition is false, and otherwise 0. res.Repeated is valid even after an error.
+// apply executes a write. res.Repeated is valid even after an error. The returned revision is:
+//   - after a successful put, the key's new revision;
+//   - if the condition is false, the key's current revision;
+//   - otherwise 0.
 func (h *Handler) apply(ctx context.Context, cmd kvstore.Command) (res kvstore.Result, revision uint64, err error) {
 	res, err = h.store.Write(ctx, cmd)
 	if failed, ok := errors.AsType[*kvstore.ConditionError](err); ok {

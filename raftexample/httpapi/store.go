@@ -8,10 +8,11 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// Store is the replicated store. Its methods are called from many goroutines. Each returns soon
-// after its context ends, and keeps no resources afterwards.
+// Store is the replicated store. Its methods are called from many goroutines. Each method returns
+// soon after its context ends, and uses no resources after it has returned.
 //
-// Errors in storeErrors lead to status 400, 409, 412, 422, 503 or 507, any others to 500.
+// The table storeErrors maps errors to status 400, 409, 412, 422, 503 or 507. Any other error leads
+// to status 500.
 type Store interface {
 	// Write returns after this member has applied cmd. It may keep cmd.Value, so the caller must
 	// not change it. The result is also valid if the error is kvstore.ErrCondition or

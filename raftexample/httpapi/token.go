@@ -167,11 +167,12 @@ func (h *Handler) guard(next http.Handler) http.Handler {
 	})
 }
 
-// checkHost refuses requests with an unknown host name, to prevent DNS rebinding. In this attack, a
-// browser loads a foreign page. Then the DNS entry of the page's host changes to the address of
-// this member. For the browser, the page and the member now have the same origin, so the page may
-// send requests to the member. These requests carry the foreign host name, never an IP address or a
-// known name.
+// checkHost refuses requests with an unknown host name, to prevent DNS rebinding.
+//
+// In this attack, a browser loads a foreign page. Then the DNS entry of the page's host changes to
+// the address of this member. For the browser, the page and the member now have the same origin, so
+// the page may send requests to the member. But their Host header still has the page's host name.
+// So it is safe to accept IP addresses and known names.
 func (h *Handler) checkHost(r *http.Request) error {
 	if h.opts.Hosts == nil || r.URL.Path == openPath {
 		return nil

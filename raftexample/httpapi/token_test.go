@@ -167,9 +167,8 @@ func TestOriginElsewhereIsRefused(t *testing.T) {
 	}
 }
 
-// DNS rebinding: a browser loads a foreign page, and then the DNS entry of the page's host changes
-// to the address of this member. For the browser, both now have the same origin, so the page could
-// read and write all keys.
+// Requests with an unknown host name must be refused, to prevent DNS rebinding: see checkHost. With
+// this attack, a foreign page in a browser could read and write all keys.
 func TestHostNamesAreChecked(t *testing.T) {
 	h := httpapi.New(newFakeStore("known", "value"), httpapi.Options{Hosts: []string{"a.internal", ""}})
 	for host, known := range map[string]bool{

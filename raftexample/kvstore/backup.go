@@ -66,9 +66,9 @@ func CheckBackup(src io.Reader) (Backup, error) {
 	return Backup{Metadata: meta, Records: in.records}, nil
 }
 
-// Restore writes the contents of a backup to st, which must be new. Then st is the store of the
-// only member of a new cluster. An error matches ErrSnapshotFormat, or comes from src or the
-// storage. After an error, st may be unusable.
+// Restore writes the contents of a backup to st, which must be new. Afterwards, st belongs to a new
+// cluster whose only member is the given one. An error matches ErrSnapshotFormat, or comes from src
+// or the storage. After an error, st may be unusable.
 func Restore(st *storage.Store, src io.Reader, only Member) (Backup, error) {
 	if !st.IsNew() {
 		return Backup{}, errors.New("kvstore: the store is not new")
@@ -136,9 +136,9 @@ func (s *memberSwap) finish() error {
 // replayBytes limits the size of the log entries that are applied at a time.
 const replayBytes = 4 << 20
 
-// Replay applies the whole log of st to its state, including entries that are not known to be
-// committed. It returns a snapshot stream of the result: the state that the member would have
-// if it led a cluster alone. It changes st, so pass a copy that no member uses.
+// Replay applies the whole log of st to the state machine of st, including entries that are not
+// known to be committed. It returns a snapshot stream of the result: the state that the member
+// would have if it led a cluster alone. Replay changes st, so pass a copy that no member uses.
 func Replay(st *storage.Store, id uint64) (*SnapshotReader, error) {
 	machine := New(st)
 	hard, conf, err := st.InitialState()

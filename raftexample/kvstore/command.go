@@ -66,8 +66,9 @@ type RequestIDs struct {
 	seq    atomic.Uint64
 }
 
-// NewRequestIDs returns a source of ids. The ids begin at a random number, because entries from
-// before a restart may still be applied, and their ids must differ from the new ones.
+// NewRequestIDs returns a source of ids. The ids begin at a random number, so that they differ from
+// the ids used before a restart. Entries with those old ids may still be applied, and must not be
+// mistaken for new requests.
 func NewRequestIDs(member uint64) *RequestIDs {
 	r := &RequestIDs{member: member}
 	r.seq.Store(rand.Uint64())
@@ -102,9 +103,11 @@ type Command struct {
 }
 
 // An encoded command of version 1 has the version, the operation, the request id, and fields. Each
-// field has a tag, a length and that number of bytes. Later versions can add fields. A reader skips
-// an unknown field with an odd tag, and refuses one with an even tag. So use an odd tag for a field
-// that may be ignored, such as a trace id, and an even tag for a condition.
+// field has a tag, a length and that number of bytes.
+//
+// Later versions can add fields. The tag tells an older program what to do with an unknown field:
+//   - Odd tag: skip the field. Use this for a field that may be ignored, such as a trace id.
+//   - Even tag: refuse the command. Use this for a field that must be obeyed, such as a condition.
 const (
 	commandVersion   = 1
 	fieldKey         = 2

@@ -6,8 +6,8 @@ import (
 	"github.com/raft/raft/raftexample/storage"
 )
 
-// knownKeys recognizes most new idempotency keys without reading from the disk. It holds hashes,
-// and needs about thirty bytes for each key.
+// knownKeys has the hashes of the stored idempotency keys in memory. A key whose hash is missing is
+// certainly new, so most new keys need no read from the disk. Each key costs about thirty bytes.
 type knownKeys struct {
 	seed maphash.Seed
 	// hashes counts the idempotency keys by their hash. It is nil until the keys are loaded.
@@ -16,9 +16,9 @@ type knownKeys struct {
 	applied uint64
 }
 
-// begin must be called before each batch, with the index of the last applied entry. If a snapshot
-// was installed since the last batch, the hashes are outdated. Then begin drops them, and mayHave
-// loads them again.
+// begin must be called before each batch, with the index of the last applied entry. If this index
+// differs from k.applied, a snapshot was installed since the last batch, and the hashes are
+// outdated. Then begin drops them, and mayHave loads them again.
 func (k *knownKeys) begin(applied uint64) {
 	if k.applied != applied {
 		k.hashes, k.applied = nil, applied

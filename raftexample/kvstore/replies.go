@@ -10,9 +10,9 @@ import (
 	"github.com/raft/raft/raftexample/storage"
 )
 
-// MaxReplies is the number of idempotency keys that are remembered with their results. Each new
-// key beyond that number replaces the oldest one. All members must use the same number, so it must
-// not change without a new encoding of replies.
+// MaxReplies is the number of idempotency keys that are remembered with their results. Each new key
+// beyond that number replaces the oldest one. Members with different limits would get different
+// states. So do not change the number without a new version of the encoding of replies.
 const MaxReplies = 1 << 18
 
 // ErrIdempotencyReuse: another request had the same idempotency key, so this one had no effect.
@@ -36,8 +36,10 @@ type reply struct {
 	// index is the index of the first attempt's entry.
 	index   uint64
 	outcome outcome
-	// revision is the key's revision if the condition was false, revisionCreated if a put with
-	// TellCreated has created the key, and 0 in all other cases.
+	// The meaning of revision depends on the result:
+	//   - The condition was false: the revision that the key had.
+	//   - A put with TellCreated has created the key: revisionCreated.
+	//   - Otherwise: 0.
 	revision uint64
 }
 
@@ -125,7 +127,7 @@ type replies struct {
 	// The idempotency keys that this batch has added and removed, in order, for knownKeys.commit.
 	changes []keyChange
 	// Two queues of idempotency keys, oldest first: storedKeys from earlier batches, addedKeys from
-	// this batch. The method forget uses up storedKeys first.
+	// this batch. replies.forget removes from addedKeys only if no key of earlier batches is left.
 	storedKeys, addedKeys []ordered
 	// exhausted is true once loadStoredKeys has read the last key of earlier batches.
 	exhausted bool

@@ -228,9 +228,9 @@ func TestListOrderAndLimits(t *testing.T) {
 	require.Equal(t, []Item{{Key: []byte("a"), Value: Value{Revision: 1}}}, list.Items)
 }
 
-// This program must be able to use the data of its first version, which wrote the store in
-// testdata/store-v1.tar.gz. The store has the members, the deleted key "a", the key "b", and a
-// committed entry that is not applied yet.
+// This program must be able to use a store that its first version wrote. The store in
+// testdata/store-v1.tar.gz has the members, the deleted key "a", the key "b", and a committed entry
+// that is not applied yet.
 func TestUpgradeFromFirstVersion(t *testing.T) {
 	dir := t.TempDir()
 	unpack(t, filepath.Join("testdata", "store-v1.tar.gz"), dir)

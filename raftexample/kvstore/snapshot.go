@@ -85,8 +85,8 @@ func (s *Store) OpenSnapshot() (*SnapshotReader, error) {
 	return &SnapshotReader{view: view, meta: meta, next: frameHeader}, nil
 }
 
-// Metadata returns the index, term and configuration of the snapshot. The message that
-// announces the stream must contain them. The result belongs to the caller.
+// Metadata returns the index, term and configuration of the snapshot. The MsgSnap that announces
+// the stream must contain this metadata. The result belongs to the caller.
 func (r *SnapshotReader) Metadata() *raftpb.SnapshotMetadata { return proto.CloneOf(r.meta) }
 
 // Read implements io.Reader. It returns storage.ErrClosed after Close, or an error of the storage.
@@ -128,8 +128,8 @@ func (r *SnapshotReader) fill() error {
 	return nil
 }
 
-// version returns the lowest version of the encoding that supports the contents. So if the state
-// has no replies, members with an older program can still receive the snapshot.
+// version returns the lowest version of the encoding that can represent the state. Members with an
+// older program can then still receive the snapshot, as long as the state has no replies.
 func (r *SnapshotReader) version() (byte, error) {
 	version := byte(snapshotVersion)
 	err := r.view.Scan([]byte{kindReplyCount}, []byte{kindReplyCount + 1}, func(_, _ []byte) (bool, error) {
@@ -165,14 +165,16 @@ func appendBytes(b, value []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// ReceiveSnapshot reads the whole stream of a SnapshotReader, and stores its contents apart from
-// the current state. Call it before you pass the MsgSnap with this metadata to the raft.Node. The
-// contents become the state when the Ready with that snapshot is saved.
+// ReceiveSnapshot reads the whole stream of a SnapshotReader, and stores its contents separately
+// from the current state. It waits for src without a time limit. Call it before you pass the
+// MsgSnap with this metadata to the raft.Node. The contents become the state when the Ready with
+// that snapshot is saved.
 //
-// ErrSnapshotFormat means that the stream is invalid, and ErrSnapshotBusy that another snapshot is
-// being received. raft.ErrSnapOutOfDate means that the state machine is already newer. After this
-// error, still pass the MsgSnap to the raft.Node, which then tells the leader this member's index.
-// Other errors come from src or the storage. ReceiveSnapshot waits for src without a limit.
+// An error comes from src or the storage, or is one of these:
+//   - ErrSnapshotFormat: the stream is invalid.
+//   - ErrSnapshotBusy: another snapshot is being received.
+//   - raft.ErrSnapOutOfDate: the snapshot is not newer than the state machine. Still pass the
+//     MsgSnap to the raft.Node, which then tells the leader this member's index.
 func (s *Store) ReceiveSnapshot(meta *raftpb.SnapshotMetadata, src io.Reader) error {
 	staging, err := s.st.Stage(meta)
 	if errors.Is(err, storage.ErrBusy) {

@@ -257,9 +257,9 @@ func TestSnapshotFrameHoldsLargestRecord(t *testing.T) {
 	require.LessOrEqual(t, frameBytes-1+len(largest), maxFrame)
 }
 
-// framesOf turns any bytes into frames with valid checksums, so that a fuzz test can reach the code
-// after the check of the checksum. For each frame, it reads a byte for the kind, two bytes for the
-// length, and the payload. It appends the remaining bytes unchanged.
+// framesOf turns any bytes into frames with valid checksums, so that fuzzed input gets past the
+// checksum test. For each frame, framesOf reads from data one byte for the kind, two bytes for the
+// length, and the payload. Bytes that are left over are appended to the stream unchanged.
 func framesOf(data []byte) []byte {
 	var stream []byte
 	for len(data) >= 3 {

@@ -56,13 +56,13 @@ func (n *Node) applyLoop(ctx context.Context, trim *trimmer) error {
 }
 
 // mergeItems combines the entries of several items, so that the state machine applies them in one
-// batch. An item that must wait for a write begins a new batch.
+// batch. An item that must wait until its Ready is saved begins a new batch.
 func mergeItems(items []applyItem) []applyItem {
 	merged := items[:0]
 	for i, item := range items {
 		if i == 0 || item.saved != nil {
-			// Other goroutines may read the array of these entries. Because of Clip, append copies
-			// the entries instead of writing to that array.
+			// Other goroutines may read the array behind item.entries. Clip makes a later append
+			// allocate a new array, instead of writing to the shared one.
 			item.entries = slices.Clip(item.entries)
 			merged = append(merged, item)
 			continue
@@ -112,10 +112,13 @@ func (n *Node) apply(entries []*raftpb.Entry, trim *trimmer) error {
 	return nil
 }
 
-// leave ends the waiting requests after one of the entries has removed this member. Their proposals
-// are lost, because the leader drops a member's proposals once it proposes to remove the member:
-// see proposeChange. A leader does not drop its own proposals, though. So leave does nothing if
-// this member was the leader in the term of the removal or a later term.
+// leave is called after one of the entries has removed this member. It tells the waiting requests
+// that their proposals are lost. These proposals do not precede the removal in the log, or they
+// would have been applied. They cannot follow it either, because the leader drops a member's
+// proposals once it proposes to remove the member: see proposeChange.
+//
+// A leader does not drop its own proposals, though. So leave does nothing if this member was the
+// leader in the term of the removal or a later term.
 func (n *Node) leave(entries []*raftpb.Entry) {
 	// Use the term of the first configuration change. The removal has this term or a later one.
 	term := entries[slices.IndexFunc(entries, isConfChange)].Term
@@ -193,8 +196,9 @@ func (n *Node) introducePeers() error {
 	return n.updatePeers()
 }
 
-// measureLog counts the entries in the log when the member starts. Without this, a member that
-// restarts often might never compact its log.
+// measureLog returns a trimmer that has counted the applied entries already in the log. If the
+// count began at zero after each start, a member that restarts often might never reach the limit at
+// which it compacts its log.
 func (n *Node) measureLog() (*trimmer, error) {
 	trim := &trimmer{maxEntries: n.cfg.SnapshotEntries, maxBytes: n.cfg.SnapshotBytes}
 	first, err := n.cfg.Log.FirstIndex()

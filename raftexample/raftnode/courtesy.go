@@ -16,8 +16,8 @@ const (
 )
 
 // A courtesy yields the processor before raft handles its input. Other goroutines can then add
-// their proposals to the same Ready: see raft.Config.Yield. Yielding pauses after a slow yield, so
-// slow yields take at most a twentieth of the time.
+// their proposals to the same Ready: see raft.Config.Yield. After a slow yield, the courtesy does
+// not yield for a while (see yieldPause), so that slow yields use at most a twentieth of the time.
 type courtesy struct {
 	yield        func()
 	noYieldUntil time.Time

@@ -13,16 +13,16 @@
 //	apply        updates state machine and membership, while later entries are saved; then AckApply
 //	compaction   removes the part of the log that no member should need
 //
-// When entries are committed, many requests get their answers at once. The goroutines that have
-// waited for these answers run before raft handles its next input, so that their next proposals
-// share a Ready: see courtesy.
+// When entries are committed, many requests get their answers at once, and their goroutines often
+// propose again. The member lets these goroutines run before raft handles its next input, so that
+// the new proposals share a Ready: see the type courtesy.
 //
 // A Ready that changes only the commit index is not written: after a restart, the applied index is
 // used instead. Such a Ready is acknowledged together with the next one that is written.
 //
-// A proposal is only valid in the current term, and may be lost when the leader changes. This
-// member notices the loss when it applies an entry of a later term. It then proposes the command
-// again: see [raft.RawNode.ProposeIn].
+// A proposal is only valid in the term in which it was made, and may be lost when the leader
+// changes. If this member applies an entry of a later term, but has not applied the proposal, the
+// proposal is lost. The member then proposes the command again: see [raft.RawNode.ProposeIn].
 //
 // Any failure in one of the goroutines stops the member permanently: see Node.Err.
 package raftnode

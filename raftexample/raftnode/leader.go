@@ -11,8 +11,8 @@ type leadership struct {
 	id, term uint64
 	// changed is closed when id or term changes.
 	changed chan struct{}
-	// lastKnownID is the last known leader; it keeps its value while no leader is known. The second
-	// field counts how often lastKnownID has changed.
+	// lastKnownID is the last known leader. Unlike id, it is not reset while no leader is known.
+	// The field changes is the number of times that lastKnownID has changed.
 	lastKnownID, changes uint64
 	// lastLedTerm is the last term in which this member was the leader.
 	lastLedTerm uint64

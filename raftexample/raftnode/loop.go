@@ -69,15 +69,16 @@ func (n *Node) raftEnded(ctx context.Context) error {
 	return errors.New("consensus stopped without a request")
 }
 
-// dispatch passes the parts of a Ready to the other loops. It takes the index of the last entry
-// passed to the state machine so far, and returns the updated index.
+// dispatch passes the parts of a Ready to the other loops. applyingIndex is the index of the last
+// entry that was passed to the state machine so far. dispatch returns its new value.
 func (n *Node) dispatch(rd raft.Ready, applyingIndex uint64) uint64 {
 	n.noteLeader(rd)
 	n.trips.begin(rd.Messages)
 	n.send(rd.Messages)
 	// Committed entries are durable on this member already, so they can be applied before this
-	// Ready is saved. There are two exceptions. A snapshot must be saved first. A configuration
-	// change may only be applied after its commit index is durable.
+	// Ready is saved. Applying must wait for the save in two cases:
+	//   - The Ready has a snapshot.
+	//   - A configuration change is committed. Its commit index must be durable first.
 	var saved chan struct{}
 	w := write{applyingIndex: applyingIndex, Ready: raft.Ready{
 		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, MustSync: rd.MustSync, Mark: rd.Mark,

@@ -27,8 +27,8 @@ func (b *bench) write(ctx context.Context, idempotency string) error {
 	return err
 }
 
-// The type logs stands in for the logs of all leaders. It records each proposal with its term, and
-// applies an entry only when the test calls apply.
+// A logs value stands in for the logs of all leaders. It records each proposal with its term, and
+// applies an entry only when the test calls logs.apply.
 type logs struct {
 	t    *testing.T
 	b    *bench
@@ -88,8 +88,8 @@ func proposedOnce(l *logs) {
 }
 func halfASecond(*logs) { time.Sleep(time.Second / 2) }
 
-// A write takes effect once, with or without an idempotency key, even if the leader that got it
-// fails. At first, member 2 leads in term 1 and has the write.
+// A write takes effect exactly once, with or without an idempotency key, even if the leader that
+// received it fails. In each case, the write is first proposed to member 2, the leader of term 1.
 func TestWriteSurvivesLeaderChange(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -133,8 +133,9 @@ func TestWriteSurvivesLeaderChange(t *testing.T) {
 	}
 }
 
-// A snapshot does not show whether it includes the write. So the outcome is unknown, except with
-// an idempotency key: then the member proposes the write again.
+// If an installed snapshot may include a write, the write's outcome is unknown, because a snapshot
+// does not show which writes it includes. A write with an idempotency key is proposed again
+// instead.
 func TestWriteInSnapshot(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -168,9 +169,9 @@ func TestWriteInSnapshot(t *testing.T) {
 	}
 }
 
-// After a member joins or restarts, a snapshot often arrives while a write still waits for a
-// connection to the leader. The snapshot cannot include this write, so the member can always find
-// out the outcome.
+// A snapshot that is installed before a write is proposed cannot include the write, so it must not
+// make the outcome unknown. This order is common after a member joins or restarts: the snapshot
+// arrives while the write still waits for a connection to the leader.
 func TestWriteAfterSnapshot(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		l := b.keeps(t)
@@ -206,9 +207,9 @@ func TestWriteLostHasNoEffect(t *testing.T) {
 	})
 }
 
-// If a proposal is lost on its way to the leader, and the leader does not change, the member does
-// not notice the loss. If the write has an idempotency key, the member proposes it again after a
-// while. Without such a key, the outcome is unknown.
+// A write that is not applied in time is proposed again if it has an idempotency key. Without such
+// a key, its outcome is unknown. Here, the proposal is lost on its way to the leader. The leader
+// does not change, so nothing tells the member of the loss.
 func TestWriteWithoutAnswer(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		onBench(t, Config{}, func(t *testing.T, b *bench) {
@@ -333,8 +334,9 @@ func TestTransferHoldsForwardedProposals(t *testing.T) {
 	}
 }
 
-// A leader that proposes to remove a member drops later proposals of the member. Earlier ones
-// precede the removal in the log. So a removed member knows the outcome of all its proposals.
+// After a leader has proposed to remove a member, it must drop that member's proposals. Then all
+// accepted proposals precede the removal in the log. So when the member applies its removal, it
+// knows that its proposals that are still pending are lost.
 func TestRemovalDropsLaterProposals(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -416,8 +418,8 @@ func TestTransferHoldsProposalsAfterTimeout(t *testing.T) {
 	})
 }
 
-// This member may lose leadership while a configuration change waits for an earlier one. It must
-// make the change only if it is the leader again.
+// A member that loses leadership while a configuration change waits for an earlier one must make
+// the waiting change only if it has become the leader again.
 func TestMembershipChangeAfterLeaderChange(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -24,8 +24,9 @@ const (
 const electionTicks = 10
 
 // requireMajority returns nil if this leader will still hear from a majority of the voters after
-// the change. It waits for up to electionTicks, because a new leader has not heard from all voters
-// yet, and every leader regularly resets its record of active voters.
+// the change. Healthy voters can look silent for a while: a new leader has not heard from them yet,
+// and every leader regularly resets its record of active voters. So requireMajority repeats the
+// check for up to electionTicks before it returns an error.
 func (n *Node) requireMajority(ctx context.Context, change *raftpb.ConfChange) error {
 	for start := time.Now(); ; {
 		changed := n.leader.now().changed

@@ -81,8 +81,9 @@ func TestMajorityForcedChange(t *testing.T) {
 	})
 }
 
-// After each election timeout, the leader forgets which members were active. Before it refuses a
-// change, it must wait for new answers.
+// Before the leader refuses a change for lack of a majority, it must wait for new answers from the
+// voters. After each election timeout it forgets which voters were active, so for a moment healthy
+// voters look silent.
 func TestMajorityWaitsForAnswers(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		b.leading(t)
@@ -123,8 +124,9 @@ func TestMajorityNeedsConnection(t *testing.T) {
 	})
 }
 
-// Two changes are each allowed alone. Together, they would cost the majority, or give two members
-// the same URL. So the second change must be refused.
+// Of two concurrent changes, the second must be checked against the result of the first. Here, each
+// change would be allowed alone. Together, they would cost the majority, or give two members the
+// same URL.
 func TestMajorityOfConcurrentChanges(t *testing.T) {
 	for _, tt := range []struct {
 		name    string

@@ -13,10 +13,12 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// SetMember adds a member as a voter or a learner, or changes the role or URL of a known member.
-// An empty peerURL keeps the URL. SetMember returns nil when this member has applied the change,
-// or if nothing would change. It promotes a learner only after the learner has caught up. With
-// Checked, it refuses a change that may cost the majority. Changes are made one after the other.
+// SetMember adds a member as a voter or a learner, or changes the role or URL of a known member. It
+// returns nil when this member has applied the change, or if nothing would change.
+//   - An empty peerURL leaves the URL unchanged.
+//   - A learner is promoted only after it has caught up.
+//   - With Checked, a change that may cost the majority is refused.
+//   - Concurrent changes are made one after the other.
 //
 // Only the leader accepts changes, because only the leader can check them. Other members return
 // raft.ErrNotLeader, without effect. Further errors match ErrInvalid, ErrConflict,
@@ -26,8 +28,9 @@ func (n *Node) SetMember(ctx context.Context, id uint64, peerURL string, learner
 }
 
 // oneByOne makes one membership change at a time, so that each is checked against the result of the
-// earlier ones. A change from an earlier leader may still be pending. Then oneByOne waits until
-// that change is applied, and calls the given function again.
+// earlier ones. If a change that an earlier leader proposed is still pending, the given function
+// waits until that change is applied, and returns errChangePending. oneByOne then calls the
+// function again.
 func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	select {
 	case n.changing <- struct{}{}:
@@ -150,9 +153,9 @@ func (n *Node) awaitCaughtUp(ctx context.Context, id uint64) error {
 }
 
 // RemoveMember removes a member, and returns nil when this member has applied the removal. A leader
-// does not remove itself if another voter can lead: it transfers leadership, and returns
-// raft.ErrNotLeader. Then send the request to the new leader. The other errors are the same as for
-// SetMember.
+// does not remove itself if another voter can lead. Instead, it transfers leadership and returns
+// raft.ErrNotLeader, and the caller must send the request to the new leader. The other errors are
+// the same as for SetMember.
 func (n *Node) RemoveMember(ctx context.Context, id uint64, safety Safety) error {
 	return n.oneByOne(ctx, func() error { return n.removeMember(ctx, id, safety) })
 }
@@ -236,10 +239,11 @@ func (n *Node) changeMembership(ctx context.Context, change *raftpb.ConfChange, 
 	return err
 }
 
-// proposeChange proposes a change that is only valid in this term. If the change removes a member,
-// this leader first starts to drop that member's proposals. So none of them follows the removal in
-// the log. When the removed member applies its removal, it knows that its pending proposals are
-// lost.
+// proposeChange proposes a change that is only valid in the given term.
+//
+// Before this leader proposes a removal, it starts to drop the proposals that the affected member
+// forwards. So none of those proposals follows the removal in the log. When that member applies its
+// removal, it can conclude that its proposals that are still pending are lost.
 func (n *Node) proposeChange(ctx context.Context, term uint64, change *raftpb.ConfChange) error {
 	if change.Type != raftpb.ConfChangeRemoveNode {
 		// Check the id again: the member may have been removed while this call waited.
@@ -315,8 +319,9 @@ func (n *Node) Handover(ctx context.Context) error {
 }
 
 // retire transfers leadership, so that the new leader can remove this member. It then waits for
-// graceTicks, so that the new leader hears from this member before the removal. Otherwise this
-// member might never learn of its removal.
+// graceTicks, so that the new leader has time to start replicating to this member. A leader sends
+// no more entries to a member that it has removed. So after an immediate removal, this member might
+// never learn that it was removed.
 func (n *Node) retire(ctx context.Context, target uint64) error {
 	if err := n.transfer(ctx, target); err != nil {
 		return err

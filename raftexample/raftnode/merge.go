@@ -24,9 +24,9 @@ type write struct {
 	saved []chan<- struct{}
 }
 
-// mergeWrites combines waiting writes, up to maxMergedBytes, so that they need fewer syncs. A
-// snapshot stays separate, because the state machine must apply all earlier entries before the
-// snapshot is saved.
+// mergeWrites combines waiting writes, up to maxMergedBytes, so that they need fewer syncs. A write
+// with a snapshot is never combined with others, because it must first wait until the state machine
+// has applied all earlier entries.
 func mergeWrites(writes []write) []write {
 	var merged []write
 	size := 0
@@ -35,8 +35,8 @@ func mergeWrites(writes []write) []write {
 		last := len(merged) - 1
 		if last < 0 || w.Snapshot != nil || merged[last].Snapshot != nil || size > maxMergedBytes {
 			size = entryBytes(w.Entries)
-			// Other goroutines may read the array of these entries. Because of Clip, append copies
-			// the entries instead of writing to that array.
+			// Other goroutines may read the array behind w.Entries. Clip makes a later append
+			// allocate a new array, instead of writing to the shared one.
 			w.Entries = slices.Clip(w.Entries)
 			merged = append(merged, w)
 			continue
@@ -85,8 +85,8 @@ func entryBytes(entries []*raftpb.Entry) int {
 }
 
 // queue passes items to another goroutine, which takes all waiting items at once. Adding never
-// blocks. The queue still cannot grow forever, because raft.Config limits the uncommitted,
-// unacknowledged and unapplied entries.
+// blocks, and the queue has no limit of its own. Its length is bounded by the limits in raft.Config
+// for uncommitted, unacknowledged and unapplied entries.
 type queue[T any] struct {
 	mu    sync.Mutex
 	items []T

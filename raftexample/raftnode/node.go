@@ -94,8 +94,8 @@ func New(cfg Config) (*Node, error) {
 	return n, nil
 }
 
-// Start starts the member. It must be called once. Until then, messages from peers wait. If Start
-// returns an error, nothing is left running.
+// Start starts the member. It must be called once. Messages from peers that arrive before Start
+// wait in Process. If Start returns an error, nothing is left running.
 func (n *Node) Start(transport Transport) error {
 	trim, err := n.measureLog()
 	if err != nil {
@@ -177,7 +177,7 @@ func (n *Node) run(node consensus, trim *trimmer) {
 var errStopped = fmt.Errorf("%w: asked to", raft.ErrStopped)
 
 // Stop stops the member, and waits until its goroutines have ended. Acknowledged writes are
-// durable; others may be lost. Stop the transport before this Node.
+// durable; others may be lost. Stop the transport before you stop this Node.
 func (n *Node) Stop() {
 	n.stop(errStopped)
 	if n.isStarted() {
@@ -197,8 +197,8 @@ func (n *Node) isStarted() bool {
 // Done is closed after the member has stopped, because of Stop, a failure or its removal.
 func (n *Node) Done() <-chan struct{} { return n.done }
 
-// Err returns the reason why the member has stopped: nil after Stop, ErrRemoved, or a failure.
-// Call it after Done is closed.
+// Err returns the reason why the member has stopped: ErrRemoved or a failure. It returns nil if the
+// reason was a call of Stop. Call Err after Done is closed.
 func (n *Node) Err() error { return n.err }
 
 // watchLog waits for a permanent failure of the storage, which other goroutines may not notice.

@@ -18,8 +18,8 @@ type peers struct {
 	mu sync.Mutex
 	// urls has the URLs of the other members in the applied configuration.
 	urls map[uint64]string
-	// leaving has the removed members whose grace period is not over yet. They still get messages.
-	// Each timer ends the grace period of its member.
+	// Removed members that are still in their grace period, and so still get messages. Each has a
+	// timer that fires at the end of the period.
 	leaving map[uint64]*time.Timer
 	// removed has the removed members whose grace period is over. It only covers removals since the
 	// start of this member.
@@ -77,8 +77,8 @@ func (p *peers) add(m kvstore.Member) {
 	} else if p.urls[m.ID] == m.URL {
 		return
 	}
-	// The change of the URL is committed, so an error cannot undo it. The member stays unreachable
-	// until its URL is changed again.
+	// The new URL is already committed, so it cannot be refused here. If the transport does not
+	// accept it, the member stays unreachable until its URL is changed again.
 	if err := p.transport.AddPeer(m.ID, m.URL); err != nil {
 		p.log.Error("member cannot be reached", "member", m.ID, "url", m.URL, "err", err)
 	}

@@ -33,30 +33,31 @@ func (n *Node) Process(ctx context.Context, m *raftpb.Message) error {
 // passed to raft, held back or dropped.
 type forwardedProposals struct {
 	// mu is read-locked while a forwarded proposal is passed to raft. The method refuse write-locks
-	// mu, so it returns only after raft has all proposals that were let through.
+	// mu. So when refuse returns, every proposal that was let through earlier has reached raft.
 	mu sync.RWMutex
 	// handovers is the number of leadership transfers in progress.
 	handovers int
 	// Forwarded proposals wait here during a transfer, because raft would silently drop them.
 	held  []*raftpb.Message
 	bytes int // the total size of the held proposals
-	// leaving counts how often this leader has proposed to remove a member, by member and term. If
-	// the count is not 0, the leader drops the proposals that the member forwards in that term.
+	// The number of removals that this leader has proposed, by removed member and term. While the
+	// number is not 0, the leader drops the proposals that the member forwards in that term.
 	leaving map[removal]int
 }
 
 type removal struct{ id, term uint64 }
 
-// Limits of the proposals that are held back during a leadership transfer. Further proposals are
-// dropped. If the transfer succeeds, their senders propose them again to the new leader. If it
-// fails, the senders wait until their requests time out.
+// Limits of the proposals that are held back during a leadership transfer. Proposals beyond a limit
+// are dropped. If the transfer succeeds, the members that forwarded the dropped proposals send them
+// again, to the new leader. If the transfer fails, these members do not notice the loss, and wait
+// for a timeout.
 const (
 	maxHeld      = 4096
 	maxHeldBytes = 32 << 20
 )
 
-// hold holds m back if a leadership transfer is in progress and m fits within maxHeld and
-// maxHeldBytes. It reports whether it did.
+// hold holds m back, and returns true, if a leadership transfer is in progress and m fits within
+// maxHeld and maxHeldBytes.
 func (p *forwardedProposals) hold(m *raftpb.Message) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -122,9 +123,9 @@ func (n *Node) stepForwarded(ctx context.Context, m *raftpb.Message) error {
 	return n.raft.Step(ctx, m)
 }
 
-// stepHeld ends a leadership transfer, and passes the held proposals to raft. After a failed
-// transfer, raft accepts them. After a successful one, raft drops them, because they are only valid
-// in the old term.
+// stepHeld is called when a leadership transfer has ended. It passes the proposals that were held
+// back to raft. If the transfer has failed, raft accepts them. If it has succeeded, raft drops
+// them, because they are only valid in the old term.
 func (n *Node) stepHeld() {
 	for _, m := range n.forwarded.endHandover() {
 		if err := n.stepForwarded(n.running, m); err != nil {
@@ -148,8 +149,8 @@ func (n *Node) ReportSnapshot(id uint64, status raft.SnapshotStatus) {
 }
 
 // IsIDRemoved reports whether the member with this id was removed. It only knows removals since the
-// start of this Node. It returns false during RemovalGrace, so that the removed member can still
-// connect and learn of its removal.
+// start of this Node. For RemovalGrace after a removal, it still returns false, so that the removed
+// member can connect and learn of its removal.
 func (n *Node) IsIDRemoved(id uint64) bool {
 	return n.isStarted() && n.peers.wasRemoved(id)
 }
@@ -167,8 +168,8 @@ func (n *Node) ReceiveSnapshot(_ context.Context, m *raftpb.Message, body io.Rea
 	meta := m.GetSnapshot().GetMetadata()
 	err := n.cfg.Machine.ReceiveSnapshot(meta, body)
 	if errors.Is(err, raft.ErrSnapOutOfDate) {
-		// This member's state is newer. Read the rest of the body, because only then does the
-		// transport pass m to raft. Raft answers m with this member's index.
+		// The snapshot is not newer than this member's state, so discard the body. Return nil, so
+		// that the transport still passes m to raft. Raft then tells the leader this member's index.
 		if _, err := io.Copy(io.Discard, body); err != nil {
 			return fmt.Errorf("snapshot %d: %w", meta.GetIndex(), err)
 		}

@@ -14,14 +14,14 @@ import (
 // retryPause is the time before a dropped proposal is retried, unless the leader changes earlier.
 const retryPause = 50 * time.Millisecond
 
-// A write with an idempotency key can safely be proposed again. The member does so if it has not
-// applied the write within retryTicks, about the duration of an election. Each further attempt
-// waits twice as long.
+// retryTicks is how long a member waits for a write with an idempotency key to be applied, before
+// it proposes the write again. The key makes the repetition safe. The wait is about the duration of
+// an election, and doubles with each further attempt.
 const retryTicks = 10
 
-// Write proposes a command, and returns its result after this member has applied it. It sets the id
-// of the command. An error matches ErrInvalid, ErrNotServed, ErrUnknownOutcome,
-// kvstore.ErrCondition or kvstore.ErrIdempotencyReuse. With the last two, the Result is valid, too.
+// Write proposes a command, and returns its result after this member has applied it. Write sets
+// cmd.ID itself. An error matches ErrInvalid, ErrNotServed, ErrUnknownOutcome, kvstore.ErrCondition
+// or kvstore.ErrIdempotencyReuse. The two kvstore errors come with a valid Result.
 func (n *Node) Write(ctx context.Context, cmd kvstore.Command) (kvstore.Result, error) {
 	cmd.ID = n.ids.Next()
 	data, err := cmd.Encode()
@@ -116,13 +116,14 @@ func (n *Node) attempt(ctx context.Context, p proposal, timeoutTicks int) (kvsto
 func (n *Node) handOver(ctx context.Context, p proposal, timeoutTicks int) (ended <-chan outcome, err error) {
 	for {
 		leader := n.leader.now()
-		// Register a new waiter for each attempt. An old waiter may have noted a snapshot, and
-		// would report an unknown outcome, although that snapshot cannot contain the new proposal.
+		// Register a new waiter for each attempt. A waiter remembers snapshots that are installed
+		// while it waits, and may report an unknown outcome because of them. But a snapshot from
+		// before this attempt cannot contain the proposal.
 		ended = n.waiting.add(p.id, leader.term, timeoutTicks)
 		if n.running.Err() != nil {
-			// The member is stopping, and may have woken all waiting requests already. Do not
-			// propose: raft may still run for a moment, and the command could take effect without
-			// an answer.
+			// The member is stopping. If waiters.stop has run already, nothing will wake the new
+			// waiter. Do not propose: raft may still run for a moment, so the command could take
+			// effect while the request gets no answer.
 			return nil, fmt.Errorf("%w: %w", ErrNotServed, n.stopReason())
 		}
 		if err = n.checkReachable(leader.id); err == nil {
@@ -167,10 +168,11 @@ var (
 )
 
 // checkJoined returns an error until this member has applied a configuration that contains it.
-// Until then, the member may get its own proposal inside a snapshot, and would not know the
-// outcome. A member that joins an existing cluster returns errJoining, because joining may take
-// long, and clients should use other members. A member of a new cluster returns errOutOfReach, so
-// its requests wait.
+// Until then, the member may catch up by a snapshot. A snapshot does not show which proposals it
+// includes, so the outcome of the member's own proposals would be unknown. The error is:
+//   - errJoining if the member joins an existing cluster. Joining may take long, so requests fail
+//     at once, and clients can use other members.
+//   - errOutOfReach if the cluster is new. Requests wait and try again.
 func (n *Node) checkJoined() error {
 	switch {
 	case n.hasJoined.Load():

@@ -254,8 +254,8 @@ func TestWaitLeader(t *testing.T) {
 	})
 }
 
-// leading makes the member the leader of members 1, 2 and 3. Configuration changes are committed at
-// once. leading returns these changes.
+// The method leading makes the member the leader of members 1, 2 and 3. From then on, each proposed
+// configuration change is committed at once, and appended to the returned list.
 func (b *bench) leading(t *testing.T) *[]*raftpb.ConfChange {
 	b.raft.status.set(raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateLeader, Lead: 1, Commit: 10}, Progress: []raft.PeerStatus{
 		{ID: 1, Match: 10, RecentActive: true},
@@ -526,8 +526,9 @@ func TestStatusOfLeavingMember(t *testing.T) {
 	})
 }
 
-// A leader that must remove itself transfers leadership, and then waits. If the new leader removed
-// the old one at once, the old one might not learn of its removal.
+// A leader that is asked to remove itself must transfer leadership, and wait a little before it
+// answers. The client then asks the new leader. If the new leader removed the old one right after
+// the transfer, the old one might not learn of its removal: see Node.retire.
 func TestMembershipRemovalOfLeaderHandsOverFirst(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		changes := b.leading(t)

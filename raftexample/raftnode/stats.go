@@ -58,9 +58,9 @@ func count(all, failed *atomic.Uint64, err error) {
 	}
 }
 
-// A trips value measures the round-trip time of heartbeats, for one heartbeat per member at a time.
-// If that heartbeat is lost, the answer to a later one ends the measurement, so the measured time
-// is too long.
+// A trips value measures the round-trip time of heartbeats. For each member, it times only one
+// heartbeat at a time. If that heartbeat is lost, the clock runs until a later heartbeat is
+// answered, so the measured time is too long.
 type trips struct {
 	mu   sync.Mutex
 	sent map[uint64]time.Time

@@ -50,8 +50,9 @@ type outcome struct {
 func newWaiters() *waiters { return &waiters{byID: map[kvstore.RequestID]*waiter{}} }
 
 // add registers a request. Call it before each attempt to propose the command, with the term of
-// that attempt. The returned channel gets one outcome. After timeoutTicks, the outcome is
-// errOverdue; 0 means no limit. If you stop waiting before the outcome arrives, call remove.
+// that attempt. The returned channel gets one outcome: errOverdue, if there is no other within
+// timeoutTicks. A timeoutTicks of 0 means no limit. If you stop waiting before the outcome arrives,
+// call remove.
 func (w *waiters) add(id kvstore.RequestID, term uint64, timeoutTicks int) <-chan outcome {
 	one := &waiter{outcome: make(chan outcome, 1), term: term, ticksLeft: timeoutTicks}
 	w.mu.Lock()
@@ -101,8 +102,8 @@ func (w *waiters) snapshotInstalled(term uint64) {
 	w.advanceTerm(term)
 }
 
-// advanceTerm records the term of the last applied entry, and ends the requests that were proposed
-// in earlier terms, because no entry of an earlier term can follow.
+// advanceTerm records the term of the last applied entry, and wakes the requests that were proposed
+// in earlier terms. Terms never decrease along the log, so no later entry can be theirs.
 func (w *waiters) advanceTerm(term uint64) {
 	if term <= w.term {
 		return
@@ -113,8 +114,8 @@ func (w *waiters) advanceTerm(term uint64) {
 	}
 }
 
-// leave records the term in which this member was removed. Pending proposals of this and earlier
-// terms are lost, unless a snapshot may contain them.
+// leave records the term in which this member was removed. Pending proposals of that term or an
+// earlier one are lost, unless a snapshot may contain them.
 func (w *waiters) leave(term uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

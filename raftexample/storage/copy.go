@@ -41,9 +41,9 @@ func keepClosed(dir string) (release func() error, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Lock the directory only if the lock file exists. Otherwise LockDirectory would create the
-	// file, and it would belong to the user who makes the copy. The owner of the directory might
-	// then be unable to open it.
+	// Lock the directory only if the lock file exists. If the file is missing, LockDirectory would
+	// create it, and it would belong to the user who makes the copy. The owner of the directory
+	// might then be unable to open the store.
 	_, err = os.Stat(filepath.Join(dir, "LOCK"))
 	var lock *pebble.Lock
 	if err == nil {

@@ -238,8 +238,8 @@ func TestDamageMissingDirectory(t *testing.T) {
 	}
 }
 
-// Open must refuse a log and a database from an old backup, because they lack votes and entries on
-// which other members rely.
+// Open must refuse a log and a database that were restored from an old backup. The backup lacks
+// later votes and entries, on which other members rely.
 func TestDamageOldBackup(t *testing.T) {
 	mem := vfs.NewCrashableMem()
 	s := mustOpen(t, testOptions(mem))

@@ -104,8 +104,8 @@ func fullWorkload() []op {
 	}
 }
 
-// contents describes the log, commit index and state machine of a store. After a crash, the state
-// machine may be older, because the member applies the later entries of the log again.
+// contents describes the log, commit index and state machine of a store. They are separate fields,
+// because a crash may set the state machine back further than the log.
 type contents struct{ log, commit, state string }
 
 func contentsOf(s *Store) (c contents, err error) {
@@ -210,8 +210,9 @@ func recoverFrom(fs vfs.FS, states []contents, durable, started int64) error {
 	return nil
 }
 
-// crashFS is a disk in memory that can be cloned while it is in use. vfs.MemFS alone can
-// deadlock: it takes its lock twice for a link, and a clone may ask for the lock in between.
+// crashFS is a disk in memory that can be cloned while it is in use. It keeps Link and CrashClone
+// from running at the same time. In vfs.MemFS, the two can deadlock: Link acquires the same lock
+// twice, and CrashClone may ask for that lock in between.
 type crashFS struct {
 	*vfs.MemFS
 	linking sync.Mutex
@@ -289,8 +290,8 @@ func crashEverywhere(t *testing.T, disk *vfs.MemFS, ops []op, states []contents,
 	t.Logf("%d crashes", crashes)
 }
 
-// One write to the disk fails, or all writes from that one on. The store must report the failure,
-// and keep the durable data.
+// After a failed write to the disk, the store must report the failure, and must not lose durable
+// data. The test makes either one write fail, or all writes from that one on.
 func TestDiskFailureAtEachWrite(t *testing.T) {
 	ops := fullWorkload()
 	states := history(t, vfs.NewMem(), ops)
@@ -331,9 +332,10 @@ func failAt(t *testing.T, ops []op, states []contents, n int64, forever bool) (r
 		if i == n || forever && i > n {
 			spare := strings.HasSuffix(o.Path, ".new") || o.Path == "/data/member/"+logDir
 			if o.Kind != errorfs.OpRemove && o.Kind != errorfs.OpLink && !spare {
-				// The store must report this error. Three kinds of errors are harmless, and need no
-				// report. A failed removal only wastes space. After a failed link, the file is
-				// copied. If the log cannot prepare its next file, it goes on with the current one.
+				// The store must report this error. The condition above excludes harmless ones:
+				//   - A failed removal only wastes space.
+				//   - After a failed link, Pebble copies the file.
+				//   - If the log cannot prepare its next file, it goes on with the current one.
 				at.CompareAndSwap(nil, &o)
 			}
 			return errDisk

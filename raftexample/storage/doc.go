@@ -18,7 +18,8 @@
 //   - The state machine is never ahead of the log, because only durable entries are applied.
 //   - Compact removes entries only after their effects are durable.
 //   - If the stored commit index is lower than the applied index, the applied index is used
-//     instead. So a commit index can wait for the next write, unless Ready.MustSync is set.
+//     instead. So a new commit index needs no write of its own: unless Ready.MustSync is set, it is
+//     saved with the next write.
 //
 // # Snapshots
 //
@@ -33,9 +34,12 @@
 //
 // A failed write, sync or background job is a permanent failure, and so is a wrong checksum. The
 // store then returns the first failure from every call, writes nothing more, and closes the channel
-// of Failed. After a failed sync, the contents of the disk are unknown, so nothing is tried again.
-// After a failed write, sync or job of the database, the directory of the store stays locked until
-// the process ends, so end the process soon. After other failures, Close unlocks the directory.
+// of Failed. Nothing is tried again, because the contents of the disk are unknown after a failed
+// sync.
+//
+// If a write, sync or job of the database has failed, even Close cannot unlock the directory of the
+// store. Only the end of the process unlocks it, so exit soon. After other failures, Close unlocks
+// the directory.
 //
 // # What Open checks
 //

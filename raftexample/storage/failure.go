@@ -17,7 +17,7 @@ type failure struct {
 	// This channel is closed at the first failure.
 	failed chan struct{}
 	// This channel is closed when stopHere blocks a goroutine of Pebble forever. That goroutine
-	// keeps its locks. The store has already failed when this channel is closed.
+	// never releases its locks. The failure is always stored before this channel is closed.
 	stuck chan struct{}
 	calls chan func()   // passes functions to idle worker goroutines
 	ended chan struct{} // closed to end the worker goroutines
@@ -65,12 +65,13 @@ func (f *failure) guard(what string, fn func() error) error {
 	return f.await(what, fn)
 }
 
-// await runs fn, even if the store has failed. An error of fn is a permanent failure of the store.
+// await runs fn on another goroutine, even if the store has failed, and waits for it. An error of
+// fn is a permanent failure of the store.
 //
-// fn runs on another goroutine. After a failed write, fn can block forever, because it waits for a
-// lock or background job of Pebble: see stopHere. Then await returns before fn ends, and the caller
-// must not touch fn's data. After other failures, such as damage found by a read, await waits for
-// fn.
+// There is one case in which await does not wait. After a failed write, stopHere blocks a goroutine
+// of Pebble forever, and fn may hang on a lock or background job of that goroutine. Then await
+// returns while fn may still run, so the caller must not touch fn's data. Other failures, such as
+// damage found by a read, block no goroutine.
 func (f *failure) await(what string, fn func() error) error {
 	done := make(chan error, 1)
 	f.onWorker(func() { done <- recovered(fn) })
@@ -84,8 +85,8 @@ func (f *failure) await(what string, fn func() error) error {
 	return f.get()
 }
 
-// onWorker runs the function on an idle worker goroutine, or on a new one. An idle worker is
-// faster, because its stack has already grown.
+// onWorker runs the function on an idle worker goroutine, or on a new one if none is idle. Reusing
+// a goroutine saves the time that a new one needs to grow its stack.
 func (f *failure) onWorker(call func()) {
 	select {
 	case f.calls <- call:
@@ -123,17 +124,20 @@ func (f *failure) isStuck() bool {
 // stopHere blocks a goroutine of Pebble forever after an unrecoverable error.
 //
 // If stopHere returned, Pebble would panic without a way to recover, or repeat a failed flush
-// without a pause. After a failed write of its MANIFEST, it would even delete files that the old
-// MANIFEST still lists. stopHere must not end the process either, because other members may run in
-// it. The blocked goroutine keeps its locks, so await no longer waits for the database.
+// without a pause. After a failed write of its MANIFEST, Pebble would even delete files that the
+// old MANIFEST still lists. Ending the process is no option either: other members may run in it.
+//
+// The blocked goroutine never releases its locks, so other calls of the database may hang, too.
+// stopHere therefore closes f.stuck, which tells failure.await to stop waiting for such calls.
 func (f *failure) stopHere(what string, cause error) {
 	f.set(what, cause)
 	f.once.Do(func() { close(f.stuck) })
 	select {}
 }
 
-// run runs fn on the caller's goroutine, unless the store has failed. fn must not wait for a
-// background job of Pebble. An error of fn does not make the store fail: the caller decides that.
+// run calls fn on the caller's goroutine, unless the store has failed. fn must not wait for a
+// background job of Pebble, because stopHere may block that job forever. An error of fn does not
+// make the store fail: the caller decides whether it should.
 func (f *failure) run(fn func() error) error {
 	if err := f.get(); err != nil {
 		return err

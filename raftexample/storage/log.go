@@ -90,9 +90,11 @@ func (s *Store) bounds() (b bounds, err error) {
 	return b, err
 }
 
-// writeLog makes one numbered, durable write to the log. The caller holds s.saving. The function
-// fill adds the data to the batch, and must always add the hard state, whose last change may not be
-// saved yet. If fill fails, it must leave the batch empty, and writeLog returns the error.
+// writeLog makes one numbered, durable write to the log. The caller holds s.saving.
+//
+// The function fill adds the data to the batch. It must always add the hard state, because Save may
+// have left the last change of the hard state for the next write. If fill fails, it must leave the
+// batch empty, and writeLog returns the error.
 func (s *Store) writeLog(fill func(b *raftlog.Batch) error) error {
 	s.batch.Reset()
 	if err := fill(&s.batch); err != nil {

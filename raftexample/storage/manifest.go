@@ -16,12 +16,14 @@ import (
 
 // Pebble's MANIFEST lists the tables of the database, as a log of changes. A crash may tear its
 // last record, so Pebble treats any damaged record as the end of the MANIFEST. After damage in the
-// middle, Pebble would open an old state of the database. The Raft log may no longer have the
-// entries that this state lacks.
+// middle, Pebble would silently open an old state of the database. That state may be impossible to
+// bring up to date, because the Raft log may be compacted beyond it.
 //
-// So each MANIFEST has a sum file, with the length and the CRC-32C of its synced part. The sum
-// file is synced before Pebble learns that the MANIFEST is synced, and so before Pebble deletes
-// files that the MANIFEST no longer lists. A crash can tear only the part after that length.
+// To detect such damage, each MANIFEST has a sum file, with the length and the CRC-32C of the
+// MANIFEST's synced part. A crash can tear only what follows that part, so a mismatch is damage.
+//
+// A sync of the MANIFEST returns to Pebble only after the sum file is synced, too. So the sum
+// covers a change before Pebble deletes the files that this change has made obsolete.
 const (
 	manifestPrefix = "MANIFEST-"
 	sumPrefix      = "SUM-"

@@ -71,8 +71,8 @@ func (s *Store) open() error {
 	return cause(err)
 }
 
-// cause strips ErrFailed from err, for the errors of Open. ErrFailed means that a Store has failed,
-// but if Open fails, the caller has no Store.
+// cause strips ErrFailed from an error that Open is about to return. ErrFailed would tell the
+// caller that its Store has failed, but after an error of Open, the caller has no Store.
 func cause(err error) error {
 	if failed, ok := err.(*failedError); ok {
 		return failed.cause
@@ -90,8 +90,9 @@ func createDirectories(f vfs.FS, path string) error {
 	_, err := f.Stat(path)
 	if err == nil {
 		// An earlier process may have created the directory, and been killed before it synced the
-		// parent. So sync the parent again. If this user cannot read the parent, another user has
-		// created the directory, and no sync is needed.
+		// parent. So sync the parent now. A permission error is harmless: if this user cannot read
+		// the parent, then another user has created the directory, not an earlier run of this
+		// program.
 		err = syncDirectory(f, parent)
 		if errors.Is(err, fs.ErrPermission) {
 			return nil
@@ -112,8 +113,9 @@ func createDirectories(f vfs.FS, path string) error {
 	return syncDirectory(f, parent)
 }
 
-// realPath returns the absolute path of dir without symbolic links. Pebble needs this path to
-// notice that a process opens a directory twice: the system's locks work only between processes.
+// realPath returns the absolute path of dir without symbolic links. The system's file locks do not
+// stop one process from opening a directory twice. Pebble detects that case by comparing paths, so
+// each directory must always have the same path.
 func realPath(f vfs.FS, dir string) (string, error) {
 	if _, ok := f.(privateFS); !ok {
 		return dir, nil
@@ -165,8 +167,8 @@ func (s *Store) prepare() (watermark uint64, err error) {
 		return watermark, err
 	}
 	if watermark == 0 {
-		// Create the log before the database. If a later Open finds a database without a log, it
-		// knows that the log was lost.
+		// Create the log before the database. Then no crash can leave a database without a log. If
+		// a later Open finds such a database, it knows that the log was lost.
 		if err := s.openLog(); err != nil {
 			return 0, err
 		}

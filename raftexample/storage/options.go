@@ -37,10 +37,12 @@ type Options struct {
 	// memory of unused write buffers. Default 32 MiB.
 	CacheBytes int64
 
-	// MemTableBytes is the size of a Pebble write buffer, from 64 KiB to 1 GiB. The first buffers
-	// are smaller. Writes wait while the total size of the buffers is at least 4*MemTableBytes.
-	// Each file of the log grows to MemTableBytes, but at most to 16 MiB. Larger buffers speed up
-	// members that write all the time. Default 16 MiB.
+	// MemTableBytes is the size of a Pebble write buffer, from 64 KiB to 1 GiB. Larger buffers
+	// speed up members that write all the time. Pebble begins with smaller buffers, and grows them
+	// to this size. Writes wait while all buffers together have at least 4*MemTableBytes.
+	// Default 16 MiB.
+	//
+	// Each file of the log also grows to MemTableBytes, but at most to 16 MiB.
 	MemTableBytes int64
 }
 
@@ -89,8 +91,8 @@ func (o Options) watched() (Options, io.Closer) {
 // maxMemTables is the number of full write buffers after which writes wait for a flush.
 const maxMemTables = 4
 
-// cacheSize returns the size of Pebble's cache. Write buffers take their memory from the cache. So
-// the size includes maxMemTables full buffers and one new buffer.
+// cacheSize returns the size of Pebble's cache. Pebble subtracts the memory of its write buffers
+// from the cache. So cacheSize adds room for maxMemTables full buffers and one new buffer.
 func (o Options) cacheSize() int64 { return o.CacheBytes + (maxMemTables+1)*o.MemTableBytes }
 
 // bloomBits is the size of Pebble's Bloom filters, in bits per key. With this size, about one in a

@@ -13,10 +13,11 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// listMark is the first byte of a log record in version 2 of the format, where the log was in the
-// database. After this byte, the record has successive entries, each preceded by its length as a
-// varint. The key of the record has the index of its first entry. In version 1, each record was one
-// encoded entry. Such a record never begins with listMark, because protobuf has no field 0.
+// listMark tells apart the log records of the two formats in which the log was in the database:
+//   - Version 2: a record is listMark, followed by successive entries, each preceded by its length
+//     as a varint. The key of the record has the index of the first entry.
+//   - Version 1: a record is one encoded entry. It never begins with listMark, because a protobuf
+//     message begins with a field number, and there is no field 0.
 const listMark byte = 0
 
 // openRecord returns the entries of a log record, and the index that the first one should have.
@@ -49,8 +50,8 @@ func openRecord(key, value []byte) (first uint64, entries []*raftpb.Entry, err e
 	return binary.BigEndian.Uint64(key[1:]), entries, nil
 }
 
-// readLog calls add with each entry after the given index, in order. It checks that there are no
-// gaps. The first record may have earlier entries, too.
+// readLog calls add with each entry after the index start, in order. It checks that there are no
+// gaps. The first record may also have entries up to start, which readLog skips.
 func readLog(iter *pebble.Iterator, start uint64, add func(*raftpb.Entry) error) error {
 	next := start + 1
 	damaged := func(what string, err error) error { return corrupt(fmt.Sprintf("entry %d", next), what, err) }

@@ -78,8 +78,8 @@ type write struct {
 	applied applied
 }
 
-// stored returns a write with no data to save. It has the log's current bounds, the hard state and
-// the applied state. The caller holds s.saving.
+// stored describes the current state of the store as a write with no data to save: the bounds of
+// the log, the hard state and the applied state. The caller holds s.saving.
 func (s *Store) stored() (*write, error) {
 	b, err := s.bounds()
 	if err != nil {
@@ -227,9 +227,9 @@ func (w *write) contradiction() error {
 	return nil
 }
 
-// Compact removes the entries up to this index, after it has made their effects durable. Of these
-// entries, only the term of the last one stays. The error is raft.ErrCompacted if they were removed
-// before, and raft.ErrUnavailable if the state machine has not applied them yet.
+// Compact removes the entries up to this index, after it has made their effects durable. The store
+// still remembers the term of the last removed entry. The error is raft.ErrCompacted if the entries
+// were removed before, and raft.ErrUnavailable if the state machine has not applied them yet.
 func (s *Store) Compact(index uint64) error {
 	if err := s.enter(); err != nil {
 		return err

@@ -48,8 +48,8 @@ func (st *stages) find(meta *raftpb.SnapshotMetadata) (gen uint64, found bool) {
 	return 0, false
 }
 
-// begin starts the staging of a snapshot, and returns a new generation number for its keys. Until
-// stages.end is called, begin returns ErrBusy.
+// begin starts the staging of a snapshot, and returns a new generation number for its keys. Further
+// calls of begin return ErrBusy until stages.end is called.
 func (st *stages) begin() (gen uint64, err error) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -62,9 +62,9 @@ func (st *stages) begin() (gen uint64, err error) {
 	return gen, nil
 }
 
-// end ends the staging of a snapshot, so that the next one can begin. s is the finished snapshot,
-// which Save can now install. s is nil if the staging was not finished. The caller must delete the
-// returned older snapshots.
+// end is called when a staging is over, and lets the next one begin. s is the finished snapshot,
+// which Save can now install, or nil if the staging was not finished. end returns older staged
+// snapshots that are no longer needed. The caller must delete them.
 func (st *stages) end(s *stagedSnapshot) (drop []stagedSnapshot) {
 	st.mu.Lock()
 	defer st.mu.Unlock()
@@ -180,9 +180,9 @@ func (g *Staging) closeTable() error {
 	return w.Close()
 }
 
-// Finish makes the contents durable. Save can then install them, with a snapshot of the same index
-// and term. Finish deletes contents that were staged earlier for the same snapshot. If too many
-// snapshots are staged, it deletes the oldest one.
+// Finish makes the staged contents durable. Save installs them when it gets a snapshot with the
+// same index and term. Finish deletes contents that were staged earlier for the same snapshot. If
+// too many snapshots are staged, it also deletes the oldest one.
 func (g *Staging) Finish() error {
 	if g.ended {
 		return invalidf("the staging has ended")
@@ -203,8 +203,8 @@ func (g *Staging) Finish() error {
 		if err := s.db.Ingest(context.Background(), g.tables); err != nil {
 			return err
 		}
-		// Flush, so that the tables are part of the database now. If they overlap with keys in
-		// memory, Pebble adds them only at the next flush.
+		// If the new tables overlap with keys in Pebble's write buffers, Ingest only queues the
+		// tables for the next flush. Flush now, so that they are durably part of the database.
 		return s.db.Flush()
 	})
 	if err != nil {
@@ -224,7 +224,7 @@ func (g *Staging) Abort() error {
 	s.staging.end(nil)
 	if err := s.enter(); err != nil {
 		// The Store is closed or has failed. Do not remove the tables, because another Store may
-		// already use the directory. Open deletes them.
+		// already use the directory. The next Open deletes the tables.
 		return s.failure.run(g.closeTable)
 	}
 	defer s.closeMu.RUnlock()
@@ -241,8 +241,9 @@ func (g *Staging) Abort() error {
 	})
 }
 
-// dropStaged deletes the staged snapshots that are not newer than the current state machine. It
-// keeps the keys of the snapshot that was installed, because they are now the state machine.
+// dropStaged deletes the staged snapshots that are not newer than the current state machine. One of
+// them may be the snapshot that was installed. Its keys are now the state machine, so dropStaged
+// only removes that snapshot from the list.
 func (s *Store) dropStaged(current applied) error {
 	var drop []stagedSnapshot
 	s.staging.mu.Lock()

@@ -29,10 +29,10 @@ func (s *stopFS) Unwrap() vfs.FS { return s.FS }
 
 func (s *stopFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	if strings.HasPrefix(s.PathBase(name), "marker.") {
-		// A marker is a file that names another file, which is usually new. Pebble creates both
-		// before it syncs the directory. On some file systems, a crash could then leave only the
-		// marker, and the database could not be opened. So sync the directory before the marker is
-		// created.
+		// A marker is a file that points to another file, which is usually new. Pebble creates both
+		// before it syncs the directory. On some file systems, the marker could then survive a
+		// crash without the other file, and the database could not be opened. So sync the directory
+		// before the marker is created.
 		dir := s.PathDir(name)
 		s.failure.check("sync", dir, syncDirectory(s.FS, dir))
 	}
@@ -59,7 +59,8 @@ func (s *stopFS) OpenReadWrite(name string, category vfs.DiskWriteCategory, opts
 }
 
 // GetDiskUsage replaces every error with vfs.ErrUnsupported. Pebble would treat any other error as
-// a failed background job, although it uses the disk usage only to plan its compactions.
+// a failed background job, which makes the store fail. That would be needless: Pebble uses the disk
+// usage only to plan its compactions.
 func (s *stopFS) GetDiskUsage(path string) (vfs.DiskUsage, error) {
 	usage, err := s.FS.GetDiskUsage(path)
 	if err != nil {

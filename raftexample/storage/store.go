@@ -68,8 +68,9 @@ type Store struct {
 
 var _ raft.AppliedStorage = (*Store)(nil)
 
-// enter begins a call: it read-locks closeMu, and checks that the store is open and has not failed.
-// If enter returns no error, the caller must call closeMu.RUnlock when its own work is done.
+// enter is the first step of the Store's methods: it read-locks closeMu, and checks that the store
+// is open and has not failed. If enter returns nil, the caller must call closeMu.RUnlock when its
+// own work is done.
 func (s *Store) enter() error {
 	s.closeMu.RLock()
 	err := s.failure.get()
@@ -271,9 +272,11 @@ func (s *Store) Room() (bytes uint64, err error) {
 	return usage.AvailBytes - min(neededSpace(m), usage.AvailBytes), nil
 }
 
-// neededSpace returns how much disk space Pebble may need before it can free any. Pebble flushes
-// its write buffers to new tables. It also merges tables, and deletes the old ones only afterwards.
-// The largest merge combines level 0 with the next level that has tables.
+// neededSpace returns how much more disk space Pebble may need before it can free any. It is the
+// sum of two parts:
+//   - The write buffers, which Pebble flushes to new tables.
+//   - The tables of the largest merge: level 0, and the next level that has tables. Pebble writes
+//     the merged tables before it deletes the old ones.
 func neededSpace(m *pebble.Metrics) uint64 {
 	needed := m.MemTable.Size + uint64(m.Levels[0].TablesSize)
 	for _, level := range m.Levels[1:] {

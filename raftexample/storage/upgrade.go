@@ -10,9 +10,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// In earlier versions, the log was in the database. Open copies it to separate files and checks the
-// copy. Then one batch deletes the old log and raises the version. If a crash loses this batch, the
-// next Open starts again.
+// In earlier versions, the log was in the database. Open upgrades such a store: it copies the log
+// to separate files and checks the copy. Then one Pebble batch deletes the old log and raises the
+// format version. If a crash loses this batch, the next Open repeats the whole upgrade.
 
 // copiedBytes is the approximate size of the entries that are copied with one write.
 const copiedBytes = 4 << 20
@@ -84,8 +84,8 @@ func (s *Store) copyEntries(start applied) (err error) {
 	defer func() { err = errors.Join(err, iter.Close()) }()
 	var b raftlog.Batch
 	if start.index > 0 {
-		// This snapshot only marks where the log begins. It takes the generation and the
-		// configuration from the applied state, because the database does not have older ones.
+		// This snapshot only marks where the log begins. The database does not record the
+		// generation and the configuration at that index, so use those of the applied state.
 		start.gen, start.conf = s.applied.gen, s.applied.conf
 		if err := b.Save(s.entries, start.snapshot(), nil, nil); err != nil {
 			return err

@@ -16,8 +16,9 @@ import (
 	"github.com/raft/raft/raftexample/internal/must"
 )
 
-// version1 and version2 return a disk in version 1 or 2 of the format. An earlier program wrote it,
-// and was killed. So a part of the log is in Pebble's tables, and the rest in its write-ahead log.
+// version1 and version2 return a disk in version 1 or 2 of the format. An earlier program wrote the
+// disk, and was killed before it had flushed everything. So a part of the Raft log is in Pebble's
+// tables, and the rest in Pebble's write-ahead log.
 func version1(t *testing.T) *vfs.MemFS { return diskOf(t, "testdata/version1") }
 func version2(t *testing.T) *vfs.MemFS { return diskOf(t, "testdata/version2") }
 
