@@ -138,6 +138,8 @@ type HostMetrics struct {
 	// LogBytes is the number of bytes written, and LogTime the time that it took.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
+	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
+	LogFull bool
 }
 
 // Metrics returns the current metrics. Status says which groups have no leader or do not run.
@@ -154,7 +156,7 @@ func (h *Host) Metrics() HostMetrics {
 	m := HostMetrics{
 		ID:       h.host.cfg.ID,
 		Commands: calls.commands.Load(), Reads: calls.reads.Load(), Failed: calls.failed.Load(),
-		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time,
+		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: h.host.log.Full() != nil,
 	}
 	for _, g := range groups {
 		counts.add(g.counts)
@@ -187,9 +189,9 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	shared := Metrics{
 		Commands: m.Commands, Reads: m.Reads, Failed: m.Failed, Elections: m.Elections,
 		SnapshotsSaved: m.SnapshotsSaved, SnapshotsSent: m.SnapshotsSent, SnapshotsReceived: m.SnapshotsReceived,
-		LogWrites: m.LogWrites, LogBytes: m.LogBytes, LogTime: m.LogTime,
+		LogWrites: m.LogWrites, LogBytes: m.LogBytes, LogTime: m.LogTime, LogFull: m.LogFull,
 	}
-	return writePrometheus(w, m.ID, append(shared.counters(),
+	return writePrometheus(w, m.ID, append(shared.common(),
 		metric{"groups_running", "gauge", "Groups that run on this host.", m.Running},
 		metric{"groups_stopped", "gauge", "Groups that have data on this host, but do not run.", m.Stopped},
 		metric{"groups_leading", "gauge", "Groups that this host leads.", m.Leading},

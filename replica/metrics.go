@@ -25,6 +25,8 @@ type Metrics struct {
 	// three numbers are those of the Host.
 	LogWrites, LogBytes uint64
 	LogTime             time.Duration
+	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
+	LogFull bool
 }
 
 type callCounts struct{ commands, reads, failed atomic.Uint64 }
@@ -55,13 +57,13 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 	return Metrics{
 		Status: status, Commands: m.counts.commands.Load(), Reads: m.counts.reads.Load(), Failed: m.counts.failed.Load(),
 		Elections: counts.elections, SnapshotsSaved: counts.saved, SnapshotsSent: counts.sent, SnapshotsReceived: counts.received,
-		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time,
+		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: m.host.log.Full() != nil,
 	}
 }
 
 // WritePrometheus writes the metrics in the text format of Prometheus.
 func (m Metrics) WritePrometheus(w io.Writer) error {
-	return writePrometheus(w, m.Status.ID, append(m.counters(),
+	return writePrometheus(w, m.Status.ID, append(m.common(),
 		metric{"leader", "gauge", "1 if this member leads.", oneIf(m.Status.Leader == m.Status.ID)},
 		metric{"leader_known", "gauge", "The id of the leader, 0 if none is known.", m.Status.Leader},
 		metric{"term", "gauge", "The current term.", m.Status.Term},
@@ -77,8 +79,8 @@ type metric struct {
 	value            any
 }
 
-// counters returns the metrics that a member and a host have in common.
-func (m Metrics) counters() []metric {
+// common returns the metrics that a member and a host have in common.
+func (m Metrics) common() []metric {
 	return []metric{
 		{"commands_total", "counter", "Commands answered on this member.", m.Commands},
 		{"reads_total", "counter", "Reads answered on this member.", m.Reads},
@@ -90,6 +92,7 @@ func (m Metrics) counters() []metric {
 		{"log_writes_total", "counter", "Writes and syncs of the log.", m.LogWrites},
 		{"log_written_bytes_total", "counter", "Bytes written to the log.", m.LogBytes},
 		{"log_write_seconds_total", "counter", "Time spent in writes and syncs of the log.", m.LogTime.Seconds()},
+		{"log_full", "gauge", "1 if the disk has no room for the log.", oneIf(m.LogFull)},
 	}
 }
 

@@ -191,6 +191,8 @@ func TestDiskFullOnOneHost(t *testing.T) {
 	require.ErrorIs(t, err, replica.ErrNoEffect)
 	require.ErrorIs(t, err, replica.ErrFull)
 	require.ErrorContains(t, err, c.configs[1].Dir)
+	assert.True(t, c.members[1].Metrics().LogFull)
+	assert.False(t, c.members[2].Metrics().LogFull)
 	for i := range 200 {
 		_, err := c.members[uint64(i%2)+2].Do(ctx, largeAdd(i))
 		require.NoError(t, err)
