@@ -122,7 +122,7 @@ func (h *Host) Remove(group uint64) error {
 		_, started := host.endings[group]
 		host.mu.Unlock()
 		if !started && !host.log.Has(group) {
-			return fmt.Errorf("%w: Group: group %d has no data on this host", ErrConfig, group)
+			return fmt.Errorf("%w: group %d has no data on this host", ErrConfig, group)
 		}
 	} else if !errors.Is(err, ErrRemoved) { // go on after ErrRemoved: the earlier removal may have failed halfway
 		return err

@@ -47,7 +47,7 @@ func (p *placement) claim(group uint64) (release func(), err error) {
 	case p.removed.all.has(group):
 		return nil, fmt.Errorf("group %d was removed from this host, and cannot run here again: %w", group, ErrRemoved)
 	case p.claimed[group]:
-		return nil, fmt.Errorf("%w: Group: group %d is running on this host; close its member first", ErrConfig, group)
+		return nil, fmt.Errorf("%w: group %d is running on this host; close its member first", ErrConfig, group)
 	}
 	p.claimed[group] = true
 	return func() {
