@@ -18,8 +18,8 @@ const (
 	ActTick ActionKind = iota + 1
 	// ActLate advances the clock of Member by N ticks at once, as after a pause (TickN).
 	ActLate
-	// ActTimeout advances the clock of Member until its role or term changes, by at most
-	// 3*ElectionTick ticks. A leader gets only one tick.
+	// ActTimeout gives Member ticks until its role or term changes, but at most 3*ElectionTick of
+	// them. A leader gets only one tick.
 	ActTimeout
 	// ActDeliver delivers Message to its receiver.
 	ActDeliver
@@ -111,8 +111,9 @@ func recorded(a *Action) Action {
 	return r
 }
 
-// Selector describes a message by its contents, which lets a replay find the message even if other
-// actions were removed from the run. If several messages match equally well, the oldest one is chosen.
+// Selector describes a message by its contents. With it, a replay can find the message even if other
+// actions were removed from the run. If several messages match equally well, the oldest one is
+// chosen.
 type Selector struct {
 	Type           raftpb.MessageType
 	From, To       uint64
@@ -140,8 +141,8 @@ func exactSelector(m *raftpb.Message) Selector {
 	return s
 }
 
-// digestOf returns a hash of those parts of a message for which a Selector has no field. The hash
-// is never 0, because 0 matches all messages.
+// digestOf returns a hash of those parts of a message for which a Selector has no field. The hash is
+// never 0, because a Selector with the digest 0 accepts any digest.
 func digestOf(m *raftpb.Message) uint32 {
 	h := fnv.New32a()
 	var b []byte
@@ -198,8 +199,9 @@ func closest(s *Selector, packets []*Packet) *Packet {
 	return best
 }
 
-// gap returns how much the terms and indexes in m differ from those in s. They may differ in a
-// shortened run: removing an action changes the terms and indexes of later messages.
+// gap returns how much the terms and indexes in m differ from those in s. In a shortened run, even
+// the right message may differ from s, because removing an action changes the terms and indexes of
+// later messages.
 func (s *Selector) gap(m *raftpb.Message) int {
 	return gap(m.Term, s.Term) + gap(m.Index, s.Index) + gap(m.LogTerm, s.LogTerm) + gap(m.Commit, s.Commit)
 }

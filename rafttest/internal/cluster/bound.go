@@ -38,9 +38,9 @@ func (t *Truth) boundTo(e *raftpb.Entry) (op Request, term uint64, ok bool) {
 	return op, term, ok
 }
 
-// bindChange records that a leader may append cc only in the given term. It returns a copy of cc,
-// which the caller must propose instead. The Context of the copy is a number that lets
-// checkBoundTerm find the term in Truth.boundChanges.
+// bindChange records that a leader may append cc only in the given term. It returns a copy of cc
+// with a number in its Context. The caller must propose the copy, because checkBoundTerm uses that
+// number to find the term in Truth.boundChanges.
 func (t *Truth) bindChange(cc *raftpb.ConfChangeV2, term uint64) *raftpb.ConfChangeV2 {
 	t.boundChanges = append(t.boundChanges, term)
 	return &raftpb.ConfChangeV2{
@@ -80,11 +80,10 @@ func (c *Cluster) checkBoundTerm(m *Member, e *raftpb.Entry) {
 	}
 }
 
-// settleBound is called when m applies e. It does two things:
+// settleBound is called when m applies e. It checks that e was not reported as lost.
 //
-//   - It checks that e was not reported as lost.
-//   - It reports as lost the commands that m proposed with ProposeIn for an earlier term than e's,
-//     and still waits for. Terms never decrease along the log, so these commands cannot follow e.
+// It also reports as lost each command that m still waits for, if m proposed it with ProposeIn for
+// an earlier term than e's. Terms never decrease along the log, so such a command cannot follow e.
 func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	op, _, ok := c.Truth.boundTo(e)
 	if ok && c.Truth.lost[op] {

@@ -145,9 +145,9 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		}
 	}
 	if s.RaftState == raft.StateLeader {
-		// A new leader may have learned its commit index from the answers to its vote requests.
-		// Those entries may have been committed by a quorum of another configuration, so
-		// checkDurable is skipped in this case.
+		// A new leader may have learned its commit index from the answers to its vote requests. Then
+		// an earlier leader has committed the entries, perhaps with a quorum of another
+		// configuration. checkDurable knows only m's configuration, so skip it in that case.
 		if m.seen.status.RaftState == raft.StateLeader || s.Commit >= known {
 			c.checkDurable(m, s.Commit)
 		}
@@ -262,9 +262,11 @@ func (c *Cluster) checkFollows(m *Member, msg *raftpb.Message, err error) {
 	}
 }
 
-// checkMatch checks the leader's Progress for the sender of msg. Match must never decrease, and the
-// sender must have acknowledged all entries up to Match. The unacknowledged appends to the sender
-// must be within the limits for their number and size.
+// checkMatch checks the leader's Progress for the follower that sent msg:
+//
+//   - Match never decreases.
+//   - The follower has acknowledged all entries up to Match.
+//   - The appends in flight to the follower are within the limits for their number and size.
 func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 	term := m.seen.status.Term
 	m.Node.WithProgress(func(pr raft.PeerStatus) {
@@ -305,7 +307,8 @@ func (m *Member) ackedTo(term, to, epoch uint64) uint64 {
 	return 0
 }
 
-// maxAcks limits the acknowledgements kept per member. Those of much earlier terms do not matter.
+// maxAcks limits the number of Acks that the checks remember for each member. The oldest Acks are
+// dropped, because their terms are long over.
 const maxAcks = 64
 
 func (m *Member) acknowledged(msg *raftpb.Message) {
@@ -353,7 +356,7 @@ func (c *Cluster) checkTerms(m *Member, index uint64) {
 	}
 }
 
-// contentOf returns a checksum of entries. It shows whether their terms or indexes change later.
+// contentOf returns a checksum of the terms and indexes of ents, for checkUnchanged.
 func contentOf(ents []*raftpb.Entry) (sum uint64) {
 	for _, e := range ents {
 		sum = sum*31 + e.GetTerm()<<8 + e.GetIndex()
@@ -362,7 +365,7 @@ func contentOf(ents []*raftpb.Entry) (sum uint64) {
 }
 
 // checkUnchanged checks that the library has not changed entries since it returned them in a Ready.
-// The argument was is the checksum that the entries had at that time.
+// Their checksum must still equal the earlier one, which the caller passes in.
 func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, what string) {
 	if contentOf(ents) != was {
 		c.broken(Invariants, m, "the entries of %s have changed since Ready returned them", what)
@@ -370,8 +373,10 @@ func (c *Cluster) checkUnchanged(m *Member, ents []*raftpb.Entry, was uint64, wh
 }
 
 // checkConfiguration checks that a member uses the configuration that results from its applied
-// entries. While a snapshot waits to be applied, the library ignores all configurations older than
-// that snapshot. So the check skips a member with such a snapshot.
+// entries.
+//
+// The check is skipped while a snapshot waits to be applied. During that time, the library ignores
+// configuration changes older than the snapshot, even if the member applies them.
 func (c *Cluster) checkConfiguration(m *Member) {
 	if slices.ContainsFunc(m.Batches, func(b Batch) bool { return b.Snapshot != nil }) {
 		return
@@ -385,8 +390,8 @@ func (c *Cluster) checkConfiguration(m *Member) {
 // checkCommitSynced checks a configuration change that Ready returns to be applied. A commit index
 // that covers the change must be synced to disk, or be part of a write that will be synced.
 //
-// Without that commit index, a crash could take the member back to the previous configuration.
-// There it could need the vote of a member that the change has removed.
+// Otherwise, after a crash, the member might not know that the change is committed. It would use the
+// previous configuration again, and could need the vote of a member that the change has removed.
 func (c *Cluster) checkCommitSynced(m *Member, rd *raft.Ready, change uint64) {
 	if m.Disk.hardSynced.GetCommit() >= change || (rd.MustSync && rd.HardState.GetCommit() >= change) {
 		return

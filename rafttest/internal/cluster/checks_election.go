@@ -29,7 +29,8 @@ func (c *Cluster) checkCampaign(m *Member, s, was *raft.BasicStatus) {
 	}
 }
 
-// checkTransfer checks that a transfer is reported as successful exactly if the target leads.
+// checkTransfer checks the reported result of a transfer: it must be a success if the target leads,
+// and a failure otherwise.
 func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	s := m.Node.BasicStatus()
 	leads := slices.Contains(c.Truth.leaders, leaderOf{term: s.Term, id: t.Target})
@@ -41,11 +42,11 @@ func (c *Cluster) checkTransfer(m *Member, t raft.TransferResult) {
 	}
 }
 
-// checkTransferTarget checks the receiver of a MsgTimeoutNow. The receiver must be a voter, and
-// have the leader's whole log (thesis §3.10).
+// checkTransferTarget checks the receiver of a MsgTimeoutNow. The receiver must be a voter, and have
+// the leader's whole log (thesis §3.10).
 //
-// It is enough that the receiver has acknowledged the whole log. After that acknowledgement, a
-// later leader may have replaced some of the receiver's entries.
+// A receiver that has acknowledged the whole log passes even if it lacks some of the entries now,
+// because a later leader may have replaced them since.
 func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	last := m.Node.BasicStatus().LastIndex
 	term, err := m.Node.Term(last)
@@ -140,7 +141,8 @@ func (c *Cluster) checkElected(m *Member, s *raft.BasicStatus) {
 	}
 }
 
-// checkVote checks that a voter's or pre-voter's log is not more up to date than the candidate's.
+// checkVote checks that a member grants a vote or pre-vote only if the candidate's log is at least
+// as up to date as its own.
 func (c *Cluster) checkVote(m *Member, asked *raftpb.Message) {
 	c.Mark(marks.VoteRestrictionChecked)
 	last := m.Node.BasicStatus().LastIndex
@@ -183,9 +185,8 @@ func (m *Member) promisedTo(term uint64) uint64 {
 	return raft.None
 }
 
-// hasVotedFor reports whether the member has voted for candidate id in this term. A vote for
-// another member is included as soon as it is sent. The member's vote for itself is included as
-// soon as it is durable.
+// hasVotedFor reports whether the member has voted for candidate id in the given term. A member has
+// voted for another member once it has sent the vote, and for itself once the vote is durable.
 func (m *Member) hasVotedFor(id, term uint64) bool {
 	return m.promisedTo(term) == id || (m.ID == id && m.Disk.DurableTerm() == term && m.Disk.vote() == id)
 }

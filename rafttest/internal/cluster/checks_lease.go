@@ -9,11 +9,11 @@ import (
 	"github.com/raft/raft/rafttest/internal/marks"
 )
 
-// checkLease checks a leader that would answer a read by its lease. A wrong lease rarely leads to a
-// wrong answer, so checkLease checks the conditions of a lease (docs/reads.md, "By lease"):
+// checkLease checks that a leader's lease is valid. An invalid lease rarely leads to a wrong answer,
+// so checks of the answers alone would miss it. These conditions must hold (docs/reads.md, "By
+// lease"):
 //
-//   - A quorum has promised to grant no votes, and by the clocks of its members the promises still
-//     hold.
+//   - A quorum has promised to grant no votes. Each promise still holds by its member's clock.
 //   - The leader has told no member to campaign in this term.
 func (c *Cluster) checkLease(m *Member, s *raft.BasicStatus) {
 	if i := slices.IndexFunc(c.Truth.leaders, func(l leaderOf) bool { return l.term > s.Term }); i >= 0 {
@@ -36,8 +36,8 @@ func (c *Cluster) checkLease(m *Member, s *raft.BasicStatus) {
 	}
 }
 
-// heartbeat is a heartbeat that a member has received but not answered. The answer waits until the
-// member's term is durable. A crash before that loses the answer.
+// heartbeat is a heartbeat that a member has received but not answered. The member answers only when
+// its term is durable. If it crashes first, it never answers.
 type heartbeat struct {
 	term, heardAt uint64
 	round         []byte
@@ -52,8 +52,8 @@ func (m *Member) heartbeatArrived(msg *raftpb.Message) {
 }
 
 // heartbeatAnswered records that a member has sent the answer to a heartbeat. From now on, the
-// leader may rely on the member's promise to grant no votes. The time of the promise is counted
-// from the arrival of the heartbeat.
+// leader may rely on the member's promise to grant no votes. The promise runs from the tick at which
+// the heartbeat arrived, not from the tick of the answer.
 func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 	m.unanswered = slices.DeleteFunc(m.unanswered, func(h heartbeat) bool {
 		if h.term != msg.Term || !bytes.Equal(h.round, msg.Context) {
@@ -64,11 +64,12 @@ func (m *Member) heartbeatAnswered(msg *raftpb.Message) {
 	})
 }
 
-// extendPromises is called before a member gets n ticks at once.
+// extendPromises is called before a member gets n ticks at once. It extends the member's latest
+// promises to grant no votes by n-1 ticks.
 //
-// Each heartbeat begins a promise to grant no votes, counted from the tick of its arrival. But the
-// member's clock has been behind. So a heartbeat that was recorded at the current tick may really have
-// arrived up to n-1 ticks later. extendPromises extends the promises of such heartbeats by n-1 ticks.
+// Such a promise runs from the tick at which a heartbeat arrived. While the n ticks were overdue,
+// the member's clock stood still. So a heartbeat that was recorded at the current tick may really
+// have arrived up to n-1 ticks later.
 func (m *Member) extendPromises(n uint64) {
 	if n < 2 {
 		return

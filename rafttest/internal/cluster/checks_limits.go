@@ -72,8 +72,7 @@ type unanswered struct{ last, bytes uint64 }
 
 func (w *window) giveUp() { w.last, w.sent, w.bytes = 0, w.sent[:0], 0 }
 
-// checkWindow checks that the limits for unacknowledged appends allow another append with entries,
-// and adds this append to the window.
+// checkWindow checks that a leader's window has room for the append msg, and adds msg to the window.
 func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	w, limits := at(&m.timing.windows, msg.To), c.Setup
 	if w.term != msg.Term || w.epoch != msg.Epoch {

@@ -228,9 +228,10 @@ func (c *Cluster) checkApply(m *Member, e *raftpb.Entry) {
 	}
 }
 
-// checkConfig checks the configuration that a member has just applied. It must equal that of other
-// members at the same index. Each of its quorums must share a member with each quorum of the
-// previous configuration.
+// checkConfig checks the configuration that a member has just applied:
+//
+//   - It equals the configuration that other members got at the same index.
+//   - Each of its quorums shares a member with each quorum of the previous configuration.
 func (c *Cluster) checkConfig(m *Member, index uint64) {
 	t, text := &c.Truth, raftpb.DescribeConfState(m.Config)
 	before := t.configAt(index)
@@ -270,9 +271,9 @@ func isQuorum(cs *raftpb.ConfState, ids []uint64, set int) bool {
 	return half == nil
 }
 
-// minority checks whether the voters that satisfy counts(id) are a majority, first of Voters, then
-// of VotersOutgoing. It returns the first set in which they are not a majority, and how many of
-// them are in that set. If they are a majority of both sets, it returns nil.
+// minority finds a set of voters that lacks a majority. It tries Voters, then VotersOutgoing, and
+// counts the ids for which the given function returns true. It returns the first set without a
+// majority, and the count in that set. If both sets have a majority, it returns nil.
 func minority(cs *raftpb.ConfState, counts func(id uint64) bool) (half []uint64, n int) {
 	for _, half := range [2][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		n := 0

@@ -10,18 +10,18 @@ import (
 type timing struct {
 	// term is the term in which the member leads, and config is the member's ConfigVersion.
 	term, config uint64
-	// since is the tick from which checkQuorumHeard counts. It moves to the current tick when the
-	// term or the configuration changes, and when the member gets several ticks at once.
+	// since is the tick from which checkQuorumHeard measures the leader's wait for a quorum. It is
+	// reset to the current tick by a new term, a new configuration, or late ticks.
 	since               uint64
 	lastIndexAtElection uint64
 	// heard is the tick at which each member last answered, by id.
 	heard []uint64
-	// jointTicks counts the ticks since the leader became able to propose the end of a joint
-	// configuration. The count is reset to 0 when the leader has proposed that change.
+	// jointTicks is the number of ticks for which the leader could have proposed the end of a joint
+	// configuration, but has not. It is 0 again after the proposal.
 	jointTicks int
 	// leaderHeardAt is the tick of the last message from a leader of the member's term.
 	leaderHeardAt uint64
-	// remote counts other members' reads that wait for this leader, in the term remoteTerm.
+	// remote is the number of other members' reads that wait for this leader in term remoteTerm.
 	remote     int
 	remoteTerm uint64
 	// transferTargets has a bit for each member to which a transfer of leadership was requested.
@@ -32,7 +32,8 @@ type timing struct {
 	timeoutNowTo, timeoutNowTerm uint64
 	// reportedAt is the tick of the last report that messages or a snapshot may be lost.
 	reportedAt uint64
-	// voted is set if the member has voted for another member, last at tick votedAt.
+	// voted is set if the member has voted for another member. votedAt is the tick of the last such
+	// vote.
 	voted   bool
 	votedAt uint64
 	// windows are the unanswered appends of this leader, by receiver.

@@ -52,8 +52,9 @@ func (c *Cluster) timeout(m *Member) {
 	}
 }
 
-// late advances the clock of a member by n ticks at once, as after a pause. It checks that these
-// ticks make no election timeout expire, unless the member's previous ticks were late, too.
+// late advances the clock of a member by n ticks at once, as after a pause. It checks that no
+// election timeout expires during these ticks. The check is skipped if the member's previous ticks
+// also came at once.
 func (c *Cluster) late(m *Member, n uint64) {
 	if n == 0 {
 		return

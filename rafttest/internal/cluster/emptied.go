@@ -24,8 +24,8 @@ func (c *Cluster) removedSince(id uint64) uint64 {
 // These conditions must hold:
 //
 //   - Every other member has applied a configuration without m, and so no longer relies on m's
-//     earlier votes and acknowledgements. Removed members are exempt: those that have not applied
-//     such a configuration never start again after m has returned.
+//     earlier votes and acknowledgements. A removed member that is down need not have applied one.
+//     If it has not, the simulator never starts it again after m has returned.
 //   - No member can ask m for a vote in a term in which m may have voted. To ensure this, no other
 //     member may be in a lower term than m, or campaign in m's term. Two kinds of messages must not
 //     be on their way to m: a leader's message of a lower term than m's, and a vote request of m's
@@ -33,9 +33,10 @@ func (c *Cluster) removedSince(id uint64) uint64 {
 //   - No read request of m, and no answer to one, is on its way. Until m learns its new epoch, it
 //     may reuse the key of an old request, and mistake the old answer for the new one.
 //   - No other member has returned with an empty disk. Old messages may give m an old configuration,
-//     and m may campaign in it. To win, m must then need the vote of a member that still has its disk.
-//   - If m was ever the only voter, no leader's message of m's term is on its way to m, either.
-//     Such a message could give m the old configuration in which it needs no other vote.
+//     and m may campaign in it. If a second member had an empty disk, the two could form a quorum
+//     there that has forgotten committed entries.
+//   - If m was ever the only voter, no leader's message of m's term is on its way to m, either. Such
+//     a message could give m the old configuration in which it needs no other vote.
 func (c *Cluster) MayBeEmptied(m *Member) bool {
 	if !m.Removed || m.RemovedAt == 0 || m.Up() || (c.emptied != raft.None && c.emptied != m.ID) {
 		return false
@@ -121,8 +122,10 @@ type membership struct {
 }
 
 // stoppedByOldMessage reports whether a member has stopped because of a heartbeat that was sent
-// before the member's disk was erased. Such a heartbeat causes ErrDataLoss if the member does not
-// know its new epoch yet.
+// before the member's disk was erased.
+//
+// The commit index in such a heartbeat may refer to erased entries. A member that knows its new
+// epoch ignores the heartbeat. Otherwise it finds the entries missing, and returns ErrDataLoss.
 func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 	msg := c.stepped
 	return msg != nil && msg.Type == raftpb.MsgHeartbeat && errors.Is(err, raft.ErrDataLoss) && c.arrived <= m.emptiedAt &&
@@ -133,8 +136,8 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 // restart or after it was removed and added again. If a key were reused, the answer to the old
 // request could be mistaken for the answer to the new one.
 //
-// The check skips requests with an old epoch. Their sender does not know yet that it was removed
-// and added again.
+// The check skips requests with an old epoch. When the member made such a request, it did not know
+// yet that it had been removed and added again, so it could not avoid its old keys.
 func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
 	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch {
 		return

@@ -24,8 +24,8 @@ type Encoder struct {
 	LeaseTicks uint64
 }
 
-// Encode calls write, and returns the bytes that it has written. Each member id in them is replaced
-// by rename(id). The result is valid until the next call.
+// Encode calls write, and returns the bytes that this call has written. Each member id in the result
+// is replaced by rename(id). The result is valid until the next call of Encode.
 func (w *Encoder) Encode(rename func(uint64) uint64, write func(*Encoder)) []byte {
 	w.b, w.rename = w.b[:0], rename
 	write(w)
@@ -176,7 +176,7 @@ func (w *Encoder) Truth(t *Truth) {
 	}
 }
 
-// Known writes all entries that were ever in a log. Encoder.Truth leaves them out.
+// Known writes all entries that were ever in a log, including those that Encoder.Truth omits.
 func (w *Encoder) Known(t *Truth) {
 	w.numbers(t.largest)
 	for _, at := range t.known {
@@ -221,8 +221,8 @@ func (c *Cluster) CopyMachine(m *Member) bool {
 	return true
 }
 
-// Forget removes the acknowledgements and votes of m that cannot matter to later checks, and
-// returns the others.
+// Forget removes the acknowledgements and votes of m for which the given function returns false. It
+// returns the remaining ones.
 func (m *Member) Forget(matters func(Memory) bool) (left []Memory) {
 	keeps := func(g Memory) bool {
 		if !matters(g) {

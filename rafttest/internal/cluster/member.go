@@ -32,8 +32,8 @@ type Member struct {
 	// RemovedAt is the index of the cluster's newest configuration at the time when this member was
 	// stopped. It is 0 if that configuration still contained the member.
 	RemovedAt uint64
-	// emptiedAt is the number of the last message that was sent before the member returned with an
-	// empty disk. It is 0 if the member has never returned with an empty disk.
+	// emptiedAt is the Packet.Number of the cluster's latest message at the time when this member
+	// returned with an empty disk. It is 0 if that has never happened.
 	emptiedAt uint64
 	// keys are the keys of the read requests that the member has sent since its first start.
 	keys map[string]struct{}
@@ -62,14 +62,14 @@ type Member struct {
 	// Impaired is a fault of the member that remains when the other members recover.
 	Impaired Impairment
 	timing   timing
-	// Paused: the member is suspended. MissedTicks is the number of ticks that it has missed in
-	// this pause. It includes only ticks that went to all members (ActTick with Member 0).
+	// Paused: the member is suspended. MissedTicks is the number of ticks that it has missed in this
+	// pause. Only an ActTick for all members (Member 0) adds to MissedTicks.
 	Paused      bool
 	MissedTicks int
 }
 
-// fit reports whether the member is an acceptable leader at the end of a run. A member whose disk
-// is stalled is acceptable only while its whole log is durable.
+// fit reports whether the member is an acceptable leader at the end of a run. It must be healthy, or
+// have a stalled disk on which its whole log is already durable.
 func (m *Member) fit() bool {
 	return m.Healthy() || (m.Up() && m.Impaired == Stalled && m.seen.status.Durable == m.seen.status.LastIndex)
 }
@@ -110,7 +110,8 @@ type read struct {
 	question []byte
 	// floor is the highest index that any member knew to be committed when the read began.
 	floor uint64
-	// index is the read index, which the state machine must reach first. It is 0 until it is known.
+	// index is the read index, or 0 if it is not known yet. The read is served when the state
+	// machine reaches this index.
 	index uint64
 }
 

@@ -85,8 +85,8 @@ func (c *Cluster) finishWrites(m *Member, n int) bool {
 	return true
 }
 
-// noteError handles the error that a member returned for an input. Most errors are expected. A loss
-// of data stops the member, and ErrAck breaks a rule.
+// noteError handles the error that a member returned for an input. A loss of data stops the member,
+// and ErrAck breaks a rule. All other errors are expected, and ignored.
 func (c *Cluster) noteError(m *Member, err error) {
 	switch {
 	case err == nil:

@@ -12,8 +12,8 @@ import (
 // calmTime is the number of election timeouts during which a cluster at rest is watched.
 const calmTime = 6
 
-// Recovery checks that a cluster recovers from faults. Its bounds are numbers of election timeouts
-// of the maximum length.
+// Recovery checks that a cluster recovers from faults. The unit of SettleBound and ProgressBound is
+// the longest possible election timeout.
 type Recovery struct {
 	Driver
 	C *Cluster
@@ -39,8 +39,8 @@ type Driver interface {
 // RecoveryPhases is the number of phases of a Recovery.
 const RecoveryPhases = 4
 
-// Run performs the phases in order, from number 0 up to the given one. It stops if one fails. It
-// returns the number of the last phase that it has performed, and whether that phase succeeded.
+// Run performs the phases from number 0 up to number last, and stops early if one fails. It returns
+// the number of the phase at which it stopped, and whether that phase succeeded.
 func (r *Recovery) Run(last int) (phase int, ok bool) {
 	phases := [RecoveryPhases]func() bool{r.settle, r.serve, r.calm, r.transferLeadership}
 	for phase = 0; ; phase++ {
@@ -84,7 +84,8 @@ func (c *Cluster) logsOf(m *Member) [][]*raftpb.Entry {
 //
 // The remaining members may use different configurations at first. In an election, they all learn
 // the highest commit index that any of them has, and move on to the configuration at that index. So
-// they must be a quorum in that configuration and in all later ones.
+// earlier configurations do not matter. The remaining members must be a quorum in the configuration
+// at that index, and in all later ones.
 func (c *Cluster) QuorumWithout(excluded []uint64) bool {
 	known := max(c.commitWithout(excluded), c.Truth.bootstrapped)
 	configs := c.Truth.Configs
@@ -109,9 +110,11 @@ func (c *Cluster) hasQuorum(conf *raftpb.ConfState, excluded []uint64) bool {
 	return half == nil
 }
 
-// commitWithout returns the highest commit index among the members that are not excluded. Only
-// voters tell others their commit index in an election. So commitWithout ignores a member that is
-// not a voter in the configuration at its own commit index.
+// commitWithout returns the highest commit index that the members can learn from each other in an
+// election without the excluded members.
+//
+// Only voters send their commit index in an election. So a member is ignored unless it is a voter in
+// the configuration at its own commit index.
 func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	for _, m := range c.Members {
 		if !m.Started || !m.Sound() || m.Removed || slices.Contains(excluded, m.ID) {
@@ -129,9 +132,10 @@ func (c *Cluster) commitWithout(excluded []uint64) (index uint64) {
 	return index
 }
 
-// settle waits until the cluster is at rest, and then stops the removed members. Removed members
-// that still run may be what keeps the cluster from coming to rest. So if the wait times out,
-// settle stops such members and waits once more.
+// settle waits until the cluster is at rest, and then stops the removed members.
+//
+// A removed member that still runs can prevent rest by campaigning. So if the wait times out, settle
+// stops the removed members early, and waits once more.
 func (r *Recovery) settle() bool {
 	settled := r.Wait(r.SettleBound, r.C.atRest)
 	if !settled && r.C.Violation == nil && r.C.removedDisturb() && r.C.StopOutsiders(r.C.Newest(), r.Request) {
@@ -230,8 +234,8 @@ func (r *Recovery) calm() bool {
 	lead := r.C.Leader()
 	term, sent := lead.seen.status.Term, r.C.sent
 	for _, p := range r.C.InFlight {
-		// Drop delayed messages of a higher term, because they may depose any leader (§5.1). Drop
-		// delayed vote requests, too: their receiver may answer with a higher term.
+		// Drop delayed messages that could depose the leader (§5.1): those of a higher term, and
+		// vote requests, whose receiver may answer with a higher term.
 		if t := p.Message.GetType(); p.Message.GetTerm() > term || t == raftpb.MsgVote || t == raftpb.MsgPreVote {
 			p.Doomed = true
 		}
@@ -316,8 +320,8 @@ func (c *Cluster) checkReads(lead *Member) {
 // checkReplicates checks that a leader at rest would send new entries to every healthy member
 // without delay.
 //
-// After a report that messages to a follower may be lost, the leader waits for a heartbeat response
-// from that follower. So the check is skipped shortly after such a report.
+// The check is skipped shortly after a report that messages to a follower may be lost. Such a report
+// makes the leader hold back new entries until that follower answers a heartbeat.
 func (c *Cluster) checkReplicates(lead *Member) {
 	if !lead.Healthy() || c.Violation != nil || lead.ticks-lead.timing.reportedAt <= 3*uint64(c.Setup.HeartbeatTick) {
 		return

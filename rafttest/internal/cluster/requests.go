@@ -53,7 +53,7 @@ func (c *Cluster) read(m *Member, data []byte) {
 	c.checkPendingReads(m)
 }
 
-// readAnswered handles the ReadState of a read. It holds an error or the read index.
+// readAnswered handles a ReadState, which contains either an error or the index of a read.
 func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 	i := slices.IndexFunc(m.Reads, func(r read) bool { return r.id == rs.ID })
 	if i < 0 || m.Reads[i].index > 0 {
@@ -202,8 +202,8 @@ func (c *Cluster) applyChange(m *Member, e *raftpb.Entry) {
 	c.watch.Configured(m)
 }
 
-// compact takes a snapshot of the applied state, and compacts the log. The argument keep says how
-// many of the entries that the snapshot covers may stay in the log.
+// compact takes a snapshot of the applied state, and compacts the log. Of the entries that the
+// snapshot covers, at most the last `keep` stay in the log.
 func (c *Cluster) compact(m *Member, keep uint64) bool {
 	d := m.Disk
 	taken := d.LastSnapshot.GetMetadata().GetIndex()

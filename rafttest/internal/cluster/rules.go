@@ -41,15 +41,15 @@ const (
 	// shares a member with each majority of the next configuration. Only one change is in progress
 	// at a time (thesis §4.1).
 	ConfigurationSafety Rule = "configuration safety"
-	// NoConfigGap: a candidate has applied every configuration change that it knows to be
-	// committed, and every one in its log except the last (thesis §4.1).
+	// NoConfigGap: a candidate has applied every configuration change that it knows to be committed.
+	// Of all the changes in its log, only the last may be unapplied (thesis §4.1).
 	NoConfigGap Rule = "no config gap"
 	// PreVotePurity: a member that asks for pre-votes, or answers such a request, changes neither
 	// its term nor its vote (thesis §9.6).
 	PreVotePurity Rule = "pre-vote purity"
 	// LeaseExclusivity: while a leader may serve reads by its lease, no member leads a later term,
-	// and none can be elected: a quorum has promised to grant no votes, and the leader has told no
-	// member to campaign (thesis §6.4.1).
+	// and none can be elected. To prevent an election, a quorum must have promised to grant no
+	// votes, and the leader must have told no member to campaign (thesis §6.4.1).
 	LeaseExclusivity Rule = "lease exclusivity"
 	// ReadsAreFresh: a read sees all entries committed before its request (thesis §6.4).
 	ReadsAreFresh Rule = "reads are fresh"
@@ -102,7 +102,7 @@ const (
 	// StableTerms: once a cluster has recovered from faults, its leader and its term do not change.
 	StableTerms Rule = "stable terms"
 	// JointExits: if a joint configuration should end automatically, the leader proposes its end
-	// within a heartbeat interval, and this change is finally applied.
+	// within a heartbeat interval, and this change is eventually applied.
 	JointExits Rule = "joint exits"
 	// Convergence: after faults end, all members finally hold and apply the same log.
 	Convergence Rule = "convergence"

@@ -30,8 +30,8 @@ type Setup struct {
 	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
 	// AckApply.
 	Advance bool
-	// LateAcks: members acknowledge applied entries only from time to time. By then, these entries
-	// may be compacted.
+	// LateAcks: members acknowledge applied entries only from time to time. So an entry may be
+	// compacted before it is acknowledged.
 	LateAcks bool
 
 	// TornBootstrap, if not 0, makes each member crash during its first write. This write has n
@@ -64,7 +64,8 @@ func CheckMembers(field string, n int) error {
 	return nil
 }
 
-// SetDefaults replaces 0 with the default in the fields whose values the simulator needs.
+// SetDefaults fills in the defaults of those fields that the simulator itself needs. The other
+// fields stay 0, and get their defaults from the library.
 func SetDefaults(s *Setup) {
 	s.Members = cmp.Or(s.Members, 3)
 	s.ElectionTick = cmp.Or(s.ElectionTick, 10)
@@ -81,7 +82,7 @@ func (c *Cluster) newMachine() StateMachine {
 	return c.Setup.NewStateMachine()
 }
 
-// Trimmed returns the setup with 0 in place of default values. It keeps the number of members.
+// Trimmed returns the setup with 0 in place of default values. Members is never set to 0.
 func Trimmed(s Setup) Setup {
 	var d Setup
 	SetDefaults(&d)
@@ -102,15 +103,15 @@ func trim[T comparable](at *T, standard T) {
 
 func (s *Setup) drift() int { return cmp.Or(s.LeaseDriftTicks, max(1, s.ElectionTick/5)) }
 
-// MostDrift returns the largest Faults.Drift that leases allow: while one member counts
-// ElectionTick ticks, no other may fall behind by LeaseDriftTicks or more.
+// MostDrift returns the largest Faults.Drift at which leases are safe. While the fastest clock
+// advances by ElectionTick ticks, the slowest must fall behind by less than LeaseDriftTicks.
 func MostDrift(s *Setup) float64 {
 	const almost = 0.999
 	slow := 1 - float64(s.drift())/float64(s.ElectionTick)
 	return almost * 2 * (1 - slow) / (1 + slow)
 }
 
-// The options of ActRestart. Its field N is the sum of the chosen options.
+// The options of ActRestart. Action.N is the sum of the chosen options.
 const (
 	// RestartOtherPreVote inverts Setup.DisablePreVote for this member until its next restart.
 	RestartOtherPreVote = 1 << iota

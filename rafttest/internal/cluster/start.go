@@ -156,9 +156,9 @@ func (c *Cluster) boot(m *Member, options uint64) error {
 	return nil
 }
 
-// drawn makes the random numbers for one start of a member. They depend only on Setup.Seed, the
-// member's id, and the number of its starts. So they stay the same if other actions are removed
-// from a run.
+// drawn is the source of random numbers for one start of a member. The numbers depend only on
+// Setup.Seed, the member's id, and how often the member has started. So they stay the same if other
+// actions are removed from a run.
 type drawn struct {
 	pcg *rand.PCG
 	// alwaysMax: every draw returns the largest possible number, so that timeouts are fixed.

@@ -48,7 +48,7 @@ func RequestOf(data []byte) (op Request, command []byte, ok bool) {
 }
 
 // sessions prevents a state machine from applying a command twice. Each client sends one command at
-// a time, so sessions needs only the number of each client's last applied command.
+// a time, so it is enough to remember the number of each client's last applied command.
 type sessions struct {
 	inner StateMachine
 	last  []uint64 // by client
@@ -146,9 +146,9 @@ func (r registers) Restore(b []byte) error {
 
 // Workload says what clients do, and which answers are right.
 type Workload struct {
-	// Command draws a command for StateMachine.Apply, and Question an argument for Query. The
-	// parameter number is different for each operation of a run. By default, commands are
-	// "key=number", such as "ka0=7", and questions are keys.
+	// Command returns a random command for StateMachine.Apply, and Question a random argument for
+	// Query. Each operation of a run gets a different number. By default, commands are "key=number",
+	// such as "ka0=7", and questions are keys.
 	Command  func(r *rand.Rand, number uint64) []byte
 	Question func(r *rand.Rand, number uint64) []byte
 	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
@@ -163,8 +163,9 @@ const MaxClients = 10
 
 // CompleteWorkload returns w, with the default Command and Question if these are not set.
 //
-// If w is nil, it returns the default workload. The default Model does not fit a user's state
-// machine. So if ownMachine is set, the default workload has no Model, and answers are not checked.
+// If w is nil, it returns the default workload. If ownMachine is set as well, that workload has no
+// Model, because the default Model does not fit a user's state machine. Answers are then not
+// checked.
 func CompleteWorkload(w *Workload, ownMachine bool) *Workload {
 	standard := RegistersWorkload()
 	if w == nil {

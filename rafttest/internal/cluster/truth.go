@@ -27,8 +27,8 @@ type Truth struct {
 	bound map[Request]uint64
 	// lost holds the commands from ProposeIn that were reported to their clients as lost.
 	lost map[Request]bool
-	// boundChanges holds the term of each change that was proposed with ProposeConfChangeIn. The
-	// change at index i has the Context i+1.
+	// boundChanges holds the term of each change that was proposed with ProposeConfChangeIn.
+	// boundChanges[i] belongs to the change whose Context is i+1.
 	boundChanges []uint64
 	// largest is the size of the largest entry in bytes.
 	largest uint64
@@ -59,7 +59,7 @@ func (t *Truth) Commit() uint64 {
 }
 
 // note records an entry. All entries with the same index and term must have the same contents and
-// the same prevTerm. If e and a recorded entry break this rule, note returns the recorded entry.
+// the same prevTerm. If e contradicts an entry that was recorded earlier, note returns that entry.
 func (t *Truth) note(e *raftpb.Entry, prevTerm uint64) (other knownEntry, contradicts bool) {
 	known := at(&t.known, e.GetIndex())
 	for _, k := range *known {
@@ -79,7 +79,7 @@ func (t *Truth) note(e *raftpb.Entry, prevTerm uint64) (other knownEntry, contra
 	return knownEntry{}, false
 }
 
-// at returns the element at an index. If the slice is too short, it grows.
+// at returns a pointer to element i of a slice. It first extends the slice if that is too short.
 func at[T any](s *[]T, i uint64) *T {
 	for uint64(len(*s)) <= i {
 		*s = append(*s, *new(T))
@@ -96,8 +96,8 @@ func (t *Truth) changesConfig(index, term uint64) bool {
 	})
 }
 
-// LastChange returns the last index, up to the given one, at which a configuration change is
-// committed, or 0.
+// LastChange returns the index of the last committed configuration change at or before the given
+// index, or 0.
 func (t *Truth) LastChange(index uint64) uint64 {
 	for i := len(t.changes) - 1; i >= 0; i-- {
 		if t.changes[i] <= index {
@@ -117,8 +117,8 @@ func (t *Truth) configAt(index uint64) *config {
 	return nil
 }
 
-// completeTo returns the last index that was committed by a leader of an earlier term than the
-// given one. The leader of the given term must have all entries up to this index.
+// completeTo returns the index up to which the leader of the given term must have all entries. This
+// is the last index that a leader of an earlier term has committed.
 func (t *Truth) completeTo(term uint64) uint64 {
 	i := t.Commit()
 	for i > 0 && t.committed[i].by >= term {

@@ -9,8 +9,8 @@ import (
 // Mark identifies a situation that simulations should reach.
 type Mark int
 
-// names[m] is the name of the Mark m. The map named former finds a Mark by a name that it had in an
-// earlier version of this package. Marks.Count accepts both current and earlier names.
+// names[m] is the name of the Mark m. former[name] is the Mark that had this name in an earlier
+// version of this package. Marks.Count accepts both current and earlier names.
 var (
 	names  []string
 	former = map[string]Mark{}
@@ -25,7 +25,8 @@ func situation(name string, formerly ...string) Mark {
 	return m
 }
 
-// The situations. If a name ends in Checked, the situation is that a rule had something to check.
+// The situations. A name that ends in Checked means that a run reached a state in which a rule
+// applied, and checked that rule.
 var (
 	BridgeBetweenTwoSides           = situation("a bridge between two sides")
 	ChainOfMembers                  = situation("a chain of members")
@@ -156,7 +157,7 @@ func (m *Marks) Names() []string {
 	return m.which(func(k Mark) bool { return m.counts[k] > 0 })
 }
 
-// rare are situations that even many runs may not reach. Missing leaves them out.
+// rare lists the situations that even many runs may not reach. Marks.Missing does not report them.
 var rare = map[Mark]bool{
 	HistoryTooLongToDecide: true, StoppedByOldMessage: true, TooManyDisksLost: true,
 }
