@@ -248,8 +248,8 @@ func requireFormerState(t *testing.T, client string) {
 	status, _ := ask(client, "GET", "/kv/key-7", "")
 	require.Equal(t, 404, status)
 
-	// An earlier request with this idempotency key has taken effect, so the member repeats the
-	// answer to that request.
+	// The old data record a request with this idempotency key. So the member must not write again,
+	// but repeat its answer to that request.
 	again := must.Do(http.NewRequest("PUT", "http://"+client+"/kv/keyed", strings.NewReader("first")))
 	again.Header.Set("Idempotency-Key", "once")
 	resp := must.Do(browser.Do(again))

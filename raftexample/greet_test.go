@@ -18,7 +18,8 @@ import (
 	"github.com/raft/raft/raftexample/internal/must"
 )
 
-// curl sends the request of a printed curl command. A shell splits the line into words.
+// curl sends the request that a printed curl command describes. It uses a shell to split the
+// command into words.
 func curl(t *testing.T, line string) (status int) {
 	t.Helper()
 	// Each word ends with a zero byte, which no word contains.

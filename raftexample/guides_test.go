@@ -25,8 +25,8 @@ import (
 )
 
 // shellWith returns a function that prepares a shell script to run in dir. The script can call this
-// program as raftexample. others adds further programs that the script can call: it maps the name
-// of each program to its shell code.
+// program as raftexample. It can also call the programs in the map others, which has the shell code
+// for each program name.
 func shellWith(t *testing.T, dir string, others map[string]string) func(script string) *exec.Cmd {
 	t.Helper()
 	programs := map[string]string{"raftexample": fmt.Sprintf("exec '%s' \"$@\"", must.Do(os.Executable()))}

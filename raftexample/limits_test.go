@@ -138,8 +138,8 @@ func (d door) ask(method, path, body string) (status int, said string) {
 	return askWith(d.http, method, url, body)
 }
 
-// newcomer returns a client that makes a new connection for every request. It keeps none open,
-// because the member may close idle connections when it has many.
+// newcomer returns a client that makes a new connection for every request. Reusing a connection
+// could fail, because a member with many connections may close the idle ones.
 func newcomer(cfg *tls.Config) *http.Client {
 	return &http.Client{
 		Transport: &http.Transport{TLSClientConfig: cfg, DisableKeepAlives: true}, Timeout: answersInTime,
@@ -256,8 +256,9 @@ func TestLimitsIdleConnections(t *testing.T) {
 		for range tt.most + 10 {
 			waiting = append(waiting, open(t, tt.addr, ""))
 		}
-		// There are too many connections, so the member must close the first one. The read deadline
-		// rules out another cause: the timeout for slow headers is longer than 3 seconds.
+		// There are too many connections, so the member must close the first one. The member also
+		// closes connections whose headers are slow, but only after more than 3 seconds. So a close
+		// within 3 seconds shows that the connection limit works.
 		require.NoError(t, waiting[0].SetReadDeadline(time.Now().Add(3*time.Second)))
 		require.ErrorIs(t, must.Fail(waiting[0].Read(make([]byte, 1))), io.EOF, tt.name)
 		requireAnswer(t, open(t, tt.addr, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n"), "404")

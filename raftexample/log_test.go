@@ -75,7 +75,7 @@ func TestCrashExitStatus(t *testing.T) {
 
 func TestSIGHUPReloadsService(t *testing.T) {
 	// Under nohup, the test process ignores SIGHUP, and the member would inherit that setting.
-	// signal.Notify makes the test process stop ignoring the signal, so the member will receive it.
+	// After signal.Notify, the test process no longer ignores SIGHUP, so neither does the member.
 	signals := make(chan os.Signal, 1)
 	signal.Notify(signals, syscall.SIGHUP)
 	defer signal.Stop(signals)

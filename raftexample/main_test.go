@@ -404,8 +404,8 @@ func TestStartErrorExitStatus(t *testing.T) {
 	}{
 		{statusMisused, "member 2 is not in the cluster", []string{"--id", "2", "--data", t.TempDir()}},
 		{statusMisused, "--insecure", []string{"--id", "1", "--data", t.TempDir(), "--listen-client", ":0"}},
-		// For errors of a file, the exit status is 1: a later start may succeed, because the file
-		// may be created or replaced.
+		// A missing or unusable file gives exit status 1, not statusMisused. The file may still be
+		// created or replaced, and the same command would then succeed.
 		{1, file, []string{"--id", "1", "--data", file}},
 		{1, file, []string{"--id", "1", "--data", t.TempDir(), "--token-file", file + ".missing"}},
 		{1, "holds no token", []string{"--id", "1", "--data", t.TempDir(), "--token-file", file}},

@@ -222,8 +222,8 @@ func (r *run) cutLink(ctx context.Context) error {
 	return pause(ctx, r.between(time.Second, 5*time.Second))
 }
 
-// failDisk makes file operations of a member fail, and writes data. If the member stops, its log
-// must contain the expected text.
+// failDisk makes file operations of a member fail, and then writes data to the cluster. If the
+// member stops, its log must contain the text in says.
 func (r *run) failDisk(ctx context.Context, what, says string) error {
 	n := r.victim(ctx)
 	if _, err := fmt.Fprintln(n.process().commands, what); err != nil {
@@ -245,8 +245,8 @@ func (r *run) writeMuch(ctx context.Context) {
 	}
 }
 
-// requireStopped waits up to limit for a member to stop. Despite the name, the member may also keep
-// running. But if it stops, its log must contain one of the texts in says.
+// requireStopped waits up to limit for a member to stop. If the member stops, its log must contain
+// one of the texts in says. Despite the name, it is no error if the member keeps running.
 func (r *run) requireStopped(n *node, limit time.Duration, says ...string) error {
 	status, err := n.awaitExit(limit)
 	if err != nil {

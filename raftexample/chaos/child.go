@@ -138,7 +138,8 @@ func (d *diskFaults) MaybeError(op errorfs.Op) error {
 	return nil
 }
 
-// take counts down n, the number of operations to fail, and reports whether this one must fail.
+// take reports whether this operation must fail. It decrements n, the number of operations that are
+// still to fail.
 func take(n *atomic.Int64) bool { return n.Add(-1) >= 0 }
 
 // pause waits for d. If ctx ends first, it returns an error.

@@ -30,8 +30,8 @@ const (
 	opDeadline = 15 * time.Second
 )
 
-// names are the suffixes of the keys that a group uses at the same time. These keys have the same
-// prefix.
+// names are the suffixes of keys. At any time, a group uses one key for each suffix, all with the
+// same prefix.
 var names = []string{".a", ".b", ".c"}
 
 // clients use the cluster concurrently, and record its answers.
@@ -183,7 +183,8 @@ func headerOf(in access) []string {
 	}
 }
 
-// listKeys lists a group's keys. It records a read of each key, and the list for tornLists.
+// listKeys lists a group's keys. It records the answer twice: as one read in the history of each
+// key, and as a whole list, which tornLists checks.
 func (w *clients) listKeys(client int, prefix string, first int) {
 	call, done := w.begin()
 	defer done()
@@ -225,7 +226,7 @@ const (
 	unanswered
 )
 
-// request is sent to the members one after the other until one serves it.
+// request is an HTTP request. A client sends it to one member after the other until it is served.
 type request struct {
 	method, path, body string
 	header             []string
@@ -318,7 +319,8 @@ func (w *clients) attempt(ctx context.Context, n *node, rq request) (answer, out
 	return a, unknownOutcome
 }
 
-// record counts an operation, and adds it to the history of its key, unless it had no effect.
+// record counts an operation. It also adds the operation to the history of its key, except for a
+// read without a result, or a write that certainly was not executed.
 func (w *clients) record(op porcupine.Operation, in access, o outcome, said string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -347,9 +349,9 @@ func (v *watch) see(in access, o outcome, took time.Duration, said string) {
 	case !write && o != served:
 		v.failedReads, v.said = v.failedReads+1, said
 	case in.once && o == unanswered:
-		// Even a clean shutdown closes the connections that the member has not accepted yet. Other
-		// writes are then sent again, but this write must not be. So its missing answer does not count
-		// as a failure.
+		// Even a clean shutdown closes the connections that the member has not accepted yet, so a
+		// write may get no answer. The client hides this by sending the write again, but it must
+		// not repeat this write. So the missing answer does not count as a failure.
 		v.unanswered++
 	case write && o != served:
 		v.failedWrites, v.said = v.failedWrites+1, said

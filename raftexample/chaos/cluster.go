@@ -88,9 +88,9 @@ type cluster struct {
 	tick time.Duration
 	net  fabric
 	http *http.Client
-	// fresh sends the writes that must not be repeated. It opens a new connection for each write,
-	// because a member may close a reused connection at any time, which would leave the outcome of
-	// the write unknown.
+	// fresh is the client for writes that must not be repeated. It opens a new connection for each
+	// write. A reused connection might be closed by the member just as the write is sent, and the
+	// outcome of the write would then be unknown.
 	fresh *http.Client
 
 	mu    sync.Mutex
@@ -181,8 +181,8 @@ func (c *cluster) start(n *node) error {
 	return nil
 }
 
-// startAll starts all members that are down, and waits until they answer. The time for recovery is
-// measured only after that, so that slow process starts do not count.
+// startAll starts all members that are down, and waits until they answer. The caller measures the
+// recovery time only from then on, so a slow process start is not part of that time.
 func (c *cluster) startAll(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
@@ -254,7 +254,7 @@ type answer struct {
 	attemptLog string
 }
 
-// summary describes the answer in a line. If there is no status, it gives the reason.
+// summary describes the answer in one line. An answer without a status has an error text instead.
 func (a answer) summary() string {
 	switch {
 	case a.status == 0:
@@ -455,8 +455,8 @@ func (c *cluster) remove(ctx context.Context, n *node) error {
 	return os.RemoveAll(n.spec.Dir)
 }
 
-// startInVain starts a member that has lost its data. The member must not run: either the others
-// refuse it, or it waits for members that do not exist any more.
+// startInVain starts a member that has lost its data, and checks that it does not get to serve.
+// Either the other members refuse it, or it keeps waiting for members that no longer exist.
 func (c *cluster) startInVain(n *node) error {
 	if err := c.start(n); err != nil {
 		return err

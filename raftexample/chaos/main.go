@@ -162,8 +162,8 @@ func choose(words string) []attack {
 	return chosen
 }
 
-// prepare creates the directory of the run and the small file system. clean removes both, except
-// that the directory stays if the user chose it, or if a promise was broken.
+// prepare creates the directory of the run and the small file system. The returned function removes
+// both. But it keeps the directory if the user chose it, or if a promise was broken.
 func (r *run) prepare() (clean func() error, err error) {
 	clean = func() error { return nil }
 	dir := r.o.dir

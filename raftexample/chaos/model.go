@@ -87,8 +87,9 @@ func (h keyState) written(value string, out seen) (bool, keyState) {
 	return true, keyState{value, out.revision, out.revision}
 }
 
-// holds reports whether the condition of the operation is true in state h. The condition of a swap
-// is false if h.revision is notKnown, because a swap expects a revision that a client has read.
+// holds reports whether the condition of the operation is true in state h. A swap always expects a
+// revision that a client has read. No client has read a revision that is notKnown, so a swap never
+// matches it.
 func (h keyState) holds(in access) bool {
 	switch in.verb {
 	case create:
@@ -173,10 +174,11 @@ type list struct {
 	revisions map[string]uint64
 }
 
-// tornLists describes the torn answers to list requests: those that are not consistent snapshots.
-// Each answer names the log index at which it was read. It is torn if it shows a write from after
-// that index, or misses a write up to that index. The histories of single keys would not reveal
-// this fault.
+// tornLists describes each answer to a list request that is torn: it does not show the keys at a
+// single moment. The histories of single keys would not reveal this fault.
+//
+// Each answer names the log index at which the keys were read. The answer is torn if it shows a
+// write after that index, or misses a write up to that index.
 func (w *clients) tornLists() []string {
 	known, deleted := w.knownRevisions()
 	var torn []string

@@ -46,7 +46,8 @@ func (s *script) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	answer(w)
 }
 
-// seen returns the requests so far. A request that the client has given up may still be missing.
+// seen returns the requests that have arrived so far. If the client has cancelled a request, that
+// request may arrive only later.
 func (s *script) seen() ([]*http.Request, []string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -276,7 +277,8 @@ func TestErrorNamesEachMember(t *testing.T) {
 	none := nobody(t)
 	_, one := serve(t, says(503, `{"error":"no leader is known","code":"unavailable"}`))
 	_, two := serve(t, says(502, "<html>\n<b>bad\x00 gateway</b>\n"))
-	// The last member answers the first attempt, but not the second. The error must show that answer.
+	// The last member refuses the first attempt, and never answers the second. The error must still
+	// show its refusal.
 	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
 	defer cancel()
 	silent := make(chan struct{})

@@ -454,7 +454,8 @@ func TestGatherErrorOfBatch(t *testing.T) {
 	}
 }
 
-// An older member answers a batch with 404. The client must not treat this as a missing key.
+// If a member does not support batches, the client must send the operations one by one. An older
+// member answers a batch with 404, which the client must not mistake for a missing key.
 func TestGatherFallsBackWithoutBatches(t *testing.T) {
 	for status, code := range map[int]string{404: "not_found", 405: "method_not_allowed", 413: "", 400: "invalid", 501: ""} {
 		gather(t, client.Config{}, func(t *testing.T, g *gathering) {
@@ -517,8 +518,8 @@ func TestGatherBatchOutlivesCallers(t *testing.T) {
 	})
 }
 
-// The timeout of a batch begins when the batch is sent. If a member does not answer in time, the
-// operations that were not sent yet go to another member.
+// If a member does not answer in time, the operations that still wait to be sent must go to another
+// member. A batch that was already sent has its own timeout, which began when it was sent.
 func TestGatherSkipsSilentMember(t *testing.T) {
 	cfg := client.Config{Endpoints: []string{"http://one", "http://two"}, AttemptTimeout: 6 * time.Second}
 	gather(t, cfg, func(t *testing.T, g *gathering) {
@@ -556,7 +557,8 @@ func TestGatherSkipsSilentMember(t *testing.T) {
 	})
 }
 
-// If a value does not fit into the answer, the client reads it again from the same member.
+// If a value does not fit into the answer to a batch, the client must repeat that read at the same
+// member.
 func TestGatherRepeatsReadsWithoutRoom(t *testing.T) {
 	gather(t, client.Config{Endpoints: []string{"http://one", "http://two"}}, func(t *testing.T, g *gathering) {
 		g.occupied()

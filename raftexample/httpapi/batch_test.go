@@ -327,7 +327,8 @@ func TestBatchSizeLimit(t *testing.T) {
 	require.Len(t, store.commands, 1)
 }
 
-// Values that do not fit into the answer are left out. The client must send these reads again.
+// If a value does not fit into the answer to a batch, its read must fail, and tell the client to
+// send it again.
 func TestBatchReadSizeLimit(t *testing.T) {
 	full := strings.Repeat("v", httpapi.MaxValueBytes)
 	h := httpapi.New(newFakeStore("full", full, "half", full[:len(full)/2], "some", "v", "none", ""), httpapi.Options{})
@@ -352,9 +353,11 @@ func TestBatchReadSizeLimit(t *testing.T) {
 	}
 }
 
-// The total size of the values that a batch looks up must be limited, including values that it
-// skips because they do not fit into the answer. The batch goes on after a skipped value, since a
-// smaller one may fit. So without the limit, a short batch could make the store read a gigabyte.
+// The total size of the values that a batch loads from the store must be limited.
+//
+// The limit on the answer is not enough. If a value does not fit into the answer, the batch skips
+// it and loads the next one, which may be smaller. If skipped values did not count, a short batch
+// could make the store read a gigabyte.
 func TestBatchLookupSizeLimit(t *testing.T) {
 	store := newFakeStore("full", strings.Repeat("v", httpapi.MaxValueBytes))
 	taken := 0
@@ -428,8 +431,8 @@ func TestBatchFreesWrittenValues(t *testing.T) {
 	require.Less(t, heapInUse(), before+clients*httpapi.MaxValueBytes/2)
 }
 
-// While the store works on a batch, the decoded values stay in memory. The encoded body must be
-// freed.
+// While the store works on a batch, the handler must keep only the decoded values in memory, not
+// the encoded body.
 func TestBatchFreesBody(t *testing.T) {
 	const clients = 8
 	store := newBlockingStore()
@@ -463,9 +466,9 @@ func TestBatchErrorIsShort(t *testing.T) {
 	}
 }
 
-// The number of operations in all running batches together is limited, because each write needs a
-// goroutine. A batch stops using the limit once its answer is ready, even if the client reads
-// slowly.
+// Each write in a batch needs a goroutine, so the total number of operations in all running batches
+// is limited. A batch no longer counts toward this limit once its answer is ready, even if the
+// client is slow to read the answer.
 func TestBatchOperationsAreLimited(t *testing.T) {
 	const most = 4
 	store := newBlockingStore()

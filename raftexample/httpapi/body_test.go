@@ -63,8 +63,8 @@ func TestBodyOnConnection(t *testing.T) {
 			}
 			require.Equal(t, map[string]string{"a": "kept"}, store.data)
 			if tt.rest == announced {
-				// A client that never sends the announced body must not occupy a connection and a
-				// goroutine, or delay a shutdown.
+				// The server must close the connection of a client that never sends the announced
+				// body. Otherwise that client would occupy a goroutine, and delay a shutdown.
 				requireEnded(t, 1, conn)
 				require.Less(t, time.Since(start), 5*time.Second, "the connection must end soon")
 			}
@@ -82,7 +82,7 @@ func TestBodyIncompleteIsNotStored(t *testing.T) {
 	require.Empty(t, store.data)
 }
 
-// The deadline for the body must not apply to the rest of the request.
+// BodyTimeout limits only the reading of the body. It must not end the work that follows.
 func TestBodyTimeoutEndsWithBody(t *testing.T) {
 	for _, request := range []string{
 		message("PUT /kv/a", "v"),

@@ -67,9 +67,9 @@ func (s oneValue) ListStale(kvstore.ListRequest) (kvstore.List, error) {
 	return kvstore.List{Items: []kvstore.Item{{Key: []byte("a"), Value: kvstore.Value{Data: s.read()}}}}, nil
 }
 
-// A list request that is refused for lack of memory must free the values that it has read before it
-// sends the refusal. No memory is reserved for these values, and hundreds of requests may be
-// refused at the same time.
+// If a list request is refused for lack of memory, the handler must free the values that it has
+// read, and only then send the refusal. The memory limit does not cover these values, and hundreds
+// of requests may be refused at the same time.
 func TestListFreesValuesBeforeRefusal(t *testing.T) {
 	c := &conns{max: 8, open: map[net.Conn]*connEntry{}}
 	conn, _ := net.Pipe()

@@ -136,7 +136,7 @@ func TestConnectionLimitClosesStuckClients(t *testing.T) {
 			conn := dial(t, addr, "GET /kv/none HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n")
 			status, _ := answer(t, conn)
 			require.Equal(t, 404, status)
-			// The server may close any of these connections, so only their number is certain.
+			// The server chooses which connections to close, so check only their number.
 			requireEnded(t, 2*limit+1, stuck...)
 		})
 	}
@@ -149,9 +149,10 @@ func TestConnectionLimitClosesClientsThatDoNotRead(t *testing.T) {
 	for range 3 * limit {
 		dial(t, addr, strings.Repeat("GET /kv/large HTTP/1.1\r\nHost: x\r\n\r\n", 50))
 	}
-	// At first, a new client may be refused: the server does not close a connection while the store
-	// works on its request. But the clients above never read, so their socket buffers fill up. The
-	// server then waits for them, and may close their connections to make room.
+	// At first, a new client may be refused, because the server cannot make room for it: the server
+	// never closes a connection whose request is in the store. But the clients above never read, so
+	// their socket buffers fill up, and the server blocks while it writes the answers. The server
+	// may close such blocked connections to make room.
 	require.Eventually(t, func() bool {
 		resp, err := http.Get("http://" + addr + "/kv/none")
 		if err != nil {
@@ -251,8 +252,9 @@ func TestAnswersShareMemoryLimit(t *testing.T) {
 	require.Equal(t, 200, request(t, h, "GET", "/kv/large", "").Code, "the first answer has returned its share")
 }
 
-// Only a limited number of reads may run at the same time. A read can reserve memory only after the
-// store has loaded the value or list, so nothing else limits the memory for loading.
+// Only a limited number of reads may run at the same time. A read reserves memory only after the
+// store has loaded the value or list. So the memory limit does not cover the loading, and only the
+// number of reads bounds it.
 func TestReadsAreLimited(t *testing.T) {
 	for _, tt := range []struct {
 		name, path    string

@@ -32,8 +32,8 @@ const type = (text) => {
 };
 `
 
-// onPage opens the page in Chromium, runs the script there, and stores its return value in answer.
-// The parameter user is empty, or the part of the URL before the host, such as "name:password@".
+// onPage opens the page in Chromium, runs the script there, and stores the script's result in
+// answer. The parameter user goes before the host in the URL. It is "" or like "name:password@".
 func onPage(t *testing.T, store httpapi.Store, opts httpapi.Options, user, script string, answer any) {
 	t.Helper()
 	if opts.Cluster == nil {
@@ -124,7 +124,8 @@ func TestPageListsAllKeys(t *testing.T) {
 
 func TestPageFocusAfterChange(t *testing.T) {
 	store := newFakeStore()
-	// The cluster reflects the changes so far. At first, member 1 leads, and member 2 is a learner.
+	// The fake cluster reflects the requests in store.changes. At first, member 1 leads, and member
+	// 2 is a learner.
 	cluster := func(context.Context) httpapi.Cluster {
 		store.mu.Lock()
 		defer store.mu.Unlock()

@@ -75,8 +75,8 @@ func TestBackupNamesCluster(t *testing.T) {
 	}
 }
 
-// Backups begin with a cluster name. Snapshots for peers must have no name, because earlier
-// versions cannot read one.
+// ReceiveSnapshot must refuse a backup. Unlike a snapshot, a backup begins with a cluster name. A
+// snapshot for peers must not have this name, because earlier versions cannot read it.
 func TestBackupIsNoSnapshot(t *testing.T) {
 	meta, state := old(t).stream()
 	err := newMachine(t).ReceiveSnapshot(meta, NewBackup("production", bytes.NewReader(state)))
@@ -104,7 +104,8 @@ func TestBackupDamaged(t *testing.T) {
 	require.ErrorIs(t, err, boom)
 }
 
-// The backup includes entries after the commit index, because they may be committed already.
+// Replay must also apply the entries after the member's commit index, because the cluster may have
+// committed them without this member knowing.
 func TestReplayWholeLog(t *testing.T) {
 	for _, applied := range []int{0, 1, 3, 5} {
 		m := newMachine(t)

@@ -44,8 +44,8 @@ func TestCommandEncoding(t *testing.T) {
 }
 
 // requireFields adds random optional fields to a command, and checks that DecodeCommand returns
-// them. The parameter plain is the encoding without these fields, the only part that old programs
-// know. The full encoding must begin with that part.
+// them. The parameter plain is the encoding of the command without these fields, as old programs
+// know it. The encoding with the fields must begin with plain.
 func requireFields(rt *rapid.T, want Command, plain []byte) {
 	want.If = rapid.SampledFrom([]Condition{{}, {Kind: IfAbsent}, {Kind: IfPresent}, {Kind: IfRevision, Revision: math.MaxUint64}}).Draw(rt, "if")
 	want.Idempotency = rapid.SliceOfN(rapid.Byte(), 0, MaxIdempotencyKeySize).Draw(rt, "idempotency")

@@ -197,8 +197,8 @@ func TestMembersRemovedAreRemembered(t *testing.T) {
 	}
 }
 
-// If a batch has several configuration changes, the last one decides who is a member. Each member
-// keeps the address that an earlier change of the batch has set.
+// If a batch has several configuration changes, the last one decides who is a member. The addresses
+// that earlier changes in the batch have set for these members must not be lost.
 func TestMembersFollowConfigurationWithinBatch(t *testing.T) {
 	m := newMachine(t)
 	entries := m.save(
@@ -258,8 +258,8 @@ func TestApplyDoesNotDependOnBatches(t *testing.T) {
 	require.Equal(t, results[0], results[2])
 }
 
-// After a crash, the state may lack the last applied entries. They are still in the log. Applying
-// them again must give the same results.
+// A crash may undo the last applied entries in the state machine, while they stay in the log.
+// Applying these entries again must give the same results as the first time.
 func TestApplyAfterCrash(t *testing.T) {
 	fs := vfs.NewCrashableMem()
 	m := openMachine(t, fs)

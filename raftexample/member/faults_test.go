@@ -68,8 +68,8 @@ func (c *cluster) isolate(id uint64, cut bool) {
 	}
 }
 
-// writeOnce sends writes to the members. It returns a function that counts the writes so far, and
-// one that ends them. A write that fails is not repeated, but fails the test.
+// writeOnce keeps sending writes to the given members, until stop is called. Each write is sent
+// only once: if it fails, the test fails. The function writes returns the number of writes so far.
 func (c *cluster) writeOnce(ids ...uint64) (writes func() int64, stop func()) {
 	var all atomic.Int64
 	var wg sync.WaitGroup
@@ -122,8 +122,8 @@ func TestWriteSucceedsWhileLeaderChanges(t *testing.T) {
 		more()
 		old, rest := c.leader(), others()
 		c.isolate(old, true)
-		// Reconnect only after an election. Without a new leader, the members would not notice that
-		// their forwarded proposals were lost.
+		// Reconnect only after an election. Members notice that their forwarded proposals were lost
+		// only when the leader changes.
 		c.eventually(func() bool {
 			leader := c.members[rest[0]].Status().Leader
 			return leader != 0 && leader != old
@@ -265,7 +265,8 @@ func TestDiskFullFollowerFallsBehind(t *testing.T) {
 	require.Equal(t, value, c.get(3, "b"))
 }
 
-// fillDisk restarts a member with a DiskReserve that is larger than the free space.
+// fillDisk makes a member treat its disk as full: it restarts the member with a DiskReserve that is
+// larger than the free space.
 func (c *cluster) fillDisk(id uint64) {
 	c.t.Helper()
 	var now httpapi.Cluster

@@ -29,8 +29,9 @@ func (c *cluster) batched() (count int) {
 	return count
 }
 
-// Many goroutines append bytes to values by compare-and-swap. They share a client, which combines
-// their operations. The leader is cut off, then shut down. No byte may be lost or appended twice.
+// A client that combines the operations of many goroutines must apply each write exactly once. The
+// goroutines append bytes to values by compare-and-swap, while the leader is first cut off and then
+// shut down. No byte may be lost or appended twice.
 func TestSharedClientAppliesWritesOnce(t *testing.T) {
 	const users, steps, keys = 64, 12, 24
 	c := newCluster(t, 3, member.Config{})

@@ -69,8 +69,8 @@ func TestIdentityFileOfOldVersion(t *testing.T) {
 	}
 }
 
-// A request may still run after its member has stopped. It must not write to the data directory,
-// which another member may use by then.
+// A request handler may still run after its member has stopped. By then, another member may use the
+// data directory, so the handler must not write there.
 func TestIdentityFileAfterShutdown(t *testing.T) {
 	dir := t.TempDir()
 	me := must.Do(claim(dir, 3, "c", false))

@@ -22,8 +22,8 @@ func (c *cluster) page(id uint64, width int) page {
 	return p
 }
 
-// refreshed waits until the page has requested the members twice. By then, it shows the first
-// answer.
+// refreshed waits until the page has refreshed its view of the cluster. The page sends a request
+// only after it has shown the previous answer, so refreshed waits for two requests.
 func (p page) refreshed() {
 	var done bool
 	p.Run(`

@@ -15,7 +15,7 @@ import (
 	"github.com/raft/raft/raftexample/member"
 )
 
-// A member must close a connection at its address for peers if the body of a request never arrives.
+// If the body of a request never arrives, the member's server for peers must close the connection.
 func TestPeerBodyUnreadEndsConnection(t *testing.T) {
 	c := newCluster(t, 1, member.Config{})
 	c.leader()

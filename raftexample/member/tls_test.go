@@ -142,8 +142,8 @@ func TestTLSCertificatesAreReloaded(t *testing.T) {
 	away := c.follower()
 	c.shutdown(away)
 
-	// The cluster gets certificates from a new authority. One member restarts with its new
-	// certificate. The other one keeps running, and must accept the new certificate.
+	// Both members get certificates from a new authority. The stopped member restarts with its new
+	// certificate. The running member must accept that certificate without a restart.
 	stayed := 3 - away
 	fresh := newAuthority(t)
 	for id := range c.addrs {

@@ -133,9 +133,9 @@ func TestWriteSurvivesLeaderChange(t *testing.T) {
 	}
 }
 
-// If an installed snapshot may include a write, the write's outcome is unknown, because a snapshot
-// does not show which writes it includes. A write with an idempotency key is proposed again
-// instead.
+// A snapshot does not show which writes it includes. So if a member installs a snapshot that may
+// include a pending write, the member must report the outcome as unknown. But if the write has an
+// idempotency key, the member must propose it again.
 func TestWriteInSnapshot(t *testing.T) {
 	for _, tt := range []struct {
 		name string
@@ -207,9 +207,11 @@ func TestWriteLostHasNoEffect(t *testing.T) {
 	})
 }
 
-// A write that is not applied in time is proposed again if it has an idempotency key. Without such
-// a key, its outcome is unknown. Here, the proposal is lost on its way to the leader. The leader
-// does not change, so nothing tells the member of the loss.
+// If a write is not applied in time and has an idempotency key, the member must propose it again.
+// Without such a key, the member must report the outcome as unknown.
+//
+// Here, the proposal is lost on its way to the leader. The leader does not change, so nothing tells
+// the member of the loss.
 func TestWriteWithoutAnswer(t *testing.T) {
 	for _, key := range []string{"", "k"} {
 		onBench(t, Config{}, func(t *testing.T, b *bench) {
@@ -231,7 +233,8 @@ func TestWriteWithoutAnswer(t *testing.T) {
 	}
 }
 
-// After a restart, a Ready may name a leader but no term. The member must then use the stored term.
+// After a restart, a Ready may name a leader but no term. The member must then use the term in its
+// stored hard state.
 func TestWriteAfterRestartUsesCurrentTerm(t *testing.T) {
 	log := raft.NewMemoryStorage()
 	log.SetHardState(&raftpb.HardState{Term: 7})
@@ -334,9 +337,9 @@ func TestTransferHoldsForwardedProposals(t *testing.T) {
 	}
 }
 
-// After a leader has proposed to remove a member, it must drop that member's proposals. Then all
-// accepted proposals precede the removal in the log. So when the member applies its removal, it
-// knows that its proposals that are still pending are lost.
+// After a leader has proposed to remove a member, the leader must drop that member's proposals.
+// This ensures that in the log, none of them comes after the removal. So when the member applies
+// its removal, it knows that any proposal that is still pending is lost.
 func TestRemovalDropsLaterProposals(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
@@ -391,8 +394,8 @@ func TestRemovalEndsWrites(t *testing.T) {
 	}
 }
 
-// A leadership transfer goes on after the caller's timeout. Until the transfer ends, forwarded
-// proposals are held back.
+// A leadership transfer goes on after the call to TransferLeader has timed out. The leader must
+// hold back forwarded proposals until the transfer itself ends.
 func TestTransferHoldsProposalsAfterTimeout(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		b.leading(t)
@@ -418,8 +421,8 @@ func TestTransferHoldsProposalsAfterTimeout(t *testing.T) {
 	})
 }
 
-// A member that loses leadership while a configuration change waits for an earlier one must make
-// the waiting change only if it has become the leader again.
+// A leader may lose leadership while a configuration change waits for an earlier change. When the
+// wait ends, the member must propose the waiting change only if it is the leader again.
 func TestMembershipChangeAfterLeaderChange(t *testing.T) {
 	for _, tt := range []struct {
 		name string

@@ -125,7 +125,7 @@ func TestMergedWritesShareNoArrays(t *testing.T) {
 	require.EqualValues(t, 1, array[2].Term, "merging must not change the shared array")
 }
 
-// The entries of several Readys may share an array, so merging must not write to it.
+// The entries of several Readys may share an array, so merging must not write to that array.
 func TestMergedItemsShareNoArrays(t *testing.T) {
 	const n = 20
 	array := make([]*raftpb.Entry, n)

@@ -166,8 +166,8 @@ func TestRequestsEndWithMember(t *testing.T) {
 				require.ErrorIs(t, err, tt.want)
 			}
 			require.Error(t, <-change)
-			// A member that has stopped must refuse a write before it passes the write to raft,
-			// which may still run for a moment.
+			// After a member has stopped, raft may still run for a moment. So the member must
+			// refuse a new write itself, and not pass it to raft.
 			err = b.Put(t.Context(), "a", nil)
 			require.ErrorIs(t, err, ErrNotServed, "a write to a stopped member has no effect")
 			require.ErrorIs(t, err, tt.want)
@@ -527,8 +527,8 @@ func TestStatusOfLeavingMember(t *testing.T) {
 }
 
 // A leader that is asked to remove itself must transfer leadership, and wait a little before it
-// answers. The client then asks the new leader. If the new leader removed the old one right after
-// the transfer, the old one might not learn of its removal: see Node.retire.
+// answers. After the answer, the client asks the new leader for the removal. Without the wait, the
+// removal could come so early that the old leader never learns of it: see Node.retire.
 func TestMembershipRemovalOfLeaderHandsOverFirst(t *testing.T) {
 	onBench(t, Config{}, func(t *testing.T, b *bench) {
 		changes := b.leading(t)

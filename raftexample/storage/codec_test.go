@@ -38,7 +38,8 @@ func TestKeyOrder(t *testing.T) {
 	}
 }
 
-// A slots file keeps its last two contents. If the newer is damaged, openSlots returns the older.
+// A slots file stores the content of the last two writes. If the newer content is damaged,
+// openSlots must return the older one.
 func TestSlotsTornWrite(t *testing.T) {
 	const size = 8 + slotOverhead
 	for last := uint64(1); last <= 4; last++ {

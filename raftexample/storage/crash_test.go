@@ -188,8 +188,9 @@ func (p *progress) play(s *Store, ops []op) error {
 	return nil
 }
 
-// recoverFrom opens a disk after a crash. The log must be as it was after the last durable
-// operation, or after a later one that had started. The state machine may have an earlier state.
+// recoverFrom opens a disk after a crash, and checks its contents. The log must be as it was after
+// the last durable operation, or after any later operation that had started. The state machine may
+// also be as it was after an earlier operation.
 func recoverFrom(fs vfs.FS, states []contents, durable, started int64) error {
 	s, err := Open(testOptions(fs))
 	if err != nil {
@@ -375,7 +376,7 @@ func failAt(t *testing.T, ops []op, states []contents, n int64, forever bool) (r
 	return writes.Load() > n, err != nil
 }
 
-// within fails the test if fn does not return in time, because a failed store must not hang.
+// within calls fn, and fails the test if fn takes too long. Even a failed store must not hang.
 func within(t *testing.T, fn func() error) error {
 	t.Helper()
 	done := make(chan error, 1)

@@ -160,8 +160,8 @@ func (c conforming) save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raf
 }
 
 func (c conforming) CreateSnapshot(i uint64, cs *raftpb.ConfState) error {
-	// Package storagetest expects that the applied state survives a crash, so flush it. A real
-	// member would apply the entries again instead.
+	// Package storagetest expects the applied state to survive a crash, so flush the state. A real
+	// member needs no flush here: after a crash, it applies the entries again.
 	return errors.Join(apply(c.Store, c.Applied()+1, i, cs), c.flushState(i))
 }
 

@@ -259,8 +259,8 @@ func TestOpenSyncsNewDirectory(t *testing.T) {
 			require.NoError(t, mem.MkdirAll(existing, privateDirectory))
 		}
 		if existing == "/data/member" {
-			// The earlier process synced the root directory before it created /data/member. So
-			// /data is durable.
+			// A process that got as far as creating /data/member has already made /data durable, by
+			// syncing the root directory.
 			require.NoError(t, syncDirectory(mem, "/"))
 		}
 		require.NoError(t, createDirectories(mem, "/data/member"))

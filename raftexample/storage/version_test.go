@@ -109,8 +109,8 @@ func TestUpgradeOldVersions(t *testing.T) {
 	}
 }
 
-// A log without entries still has a first index, which the upgrade must keep. It is 1 if nothing
-// was ever saved, and higher if all entries were compacted.
+// The upgrade must preserve the first index of an empty log. That index is 1 if nothing was ever
+// saved, and higher if all entries were compacted.
 func TestUpgradeEmptyLog(t *testing.T) {
 	for name, f := range map[string]former{
 		"new":       {},
@@ -157,7 +157,8 @@ func TestUpgradeOnFullDisk(t *testing.T) {
 	require.Equal(t, version2State, must.Do(fingerprint(mustOpen(t, testOptions(mem)))))
 }
 
-// A store of another version must not be reported as damaged, even if its records differ.
+// A store in an unknown format version must not be reported as damaged, even if its records have
+// another layout.
 func TestVersionUnknown(t *testing.T) {
 	version := func(stored uint64) func(*Store) error {
 		return func(s *Store) error {
