@@ -19,7 +19,8 @@ import (
 
 // Options say what to simulate. All fields have defaults.
 //
-//   - Seed decides everything that is random, including the cluster and its faults if not set.
+//   - Seed decides everything that is random. It also picks the cluster and the faults, unless you
+//     set them.
 //   - Members, Setup and NewStateMachine describe the cluster.
 //   - Duration and Faults say what happens to the cluster. Workload says what clients do.
 //   - Marks and Pulse let you observe a run.
@@ -115,8 +116,9 @@ type Result = sim.Result
 
 // Capture performs a run, and returns its result and a schedule that repeats it.
 //
-// Some rules apply only after the faults have ended. If the run breaks such a rule, Schedule.Fair is
-// set: a replay then ends all faults after the last action, and checks that the cluster recovers.
+// Some rules, such as that the cluster recovers, are checked only after the faults have ended. If
+// the run breaks such a rule, Schedule.Fair is set. A replay of a fair schedule ends all faults
+// after the last action, and then checks that the cluster recovers.
 //
 // If no schedule reproduces the failure, Schedule.Rule is "". To see such a failure again, repeat
 // the run with the same options.
@@ -138,7 +140,7 @@ func Trace(o Options) (Result, *trace.Trace, error) { return sim.Trace(o) }
 type Schedule = schedule.Schedule
 
 // ParseSchedule parses the text of a schedule. The text contains no state machine and no workload.
-// If the run had its own, set them in the schedule before you replay it.
+// If the run used custom ones, set them in the schedule before you replay it.
 func ParseSchedule(r io.Reader) (*Schedule, error) { return schedule.Parse(r) }
 
 // ErrSchedule is matched by errors about the text of a schedule.
@@ -152,16 +154,19 @@ type Impaired = schedule.Impaired
 // the number of actions performed. Commits is the highest committed index.
 type Outcome = schedule.Outcome
 
-// GoTest describes a Go test that repeats a schedule. Package defaults to raft_test, and Name to a
-// name made from the rule. If the run had its own state machine or workload, StateMachine and
-// Workload are Go expressions for them.
+// GoTest describes a Go test that repeats a schedule.
+//
+//   - Package defaults to raft_test. Name defaults to a name made from the broken rule.
+//   - StateMachine and Workload are Go expressions for the run's custom state machine and workload,
+//     if it had any.
 type GoTest = schedule.GoTest
 
 // Action is one event of a cluster. String formats it as a line of a Schedule.
 //
-// Kind says which of the other fields are used: Member (where the event happens), Target (another
-// member), N (a number), Data (a client's request), Change (a configuration change) and Message (the
-// message that is delivered or lost).
+// Kind says which of the other fields are used:
+//   - Member is where the event happens. Target is another member.
+//   - N is a number, Data a client's request, and Change a configuration change.
+//   - Message selects the message that is delivered or lost.
 //
 // For details, run go doc rafttest/internal/cluster.Action.
 type Action = cluster.Action
@@ -270,7 +275,8 @@ const Many = explore.Many
 //   - Setup is the cluster. If Leader is set, member 1 leads at the beginning.
 //   - Joiners is the number of members that may be added.
 //   - Changes are the configuration changes that may be proposed.
-//   - Budget limits the events. ReadAnywhere, SlowWrites, SlowApply, Ticks and Drift allow more.
+//   - Budget limits the events.
+//   - ReadAnywhere, SlowWrites, SlowApply, Ticks and Drift enable further kinds of events.
 //   - Workers, MostStates and Progress control the search.
 //
 // For details and simplifications, run go doc rafttest/internal/explore.Model.

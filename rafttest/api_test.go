@@ -13,7 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// For an alias, go doc shows the comment, but no fields or methods. So the comment must name them.
+// The comment of each alias in api.go must name all fields and methods of the type, because go doc
+// does not list them for an alias.
 func TestAliasesNameFieldsAndMethods(t *testing.T) {
 	files := token.NewFileSet()
 	parse := func(pattern string) (decls []ast.Decl) {

@@ -17,10 +17,12 @@ import (
 )
 
 // Machine tests a state machine for package replica. Its method Run simulates clusters that run the
-// state machine with the real code of replica and raftlog. Each run has a seed, which decides the
-// requests, the faults of networks and disks, the crashes, and the membership changes. Each result
-// must equal the result of a single copy of the machine that executes the same commands. About a
-// third of the runs have several Raft groups with their own machines.
+// state machine with the real code of replica and raftlog. Each command must have the same result in
+// the cluster as on a single copy of the machine that executes the same commands.
+//
+// Each run has a seed, which decides the requests, the faults of networks and disks, the crashes,
+// and the membership changes. About a third of the runs have several Raft groups with their own
+// machines.
 //
 //	func TestCounters(t *testing.T) {
 //		rafttest.Machine[Counters, Add, int]{
@@ -45,7 +47,7 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	// Seeds is the number of runs, by default 100. $RAFTTEST_SEEDS overrides it, for longer tests.
 	Seeds int
 
-	// Schedule repeats one run. The message of a failure contains the value to set here.
+	// Schedule, if set, makes Run repeat one run. Copy the value from the message of a failure.
 	Schedule string
 }
 
@@ -74,7 +76,7 @@ const (
 	SnapshotIsWhole Rule = "snapshot is whole"
 	// SingleCopy: the cluster gives the same answers as a single copy of the machine.
 	SingleCopy Rule = "answers of a single copy"
-	// AppliedOnce: a command takes effect at most once, or never if its client got ErrNoEffect.
+	// AppliedOnce: a command takes effect at most once, and not at all if its client got ErrNoEffect.
 	AppliedOnce Rule = "applied once"
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = "recovery"

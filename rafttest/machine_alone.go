@@ -136,7 +136,7 @@ func (t *machineTest) checkDeterministic(seed uint64, numbers []uint64) *Machine
 	return nil
 }
 
-// after returns the beginning of a failure's message: the commands that were executed before it.
+// after lists the commands that led to a failure, as a prefix for the failure's message.
 func (t *machineTest) after(seed uint64, numbers []uint64) string {
 	if len(numbers) == 0 {
 		return ""
@@ -148,9 +148,10 @@ func (t *machineTest) after(seed uint64, numbers []uint64) string {
 	return "after " + strings.Join(list, ", ") + ": "
 }
 
-// checkSnapshot compares a machine with a copy that continues from the machine's snapshot. Between
-// taking the snapshot and writing it, the machine applies more commands. These commands must not
-// change the snapshot.
+// checkSnapshot checks that a copy restored from a snapshot behaves like the original machine.
+//
+// The original applies more commands after it has taken the snapshot, and before the snapshot is
+// written. These commands must not change the snapshot.
 func (t *machineTest) checkSnapshot(seed uint64, numbers []uint64) *MachineFailure {
 	cut := slices.Index(numbers, snapshotHere)
 	if cut < 0 {

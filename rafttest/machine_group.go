@@ -46,7 +46,7 @@ func (r *machineRun) join(g *machineGroup, host uint64, founder bool) {
 	h.members, g.members = append(h.members, m), append(g.members, m)
 }
 
-// inSlot returns the group that events with this group number concern: the newest one in that slot.
+// inSlot returns the newest group in a slot. Events that name the slot apply to this group.
 func (r *machineRun) inSlot(slot uint64) *machineGroup {
 	for _, g := range slices.Backward(r.groups) {
 		if g.slot == slot {
@@ -86,7 +86,8 @@ func (g *machineGroup) newest() (v replicasim.View) {
 	return v
 }
 
-// all reports whether a condition holds for the views of all current members that run.
+// all reports whether a condition is true for the view of each running member of the group.
+// Members that are not in the newest member list are ignored.
 func (g *machineGroup) all(are func(replicasim.View) bool) bool {
 	members := g.newest().Members
 	return !slices.ContainsFunc(g.members, func(m *machineMember) bool {

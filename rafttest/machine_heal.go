@@ -9,7 +9,8 @@ import (
 // healSteps is the largest number of steps that waitUntil waits for the cluster.
 const healSteps = 6000
 
-// heal ends all faults. Then all members must apply the same entries, and each must serve a client.
+// heal ends all faults. It then checks that all members apply the same entries, and that each
+// member can serve a client.
 func (r *machineRun) heal() {
 	clear(r.cut)
 	for _, h := range r.hosts {
@@ -79,7 +80,7 @@ func (r *machineRun) checkResting() {
 		return
 	}
 	silent := groups[i].newest().Lead
-	// One host is about to stop. Leave out the groups that need this host for a majority.
+	// The leader's host is about to stop. Stop checking the groups that have no majority without it.
 	groups = slices.DeleteFunc(groups, func(g *machineGroup) bool {
 		voters := g.newest().Voters
 		return len(voters) < 3 && slices.Contains(voters, silent)
@@ -115,7 +116,8 @@ func (r *machineRun) checkStepDown(g *machineGroup) {
 	r.waitUntil(r.atRest, "serve again when the majority is back")
 }
 
-// wake sends a command to a resting group, which must wake up although the first messages are lost.
+// wake sends a command to a resting group, and drops the first messages that the command causes.
+// The group must wake up anyway.
 func (r *machineRun) wake(g *machineGroup) {
 	voters := g.newest().Voters
 	m := g.member(voters[r.plan.noise(g.id, 8)%uint64(len(voters))])
@@ -138,8 +140,8 @@ func (r *machineRun) atRest() bool {
 	return !slices.ContainsFunc(r.groups, func(g *machineGroup) bool { return !g.atRest() })
 }
 
-// describe returns the states of the groups that are not at rest, for the message of a failure. If
-// there is only one group, its state is always included.
+// describe returns the states of the groups for the message of a failure. If there are several
+// groups, it omits those for which atRest is true.
 func (r *machineRun) describe() (text string) {
 	for _, g := range r.groups {
 		if !g.atRest() || len(r.groups) == 1 {

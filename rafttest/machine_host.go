@@ -106,8 +106,8 @@ func (r *machineRun) checkRemoved(h *machineHost) error {
 	return err
 }
 
-// crash ends the process of a host, and plans its restart after down steps. If power is set, the
-// crash is a power failure, so the disk may lose data that were not synced.
+// crash ends the process of a host. The parameter down is the number of steps until the restart. If
+// power is set, the crash is a power failure, and the disk may lose data that were not synced.
 func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	power = power || h.off
 	for _, m := range h.members {
@@ -204,8 +204,7 @@ type delivery struct {
 	bytes []byte
 }
 
-// lanesFrom returns the frames on their way from another host to this one. Frames in the same
-// lane keep their order.
+// lanesFrom returns the two lanes that carry frames from the host with this id to h.
 func (h *machineHost) lanesFrom(id uint64) *[2]machineLane {
 	for uint64(len(h.incoming)) < id {
 		h.incoming = append(h.incoming, [2]machineLane{})

@@ -19,8 +19,8 @@ type machineMember struct {
 	startAt int
 	// stopped: the member was told to stop, and has not ended yet.
 	stopped bool
-	// A member is gone when its group has removed it, and removed when its host has deleted its
-	// data.
+	// gone is set when the group has removed the member. removed is set when the host has deleted
+	// the member's data.
 	gone, removed bool
 	// dir is the directory of a persistent machine. synced is a copy of its durable contents.
 	dir, synced string

@@ -8,8 +8,8 @@ import (
 	"strings"
 )
 
-// machinePlan lists the events of a run, such as requests and faults. Everything else follows from
-// these events and the seed. If some events are removed, the others keep their meaning.
+// machinePlan lists the events of a run, such as requests and faults. The run depends only on its
+// plan. The events are independent of each other, so shrinking can remove any of them.
 type machinePlan struct {
 	seed uint64
 	// founders is the number of hosts at the beginning. Their ids are 1, 2 and so on.
@@ -24,9 +24,10 @@ type machinePlan struct {
 	events []machineEvent
 }
 
-// machineEvent is a request or a fault at a step of the clock. The field "what" is the kind of the
-// event. The meaning of "member", "other" and "length" depends on that kind. The field "group" is
-// the slot of the affected group (machineGroup.slot).
+// machineEvent is a request or a fault at a step of the clock. Its fields are:
+//   - what: the kind of the event;
+//   - group: the slot of the affected group (machineGroup.slot);
+//   - member, other and length: arguments, whose meaning depends on the kind.
 type machineEvent struct {
 	at            int
 	what          string

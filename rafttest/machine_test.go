@@ -31,8 +31,9 @@ func TestMachineReplacedMemberWaitsForAVoter(t *testing.T) {
 
 // A snapshot for another member must wait until the commit index has reached the applied index.
 //
-// After a restart, a machine on disk can be ahead of the commit index. A snapshot taken then would
-// contain commands beyond its own index, and the receiver would apply these commands twice.
+// After a restart, a machine on disk may have applied entries beyond the commit index. A snapshot
+// taken then would contain the effects of commands beyond the snapshot's index. The receiver would
+// also get these commands from the log, and apply them a second time.
 func TestMachineSnapshotWaitsForTheLog(t *testing.T) {
 	machine := testmachine.OnDisk
 	machine.Schedule = `seed 3878, 4 members, snapshots after 514 bytes, 2 groups
@@ -61,8 +62,9 @@ func TestMachineRemovedMemberOfARestingGroupEnds(t *testing.T) {
 
 // Load balancing must not give leadership back to a member that is being replaced.
 //
-// The leader is being replaced, and transfers leadership to another member, which completes the
-// change. The new leader's host now leads one more group, so it may want to hand one over.
+// Here the old leader is being replaced. It transfers leadership to another member, which must
+// complete the change. The new leader's host now leads one more group than before. To balance the
+// load, that host could hand this group back to the old leader.
 func TestMachineReplacedMemberLeadsNoMore(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = `seed 200986, 4 members, snapshots after 490 bytes, 4 groups, idle groups rest

@@ -21,8 +21,8 @@ type machineTruth struct {
 	model   replicasim.Copy
 	places  map[replicasim.Tag]uint64
 	clients []*machineClient
-	// highest is the highest log index that any client has seen as applied, in the answer to a
-	// command or a read. highestByStep holds its value at the beginning of each step.
+	// highest is the highest log index whose effect any client has seen, in the answer to a command
+	// or a read. highestByStep lists the value of highest at the beginning of each step.
 	highest       uint64
 	highestByStep []uint64
 	// reader is a second copy of the machine, which stateAt uses to compute earlier states. It has
@@ -43,7 +43,7 @@ type machineClient struct {
 	what    string
 	command any
 	call    replicasim.Call
-	// knownIndex is the highest log index that any client had seen as applied when this request was
+	// knownIndex is the highest log index whose effect any client had seen when this request was
 	// sent.
 	knownIndex uint64
 	giveUp     int
@@ -105,7 +105,7 @@ func (t *machineTruth) observe(m *machineMember) {
 
 var errGaveUp = errors.New("the client gave up")
 
-// ended ends a member's open requests with err. If err is nil, there must be no open requests.
+// ended gives each open request of a member the error err. If err is nil, no request may be open.
 func (t *machineTruth) ended(m *machineMember, err error) {
 	for _, c := range t.clients {
 		if c.member != m || c.over {
@@ -236,7 +236,8 @@ func (t *machineTruth) stateAt(index uint64) (any, error) {
 	return t.r.see(t.reader.Machine()), nil
 }
 
-// checkEnd checks the final states and the clients' errors. All members must have applied the log.
+// checkEnd checks the members' final states, and the errors that clients got. Each running member
+// must have applied the whole log.
 func (t *machineTruth) checkEnd() {
 	if t.last() < t.highest {
 		t.r.fail(LeaderCompleteness, "the log ends at %d, although a client knows the effect of the entry at %d", t.last(), t.highest)

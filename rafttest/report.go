@@ -32,19 +32,19 @@ type Failure struct {
 	byChance bool
 }
 
-// Report performs a run that breaks a rule, and shortens its schedule, at most until ctx ends. It
-// writes these files into dir:
+// Report performs a run that is expected to break a rule. It shortens the schedule of the run, at
+// most until ctx ends, and writes these files into dir:
 //
 //	schedule.txt      the short schedule, for ParseSchedule
-//	trace.txt         what happens in it, a line for each event
+//	trace.txt         what happens in the short schedule, a line for each event
 //	trace.html        trace.txt as a page for a browser
-//	schedule_test.go  a Go test that repeats it
+//	schedule_test.go  a Go test that repeats the short schedule
 //	recorded.txt      the schedule of the whole run
 //	run.txt           what happened in the whole run
 //
-// If no schedule reproduces the failure reliably, Report writes only run.txt and run.html, which
-// shows the whole run as a page. Files that would show more than 200,000 actions are left out,
-// except for schedules.
+// If no schedule reproduces the failure reliably, Report writes only run.txt, and the same trace as
+// a page, run.html. A file that would show more than 200,000 actions is left out, unless it is
+// schedule.txt or recorded.txt.
 func Report(ctx context.Context, dir string, o Options) (*Failure, error) {
 	return report(ctx, dir, o, GoTest{})
 }
@@ -136,9 +136,10 @@ const shrinkTime = 30 * time.Second
 // test, and reports the run in a directory below testdata/rafttest.
 //
 // A run is undecided if checking its answers takes longer than ten seconds. Check logs the seed of
-// such a run, and goes on. If all runs are undecided, the test fails. If only some are, Check writes
-// their number to standard error. For a passing test, go test shows that output when run in the
-// package's directory; go test ./... shows it only with -v.
+// such a run, and goes on. If all runs are undecided, the test fails.
+//
+// If only some runs are undecided, Check writes to standard error how many. If the test passes, go
+// test shows this output only with -v, or when it is run without a list of packages.
 func Check(t testing.TB, o Options, n int) {
 	t.Helper()
 	var test GoTest

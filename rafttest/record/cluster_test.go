@@ -37,7 +37,7 @@ type member struct {
 	down  bool
 	// writes are Readys that are not stored yet. applying are Readys that are not applied yet.
 	writes, applying []raft.Ready
-	// acks are answers that may be sent when all writes are stored.
+	// acks are the messages from TakeAcks. They are sent once all Readys in writes are stored.
 	acks    []*raftpb.Message
 	applied uint64
 	conf    *raftpb.ConfState
@@ -153,7 +153,7 @@ func (c *cluster) write(m *member, ack bool) {
 	}
 }
 
-// takeAcks calls TakeAcks, and holds the answers in m.acks until the pending writes are stored.
+// takeAcks calls TakeAcks. Its messages wait in m.acks until the pending writes are stored.
 func (c *cluster) takeAcks(m *member) {
 	acks := m.TakeAcks()
 	m.did(record.KindTakeAcks, nil).Ready.Messages = acks
@@ -390,7 +390,8 @@ func (c *cluster) requireSame() {
 	}
 }
 
-// oneTick reduces each sequence of ticks to one step, because a recording merges most such ticks.
+// oneTick reduces each sequence of ticks to one step. A recording merges successive ticks, so the
+// replay and the original calls can be compared only after this reduction.
 func oneTick(life []record.Step) []record.Step {
 	return slices.CompactFunc(slices.Clone(life), func(a, b record.Step) bool {
 		return a.Kind == record.KindTick && b.Kind == record.KindTick

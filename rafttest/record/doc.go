@@ -30,10 +30,11 @@
 // like the log. It grows without limit, by about as many bytes as the member receives. Begin a
 // new file at every start, or append to the old file: a recording may contain several starts.
 //
-// All inputs that lead to a Ready are written before the Ready is returned. The same is true for the
-// messages of TakeAcks. So the recording explains all that the member hands out. If the process is
-// killed, only the inputs since the last call of Ready or TakeAcks may be missing. An error of the
-// writer ends the recording, and does not affect the member: see Node.Err.
+// Before Ready or TakeAcks returns, all inputs so far are written. So the recording explains
+// everything that the member has handed out. If the process is killed, only the inputs since the
+// last call of Ready or TakeAcks may be missing.
+//
+// An error of the writer ends the recording, but does not affect the member: see Node.Err.
 //
 // A raft.Node cannot be recorded: unlike a RawNode, it may return a Ready that was made before
 // the last calls. Call the methods of a record.Node in your own loop instead.

@@ -15,8 +15,8 @@ import (
 // Each call of the member is a sequence of records: the input, the answers of the storage and the
 // random source during the call, and the result, if it is recorded.
 
-// magic marks the start of a member in the file. Its first byte is 0. No block begins with 0,
-// because a block begins with its length, and is never empty.
+// magic marks each start of the member in the file. Its first byte, 0, distinguishes it from a
+// block: a block begins with its length, which is never 0.
 const magic = "\x00raftrec"
 
 // formatVersion is the version of new recordings. Version 1 can still be read. Its recordings lack
@@ -24,15 +24,15 @@ const magic = "\x00raftrec"
 const formatVersion = 2
 
 const (
-	// blockSize is the number of bytes at which a block is written, even without a Ready or an
-	// error.
+	// blockSize is the number of buffered bytes at which the recorder writes a block. A Ready or an
+	// error makes it write earlier.
 	blockSize = 4 << 10
 	// maxBlock is the largest size of a block, in bytes. It limits the memory of a reader.
 	maxBlock = 256 << 20
 	// blockRoom is the largest number of bytes that a block's length and checksum take.
 	blockRoom = binary.MaxVarintLen64 + crc32.Size
-	// maxRun is the largest number of ticks in a record. It limits the work that a few damaged
-	// bytes can cause.
+	// maxRun is the largest number of calls of Tick in one record. Without this limit, a damaged
+	// count could make a replay tick almost forever.
 	maxRun = 255
 )
 
@@ -40,8 +40,8 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // These are the types of records that are not inputs. The record of an input has its Kind as type.
 const (
-	// recStepNil replaces KindStep if the message has nil entries. Their positions follow the
-	// message.
+	// recStepNil replaces KindStep if the message has nil entries. In the record, the positions of
+	// the nil entries follow the message.
 	recStepNil Kind = iota + 0x40
 	recInitialState
 	recEntries

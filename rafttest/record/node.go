@@ -88,8 +88,8 @@ func report(cfg *raft.Config) {
 // Err returns the error that ended the recording, for example an error of the writer, or nil.
 func (n *Node) Err() error { return n.rec.err }
 
-// Flush writes all inputs that are not written yet, and returns Err. Call it when the member stops.
-// Otherwise, the last ticks and messages may be missing. Flush does not end the recording.
+// Flush writes all buffered inputs, and returns Err. Call it when the member stops, or the
+// recording may lack the last ticks and messages. Flush does not end the recording.
 func (n *Node) Flush() error {
 	n.rec.flush()
 	return n.rec.err

@@ -49,12 +49,12 @@ type reader struct {
 
 	block  bytes.Buffer
 	fields fields
-	// The arguments of the last AckAppend and AckApply. The next arguments are stored as
-	// differences from these.
+	// mark and index are the arguments of the last AckAppend and the last AckApply. A record of
+	// such a call stores only the difference from the previous argument.
 	mark, index uint64
 	// begun: the reader has found the first start of the member in the file.
 	begun bool
-	// version is the version of the format since the last start of the member.
+	// version is the format version that followed the last magic.
 	version byte
 }
 
@@ -78,13 +78,14 @@ func (r *reader) damaged(format string, args ...any) error {
 	return fmt.Errorf("%w: before byte %d: %w", ErrFormat, r.offset, fmt.Errorf(format, args...))
 }
 
-// readBlock reads the next block. If the member started before this block, the magic and the version
-// of the format come first, and readBlock reads them too.
+// readBlock reads the next block. The first block after a start of the member is preceded by the
+// magic and the version of the format. readBlock reads these, too.
 func (r *reader) readBlock() error {
 	begun, err := r.begins()
 	for err == nil && begun {
 		if err = r.begin(); err == nil {
-			// The member restarted before it had written a block. Skip the earlier start.
+			// If another magic follows at once, the member restarted before it wrote a block.
+			// The loop then reads that magic, too.
 			if begun, err = r.begins(); err != nil {
 				err = r.cut(err)
 			}
@@ -315,8 +316,8 @@ func (f *fields) count() int {
 	return int(v)
 }
 
-// length reads the number of items that follow. Each takes at least one byte, so a number larger
-// than the rest of the block is an error.
+// length reads the number of items that follow. Each item needs at least one byte, so it is an
+// error if there are more items than bytes left in the block.
 func (f *fields) length() int {
 	n := f.uint()
 	if n > uint64(len(f.rest)) {

@@ -244,7 +244,7 @@ func TestPanicIsRecorded(t *testing.T) {
 			require.NoError(t, storage.Save(nil, rd.Entries, rd.HardState))
 			n.Advance()
 			if tt.name == "of the storage" {
-				// At a restart, the core reads the entries that are committed but not applied.
+				// Restart, so that the next Ready must read the committed entries from the storage.
 				n, err = record.New(&raft.Config{ID: 1, Storage: storage}, &file)
 				require.NoError(t, err)
 			}
@@ -287,8 +287,8 @@ func TestWriteErrorDoesNotStopMember(t *testing.T) {
 	}
 }
 
-// electing returns a recording of a member that gets 15 ticks. The given number is the random part
-// of its election timeout.
+// electing returns a recording of a member that gets 15 ticks. The parameter timeout is the random
+// part of the member's election timeout.
 func electing(t *testing.T, timeout fixed) []byte {
 	var file bytes.Buffer
 	storage := raft.NewMemoryStorage()
@@ -346,8 +346,10 @@ func (s durable) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	return hs, &raftpb.ConfState{Voters: []uint64{1}}, err
 }
 
-// If the storage reports the applied index, the application may have skipped a configuration change.
-// A member with such a storage must start both when it is recorded and in the replay.
+// A replay must know that the applied index came from the storage, and not from Config.Applied.
+//
+// Here the stored configuration lacks an applied change (entry 2). The core accepts this only if the
+// storage reports the applied index. The member must start when it is recorded, and in the replay.
 func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	storage := raft.NewMemoryStorage()
 	require.NoError(t, storage.Append([]*raftpb.Entry{

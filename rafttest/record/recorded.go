@@ -24,11 +24,11 @@ func (r recorded) answer(kind Kind, args ...uint64) *record {
 	return r.p.answer(&asked)
 }
 
-// answer returns the recorded result of a Storage or Rand call that the core makes. This result must
-// be the next record. Otherwise, the replay differs from the recording:
-//   - In Replay, answer panics to abort the core's call.
-//   - In Trace, the replay goes on. From then on, answer searches for each result in all remaining
-//     records of the current input.
+// answer returns the recorded result of a Storage or Rand call that the core makes. This result
+// should be in the next record. If it is not, the replay differs from the recording:
+//   - In Replay, answer panics to abort the current call of the member.
+//   - In Trace, the replay goes on. From then on, answer searches all remaining records of the
+//     current input for the result.
 func (p *player) answer(asked *record) *record {
 	if p.difference == nil {
 		rec, err := p.next(asked)
@@ -53,7 +53,7 @@ func (p *player) answer(asked *record) *record {
 	return &record{err: errNotRecorded, drawn: asked.bound - 1}
 }
 
-// next returns the next record if it holds the result of the Storage or Rand call in asked.
+// next returns the next record, which must answer the Storage or Rand call described by asked.
 func (p *player) next(asked *record) (*record, error) {
 	rec, err := p.peek()
 	switch {

@@ -21,17 +21,17 @@ type recorder struct {
 	buf []byte
 	// ticks is the number of successive ticks that are not in buf yet.
 	ticks uint64
-	// calling: a call has begun and not returned, so reads of the storage belong to it.
+	// calling is set during a call of the member. Only then are reads of the storage recorded.
 	calling bool
 	// urgent: buf must be written when the call returns.
 	urgent bool
 
-	// The arguments of the last AckAppend and AckApply. The next arguments are recorded as
-	// differences from these.
+	// mark and index are the arguments of the last AckAppend and the last AckApply. A record of
+	// such a call stores only the difference from the previous argument.
 	mark, index uint64
 }
 
-// keepBuffer is the size of the largest buffer that is used again for the next block.
+// keepBuffer limits the size of a buffer that is reused for the next block.
 const keepBuffer = 1 << 20
 
 func newRecorder(w io.Writer, digests bool) *recorder {
@@ -157,8 +157,8 @@ func (r *recorder) returned(s *Step) {
 	}
 }
 
-// end records a panic if the call has not returned, and writes a block if necessary. Every call
-// defers end.
+// end is deferred by every recorded call. If the call has not returned normally, end records a
+// panic. It also writes buf as a block, if that is due.
 func (r *recorder) end() {
 	if r.calling {
 		r.flushTicks()

@@ -11,8 +11,8 @@ import (
 
 // Step is one input of a recording, and its effect on the member.
 type Step struct {
-	// Life counts the starts of the member up to this input. Number counts the inputs, this one
-	// included.
+	// Life is the number of starts of the member so far. Number is the number of inputs so far.
+	// Both include this input.
 	Life, Number int
 	Input
 
@@ -24,8 +24,8 @@ type Step struct {
 	HasReady  bool
 	ReadID    uint64
 	ConfState *raftpb.ConfState
-	// Panic is the text of the panic that ended the call, or "". For a panic of the Storage or the
-	// Rand, the original text is not recorded.
+	// Panic is the text of the panic that ended the call, or "". If the Storage or the Rand
+	// panicked, Panic is a fixed text, because the original text is not recorded.
 	Panic string
 
 	// Node is the member after the call. You may inspect it, for example with Status, but must not
@@ -92,15 +92,15 @@ type player struct {
 
 	// onDifference, if not nil, gets the first difference. The replay then goes on while it can.
 	onDifference func(*DifferenceError)
-	// difference is the first difference from the recording. It is set only if the replay goes on
-	// after differences. Once it is set, player.answer searches the field rest, which holds the
-	// remaining records of the current call.
+	// difference is the first difference from the recording. It stays nil if onDifference is nil.
 	difference *DifferenceError
-	rest       []record
+	// rest holds the remaining records of the current call. After the first difference,
+	// player.answer searches these records for the results of Storage and Rand calls.
+	rest []record
 }
 
-// continueAfter reports whether the replay goes on after err. It does if err is the first difference
-// and onDifference is set. In that case, continueAfter stores err in p.difference.
+// continueAfter reports whether the replay goes on after err. The replay goes on if onDifference is
+// set and err is the first difference. In that case, continueAfter stores err in p.difference.
 func (p *player) continueAfter(err error) bool {
 	return p.onDifference != nil && p.difference == nil && errors.As(err, &p.difference)
 }

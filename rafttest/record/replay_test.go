@@ -105,8 +105,9 @@ func TestTraceDifferenceInSameVersionIsViolation(t *testing.T) {
 }
 
 // Recordings made by earlier versions of the library must stay readable, even if a member behaves
-// differently today. The recordings in testdata are of the function story; a test run with -update
-// wrote them.
+// differently today.
+//
+// The files in testdata were written by test runs with -update, which record the function story.
 func TestTraceShowsOldRecordings(t *testing.T) {
 	proposals := map[byte][]string{} // by version of the format
 	for _, file := range samples(t) {

@@ -26,10 +26,12 @@ import (
 //
 // Trace returns the same errors as Replay. If the recording is damaged, the trace ends there.
 //
-// If the member behaves differently from the recording, the trace shows the first difference: as a
-// violation if the same version of the library made the recording, and else as an event whose Kind
-// is "otherwise". The trace then goes on with the following inputs, unless the member panics. From
-// there on, a read of the storage fails if the recording has no answer for it.
+// If the member behaves differently from the recording, the trace shows the first difference:
+//   - as a violation, if the same version of the library made the recording;
+//   - as an event with the Kind "otherwise", if another or an unknown version made it.
+//
+// The trace then goes on with the following inputs, unless the member panics. After the difference,
+// a read of the storage fails if the recording has no answer for that read.
 func Trace(r io.Reader) (*trace.Trace, error) { return traceWith(r, libraryVersion()) }
 
 // traceWith makes a trace. version is the version of this program's library.
@@ -354,7 +356,7 @@ func (l *logView) follow(s Step) (from uint64, ents []trace.Entry) {
 	l.compact(st.FirstIndex)
 	l.truncate(st.LastIndex)
 	for _, e := range received(s) {
-		// If the log has another term at this index, the entry was not added, or was replaced.
+		// Skip e if the log has another term at its index: e was not appended, or was replaced.
 		if term, err := s.Node.Term(e.GetIndex()); err == nil && term == e.GetTerm() {
 			l.put(e.GetIndex(), traceEntry(e))
 		}
@@ -379,8 +381,9 @@ func (l *logView) follow(s Step) (from uint64, ents []trace.Entry) {
 // begin updates the view of the log when the member starts: it adds the entries that the core has
 // read from its storage.
 //
-// If the member's log reaches further than the view, the recording lacks some entries, and adding
-// later ones could create a gap. In that case, begin first empties the view.
+// If the member's log ends after the view, the recording lacks some entries. There could then be a
+// gap between the entries in the view and the new ones. To avoid this gap, begin first empties the
+// view.
 func (l *logView) begin(st raft.BasicStatus) {
 	l.from = max(l.first, 1)
 	if l.first == 0 || l.last() < st.LastIndex {

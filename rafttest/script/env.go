@@ -82,7 +82,7 @@ func (e *env) member(a *args) *member {
 	return m
 }
 
-// some takes ids from the arguments, and returns their members. Without ids, it returns all members.
+// some reads the remaining arguments as ids, and returns these members, or all if there are no ids.
 func (e *env) some(a *args) []*member {
 	var ms []*member
 	for _, id := range a.numbers("the id of a member", a.rest()) {
@@ -176,7 +176,7 @@ type member struct {
 	machine  machine
 }
 
-// role is the part of a member's state that note prints when it changes.
+// role is the part of a member's state whose changes are printed by env.note.
 type role struct {
 	state raft.StateType
 	term  uint64

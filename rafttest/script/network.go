@@ -67,8 +67,8 @@ func (e *env) takeMessages(wanted func(*raftpb.Message) bool) (taken []*raftpb.M
 	return taken
 }
 
-// arrive delivers a message. If the parameter reported is set, the sender of a snapshot gets a
-// report that the snapshot has arrived.
+// arrive delivers a message. If the message is a snapshot and the parameter reported is set, arrive
+// also reports the arrival to the sender.
 func (e *env) arrive(msg *raftpb.Message, reported bool) error {
 	m := e.find(msg.GetTo())
 	if m == nil || m.node == nil {

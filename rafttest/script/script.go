@@ -164,7 +164,7 @@ func (a *args) fail(format string, values ...any) {
 	}
 }
 
-// word takes the next word. If there is none, the error contains the given description.
+// word removes and returns the next word. If there is none, it records an error: what+" is missing".
 func (a *args) word(what string) string {
 	w, ok := a.optional()
 	if !ok {
@@ -188,7 +188,7 @@ func (a *args) rest() []string {
 	return words
 }
 
-// flag takes the word with this name from any position, and reports whether it was there.
+// flag reports whether name is among the remaining words, at any position, and removes it.
 func (a *args) flag(name string) bool {
 	i := slices.Index(a.words, name)
 	if i >= 0 {
@@ -244,8 +244,8 @@ func (a *args) parse(what, word string) uint64 {
 	return n
 }
 
-// finish returns the first mistake in the arguments. A command takes all its arguments, calls
-// finish, and only then does its work.
+// finish returns the first mistake in the arguments; an argument that is left over is a mistake. A
+// command first removes all arguments that it knows, then calls finish, and only then does its work.
 func (a *args) finish() error {
 	for _, w := range a.words {
 		a.fail("%s is one argument too many", w)

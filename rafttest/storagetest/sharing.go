@@ -14,8 +14,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// returned is the result of a read, and a copy made at that time. The test compares them later,
-// because later writes must not change the result.
+// returned is the result of a read, together with a copy made right after the read. The test
+// compares the two after later writes, which must not change the result.
 type returned struct {
 	got  []*raftpb.Entry
 	copy []*raftpb.Entry

@@ -64,7 +64,8 @@ func testCompactRefused(t tester, s Store) {
 	requireLog(t, s, 3, 2, log[3:])
 }
 
-// A snapshot replaces the whole log, even later entries, because they may contradict the snapshot.
+// A snapshot replaces the whole log. Even the entries after the snapshot's index are removed,
+// because they may contradict the snapshot.
 func testSnapshotDiscardsLog(t tester, s Store) {
 	saveLog(t, s, run(1, 1, 1, 1, 1, 1, 1, 1, 1, 1, 1), 2)
 	snap := snapshot(5, 2)

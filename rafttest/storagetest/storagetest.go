@@ -67,13 +67,12 @@ type Reopener interface {
 // PowerLoser is a Store that distinguishes two kinds of crashes. If the process ends, the operating
 // system keeps all written data, synced or not. If power fails, only synced data are left.
 //
-// When a member starts, it relies on everything that its storage returns, and may tell other
-// members about it. But the last process may have ended between a write and its sync, and a power
-// failure could still lose that write. So a store must sync its files when it is opened, before it
-// returns any data.
+// A store must sync its files when it is opened, before it returns any data. The previous process
+// may have ended between a write and its sync, so a power failure could still lose that write. But a
+// member that starts treats everything in its storage as durable, and may promise it to others.
 type PowerLoser interface {
 	Store
-	// SaveUnsynced is like Save, but returns before the sync. Only Restart is called after it.
+	// SaveUnsynced is like Save, but returns before the sync. The next call is always Restart.
 	SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error
 	// Restart opens the store again, as after the end of the process. The receiver is not used
 	// afterwards.

@@ -161,7 +161,8 @@ type forgetsOnCrash struct{ sound }
 
 func (s forgetsOnCrash) Reopen() (Store, error) { return forgetsOnCrash{newSound()}, nil }
 
-// compactsVote loses the hard state in a crash, unless a hard state was saved after the last Compact.
+// compactsVote is a store whose Compact erases the hard state on disk. A crash then loses the hard
+// state, unless it was saved again.
 type compactsVote struct {
 	sound
 	lost *bool

@@ -11,8 +11,8 @@ import (
 //go:embed page
 var page embed.FS
 
-// pageScripts are the parts of the page's program, in the order in which they are loaded. While
-// a part is loaded, it only uses earlier parts.
+// pageScripts are the parts of the page's program, in the order in which they are loaded. Code that
+// runs at load time may use only earlier parts.
 var pageScripts = []string{
 	"dom.js", "run.js", "words.js", "explain.js", "rows.js", "diagram.js", "timeline.js", "overview.js",
 	"logs.js", "details.js", "controls.js", "main.js",
@@ -24,7 +24,8 @@ func WriteHTML(w io.Writer, t *Trace) error {
 	if err := t.Check(); err != nil {
 		return err
 	}
-	// Marshal escapes <, > and &, so the data cannot end the element that contains them.
+	// The JSON goes into a script element. Marshal escapes <, > and &, so no text in the trace can
+	// close that element.
 	data, err := json.Marshal(newPageData(t))
 	if err != nil {
 		return err

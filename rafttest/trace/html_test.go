@@ -111,8 +111,8 @@ func TestPageSourceFitsOnScreen(t *testing.T) {
 type visit struct {
 	hash string // the fragment of the URL, with its #
 	browser.Window
-	// script is the body of a JavaScript function. It may use "await settled()". The function look
-	// returns the result to the test.
+	// script is the body of a JavaScript function. It may use "await settled()". The Go function
+	// look runs the script, and passes its return value to the test.
 	script string
 }
 

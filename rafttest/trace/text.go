@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	// maxWhatWidth is the largest width to which a column is padded. A longer text moves the rest of
-	// its own line to the right.
+	// maxWhatWidth is the largest width to which a column is padded. A longer text is not cut: it
+	// shifts the following columns to the right, in its line only.
 	maxWhatWidth = 64
 	// maxTextEntries is the largest number of log entries that are shown in a line.
 	maxTextEntries = 4
