@@ -54,8 +54,9 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 	}
 }
 
-// A member may tell others that it takes part only when its groupRecord is durable. Otherwise a
-// crash could erase the record, and then each member could wait for another one to start the log.
+// A member may tell others that it takes part only when its groupRecord is durable. Because of that
+// answer, the others may wait for this member to start the log. If a crash then erased the record,
+// this member could wait for them in turn, and the log would never start.
 func TestAdmissionAnswerIsDurable(t *testing.T) {
 	members := map[uint64]string{1: "a:1"}
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, nil)

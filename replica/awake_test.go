@@ -15,8 +15,8 @@ import (
 )
 
 // A leader that refuses all commands must still send heartbeats, or its followers elect another
-// leader. The ticks of a busy group pause, because its entries do the job of heartbeats. But a
-// refused command produces no entry.
+// leader. A busy group gets no ticks, because its entries do the job of heartbeats. But a refused
+// command produces no entry, so it must not make the group count as busy.
 func TestTicksWhileCommandsAreRefused(t *testing.T) {
 	machines, err := Simulated[*sum, []byte, uint64](func(string) *sum { return &sum{} })
 	require.NoError(t, err)
@@ -115,8 +115,8 @@ func TestLeaderThatIsDeposedDoesNotRest(t *testing.T) {
 	require.False(t, m.g.resting)
 }
 
-// A member must not forget its new leader because the old leader's host has fallen silent. Here the
-// member learns of both in the same step.
+// A member must not forget its new leader when the old leader's host falls silent. Here the new
+// leader's first heartbeat arrives in the same step in which the old leader's host becomes silent.
 func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, members)

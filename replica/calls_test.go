@@ -26,8 +26,8 @@ func proposedCall(term uint64) *call {
 	return c
 }
 
-// A fence must not cover a proposal that this member has not sent yet. The leader's log lacks such
-// a proposal, but it is not lost, and must not be proposed again.
+// A fence detects lost proposals. It must not cover a proposal that this member has not sent yet.
+// Such a proposal is missing from the leader's log, but is not lost, and must not be repeated.
 func TestCallFenceCoversOnlySentProposals(t *testing.T) {
 	sent, held := proposedCall(3), proposedCall(3)
 	q := calls{self: 1, first: 10, proposed: []*call{sent, held}}
@@ -84,9 +84,11 @@ func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	}
 }
 
-// A command must not be proposed again only because a later leader lacks it: it could be applied
-// twice. Here the command is in the log of leader A, but not in the log of the next leader, B. B's
-// answer to the fence makes the command seem lost. Then A leads again and commits it.
+// A command must not be proposed again only because a later leader lacks it. The command could
+// still be committed, and would then be applied twice. The scenario:
+//  1. Leader A has the command in its log.
+//  2. The next leader, B, lacks it. So B's answer to the fence makes the command seem lost.
+//  3. A leads again, and commits the command.
 func TestCallFenceOfReplacedLeader(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

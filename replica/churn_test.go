@@ -51,7 +51,7 @@ func (h *hosts) usage() (u usage) {
 	return u
 }
 
-// Groups are created and removed on running hosts, and leave nothing behind. To do this with
+// Groups that are created and removed on running hosts must leave nothing behind. To test this with
 // 100,000 groups:
 //
 //	REPLICA_CHURN=100000 go test -v -run GroupRemovalDeletesAllData -timeout 1h ./replica

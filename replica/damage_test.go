@@ -69,8 +69,8 @@ func TestDamagedGroupDoesNotStart(t *testing.T) {
 	require.Len(t, h.hosts[3].Groups(), groups-len(lost))
 }
 
-// A running host finds damage when its log moves the old entries of an idle group. Only this group
-// ends.
+// If a running host finds damage in the entries of one group, only that group ends. Here the host
+// finds the damage when its log moves the old entries of an idle group.
 func TestDamagedGroupEnds(t *testing.T) {
 	h := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 << 20 })
 	h.startEach(2, 1)

@@ -62,7 +62,7 @@ func newEngineMember(t *testing.T, machine anyMachine, interval int64) *engineMe
 }
 
 // startEngineMember is like newEngineMember, but the member begins to take part only in the next
-// step. The last two arguments are those of engine.admit.
+// step. The parameters members and former are passed to engine.admit.
 func startEngineMember(
 	t *testing.T, machine anyMachine, interval int64, members, former map[uint64]string,
 ) *engineMember {
@@ -87,7 +87,7 @@ func startEngineMember(
 
 func (m *engineMember) event(f func(*engine)) { m.in.events = append(m.in.events, f) }
 
-// step runs the engine and the state machine once. The log is written only by the method write.
+// step runs the engine and the state machine once. It does not write the log; m.write does that.
 func (m *engineMember) step() {
 	in := m.in
 	m.in = input{}
@@ -121,7 +121,7 @@ func (m *engineMember) receive(msg *raftpb.Message) {
 	m.in.frames = append(m.in.frames, frame{from: 2, kind: frameMessage, message: msg})
 }
 
-// append lets the member receive a committed command, which has this index in the log.
+// append passes the member a committed command, as the log entry with this index.
 func (m *engineMember) append(index uint64) {
 	prevTerm := uint64(5)
 	if index == 3 {
@@ -214,9 +214,9 @@ func TestSnapshotArrivesBeforeTheLastOneIsRestored(t *testing.T) {
 	require.NoError(t, m.g.err)
 }
 
-// A snapshot file that holds the state must not be replaced by one without state, because a
-// follower may be receiving the file. Here the member offers such a file, and then its disk becomes
-// full, which usually triggers a new snapshot.
+// A snapshot file that contains the state must not be replaced by one without state, because a
+// follower may be receiving the file. Here the member first offers a file with state. Then its disk
+// becomes full, which usually triggers a new snapshot.
 func TestSnapshotIsNotReplacedByOneWithoutState(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&diskSum{}), 1<<40)
 	m.append(3)
@@ -286,11 +286,12 @@ func TestReadAfterFailedCommit(t *testing.T) {
 	}
 }
 
-// A panic in Sync has the same effect as an error: the log is kept.
+// A panic in the state machine's Sync has the same effect as an error: the snapshot fails, the log
+// is not compacted, and the member goes on.
 func TestSnapshotSyncPanicStopsNothing(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&unsyncedSum{}), 1)
 	m.append(3)
-	m.runSlow() // a real host does this in another goroutine, where a panic ends the process
+	m.runSlow() // calls Sync; on a real host, an uncaught panic here would end the process
 	require.NoError(t, m.g.err)
 	require.Empty(t, m.g.snapshots.kept)
 }
@@ -324,11 +325,13 @@ func TestCallBeforeUnreadableChangeEnds(t *testing.T) {
 	require.Len(t, c.done, 1, "the caller must get an answer")
 }
 
-// While a leader hands over, it takes no commands. So it must not hand over to a silent member.
+// A leader must not hand over to a silent member. The handover would time out, and the leader would
+// accept no commands until then.
 func TestLeaderDoesNotHandOverToSilentMember(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)
-	m.g.leads = true // only the group thinks so: package raft still follows member 2, and forwards the request
+	// Only pretend to lead. Package raft still follows member 2, and forwards handover requests to it.
+	m.g.leads = true
 	asks := func() (asked bool) {
 		m.event(func(e *engine) { e.transfer(m.g, 2) })
 		in := m.in
@@ -430,8 +433,8 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 	}
 }
 
-// If snapshots are slow, only a few more than mostSaving may run at once, because each needs memory
-// for a copy of a state. A low Config.SnapshotRate makes snapshots that slow.
+// Even if snapshots are very slow, as with a low Config.SnapshotRate, only a few more than
+// mostSaving may run at once. Each running snapshot needs memory for a copy of a state.
 func TestSlowSnapshotsDoNotFillTheMemory(t *testing.T) {
 	e := newEngine(1)
 	for range 1000 {

@@ -25,7 +25,8 @@ var errTooPoor = errors.New("the account holds too little")
 // Ledger holds the balances of accounts.
 type Ledger map[string]int
 
-// Apply returns an error to refuse a transfer. Results are not encoded, so errors stay comparable.
+// Apply returns an error to refuse a transfer. Results are not encoded, so the caller gets this very
+// error, and can compare it with errTooPoor.
 func (l Ledger) Apply(t Transfer) error {
 	if t.From != "" {
 		if l[t.From] < t.Amount {

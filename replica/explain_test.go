@@ -77,8 +77,8 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 	})
 }
 
-// A member was started at a new address without Move. The others still use its old address. The
-// errors of its calls must say so.
+// If a member is started at a new address without Move, the errors of its calls must say that the
+// other members still use its old address.
 func TestCallTimeoutNamesMove(t *testing.T) {
 	var log logText
 	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
@@ -101,9 +101,9 @@ func TestCallTimeoutNamesMove(t *testing.T) {
 	c.add(2, 2)
 }
 
-// If a Config names a member that is not in the cluster, both sides must log what to do. Member 1
-// begins alone, and member 2 starts without being added. Naming member 2 in the Config of member 1
-// does not help, because member 1 now reads the members from its Raft log.
+// If a Config names a member that is not in the cluster, the log messages must say what to do. Here
+// member 2 starts without being added, and logs that Add is needed. Then member 1 restarts with a
+// Config that names member 2. That does not add member 2, and member 1 logs the mismatch.
 func TestLogNamesMembersThatAreNotInTheCluster(t *testing.T) {
 	var log logText
 	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })

@@ -33,8 +33,8 @@ func (c *brittleConn) Write(b []byte) (int, error) {
 	return written, err
 }
 
-// serveSnapshots serves snapshot files. Each connection breaks after the given number of bytes. The
-// results are the address, and a counter of the bytes sent.
+// serveSnapshots serves snapshot files. It breaks each connection after limit bytes. It returns the
+// server's address, and a counter of the bytes sent.
 func serveSnapshots(t *testing.T, files *snapshotDir, limit int) (address string, sent *atomic.Int64) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -78,8 +78,8 @@ func TestSnapshotTransferContinuesAfterBrokenConnections(t *testing.T) {
 	assert.True(t, bytes.Equal(want, have))
 }
 
-// A transfer must start again from the beginning if it continues with another file. Here the
-// receiver has a part of one member's file, and then asks a member whose file has other bytes.
+// A snapshot transfer must start over if the sender's file differs from the part received so far.
+// Here that part came from one member, and the receiver asks another member for the rest.
 func TestSnapshotTransferRestartsWithAnotherFile(t *testing.T) {
 	first, second := testDir(t), testDir(t)
 	for i, files := range []*snapshotDir{first, second} {

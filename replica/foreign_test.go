@@ -10,8 +10,8 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// A member that has begun a cluster of its own cannot be added to another cluster. The logs of the
-// two clusters could agree in terms and indexes, although their commands differ.
+// A member that has begun a cluster of its own cannot be added to another cluster. The two logs
+// could have different commands with the same term and index, and Raft would treat them as equal.
 func TestMembershipRefusesMemberOfAnotherCluster(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)

@@ -47,7 +47,8 @@ func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapsh
 	require.Equal(t, expelled, record.Expelled)
 }
 
-// Two members added 1 to 5. Then Recover expelled member 2, and member 1 added 6 to 50.
+// A stored directory of a member must still open. Its group has added up the numbers 1 to 50. After
+// the first five, Recover expelled member 2, and member 1 went on alone.
 func TestFormatOfMemberOpens(t *testing.T) {
 	cfg := frozen(t, "member")
 	for restarts := range uint64(2) {
@@ -61,7 +62,10 @@ func TestFormatOfMemberOpens(t *testing.T) {
 	}
 }
 
-// Group 1 added 1 to 50. Group 2 was removed. Group 3 added 3, 6 and 9, and has no snapshot.
+// A stored directory of a host must still open. It has three groups:
+//   - Group 1 has added up the numbers 1 to 50.
+//   - Group 2 was removed.
+//   - Group 3 has added up 3, 6 and 9, and has no snapshot.
 func TestFormatOfHostOpens(t *testing.T) {
 	cfg := frozen(t, "host")
 	for restarts := range uint64(2) {

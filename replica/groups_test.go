@@ -186,7 +186,8 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	require.NoError(t, h.hosts[1].Remove(1))
 }
 
-// After a failure of the log, no group can write. So the idle groups of other workers end, too.
+// After a failure of the log, no group of the host can write. So all groups must end, including idle
+// groups on workers that have not seen a write fail.
 func TestHostEndsAllGroupsWhenLogFails(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(8))
 	h := newHosts(t, 1)
@@ -231,7 +232,8 @@ func TestRemovalOfUnknownGroup(t *testing.T) {
 	h.add(1, 17, 1)
 }
 
-// A member was started for a move that was then given up. It has stored little or nothing.
+// A host must be able to remove a group for which it has stored little or nothing. That happens if
+// a member is started in order to move a group to this host, and the move is then given up.
 func TestRemovalOfGroupThatNeverBegan(t *testing.T) {
 	h := newHosts(t, 4)
 	h.start(1, 1, 2, 3)
@@ -290,7 +292,8 @@ func TestRestingGroupAnswersOnEveryMember(t *testing.T) {
 }
 
 // The leader of a resting group must refuse a change that would cost the group its majority. Here
-// member 2 is closed while its host still runs. Without member 3, only one of two voters would run.
+// member 2 is closed, but its host still runs. Removing member 3 would leave two voters, of which
+// only one runs.
 func TestRestingGroupKeepsItsMajority(t *testing.T) {
 	h := restingHosts(t, 2)
 	h.addEach(2, 1, 1)
@@ -314,8 +317,8 @@ func TestRestingGroupThatHasEndedIsNotWoken(t *testing.T) {
 	}
 }
 
-// A resting leader must step down when it has lost its majority, although it sends no heartbeats
-// and so misses no answers. Otherwise the metrics would show a healthy group.
+// A resting leader must step down when it has lost its majority, or the metrics would show a healthy
+// group. It sends no heartbeats, so it cannot detect the loss from missing answers.
 func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
 	t.Parallel()
 	for name, stop := range map[string]func(h *hosts, id uint64) error{
@@ -394,8 +397,8 @@ func TestLeaderBalance(t *testing.T) {
 	require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
 }
 
-// Hosts must balance their groups even if the host that leads the fewest cannot take any. Here that
-// is host 4, which has no member in groups 1 to 12.
+// Hosts must balance leadership even if the host that leads the fewest groups cannot take over any.
+// Here host 4 leads the fewest, and has no member in groups 1 to 12.
 func TestLeaderBalanceWithoutCommonGroups(t *testing.T) {
 	h := newHosts(t, 4)
 	h.start(100, 1, 3, 4)
@@ -421,7 +424,8 @@ func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
 		require.Eventually(t, func() bool { return h.leaders()[0] == 0 && h.hosts[3].Metrics().Leading >= want }, 20*time.Second, 10*time.Millisecond)
 		h.hosts[3].Resign()
 		require.Eventually(t, func() bool { return h.hosts[3].Metrics().Leading == 0 }, 20*time.Second, 10*time.Millisecond)
-		resigned := time.Now() // on a busy machine, an election may still make the host a leader again
+		// On a busy machine, host 3 may still win an election. So wait for a second in which it never leads.
+		resigned := time.Now()
 		require.Eventually(t, func() bool {
 			if h.hosts[3].Metrics().Leading > 0 {
 				resigned = time.Now()
@@ -431,8 +435,8 @@ func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
 	}
 }
 
-// The workers of a host together must not hand over more groups than needed, although each of them
-// notices that another host leads fewer. GOMAXPROCS is raised so that a host has several workers.
+// A host must not hand over more groups than the balance needs, even if it has several workers. The
+// risk is that each worker sees the same imbalance, and corrects all of it.
 func TestLeaderBalanceMovesNoMoreThanNeeded(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 	h := newHosts(t, 3)
@@ -469,9 +473,9 @@ func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
 
 // A host's old address must not replace its new one, even if some group still names the old one.
 //
-// Host 3 is removed from group 1, and then gets a new address through Move in group 2. Group 1
-// never learns that address. Host 1 uses one address of host 3 for all groups. That address must
-// stay the new one when group 1 gets a new leader, and when host 1 starts a group again.
+// Here group 1 keeps the old address of host 3, because host 3 is removed from that group before it
+// moves. Host 1 stores only one address per host, for all groups. It must still reach host 3 after
+// group 1 gets a new leader, and after host 1 restarts a group.
 func TestHostMoveAfterRemovalFromAnotherGroup(t *testing.T) {
 	t.Parallel()
 	h := newHosts(t, 3, func(cfg *replica.Config) {
@@ -532,7 +536,7 @@ func TestRecoverGroups(t *testing.T) {
 	h.startEach(3, 1)
 	h.addEach(2, 1, 6)
 
-	// The other hosts were not lost after all. Their members of the recovered groups end.
+	// Hosts 2 and 3 come back. Their members of the recovered groups must end with ErrRemoved.
 	for _, id := range []uint64{2, 3} {
 		h.open(id)
 		h.startEach(3, id)

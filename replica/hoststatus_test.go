@@ -59,8 +59,8 @@ func TestHostStatusAndMetrics(t *testing.T) {
 	assert.Equal(t, "not started", h.hosts[1].Status()[0].Stopped)
 }
 
-// A host that closes must hand its groups over, even if they all rest. It still knows which other
-// hosts are running, from their signs of life.
+// A host that closes must hand its groups over, even if they all rest. Resting groups send no
+// heartbeats, but the signs of life still show which other hosts are running and can take over.
 func TestHostCloseHandsOverRestingGroups(t *testing.T) {
 	t.Parallel()
 	h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce, cfg.Tick = true, 50*time.Millisecond })

@@ -40,7 +40,8 @@ func TestCallLimitFreesPlaceOfAbandonedCall(t *testing.T) {
 	})
 }
 
-// Callers arrive, leave and give up at the same time. No place is lost, and none is used twice.
+// A limit must not lose a place, or give one place to two callers, while callers enter, leave and
+// give up concurrently.
 func TestCallLimitCountsPlaces(t *testing.T) {
 	const places = 3
 	l := newLimit(places)

@@ -84,7 +84,8 @@ func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
 	assert.Nil(t, e.neighbour[2])
 }
 
-// Hosts repeat in each sign of life whether their disk is full, so that resting groups know it, too.
+// A group must know whether a majority of its hosts has a full disk, even if the group rests and
+// sends no messages. For this purpose, each sign of life says whether its sender's disk is full.
 func TestDiskFullOnOtherHosts(t *testing.T) {
 	e := newEngine(1)
 	g := &group{engine: e, members: &membership{conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}

@@ -11,7 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Two users of a pacer share its rate. They stop waiting if the context or the member ends.
+// Two writers with the same pacer share its rate. A writer stops waiting if the pacer's context is
+// cancelled, or if the writer's member ends.
 func TestSnapshotRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())

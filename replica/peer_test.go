@@ -83,7 +83,8 @@ func TestUnusedConnectionIsClosed(t *testing.T) {
 	})
 }
 
-// Several groups may name old addresses of a host. The address that has worked is still tried.
+// A peer must keep trying the address at which it has reached a host, even if groups then name
+// several old addresses of that host.
 func TestHostAddressThatWorkedIsKept(t *testing.T) {
 	p := newPeer(route{host: 2}, "right:1", nil, slog.New(slog.DiscardHandler), nil, nil)
 	p.reached("right:1")

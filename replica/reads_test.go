@@ -21,8 +21,8 @@ func TestReadWaitsForIndex(t *testing.T) {
 	assert.Empty(t, r.ready(7))
 }
 
-// It must not be an error if the leader answers a follower's read so late that the entry at the
-// read index is no longer in the leader's log.
+// A late answer to a follower's read must not cause an error on the leader. Here the answer is so
+// late that the leader's log no longer has the entry at the read index.
 func TestReadOnFollowerIsAnsweredLate(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

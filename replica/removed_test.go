@@ -29,9 +29,9 @@ func TestRanges(t *testing.T) {
 	require.Len(t, r, 11, "one range between two gaps: %v", r)
 }
 
-// Each removal must write little, and a host must know all removed groups after a restart, even if
-// their numbers have gaps. Gaps are usual: a database gives each group a new number, and places
-// only some of the groups on this host.
+// A host must remember all removed groups after a restart, and write little for each removal, even
+// if the numbers of these groups have gaps. Gaps are usual: a database gives each group a new
+// number, and places only some of the groups on this host.
 func TestRemovedGroupsWithGaps(t *testing.T) {
 	fs := memfs.New()
 	open := func() *placement {
@@ -65,8 +65,9 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 	require.ErrorIs(t, err, ErrConfig)
 }
 
-// If its list of removed groups is damaged, a host still runs its groups, but refuses new ones. A
-// group that looks new may have been removed from this host, which has then forgotten its votes there.
+// If its list of removed groups is damaged, a host still runs its groups, but refuses new ones.
+// Without the list, the host cannot tell a new group from a removed one. And it must not rejoin a
+// removed group, because it has forgotten its votes in that group.
 func TestDamagedListOfRemovedGroups(t *testing.T) {
 	fs := memfs.New()
 	open := func() *placement {
@@ -98,8 +99,8 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	p = open()
 	require.True(t, p.removed.all.has(4))
 
-	// Damage to the log can bring back the data of a group, although it is in the list of removed
-	// groups.
+	// Damage to the log can bring back the data of a group that is already in the list of removed
+	// groups. Removing the group again must delete that data.
 	b.Reset()
 	require.NoError(t, b.Save(p.log.Group(4), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))

@@ -137,9 +137,9 @@ var lastPort atomic.Uint32
 
 func init() { lastPort.Store(rand.Uint32N(1 << 31)) }
 
-// freeAddress returns an unused loopback address, a different one each time. The port is below
-// those that systems give to outgoing connections, so it is still free when a member starts again.
-// Tests of other packages take ports below 24,000.
+// freeAddress returns an unused loopback address, a different one each time. The port stays free
+// while a member restarts: outgoing connections get higher ports, and the tests of other packages
+// use ports below 24,000.
 func freeAddress(t testing.TB) string {
 	for range 8000 {
 		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 24_000+lastPort.Add(1)%8000))
@@ -159,7 +159,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// Callers use all members while these are restarted in turn. No command is lost.
+// No command is lost while the members are restarted in turn. The commands go to all members.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	for _, interval := range []int64{0, 400} { // 400: a snapshot every few commands
@@ -181,7 +181,7 @@ func TestRestart(t *testing.T) {
 	}
 }
 
-// A snapshot is damaged on disk. The leader learns that from the receiver, and offers another one.
+// If a receiver reports that the leader's snapshot is damaged, the leader must offer another one.
 func TestSnapshotDamagedOnLeader(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 })
@@ -231,8 +231,9 @@ func TestMembershipRefusesMemberWithoutItsData(t *testing.T) {
 	require.ErrorIs(t, c.ended(3), replica.ErrIdentity)
 }
 
-// Members must store the directory id of a member that was down when they joined. Otherwise they would
-// later accept that member with an empty directory. Here members 4 and 5 join while member 3 is down.
+// A new member must also store the directory id of a member that was down during the join. Here members
+// 4 and 5 join while member 3 is down. Without the directory id of member 3, they would accept
+// member 3 even after it has lost its data.
 func TestMembersStoreTheDirectoryOfEachOther(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
@@ -365,7 +366,8 @@ func TestMembershipNeedsUsableAddresses(t *testing.T) {
 	require.ErrorContains(t, c.members[1].Add(within(t, 3*time.Second), 2, freeAddress(t)), "nothing answers there")
 }
 
-// If members start together in the same new directory, one of them runs and keeps the directory.
+// If several members start at once in the same new directory, only one of them may run. That member
+// must be able to open the directory again later.
 func TestConfigDirIsUsedByOneMember(t *testing.T) {
 	for range 5 {
 		dir := t.TempDir()
@@ -616,7 +618,7 @@ func (h *halved) Apply([]byte) int {
 	panic("as asked")
 }
 
-// A read that waits for a command must not see half of it if the command panics.
+// If a command panics halfway, a read that has waited for it must not see the half-changed state.
 func TestReadAfterPanic(t *testing.T) {
 	h := &halved{halfway: make(chan struct{}), proceed: make(chan struct{})}
 	m, err := replica.Open(t.Context(), configs(t, 1)[1], h)
@@ -647,8 +649,8 @@ func TestMembershipRemoveSelf(t *testing.T) {
 	}
 }
 
-// A member must not end while a read uses its state machine, and must allow no read afterwards. The
-// reason is that the user may close the machine as soon as the member has ended.
+// The user may close the state machine as soon as the member has ended. So a member must not end
+// while a read uses the machine, and must allow no read after it has ended.
 func TestReadEndsBeforeMember(t *testing.T) {
 	c := newCluster(t, 1)
 	m := c.members[1]
@@ -703,8 +705,8 @@ func TestSnapshotEndsWithMember(t *testing.T) {
 	}
 }
 
-// The leader may leave out a message that only announces the commit index. Even then, a read on a
-// follower must not wait for the next heartbeat.
+// A read on a follower must not wait for the next heartbeat. The risk is that the read needs the
+// latest commit index, and the leader may skip messages that only announce that index.
 func TestReadOnFollowerNeedsNoHeartbeat(t *testing.T) {
 	t.Parallel()
 	const tick = 300 * time.Millisecond

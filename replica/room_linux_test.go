@@ -138,8 +138,9 @@ func TestDiskFullOnAllHosts(t *testing.T) {
 	resume(t, free, c.members[2])
 }
 
-// No command is lost or applied twice if the disk fills up under load. Clients write so fast that
-// the last file of the log is full before the members notice. Accepted commands then wait for room.
+// No command is lost or applied twice if the disk fills up under load. Here clients write so fast
+// that the last file of the log is full before the members begin to refuse commands. The commands
+// that they have already accepted must wait for room.
 func TestDiskFullDuringManyWrites(t *testing.T) {
 	t.Parallel()
 	c, free := clusterOnFullDisk(t, 200, 1, 2, 3)

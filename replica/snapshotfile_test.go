@@ -107,7 +107,7 @@ func TestSnapshotRemovalKeepsNewerFiles(t *testing.T) {
 	assert.Equal(t, []string{d.name(2, 1), d.name(4, 1), d.name(5, 1)}, names, "snapshot 5 may be newer than the list of snapshots to keep")
 }
 
-// A snapshot lists all members that were ever removed. There may be thousands of them.
+// A snapshot lists all members that were ever removed. It must work with thousands of them.
 func TestSnapshotAfterManyReplacedMembers(t *testing.T) {
 	d := testDir(t)
 	members := *testMembers

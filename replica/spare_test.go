@@ -76,8 +76,8 @@ func (m *engineMember) lead() {
 	require.True(m.t, m.g.leads)
 }
 
-// Late messages of the former leader reach the new leader. They must not delay the new leader's
-// writes.
+// A frameSpare allows a follower to delay its syncs. If a late one from the former leader reaches
+// the new leader, the new leader must not delay its syncs.
 func TestLeaderIgnoresOldSpareMessage(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)
@@ -90,8 +90,8 @@ func TestLeaderIgnoresOldSpareMessage(t *testing.T) {
 	require.True(t, m.batches[0].urgent)
 }
 
-// The state machine applies only durable entries, so a spare follower with a read must not delay
-// writes.
+// A spare follower (see spare.go) must not delay its syncs while a read waits. The read may need the
+// new entries, and the state machine applies them only when they are durable.
 func TestReadEndsSyncDelayOfSpareFollower(t *testing.T) {
 	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
 	m.append(3)

@@ -89,8 +89,8 @@ func TestConfigIsValidated(t *testing.T) {
 	}
 }
 
-// After a restart, Config.Members may name members with which no cluster could begin. They do no
-// harm, because the member reads the members from its log.
+// After a restart, a member must accept a Config.Members that would be invalid for a new cluster.
+// Such a list does no harm, because the member reads the membership from its log.
 func TestConfigMembersAreUncheckedAfterRestart(t *testing.T) {
 	c := newCluster(t, 1)
 	c.add(1, 1)

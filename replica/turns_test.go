@@ -42,7 +42,8 @@ func (c copied) Snapshot() (func(io.Writer) error, error) {
 	}, nil
 }
 
-// All groups get equally many commands, so they all want to take a snapshot at the same time.
+// At most 16 groups of a worker may take a snapshot at the same time. Here all groups get equally
+// many commands, so all their snapshots are due at once.
 func TestSnapshotsOfManyGroupsTakeTurns(t *testing.T) {
 	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
 	host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]

@@ -233,8 +233,8 @@ func TestIllegalTransitions(t *testing.T) {
 	}
 }
 
-// model does the same as Next, but is written independently, with sets. The role of a member
-// follows from the last part of the change that names this member.
+// model does the same as Next, but is written independently, with sets. If a change names a member
+// several times, the last mention decides the member's role.
 type model struct {
 	voters, outgoing, learners, learnersNext map[uint64]bool
 	autoLeave                                bool

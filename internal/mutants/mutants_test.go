@@ -93,12 +93,13 @@ func TestBuildErrorNamesMutant(t *testing.T) {
 	assert.ErrorContains(t, err, "undefined: undeclared")
 }
 
-// All mutants must compile. If a text to replace does not occur exactly once, the library has
-// changed there. Find the new code for the same rule, and change the mutant.
+// All mutants must compile. A mutant replaces a text that must occur exactly once in its file. If
+// the test fails for that reason, the library has changed: find the code that now implements the
+// same rule, and update the mutant.
 //
-// Building all mutants would take minutes, so this test only checks the types in the changed
-// packages. It uses the original version of all other packages. That is enough, because no mutant
-// changes two packages that depend on each other.
+// Building all mutants would take minutes, so this test only checks the types in each changed
+// package, against the original version of all other packages. That is enough, because no mutant
+// changes two packages of which one depends on the other.
 func TestEveryMutantCompiles(t *testing.T) {
 	var exports map[string]string
 	if !race.Enabled && !testing.Short() { // compiling all packages for the type check takes long

@@ -25,7 +25,7 @@ const (
 func RunChild() {
 	work := runHost
 	text, isChild := os.LookupEnv(hostVariable)
-	if !isChild { // hostVariable has priority, because a host inherits sideVariable from its parent
+	if !isChild { // a host may inherit sideVariable from its parent, so hostVariable is checked first
 		work = runSide
 		text, isChild = os.LookupEnv(sideVariable)
 	}

@@ -188,7 +188,8 @@ func (lib hostLibrary) killed(dir string, groups int, scale measure.Scale) (meas
 	})
 }
 
-// restarted restarts a host, and measures the time until it has read each group linearizably.
+// restarted restarts a host, and measures the time until that host has served a linearizable read in
+// each group.
 func (lib hostLibrary) restarted(dir string, groups int) (measure.Sample, error) {
 	return lib.with(dir, hostConfig{Groups: groups}, func(h *hosts) ([]measure.Figure, error) {
 		if err := h.running[members].stop(); err != nil {

@@ -81,12 +81,12 @@ type hosts struct {
 // groupState holds the last known leader of a group, and the number of writes to the group.
 type groupState struct{ leader, writes atomic.Uint64 }
 
-// Clients ask again who leads a group once per askLeader writes to that group. If there is only one
-// group, its leader does not change, so the clients never ask again.
+// askLeader is the number of writes to a group after which the clients ask again who leads it. If
+// there is only one group, its leader does not change, so the clients never ask again.
 const askLeader = 32
 
-// startHosts starts one host in this process for each counter. If cfg.Child is set, it starts that
-// host in a child process. Then it waits until each group has a leader.
+// startHosts starts one host in this process for each counter. If cfg.Child is not 0, it also starts
+// the host with that id, in a child process. Then it waits until each group has a leader.
 func (lib hostLibrary) startHosts(dir string, counters []*load.Counter, cfg hostConfig) (*hosts, error) {
 	count := len(counters)
 	if cfg.Child != 0 {

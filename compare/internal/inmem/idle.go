@@ -9,7 +9,7 @@ import (
 
 const idleGroup = "Idle: three members with nothing to do"
 
-// The constant never is a number of ticks that no measurement reaches at a measure.Scale up to 60.
+// never is a number of ticks so large that no measurement reaches it, up to a measure.Scale of 60.
 const never = 1 << 28
 
 // Idle measures the cost of idle members.

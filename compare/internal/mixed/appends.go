@@ -10,9 +10,11 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// checkAppends checks all appends of the two members of the pair. Each append must match its
-// sender's log. Entries with the same index must be equal in the appends of both members. But the
-// members may send their appends at different times, and with different beginnings and lengths.
+// checkAppends checks the appends that the two members of the pair have sent:
+//   - Each append must match its sender's log.
+//   - If both members send an entry with the same index, the two entries must be equal.
+//
+// The members may send their appends at different times, and with different beginnings and lengths.
 func (p *pair) checkAppends(d difference) error {
 	ours, theirs := p.ourSays.appends(), p.theySay.appends()
 	for _, m := range ours {
@@ -103,8 +105,8 @@ func termIn(m *raftpb.Message, index uint64) uint64 {
 	return 0
 }
 
-// checkOverlap returns an error if two appends have different entries at the same index. Two
-// encodings of one configuration change count as equal: only etcd's raft encodes zero fields.
+// checkOverlap returns an error if our appends and theirs have different entries at the same index.
+// It compares configuration changes by meaning, not by bytes: only etcd's raft encodes zero fields.
 func checkOverlap(ours, theirs []*raftpb.Message) error {
 	terms, entries := map[uint64]uint64{}, map[uint64]*raftpb.Entry{}
 	for _, m := range ours {

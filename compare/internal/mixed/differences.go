@@ -126,8 +126,8 @@ func (d difference) readToItsEnd() bool {
 }
 
 // learnedFromVotes recognizes this difference: a vote message shows that a configuration change is
-// committed, but only our member learns of the commit. Our member applies the change, and may end
-// its campaign.
+// committed. Our member learns of the commit from that message, applies the change, and may end its
+// campaign. etcd's raft does not learn of the commit.
 func (d difference) learnedFromVotes() bool {
 	m := d.input.message
 	if m == nil || m.RejectHint == 0 || d.theirs.commit != d.before.commit {
@@ -135,15 +135,16 @@ func (d difference) learnedFromVotes() bool {
 	}
 	named := m.Commit
 	if m.RejectHint == d.before.lastTerm {
-		// The message names a committed entry, and our last entry has the same term. Both entries come
-		// from one leader, so the two logs match up to the earlier entry.
+		// The message names a committed entry, and our last entry has the same term. So both entries
+		// come from one leader, and our log is committed up to the earlier of the two.
 		named = min(named, d.before.lastIndex)
 	}
 	if d.ours.commit != named {
 		return false
 	}
 	if strings.Contains(d.theirs.role, "candidate") && d.ours.role == followerOf(raft.None) {
-		// Only our member has ended its campaign. So only the effects on our member are checked.
+		// Our member has ended its campaign, but etcd's is still a candidate. Their effects cannot be
+		// compared, so check only ours.
 		return len(d.ours.messages) == 0 && d.ours.lastIndex == d.before.lastIndex
 	}
 	if ours := d.onlyOurs(); refuses(ours, raftpb.MsgPreVoteResp) || refuses(ours, raftpb.MsgVoteResp) {

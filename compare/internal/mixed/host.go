@@ -181,9 +181,9 @@ func (m *host) work(crash crashPoint) error {
 	return nil
 }
 
-// send sends messages. In a MsgSnap, it replaces the stored snapshot by one of the current state.
-// The stored snapshot may be older than the receiver's membership, and etcd's raft refuses a
-// snapshot whose configuration lacks the receiver.
+// send sends messages. In a MsgSnap, it replaces the stored snapshot by a snapshot of the current
+// state. The stored snapshot may date from before the receiver was added. Its configuration would
+// then lack the receiver, and etcd's raft refuses such a snapshot.
 func (m *host) send(messages []*raftpb.Message) {
 	for _, msg := range messages {
 		if msg.Type == raftpb.MsgSnap {

@@ -42,8 +42,8 @@ func TestMixedClusters(t *testing.T) {
 	}
 }
 
-// run seeds the random source of the process, and then calls Run. The seed makes the run repeatable,
-// because etcd's raft draws its election timeouts from this source.
+// run seeds the random source of the process, and then calls Run. etcd's raft draws its election
+// timeouts from that source, so the run would not be repeatable otherwise.
 func run(t *testing.T, seed uint64, ours, theirs int, seen *Seen) error {
 	t.Helper()
 	cryptotest.SetGlobalRandom(t, seed)

@@ -11,8 +11,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// pair runs a member of each library in the place of one member. Both get the same inputs, and the
-// effects on both are compared. Only the messages of one member, the speaker, are sent.
+// pair acts as one member of a cluster, but runs two: one of each library. Both get the same inputs,
+// and their effects are compared. One of the two is the speaker: only its messages are sent.
 type pair struct {
 	id      uint64
 	out     outside
@@ -28,7 +28,7 @@ type pair struct {
 	// compacted maps the index of each compacted entry to its term. The checks need these terms,
 	// because an append of this library may begin at a compacted entry.
 	compacted map[uint64]uint64
-	// followers holds what this member has learned as a leader about the other members.
+	// followers holds what our member has learned as a leader about the other members.
 	followers map[uint64]follower
 }
 
@@ -37,8 +37,8 @@ type follower struct {
 	term uint64
 	// acked is the last acknowledged entry.
 	acked uint64
-	// probed means that an empty append was sent to find the end of the follower's log, and is
-	// unanswered.
+	// probed means that the leader has sent an empty append to find the end of the follower's log,
+	// and has no answer yet.
 	probed bool
 }
 
@@ -105,9 +105,9 @@ func newPair(id uint64, voters []uint64, out outside, weSpeak bool, differed fun
 	return p, errors.Join(ourErr, theirErr)
 }
 
-// take passes an input to both members, unless the input is a read. A read causes heartbeats, in
-// which each library puts its own context. The answers would carry only the speaker's context, so
-// the other member of the pair could not use them.
+// take passes an input to both members, but ignores reads. A read causes heartbeats, in which each
+// library puts its own context. Only the speaker's heartbeats are sent, so all answers would carry
+// the speaker's context. The other member of the pair could not use these answers.
 func (p *pair) take(in input) error {
 	if in.what == "read" || in.message.GetType() == raftpb.MsgReadIndex {
 		return nil
@@ -145,7 +145,8 @@ func (p *pair) view() view {
 func (p *pair) work(crash crashPoint) error {
 	p.ourSays.envelopes, p.theySay.envelopes = nil, nil
 	in, before := p.input, p.before
-	defer func() { p.input = input{} }() // pair.take ignores reads, and would leave the old input
+	// pair.take does not set p.input for a read. Clear it, or a read would be mistaken for this input.
+	defer func() { p.input = input{} }()
 	if err := errors.Join(p.our.work(crash), p.their.work(crash)); err != nil {
 		return err
 	}
@@ -206,8 +207,8 @@ func (e effects) equal(o effects) bool {
 		proto.Equal(e.conf, o.conf)
 }
 
-// alike reports whether two messages have the same meaning. Two encodings of one configuration
-// change count as equal: only etcd's raft encodes zero fields.
+// alike reports whether two messages have the same meaning. The bytes of a configuration change may
+// differ between the libraries, because only etcd's raft encodes zero fields.
 func alike(a, b *raftpb.Message) bool {
 	return raftpb.DescribeMessage(a) == raftpb.DescribeMessage(b)
 }

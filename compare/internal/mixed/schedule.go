@@ -81,8 +81,8 @@ func (c *cluster) step() {
 	}
 }
 
-// passMessage delivers or drops a message, mostly the oldest. Sometimes it first makes a copy,
-// which stays in the network.
+// passMessage delivers or drops a message, usually the oldest. Sometimes a duplicate of the message
+// stays in the network.
 func (c *cluster) passMessage() {
 	if len(c.network) == 0 {
 		return

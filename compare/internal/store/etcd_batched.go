@@ -12,8 +12,9 @@ const (
 	// maxTxnOps is the largest number of operations in a transaction, with etcd's default settings.
 	maxTxnOps = 128
 	// maxUnderWay limits the transactions in progress. At the limit, further operations wait until a
-	// transaction ends, or until enough of them wait to fill a transaction. This library's clients
-	// have the same limit. With a limit of 4 or 8, etcd is no faster.
+	// transaction ends. But if maxTxnOps operations wait, they are sent despite the limit.
+	//
+	// This library's clients have the same limit. With a limit of 4 or 8, etcd is no faster.
 	maxUnderWay = 2
 )
 
@@ -113,7 +114,8 @@ func (g *gatherer) next() []*operation {
 	return g.take()
 }
 
-// take returns all waiting operations. They fit in one transaction. The caller holds mu.
+// take removes and returns all waiting operations. They always fit in one transaction, because
+// gatherer.do never lets more than maxTxnOps wait. The caller holds mu.
 func (g *gatherer) take() []*operation {
 	ops := g.waiting
 	g.waiting = nil

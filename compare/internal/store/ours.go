@@ -28,8 +28,9 @@ type ours struct {
 	leader  string
 }
 
-// startOurs starts a cluster of raftexample. The callers share a few instances of client.Client,
-// which combine waiting operations in one request. A write takes effect at most once, as with etcd.
+// startOurs starts a cluster of raftexample. The callers share a few instances of client.Client.
+// Each instance combines its waiting operations in one request. A write takes effect at most once,
+// as with etcd.
 func startOurs(dir string, clients int) (cluster, error) {
 	started, err := startOursAlone(dir, clients)
 	if err != nil {

@@ -24,9 +24,8 @@ const (
 const (
 	members   = 3
 	valueSize = 256
-	// sharing is the number of callers per connection to etcd, and per client.Client of our store.
-	// The benchmarks in etcd's documentation have 10 callers per connection, but here etcd is faster
-	// with more.
+	// sharing is the number of callers that share a connection to etcd, or a client.Client of our
+	// store. etcd's documentation uses 10 in its benchmarks, but here etcd is faster with more.
 	sharing = 64
 	// writeBuffer is the size of our members' write buffers. It is larger than the default, as
 	// raftexample/storage recommends for members that write all the time.
