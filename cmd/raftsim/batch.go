@@ -8,9 +8,11 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// batch simulates many seeds on several cores. If failures end the batch early, some cores may
-// already have run higher seeds. The report omits all seeds above the last reported failure, so
-// that it is the same on any number of cores.
+// batch simulates many seeds on several cores.
+//
+// If failures end the batch early, the report covers only the seeds up to its last failure. Other
+// cores may already have run higher seeds, but counting those would make the report depend on the
+// number of cores.
 type batch struct {
 	spec     spec
 	seeds    seedRange
@@ -180,7 +182,8 @@ func (b *batch) collect(ctx context.Context, begin time.Time, d *dealer, results
 			givenUp = time.After(grace)
 		case <-givenUp:
 			if _, idle := b.dog.look(); idle > grace/2 && !l.sum.Interrupted {
-				// A run is stuck. Wait until it continues, or the watchdog decides that it hangs.
+				// A run has made no progress for a while. Wait until it goes on, or until the
+				// watchdog reports it as hanging.
 				givenUp = time.After(watchInterval)
 				continue
 			}
@@ -226,8 +229,8 @@ func (l *ledger) count(o outcome) {
 	l.next++
 }
 
-// finish completes the report. end is the lowest seed that no worker has begun. Lower seeds without
-// an outcome are listed as unfinished.
+// finish completes the report. end is the lowest seed that no worker has begun. A seed below end
+// that has no outcome is listed as unfinished.
 func (l *ledger) finish(end uint64) *runReport {
 	for l.next < end && !l.full() {
 		if o, ok := l.early[l.next]; ok {

@@ -13,8 +13,8 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// typicalRates has a fallback rate for each fault. If the user turns a fault on without a rate, the
-// rate is drawn from the seed. If the drawn rate is 0, the fallback rate is used.
+// typicalRates has a fallback rate for each fault. A fault that the user turns on without a rate
+// gets a rate drawn from the seed. That rate may be 0, and is then replaced by the fallback rate.
 var typicalRates = rafttest.Faults{
 	Drop: 0.1, Duplicate: 0.05, Reorder: 0.1, Late: 0.01,
 	Delay: 5 * time.Millisecond, Uneven: true, SnapshotLoss: 0.2, Partition: 1, Flap: 1,
@@ -129,7 +129,8 @@ func flagName(field string) string {
 	return b.String()
 }
 
-// faults returns the faults for a run with this seed, or nil if the seed decides.
+// faults returns the faults for a run with this seed. If the user gave no -faults flag, it returns
+// nil, which makes the simulator draw all faults from the seed.
 func (c *faultChoice) faults(seed uint64) *rafttest.Faults {
 	if c.text == "" {
 		return nil

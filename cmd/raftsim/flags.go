@@ -131,7 +131,7 @@ func refuseArguments(set *flag.FlagSet) error {
 	return nil
 }
 
-// parseMixed parses flags, which may stand before and after other arguments, and returns the rest.
+// parseMixed parses flags that may be mixed with other arguments. It returns those other arguments.
 func parseMixed(set *flag.FlagSet, args []string) (rest []string, err error) {
 	for {
 		if err := parseFlags(set, args); err != nil {

@@ -260,8 +260,8 @@ func (f *fleet) calm() bool {
 	return true
 }
 
-// led returns how many groups a host leads. For host 0, it counts the groups without a running
-// leader.
+// led returns how many groups the host with id by leads. If by is 0, it returns how many groups
+// have no running leader.
 func (f *fleet) led(by uint64) (n int) {
 	for i := range f.groups {
 		if f.leader(&f.groups[i]) == by {

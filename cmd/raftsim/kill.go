@@ -40,7 +40,7 @@ type kill struct {
 	// Explored is what raftsim explore found, or nil if it found nothing.
 	Explored     *explored `json:"explored,omitempty"`
 	BuildSeconds float64   `json:"build_seconds"`
-	// FalseAlarms are seeds that do not count: in them, the correct library breaks a rule, too.
+	// FalseAlarms are failing seeds that were ignored, because the correct library fails them too.
 	FalseAlarms []uint64 `json:"false_alarms,omitempty"`
 	// Problem is the reason why the broken copy could not be tested, or empty.
 	Problem string `json:"problem,omitempty"`
@@ -99,8 +99,8 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 	return f.inCopy(ctx, m, func(binary, dir string) error {
 		k.BuildSeconds = time.Since(begin).Seconds()
 		if err := f.search(ctx, binary, dir, k, m.OfReplica()); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
-			// The explorer tests only package raft, so skip it for faults in other packages. Also
-			// skip it if the simulator has already found a held-out fault (see kill.HeldOut).
+			// Skip the explorer in two cases: the fault is outside package raft, which is all that
+			// the explorer tests; or the fault is held out, and the simulator has already found it.
 			return err
 		}
 		return f.explore(ctx, binary, dir, k)
@@ -137,8 +137,8 @@ func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, o
 type hunt struct{ model, bounds string }
 
 // hunts returns the models to explore with each broken copy: those of package rafttest, and two
-// more for faults that are hard to trigger. These two models allow only a few kinds of actions, but
-// long runs.
+// more for faults that are hard to trigger. The two extra models allow fewer kinds of actions, so
+// that the search can reach longer runs.
 func hunts() []hunt {
 	var all []hunt
 	for _, m := range rafttest.Models() {
@@ -282,8 +282,8 @@ func (f *mutantFlags) simulate(ctx context.Context, binary, dir string, k *kill,
 
 var errCrashed = errors.New("the copy crashed")
 
-// inProcess runs a simulator with a fault, and decodes its JSON output. When ctx ends, it
-// interrupts the simulator.
+// inProcess runs the simulator binary of a broken copy as a child process, and decodes its JSON
+// output into result. When ctx ends, inProcess interrupts the child process.
 func (f *mutantFlags) inProcess(ctx context.Context, binary string, args []string, result any) error {
 	var stdout, stderr bytes.Buffer
 	cmd := exec.CommandContext(ctx, binary, args...)

@@ -41,7 +41,7 @@ what was covered, and the status is that of what was covered; once more, they st
 at once.
 `
 
-// command is one subcommand. It returns the exit status. After an error, the exit status is 2.
+// command is one subcommand. It returns the exit status, or an error, which means exit status 2.
 type command func(ctx context.Context, args []string, std streams) (int, error)
 
 type streams struct{ out, err io.Writer }
@@ -60,7 +60,8 @@ func commands() map[string]command {
 
 func main() {
 	ctx := context.Background()
-	// The commands replay and view have no partial results, so a signal may end them at once.
+	// Most commands catch a signal in order to report their partial results. The commands replay
+	// and view have no partial results, so a signal simply kills them.
 	if len(os.Args) > 1 && os.Args[1] != "replay" && os.Args[1] != "view" {
 		var stop context.CancelFunc
 		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
@@ -101,7 +102,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	return status
 }
 
-// sayf prints a result to the standard output. It ignores failed writes, as complainf does.
+// sayf prints a result to the standard output. It ignores write errors.
 func (s streams) sayf(format string, args ...any) { _, _ = fmt.Fprintf(s.out, format, args...) }
 
 func (s streams) complainf(format string, args ...any) { _, _ = fmt.Fprintf(s.err, format, args...) }

@@ -42,7 +42,7 @@ type runReport struct {
 	// total is the number of requested seeds, or 0 if the range has no end.
 	total uint64
 	flags string // the command-line flags that describe the simulation
-	// stuck means that one of the failing runs hangs. This run still takes time and memory.
+	// stuck means that one of the failing runs hangs. Its goroutine still uses CPU and memory.
 	stuck bool
 	// machine means that the flag -machine was given: the runs tested package replica with a state
 	// machine, not only package raft.
@@ -55,8 +55,8 @@ type failure struct {
 	Rule   rafttest.Rule `json:"rule"`
 	Detail string        `json:"detail"`
 	Events uint64        `json:"events"`
-	// Actions is the number of actions in the failing run. Shrunk is their number in the shortest
-	// schedule that breaks the same rule, or 0 if there is none.
+	// Actions is the number of actions in the failing run, and Shrunk their number after shrinking.
+	// Both are 0 if no schedule was found that breaks the same rule.
 	Actions int `json:"actions,omitempty"`
 	Shrunk  int `json:"shrunk,omitempty"`
 	// Files are the paths of files that show the run.
@@ -200,8 +200,8 @@ func (r *runReport) writeMarks(w io.Writer) {
 	}
 }
 
-// The report lists the missing marks only if their number is at most mostMissing. A longer list
-// would only show that there were few runs.
+// The report lists the marks that no run has reached, but only if there are at most mostMissing.
+// If there are more, the cause is simply that too few seeds were run.
 const mostMissing = 12
 
 // defaultOut is the directory for failures. Each failure gets its own directory below it.

@@ -113,7 +113,8 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 		if !f.json {
 			std.sayf("%s", broken.describe()) // print this first, because f.show takes long
 		}
-		// A run that hangs still takes time and memory, so nothing more is simulated after it.
+		// f.show simulates the failing run again. Skip that if any run hangs, because the hanging
+		// run still uses CPU and memory.
 		if !report.stuck {
 			if err := f.show(ctx, broken, std); err != nil {
 				return 0, err
@@ -144,12 +145,12 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 // maxTraced is the largest number of actions on a web page. Browsers cannot show longer pages.
 const maxTraced = 200_000
 
-// show repeats a failing run, shrinks it to a short schedule, and writes files that show this
+// show repeats a failing run, shrinks it to a short schedule, and writes files that display this
 // schedule. There are two exceptions:
 //
-//   - If no schedule breaks the rule again, the files show the whole run. If the run is too long
-//     for an HTML page, show writes nothing.
-//   - If repeating the run takes longer than f.shrink, show writes nothing.
+//   - If the run's schedule does not break the rule again, the files display the whole run. They
+//     are omitted if the run has more than maxTraced actions.
+//   - If repeating the run takes longer than f.shrink, no files are written.
 func (f *runFlags) show(ctx context.Context, broken *failure, std streams) error {
 	if f.machine {
 		return f.showMachine(ctx, broken)

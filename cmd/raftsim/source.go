@@ -111,8 +111,8 @@ func openFile(path string) (*source, error) {
 	return s, nil
 }
 
-// traceRecording returns the trace of a recording. If the member behaves differently in the
-// replay, the trace shows that.
+// traceRecording replays a recording, and returns the trace. If the member behaves differently than
+// recorded, that is not an error: the trace shows the difference.
 func traceRecording(content []byte) (*trace.Trace, error) {
 	t, err := record.Trace(bytes.NewReader(content))
 	var differs *record.DifferenceError

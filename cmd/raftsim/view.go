@@ -43,7 +43,7 @@ var lesson = &source{
 }
 
 const (
-	// lessonSeed is a seed in which one election timer ends well before the others.
+	// lessonSeed is a seed in which one member's election timeout expires well before the others.
 	lessonSeed = 1
 	lessonTime = 160 * time.Millisecond
 )

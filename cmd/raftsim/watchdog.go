@@ -15,13 +15,13 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// doesNotReturn is the rule that is broken if a run hangs. The watchdog checks it in real time,
-// because a run that hangs reaches no other check.
+// doesNotReturn is the rule that a run breaks if it hangs. Such a run never gets to its own checks,
+// so the watchdog checks this rule from outside, in real time.
 const doesNotReturn rafttest.Rule = "does not return"
 
 const (
-	// mostIdle limits the time of one action. The slowest action is the check of a long history,
-	// which runs for up to half of mostIdle.
+	// An action that runs for mostIdle counts as hanging. The slowest correct action, the check of
+	// a long history, needs at most half of this time.
 	mostIdle = 20 * time.Second
 	// An action also counts as hanging if it has run for hungryIdle, and the memory in use has
 	// grown by more than mostGrowth bytes meanwhile.
@@ -41,7 +41,7 @@ type watchdog struct {
 // watched is a running simulation.
 type watched struct {
 	pulse *rafttest.Pulse
-	// beats is the value of Pulse.Beats, and heap the memory in use, at the run's last progress.
+	// beats and heap are Pulse.Beats and the memory in use, as of the run's last progress.
 	beats, heap uint64
 	since       time.Time // the time of this progress
 }
@@ -71,8 +71,8 @@ func (w *watchdog) during(seed uint64, simulate func(uint64, *rafttest.Pulse) (o
 	return o, err
 }
 
-// look returns the outcome for the lowest seed that hangs, or nil. idle is the longest time for
-// which a running simulation has made no progress.
+// look checks all running simulations. stuck is the outcome of the lowest seed that hangs, or nil.
+// idle is the longest time for which any of the simulations has made no progress.
 func (w *watchdog) look() (stuck *outcome, idle time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -111,9 +111,9 @@ func (w *worker) absorb(n *node) {
 	}
 }
 
-// idle reports whether a message can never have an effect. Examples are an answer of an earlier
-// term, an answer to a campaign that has ended, and an acknowledgement that is superseded. To
-// confirm that such a message changes nothing, the function delivers it to a copy of the receiver.
+// idle reports whether the message that m delivers can never have an effect. Examples are an answer
+// of an earlier term, an answer to a finished campaign, and a superseded acknowledgement. To be
+// sure, idle also delivers the message to a copy of the receiver, and checks that nothing changes.
 func (w *worker) idle(n *node, m *move) bool {
 	msg, f := w.messages.at(m.message), &w.members.at(n.members[m.member-1]).facts
 	switch {
@@ -134,9 +134,10 @@ func (w *worker) idle(n *node, m *move) bool {
 	return o.idle && o.violation == nil
 }
 
-// ticked advances the clock of a member by one tick. n.used[spendTick] is the time of the slowest
-// clock, and n.ahead says how far each clock is ahead of that time. Members that are down are
-// ignored in finding the slowest clock.
+// ticked advances the clock of a member by one tick, and updates two fields:
+//
+//   - n.used[spendTick] is the time of the slowest clock among the running members.
+//   - n.ahead says how far each clock is ahead of that time.
 func (w *worker) ticked(n *node, member uint8) {
 	n.ahead[member-1]++
 	least := ^uint8(0)

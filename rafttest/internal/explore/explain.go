@@ -8,8 +8,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 
-// explain sets e.Violation and e.Schedule for the move b. To get the actions, it repeats all moves
-// from the first state up to b in one cluster.
+// explain sets e.Violation and e.Schedule for b, a move that breaks a rule. The schedule needs
+// actions, so explain repeats all moves up to b in one cluster, which records their actions.
 func (x *explorer) explain(b *broken, e *Exploration) {
 	c, err := x.begin()
 	if err != nil {
@@ -31,14 +31,16 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 		n, w.room = to, nil // n refers to w.room, so the next move needs other memory
 	}
 	e.Violation = c.Violation
-	if e.Violation == nil { // the repeated moves broke no rule, which can happen if the user's Restore loses state
+	if e.Violation == nil {
+		// The search broke a rule, but the repeated moves did not. This can happen if Restore of the
+		// user's state machine loses state, because the search uses Restore to copy machines.
 		e.Violation = b.violation
 	}
 	e.Schedule = x.schedule(e.Violation, c.Actions)
 }
 
-// schedule returns the schedule that breaks the rule. It leaves out the compactions at the start if
-// they are not needed.
+// schedule returns a schedule that breaks the rule of v. It omits the compactions that
+// explorer.begin has made, if the rule is also broken without them.
 func (x *explorer) schedule(v *cluster.Violation, actions []cluster.Action) *schedule.Schedule {
 	s := &schedule.Schedule{Setup: cluster.Trimmed(x.setup), Actions: actions, Rule: v.Rule}
 	short := *s

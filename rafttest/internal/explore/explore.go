@@ -18,14 +18,14 @@ const Many = -1
 
 // Budget limits how often each kind of event may happen on the way to a state; 0 means never.
 type Budget struct {
-	// Terms is the highest term. A member in that term starts no campaign. A cluster begins in term
-	// 1, or in term 2 with Model.Leader.
+	// Terms is the highest term allowed: a member that has reached it starts no campaign. A cluster
+	// begins in term 1, or in term 2 if Model.Leader is set.
 	Terms int
 	// Timeouts counts campaigns of members that do not hear from a leader.
 	Timeouts int
 	// Heartbeats limits the ticks of leaders. A leader ticks only if a heartbeat can help another
-	// member, for example a member that lacks entries. A message in flight from or to the leader
-	// could have the same effect as the heartbeat, so all such messages are lost before the tick.
+	// member, for example one that lacks entries. Before such a tick, all messages in flight from
+	// or to the leader are lost, because any of them might make the heartbeat unnecessary.
 	Heartbeats int
 	// These limit the number of requests of each kind:
 	//
@@ -35,12 +35,12 @@ type Budget struct {
 	//   - Compactions remove all applied entries from a member's log.
 	Proposals, Reads, Changes, Transfers, Compactions int
 	// Crashes limits the number of crashes. Any prefix of a member's pending writes may survive its
-	// crash. Pending writes are those of the member's last action, and those delayed by a stall.
+	// crash. A write is pending if the member's last action caused it, or if a stall delays it.
 	//
 	// Stalls limits how often a disk stops completing writes. A stall lasts until the member crashes.
 	Crashes, Stalls int
-	// Drops lose a message. Duplicates deliver a message again, after the messages that are on the
-	// same link at that time. Reorders let a message overtake earlier ones.
+	// Drops limits lost messages, Duplicates messages that arrive twice, and Reorders messages that
+	// overtake earlier ones. The copy of a duplicated message joins the end of its link's queue.
 	Drops, Duplicates, Reorders int
 }
 
@@ -86,15 +86,15 @@ type Model struct {
 	// With SlowWrites, other events may happen before a write is durable. With SlowApply, other
 	// events may happen before a committed configuration change is applied.
 	SlowWrites, SlowApply bool
-	// If Ticks is not 0, time is a part of the states. The clocks then advance tick by tick, up to
-	// this number of ticks. Each clock may be up to Drift ticks ahead of the slowest one.
+	// If Ticks is not 0, each state includes the members' clocks. They advance tick by tick, and
+	// stop at Ticks. A clock may be at most Drift ticks ahead of the slowest one.
 	Ticks, Drift int
 
 	// Workers is the number of cores to use; 0 means all.
 	Workers int
 	// MostStates limits the number of states; 0 means no limit. The search may exceed the limit,
-	// because it first completes the current level: all states at the same distance from the first
-	// state.
+	// because it stops only at the end of a level. A level is the set of states at the same
+	// distance from the first state.
 	MostStates uint64
 	// Progress, if set, is called once a second with the progress of the search.
 	Progress func(Exploration)

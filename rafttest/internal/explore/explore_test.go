@@ -160,8 +160,8 @@ func tinyModels(t *testing.T) []Model {
 	return []Model{replication, election, read}
 }
 
-// renamed returns the move with renamed members. The argument there is the node from which the move
-// starts. The members in that node must already have their new names.
+// renamed returns the move with renamed members. The node there is the state from which the move
+// starts, with its members already renamed.
 func (m move) renamed(name *naming, there *node) move {
 	m.member = uint8(name.of(uint64(m.member)))
 	m.target = uint8(name.of(uint64(m.target)))

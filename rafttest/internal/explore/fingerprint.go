@@ -16,9 +16,9 @@ func digest(b []byte) fingerprint {
 	return fingerprint{hi: binary.LittleEndian.Uint64(sum[:]), lo: binary.LittleEndian.Uint64(sum[8:])}
 }
 
-// plus adds to f the fingerprint of part i of a sequence. The result does not depend on the order
-// of the calls. The fingerprint is multiplied by an odd factor that depends on i, so the same part
-// adds a different value at each position.
+// plus adds to f the fingerprint of the part at position i of a sequence. The sum does not depend
+// on the order of the calls. But it does depend on each part's position, because plus multiplies
+// the part's fingerprint by an odd factor that is derived from i.
 func (f *fingerprint) plus(part fingerprint, i int) {
 	factor := placeFactor*uint64(i) + 1
 	f.hi += part.hi * factor

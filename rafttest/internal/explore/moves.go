@@ -24,8 +24,8 @@ type move struct {
 	// these are the oldest messages on its link. If the move is a tick, they are all messages from
 	// and to the member.
 	drops uint8
-	// If crashBefore is not 0, the member crashes before the move. Its disk keeps the first
-	// crashBefore-1 units (snapshots, entries or hard states) of the pending writes.
+	// If crashBefore is not 0, the member crashes before the move. Of its pending writes, the first
+	// crashBefore-1 units survive. A unit is a snapshot, an entry or a hard state.
 	crashBefore uint16
 	// duplicated: the network has copied the message. The copy is now the last message on the link.
 	duplicated bool
@@ -132,8 +132,8 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 // heartbeatHelps reports whether a heartbeat of this leader would help another member, for example
 // one that lacks entries.
 //
-// The result lost is the number of messages on their way from and to the leader. Any of them could
-// have the same effect as the heartbeat, so the move that sends the heartbeat must drop them all.
+// It also returns lost, the number of messages in flight from or to the leader. Any of them might
+// make the heartbeat unnecessary. So the move that sends the heartbeat first drops them all.
 func (x *explorer) heartbeatHelps(n *node, id uint8, lead *facts) (helps bool, lost int) {
 	for i := range x.size {
 		other := uint64(i + 1)
@@ -179,9 +179,11 @@ func (x *explorer) snapshotFlies(n *node, from, to uint8) bool {
 	return false
 }
 
-// addCrashesBefore appends a copy of each move in to[from:], with a crash before the move. It does
-// not copy ActWrite and ActApply. If none of a running member's moves is copied, it appends a move
-// in which that member only crashes and restarts.
+// addCrashesBefore appends variants of each move in to[from:], in which the member crashes first.
+// ActWrite and ActApply get no such variants.
+//
+// A running member may have no other move to which a crash could be attached. For such a member,
+// addCrashesBefore appends a move that consists only of a crash and a restart.
 func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	var busy [maxExplored]bool
 	for _, m := range to[from:] {
@@ -198,8 +200,8 @@ func (x *explorer) addCrashesBefore(n *node, to []move, from int) []move {
 	return to
 }
 
-// crash appends copies of m with a crash before the move: one copy for each prefix of the pending
-// writes that may survive.
+// crash appends variants of the move m in which the member crashes first. Any prefix of the
+// member's pending writes may survive the crash, so there is one variant for each prefix.
 func (x *explorer) crash(n *node, to []move, m move) []move {
 	if !x.allows(n, spendCrash, 1) {
 		return to
@@ -231,8 +233,10 @@ func (x *explorer) addStalls(n *node, to []move, from int) []move {
 	return to
 }
 
-// addCrashesAfter appends a copy of each move in to[from:], with a crash right after the move. It
-// skips members with a stalled disk: for them, a crash before the next move has the same effect.
+// addCrashesAfter appends copies of each move in to[from:], with a crash right after the move.
+//
+// It skips moves in which the disk is stalled. Their writes stay pending, so a crash before the
+// member's next move can lose the same writes. addCrashesBefore adds that crash.
 func (x *explorer) addCrashesAfter(n *node, to []move, from int) []move {
 	for _, m := range to[from:] {
 		times := 1

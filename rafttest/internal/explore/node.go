@@ -106,9 +106,8 @@ func readBytes(words []uint32, b []uint8) []uint32 {
 	return words[(len(b)+3)/4:]
 }
 
-// fingerprint renames the members of n in all possible ways, and returns the smallest of the
-// resulting fingerprints. So states that differ only in the names of members have the same
-// fingerprint.
+// fingerprint returns a hash of n that does not depend on the names of the members. To get it, the
+// function hashes n under every renaming of the members, and picks the smallest hash.
 func (w *worker) fingerprint(n *node) fingerprint {
 	x, sums := w.explorer, w.sums
 	clear(sums)

@@ -9,9 +9,10 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// pool stores each different value once, under a number. Reading a value needs no lock. The reader
-// must know the value's number, and it can have learned the number only by synchronizing with the
-// goroutine that stored the value.
+// pool stores each distinct value once, under a number.
+//
+// Reading a value needs no lock. A reader gets the number of a value, directly or indirectly, from
+// keep. keep locks mu, so storing the value happens before the read.
 type pool[T any] struct {
 	mu     sync.Mutex
 	ids    map[fingerprint]uint32
@@ -143,7 +144,7 @@ func factsOf(m *cluster.Member) facts {
 }
 
 // prints returns the fingerprints of a part of a state, one for each way to rename the members. The
-// caller already knows the first of them, and passes it as unrenamed.
+// first way renames no member. The caller passes the fingerprint for that way as unrenamed.
 func (w *worker) prints(unrenamed fingerprint, encode func(*cluster.Encoder)) []fingerprint {
 	all := make([]fingerprint, len(w.namings))
 	all[0] = unrenamed
@@ -157,8 +158,8 @@ func (w *worker) print(naming int, write func(*cluster.Encoder)) fingerprint {
 	return digest(w.encoder.Encode(w.namings[naming].of, write))
 }
 
-// keepMember adds a member to the pool. First it removes the votes and acknowledgements that cannot
-// matter to later checks.
+// keepMember adds a member to the pool. The checks remember the votes and acknowledgements that the
+// member has sent. keepMember first removes those that no later check needs.
 func (w *worker) keepMember(m *cluster.Member, all []*cluster.Member) uint32 {
 	f := factsOf(m)
 	memories := m.Forget(func(g cluster.Memory) bool {

@@ -57,8 +57,10 @@ type chunk struct {
 const chunkNodes = 512
 
 // A key identifies a move. Its low keyMoves bits are the index of the move among the moves of its
-// node, and the higher bits are the number of that node. If several moves lead to the same state,
-// the smallest key wins, so the result does not depend on which worker is first.
+// node, and the higher bits are the number of that node.
+//
+// If several moves lead to the same state, the search stores the one with the smallest key. This
+// makes the result independent of which worker finds the state first.
 const keyMoves = 10
 
 func keyOf(number uint64, move int) uint64 { return number<<keyMoves | uint64(move) }
@@ -146,9 +148,10 @@ type broken struct {
 	violation *cluster.Violation
 }
 
-// expand tries all moves from the nodes of a level, and stores the new nodes as the next level. Of
-// the moves that break a rule, expand returns the one with the smallest key. If there is such a
-// move, the next level may be incomplete.
+// expand tries all moves from the nodes of a level, and stores the new nodes as the next level.
+//
+// If some moves break a rule, expand returns the one with the smallest key, and the next level may
+// be incomplete. Otherwise it returns nil.
 func (x *explorer) expand(ctx context.Context, at *level) *broken {
 	results := make([][]chunk, len(at.chunks))
 	var next, worst atomic.Int64

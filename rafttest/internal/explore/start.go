@@ -56,8 +56,8 @@ func (x *explorer) alike() []uint64 {
 
 // begin creates the cluster at the start of the search.
 //
-// The search treats members as interchangeable, but the bootstrap entries list them in a fixed
-// order. So begin compacts all logs, which removes these entries.
+// The search treats members as interchangeable. The bootstrap entries would break this symmetry,
+// because they list the members in a fixed order. To remove these entries, begin compacts all logs.
 func (x *explorer) begin() (*cluster.Cluster, error) {
 	c, err := cluster.NewCluster(&x.setup, true)
 	if err != nil {
@@ -85,7 +85,7 @@ func (x *explorer) deliverAll(c *cluster.Cluster) {
 	}
 }
 
-// do performs an action on the way to the first node, and all its consequences.
+// do performs an action and its immediate effects. It is used to set up the first state.
 func (x *explorer) do(c *cluster.Cluster, a cluster.Action) {
 	c.Do(&a)
 	if m := c.Member(a.Member); m != nil {

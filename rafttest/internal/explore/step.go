@@ -34,8 +34,9 @@ type outcome struct {
 	violation  *cluster.Violation
 }
 
-// A memoSlot caches the outcome of a move that has passed all checks. Its key includes all inputs
-// of the checks, such as the other members and the committed entries.
+// A memoSlot caches the outcome of a move that has passed all checks. A cache hit skips the checks.
+// That is safe, because the key covers all their inputs, such as the other members and the
+// committed entries.
 type memoSlot struct {
 	key              memoKey
 	member, truth    uint32
@@ -146,15 +147,17 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 		return m.crashAfter == 0 || c.Violation != nil
 	}
 	if f := factsOf(acts); int(m.crashAfter) > f.units {
-		return false // this crash keeps all writes, so addCrashesBefore adds it to the next move
+		// All writes would survive this crash. That equals a crash before the member's next move,
+		// which addCrashesBefore already covers.
+		return false
 	}
 	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: acts.ID, N: uint64(m.crashAfter) - 1})
 	x.settle(c, acts, true)
 	return true
 }
 
-// settle performs the steps that, in this model, belong to the same move as the last action: writes
-// become durable, committed entries are applied, and a crashed member restarts.
+// settle completes the move of the last action: writes become durable (if atomic is set), committed
+// entries are applied, and a crashed member restarts.
 func (x *explorer) settle(c *cluster.Cluster, m *cluster.Member, atomic bool) {
 	for !m.Lost && c.Violation == nil {
 		a := cluster.Action{Member: m.ID}

@@ -22,9 +22,9 @@ type tableSlot struct {
 	key   uint64
 }
 
-// offer records that the move with this key reaches the state f. It reports whether the state is
-// new (added), and whether the key is the smallest so far for this state (better). For each state,
-// the table stores only the smallest key, so its contents do not depend on the order of the calls.
+// offer records that the move with this key reaches the state f. For each state, the table stores
+// only the smallest key, so the order of the calls does not matter. offer reports whether the state
+// is new (added), and whether this key is now the stored one (better).
 func (t *table) offer(f fingerprint, key, level uint64) (added, better bool) {
 	s := &t.shards[f.hi%tableShards]
 	s.mu.Lock()

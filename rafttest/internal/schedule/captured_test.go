@@ -51,7 +51,7 @@ func (f fragile) Apply(command []byte) []byte {
 	return f.StateMachine.Apply(command)
 }
 
-// stale answers a question about the last written key with the value before that write.
+// stale is a broken state machine. For the key that was written last, Query returns the old value.
 type stale struct {
 	rafttest.StateMachine
 	key, before []byte

@@ -14,7 +14,7 @@ import (
 const maxStorm = 2_000
 
 // ending performs the check at the end of a fair schedule: faults end, and the cluster must
-// recover. All effects of a member's tick happen before the next tick.
+// recover. After each tick, ending completes all resulting work before any member ticks again.
 type ending struct {
 	c        *cluster.Cluster
 	impaired []Impaired
@@ -36,9 +36,9 @@ func newEnding(c *cluster.Cluster, s *Schedule, w *cluster.Workload) *ending {
 	return e
 }
 
-// run performs the phases of the check, up to the given one. Phase 0 heals the cluster, and the
-// later phases check that the cluster recovers. run stops at a phase that breaks a rule. It returns
-// the last phase performed.
+// run performs the phases of the check from 0 to last, but stops at a phase that breaks a rule. It
+// returns the last phase performed. Phase 0 heals the cluster, and the later phases check that the
+// cluster recovers.
 func (e *ending) run(last int) int {
 	if !e.heal() || last == 0 {
 		return 0
@@ -93,7 +93,9 @@ func (e *ending) heal() bool {
 		switch {
 		case m.Impaired == cluster.Down:
 			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
-		case m.Paused && e.c.Setup.LeaseReads: // the missed time is unknown, so a resumed leader could use an expired lease
+		case m.Paused && e.c.Setup.LeaseReads:
+			// Restart the member instead of resuming it. The number of ticks that it has missed is
+			// unknown. A leader that resumed without those ticks could use an expired lease.
 			e.do(cluster.Action{Kind: cluster.ActCrash, Member: m.ID})
 			e.do(cluster.Action{Kind: cluster.ActRestart, Member: m.ID})
 		case m.Paused:
@@ -107,9 +109,10 @@ func (e *ending) heal() bool {
 	return e.c.QuorumWithout(rest) && (len(rest) == 0 || !e.c.OpenChange())
 }
 
-// impair applies the faults in Schedule.Impaired, and returns the impaired members. Without
-// check-quorum, a leader that is impaired but running would never step down. So in that case,
-// impair marks all these members as down.
+// impair applies the faults in Schedule.Impaired, and returns the impaired members.
+//
+// If check-quorum is off, impair marks all of them as down, whatever their fault. The reason is that
+// a deaf, mute or stalled leader would never step down.
 func (e *ending) impair() (rest []uint64) {
 	for _, imp := range e.impaired {
 		m := e.c.Member(imp.Member)

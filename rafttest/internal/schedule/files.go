@@ -85,7 +85,7 @@ type GoTest struct {
 // schedule breaks a rule.
 //
 // If the run had its own state machine or workload, set t.StateMachine or t.Workload to a Go
-// expression for it. If the expression is missing, the test fails until you add it to the file.
+// expression for it. Otherwise the test fails until you add that expression to the written file.
 func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 	if t.Package == "" {
 		t.Package = "raft_test"

@@ -9,7 +9,7 @@ type player struct {
 	// The check at the end of a fair schedule has phases. lastPhase is the last phase to perform.
 	// brokenIn is the phase in which a rule was broken.
 	lastPhase, brokenIn int
-	// stop, if not nil, is called regularly. If it returns true, the replay ends.
+	// If stop is not nil, the replay calls it regularly, and ends when it returns true.
 	stop func() bool
 }
 
@@ -20,8 +20,8 @@ func (s *Schedule) player() (*player, error) {
 	if err := cluster.CheckMembers("Setup.Members", setup.Members); err != nil {
 		return nil, err
 	}
-	// If the schedule breaks an invariant, check the whole state after every action. Otherwise a
-	// short schedule could end before any check has seen the broken invariant.
+	// A cluster normally checks the invariants only from time to time, and a short schedule could
+	// end before the next check. So if the schedule breaks an invariant, check after every action.
 	c, err := cluster.NewCluster(&setup, s.Rule == cluster.Invariants)
 	if err != nil {
 		return nil, err
@@ -77,8 +77,8 @@ func (p *player) do(a *cluster.Action) {
 	}
 }
 
-// clamp lowers the N of an ActWrite or ActApply to the number of pending writes or batches. There
-// may be fewer than in the recorded run, because other actions were removed.
+// clamp lowers the N of an ActWrite or ActApply to the number of pending writes or batches. After
+// Shrink has removed actions, fewer writes or batches may be pending than in the recorded run.
 func (p *player) clamp(a *cluster.Action) {
 	m := p.c.Member(a.Member)
 	switch {

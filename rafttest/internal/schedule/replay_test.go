@@ -9,8 +9,8 @@ import (
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
-// legalSchedules are correct runs, described by their names. The checks of the simulated cluster
-// must accept them. In each run, the last action is the one that too strict a check would reject.
+// legalSchedules are correct runs, which the checks of the simulated cluster must accept. Each key
+// describes its run. A check that is too strict would reject the last action of the run.
 var legalSchedules = map[string]string{
 	"a deposed leader transfers leadership to a member whose log was overwritten since": `
 members: 5

@@ -53,8 +53,8 @@ func Recorded(s Schedule, similar SimilarRun) *Schedule {
 	return &s
 }
 
-// Fails reports whether the schedule breaks its rule. The replay calls stop regularly, unless it is
-// nil. If stop returns true, the replay ends, and Fails returns false.
+// Fails reports whether the schedule breaks its rule. If stop is not nil, Fails calls it regularly,
+// and returns false as soon as stop returns true.
 func Fails(s *Schedule, stop func() bool) bool {
 	p, err := s.player()
 	if err != nil {
@@ -65,8 +65,9 @@ func Fails(s *Schedule, stop func() bool) bool {
 	return out.Violation != nil && out.Violation.Rule == s.Rule
 }
 
-// Replay performs the possible actions of a schedule on a new cluster. If no message in flight fits
-// the Selector of an action exactly, Replay takes the most similar one.
+// Replay performs the actions of a schedule on a new cluster, and skips those that are impossible.
+// An action names its message with a Selector. If no message in flight matches the Selector
+// exactly, Replay uses the most similar message.
 func (s *Schedule) Replay() (Outcome, error) {
 	p, err := s.player()
 	if err != nil {
@@ -77,8 +78,8 @@ func (s *Schedule) Replay() (Outcome, error) {
 	return out, nil
 }
 
-// Trace is like Replay, but also returns a trace. Its times are invented, because a schedule has
-// none.
+// Trace is like Replay, but also returns a trace. A schedule records no times, so the times in the
+// trace are made up.
 func (s *Schedule) Trace() (Outcome, *trace.Trace, error) {
 	p, err := s.player()
 	if err != nil {

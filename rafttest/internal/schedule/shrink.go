@@ -70,8 +70,8 @@ const (
 // spend subtracts the cost of a replay from the budget: its actions, and 50 for the new cluster.
 func (sh *shrinker) spend(actions int) { sh.budget -= actions + 50 }
 
-// begin replays the schedule, and reports whether the schedule breaks its rule. If the rule is
-// broken in the final check of a fair schedule, begin sets lastPhase to the failing phase.
+// begin replays sh.best, and reports whether the replay breaks the rule. If that happens in the
+// final check of a fair schedule, begin sets lastPhase to the failing phase of that check.
 func (sh *shrinker) begin() bool {
 	p, err := sh.best.player()
 	if err != nil || sh.done() {
@@ -93,8 +93,8 @@ type shrinker struct {
 	budget int
 	// until is the time at which the phase ends; the zero time means never.
 	until time.Time
-	// lastPhase is the phase of a fair schedule's final check in which the rule is broken. Replays
-	// skip later phases.
+	// The final check of a fair schedule has phases of its own. lastPhase is the one that breaks
+	// the rule. Replays end after it.
 	lastPhase int
 	clocks    clockCare
 }
@@ -111,9 +111,11 @@ const (
 	recordedTime
 )
 
-// relyOnClocks returns how Shrink may change the clocks. Leases are safe only if clock drift is
-// bounded, and changing the ticks of a schedule can increase the drift. Then even a correct library
-// could break the rule. So if the rule depends on leases, the clocks must stay as recorded.
+// relyOnClocks returns how Shrink may change the clocks. If the broken rule depends on leases, the
+// clocks must stay as recorded.
+//
+// The reason is that changed ticks can make the clocks drift further apart than leases allow. With
+// such drift, even a correct library could break the rule.
 func (s *Schedule) relyOnClocks() clockCare {
 	if !s.Setup.LeaseReads {
 		return anyTime
@@ -182,7 +184,7 @@ func (sh *shrinker) breaks(c *Schedule) bool {
 	return out.Violation != nil && out.Violation.Rule == c.Rule
 }
 
-// priceOfEnd is the cost of the final check of a fair schedule, as a number of actions.
+// priceOfEnd is what the final check of a fair schedule costs of the budget, in actions.
 const priceOfEnd = 1_000
 
 func (sh *shrinker) done() bool { return sh.budget <= 0 || sh.timeIsUp() }
@@ -209,8 +211,8 @@ func (sh *shrinker) performed(s *Schedule) *Schedule {
 	return &c
 }
 
-// If a schedule has more actions than this, Shrink first searches for other runs that may be
-// shorter.
+// A schedule with more actions than this is expensive to shrink. Shrink postpones most of that
+// work, and first searches for other runs that may be shorter.
 const long = 4_000
 
 // coarse shortens a schedule, large steps first.

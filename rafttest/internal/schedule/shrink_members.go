@@ -48,8 +48,8 @@ func (sh *shrinker) mergeMember(id uint64) bool {
 	return false
 }
 
-// keepMembers tries each way to reduce the n members to a subset of the size keep. It sends all
-// client requests to one member of the subset.
+// keepMembers tries to shrink the schedule from n members to keep members. It tries every subset of
+// that size. In each attempt, all client requests go to a single member of the subset.
 func (sh *shrinker) keepMembers(n uint64, keep int) bool {
 	for set := range uint64(1) << n {
 		if bits.OnesCount64(set) != keep || sh.done() {
@@ -99,9 +99,9 @@ func (s *Schedule) withoutMember(id uint64) *Schedule {
 	return s.merging(id, 0)
 }
 
-// merging returns the schedule without the member id. The member named by into takes over the
-// actions of the removed member. If into is 0, these actions are dropped. Ids above the removed one
-// decrease by one.
+// merging returns a copy of the schedule in which one member, given by id, is removed. The argument
+// into is the member that takes over its actions; if into is 0, these actions are dropped. All ids
+// above the removed one decrease by one.
 func (s *Schedule) merging(id, into uint64) *Schedule {
 	r := renaming{gone: id, into: into}
 	founder := id <= uint64(s.Setup.Members) && s.Setup.Members > 1
@@ -128,7 +128,7 @@ type renaming struct {
 	shift uint64 // all log indexes decrease by this number
 }
 
-// id replaces an old id with the new one, and reports whether the member still exists.
+// id changes *id to the member's new id. It returns false if the id now names no member.
 func (r renaming) id(id *uint64) bool {
 	if *id == r.gone {
 		*id = r.into

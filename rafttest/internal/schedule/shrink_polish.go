@@ -24,8 +24,8 @@ func (sh *shrinker) polish() {
 	}
 }
 
-// better removes all actions from c that are not needed to break the rule. If c is then shorter
-// than sh.best, c replaces sh.best.
+// better removes from c the actions that are not needed to break the rule. If the result is shorter
+// than sh.best, better stores it in sh.best and returns true.
 func (sh *shrinker) better(c *Schedule) bool {
 	if !sh.breaks(c) {
 		return false

@@ -2,10 +2,12 @@ package schedule
 
 import "context"
 
-// SimilarRun performs a new run with the cluster and faults of the recorded run s. Each n gives
-// another seed. If the new run breaks the rule of s, SimilarRun returns its schedule, otherwise nil.
-// If sameTime is set, all clocks have the same speed. SimilarRun calls spend with the number of
-// actions performed.
+// SimilarRun performs a new run with the cluster and faults of the recorded run s. It returns the
+// schedule of the new run if that run breaks s.Rule, and nil otherwise.
+//
+//   - n selects the seed of the new run.
+//   - If sameTime is set, all clocks have the same speed.
+//   - spend is called with the number of actions performed.
 type SimilarRun func(ctx context.Context, s *Schedule, n uint64, sameTime bool, spend func(actions int)) *Schedule
 
 const (
@@ -53,7 +55,7 @@ func (sh *shrinker) otherRuns(first uint64, visit func(*Schedule) (enoughFound b
 	}
 }
 
-// adopt shortens another run's schedule. If the result is shorter than sh.best, it replaces sh.best.
+// adopt shortens s, the schedule of another run. A result shorter than sh.best becomes sh.best.
 func (sh *shrinker) adopt(s *Schedule, budget int, shrink func(*shrinker)) {
 	granted := min(sh.budget, budget)
 	other := &shrinker{ctx: sh.ctx, best: s, clocks: s.relyOnClocks(), budget: granted, until: sh.until}

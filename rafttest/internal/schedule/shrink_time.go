@@ -47,9 +47,10 @@ func (sh *shrinker) timeouts() {
 	}
 }
 
-// merge combines successive ticks of a member into one action. merge(true) combines all such ticks
-// at once, and needs one replay. merge(false) tries one pair of actions at a time, and also
-// combines pairs of ActWrite and of ActApply.
+// merge combines successive ticks of a member into one action.
+//
+//   - If all is set, it combines all such ticks at once, which needs only one replay.
+//   - Otherwise it tries one pair of actions at a time, including pairs of ActWrite or ActApply.
 func (sh *shrinker) merge(all bool) {
 	if sh.clocks == recordedTime {
 		return
@@ -192,8 +193,8 @@ func (s *Schedule) inStep() []*Schedule {
 	return steps
 }
 
-// retimed replaces each tick of a member with step(action) ticks of all members. It also removes
-// ActLate and ActTimeout, because they advance a single clock.
+// retimed replaces each ActTick a of a single member with step(a) ticks of all members. It also
+// removes ActLate and ActTimeout, because they advance only one clock.
 func (s *Schedule) retimed(step func(*cluster.Action) uint64) *Schedule {
 	return s.filtered(func(a *cluster.Action) bool {
 		switch a.Kind {

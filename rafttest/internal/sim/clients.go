@@ -74,7 +74,7 @@ func (s *simulation) server() *cluster.Member {
 	return lead
 }
 
-// Answered lets a client send its next request, because the last one has ended.
+// Answered records that a client's request has ended. The client may then send its next one.
 func (s *simulation) Answered(op cluster.Request) {
 	if int(op.Client) < len(s.clients) && s.clients[op.Client].op == op {
 		s.clients[op.Client].op.Number = 0

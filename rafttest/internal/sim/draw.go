@@ -90,8 +90,8 @@ func (f *Faults) leases(r *rand.Rand, s *cluster.Setup) {
 	f.Drift = 0.9 // Faults.bound lowers it to what the leases allow
 }
 
-// stragglers changes the faults so that members with conflicting logs get snapshots. Members that
-// are cut off go on appending entries, while the other members compact their whole logs.
+// stragglers changes the faults so that members with conflicting logs get snapshots. For that, some
+// members are cut off and go on appending entries, while the others compact their whole logs.
 func (f *Faults) stragglers(r *rand.Rand, s *cluster.Setup) {
 	f.Partition, f.Compact, f.Crash = 2+4*r.Float64(), 30+60*r.Float64(), 2*r.Float64()
 	f.SlowDisk, f.Delay = time.Duration(1+r.IntN(20))*time.Millisecond, time.Duration(r.IntN(3))*time.Millisecond

@@ -89,8 +89,9 @@ func (s *simulation) Ask() {
 func (s *simulation) Silence() { s.silent = true }
 
 // impair chooses at random how a member stays impaired: down, deaf, mute, or with a stalled disk.
-// Without CheckQuorum, a leader that is impaired but running would never step down. So in that
-// case, impair always chooses down.
+//
+// If CheckQuorum is off, impair always chooses down. The reason is that a deaf, mute or stalled
+// leader would never step down.
 func (s *simulation) impair(m *cluster.Member) {
 	m.Impaired = cluster.Down
 	if m.Up() && !s.c.Setup.DisableCheckQuorum {
@@ -138,8 +139,8 @@ func proposesChange(m *raftpb.Message) bool {
 	})
 }
 
-// chooseImpaired returns members that stay impaired. The others are a quorum in every configuration
-// that may be in force. It returns nil if all members recover.
+// chooseImpaired returns the members that stay impaired, or nil if all recover. It chooses them so
+// that the remaining members form a quorum in every configuration that may be in force.
 func (s *simulation) chooseImpaired() []uint64 {
 	if s.rng.IntN(2) == 0 || s.faults.none() || s.c.OpenChange() {
 		return nil

@@ -66,9 +66,9 @@ func (s *simulation) current(e *event) (*cluster.Member, *host, bool) {
 	return m, h, m.Up() && h.starts == e.b
 }
 
-// After faults have ended, the time between two ticks has these limits, in microseconds. A member
-// that receives no messages campaigns again and again. If its clock were much faster than the
-// others, these campaigns could prevent the election of a leader.
+// minCalmTick and maxCalmTick limit the time between two ticks after the faults have ended, in
+// microseconds. They are needed because a member may stay deaf, and then campaigns again and again.
+// With a much faster clock than the others, it could campaign so often that no leader is elected.
 const minCalmTick, maxCalmTick = 8_500, 11_500
 
 func (s *simulation) tickHost(e *event) {
@@ -227,8 +227,10 @@ func (s *simulation) resumeHost(e *event) {
 }
 
 // resume ends the suspension of a member. The member gets the messages that have waited and the
-// ticks that it has missed. Which of the two come first is random, except that a leader always gets
-// the ticks first. Without them, the leader could serve reads by a lease that has expired.
+// ticks that it has missed, in either order.
+//
+// A leader always gets the ticks first. If it got the messages first, it would not know that its
+// lease has expired, and could serve stale reads.
 func (s *simulation) resume(m *cluster.Member, h *host) {
 	h.starved = false
 	if !h.frozen {

@@ -15,11 +15,10 @@ import (
 type network struct {
 	// cut holds the cut links: if bit b-1 of cut[a] is set, messages from a to b are lost.
 	cut [cluster.MaxIDs + 1]uint64
-	// links and types hold factors for the rates of message faults. The rates for a message are
-	// multiplied by the factor for its link and by the factor for its type.
+	// last[a][b] is the arrival time of the latest ordered message from a to b (see arriveAfter).
 	last [cluster.MaxIDs + 1][cluster.MaxIDs + 1]uint64
-	// links and types are factors for the rates of message faults. Each link and each message type
-	// has its own factor.
+	// links has a factor for each link, and types has one for each message type. The fault rates
+	// for a message are multiplied by both of its factors.
 	links [cluster.MaxIDs + 1]float64
 	types [32]float64
 	// healedAt is the time at which faults last ended. A message that was sent before healedAt is
@@ -87,7 +86,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		s.c.Mark(marks.MessageSecondsLate)
 		s.arriveAfter(p, delay+s.rng.Uint64N(3_000_000), false)
 	case m.GetType() == raftpb.MsgTimeoutNow && f.Late+f.Reorder > 0 && s.rng.IntN(3) == 0:
-		// MsgTimeoutNow is rare. Give a third of them a long delay, to test enough late ones.
+		// MsgTimeoutNow is rare, so a late one would be very rare. Delay a third of them on purpose.
 		s.arriveAfter(p, delay+s.rng.Uint64N(1_000_000), false)
 	case s.chance(f.Reorder * scale):
 		s.arriveAfter(p, delay+s.rng.Uint64N(50_000), false)
@@ -185,7 +184,7 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 // An event with snapshotReport as its packet reports the outcome of a snapshot.
 var snapshotReport = &cluster.Packet{}
 
-// report tells a sender that messages may be lost, or the outcome of a snapshot.
+// report tells the sender of messages that some may be lost, or whether its snapshot has arrived.
 func (s *simulation) report(e *event) {
 	m := s.c.Member(e.a)
 	if m == nil || !m.Up() {
@@ -216,8 +215,8 @@ func (s *simulation) partition() {
 	s.rng.Shuffle(len(ids), func(i, j int) { ids[i], ids[j] = ids[j], ids[i] })
 	s.leaderFirst(ids)
 	k := 1 + s.rng.IntN(len(ids)-1)
-	// The function cut blocks messages from ids[i] to ids[j] if cuts(i, j) is true. The function
-	// apart blocks both directions, and calls its argument only with i < j.
+	// cut blocks the messages from ids[i] to ids[j] for each pair for which cuts(i, j) is true.
+	// apart is like cut, but blocks both directions. It calls cuts only with i < j.
 	cut := func(cuts func(i, j int) bool) {
 		for i := range ids {
 			for j := range ids {
@@ -266,8 +265,8 @@ func (s *simulation) healLater() {
 	}
 }
 
-// partHalves partitions a joint configuration. It cuts the old voters, except the leader, off from
-// the leader and from the newly added voters.
+// partHalves partitions a joint configuration. One side has the leader and the newly added voters.
+// The other side has all old voters except the leader.
 func (s *simulation) partHalves(lead *cluster.Member) {
 	outgoing := lead.Config.GetVotersOutgoing()
 	for _, id := range s.c.Voting() {
@@ -282,7 +281,8 @@ func (s *simulation) partHalves(lead *cluster.Member) {
 	s.healLater()
 }
 
-// leaderFirst moves the leader to ids[0] in half of the calls. Partitions affect ids[0] most.
+// leaderFirst moves the leader to ids[0] in half of the calls. That is the position which most
+// partitions single out.
 func (s *simulation) leaderFirst(ids []uint64) {
 	lead := s.c.Leader()
 	if lead == nil || s.rng.IntN(2) == 0 {
@@ -306,7 +306,7 @@ func (n *network) healAll() {
 }
 
 // flap toggles a link: it cuts a working link, or heals a cut one. e.b is the number of toggles
-// left. When it is 0, the link is healed for good.
+// left. If none is left, flap heals the link and plans no further toggle.
 func (n *network) flap(s *simulation, e *event) {
 	from, to := e.a>>8, e.a&0xff
 	if s.calm {

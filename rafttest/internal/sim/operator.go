@@ -16,8 +16,8 @@ func (s *simulation) changing() bool {
 
 // change proposes a configuration change at the leader or, sometimes, at another member.
 //
-// Half of the changes use ProposeConfChangeIn, and half of those go to a random member. This tests
-// the case in which a follower forwards such a change, and the leader gets it in a later term.
+// Half of the changes use ProposeConfChangeIn. Of these, half are proposed at a random member, which
+// may be a follower. This tests a forwarded change that reaches the leader in a later term.
 func (s *simulation) change() {
 	bound := s.events % 2
 	m := s.c.Leader()
@@ -131,8 +131,8 @@ func (s *simulation) startAdded() {
 	}
 }
 
-// bringBack starts a removed member that was added again. In half of the cases, it gets an empty
-// disk, if that is allowed.
+// bringBack starts a removed member that was added again. If MayBeEmptied allows it, the member
+// gets an empty disk in half of the cases.
 func (s *simulation) bringBack(m *cluster.Member) {
 	s.c.Mark(marks.MemberRemovedAndAddedAgain)
 	if s.rng.IntN(2) == 0 || !s.c.MayBeEmptied(m) {
@@ -156,8 +156,8 @@ func (s *simulation) stopRemoved() {
 	}
 }
 
-// addAgain sometimes proposes to add back a member that was just removed and stopped. Old messages
-// to this member may then still be on their way.
+// addAgain sometimes proposes to add back a member that was just removed and stopped. This tests
+// the case in which the member gets old messages from before its removal.
 func (s *simulation) addAgain(conf *raftpb.ConfState) {
 	lead, n := s.c.Leader(), s.c.Truth.Configs
 	if s.calm || lead == nil || len(conf.GetVoters())+len(conf.GetVotersOutgoing())+len(conf.GetLearners()) >= cluster.MaxMembers {

@@ -27,8 +27,8 @@ type Options struct {
 
 	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
 	NewStateMachine func() cluster.StateMachine
-	// Workload says what clients do, and which answers are right. If it is nil, clients write and
-	// read a few keys, and their answers are checked only if NewStateMachine is nil, too.
+	// Workload says what clients do, and which answers are right; nil means that clients write and
+	// read a few keys. If Workload is nil and NewStateMachine is set, answers are not checked.
 	Workload *cluster.Workload
 
 	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
@@ -80,11 +80,13 @@ type Faults struct {
 
 	// Drift is the largest difference between the speeds of two clocks, in [0, 1): with 0.2, a tick
 	// takes from 0.9 to 1.1 times its exact length. With LeaseReads, Drift is limited to what the
-	// leases allow. Burst gives a member many ticks at once. Starve gives it no ticks for a while.
+	// leases allow.
+	//
+	// Burst gives a member many ticks at once. Starve gives a member no ticks for a while.
 	Drift         float64
 	Burst, Starve float64
-	// TickPairs is the share of starts, in [0, 1], after which a member always gets two ticks at
-	// once, as if its caller were late.
+	// TickPairs is the probability, at each start of a member, that the member gets its ticks two
+	// at a time from then on, as if its caller were late.
 	TickPairs float64
 
 	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke
@@ -92,8 +94,8 @@ type Faults struct {
 	Change, Transfer, Compact, Poke float64
 }
 
-// mostFaults is the highest rate of a fault, per second. With more faults, nothing else would
-// happen.
+// mostFaults is the highest allowed rate of a fault, per second. At a higher rate, a run would
+// consist of almost nothing but faults.
 const mostFaults = 1000
 
 // Validate returns an OptionError for the first rate that is out of range.

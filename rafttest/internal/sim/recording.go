@@ -28,9 +28,8 @@ func (s *simulation) capture() (Result, *schedule.Schedule) {
 // schedule returns a schedule of the recorded run.
 //
 // If the run has broken a rule, this method replays several variants of the schedule, and returns
-// the first that breaks the same rule. The variants differ in whether they include the actions
-// after the end of the faults, and whether they have a final check. If no variant breaks the rule,
-// Schedule.Rule is empty.
+// the first that breaks the same rule. If none does, Schedule.Rule is empty. A variant may omit the
+// actions after the end of the faults, and may add the final check of a fair schedule.
 func (s *simulation) schedule(v *cluster.Violation) *schedule.Schedule {
 	all := s.c.Actions
 	before := all

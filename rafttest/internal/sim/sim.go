@@ -60,7 +60,7 @@ type simulation struct {
 	// events counts the actions of the run. roundBegan is that count at the start of this round.
 	events, roundBegan uint64
 	messages           uint64 // messages sent so far
-	// healed is the number of actions that were recorded when the faults last ended, or 0.
+	// healed is the number of recorded actions at the time when the faults last ended, or 0.
 	healed int
 	// impaired are the members that kept a fault when the faults last ended.
 	impaired []schedule.Impaired

@@ -52,7 +52,7 @@ func simulateAll(t testing.TB, seeds uint64) *marks.Marks {
 	return all
 }
 
-// A mark is a situation that must be tested, such as a lost snapshot. Some seed must reach it.
+// Each mark must be reached by some run. A mark counts a rare situation, such as a lost snapshot.
 func TestRunsBreakNoRuleAndReachAllMarks(t *testing.T) {
 	marks := simulateAll(t, race.Fewer(600))
 	if !race.Enabled {
