@@ -52,8 +52,8 @@ func TestReplicationCommitRule(t *testing.T) {
 	}
 }
 
-// A leader's own write can commit an entry only if enough other members have stored the entry.
-// Until then, the caller may delay AckAppend.
+// On a leader, NeedsAckAppend must be false until enough other members have stored the new entry.
+// Before that, the leader's own write cannot commit the entry, so AckAppend is not urgent.
 func TestReplicationNeedsAckAppend(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
@@ -325,7 +325,8 @@ func TestProposalInTermIsDroppedAfterLeaderChange(t *testing.T) {
 				assert.Empty(t, m.log)
 				assert.Greater(t, m.Status().Term, term)
 			}
-			// The new term tells member 2 that its proposal is lost. So member 2 may propose again.
+			// Member 2 has applied an entry of a later term, but not its own proposal. So the
+			// proposal is lost, and member 2 may repeat it.
 			require.NoError(t, c.members[2].ProposeIn(c.leader().Status().Term, []byte("again")))
 			c.settle()
 			assert.Equal(t, []string{"again"}, c.members[2].log)

@@ -270,8 +270,9 @@ func TestElectionEndsWithinFewTimeouts(t *testing.T) {
 	}
 }
 
-// Members must elect a leader whatever their terms and logs are. With pre-vote, a member that can
-// win must learn of higher terms, and members that cannot win must not delay the election.
+// Members must elect a leader whatever their terms and logs are. With pre-vote, this requires:
+//   - A member whose log is good enough to win learns of the higher terms of other members.
+//   - A member whose log is too old does not delay the election.
 func TestElectionWithMixedTermsAndLogs(t *testing.T) {
 	states := []struct {
 		term uint64
@@ -353,9 +354,11 @@ func TestElectionCampaignRefused(t *testing.T) {
 	})
 }
 
-// Before a member campaigns, it searches its log for committed configuration changes that are not
-// applied. This must also work if the caller has applied and compacted the last entries, and has
-// not called AckApply yet.
+// A member must be able to campaign after the caller has applied and compacted entries, but before
+// the caller has called AckApply.
+//
+// Before a campaign, the member searches its unapplied entries for committed configuration changes.
+// Here that search includes the compacted entries.
 func TestElectionAfterCompactionBeforeAckApply(t *testing.T) {
 	for _, tt := range []struct {
 		name       string

@@ -17,8 +17,8 @@ import (
 var notEncoded = []struct {
 	because string
 	field   string // the path of a field; the path of a struct stands for all its fields
-	// The function from prepares the member, and may be nil. The function to changes the field. The
-	// encoding must be the same before and after this change.
+	// from(r) prepares the member, and may be nil. to(r) changes the field. The encoding must be the
+	// same before and after to(r).
 	from, to func(r *raft)
 }{
 	{"times are encoded relative to the current tick", "clock.now", nil, func(r *raft) {
@@ -117,8 +117,8 @@ func heldTo(id uint64) heldMessage {
 
 func encoded(r *raft) []byte { return (&RawNode{raft: r}).AppendState(nil, nil) }
 
-// change sets a field to one or two other values, and calls visit after each. At the end, it
-// restores the old value.
+// change sets a field to another value, calls visit, and restores the old value. For an unsigned
+// field, it calls visit twice: with a lower and with a higher value.
 func change(field reflect.Value, visit func()) {
 	field = reflect.NewAt(field.Type(), field.Addr().UnsafePointer()).Elem() // makes an unexported field settable
 	old := reflect.New(field.Type()).Elem()
@@ -149,7 +149,8 @@ func change(field reflect.Value, visit func()) {
 // notEncoded lists the field.
 func TestEncodingCoversEveryField(t *testing.T) {
 	covered := map[string]bool{
-		// These fields hold the appends in flight. The encoding contains each of these appends.
+		// These fields store the appends in flight. They count as covered, because AppendState
+		// encodes each of these appends.
 		"leader.table[].Inflights.w.ring": true, "leader.table[].Inflights.w.bytes": true,
 	}
 	withoutSnapshot := everything(t)

@@ -63,8 +63,8 @@ type body struct {
 	conf     *raftpb.ConfState
 	// acked is the mark of the last saved write. lastRead is the id of the last read.
 	acked, lastRead uint64
-	// calls is the number of calls so far. If two equal states have different numbers, they were
-	// reached on different paths.
+	// calls counts the calls so far. Two bodies with equal states but different counts have reached
+	// that state on different paths.
 	calls int
 }
 
@@ -115,8 +115,9 @@ func (b *body) state(n naming) []byte {
 	return s
 }
 
-// do makes the call c. It returns an encoding of the call's effects, in which the members have the
-// ids that n gives them. If c takes a Ready, do also returns its messages, with their original ids.
+// do makes the call c, and returns:
+//   - outcome: an encoding of the call's effects, with the member ids renamed by n.
+//   - sent: the messages of the Ready, if the call takes one. Their ids are not renamed.
 func (b *body) do(c call, n naming) (outcome []byte, sent []*raftpb.Message) {
 	b.calls++
 	var err error
@@ -274,9 +275,9 @@ type call struct {
 	m      *raftpb.Message
 }
 
-// Both lists name kinds of calls. The list events has those that may happen at any time. The list
-// kinds adds the calls that save, apply, take a Ready and deliver a message. A name that is listed
-// several times is drawn more often.
+// These lists name the kinds of calls. A name that is listed several times is drawn more often.
+//   - events: the calls that may happen at any time.
+//   - kinds: all events, and the calls that save, apply, take a Ready or deliver a message.
 var (
 	events = []string{
 		"tick", "tick", "tick", "tick", "tick", "tick", "ticks", "propose", "propose", "propose", "read", "read",
@@ -295,13 +296,14 @@ type walks struct {
 	t    require.TestingT
 	rng  *rand.Rand
 	seen map[string]*body
-	// met counts the comparisons of members that reached the same state on different paths.
-	// renamed counts the comparisons of members whose states are equal after a change of ids.
-	// roles counts the steps in each role.
+	// These counters show what the walks have covered:
+	//   - met: comparisons of members that reached the same state on different paths.
+	//   - renamed: comparisons of members whose states are equal after a change of ids.
+	//   - roles: steps in each role.
 	met, renamed int
 	roles        [4]int
-	// These maps are keyed by the receiver's id. They hold the messages that were sent in this
-	// walk, and the number of them that nextCall has delivered, in order.
+	// Both maps are keyed by the receiver's id. sent has the messages of this walk, in order.
+	// delivered says how many of them nextCall has delivered.
 	sent      map[uint64][]*raftpb.Message
 	delivered map[uint64]int
 }
@@ -354,8 +356,8 @@ func (w *walks) walk(steps int, change func(*raft.Config)) {
 	}
 }
 
-// compareKnown searches for earlier members whose state was equal to that of b, perhaps with other
-// ids. It compares b with some of them. If the state of b is new, compareKnown remembers it.
+// compareKnown looks up the state of b among the states seen so far, also with renamed ids. It
+// compares b with a random sample of the matches. If the state is new, compareKnown remembers it.
 func (w *walks) compareKnown(b *body) {
 	for i, n := range namings {
 		state := string(b.state(n))

@@ -87,8 +87,8 @@ func ExampleNode() {
 		node = n // any of the members: followers forward proposals
 	}
 
-	// A proposal is refused while there is no leader, and may be lost when a leader fails. So it
-	// is repeated until it is applied. It may then be applied twice.
+	// A proposal is refused while there is no leader, and may be lost when a leader fails. So this
+	// loop proposes until the command is applied. As a result, the command may be applied twice.
 	for done := false; !done; {
 		if err := node.Propose(ctx, []byte("hello")); err != nil && !errors.Is(err, raft.ErrProposalDropped) {
 			log.Fatal(err)

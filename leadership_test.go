@@ -14,8 +14,8 @@ import (
 // These tests cover pre-vote, check-quorum, and the rule that a member grants no votes while it
 // hears from a leader (thesis §9.6, §6.2 and §4.2.3).
 
-// A member that campaigns has forgotten its leader, so it must not refuse votes because of that
-// leader.
+// A member that campaigns has forgotten its leader. So it must grant votes, even if it heard from
+// that leader a moment ago.
 func TestElectionPreCandidateGrantsVotes(t *testing.T) {
 	l := startMember(t, stored{term: 4})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 4})
@@ -129,8 +129,8 @@ func TestElectionLeaderWithSlowDiskStays(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, l.Status().RaftState)
 }
 
-// Missed ticks that are passed to TickN at once must not start an election, or make a leader step
-// down. Messages that arrived during these ticks may still wait for delivery.
+// Late ticks, which the caller passes to TickN all at once, must not start an election or make a
+// leader step down. The member may not have seen the messages that arrived during these ticks yet.
 func TestElectionIgnoresLateTicks(t *testing.T) {
 	for _, late := range []int{2, 9, 10, 11, 25, 1000} {
 		t.Run(fmt.Sprintf("%d late ticks", late), func(t *testing.T) {

@@ -53,8 +53,8 @@ func TestLimitsTickAllocatesNothing(t *testing.T) {
 	}
 }
 
-// A heartbeat round must allocate no messages: it reuses those of the previous round. Only the
-// slices for the messages are allocated, at most one for every 8 messages.
+// A heartbeat round must reuse the messages of the previous round, and allocate no new ones. It may
+// allocate slices for the messages, but at most one slice for every 8 messages.
 func TestLimitsHeartbeatAllocations(t *testing.T) {
 	for _, n := range []int{1, 3, 5} {
 		t.Run(fmt.Sprintf("%d members", n), func(t *testing.T) {
@@ -306,8 +306,8 @@ func TestLimitsSmallCommittedEntries(t *testing.T) {
 	assert.Len(t, rd.CommittedEntries, 10)
 }
 
-// While the application takes no Ready from the leader, followers repeat their read requests, and
-// the leader refuses them. The number of queued refusals must stay limited.
+// A leader must limit its queued refusals of read requests. Here the application takes no Ready, and
+// a follower keeps sending requests beyond MaxPendingReads.
 func TestLimitsRefusedReads(t *testing.T) {
 	l := startLeader(t, stored{config: func(c *raft.Config) { c.MaxPendingReads = 1 }})
 	for i := range byte(200) {

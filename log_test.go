@@ -254,7 +254,8 @@ func TestLogRestoresSnapshot(t *testing.T) {
 	require.Equal(t, []entryID{{7, 21}}, names(handOut(t, l, NoLimit)))
 }
 
-// The log begins at entry 4. So the leader can only send a snapshot that ends at entry 3 or later.
+// A snapshot can be sent only if no entries are missing between it and the log. Here the log begins
+// at entry 4, so the snapshot must include entry 3.
 func TestLogReadSnapshot(t *testing.T) {
 	for index, want := range map[uint64]error{5: nil, 3: nil, 2: ErrSnapshotTemporarilyUnavailable} {
 		l, storage := compactedLog(t)

@@ -56,8 +56,8 @@ func TestLogTailDurableOnlyGrows(t *testing.T) {
 	require.Equal(t, uint64(5), u.durable)
 }
 
-// A received snapshot may conflict with the uncommitted entries of the log. So after a restore,
-// those entries no longer count as durable.
+// After a snapshot is restored, the uncommitted entries of the old log must no longer count as
+// durable, because they may conflict with the snapshot.
 func TestLogTailRestore(t *testing.T) {
 	for durable, want := range map[uint64]uint64{5: 5, 8: 6} {
 		u := tailOf(1, 1, 2, 2, 2)

@@ -231,8 +231,8 @@ func (l *testMember) ticks(n int) []string {
 	return l.takeSent()
 }
 
-// become brings the member into the given role. The term grows only for the roles candidate and
-// leader. Messages that the member sends meanwhile are dropped.
+// become brings the member into the given role, and drops the messages that it sends on the way. The
+// member gets a new term only if the role is candidate or leader.
 func (l *testMember) become(role raft.StateType) *testMember {
 	l.t.Helper()
 	cs := l.Status().Config

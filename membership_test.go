@@ -37,7 +37,7 @@ func TestMembershipRefusedChanges(t *testing.T) {
 			require.ErrorIs(t, err, raft.ErrConfChangeRefused)
 			require.ErrorContains(t, err, tt.want)
 			assert.Equal(t, before, l.Status(), "a refused change appends no entry")
-			// Another library may have logged such a change. Applying it must have no effect.
+			// Another Raft library may commit such a change. Applying it must have no effect.
 			cs, err := l.ApplyConfChange(tt.change)
 			require.ErrorIs(t, err, raft.ErrConfChangeRefused)
 			assert.Equal(t, before.Config.Voters, cs.Voters)
@@ -248,11 +248,12 @@ func TestMembershipRemovedLeaderDoesNotCountItself(t *testing.T) {
 	assert.Equal(t, raft.StateLeader, l.Status().RaftState)
 }
 
-// Members must be able to learn from a removed member that its removal is committed.
+// The remaining members must be able to learn from a removed member that the removal is committed.
 //
-// Leader 1 removes member 4, tells only member 4 that the removal is committed, and fails. Members
-// 2 and 3 still use the old configuration, so they need three of four votes. If member 4 still
-// runs, its answers to vote requests tell them of the commit. Then two of three votes are enough.
+// Leader 1 removes member 4, tells only member 4 that the removal is committed, and fails. Members 2
+// and 3 still use the old configuration, so they need three of four votes. If member 4 still runs,
+// its answers to their vote requests say that the removal is committed. Members 2 and 3 then switch
+// to the new configuration, in which their two votes are enough.
 func TestMembershipRemovalIsLearnedFromRemovedMember(t *testing.T) {
 	for _, tt := range []struct {
 		name               string
@@ -285,11 +286,11 @@ func TestMembershipRemovalIsLearnedFromRemovedMember(t *testing.T) {
 	}
 }
 
-// A member must learn of a committed change from a refused vote, even if the refusal has an older
-// term.
+// A member must learn from a refused vote that a change is committed, even if the refusal has an
+// older term.
 //
-// Only member 4, the leader that removed itself, knows that the removal is committed. Its log is
-// longer than the other logs, so it refuses to vote for member 2, which is in a later term.
+// Leader 4 removes itself, and only member 4 knows that the removal is committed. Member 2 reaches a
+// later term and campaigns. Member 4 has the longer log, and refuses its vote.
 func TestMembershipRemovalIsLearnedFromEarlierTerm(t *testing.T) {
 	c := newCluster(t, 4)
 	c.elect(4)
@@ -325,9 +326,9 @@ func TestMembershipRemovalIsLearnedFromEarlierTerm(t *testing.T) {
 
 // A pre-candidate must become a follower when it learns that its own removal is committed.
 //
-// The removal is its last entry. A refusal of its pre-vote names a committed entry at the same
-// index or later. If the named entry has the term of the removal, one leader appended both, so the
-// removal is committed too.
+// The removal is the member's last entry. Another member refuses the pre-vote, and names a committed
+// entry at the same or a later index. If that entry and the removal have the same term, one leader
+// appended both. Then the removal is committed too.
 func TestMembershipRemovedCandidateStops(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
@@ -350,11 +351,12 @@ func TestMembershipRemovedCandidateStops(t *testing.T) {
 	}
 }
 
-// A member that lacks committed entries must not campaign, but must still announce a committed
-// configuration change. It sends pre-vote requests for this purpose, and ignores the answers.
+// A member that lacks committed entries must not campaign, but must still announce that a
+// configuration change is committed. It announces this in pre-vote requests, and ignores the
+// answers.
 //
-// It may be the only member that knows of the commit, and the others may need its vote in the new
-// configuration.
+// It may be the only member that knows of the commit. The other members may need its vote, and must
+// learn the new configuration before they can count that vote.
 func TestMembershipLaggingMemberAnnouncesChange(t *testing.T) {
 	l := startMember(t, stored{voters: []uint64{2, 3}, log: []uint64{1}})
 	added := changeEntry(t, 2, 1, changeOf(single(raftpb.ConfChangeAddNode, 1)))
@@ -406,8 +408,8 @@ func TestMembershipRemovedMemberIsIgnored(t *testing.T) {
 	}
 }
 
-// A removed leader that did not step down is added again. As soon as it has applied this change, it
-// must count itself towards majorities, even for entries that it stored before the change.
+// A leader that was removed and is added again must count itself towards majorities as soon as it
+// has applied the addition. This includes entries that it stored before it applied the addition.
 func TestMembershipLeaderAddedAgainCountsItself(t *testing.T) {
 	l := startLeader(t, stored{config: func(c *raft.Config) { c.DisableStepDownOnRemoval = true }})
 	require.NoError(t, l.ProposeConfChange(changeOf(single(removeMember, 1))))

@@ -108,8 +108,10 @@ func TestNodeProposeAfterStop(t *testing.T) {
 	require.Equal(t, last, node.Status().LastIndex)
 }
 
-// Callers propose directly while the node's goroutine waits, and through its inbox while it is
-// busy. In both cases, every proposal must be in the log once, in the order of its caller.
+// Every proposal must be in the log exactly once, and those of one caller must be in order.
+//
+// A proposal can take two paths. If the node's goroutine is idle, the caller proposes directly. If
+// the goroutine is busy, the proposal goes through the node's inbox.
 func TestNodeConcurrentProposals(t *testing.T) {
 	const callers, each = 8, 500
 	node, disk := onlyVoter(t)
@@ -162,8 +164,8 @@ func TestNodeTicksDuringWrite(t *testing.T) {
 	for range 20 {
 		n.Tick()
 	}
-	// The member cannot campaign, because the changes that add the members are not applied. But
-	// the node still accepts calls and ticks.
+	// Bootstrap's changes are not durable, so they are not applied, and the member cannot campaign.
+	// But the node still accepts calls and ticks.
 	assert.Equal(t, uint64(2), n.Status().LastIndex)
 	n.Stop()
 	assert.NoError(t, n.Err())
@@ -240,8 +242,8 @@ func TestNodeReadyIsNeverChanged(t *testing.T) {
 	}
 }
 
-// slowLog is a Writer that can be blocked: if its channel is set, the next write waits until that
-// channel is closed.
+// slowLog is an io.Writer that a test can block. If the test stores a channel in it, the next Write
+// waits until that channel is closed.
 type slowLog struct{ until atomic.Pointer[chan struct{}] }
 
 func (l *slowLog) Write(line []byte) (int, error) {
@@ -304,7 +306,7 @@ func TestNodeTransferTimeoutNamesReason(t *testing.T) {
 	})
 }
 
-// A read must not use a lease whose ticks have passed, even if the node was too busy to count them.
+// A read must not use an expired lease, even if the node has been too busy to process its ticks.
 func TestNodeLeaseEndsWhileNodeIsBusy(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		log := &slowLog{}

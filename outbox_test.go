@@ -208,8 +208,8 @@ func mustReady(t require.TestingT, rn *RawNode) Ready {
 	return rd
 }
 
-// With TakeAcks, the caller can take an acknowledgement before the write is durable. It sends the
-// acknowledgement after the write.
+// TakeAcks returns a follower's acknowledgement before the entries are durable. The caller must then
+// hold it back until the write is done.
 func TestOutboxTakeAcks(t *testing.T) {
 	rn, _ := memberOf(t)
 	require.NoError(t, rn.Step(appendFrom(2, 2, entryID{1, 1}, 1, 2, 2)))
@@ -258,15 +258,14 @@ func TestOutboxInvalidAcks(t *testing.T) {
 	require.Equal(t, uint64(3), rn.Status().Applied)
 }
 
-// A follower forwards proposals to its leader. The number and size of those that wait for the
-// follower's disk are limited.
+// A follower must limit the number and size of forwarded proposals that wait for its disk.
 func TestLimitsHeldProposals(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		size  int
 		taken int
-		// free is set if a proposal without a term is still accepted. Such a proposal need not wait
-		// for the disk.
+		// free is set if Propose still succeeds after ProposeIn has reached the limit. Propose names
+		// no term, so its proposal need not wait for the disk.
 		free bool
 	}{
 		{"large ones", 1 << 20, int(defaults.MaxUncommittedSize >> 20), false},
@@ -289,8 +288,8 @@ func TestLimitsHeldProposals(t *testing.T) {
 	}
 }
 
-// This member does not lead, so it refuses reads of other members. While its disk stalls, the
-// number of refusals that wait for the disk must stay limited.
+// A member that is not the leader refuses read requests. If its disk stalls, these refusals wait for
+// the disk. Their number must stay limited.
 func TestLimitsHeldRefusals(t *testing.T) {
 	rn, _ := memberOf(t)
 	require.NoError(t, rn.Step(&raftpb.Message{Type: raftpb.MsgVote, From: 2, To: 1, Term: 5, Index: 9, LogTerm: 4}))
@@ -301,7 +300,7 @@ func TestLimitsHeldRefusals(t *testing.T) {
 	require.Len(t, rn.raft.out.held, maxHeld)
 }
 
-// If a caller does not take a Ready for a long time, the number of waiting messages is limited.
+// The number of queued messages must stay limited, even if the caller takes no Ready.
 func TestLimitsMessagesWithoutReady(t *testing.T) {
 	rn, _ := memberOf(t)
 	require.NoError(t, rn.Step(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 1}))
@@ -324,8 +323,8 @@ func TestLimitsMessagesWithoutReady(t *testing.T) {
 	require.NoError(t, rn.Propose(data), "proposals are accepted again")
 }
 
-// While the disk of a follower stalls, the leader repeats its messages. Only one answer of each
-// kind may wait.
+// While a follower's disk stalls, the follower must hold back at most one answer of each kind,
+// however many messages the leader sends.
 func TestLimitsHeldAnswers(t *testing.T) {
 	rn, storage := memberOf(t)
 	for round := range uint64(1000) {
@@ -378,9 +377,10 @@ func TestNodeProposalAfterReadyIsOffered(t *testing.T) {
 	require.Equal(t, "a", data(next.CommittedEntries), "only entries of the first Ready are durable")
 }
 
-// A member's read keys must differ between terms, even if its epoch is the same. Each leader
-// numbers epochs from 1, so a member that lost its disk may get its old epoch again from another
-// leader. Only the term then distinguishes its new keys from those before the loss.
+// A member's read keys must differ between terms, even if its epoch is the same.
+//
+// Each leader numbers epochs from 1. So a member that lost its disk may get its old epoch again from
+// another leader. Then only the term distinguishes the member's new keys from its old ones.
 func TestReadIndexKeysDifferBetweenTerms(t *testing.T) {
 	ask := func(term uint64) []byte {
 		r := &raft{cfg: &options{}, id: 2, term: term, lead: 1, leaderEpoch: 1, state: StateFollower}

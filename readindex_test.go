@@ -75,8 +75,8 @@ func TestReadIndexIgnoresEarlierHeartbeats(t *testing.T) {
 		require.NoError(t, l.step(answerTo(m)))
 	}
 	assert.Equal(t, []raft.ReadState{{ID: first, Index: 1}}, l.takeReadStates())
-	// An answer without the number of a round belongs to a heartbeat that was sent while no read
-	// waited.
+	// This answer has no round number, so its heartbeat was sent while no read was waiting. It must
+	// not confirm the second read.
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, Term: 1})
 	// This answer has a round number that the leader never used.
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, Term: 1, Context: []byte{0, 0, 0, 0, 0, 0, 0, 99}})
@@ -239,8 +239,8 @@ func TestReadIndexForgetsOldRequests(t *testing.T) {
 	assert.Equal(t, []raft.ReadState{{ID: id, Index: 5}}, l.answerRead(requests[n-8], 5))
 }
 
-// Read requests must not pile up on a follower whose disk stalls. While a request waits for a
-// write, the follower must not repeat it, and must add later reads to the same request.
+// Read requests must not pile up on a follower whose disk stalls. While a request waits for the
+// disk, the follower must not repeat the request, and must add later reads to it.
 func TestReadIndexUnsentRequestIsNotRepeated(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.slow = true
@@ -257,7 +257,7 @@ func TestReadIndexUnsentRequestIsNotRepeated(t *testing.T) {
 	assert.Len(t, l.answerRead(requests[0], 1), 50)
 }
 
-// If a request was sent before a read began, its answer may be too old for that read.
+// A read must not use the answer to a request from before the read began: it may be too old.
 func TestReadIndexLaterReadNeedsLaterRequest(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1})
@@ -273,8 +273,8 @@ func TestReadIndexLaterReadNeedsLaterRequest(t *testing.T) {
 	assert.Equal(t, []raft.ReadState{{ID: first, Index: 1}}, l.answerRead(request, 1))
 }
 
-// Each read request has a new key, even after a restart. So a late answer cannot be taken for the
-// answer to a later read.
+// Each read request must have a new key, even after a restart. If a key were used twice, a late
+// answer to the old request could be mistaken for the answer to the new one.
 func TestReadIndexKeysDifferAfterRestart(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	seen := map[string]bool{}
@@ -303,7 +303,8 @@ func TestReadIndexKeysDifferAfterRestart(t *testing.T) {
 // new requests.
 //
 // Here the member was removed, lost its disk and was added again. A delayed heartbeat first gives
-// it its former epoch, so its keys may equal those of requests from before the removal.
+// the member its former epoch. The key of a request contains the epoch. So a request that the member
+// sends now may have the same key as one from before the removal.
 func TestReadIndexForgetsKeysOfEarlierEpoch(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Epoch: 2})

@@ -119,7 +119,8 @@ func TestReplicationHeartbeatCommitsComparedEntries(t *testing.T) {
 	assert.Equal(t, uint64(3), l.Status().Commit)
 }
 
-// An acknowledged write covers only its own entries, not those that have replaced them since.
+// When a write is acknowledged, only the entries in that write become durable. Entries that have
+// replaced them in the meantime must wait for their own write.
 func TestReplicationLateWriteDoesNotCoverNewEntries(t *testing.T) {
 	first := &raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 2, Index: 1, LogTerm: 1, Entries: entries(2, 2, 2, 2)}
 	newTerm := &raftpb.Message{Type: raftpb.MsgVoteResp, From: 3, Term: 3, Reject: true} // only raises the term
@@ -139,7 +140,8 @@ func TestReplicationLateWriteDoesNotCoverNewEntries(t *testing.T) {
 		{"replaced by a snapshot", []*raftpb.Message{
 			{Type: raftpb.MsgSnap, From: 3, Term: 3, Snapshot: snapshotOf(3, 4)},
 		}, "1->3 MsgAppResp term:3 index:4"},
-		// The new term is durable before the new entries, so the answer waits only for the entries.
+		// In these cases, the term has a write of its own, which ends before the write of the new
+		// entries. The answer must still wait for the entries.
 		{"replaced by other entries after the term", []*raftpb.Message{
 			newTerm, {Type: raftpb.MsgApp, From: 3, Term: 3, Index: 1, LogTerm: 1, Entries: entries(2, 3, 3), Commit: 3},
 		}, "1->3 MsgAppResp term:3 index:3"},
@@ -288,8 +290,8 @@ func TestReplicationFindsConflictInFewRounds(t *testing.T) {
 	}
 }
 
-// drawTails returns the ends of two logs, which have no term in common, and a term that is higher
-// than all of theirs.
+// drawTails returns the terms of the last entries of two logs, a and b. No term occurs in both. The
+// third result is higher than all terms in a and b.
 func drawTails(t *rapid.T) (a, b []uint64, term uint64) {
 	longest := rapid.SampledFrom([]int{1, 4, 200}).Draw(t, "longest")
 	end := 10 + rapid.Uint64Range(0, 150).Draw(t, "terms")
@@ -305,8 +307,8 @@ func drawTails(t *rapid.T) (a, b []uint64, term uint64) {
 }
 
 // The number of rejected appends is at most logarithmic in the number of conflicting entries,
-// whatever their terms. The leader searches no compacted entries, and ignores repeated and late
-// answers.
+// whatever their terms. This must also be true if the leader has compacted a part of its log, or
+// gets repeated and late answers.
 func TestReplicationRepairCostIsBounded(t *testing.T) {
 	rapid.Check(t, func(rt *rapid.T) {
 		shared := terms(1, rapid.SampledFrom([]int{0, 1, 500}).Draw(rt, "run"), 1+rapid.Uint64Range(0, 8).Draw(rt, "shared"))
@@ -334,8 +336,10 @@ func TestReplicationRepairCostIsBounded(t *testing.T) {
 	})
 }
 
-// Reads must not make the leader repeat an append for each of them. Each read causes a heartbeat,
-// and a slow follower answers these heartbeats while it is still writing the append.
+// A leader must not repeat an unanswered append once for every read.
+//
+// Each read causes a heartbeat. A slow follower answers all these heartbeats while it is still
+// writing the append. To the leader, each such answer could look as if the append was lost.
 func TestReplicationReadsDoNotRepeatAppends(t *testing.T) {
 	l := startLeader(t, stored{})
 	l.ReportUnreachable(2) // from now on, the leader probes member 2

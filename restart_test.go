@@ -89,7 +89,8 @@ func TestRestartOrBootstrap(t *testing.T) {
 	}
 }
 
-// Bootstrap can complete a first write that a crash interrupted, unless the member has voted.
+// If a crash interrupted the write of Bootstrap, a second Bootstrap completes it. But the second
+// call must fail if the member has voted in between.
 func TestRestartThenBootstrapAfterInterruptedWrite(t *testing.T) {
 	peers := []raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}
 	for _, voted := range []bool{false, true} {
@@ -208,9 +209,10 @@ func TestRestartAfterTornWrite(t *testing.T) {
 				require.NoError(t, err)
 			}
 			require.Empty(t, rd.Entries)
-			// A new term must be synced, because messages rely on it. The commit index of a
-			// configuration change must be synced before the change is applied, because the next
-			// start needs it.
+			// The Ready must be synced in two cases:
+			//   - It has a new term. Messages rely on that term.
+			//   - It applies a configuration change. After a restart, the member must still know
+			//     that this change is committed.
 			appliesChange := slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool {
 				return e.Type != raftpb.EntryNormal
 			})
@@ -221,7 +223,8 @@ func TestRestartAfterTornWrite(t *testing.T) {
 			} else {
 				require.Nil(t, rd.HardState)
 			}
-			// The entries that were handed out may have been applied before the next crash.
+			// The caller may apply the committed entries and then crash again. The member must
+			// restart from that state, whether or not the Ready was saved.
 			_, err = raft.NewRawNode(&raft.Config{ID: 1, Storage: storage, Applied: s.Commit})
 			require.NoError(t, err)
 			require.NoError(t, storage.Save(rd.Snapshot, rd.Entries, rd.HardState))
@@ -233,8 +236,10 @@ func TestRestartAfterTornWrite(t *testing.T) {
 }
 
 // If the log has two configuration changes, a restarted member must apply the first before it
-// campaigns. The first change is certainly committed, even if a crash has lowered the stored commit
-// index: a leader proposes a change only after it applied the one before.
+// campaigns.
+//
+// A leader proposes a change only after it has applied the previous one. So the second change proves
+// that the first is committed, even if a crash has lowered the stored commit index.
 func TestRestartAppliesKnownChangeBeforeCampaign(t *testing.T) {
 	l := startMember(t, stored{log: []uint64{1}, commit: 1})
 	require.NoError(t, l.disk.Append([]*raftpb.Entry{
@@ -253,7 +258,7 @@ func TestRestartApplied(t *testing.T) {
 		name    string
 		applied uint64
 		refused bool
-		// first is the first entry that is handed out to be applied again, or 0.
+		// first is the index of the first entry that is applied again, or 0 if there is none.
 		first uint64
 	}{
 		{"0 means the snapshot", 0, false, 11},
@@ -326,9 +331,11 @@ func TestRestartConfigurationMatchesApplied(t *testing.T) {
 	}
 }
 
-// A member must not start if its stored configuration lacks any applied change, not only the last
-// one. Here the last change only leaves a joint configuration, and reveals nothing. But the change
-// before it adds voters 2 and 3, which the stored configuration lacks.
+// A member must not start if any applied change is missing from its stored configuration. Checking
+// only the last change is not enough.
+//
+// Here the last change just ends a joint configuration, and fits the stored one. But the change
+// before it adds voters 2 and 3, which are missing.
 func TestRestartConfigurationLacksOlderChange(t *testing.T) {
 	s := storageOf(t, &raftpb.HardState{Term: 3, Commit: 12}, []uint64{1},
 		changeEntry(t, 11, 3, changeOf(single(addVoter, 2), single(addVoter, 3))), leaveJoint(12, 3))
@@ -379,9 +386,11 @@ func TestRestartAfterRejectedChange(t *testing.T) {
 	assert.Equal(t, []uint64{1, 2}, rn.Status().Config.Voters)
 }
 
-// A member must not use a partial first configuration, even if a vote request says that a later
-// entry is committed. Here a crash interrupted the write of Bootstrap, so the log has only the
-// entry that adds the member itself.
+// A member must not use an incomplete first configuration, even if a vote request says that a later
+// entry is committed.
+//
+// Bootstrap writes one entry for each member. Here a crash interrupted that write, and the log has
+// only the entry that adds member 1.
 func TestRestartIgnoresPartialConfiguration(t *testing.T) {
 	whole := startJoiner(t)
 	require.NoError(t, whole.Bootstrap([]raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}))
@@ -427,9 +436,10 @@ func TestRestartWhileCatchingUp(t *testing.T) {
 	}
 }
 
-// A snapshot that the leader sends again must restore CatchUp, from the commit index in the
-// message. A crash may have lost CatchUp after the snapshot was stored. Without CatchUp, the member
-// would campaign although it lacks committed entries.
+// A member must set CatchUp from the commit index of a MsgSnap, even if it already has the snapshot.
+//
+// Here the snapshot was stored, but a crash lost CatchUp. Without CatchUp, the member would campaign
+// although it lacks committed entries.
 func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	snapshot := &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}}
 	l := startJoiner(t)
@@ -440,9 +450,10 @@ func TestRestartCatchUpComesWithRepeatedSnapshot(t *testing.T) {
 	assert.Equal(t, raft.StateFollower, l.Status().RaftState)
 }
 
-// A follower must store CatchUp again together with its first entries, because that write is
-// synced. The follower first stores CatchUp when it rejects an append. That earlier write need not
-// be synced, so a crash may lose it.
+// A follower must store CatchUp again together with its first entries.
+//
+// The follower first stores CatchUp when it rejects an append. That write need not be synced, so a
+// crash may lose it. A write with entries is always synced.
 func TestRestartCatchUpIsStoredWithEntries(t *testing.T) {
 	l := startJoiner(t)
 	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 3, Term: 6, Index: 10, LogTerm: 6, Commit: 20})

@@ -97,7 +97,7 @@ func TestSnapshotReplacesPendingSnapshot(t *testing.T) {
 	second.Metadata.ConfState.Voters = []uint64{1, 2, 3, 4}
 	for _, tt := range []struct {
 		name string
-		// These say how far the first snapshot has come when the second one arrives.
+		// These fields give the state of the first snapshot when the second one arrives.
 		handed, written, applied bool
 	}{
 		{"not handed out", false, false, false},

@@ -153,8 +153,8 @@ func TestCloneFixtureHasNoEmptySlice(t *testing.T) {
 	})
 }
 
-// A process may run thousands of groups, most of them idle. If the struct raft were larger, each
-// member would need the next size class of the allocator, which adds 64 bytes.
+// A process may run thousands of groups, so the structs of a member must stay small. A larger raft
+// struct would need the allocator's next size class: 64 more bytes for each member.
 func TestLimitsStructSizes(t *testing.T) {
 	require.LessOrEqual(t, unsafe.Sizeof(RawNode{})+unsafe.Sizeof(raft{}), uintptr(512))
 	require.LessOrEqual(t, unsafe.Sizeof(leadership{}), uintptr(128))
@@ -180,8 +180,8 @@ var replacedWhole = map[string]bool{
 	".reads.asked[].keys[]": true, ".reads.asked[].reads[].key": true,
 }
 
-// unshared lists fields that are empty in a clone, so that the clone does not write to memory of
-// the original.
+// unshared lists fields that must be empty in a clone. If they were copied, the clone would write to
+// the memory of the original.
 var unshared = map[string]bool{".leader.entries.block": true, ".leader.entries.used": true}
 
 func TestCloneSharesOnlyConstantFields(t *testing.T) {

@@ -93,9 +93,9 @@ func (d decision) newMessage(s raft.Status) *raftpb.Message {
 	case raftpb.MsgProp:
 		m.Entries = []*raftpb.Entry{{Data: []byte("x")}}
 	case raftpb.MsgApp:
-		// The append follows the member's last entry. That entry has term 1, except on a leader,
-		// where it has the leader's term. A sender of a lower term cannot know an entry of the
-		// leader's term, so its append always names term 1.
+		// The append follows the member's last entry, so LogTerm is that entry's term: 1, or on a
+		// leader the leader's term. The exception is an append with a lower term than the leader's.
+		// Its sender cannot know the leader's entry, and uses LogTerm 1.
 		m.Index, m.LogTerm = s.LastIndex, 1
 		if s.RaftState == raft.StateLeader && m.Term >= s.Term {
 			m.LogTerm = s.Term
@@ -121,7 +121,8 @@ func (d decision) newMessage(s raft.Status) *raftpb.Message {
 	return m
 }
 
-// expect makes the member expect the response m: it starts a read or a transfer, if its role allows.
+// expect prepares the member for the response m. If the member's role allows it, expect starts the
+// read or the transfer that m answers.
 func (d decision) expect(l *testMember, m *raftpb.Message) {
 	switch {
 	case m.Type == raftpb.MsgReadIndexResp && (d.role == "follower" || d.role == "learner"):

@@ -155,8 +155,8 @@ func TestStorageDataLossStopsMember(t *testing.T) {
 	}
 }
 
-// The storage returns more or fewer entries than a member asks for. Still, the member must apply
-// each committed entry once and in order, and must never lower the stored commit index.
+// A member must apply each committed entry once and in order, and never lower the stored commit
+// index, even if the storage returns more or fewer entries than requested.
 func TestStorageReturnsOtherNumberOfEntries(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 6))
@@ -290,7 +290,8 @@ func TestMemoryStorageSnapshotNeedsConfiguration(t *testing.T) {
 	}
 }
 
-// A snapshot is useless if entries between it and the beginning of the log are missing.
+// MemoryStorage must not return, accept or create a snapshot that is older than its last compaction.
+// The entries right after such a snapshot are missing.
 func TestMemoryStorageOldSnapshot(t *testing.T) {
 	s := filled(t)
 	require.NoError(t, s.Compact(4))
@@ -356,8 +357,8 @@ func TestMemoryStorageFreesRemovedEntries(t *testing.T) {
 				log := entries(1, 1, 1, 1, 1)
 				log[1].Data = bytes.Repeat([]byte("x"), 1<<20)
 				runtime.AddCleanup(&log[1].Data[0], func(struct{}) { close(collected) }, struct{}{})
-				// The storage must copy the entries to an array of its own, so that the array of
-				// this slice can be freed.
+				// The storage must not keep the array of this slice. That array points to the large
+				// entry, and would prevent it from being freed.
 				require.NoError(t, s.Append(log[:2]))
 				require.NoError(t, s.Append(log[2:]))
 			}()

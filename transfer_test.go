@@ -158,8 +158,8 @@ func TestTransferResultOfEarlierTransfer(t *testing.T) {
 	})
 }
 
-// A leader that runs etcd's raft must not get MsgTimeoutNowRefused, because it does not know this
-// type. Such a leader is recognized by the missing epoch in its messages.
+// A member must not send MsgTimeoutNowRefused to a leader that runs etcd's raft, which does not know
+// this type. The member recognizes such a leader because its messages have no epoch.
 func TestTransferRefusalIsNotSentToEtcd(t *testing.T) {
 	l := startMember(t, stored{voters: []uint64{2, 3}, learners: []uint64{1}, term: 1})
 	assert.Empty(t, l.receive(&raftpb.Message{Type: raftpb.MsgTimeoutNow, From: 2, Term: 1}))

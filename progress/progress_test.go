@@ -238,8 +238,8 @@ func TestProgressProbeStepsGrow(t *testing.T) {
 		name  string
 		first uint64
 		p     progress.Progress
-		// The leader must probe these indexes, in this order. The member rejects each index above
-		// Match, and gives the index before it as the hint.
+		// The leader must probe these indexes, in this order. The member rejects each probe above
+		// Match, with the probe's index minus 1 as the hint.
 		probes []uint64
 	}{
 		{"each makes the searched range four times as long", 1, probing(0, 101), []uint64{100, 99, 91, 59, 0}},

@@ -81,8 +81,8 @@ func TestLimitsLargestProposalFitsFrame(t *testing.T) {
 	require.EqualValues(t, 1, Config{MaxFrameSize: 10}.MaxProposalSize(), "not 0, which means the default")
 }
 
-// An append with entries of MaxSizePerMsg bytes in total must fit into a frame, even if the entries
-// are so small that they take the most memory.
+// An append with entries of MaxSizePerMsg bytes in total must fit into a frame. Tiny entries are the
+// worst case: there are many of them, and each needs extra memory when it is decoded.
 func TestLimitsAppendOfSmallEntriesFitsFrame(t *testing.T) {
 	const maxSizePerMsg = 1 << 20
 	m := &raftpb.Message{Type: raftpb.MsgApp, To: 2, From: 1}

@@ -89,7 +89,8 @@ func (s *server) apply(e *raftpb.Entry) error {
 	return err
 }
 
-// setMembers ends the connections of removed members. They learn the reason when they reconnect.
+// setMembers closes the connections to removed members. When such a member reconnects, it learns
+// that it was removed.
 func (s *server) setMembers(members *raftpb.ConfState) {
 	for _, id := range s.peers.SetMembers(members) {
 		s.transport.RemovePeer(id)

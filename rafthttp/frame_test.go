@@ -82,8 +82,8 @@ func TestFrameErrors(t *testing.T) {
 	empties := func(n int) []byte { // n entries, each of two bytes
 		return appendPayload(nil, bytes.Repeat([]byte{7<<3 | 2, 0}, n))
 	}
-	// voters returns a message with a packed list of n voters. Each id takes one byte there, but
-	// eight bytes in memory.
+	// voters returns a message with a packed list of n voters. Each id needs one byte in the
+	// message, but eight bytes after decoding.
 	voters := func(n int) []byte {
 		b := append([]byte{1<<3 | 2}, binary.AppendUvarint(nil, uint64(n))...)
 		b = append(b, bytes.Repeat([]byte{1}, n)...)

@@ -462,8 +462,8 @@ func TestHandshakeBytesBeforeAnswer(t *testing.T) {
 	b.awaitRefused(ReasonBadRequest, 1)
 }
 
-// A member of an earlier version does not announce its frame limit. It ends the stream when a
-// message is too large. The sender must then report that reason.
+// If the receiver ends a stream because a message is too large, the sender must report this reason.
+// Here the receiver runs an earlier version, which does not announce its frame limit.
 func TestStreamEndedByOlderMemberHasReason(t *testing.T) {
 	accepted := string(hello{cluster: testCluster, from: 1, to: 2}.accepted(1000))
 	answer := strings.Replace(accepted, "Raft-Max-Frame: 1000\r\n", "", 1)

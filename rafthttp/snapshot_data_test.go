@@ -123,8 +123,8 @@ func TestSnapshotDataSizeCostsNoMemory(t *testing.T) {
 	require.Less(t, used, uint64(16<<20))
 }
 
-// Raft sends a snapshot again as soon as it learns that the last transfer failed. The Transport
-// must wait before it starts the next transfer.
+// After a failed snapshot transfer, the Transport must wait before it starts the next one. Raft
+// itself does not wait: it sends the snapshot again as soon as it learns of the failure.
 func TestSnapshotFailureDelaysNextOne(t *testing.T) {
 	pipePair(t, func(t *testing.T, n *pipeNet, a, b *member) {
 		wait(time.Minute)

@@ -274,8 +274,8 @@ func TestStreamFollowsNewURL(t *testing.T) {
 
 func TestStreamToRemovedPeerSendsQueue(t *testing.T) {
 	overTCPAndTLS(t, func(t *testing.T, c *cluster) {
-		// The receiver is slow, and sends many pings. If the sender closed the connection with
-		// unread pings, TCP would reset it, and messages would be lost.
+		// The receiver is slow, and sends many pings. The sender must not close the connection while
+		// pings are unread: TCP would reset the connection, and messages would be lost.
 		slow := func(cfg *Config, r *fakeRaft) {
 			cfg.PingInterval = 5 * time.Millisecond
 			r.process = func(context.Context, *raftpb.Message) error {

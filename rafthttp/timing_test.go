@@ -422,7 +422,8 @@ func TestTimingStuckSnapshotFails(t *testing.T) {
 	}, withSink(&fakeSink{}))
 }
 
-// As long as the receiver sends pings, the sender waits. When the pings stop, the transfer fails.
+// The sender of a snapshot waits for a slow receiver as long as the receiver sends pings. When the
+// pings stop, the transfer fails.
 func TestTimingSnapshotIsStoredSlowly(t *testing.T) {
 	const long = 10 * DefaultSnapshotTimeout
 	text := randomText(10 * chunkBytes)

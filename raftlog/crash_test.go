@@ -262,7 +262,7 @@ func TestPowerFailureAtEveryOperation(t *testing.T) {
 	}
 }
 
-// The power fails repeatedly. Acknowledged records are never lost, and removed ones never return.
+// Repeated power failures must not lose an acknowledged record, or bring back a removed one.
 func TestPowerFailuresInARow(t *testing.T) {
 	race.Skip(t)
 	seeds := []uint64{180, 230} // in these runs, the first entries after a compaction are replaced

@@ -25,8 +25,8 @@ func filled(t *testing.T) (*memfs.FS, *writer) {
 	return fs, w
 }
 
-// offsets returns some positions in a file: the whole header, the last bytes that are not zero,
-// some bytes between them, and one after them.
+// offsets returns a sample of positions in a file: each byte of the header, a few bytes in the
+// middle, each of the last bytes of the data, and one of the zeros after the data.
 func offsets(t *testing.T, fs *memfs.FS, name string) (places []int64) {
 	f, err := fs.Open(name, false)
 	require.NoError(t, err)

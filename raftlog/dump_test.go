@@ -66,8 +66,8 @@ func TestDump(t *testing.T) {
 	require.ErrorIs(t, raftlog.Dump(&text, "elsewhere", options(fs)), raftlog.ErrNotLog)
 }
 
-// slowReader receives the text of a dump. When the first line arrives, it calls a function, which
-// makes the log stop using its first files.
+// slowReader receives the text of a dump. When the first line arrives, it calls the function in its
+// field. The test uses this call to make the log stop using its first files.
 type slowReader struct {
 	strings.Builder
 	meanwhile func()

@@ -49,7 +49,7 @@ func run(dir, command string) {
 	check(disk.Close())
 }
 
-// work handles Readys until there are none left. A cluster of one member has no messages to send.
+// work handles Readys until there are none left. With only one member, there are no messages.
 func work(node *raft.RawNode, disk *raftlog.Log, group *raftlog.Group, batch *raftlog.Batch) {
 	for node.HasReady() {
 		rd, err := node.Ready()

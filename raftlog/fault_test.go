@@ -19,9 +19,10 @@ import (
 
 var errDisk = errors.New("input/output error")
 
-// After one failed write or sync, the log stops, and the next Open must make all data that it reads
-// durable. That Open may read data that are in the system's cache but never reached the disk. The
-// test checks that these data survive a power failure.
+// After a failed write or sync, the log must stop.
+//
+// The next Open may read data that are in the system's cache but never reached the disk. Open must
+// make these data durable, so that they survive a later power failure.
 func TestFailedOperationIsFinal(t *testing.T) {
 	race.Skip(t)
 	for after := 1; after < 200; after++ {
@@ -130,7 +131,8 @@ func TestFullDisk(t *testing.T) {
 	require.Len(t, firstData(t, log, 1), 9000)
 }
 
-// Full returns an error while a few more entries still fit, and nil again when the log can grow.
+// Log.Full must report a full disk early, while a few more entries still fit. It must return nil
+// again once there is room.
 func TestFullDiskIsReportedEarly(t *testing.T) {
 	fs := memfs.New()
 	fs.Capacity = 6 * 64 << 10
@@ -250,8 +252,8 @@ func TestRemovedGroup(t *testing.T) {
 	require.Len(t, firstData(t, log, 1), 20)
 }
 
-// A group can be removed even if it has records in a batch that the log has refused. The batch can
-// then still be written, with the records of another group.
+// A group can be removed even if it has records in a batch that the log has refused. Withdraw
+// deletes these records from the batch. The rest of the batch can still be written.
 func TestWithdrawnGroupIsRemoved(t *testing.T) {
 	fs, log := newLog(t)
 	require.NoError(t, save(log, 1, entry(1, 10)))
@@ -351,9 +353,10 @@ func TestGroupIsSettledWhenItsBatchesAreWritten(t *testing.T) {
 	}
 }
 
-// On a full disk, the log must refuse an entry of more than half a file with ErrFull. The log tries
-// to make room by copying the needed records of one file to another, but the entry does not fit
-// next to these copies.
+// On a full disk, the log must return ErrFull for an entry that is larger than half a file.
+//
+// To make room, the log copies the records that are still needed from one file to another. But the
+// entry does not fit next to these copies.
 func TestEntryOfMoreThanHalfAFileOnFullDisk(t *testing.T) {
 	for size := 20 << 10; size < 64<<10; size += 4 << 10 {
 		fs, log := newLog(t)
@@ -367,7 +370,7 @@ func TestEntryOfMoreThanHalfAFileOnFullDisk(t *testing.T) {
 	}
 }
 
-// On a full disk, the log could copy data between two files forever. Its search for room must end.
+// On a full disk, MakeRoom must give up, and not copy data back and forth between two files.
 func TestMakeRoomOnFullDiskEnds(t *testing.T) {
 	fs, log := newLog(t)
 	require.NoError(t, save(log, 2, entry(1, 12252)))
@@ -422,7 +425,7 @@ func TestFullDiskHasRoomToReleaseAFile(t *testing.T) {
 	}
 }
 
-// If the disk hangs while the log begins its next file, Stats must show how long a write waits.
+// If the disk hangs while the log starts a new file, Stats must show how long the write has waited.
 func TestStatsWhileNextFileBegins(t *testing.T) {
 	fs, log := newLog(t)
 	waited := 0

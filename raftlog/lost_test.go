@@ -29,9 +29,10 @@ func lostGroups(log *raftlog.Log) []uint64 {
 	return slices.DeleteFunc(log.Groups(), func(id uint64) bool { return log.Group(id).Err() == nil })
 }
 
-// After a flipped bit, only the groups that have lost data are unusable. All others keep their
-// data, even when the log reuses the damaged file. If Open cannot tell which groups have lost data,
-// it refuses the log.
+// After a flipped bit, only the groups that have lost data may be unusable. The data of all other
+// groups must survive, even when the log reuses the damaged file.
+//
+// If Open cannot tell which groups have lost data, it must return an error.
 func TestDamageEndsOnlyGroupsThatLostData(t *testing.T) {
 	race.Skip(t)
 	fs := memfs.New()
@@ -176,8 +177,8 @@ func (f *badFile) ReadAt(b []byte, offset int64) (int, error) {
 	return f.File.ReadAt(b, offset)
 }
 
-// A page that the disk cannot read counts as damaged. But if this page may hold the last records,
-// Open refuses the log.
+// A page that the disk cannot read is treated as damaged. But if the log's last records might be on
+// that page, Open returns an error.
 func TestUnreadablePages(t *testing.T) {
 	race.Skip(t)
 	fs := memfs.New()
@@ -252,7 +253,8 @@ func TestDamageToLargeWrite(t *testing.T) {
 	}
 }
 
-// The log copies old entries to reuse their file, and comes to a page that the disk cannot read.
+// Before the log reuses a file, it copies the entries that are still needed. If the disk cannot read
+// a page of the file, only the groups with entries on that page may be lost.
 func TestUnreadablePageWhileEntriesAreMoved(t *testing.T) {
 	fs := &badPages{FS: memfs.New(), name: filepath.Join(dir, "0000000001.log")}
 	var found []uint64
@@ -271,7 +273,8 @@ func TestUnreadablePageWhileEntriesAreMoved(t *testing.T) {
 	require.Len(t, firstData(t, log, 3), 3000)
 }
 
-// The log copies old entries to reuse their file, and finds damaged entries of one group.
+// Before the log reuses a file, it copies the entries that are still needed. If it finds a damaged
+// entry there, only the group of that entry may be lost.
 func TestDamageIsFoundWhileEntriesAreMoved(t *testing.T) {
 	fs := memfs.New()
 	var found []uint64
@@ -309,7 +312,7 @@ func TestDamageIsFoundWhileEntriesAreMoved(t *testing.T) {
 }
 
 // The log must notice each loss of data, even if a failing disk damages one place after another.
-// After each damage, the test removes the lost groups and starts them empty. The others continue.
+// Each time, the test removes the lost groups and starts them empty. The other groups continue.
 func TestRepeatedDamage(t *testing.T) {
 	race.Skip(t)
 	lost, refused := 0, 0

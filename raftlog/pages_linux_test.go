@@ -58,7 +58,8 @@ func TestSmallFramesCostFewPages(t *testing.T) {
 	require.Less(t, writtenBytes(t)-before, frames*4*pageSize)
 }
 
-// Open reads the last file into memory. Small frames in this file must still cost few pages.
+// A small frame must cost only a few written pages, even after Open has read its file into the page
+// cache (see pages.go).
 func TestSmallFramesCostFewPagesAfterRestart(t *testing.T) {
 	dir := t.TempDir()
 	log, err := Open(dir, Options{})

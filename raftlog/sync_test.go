@@ -51,7 +51,7 @@ func (f countingFile) syncInBackground() error {
 	return syncOnBusyHost(f.File)
 }
 
-// A sync in the background takes longer, so only writes for several groups use it.
+// A background sync is slower than a direct one, so only writes for several groups use it.
 func TestRecordsOfSeveralGroupsAreSyncedInTheBackground(t *testing.T) {
 	count := 0
 	log, err := Open(t.TempDir(), Options{FS: countingFS{FS: OS(), count: &count}, Logger: slog.New(slog.DiscardHandler), Synchronous: true})
