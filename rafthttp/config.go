@@ -127,8 +127,8 @@ type Config struct {
 	// without one. For an accepted connection, cs may then hold no certificate, or an unverified one.
 	VerifyPeer func(id uint64, cs tls.ConnectionState) error
 
-	// DialContext opens connections to peers, without TLS: the Transport adds TLS itself if it is
-	// configured. Default: a net.Dialer.
+	// DialContext opens connections to peers. It must not add TLS: the Transport does that itself if
+	// Config.TLS is set. Default: a net.Dialer.
 	DialContext func(ctx context.Context, network, addr string) (net.Conn, error)
 
 	// Logger logs at three levels. Default: no logging.
@@ -197,8 +197,8 @@ type Config struct {
 	BackoffMin, BackoffMax time.Duration
 }
 
-// MaxProposalSize returns the raft.Config.MaxProposalSize with which each proposal fits into a
-// frame. For the default MaxFrameSize it is raft.DefaultMaxProposalSize.
+// MaxProposalSize returns a value for raft.Config.MaxProposalSize that lets every proposal fit into
+// a frame. For the default MaxFrameSize, the result is raft.DefaultMaxProposalSize.
 func (c Config) MaxProposalSize() uint64 {
 	size := c.MaxFrameSize
 	if size <= 0 {

@@ -39,7 +39,7 @@ type conn struct {
 // largest frame that is accepted. Each 64 KiB must arrive within readTimeout.
 func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.Duration) *conn {
 	resetDeadline := func() {
-		// Ignore the error: on a closed connection, the next read returns one, too.
+		// Ignore the error: if the connection is closed, the next read fails, too.
 		_ = c.SetReadDeadline(time.Now().Add(readTimeout))
 	}
 	return &conn{Conn: c, in: newFrameReader(r, limit, resetDeadline), writeTimeout: writeTimeout}
@@ -95,7 +95,8 @@ func (c *conn) pingUntil(ctx context.Context, interval time.Duration) error {
 // errAccepted is the receiver's answer when it has stored a snapshot.
 var errAccepted = errors.New("accepted")
 
-// writeVerdict tells the sender why its connection ends. refused is nil for an accepted snapshot.
+// writeVerdict tells the sender why the connection ends. If refused is nil, it tells the sender
+// that the snapshot was accepted.
 func (c *conn) writeVerdict(refused *RefusedError) error {
 	text := []byte(errAccepted.Error())
 	if refused != nil {
@@ -148,7 +149,8 @@ func (c *conn) readVerdict(by uint64) error {
 	}
 }
 
-// outgoing is a dialled connection. A goroutine reads the receiver's pings and its last frame.
+// outgoing is a connection that this member has dialled. A goroutine reads what the receiver sends
+// back: pings, and a last frame that says why the connection ends.
 type outgoing struct {
 	*conn
 	// ctx ends with the connection. Its cause says why the connection ended.
@@ -172,7 +174,8 @@ func listen(ctx context.Context, c *conn, by uint64) *outgoing {
 	return o
 }
 
-// failed returns why a write failed: the receiver's reason if it arrives soon, otherwise err.
+// failed returns why a write failed. That is the receiver's refusal if one arrives within
+// verdictWait, and err otherwise.
 func (o *outgoing) failed(err error) error {
 	select {
 	case <-o.readerDone:

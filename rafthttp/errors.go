@@ -56,7 +56,7 @@ const (
 	ReasonFrameTooLarge Reason = "frame-too-large"
 	// ReasonGarbage: the bytes are not an encoded message. The connection ends.
 	ReasonGarbage Reason = "garbage"
-	// ReasonForged: a message names a sender other than that of the connection.
+	// ReasonForged: the From of a message is not the member that opened the connection.
 	ReasonForged Reason = "forged-sender"
 	// ReasonMisdirected: a message names another receiver.
 	ReasonMisdirected Reason = "misdirected"
@@ -69,9 +69,9 @@ const (
 	ReasonSnapshotTooLarge Reason = "snapshot-too-large"
 	// ReasonSnapshotCut: the connection ended before the whole snapshot had arrived.
 	ReasonSnapshotCut Reason = "snapshot-cut"
-	// ReasonSnapshotCorrupt: the snapshot's size or checksum differs from the announced one.
+	// ReasonSnapshotCorrupt: the snapshot's size or checksum is not what the sender announced.
 	ReasonSnapshotCorrupt Reason = "snapshot-corrupt"
-	// ReasonSnapshotSink: the sink returned an error, or there is none.
+	// ReasonSnapshotSink: Config.Snapshots is nil, or failed to store the snapshot's body.
 	ReasonSnapshotSink Reason = "snapshot-sink"
 )
 
@@ -90,7 +90,7 @@ func (e *RefusedError) Error() string {
 	return fmt.Sprintf("%v by %d: %s: %s", ErrRefused, e.By, e.Reason, e.Message)
 }
 
-// Is matches ErrRefused, and ErrTooLarge if a limit was the reason.
+// Is always matches ErrRefused. It also matches ErrTooLarge if a size limit was the reason.
 func (e *RefusedError) Is(target error) bool {
 	return target == ErrRefused ||
 		target == ErrTooLarge && (e.Reason == ReasonFrameTooLarge || e.Reason == ReasonSnapshotTooLarge)
@@ -106,7 +106,8 @@ func (e *RefusedError) permanent() bool {
 	}
 }
 
-// refusal returns a refusal by this member. Transport.refuse sets By.
+// refusal returns an error with which this member refuses something. Transport.refuse later sets
+// its field By.
 func refusal(reason Reason, format string, args ...any) *RefusedError {
 	return &RefusedError{Reason: reason, Message: fmt.Sprintf(format, args...)}
 }

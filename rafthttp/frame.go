@@ -38,7 +38,7 @@ func appendFrame(b []byte, m *raftpb.Message, limit int) ([]byte, error) {
 	return out, nil
 }
 
-// appendPayload appends any payload as a frame.
+// appendPayload appends a frame to b: the length of the payload, then the payload.
 func appendPayload(b, payload []byte) []byte {
 	return append(binary.AppendUvarint(b, uint64(len(payload))), payload...)
 }
@@ -197,12 +197,12 @@ func messageCost(m *raftpb.Message, size int) int64 {
 	cs := m.GetSnapshot().GetMetadata().GetConfState()
 	members := len(cs.GetVoters()) + len(cs.GetLearners()) + len(cs.GetVotersOutgoing()) + len(cs.GetLearnersNext())
 	if cs.GetAutoLeave() {
-		members++ // payloadCost counts this field as a member, so do the same here
+		members++ // payloadCost counts AutoLeave as a member, and both results must agree
 	}
 	return int64(size) + entryCost*int64(len(m.GetEntries())) + memberCost*int64(members)
 }
 
-// payloadCost returns messageCost for an encoded message, or an error if it is malformed.
+// payloadCost is like messageCost, but for an encoded message. It fails if b is malformed.
 func payloadCost(b []byte) (int64, error) {
 	cost := int64(len(b))
 	err := eachField(b, func(num protowire.Number, value []byte) error {

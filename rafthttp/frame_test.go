@@ -210,8 +210,8 @@ func TestFrameCost(t *testing.T) {
 	require.Equal(t, messageCost(m, len(payload)), cost)
 }
 
-// The memory cost of a large frame may not fit into 32 bits. It must not overflow, even on 32-bit
-// machines.
+// The memory cost of a large frame can need more than 32 bits. Computing it must not overflow, even
+// on 32-bit machines.
 func TestFrameCostOfLargeFrames(t *testing.T) {
 	const entries = DefaultMaxFrameSize / 2
 	cost, err := payloadCost(bytes.Repeat([]byte{7<<3 | 2, 0}, entries))

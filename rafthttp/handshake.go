@@ -68,7 +68,7 @@ type hello struct {
 	url string
 }
 
-// version is the lowest version of the protocol that covers the stream.
+// version returns the lowest version of the protocol that supports this stream.
 func (h hello) version() int {
 	if h.bodyIsData {
 		return dataVersion
@@ -210,7 +210,7 @@ func (h hello) refusedBy(resp *http.Response) error {
 	return &RefusedError{Reason: reason, By: h.to, Status: resp.StatusCode, Message: strings.TrimSpace(string(text))}
 }
 
-// statuses has the HTTP status for each reason to refuse a handshake. The default is
+// statuses maps each reason for refusing a handshake to its HTTP status. The default is
 // http.StatusBadRequest.
 var statuses = map[Reason]int{
 	ReasonVersion:       http.StatusUpgradeRequired,

@@ -166,7 +166,7 @@ func overTCPAndTLS(t *testing.T, test func(t *testing.T, c *cluster)) {
 	}
 }
 
-// newMember returns a member whose server does not run yet. Options may be nil.
+// newMember returns a member whose server does not run yet. It skips options that are nil.
 func newMember(t testing.TB, cfg Config, options []option) *member {
 	t.Helper()
 	r := &fakeRaft{}
@@ -309,7 +309,7 @@ func dialRaw(t *testing.T, m *member, kind streamKind) *rawStream {
 	return dialHello(t, m, hello{from: 1, kind: kind})
 }
 
-// dialHello connects to m with the handshake h. It sets the cluster and the receiver of h.
+// dialHello connects to m with the handshake h. It fills in h.cluster and h.to.
 func dialHello(t *testing.T, m *member, h hello) *rawStream {
 	t.Helper()
 	h.cluster, h.to = testCluster, m.id

@@ -24,7 +24,7 @@ type line struct {
 	skipped uint64 // similar lines that were not logged after this one
 }
 
-// logByKey logs at most one line per key in each logInterval. Keys are never freed, so use few.
+// logByKey logs at most one line per key in each logInterval. Use few keys: none is ever freed.
 func (l *limitedLog) logByKey(level slog.Level, key, msg string, attrs ...any) {
 	if skipped, due := l.due(key); due {
 		l.log.With("skipped", skipped).Log(context.Background(), level, msg, attrs...)

@@ -15,8 +15,7 @@ import (
 type peer struct {
 	t  *Transport
 	id uint64
-	// ctx ends when the Transport stops. If the peer is removed, ctx ends when WriteTimeout has
-	// passed.
+	// ctx ends when the Transport stops, or WriteTimeout after the peer was removed.
 	ctx    context.Context
 	cancel context.CancelFunc
 

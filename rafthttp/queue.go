@@ -52,12 +52,12 @@ func (w wakeup) await(ctx context.Context, d time.Duration) (woken bool) {
 type queueState uint8
 
 const (
-	// queueOpen takes messages if it has room.
+	// queueOpen: the queue accepts messages if it has room.
 	queueOpen queueState = iota
-	// queueDown refuses messages while there is no connection. If the queue kept them, they would
-	// delay newer messages later.
+	// queueDown: there is no connection, and the queue refuses messages. If it stored them, they
+	// would delay newer messages once the connection is back.
 	queueDown
-	// queueClosed refuses messages for good. Waiting messages can still be taken.
+	// queueClosed: the queue refuses new messages for good. take still returns the waiting ones.
 	queueClosed
 )
 

@@ -73,7 +73,7 @@ func (t *Transport) checkSnapshot(in *inbound, h snapshotHeader) error {
 	return nil
 }
 
-// checkData checks the header of a snapshot whose body is its Data.
+// checkData checks the header of a snapshot that sends Snapshot.Data as its body.
 func (t *Transport) checkData(h snapshotHeader) error {
 	switch {
 	case h.msg.Snapshot == nil || len(h.msg.Snapshot.Data) > 0 || !h.hasBody || h.size < 0:
@@ -84,7 +84,8 @@ func (t *Transport) checkData(h snapshotHeader) error {
 	return nil
 }
 
-// sinkError returns why a sink failed: the refusal that ended the body, if there was one, else err.
+// sinkError returns the refusal for a sink that failed with err. If reading the body already caused
+// a refusal, it returns that one.
 func sinkError(body *snapshotBody, err error) error {
 	if refused, ok := errors.AsType[*RefusedError](body.err); ok {
 		return refused

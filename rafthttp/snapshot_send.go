@@ -17,9 +17,9 @@ import (
 
 var errBusy = errors.New("rafthttp: another snapshot is being sent to the peer")
 
-// transfers holds the snapshot transfer to a peer, if any, and counts transfers in both directions.
+// transfers tracks the running snapshot transfer to a peer, and counts transfers in both directions.
 type transfers struct {
-	// retryNow ends the wait before the next transfer. It is signalled when the peer connects.
+	// retryNow ends the wait before the next transfer. It is signalled when the peer connects to us.
 	retryNow wakeup
 
 	mu     sync.Mutex
@@ -173,7 +173,7 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	c.writeTimeout = 0 // the receiver may store slowly; its pings show that it is running
 	o := listen(ctx, c, p.id)
 	defer o.close()
-	// If the receiver ends the transfer, end ctx. That closes the body, which ends a blocked Read.
+	// If the receiver ends the transfer, cancel ctx. This closes the body and unblocks its Read.
 	stop := context.AfterFunc(o.ctx, end)
 	defer stop()
 	s := snapshotSender{p: p, o: o, sum: sha256.New()}

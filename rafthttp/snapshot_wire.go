@@ -89,7 +89,7 @@ type snapshotBody struct {
 	// announced is the size in the header, or -1 if unknown. limit is the largest size that is
 	// accepted.
 	announced, limit int64
-	// size counts the bytes read so far. chunk holds those that Read has not returned yet.
+	// size counts the bytes received so far. chunk is the part that Read has not returned yet.
 	size  int64
 	chunk []byte
 	// sawShortChunk is set after a chunk of less than chunkBytes. Only the last chunk may be short.
@@ -103,7 +103,7 @@ func newSnapshotBody(f *frameReader, h snapshotHeader, sum hash.Hash, limit int6
 	return &snapshotBody{f: f, sum: sum, announced: h.size, limit: limit}
 }
 
-// Read returns bytes of the current chunk, or of the next one if none are left.
+// Read returns bytes of the current chunk. If that chunk is used up, Read first reads the next one.
 func (b *snapshotBody) Read(p []byte) (int, error) {
 	for len(b.chunk) == 0 && len(p) > 0 {
 		if b.err == nil {
@@ -163,7 +163,7 @@ func snapshotCut(after int64, err error) error {
 	return refusal(ReasonSnapshotCut, "the connection ended after %d bytes: %v", after, withinFrame(err))
 }
 
-// readAll returns a body whose size was announced. It allocates as the bytes arrive.
+// readAll reads a whole body, whose size must be announced. It allocates only as bytes arrive.
 func (b *snapshotBody) readAll() ([]byte, error) {
 	var data []byte
 	for size := int(b.announced); ; {
@@ -179,7 +179,7 @@ func (b *snapshotBody) readAll() ([]byte, error) {
 	}
 }
 
-// dataAsBody returns the snapshot of m with its Data as the body. It does not change m.
+// dataAsBody prepares m for sending with m.Snapshot.Data as the body. It does not change m.
 func dataAsBody(m *raftpb.Message) outgoingSnapshot {
 	data := m.GetSnapshot().GetData()
 	head, snap := shallowCopy(m), shallowCopy(m.GetSnapshot())

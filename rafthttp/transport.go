@@ -173,7 +173,7 @@ func (t *Transport) SendSnapshot(m *raftpb.Message, body io.ReadCloser, size int
 	}
 }
 
-// trySnapshot tries to start a transfer. If it succeeds, the transfer closes the body at its end.
+// trySnapshot tries to start a transfer. A transfer that has started closes the body when it ends.
 func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int64) (started bool) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -194,7 +194,7 @@ func (t *Transport) trySnapshot(m *raftpb.Message, body io.ReadCloser, size int6
 // receiver returns the peer to which m is addressed. If m.To is not a peer, the method reports m.To
 // to Raft as unreachable.
 func (t *Transport) receiver(m *raftpb.Message) (*peer, bool) {
-	// From must be this member, except in a MsgTransferLeader, where it names the target.
+	// m.From must be this member, except in a MsgTransferLeader: there it names the new leader.
 	ours := m.GetFrom() == t.cfg.ID || m.GetType() == raftpb.MsgTransferLeader
 	if m == nil || !ours || m.To == raft.None || m.To == t.cfg.ID {
 		t.droppedInvalid.Add(1)

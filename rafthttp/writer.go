@@ -25,7 +25,7 @@ type streamWriter struct {
 	kind streamKind
 	*queue
 
-	// retryNow ends the wait before the next attempt to connect, for example if the peer connects.
+	// retryNow ends the wait before the next dial, for example when the peer connects to us.
 	retryNow wakeup
 
 	mu      sync.Mutex
@@ -87,8 +87,8 @@ func (w *streamWriter) dropWaiting() {
 	w.count(func(s *StreamStats) { s.DroppedDown += uint64(w.setDown()) })
 }
 
-// connectAndWrite connects, and writes until the connection ends. lasted is how long the connection
-// existed.
+// connectAndWrite connects, and writes until the connection ends. It returns how long the
+// connection existed.
 func (w *streamWriter) connectAndWrite(ctx context.Context, log *slog.Logger) (lasted time.Duration, err error) {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
@@ -272,7 +272,7 @@ func (b *batch) flush() error {
 	return nil
 }
 
-// drop counts the rest of the batch, which was not written, as dropped.
+// drop adds the batch's unwritten messages to StreamStats.DroppedDown.
 func (b *batch) drop() {
 	b.w.count(func(s *StreamStats) { s.DroppedDown += uint64(b.count + len(b.msgs) - b.next) })
 	clear(b.msgs)

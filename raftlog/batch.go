@@ -99,7 +99,7 @@ func (t groupTail) after(snap *raftpb.Snapshot, entries []*raftpb.Entry) (groupT
 	return t, nil
 }
 
-// sameTerm returns how many entries at the beginning have the same term.
+// sameTerm returns how many entries at the start of the slice have the term of the first one.
 func sameTerm(entries []*raftpb.Entry) int {
 	n := 1
 	for n < len(entries) && entries[n].Term == entries[0].Term {
@@ -177,8 +177,8 @@ func (b *Batch) Remove(g *Group) {
 	}
 }
 
-// drop removes a group's records from the batch. It returns the number of removed records whose
-// order matters: see batchRecord.sequence.
+// drop removes a group's records from the batch. It returns how many of the removed records had a
+// sequence number (batchRecord.sequence).
 func (b *Batch) drop(g *Group) (ordered uint64) {
 	buf, records, at := b.buf[:0], b.records[:0], 0
 	for _, r := range b.records {

@@ -46,7 +46,7 @@ func report(b *testing.B, entries int, log *Log) {
 	b.ReportMetric(float64(log.Stats().Bytes)/float64(entries*commandSize), "written/byte")
 }
 
-// BenchmarkWrite writes one entry for each client to the same group, all of them with one write.
+// BenchmarkWrite writes batches to one group. Each batch has one entry per client.
 func BenchmarkWrite(b *testing.B) {
 	for _, clients := range []int{1, 64, 512} {
 		b.Run(fmt.Sprintf("clients=%d", clients), func(b *testing.B) {
@@ -62,7 +62,7 @@ func BenchmarkWrite(b *testing.B) {
 	}
 }
 
-// BenchmarkWriter writes through a Writer. Each group waits until its last entry is durable.
+// BenchmarkWriter uses a Writer. Each group submits an entry only after its previous one is durable.
 func BenchmarkWriter(b *testing.B) {
 	for _, groups := range []int{1, 64, 512} {
 		b.Run(fmt.Sprintf("groups=%d", groups), func(b *testing.B) {

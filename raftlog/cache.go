@@ -11,7 +11,7 @@ type cache struct {
 	sweepAt int
 }
 
-// minSweep is the length of the shortest queue that is swept.
+// minSweep is the queue length below which sweep is not called.
 const minSweep = 1024
 
 // cached describes the entries of one record in the cache. last is the index of the last entry.
@@ -29,7 +29,7 @@ func (c *cache) add(g *Group, last uint64, size int) {
 	c.size += int64(size)
 }
 
-// trim drops the oldest entries from memory until the others take at most this number of bytes.
+// trim drops the oldest entries from memory until the cache's size is within the limit.
 func (c *cache) trim(limit int64) {
 	for c.size > limit {
 		old := &c.queue[c.next]
@@ -51,7 +51,7 @@ func (c *cache) trim(limit int64) {
 	}
 }
 
-// sweep takes removed groups out of the queue. Otherwise, the queue would keep them in memory.
+// sweep takes removed groups out of the queue, so that the garbage collector can free them.
 func (c *cache) sweep() {
 	c.queue = slices.DeleteFunc(c.queue[c.next:], func(e cached) bool {
 		if e.group.removalWritten {

@@ -133,7 +133,7 @@ func (w *writer) bytes(most int) []byte {
 	return b
 }
 
-// step writes a batch with records of up to three groups. Only groups 1 and 2 are busy.
+// step writes a batch with records of up to three groups. Groups 1 and 2 get most of the records.
 func (w *writer) step() error {
 	w.next = w.saved.clone()
 	var b raftlog.Batch

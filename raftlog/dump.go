@@ -132,7 +132,7 @@ func readLiveFile(f *file) (content []byte, err error) {
 	}
 }
 
-// frames prints the frames of a file up to this offset, including those after damage.
+// frames prints a file's frames up to the given end, including the frames after a damaged one.
 func (d *dump) frames(f *file, content []byte, end int64, last bool) {
 	for at := int64(firstFrame); at < end; {
 		stop, _, err := f.seal.frames(content, at, end, func(offset int64, payload []byte) error {

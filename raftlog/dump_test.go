@@ -98,7 +98,7 @@ func TestDumpOfLogInUse(t *testing.T) {
 	require.NoError(t, raftlog.Dump(text, dir, options(fs)), "%s", text)
 }
 
-// slowFS reads large files in two halves, and calls a function between them.
+// slowFS reads large files in two halves, and calls a function after the first half.
 type slowFS struct {
 	*memfs.FS
 	meanwhile func()

@@ -51,7 +51,7 @@ func plainHead(e *raftpb.Entry) uint64 { return uint64(len(e.Data))<<typeBits | 
 func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 	count := uint64(len(entries))
 	size := uvarintSize(first.term) + uvarintSize(first.index) + uvarintSize(count) + checksumSize
-	whole := false // at least one entry is encoded as a whole
+	whole := false // true if at least one entry has the type encodedWhole
 	for _, e := range entries {
 		head := entryHead(e)
 		whole = whole || head&encodedWhole == encodedWhole

@@ -40,7 +40,7 @@ func TestFailedOperationIsFinal(t *testing.T) {
 		for err == nil && failed.Number == 0 {
 			err = w.step()
 		}
-		if err == nil { // a failure in an empty frame or a spare file does not fail the current step
+		if err == nil { // if writing an empty frame or a spare file failed, the step still succeeded
 			err = w.step()
 		}
 		if made := filepath.Ext(failed.Name) != ".log"; made && err == nil {

@@ -122,7 +122,7 @@ func (fs *files) close() error {
 // bytes. It doubles with every million positions, so that the index of a large log stays small.
 const minGap = 32 << 10
 
-// near reports whether the index can add entries of this term at this position to the span s.
+// near reports whether the span s can be extended by entries with this term and this position.
 func (fs *files) near(s span, term uint64, at position) bool {
 	gap := uint64(minGap) << min(fs.references>>20, 16)
 	return !s.closed && s.term == term && s.at.file == at.file && uint64(at.offset-s.at.offset) < gap

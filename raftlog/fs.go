@@ -24,7 +24,8 @@ type FS interface {
 	Rename(from, to string) error
 	// Remove deletes a file.
 	Remove(name string) error
-	// SyncDir makes the file names in the directory durable.
+	// Lock locks the file until the returned Closer is closed. If the file is already locked, the
+	// error matches ErrLocked.
 	SyncDir(dir string) error
 	// Lock locks the file until the result is closed. ErrLocked means that it is already locked.
 	Lock(name string) (io.Closer, error)
@@ -35,7 +36,7 @@ type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
-	// Sync makes the content durable, and the size if it has changed.
+	// Sync makes the file's content and size durable.
 	Sync() error
 	// Size returns the size in bytes.
 	Size() (int64, error)

@@ -59,8 +59,8 @@ func (g *Group) SetApplied(i uint64) error {
 	return nil
 }
 
-// InitialState implements raft.Storage. Without SetApplied, it returns the configuration of the
-// last snapshot.
+// InitialState implements raft.Storage. Unless SetApplied was called, it returns the configuration
+// of the last snapshot.
 func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -233,7 +233,8 @@ type groupState struct {
 	changes uint64
 }
 
-// check returns nil if the term of entry i is known, or else the error that raft.Storage requires.
+// check returns nil if the term of entry i is known. Otherwise it returns the error that
+// raft.Storage specifies for that case.
 func (g *Group) check(i uint64) error {
 	switch {
 	case g.lost:
@@ -331,7 +332,7 @@ func (s *groupState) hold(files *files, kind stateKind, file uint32) {
 	s.at[kind] = file
 }
 
-// clear removes the whole log and its snapshot.
+// clear removes all entries of the group, its snapshot and its configurations.
 func (s *groupState) clear(files *files) {
 	if s.index.last > 0 {
 		s.index.truncate(files, 1)
@@ -344,7 +345,7 @@ func (s *groupState) clear(files *files) {
 	s.changes++
 }
 
-// prefetchLastSpan begins to load the part of the index that the next entries will change.
+// prefetchLastSpan starts loading the last span into the CPU cache: new entries will need it.
 func (s *groupState) prefetchLastSpan() {
 	if n := len(s.index.spans); n > 0 {
 		prefetch.Object(&s.index.spans[n-1])
@@ -386,7 +387,7 @@ func (s *groupState) compact(files *files, start entryID) {
 	s.confs = slices.Delete(s.confs, 0, n)
 }
 
-// resize reduces the estimated size when the log shrinks to this number of entries.
+// resize reduces the estimated size when the group's log shrinks to the given number of entries.
 func (s *groupState) resize(files *files, entries uint64) {
 	if count := s.index.last - min(s.index.last, s.start.index); entries < count {
 		size := s.size / count * entries

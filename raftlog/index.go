@@ -90,7 +90,7 @@ func (x *index) compact(files *files, i uint64) {
 	}
 }
 
-// move changes the index after entries were copied to this position.
+// move updates the index after the entries from first to last were copied to the given position.
 func (x *index) move(files *files, first entryID, last uint64, at position) {
 	if first.index > x.last {
 		x.replace(files, first, last, at)

@@ -337,7 +337,7 @@ func (l *Log) confirmLast() {
 	}
 	l.unconfirmed = false
 	if err := l.confirm(); err != nil {
-		_ = l.fail(err) // the last frame is durable, so only later calls return the error
+		_ = l.fail(err) // the last frame is already durable; only later calls return the error
 	}
 }
 
@@ -404,7 +404,7 @@ func (l *Log) apply(g *Group, r *record, at position) {
 	}
 }
 
-// Close closes the files after the current write. It returns any earlier failure of the log.
+// Close waits for the current write and closes the files. It returns any earlier failure of the log.
 func (l *Log) Close() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()

@@ -22,7 +22,7 @@ type tally struct {
 	// and records that were lost to damage.
 	others map[uint64]uint64
 	at     int64 // the offset at which the file ended when its counts were last written
-	// former holds the encoded counts of the previous file. It is nil once they are written.
+	// former is the encoded counts of the previous file, or nil once these counts are written.
 	former []byte
 }
 
@@ -72,7 +72,7 @@ func (t *tally) addOthers(group, records uint64) {
 	t.others[group] += records
 }
 
-// counts returns the number of records of each group, including lost ones.
+// counts returns the number of records of each group, including records that were lost to damage.
 func (t *tally) counts() map[uint64]uint64 {
 	counts := make(map[uint64]uint64, len(t.groups))
 	maps.Copy(counts, t.others)
@@ -179,7 +179,7 @@ func (l *Log) tallyRead(r *record, at position) error {
 	return err
 }
 
-// lastTally writes a record of kindCount before the log is closed, if there is room for it.
+// lastTally writes a record of kindCount, if there is room for one. Close calls it.
 func (l *Log) lastTally() error {
 	f := l.files.current()
 	if l.opts.OnDamage == nil || len(l.spares.names) == 0 || f.end <= max(l.tally.at, firstFrame) {
@@ -315,7 +315,7 @@ func (g *Group) Err() error {
 	return g.damage()
 }
 
-// damage is like Err, but the caller holds g.mu.
+// damage is like Err, but the caller must hold g.mu.
 func (g *Group) damage() error {
 	if !g.lost {
 		return nil

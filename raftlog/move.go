@@ -17,11 +17,11 @@ const (
 	// The log copies data out of its oldest file only if it has more than minFiles files, or if the
 	// disk is full.
 	minFiles = 4
-	// minPiece is the number of bytes that even a small write copies out of the oldest file.
+	// minPiece: while the oldest file is being emptied, even a small write copies this many bytes.
 	minPiece = 64 << 10
 )
 
-// moving says which groups still have data to copy from the oldest file.
+// moving lists the groups whose data the log must still copy out of its oldest file.
 type moving struct {
 	file   uint32
 	groups []*Group // sorted by descending id

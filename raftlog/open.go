@@ -89,7 +89,7 @@ func (l *Log) open() error {
 		}
 	}
 	if len(numbers) == 0 && l.spares.last > 1 {
-		// A new log gets its first file before it gets a second spare file. So this log is not new.
+		// A log makes its second spare file only after its first log file. So log files once existed.
 		return &DamageError{File: l.dir, Reason: "there are spare files, but all files of the log are missing"}
 	}
 	if len(numbers) == 0 {
@@ -126,7 +126,7 @@ func (l *Log) create() error {
 	return nil
 }
 
-// readFile reads a whole file into b. It makes b larger if necessary.
+// readFile reads a whole file into b, or into a new buffer if b is too small.
 func readFile(f File, size int64, b []byte) ([]byte, error) {
 	if int64(cap(b)) < size {
 		b = make([]byte, size)

@@ -72,7 +72,7 @@ const (
 	adviceDontNeed = 4
 )
 
-// advise tells the operating system how the log uses a file. It reports whether that has an effect.
+// advise tells the operating system how the log uses a file. It returns false if it cannot.
 func advise(f File, advice uintptr) bool {
 	descriptor, ok := f.(interface{ Fd() uintptr })
 	return ok && adviseKernel(descriptor.Fd(), advice)

@@ -30,7 +30,7 @@ func writtenBytes(t *testing.T) int {
 	return 0
 }
 
-// saveAll writes frames, each with one entry of this size, and compacts the log before each one.
+// saveAll writes frames that each have one entry of this size. Each also compacts all older entries.
 func saveAll(t *testing.T, log *Log, frames, size int) {
 	t.Helper()
 	g := log.Group(1)

@@ -227,7 +227,7 @@ func decodeRecord(b []byte, r *record) (size int, err error) {
 		r.file = uint32(file)
 	case kindNote, kindCount, kindLost:
 		r.note = bytes.Clone(body)
-	case kindSums: // not copied, because nothing keeps these records
+	case kindSums: // the body is not copied, because no caller stores a record of kindSums
 		r.note = body
 	default:
 		err = fmt.Errorf("unknown record: %v", h.kind)
@@ -258,7 +258,7 @@ func decodeEntriesHeader(encoded, body []byte, r *record) error {
 	return nil
 }
 
-// cutNumbers decodes b into numbers. b must not hold anything else.
+// cutNumbers decodes one varint from b into each of the pointers. It fails if bytes are left over.
 func cutNumbers(b []byte, numbers ...*uint64) error {
 	for _, n := range numbers {
 		var ok bool

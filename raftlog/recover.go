@@ -8,7 +8,7 @@ import (
 	"slices"
 )
 
-// recover reads the files of the log. The parameter lists the numbers of all files, sorted.
+// recover reads the files of the log. The caller passes the numbers of all files, sorted.
 func (l *Log) recover(numbers []uint32) error {
 	newest := numbers[len(numbers)-1]
 	first, err := l.firstNeeded(newest)
@@ -43,7 +43,7 @@ func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 		switch r.kind {
 		case kindRelease:
 			first = r.file
-		case kindCount: // also names the oldest needed file, in case damage has destroyed the record of kindRelease
+		case kindCount: // repeats the number from the record of kindRelease, which may be damaged
 			c, err := decodeRecordCount(r.note)
 			first = max(first, uint32(c.needed))
 			return err

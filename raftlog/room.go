@@ -13,7 +13,7 @@ import (
 // file. The other half is reserved for other records, above all those of compactions.
 type spares struct {
 	names []string
-	last  uint32 // the highest number of a spare file
+	last  uint32 // the highest number given to a spare file so far
 	// This channel delivers the next spare file. It is nil unless a file is being made.
 	made  chan spare
 	pause int // after a failure, the number of writes until the next attempt to make a file
@@ -43,7 +43,7 @@ const (
 	needCompaction
 )
 
-// reserved returns the number of bytes in the last file that must stay free.
+// reserved returns how many bytes a write with this need must leave free in the last file.
 func (n need) reserved(size int64) int64 {
 	switch n {
 	case needEntries:
@@ -92,7 +92,7 @@ func (l *Log) makeRoom(size int, n need) error {
 	}
 	defer l.stats.stop()
 	for steps := l.maxRoomSteps(); !l.hasRoom(frame, n); steps-- {
-		l.stats.begin() // Stats.Waiting includes each step, because the disk may hang here, too
+		l.stats.begin() // the disk may hang here, too, and Stats.Waiting must show that
 		f, spares := l.files.current(), len(l.spares.names)
 		switch {
 		case steps == 0:
@@ -142,7 +142,7 @@ func (l *Log) findSpare() error {
 	return l.spares.setFull(l.dir, err)
 }
 
-// extend enlarges a file that has no frames yet, for a frame that does not fit into it.
+// extend enlarges a file that has no frames yet. It is used if a frame is too large for the file.
 func (l *Log) extend(f *file, size int64) error {
 	if err := writeZeros(f.file, f.size, size); err != nil {
 		return l.spares.setFull(l.dir, err)
@@ -185,7 +185,7 @@ func (l *Log) Full() error {
 	return nil
 }
 
-// MakeRoom tries to get room for the log to grow. It returns the new result of Full.
+// MakeRoom tries to get room for the log to grow. It returns what Full would return afterwards.
 func (l *Log) MakeRoom() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -346,7 +346,7 @@ func (s *spares) begin(l *Log) {
 	}
 }
 
-// take adds a finished file to the spare files, or returns the error if it could not be made.
+// take adds a newly made file to the spare files. If making it failed, take returns the error.
 func (s *spares) take(made spare) error {
 	s.made = nil
 	if made.err == nil {
@@ -358,7 +358,7 @@ func (s *spares) take(made spare) error {
 // wait waits until no file is being made.
 func (s *spares) wait() {
 	if s.made != nil {
-		_ = s.take(<-s.made) // an error does no harm: the log has one spare file less
+		_ = s.take(<-s.made) // after an error, the log merely has one spare file fewer
 	}
 }
 

@@ -30,7 +30,7 @@ func (s *stats) end(size int) {
 	s.time.Add(int64(time.Since(*s.begun.Swap(nil))))
 }
 
-// stop ends the current wait without counting a write.
+// stop resets Stats.Waiting to 0, without counting a write.
 func (s *stats) stop() { s.begun.Store(nil) }
 
 // Stats returns the current counters. It does not wait for a write.

@@ -17,7 +17,7 @@ import (
 const (
 	pieceSize = 4 << 10
 	sumSize   = 6
-	noRecord  = pieceSize // the offset if no record begins in the piece
+	noRecord  = pieceSize // stored in place of an offset if no record begins in the piece
 	sumsEnd   = 8
 )
 
@@ -61,7 +61,7 @@ func (s seal) putSums(sums, records []byte, offset int64, batches []*Batch) {
 	binary.LittleEndian.PutUint64(sums[len(sums)-sumsEnd:], s.checkSums(sums, offset))
 }
 
-// checkSums returns the checksum at the end of a record of kindSums, for the frame at this offset.
+// checkSums computes the checksum that ends a record of kindSums. offset is that of the frame.
 func (s seal) checkSums(sums []byte, offset int64) uint64 {
 	return s.check(offset, binary.LittleEndian.AppendUint64(nil, uint64(crc32.Checksum(sums[:len(sums)-sumsEnd], castagnoli))))
 }
@@ -111,7 +111,7 @@ func (f *file) salvage(content []byte, offset int64, visit func(r *record, at po
 	}
 }
 
-// wholeRecords returns b without the last record, if that is incomplete.
+// wholeRecords returns the complete records in b. It cuts off an incomplete record at the end.
 func wholeRecords(b []byte) []byte {
 	for n := 0; ; {
 		h, ok := decodeRecordHeader(b[n:])

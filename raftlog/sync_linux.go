@@ -67,7 +67,7 @@ const (
 	ioHasEvent = 1 // IOCB_FLAG_RESFD
 )
 
-// idleSyncers are kept for the next syncs.
+// idleSyncers holds unused syncers, so that later syncs can reuse them.
 var idleSyncers = make(chan *syncer, 8)
 
 func takeSyncer() (*syncer, error) {

@@ -7,7 +7,7 @@ import (
 	"sync"
 )
 
-// walk reads the records of a file one after another, beginning at any of them.
+// walk reads the records of a file one after another. It can begin at any record.
 type walk struct {
 	file   *file
 	offset int64 // the offset of the next record in the file
@@ -94,7 +94,7 @@ func (w *walk) damage(reason string) error {
 // walks keeps the memory of finished walks for reuse. This is safe: readers get copies of entries.
 var walks = sync.Pool{New: func() any { return &walk{} }}
 
-// read appends a group's entries from the span s to rd, up to index end-1.
+// read appends to rd a group's entries from the span s, up to and including entry end-1.
 func (f *file) read(group uint64, s span, end uint64, rd *reading) error {
 	err := f.readOn(group, s, end, rd)
 	if err == nil || errors.Is(err, fs.ErrClosed) {
@@ -109,7 +109,7 @@ func (f *file) read(group uint64, s span, end uint64, rd *reading) error {
 	return err
 }
 
-// readAround looks for the entries in all intact parts of the file, before and after damage.
+// readAround is like read, but searches all intact parts of the file, before and after damage.
 func (f *file) readAround(group uint64, s span, end uint64, rd *reading) error {
 	size, err := f.file.Size()
 	if err != nil {

@@ -14,7 +14,7 @@ type Writer struct {
 	mu      sync.Mutex
 	wake    sync.Cond
 	waiting []submitted
-	// writeNow is set if the waiting batches must be written at once. If not, a timer sets it soon.
+	// writeNow is set if the waiting batches must be written at once. A timer sets it for SubmitLater.
 	writeNow bool
 	later    *time.Timer
 	closed   bool
@@ -47,7 +47,7 @@ func (w *Writer) Submit(b *Batch, done func(error)) { w.submit(b, done, true) }
 // maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
 const maxSubmitDelay = 2 * time.Millisecond
 
-// SubmitLater is like Submit, but the batch waits for the next Submit, or at most two milliseconds.
+// SubmitLater is like Submit, but the write is delayed until the next Submit, by at most 2 ms.
 func (w *Writer) SubmitLater(b *Batch, done func(error)) { w.submit(b, done, false) }
 
 func (w *Writer) submit(b *Batch, done func(error), writeNow bool) {

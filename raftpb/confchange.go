@@ -9,10 +9,10 @@ import (
 // ConfChangeI is a configuration change in one of its two forms: *ConfChange or *ConfChangeV2.
 type ConfChangeI interface {
 	proto.Message
-	// AsV2 returns the change in the general form. Both forms may share data, so do not modify
-	// either.
+	// AsV2 returns the change as a ConfChangeV2. The result may share data with the original, so do
+	// not modify either.
 	AsV2() *ConfChangeV2
-	// EntryType returns the type of log entries that hold this form.
+	// EntryType returns the type that a log entry has if its data is a change in this form.
 	EntryType() EntryType
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 func drawUint(t *rapid.T, label string) uint64 {
-	// Shift the number, so that all lengths of a varint are frequent, and 0 too.
+	// Shift the number, so that 0 and varints of every length are drawn often.
 	return rapid.Uint64().Draw(t, label) >> rapid.IntRange(0, 64).Draw(t, label+" shift")
 }
 
@@ -45,7 +45,7 @@ func set(m *Message, f protoreflect.FieldDescriptor) {
 	}
 }
 
-// The test sets every field of a Message, so it fails if AppendMessage lacks a new field.
+// The test sets every field of a Message, so it fails if AppendMessage forgets a newly added field.
 func TestAppendMessage(t *testing.T) {
 	before := []byte("before")
 	full := &Message{}
@@ -65,7 +65,7 @@ func TestAppendMessage(t *testing.T) {
 		for _, one := range []*Message{{}, full} {
 			set(one, fields.Get(i))
 			check(one)
-			one.Snapshot = nil // with a snapshot, AppendMessage only calls package proto, so test without one too
+			one.Snapshot = nil // AppendMessage has its own code only for messages without a snapshot
 			check(one)
 		}
 	}

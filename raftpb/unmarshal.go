@@ -76,7 +76,7 @@ func (m *Message) setNumber(tag, v uint64) bool {
 	return true
 }
 
-// entriesIn returns the number and total size of the entries in b, or 0, 0 if b is damaged.
+// entriesIn returns the number and total size of the entries in b. Both are 0 if b is damaged.
 func entriesIn(b []byte) (count, size int) {
 	for len(b) > 0 {
 		n := entryField(b)
@@ -90,7 +90,7 @@ func entriesIn(b []byte) (count, size int) {
 	return count, size
 }
 
-// entryField returns the size of the field at the start of b if it is an entry, otherwise 0.
+// entryField returns the size of the first field in b, or 0 if that field is not an entry.
 func entryField(b []byte) int {
 	if b[0] != tagMessageEntries {
 		return 0

@@ -44,7 +44,7 @@ func (d *DiskLedger) read() (state diskState, err error) {
 	return state, json.Unmarshal(data, &state)
 }
 
-// Applied returns the index of the last Commit.
+// Applied returns the index that was passed to the last call of Commit.
 func (d *DiskLedger) Applied() (uint64, error) {
 	state, err := d.read()
 	return state.Index, err

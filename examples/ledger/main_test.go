@@ -19,7 +19,7 @@ func TestMain(m *testing.M) { processes.Main(m, main) }
 
 const (
 	banks = 4
-	// capital is each bank's initial money. It is too little for some transfers, which are refused.
+	// capital is each bank's initial money. It is small, so that some transfers are refused.
 	capital = 200
 )
 

@@ -199,7 +199,7 @@ func (c *chaos) attack() {
 	wait(time.Second)
 }
 
-// count is one client: it adds to counters and reads them, always through the same host.
+// count runs one client, which adds to counters and reads them, always through the same host.
 func (c *chaos) count(client int, stop <-chan struct{}) {
 	for {
 		select {
@@ -207,7 +207,8 @@ func (c *chaos) count(client int, stop <-chan struct{}) {
 			return
 		default:
 		}
-		// Most clients use the same eight groups at a time, so that their operations overlap.
+		// Most clients use the same eight groups, so that their operations overlap. The eight groups
+		// change every 200 ms.
 		group := int(time.Since(c.began)/(200*time.Millisecond))*8 + rand.N(8)
 		if client%4 == 0 {
 			group = rand.N(chaosGroups)

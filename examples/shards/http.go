@@ -82,8 +82,8 @@ var page = template.Must(template.New("page").Parse(pageText))
 type view struct {
 	Metrics replica.HostMetrics
 	Groups  []replica.GroupStatus
-	// Leading counts the groups that each host leads, by the id of the host. Id 0 stands for a
-	// missing leader.
+	// Leading counts the groups that each host leads, by the id of the host. Groups without a leader
+	// are counted under id 0.
 	Leading map[uint64]int
 }
 

@@ -77,7 +77,7 @@ func TestHostWithoutGroupsEnds(t *testing.T) {
 	assert.Equal(t, 1, c.Exited(3))
 }
 
-// If the disk has damaged a part of the log, the host still starts and serves the other groups.
+// If disk damage destroys the data of one group, the host still starts and serves the other groups.
 func TestHostWithDamagedGroupStarts(t *testing.T) {
 	dir := t.TempDir()
 	c := newCluster(t, dir)

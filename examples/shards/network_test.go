@@ -37,7 +37,7 @@ func newNetwork() *network {
 	return n
 }
 
-// set sets the fault of some links. All others work.
+// set gives these links the fault f, and repairs all other links.
 func (n *network) set(f fault, links ...link) {
 	n.mu.Lock()
 	defer n.mu.Unlock()

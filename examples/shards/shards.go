@@ -41,7 +41,8 @@ func open(ctx context.Context, cfg replica.Config, groups int) (*shards, error) 
 	return s, nil
 }
 
-// watch waits until all groups on this host have ended, and deletes the data of those that moved.
+// watch waits until all groups on this host have ended. If a group has removed this host, watch
+// deletes the group's data.
 func (s *shards) watch() {
 	var running sync.WaitGroup
 	errs := make([]error, len(s.members))

@@ -183,7 +183,7 @@ func (s *FS) Clone() *FS {
 	return c
 }
 
-// Flip changes bits of one byte in a file, as a failing disk may do. The change is durable.
+// Flip XORs one byte of a file with a mask, to imitate a failing disk. The change is durable.
 func (s *FS) Flip(name string, offset int64, bits byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

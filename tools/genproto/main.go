@@ -74,8 +74,8 @@ func compile() (*descriptorpb.FileDescriptorProto, error) {
 	return protoutil.ProtoFromFileDescriptor(files[0]), nil
 }
 
-// runPlugin speaks protoc's protocol with protoc-gen-go: the request on its
-// standard input, the response on its standard output.
+// runPlugin runs protoc-gen-go as protoc would. It writes the request to the plugin's standard
+// input, and reads the response from the plugin's standard output.
 func runPlugin(req *pluginpb.CodeGeneratorRequest) (*pluginpb.CodeGeneratorResponse, error) {
 	in, err := proto.Marshal(req)
 	if err != nil {

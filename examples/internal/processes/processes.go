@@ -165,7 +165,7 @@ type Writers struct {
 	results []writes
 }
 
-// writes are the keys that one client has written to, by outcome. Each write has its own key.
+// writes lists the keys that one client has written, by outcome. Each write has its own key.
 type writes struct{ done, refused, unknown []string }
 
 // Write starts clients that each send one write after another, to members 1 to `members` in turn.
