@@ -91,7 +91,8 @@ func (b *batch[T]) take(n int) {
 	}
 }
 
-// withoutFirst removes the first n elements of a queue. Usually it removes all, and copies nothing.
+// withoutFirst removes the first n elements of a queue. Usually the queue becomes empty, and
+// nothing is copied.
 func withoutFirst[T any](queue []T, n int) []T {
 	if n == len(queue) {
 		return queue[:0]

@@ -113,7 +113,7 @@ type Config struct {
 	// vote while they hear from a leader (thesis §6.2). It cannot be set together with LeaseReads.
 	DisableCheckQuorum bool
 
-	// DisableStepDownOnRemoval lets a leader continue after it was removed or made a learner.
+	// DisableStepDownOnRemoval lets a leader keep leading after it was removed or made a learner.
 	DisableStepDownOnRemoval bool
 
 	// DisableProposalForwarding makes followers refuse proposals instead of forwarding them.
@@ -153,7 +153,8 @@ type options struct {
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
 }
 
-// ownOptions are the parts of Config that usually differ between members. They never change either.
+// ownOptions are the parts of Config that usually differ between members. Like options, they never
+// change.
 type ownOptions struct {
 	rand   Rand // may be nil
 	logger *slog.Logger

@@ -81,7 +81,7 @@ func (r *raft) tick() {
 // so that dividing by it is cheap.
 const freeMemoryTicks = 64
 
-// advanceClock also frees spare memory, once every freeMemoryTicks ticks.
+// advanceClock adds to clock.now. Once every freeMemoryTicks ticks, it also frees spare memory.
 func (r *raft) advanceClock(ticks int) {
 	r.out.ready.resetGrowth()
 	before := r.clock.now
@@ -122,7 +122,7 @@ func (r *raft) tickLeader() {
 // maxTicks limits how many ticks one call counts, so that no sum of ticks overflows.
 const maxTicks = maxElectionTick
 
-// skip advances the clock, but brings no election, heartbeat or quorum check closer.
+// skip advances clock.now, but not the timers for elections, heartbeats and quorum checks.
 func (r *raft) skip(late int) {
 	if r.clock.noVoteUntil == r.clock.now+uint64(r.cfg.ElectionTick) {
 		// This member promised to grant no votes after its last tick was counted. The skipped ticks
@@ -153,7 +153,7 @@ func (r *raft) tickN(n int) {
 	case deferred:
 		r.clock.election = limit - 1 // the tick below ends the timeout
 	default:
-		r.clock.election = limit - 2 // the tick below does not end the timeout
+		r.clock.election = limit - 2 // so that r.tick below does not trigger the timeout
 		r.clock.timeoutDeferredAt = r.clock.now + 1
 	}
 	r.tick()
@@ -216,7 +216,8 @@ func (r *raft) mayCampaign(transfer bool) error {
 	case !r.log.snapshotApplied():
 		return &CampaignError{Reason: "a snapshot is not applied yet"}
 	case r.log.last() < r.catchUp:
-		// The missing entries may change the voters. So this member might win with too few votes.
+		// The missing entries may change the voters. Without these entries, this member might win
+		// with too few votes.
 		return &CampaignError{Reason: "the log lacks entries that are committed"}
 	case r.state == StateCandidate && r.out.durableVersion < r.out.version:
 		return &CampaignError{Reason: "the vote of the last campaign is not durable yet"}
@@ -330,7 +331,8 @@ func (r *raft) tellCommitted(m *raftpb.Message, known uint64) {
 	index := r.confIndex
 	term, err := r.log.term(index)
 	if errors.Is(err, ErrCompacted) && r.log.refreshFirst() == nil {
-		// The change is compacted. Name the last compacted entry instead: it is committed too.
+		// The configuration change is compacted. Send the index and term of the last compacted
+		// entry instead: that entry is committed too.
 		index = r.log.firstIndex() - 1
 		term, err = r.log.term(index)
 	}
@@ -358,7 +360,7 @@ func (r *raft) learnCommitted(m *raftpb.Message) error {
 	case id.term == 0 || id.index <= r.log.committed || r.state == StateLeader:
 		return nil
 	case r.log.committed == 0 && len(r.conf.Voters) == 0:
-		return nil // a crash may have interrupted Bootstrap, so the log may lack some voters
+		return nil // a crash may have interrupted Bootstrap before the log listed all voters
 	}
 	matched, err := r.log.matches(id)
 	if err != nil {
@@ -383,8 +385,8 @@ func (r *raft) hearsLeader() bool {
 	return r.lead != None && int(r.clock.election) < r.cfg.ElectionTick
 }
 
-// ignoresCampaign reports whether this member ignores a vote request because it hears from a
-// leader.
+// ignoresCampaign reports whether this member hears from a leader, and therefore ignores the vote
+// request m.
 func (r *raft) ignoresCampaign(m *raftpb.Message) bool {
 	return r.hearsLeader() && !bytes.Equal(m.Context, campaignTransfer)
 }

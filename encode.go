@@ -107,8 +107,8 @@ func (e *encoder) byName(n int, id func(i int) uint64, visit func(i int)) {
 	}
 }
 
-// beyond encodes n if it is greater than limit, and otherwise 0, because lower values have no
-// effect.
+// beyond encodes n if n > limit, and otherwise 0. It is for values that have no effect unless they
+// exceed the limit.
 func (e *encoder) beyond(n, limit uint64) {
 	if n <= limit {
 		n = 0
@@ -116,7 +116,7 @@ func (e *encoder) beyond(n, limit uint64) {
 	e.number(n)
 }
 
-// until encodes the ticks until a future tick, or 0 if that tick has passed.
+// until encodes how many ticks remain before the given tick, or 0 if that tick has passed.
 func (e *encoder) until(tick, now uint64) { e.number(max(tick, now) - now) }
 
 func (e *encoder) member(r *raft) {
@@ -189,7 +189,7 @@ func (e *encoder) log(l *raftLog) {
 		e.flag(l.snapshotHanded)
 	}
 	e.terms(l)
-	// l.offset affects which messages are sent: no append has entries from both sides of it.
+	// l.offset affects the messages: no append mixes entries below l.offset with later ones.
 	e.number(l.offset)
 	e.count(len(l.unstable.entries))
 	for _, entry := range l.unstable.entries {
@@ -340,7 +340,8 @@ func (e *encoder) readList(r *raft, list []read) {
 	}
 }
 
-// lease encodes when the lease ends, and when it would end after each pending heartbeat round.
+// lease encodes when the lease ends. For each pending heartbeat round, it also encodes when the
+// lease would end if a quorum answered that round.
 func (e *encoder) lease(r *raft, rd *reads) {
 	var end uint64
 	if rd.leased {

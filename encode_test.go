@@ -18,7 +18,7 @@ import (
 // These tests cover RawNode.AppendState and the encodings of messages. Programs that explore states
 // use the encodings to recognize equal states, even if the members have other ids.
 
-// naming gives members new ids. The element at index id is the new id of that member.
+// naming gives members new ids: naming[oldID] is the new id.
 type naming []uint64
 
 func (n naming) of(id uint64) uint64 { return n[id] }

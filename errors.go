@@ -124,7 +124,8 @@ func (e *ProposalDroppedError) Is(target error) bool { return target == ErrPropo
 type ConfChangeError struct {
 	// Reason says in words what is wrong.
 	Reason string
-	// PendingIndex is the index up to which the log must be applied first, or 0.
+	// PendingIndex, if not 0, is the index up to which the leader must apply its log before it
+	// accepts another change.
 	PendingIndex uint64
 }
 

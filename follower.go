@@ -51,8 +51,8 @@ func (r *raft) updateCatchUp(commit uint64) {
 	}
 }
 
-// takeEntries adds the new entries of a MsgApp to the log, in place of conflicting ones. Then it
-// answers the message.
+// takeEntries appends the new entries of a MsgApp, replacing any entries that conflict with them.
+// Then it answers the message.
 func (r *raft) takeEntries(m *raftpb.Message) error {
 	if m.Index+uint64(len(m.Entries)) < r.log.committed {
 		r.acknowledge(m, r.log.committed)
@@ -124,7 +124,7 @@ func (r *raft) heartbeat(m *raftpb.Message) error {
 			"%d leads term %d and knows that this member held entry %d; the log ends at %d",
 			m.From, m.Term, m.Commit, r.log.last())})
 	}
-	// If the last entry is of this term, the whole log matches the leader's (§5.3).
+	// If this log's last entry is of the current term, the whole log matches the leader's (§5.3).
 	if r.log.lastID().term == r.term {
 		r.log.commitTo(m.Commit)
 	}
@@ -188,7 +188,7 @@ func (r *raft) timeoutNow(m *raftpb.Message) error {
 		return err
 	}
 	r.logger().Debug("transfer refused", "err", err)
-	if m.Epoch != 0 { // etcd's raft sends no epoch, and does not know this response
+	if m.Epoch != 0 { // without an epoch, the leader runs etcd's raft, which lacks this response
 		resp := r.newMessage(raftpb.MsgTimeoutNowRefused, m.From)
 		resp.Epoch = m.Epoch
 		r.send(resp)

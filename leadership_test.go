@@ -64,8 +64,8 @@ func TestElectionIsIgnoredWhileLeaderIsAlive(t *testing.T) {
 }
 
 func TestElectionLeaderSurvivesLostHeartbeats(t *testing.T) {
-	// §5.6: a leader stays if the broadcast time is much shorter than the election timeout,
-	// even if most heartbeats are lost.
+	// §5.6: a leader stays in power even if most heartbeats are lost, provided that the broadcast
+	// time is much shorter than the election timeout.
 	c := newCluster(t, 3)
 	c.elect(1)
 	n := 0

@@ -98,7 +98,7 @@ func TestLimitsProposalAllocations(t *testing.T) {
 			each := allocs / runs / float64(tt.batch)
 			t.Logf("%.2f allocations for each proposal, on three members together", each)
 			if race.Enabled {
-				tt.most += 8 / float64(tt.batch) // with the race detector, sync.Pool drops some blocks
+				tt.most += 8 / float64(tt.batch) // with the race detector, sync.Pool drops some of its items
 			}
 			require.LessOrEqual(t, each, tt.most)
 		})
@@ -226,7 +226,7 @@ func TestLimitsUncommittedSize(t *testing.T) {
 		full()
 		l.receive(&raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Term: l.Status().Term + 1, Reject: true})
 		l.become(raft.StateLeader)
-		full() // the entries of the old term still count
+		full() // the entries of the old term still count towards the limit
 		l.ackAppends(l.Status().LastIndex, 2)
 		require.NoError(t, l.Propose(make([]byte, 1000)), "the first uncommitted proposal may have any size")
 		full()

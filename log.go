@@ -70,7 +70,7 @@ type applying struct {
 	scanned, change uint64
 }
 
-// page is a run of entries that was read with a limit in bytes.
+// page holds consecutive entries that were read with a size limit in bytes.
 type page struct {
 	entries []*raftpb.Entry
 	limit   uint64
@@ -85,7 +85,6 @@ func (a *applying) mayGrow(maxBytes uint64) bool {
 	return a == nil || len(a.batches) == 0 || a.bytes < maxBytes
 }
 
-// orEmpty returns *a, or the zero value if a is nil.
 func (a *applying) orEmpty() applying {
 	if a == nil {
 		return applying{}
@@ -124,7 +123,7 @@ func newRaftLog(storage Storage, commit uint64) (*raftLog, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raft: reading the term of entry %d: %w", last, err)
 	}
-	// The entries in a snapshot are committed, even if a crash has left an older commit index.
+	// The entries in a snapshot are committed, even if the stored commit index is lower after a crash.
 	commit = max(commit, first-1)
 	if commit > last {
 		return nil, &DataLossError{Reason: fmt.Sprintf(
@@ -136,7 +135,8 @@ func newRaftLog(storage Storage, commit uint64) (*raftLog, error) {
 	return l, nil
 }
 
-// resume sets the applied index. The state machine may have applied entries before this start.
+// resume sets the applied index at start. The state machine may have applied entries in an earlier
+// run.
 func (l *raftLog) resume(cfg *Config) error {
 	applied := cfg.Applied
 	if s, reports := cfg.Storage.(AppliedStorage); reports && applied == 0 {
@@ -225,7 +225,7 @@ func (l *raftLog) term(i uint64) (uint64, error) {
 	case i > l.last():
 		return 0, ErrUnavailable
 	case i >= l.offset:
-		// The storage may still hold an older entry with this index and another term.
+		// Do not ask the storage: it may still have a replaced entry at this index.
 		return l.entries[i-l.offset].GetTerm(), nil
 	case l.snapshot != nil && i == l.snapshot.GetMetadata().GetIndex():
 		return l.snapshot.GetMetadata().GetTerm(), nil
@@ -334,7 +334,7 @@ func (l *raftLog) conflict(s logSlice) (uint64, error) {
 	return s.lastIndex() + 1, nil
 }
 
-// replace replaces all entries of the log from this index on by those of s.
+// replace replaces the log's entries at index and above with the corresponding entries of s.
 func (l *raftLog) replace(s logSlice, index uint64) {
 	if index <= l.committed {
 		panic(fmt.Sprintf("raft: entry %d would be replaced, and %d is committed", index, l.committed))
@@ -420,7 +420,6 @@ func (l *raftLog) lastNotAfter(index, term uint64) (entryID, error) {
 	return entryID{term: t, index: found}, err
 }
 
-// restore replaces the log by a snapshot.
 func (l *raftLog) restore(s *raftpb.Snapshot) {
 	meta := s.GetMetadata()
 	l.unstable.restore(s, l.committed)
@@ -471,7 +470,8 @@ func (l *raftLog) nextCommitted(maxBytes uint64) ([]*raftpb.Entry, error) {
 	return l.readPage(lo, min(hi, l.offset), room)
 }
 
-// readPage is like slice, but reads entries only once: it caches them until they are handed out.
+// readPage is like l.slice, but caches the entries until they are handed out. So it reads each
+// entry only once.
 func (l *raftLog) readPage(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if l.applying == nil {
 		l.applying = newApplying()
@@ -489,7 +489,7 @@ func (l *raftLog) readPage(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 		return nil, err
 	}
 	if size := uint64(raftpb.EntriesSize(more)); len(p.entries) > 0 && size > maxBytes-min(maxBytes, p.bytes) {
-		p.full = true // l.slice returns at least one entry, even if it does not fit
+		p.full = true // the next entry does not fit, but l.slice always returns at least one
 		return p.entries, nil
 	}
 	p.bytes += uint64(raftpb.EntriesSize(more))

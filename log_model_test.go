@@ -15,7 +15,7 @@ import (
 type logModel struct {
 	l       *raftLog
 	storage *MemoryStorage
-	// ents[i] is entry i+1 of the log. It is nil for entries that came with a snapshot.
+	// ents[i] is entry i+1 of the log, or nil if a received snapshot covers that entry.
 	ents []*raftpb.Entry
 	// snapIndex and snapTerm are the index and term of the last snapshot. The terms of earlier
 	// entries are unknown.

@@ -29,7 +29,7 @@ type unstable struct {
 const (
 	// smallTail is how many released entries may stay in the array before the array is replaced.
 	smallTail = 16
-	// maxTailBytes limits the memory for entries. If they take more, the durable ones are released.
+	// If the entries in memory need more than maxTailBytes, the durable ones are released.
 	maxTailBytes = 8 << 20
 )
 
@@ -76,8 +76,8 @@ func (u *unstable) truncate(index uint64) {
 	u.durable = min(u.durable, index)
 }
 
-// durableTo records that the entries up to index are durable. If the tail is too large, they are
-// released.
+// durableTo records that the entries up to index are durable. If the tail is too large, it releases
+// the durable entries from memory.
 func (u *unstable) durableTo(index uint64) {
 	u.durable = max(u.durable, index)
 	if u.bytes > maxTailBytes || uint64(len(u.entries)) > maxEntries(maxTailBytes) {
@@ -98,7 +98,7 @@ func (u *unstable) restore(s *raftpb.Snapshot, keep uint64) {
 	}
 }
 
-// release frees the entries up to index. The Storage holds them.
+// release drops the entries up to index from memory. They are already in the Storage.
 func (u *unstable) release(index uint64) {
 	if index < u.offset {
 		return

@@ -112,7 +112,7 @@ func TestLogTailFreesEntriesUnderLoad(t *testing.T) {
 		ents, ref := watched(i+1, 1, 10)
 		refs = append(refs, ref...)
 		l.append(ents...)
-		// The last entry is not written yet, so the tail is never empty.
+		// The newest entry (i+1) stays unwritten, so the tail is never empty.
 		l.writingIndex = i
 		l.durableTo(i)
 		l.commitTo(i)

@@ -43,7 +43,7 @@ type stored struct {
 	// the entries up to this index.
 	log       []uint64
 	compacted uint64
-	term      uint64 // the last entry's term is used if that is higher
+	term      uint64 // the member starts in this term, or in its last entry's term if that is higher
 	vote      uint64
 	commit    uint64
 	config    func(*raft.Config)
@@ -111,7 +111,8 @@ func (l *testMember) restart() {
 	l.newlySent, l.writes, l.reads, l.transfers = nil, nil, nil, nil
 }
 
-// handle handles Readys until there are none left. If slow is set, it only records them in writes.
+// handle handles Readys until there are none left. If l.slow is set, it does not save or apply
+// them, but queues that work in l.writes.
 func (l *testMember) handle() {
 	l.t.Helper()
 	for l.HasReady() {
@@ -238,7 +239,7 @@ func (l *testMember) become(role raft.StateType) *testMember {
 	cs := l.Status().Config
 	if role != raft.StateFollower {
 		if l.conf.LeaseReads {
-			l.ticks(10) // after a restart, a promise to grant no votes may still hold
+			l.ticks(10) // after a restart, the member may still be bound by a promise not to vote
 		}
 		require.NoError(l.t, l.Campaign())
 		l.handle()
@@ -356,7 +357,7 @@ func entries(first uint64, terms ...uint64) (ents []*raftpb.Entry) {
 	return ents
 }
 
-// terms returns each term in [from, to) n times, in ascending order.
+// terms returns the terms in the range [from, to) in ascending order, each repeated n times.
 func terms(from uint64, n int, to uint64) (all []uint64) {
 	for term := from; term < to; term++ {
 		all = append(all, slices.Repeat([]uint64{term}, n)...)
@@ -381,7 +382,7 @@ func single(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
 	return &raftpb.ConfChangeSingle{Type: t, NodeId: id}
 }
 
-// changeOf returns a change of one or more members. If necessary, it uses a joint configuration.
+// changeOf returns a change of one or more members. The change uses a joint configuration if needed.
 func changeOf(changes ...*raftpb.ConfChangeSingle) *raftpb.ConfChangeV2 {
 	return &raftpb.ConfChangeV2{Changes: changes}
 }

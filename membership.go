@@ -57,8 +57,8 @@ func (r *raft) checkConfChange(e *raftpb.Entry, proposed int) error {
 	return nil
 }
 
-// changesConfig reports whether the configuration is joint, or the log may hold a configuration
-// change that is not applied yet.
+// changesConfig reports whether a configuration change may be in progress: the configuration is
+// joint, or the log may contain a change that is not applied yet.
 func (r *raft) changesConfig() bool {
 	return r.leader.pendingConf > r.log.applied || r.conf.Joint()
 }
@@ -78,7 +78,8 @@ func (r *raft) applyConfChange(cc raftpb.ConfChangeI) error {
 	case r.state == StateLeader:
 		r.confChangedAsLeader()
 	case r.state != StateFollower && !r.conf.IsVoter(r.id):
-		// This member is no longer a voter and may not campaign. It would stay a candidate forever.
+		// This member is no longer a voter and may not campaign, so it becomes a follower.
+		// Otherwise it would stay a candidate forever.
 		r.becomeFollower(r.term, None)
 	}
 	return nil
@@ -89,7 +90,7 @@ func (r *raft) confChangedAsLeader() {
 	l.lastEpoch++
 	former := l.table
 	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
-	clear(former) // the old table may be allocated inside l, and would keep old messages in memory
+	clear(former) // the old table may be part of l's allocation, and would keep old messages alive
 	l.replicate = true
 	r.countSelf()
 	l.settleIndex = r.log.last() + 1

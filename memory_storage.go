@@ -21,18 +21,18 @@ import (
 // may change them. The storage never overwrites an element of a slice that it has returned.
 type MemoryStorage struct {
 	mu sync.Mutex
-	// hard is a copy, so that the caller's HardState can be freed. It is zero until the first
-	// HardState is saved.
+	// hard is a copy of the last saved HardState, so that the caller's value can be freed. It is
+	// zero until a HardState is saved.
 	hard     hardState
 	snapshot *raftpb.Snapshot // nil before the first snapshot
-	// start is the entry before entries[0]: the last one that was removed by compaction or by a
+	// start is the entry before entries[0]: the last entry that was compacted, or replaced by a
 	// snapshot.
 	start   memoryStart
 	entries []*raftpb.Entry
 }
 
-// savedZero stands for a saved HardState whose fields are all zero. hardState{} means that none was
-// saved.
+// savedZero stands for a saved HardState whose fields are all zero. It is needed because
+// hardState{} means that no HardState was saved.
 var savedZero = hardState{commit: NoLimit}
 
 type memoryStart struct{ index, term uint64 }
@@ -236,8 +236,8 @@ func (s *MemoryStorage) CreateSnapshot(i uint64, cs *raftpb.ConfState, data []by
 	return s.snapshot, nil
 }
 
-// maxRoom limits the number of entries for which Compact allocates room in advance. Their pointers
-// take 64 KiB.
+// maxRoom limits the number of entries for which Compact allocates room in advance. That many
+// pointers need 64 KiB.
 const maxRoom = 8192
 
 // Compact removes the entries up to index i, which the state machine must have applied. Members

@@ -195,7 +195,7 @@ func (n *Node) proposeDirectly(term uint64, data []byte) (done bool, err error) 
 	if n.exited || r.state != StateLeader || r.log.last()-r.log.writingIndex >= inboxSize {
 		return false, nil
 	}
-	// The Ready that is being offered does not include this entry: see accept.
+	// If the node is offering a Ready now, that Ready lacks this entry. raft.accept allows that.
 	err = n.rn.propose(term, data)
 	select {
 	case n.proposed <- struct{}{}:
@@ -349,7 +349,7 @@ func (n *Node) ProposeIn(ctx context.Context, term uint64, data []byte) error {
 	return n.propose(ctx, term, data)
 }
 
-// propose proposes data. If term is not 0, only the leader of that term may append data.
+// propose proposes data. If term is not 0, only the leader of that term may append the proposal.
 func (n *Node) propose(ctx context.Context, term uint64, data []byte) error {
 	if done, err := n.proposeDirectly(term, data); done {
 		return err
@@ -444,7 +444,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 	w := &transferWaiter{target: target, result: make(chan error, 1)}
 	err := n.call(ctx, func(rn *RawNode) error {
-		n.settle() // deliver results of earlier transfers now, so that they do not end this call
+		n.settle() // deliver earlier transfers' results now, or this call could get one of them
 		if err := rn.TransferLeader(target); err != nil {
 			return err
 		}
@@ -453,7 +453,7 @@ func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 		return nil
 	})
 	if err != nil {
-		w.abandoned.Store(true) // the goroutine may still handle the call
+		w.abandoned.Store(true) // the node's goroutine may still run the function above
 		return err
 	}
 	select {

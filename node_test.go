@@ -88,7 +88,7 @@ func (c slowCaller) Done() <-chan struct{} {
 
 // Propose returns ErrStopped only if the proposal is not in the log.
 func TestNodeStopDuringProposal(t *testing.T) {
-	for range 20 { // try often: if two channels are ready, Go chooses one at random
+	for range 20 { // repeat, because select chooses at random if two channels are ready
 		node, disk := onlyVoter(t)
 		outcome := make(chan error, 1)
 		go func() { outcome <- node.Propose(slowCaller{t.Context(), node.Done()}, []byte("x")) }()
@@ -336,7 +336,7 @@ func TestNodeLeaseEndsWhileNodeIsBusy(t *testing.T) {
 func TestNodeReadIndexTimeoutNamesReason(t *testing.T) {
 	for _, tt := range []struct {
 		name string
-		hear *raftpb.Message // the member receives it before the read
+		hear *raftpb.Message // the member receives this message before the read
 		want string
 	}{
 		{"there is no leader", nil, "no leader is known"},

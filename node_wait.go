@@ -116,7 +116,7 @@ func (n *Node) waitsFor(other string, own func(*raft) string) string {
 	}
 }
 
-// settle answers calls whose reads have ended. If a read was dropped, its calls wait for the next
+// settle answers the calls whose reads have a result. The calls of a dropped read wait for the next
 // read.
 func (nr *nodeReads) settle(states []ReadState) {
 	for _, s := range states {

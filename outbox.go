@@ -71,7 +71,6 @@ func (o *outbox) ensureWaiting() *waiting {
 	return o.waiting
 }
 
-// waitingOrEmpty returns *o.waiting, or the zero value if o.waiting is nil.
 func (o *outbox) waitingOrEmpty() waiting {
 	if o.waiting == nil {
 		return waiting{}
@@ -135,7 +134,7 @@ func (o *outbox) addReady(m *raftpb.Message) {
 		o.ready.add(m) // messages of these types never replace each other
 		return
 	}
-	const maxCompared = 64 // search only the newest messages: that is enough for a few members
+	const maxCompared = 64 // search only the newest messages: in a small cluster, that is enough
 	ready := o.ready.pending
 	for i := len(ready) - 1; i >= max(0, len(ready)-maxCompared); i-- {
 		if replaces(m, ready[i]) || sameAck(m, ready[i]) {
@@ -170,14 +169,14 @@ func (o *outbox) unsent(m *raftpb.Message) bool {
 		slices.ContainsFunc(o.waitingOrEmpty().held, func(h heldMessage) bool { return h.Message == m })
 }
 
-// durable reports whether everything that m promises is durable. The second argument is the index
+// durable reports whether everything that m promises is durable. The parameter durable is the index
 // of the last durable entry.
 func (o *outbox) durable(m heldMessage, durable uint64) bool {
 	switch m.Type {
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		return true
 	case raftpb.MsgProp:
-		if m.Term == 0 { // without a term, the proposal need not wait
+		if m.Term == 0 { // a proposal that is not bound to a term need not wait for the disk
 			return true
 		}
 	case raftpb.MsgAppResp:

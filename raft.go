@@ -243,7 +243,7 @@ func (r *raft) Step(m *raftpb.Message) error {
 		return nil
 	case m.Type == raftpb.MsgProp && m.Term != 0 && m.Term != r.term: // see ProposeIn
 		return dropped(DropOtherTerm)
-	case isRequest(m): // forwarded client requests are valid in any term
+	case isRequest(m): // other forwarded client requests are valid in any term
 	case m.Term > r.term && raisesTerm(m):
 		if m.Type == raftpb.MsgVote && r.ignoresCampaign(m) {
 			return nil
@@ -433,7 +433,7 @@ func (r *raft) enter(state StateType, term uint64) {
 	}
 }
 
-// setLeader sets the leader of this term. lead is None if the leader is not known.
+// setLeader records who leads this term. The argument is None if the leader is not known.
 func (r *raft) setLeader(lead uint64) {
 	if lead == r.lead {
 		return
@@ -453,7 +453,8 @@ func (r *raft) newMessage(t raftpb.MessageType, to uint64) *raftpb.Message {
 	return r.newMessageWith(t, to, 0)
 }
 
-// newMessageWith returns a message that will carry entries or a snapshot of this size in bytes.
+// newMessageWith is like newMessage, for a message that will carry size bytes of entries or
+// snapshot data.
 func (r *raft) newMessageWith(t raftpb.MessageType, to, size uint64) *raftpb.Message {
 	var m *raftpb.Message
 	if size < largeData {

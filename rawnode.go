@@ -91,7 +91,7 @@ func (rn *RawNode) Campaign() error { return rn.raft.campaign(false) }
 // The caller must not change data afterwards.
 func (rn *RawNode) Propose(data []byte) error { return rn.propose(0, data) }
 
-// propose proposes data. If term is not 0, only the leader of that term may append data.
+// propose proposes data. If term is not 0, only the leader of that term may append the proposal.
 func (rn *RawNode) propose(term uint64, data []byte) error {
 	r := rn.raft
 	switch {

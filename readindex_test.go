@@ -195,7 +195,7 @@ func (l *testMember) readUnanswered(ticks int) (id uint64, requests []*raftpb.Me
 	return id, requests
 }
 
-// answerRead delivers the leader's answer to a read request, and returns the results of reads.
+// answerRead delivers the leader's answer to a read request, and returns the resulting ReadStates.
 func (l *testMember) answerRead(request *raftpb.Message, index uint64) []raft.ReadState {
 	l.receive(&raftpb.Message{
 		Type: raftpb.MsgReadIndexResp, From: 2, Term: l.Status().Term, Index: index, Entries: request.Entries,
@@ -257,14 +257,14 @@ func TestReadIndexUnsentRequestIsNotRepeated(t *testing.T) {
 	assert.Len(t, l.answerRead(requests[0], 1), 50)
 }
 
-// A read must not use the answer to a request from before the read began: it may be too old.
+// A read must not use the answer to a request sent before the read began. That answer may be stale.
 func TestReadIndexLaterReadNeedsLaterRequest(t *testing.T) {
 	l := startMember(t, stored{term: 1})
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1})
 	first := l.startRead()
 	request := l.allSent[len(l.allSent)-1]
 	require.Equal(t, raftpb.MsgReadIndex, request.Type)
-	for range 5 { // this creates another request, which is not sent yet
+	for range 5 { // the timeout creates a second request, which stays in the outbox
 		l.Tick()
 	}
 	_, err := l.ReadIndex()
@@ -404,7 +404,7 @@ func TestLeaseConditions(t *testing.T) {
 		}, true},
 		{"the lease is of an earlier term", three, quorum, func(l *testMember) {
 			l.receive(&raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Term: 2, Reject: true})
-			l.conf.LeaseReads = false // l.become need not wait: this member has made no promise about votes
+			l.conf.LeaseReads = false // l.become need not wait: no promise keeps this member from voting
 			l.become(raft.StateLeader)
 			l.ackAppends(l.Status().LastIndex, 2)
 		}, false},
@@ -465,7 +465,7 @@ func TestLeasePromise(t *testing.T) {
 	t.Run("skipped ticks from before the heartbeat do not shorten it", func(t *testing.T) {
 		l := startMember(t, stored{config: leases})
 		l.receive(heartbeat)
-		l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 3, Term: 2}) // now the member knows no leader, and only its promise counts
+		l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 3, Term: 2}) // the higher term clears the leader, so only the promise blocks the vote
 		l.Skip(6)
 		l.ticks(9)
 		assert.Empty(t, l.receive(vote))

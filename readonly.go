@@ -59,7 +59,6 @@ func (rd *reads) answers() []ReadState {
 	return rd.states.peek()
 }
 
-// take drops answers that were handed out.
 func (rd *reads) take(answers []ReadState) {
 	if len(answers) > 0 {
 		rd.states.take(len(answers))
@@ -217,7 +216,7 @@ func (r *raft) answerReads() {
 	}
 	rd.confirmed = max(rd.confirmed, min(r.leader.table.AckedRound(), rd.round))
 	for len(rd.roundStarts) > 0 && rd.roundStarts[0].round <= rd.confirmed {
-		// The lease runs from when the round was sent, not from when it was answered.
+		// The lease begins at the start of the round, not when the answers arrive.
 		rd.leaseStart, rd.leased = rd.roundStarts[0].tick, true
 		rd.roundStarts = rd.roundStarts[1:]
 	}
@@ -272,7 +271,7 @@ func (rd *reads) failAll(reason string) {
 	if rd == nil {
 		return
 	}
-	var err error // created once, and only if a read waits
+	var err error // allocated at most once, for the first local read that fails
 	failEach := func(waiting []read) {
 		for _, x := range waiting {
 			if x.from != None {
@@ -294,7 +293,7 @@ func (rd *reads) failAll(reason string) {
 	rd.asked, rd.rounds, rd.arrived, rd.pending, rd.retryAt = nil, nil, nil, 0, never
 }
 
-// maxReadKeys limits how many keys of repeated requests are remembered for one read.
+// Each repetition of a read request has a new key. A read remembers at most maxReadKeys of them.
 const maxReadKeys = 8
 
 // never is a tick in the infinite future.
@@ -396,7 +395,7 @@ func (r *raft) readAnswered(m *raftpb.Message) error {
 	}
 	first := slices.IndexFunc(r.reads.asked, answered)
 	if first < 0 {
-		return nil // the request was answered or dropped before
+		return nil // the reads of this request were already answered or dropped
 	}
 	state := ReadState{Index: m.Index}
 	if m.Reject {

@@ -65,7 +65,8 @@ const entryOverhead = 96
 
 func dropped(reason DropReason) error { return &ProposalDroppedError{Reason: reason} }
 
-// payloadBytes returns the size of the data, which MaxUncommittedSize and MaxProposalSize limit.
+// payloadBytes sums the sizes of the entries' Data. MaxUncommittedSize and MaxProposalSize limit
+// this sum.
 func payloadBytes(ents []*raftpb.Entry) (n uint64) {
 	for _, e := range ents {
 		n += uint64(len(e.GetData()))
@@ -227,10 +228,10 @@ func (r *raft) sendAppend(pr *progress.Progress, s logSlice) {
 
 func (r *raft) sendSnapshot(pr *progress.Progress) {
 	if !pr.RecentActive {
-		return // the member does not answer; it is probed again when it does
+		return // the follower is not answering; the leader probes it again once it answers
 	}
 	if r.leader.noSnapshot {
-		pr.Due, pr.RepeatAt = false, 0 // nothing was sent: try again after the next response
+		pr.Due, pr.RepeatAt = false, 0 // nothing was sent: try again after the follower's next response
 		return
 	}
 	s, err := r.log.readSnapshot()
@@ -247,7 +248,7 @@ func (r *raft) sendSnapshot(pr *progress.Progress) {
 	m := r.newMessageWith(raftpb.MsgSnap, pr.ID, uint64(len(s.GetData())))
 	m.Snapshot, m.Epoch = s, pr.Epoch
 	if r.log.committed > s.GetMetadata().GetIndex() {
-		// This tells the follower that it still lacks committed entries after the snapshot.
+		// m.Commit tells the follower that more committed entries follow the snapshot.
 		m.Commit = r.log.committed
 	}
 	pr.BecomeSnapshot(s.GetMetadata().GetIndex())

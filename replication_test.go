@@ -132,7 +132,7 @@ func TestReplicationLateWriteDoesNotCoverNewEntries(t *testing.T) {
 		{"replaced by other entries", []*raftpb.Message{
 			{Type: raftpb.MsgApp, From: 3, Term: 3, Index: 1, LogTerm: 1, Entries: entries(2, 3, 3), Commit: 3},
 		}, "1->3 MsgAppResp term:3 index:3"},
-		// The ABA problem: the last write contains the entries of the first one again.
+		// The ABA problem: the entries of the first write are replaced, and then written again.
 		{"replaced, and received again", []*raftpb.Message{
 			{Type: raftpb.MsgApp, From: 3, Term: 3, Index: 1, LogTerm: 1, Entries: entries(2, 3)},
 			{Type: raftpb.MsgApp, From: 2, Term: 4, Index: 1, LogTerm: 1, Entries: entries(2, 2, 2), Commit: 3},

@@ -103,7 +103,7 @@ var opaqueTypes = map[reflect.Type]bool{
 	reflect.TypeFor[*raftpb.Snapshot](): true,
 	reflect.TypeFor[*options]():         true,
 	reflect.TypeFor[*ownOptions]():      true,
-	// These slices are free memory, reserved for new values.
+	// These slices are blocks from which new values are allocated.
 	reflect.TypeFor[[]raftpb.Message]():   true,
 	reflect.TypeFor[[]raftpb.Entry]():     true,
 	reflect.TypeFor[[]raftpb.HardState](): true,

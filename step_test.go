@@ -25,10 +25,10 @@ type decision struct {
 // learner knows no leader. For any other follower or learner, the leader is member 2.
 var stepRoles = []string{"follower", "lone follower", "learner", "lone learner", "pre-candidate", "candidate", "leader"}
 
-// stepTerms are the terms of the message, compared with the member's term.
+// stepTerms lists how the term of a message can compare with the term of its receiver.
 var stepTerms = []string{"none", "lower", "equal", "higher"}
 
-// stepMessages returns all messages that the table must cover, in the form of decision.message.
+// stepMessages returns all values of decision.message that the table must cover.
 func stepMessages() (names []string) {
 	for _, kind := range messageTypes() {
 		names = append(names, shortName(kind))

@@ -48,6 +48,6 @@ type Storage interface {
 type AppliedStorage interface {
 	Storage
 
-	// AppliedIndex returns the last durably applied index, or 0. It is called once, at start.
+	// AppliedIndex returns the last durably applied index, or 0. A member calls it once, at start.
 	AppliedIndex() (uint64, error)
 }

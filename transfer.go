@@ -44,7 +44,6 @@ func (t *transfer) ended() []TransferResult {
 	return t.results.peek()
 }
 
-// take removes results that were handed out.
 func (t *transfer) take(results []TransferResult) {
 	if len(results) > 0 {
 		t.results.take(len(results))
@@ -124,7 +123,8 @@ func (r *raft) awaitSuccessor() {
 	}
 }
 
-// settleTransfer ends a transfer during which this leader stepped down. lead is the next leader.
+// settleTransfer ends a transfer during which this member stepped down. The argument is the id of
+// the new leader.
 func (r *raft) settleTransfer(lead uint64) {
 	if r.transfer == nil || r.transfer.awaitedTarget == None {
 		return

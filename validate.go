@@ -18,7 +18,7 @@ func malformed(m *raftpb.Message, reason string) error {
 // secondLeader rejects a message of another leader in the same term. Two leaders in one term break
 // Election Safety (§5.2), and no member can repair that.
 func (r *raft) secondLeader(m *raftpb.Message) error {
-	if m.Type == raftpb.MsgHeartbeat { // heartbeats recur, so logging only them is enough
+	if m.Type == raftpb.MsgHeartbeat { // log only for heartbeats: they recur, so that is enough
 		r.logger().Error("two leaders in one term: the cluster was begun with different peers, or a member lost its vote",
 			"term", r.term, "leader", r.lead, "other", m.From)
 	}
@@ -89,7 +89,7 @@ func checkRead(m *raftpb.Message) error {
 	return nil
 }
 
-// checkAppend checks that the entries could be in the log of a leader of the message's term.
+// checkAppend checks that a leader of term m.Term could have the entries of m in its log.
 func checkAppend(m *raftpb.Message) error {
 	if m.Index == 0 && m.LogTerm != 0 {
 		return malformed(m, "the entry before the first has a term")

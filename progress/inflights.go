@@ -5,7 +5,7 @@ import "slices"
 // Inflights is the window of appends that were sent to one follower and not answered yet, oldest
 // first. Limits bounds their number and bytes. The window's memory is freed only by Rest.
 type Inflights struct {
-	// w is nil until an append is added. Rest sets it to nil again if the window is empty.
+	// w is nil until an append is added. The method Rest resets w to nil if the window is empty.
 	w *window
 }
 

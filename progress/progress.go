@@ -62,13 +62,12 @@ type Progress struct {
 	// RepeatAt is a tick of the leader's clock. Until then, a heartbeat response does not make the
 	// leader repeat an append. So the leader repeats at most one append per heartbeat interval.
 	RepeatAt uint64
-	// SentCommit is the highest commit index that the follower can learn from the appends sent to
-	// it.
+	// SentCommit is the highest commit index that the appends sent so far let the follower learn.
 	SentCommit uint64
 	// SearchedFrom is where the search in state Probe began: the value of Next after the first
 	// rejection, and 0 before that.
 	SearchedFrom uint64
-	// PendingSnapshot is the index of the snapshot that was sent, in state Snapshot.
+	// PendingSnapshot is the index of the snapshot that was sent. It is 0 outside state Snapshot.
 	PendingSnapshot uint64
 	// Epoch is a number that the leader gives to each member that it adds. If a member is removed
 	// and added again, it gets a new Epoch. So the leader can ignore answers from before the

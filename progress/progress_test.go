@@ -11,13 +11,13 @@ import (
 
 var wide = progress.Limits{Msgs: 256, Bytes: 1 << 20}
 
-// probing returns a member in state Probe, with the given Match and Next.
+// probing returns a Progress in state Probe, with the given Match and Next.
 func probing(match, next uint64) progress.Progress {
 	return progress.Progress{ID: 2, Match: match, Next: next, Incoming: true}
 }
 
-// replicating returns a member in state Replicate, whose unanswered appends end at the given
-// indexes.
+// replicating returns a Progress in state Replicate. It has one unanswered append for each index in
+// sent, which is the index of the append's last entry.
 func replicating(match uint64, sent ...uint64) progress.Progress {
 	p := progress.Progress{ID: 2, Match: match, Incoming: true}
 	p.BecomeReplicate()
@@ -27,7 +27,7 @@ func replicating(match uint64, sent ...uint64) progress.Progress {
 	return p
 }
 
-// waiting returns a member to which a snapshot was sent.
+// waiting returns the Progress of a member to which a snapshot was sent.
 func waiting(match, snapshot uint64) progress.Progress {
 	p := progress.Progress{ID: 2, Match: match, Next: match + 1, Incoming: true}
 	p.BecomeSnapshot(snapshot)
@@ -269,8 +269,8 @@ func TestProgressProbeStepsGrow(t *testing.T) {
 	})
 }
 
-// In whatever order the answers arrive, Match only grows, Next stays above Match, and all
-// unanswered appends end between them.
+// In whatever order the answers arrive, Match only grows and Next stays above Match. The last index
+// of each unanswered append lies between Match and Next.
 func TestProgressModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := probing(0, rapid.Uint64Range(1, 20).Draw(t, "next"))

@@ -47,7 +47,7 @@ func (t Table) Clone() Table {
 	return out
 }
 
-// Rest frees the memory of empty windows and of the last heartbeats.
+// Rest frees the memory of each member's LastHeartbeat, and of its Inflights if that is empty.
 func (t Table) Rest() {
 	for i := range t {
 		t[i].Inflights.Rest()
@@ -89,7 +89,7 @@ func (t Table) QuorumActive(self uint64) bool {
 	}) > 0
 }
 
-// ForgetActivity starts a new period for QuorumActive.
+// ForgetActivity clears RecentActive for all members, so QuorumActive counts only later messages.
 func (t Table) ForgetActivity() {
 	for i := range t {
 		t[i].RecentActive = false
