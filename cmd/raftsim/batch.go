@@ -32,7 +32,7 @@ type batch struct {
 const (
 	// watchInterval is the time between two calls of watch.
 	watchInterval = 200 * time.Millisecond
-	// grace is the time for which running simulations may continue after the limit.
+	// grace is how long running simulations may continue after the time limit, batch.limit.
 	grace = 10 * time.Second
 )
 
@@ -192,7 +192,7 @@ func (b *batch) collect(ctx context.Context, begin time.Time, d *dealer, results
 	}
 }
 
-// ledger adds up the outcomes of runs by ascending seed, even if the runs end in another order.
+// ledger adds up the outcomes of runs in the order of their seeds, even if runs end out of order.
 type ledger struct {
 	// next is the lowest seed not counted yet. early holds the outcomes of higher seeds.
 	next  uint64

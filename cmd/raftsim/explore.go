@@ -193,7 +193,7 @@ type exploreReport struct {
 	Seconds         float64 `json:"seconds"`
 	StatesPerMinute float64 `json:"states_per_minute"`
 	MemoryMiB       uint64  `json:"memory_mib"`
-	// Violation is nil if no rule was broken. Actions is the number of actions that lead to it.
+	// Violation is the broken rule, or nil. Actions is the number of actions that lead to it.
 	Violation *brokenRule `json:"violation,omitempty"`
 	Actions   int         `json:"actions,omitempty"`
 	Files     []string    `json:"files,omitempty"`

@@ -95,7 +95,7 @@ func hostsCommand(ctx context.Context, args []string, std streams) (int, error) 
 		if err := f.start(uint64(i)+1, place(random, hosts, near), random); err != nil {
 			return 0, err
 		}
-		if i%100 == 99 || i == groups-1 { // start few groups in a tick, so that their elections are spread out
+		if i%100 == 99 || i == groups-1 { // tick after every 100 groups, to spread out their elections
 			if err := f.tick(ctx); err != nil {
 				return 0, err
 			}

@@ -19,7 +19,7 @@ import (
 type source struct {
 	// argument names the run on the command line. name is used in file names.
 	argument, name string
-	// schedule returns the schedule of the run. It is nil if the run cannot be repeated.
+	// schedule returns the run's schedule. The function is nil if the run cannot be repeated.
 	schedule func() (*rafttest.Schedule, error)
 	trace    func() (*trace.Trace, error)
 }

@@ -43,7 +43,7 @@ var lesson = &source{
 }
 
 const (
-	// lessonSeed is a seed in which one member's election timeout expires well before the others.
+	// With lessonSeed, one member times out well before the other members do.
 	lessonSeed = 1
 	lessonTime = 160 * time.Millisecond
 )

@@ -41,7 +41,7 @@ type watchdog struct {
 // watched is a running simulation.
 type watched struct {
 	pulse *rafttest.Pulse
-	// beats and heap are Pulse.Beats and the memory in use, as of the run's last progress.
+	// beats and heap are Pulse.Beats and the memory in use when the run last made progress.
 	beats, heap uint64
 	since       time.Time // the time of this progress
 }
@@ -93,7 +93,7 @@ func (w *watchdog) look() (stuck *outcome, idle time.Duration) {
 	return stuck, idle
 }
 
-// outcome returns the failure of a run that hangs.
+// outcome returns an outcome which reports that the run hangs.
 func (r *watched) outcome(seed uint64, idle time.Duration) *outcome {
 	o := &outcome{marks: rafttest.NewMarks(), stack: stackOf(seed)}
 	o.Seed, o.Events = seed, r.beats

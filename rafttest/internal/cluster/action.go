@@ -45,7 +45,7 @@ const (
 	ActStart
 	// ActStop stops Member because it was removed from the configuration.
 	ActStop
-	// ActLose destroys the disk of Member while it is down. The member never returns under this id.
+	// ActLose destroys the disk of Member, which must be down. This id is never started again.
 	ActLose
 	// ActCorrupt damages the entry at index N on the disk of Member. Reading the entry then fails.
 	ActCorrupt
@@ -75,9 +75,9 @@ const (
 type Action struct {
 	Kind   ActionKind
 	Member uint64
-	// Target is another member, for the kinds that need one.
+	// Target is a second member. Only some kinds of action use it.
 	Target uint64
-	// N is a number, for the kinds that need one.
+	// N is a number whose meaning depends on Kind. Only some kinds of action use it.
 	N uint64
 	// Data is the command or query of a client. Its first 8 bytes encode the Request.
 	Data []byte

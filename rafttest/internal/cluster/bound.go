@@ -101,7 +101,8 @@ func (c *Cluster) settleBound(m *Member, e *raftpb.Entry) {
 	})
 }
 
-// commandLost tells a client that its command has no effect. The client can then send the next one.
+// commandLost tells a client that its command will never be applied. The client can then send its
+// next request.
 func (c *Cluster) commandLost(op Request) {
 	if c.Truth.lost == nil {
 		c.Truth.lost = map[Request]bool{}

@@ -128,7 +128,7 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 	for i := from + 1; i <= s.Commit; i++ {
 		term, err := m.Node.Term(i)
 		if err != nil {
-			continue // replaced by a snapshot, which is checked when it is applied
+			continue // a snapshot has replaced the entry; applySnapshot checks the snapshot
 		}
 		switch n := uint64(len(t.committed)); {
 		case i >= n:
@@ -337,7 +337,7 @@ func (c *Cluster) checkAcksKept(m *Member) {
 	}
 }
 
-// checkTerms begins this many entries before the given index.
+// checkTerms(m, index) starts its check at entry index-termsLookedAt.
 const termsLookedAt = 8
 
 // checkTerms checks that RawNode.Term returns the terms that are on the member's disk. It begins a

@@ -72,7 +72,7 @@ type unanswered struct{ last, bytes uint64 }
 
 func (w *window) giveUp() { w.last, w.sent, w.bytes = 0, w.sent[:0], 0 }
 
-// checkWindow checks that a leader's window has room for the append msg, and adds msg to the window.
+// checkWindow checks that a leader's window has room for msg, a MsgApp, and then adds msg to it.
 func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	w, limits := at(&m.timing.windows, msg.To), c.Setup
 	if w.term != msg.Term || w.epoch != msg.Epoch {
@@ -93,7 +93,8 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	}
 }
 
-// noteAppendAnswer updates a follower's window with a response that the leader is about to receive.
+// noteAppendAnswer is called just before the leader m handles msg, a MsgAppResp. It updates the
+// window of the follower that sent msg.
 func (c *Cluster) noteAppendAnswer(m *Member, msg *raftpb.Message) {
 	s := &m.seen.status
 	w := at(&m.timing.windows, msg.From)

@@ -243,7 +243,7 @@ func (c *Cluster) checkConfig(m *Member, index uint64) {
 		return
 	}
 	if n := len(t.Configs); n > 0 && t.Configs[n-1].Index > index {
-		return // another member skipped this configuration with a snapshot, and recorded a later one
+		return // a snapshot let another member skip this configuration, and a later one is already recorded
 	}
 	t.Configs = append(t.Configs, config{Index: index, text: text, State: m.Config})
 	if index > t.bootstrapped && before != nil && !quorumsMeet(before.State, m.Config) {

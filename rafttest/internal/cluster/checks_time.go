@@ -14,7 +14,7 @@ type timing struct {
 	// reset to the current tick by a new term, a new configuration, or late ticks.
 	since               uint64
 	lastIndexAtElection uint64
-	// heard is the tick at which each member last answered, by id.
+	// heard[id] is the tick at which this member last got a response from member id.
 	heard []uint64
 	// jointTicks is the number of ticks for which the leader could have proposed the end of a joint
 	// configuration, but has not. It is 0 again after the proposal.
@@ -28,7 +28,7 @@ type timing struct {
 	transferTargets uint64
 	// late is set if the member's clock has just advanced by several ticks at once.
 	late bool
-	// timeoutNowTo is the member to which this one last sent MsgTimeoutNow, in timeoutNowTerm.
+	// timeoutNowTo and timeoutNowTerm are the To and Term of the last MsgTimeoutNow that was sent.
 	timeoutNowTo, timeoutNowTerm uint64
 	// reportedAt is the tick of the last report that messages or a snapshot may be lost.
 	reportedAt uint64

@@ -6,8 +6,7 @@ import "github.com/raft/raft"
 // acknowledges earlier if the library needs the acknowledgement before it returns more entries.
 const lateAckTicks = 32
 
-// tick advances a member's clock by one tick. The member handles all effects of a tick before the
-// next tick.
+// tick advances a member's clock by one tick, and handles all Readys that result.
 func (c *Cluster) tick(m *Member) {
 	m.ticks++
 	m.Node.Tick()

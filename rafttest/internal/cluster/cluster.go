@@ -45,7 +45,7 @@ type Cluster struct {
 	arrived uint64
 	// toldToCampaign is true during the checks that follow the delivery of a MsgTimeoutNow.
 	toldToCampaign bool
-	// emptied is the id of the only member that has returned with an empty disk, or None.
+	// emptied is the member that has returned with an empty disk, or None. At most one may do so.
 	emptied uint64
 	// Violation is the first rule that was broken.
 	Violation *Violation
@@ -273,8 +273,8 @@ func (c *Cluster) Voting() []uint64 {
 	return slices.Compact(ids)
 }
 
-// StopOutsiders requests an ActStop for each running member that is not in the configuration. It
-// reports whether there was one.
+// StopOutsiders requests an ActStop for each running member that is not in conf. It reports whether
+// it found such a member.
 func (c *Cluster) StopOutsiders(conf *raftpb.ConfState, request func(Action)) (stopped bool) {
 	for _, m := range c.Members {
 		if m.Up() && !InConfig(conf, m.ID) {

@@ -209,7 +209,7 @@ func (d *disk) Snapshot() (*raftpb.Snapshot, error) {
 	return d.LastSnapshot, nil
 }
 
-// lose destroys a disk. The checks still count its entries as durable.
+// lose destroys a member's disk. The checks still treat the entries on that disk as durable.
 func (c *Cluster) lose(m *Member) bool {
 	if m.Up() || m.Lost {
 		return false

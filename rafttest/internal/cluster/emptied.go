@@ -11,7 +11,8 @@ import (
 // A removed member may return under its old id with an empty disk, if no other member still relies
 // on its earlier votes and acknowledgements. See docs/configuration-changes.md, "Reused ids".
 
-// removedSince returns the index of the newest configuration, or 0 if the member is part of it.
+// removedSince returns the log index of the newest configuration. It returns 0 if that configuration
+// contains the member.
 func (c *Cluster) removedSince(id uint64) uint64 {
 	n := len(c.Truth.Configs)
 	if n == 0 || InConfig(c.Truth.Configs[n-1].State, id) {

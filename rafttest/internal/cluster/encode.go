@@ -110,7 +110,7 @@ func (w *Encoder) Member(m *Member) {
 	}
 }
 
-// promises writes how long ago a member received the heartbeats on which leases may depend.
+// promises writes how many ticks ago m received each heartbeat on which a lease may depend.
 func (w *Encoder) promises(m *Member) {
 	if m.answered {
 		w.numbers(1 + min(m.ticks-m.heardAt, w.LeaseTicks))
@@ -142,7 +142,7 @@ func (w *Encoder) disk(d *disk) {
 	}
 }
 
-// Memory writes what the checks remember of a member: an acknowledgement or a vote.
+// Memory writes g, an acknowledgement or a vote that the member with this id has sent.
 func (w *Encoder) Memory(id uint64, g *Memory) {
 	w.id(id)
 	w.id(g.To)
@@ -221,8 +221,8 @@ func (c *Cluster) CopyMachine(m *Member) bool {
 	return true
 }
 
-// Forget removes the acknowledgements and votes of m for which the given function returns false. It
-// returns the remaining ones.
+// Forget removes each acknowledgement or vote g from m if matters(g) is false. It returns the
+// remaining ones.
 func (m *Member) Forget(matters func(Memory) bool) (left []Memory) {
 	keeps := func(g Memory) bool {
 		if !matters(g) {

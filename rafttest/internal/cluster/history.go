@@ -118,7 +118,7 @@ func (h *history) giveUp(client uint16) {
 	h.current[client] = -1
 }
 
-// crashed gives up all operations that a crashed member was serving.
+// crashed makes clients stop waiting for the operations that the crashed member was serving.
 func (h *history) crashed(member uint64) {
 	if h == nil {
 		return
@@ -130,11 +130,11 @@ func (h *history) crashed(member uint64) {
 	}
 }
 
-// maxCheck is the longest time for checking a history.
+// maxCheck is the time limit for checking that a history is linearizable.
 const maxCheck = 10 * time.Second
 
-// operations returns the history for a porcupine model. It leaves out refused operations, and reads
-// without an answer.
+// operations returns the history for a porcupine model. It omits unanswered reads and all refused
+// operations.
 func (h *history) operations() (ops []porcupine.Operation) {
 	for i := range h.ops {
 		o := &h.ops[i]
@@ -275,7 +275,8 @@ func (e *explainer) fits(ops []porcupine.Operation) bool {
 	return result == porcupine.Ok
 }
 
-// firstWrong returns the operation whose answer first makes the history not linearizable, or nil.
+// firstWrong finds the earliest answer that breaks linearizability. It returns the operation that
+// got this answer, or nil.
 func (e *explainer) firstWrong(ops []porcupine.Operation) *porcupine.Operation {
 	if e.fits(ops) {
 		return nil

@@ -134,7 +134,7 @@ func (c *Cluster) applyBatches(m *Member, n int) bool {
 	}
 	m.Batches = m.Batches[n:]
 	m.ackDue = true
-	if !c.Setup.LateAcks || snapshot { // the library uses a snapshot's configuration only after the acknowledgement
+	if !c.Setup.LateAcks || snapshot { // the library uses a snapshot's configuration only once the snapshot is acknowledged
 		c.ackApplied(m)
 	}
 	if snapshot {

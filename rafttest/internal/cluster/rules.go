@@ -72,7 +72,7 @@ const (
 	// is removed and added again, the leader gives it a new epoch. Once the member knows the new
 	// epoch, it ignores messages with the old one.
 	AnswersFit Rule = "answers fit"
-	// LeaderIsTold: the library reports each change of the leader and of the member's own role.
+	// LeaderIsTold: the library reports each change of leader, and each change of a member's role.
 	LeaderIsTold Rule = "who leads is told"
 	// QuorumKeepsLeader: with check-quorum, a leader steps down if it has not heard from a quorum
 	// for two election timeouts (thesis §6.2).

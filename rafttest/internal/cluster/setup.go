@@ -30,8 +30,8 @@ type Setup struct {
 	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
 	// AckApply.
 	Advance bool
-	// LateAcks: members acknowledge applied entries only from time to time. So an entry may be
-	// compacted before it is acknowledged.
+	// LateAcks: members acknowledge applied entries to the library only from time to time. So a
+	// member may compact an entry that it has applied but not yet acknowledged.
 	LateAcks bool
 
 	// TornBootstrap, if not 0, makes each member crash during its first write. This write has n
@@ -56,7 +56,7 @@ type OptionError struct{ Field, Reason string }
 
 func (e *OptionError) Error() string { return "rafttest: Options." + e.Field + ": " + e.Reason }
 
-// CheckMembers returns an OptionError for the field if n is not a valid initial number of members.
+// CheckMembers returns an OptionError if n is not in [0, MaxMembers]. field is the option's name.
 func CheckMembers(field string, n int) error {
 	if n < 0 || n > MaxMembers {
 		return &OptionError{Field: field, Reason: strconv.Itoa(n) + " is not in [1, 9]"}

@@ -37,8 +37,8 @@ func NewCluster(s *Setup, thorough bool) (*Cluster, error) {
 	return c, nil
 }
 
-// EmptyCluster returns a cluster without members. It checks the whole state of a member after every
-// action.
+// EmptyCluster returns a cluster that has no members yet. After every action, the cluster checks the
+// whole state of the member that acted.
 func EmptyCluster(s *Setup, m *marks.Marks) *Cluster {
 	return &Cluster{Setup: s, thorough: true, Marks: m, watch: noWatcher{}}
 }

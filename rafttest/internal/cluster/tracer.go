@@ -20,7 +20,7 @@ type tracer struct {
 	// open is a stack of the events that have begun but not ended, as indexes in the trace. Each of
 	// these events is caused by the one before it.
 	open []int
-	// shown holds the last state of each member in the trace, at index id-1.
+	// shown[id-1] is the state of member id, as the trace last showed it.
 	shown []shownState
 }
 

@@ -29,7 +29,7 @@ func plural(n uint64, one string) string {
 	return decimal(n) + " " + one + "s"
 }
 
-// describe returns the details of an action that its kind does not show.
+// describe formats the details of an action, such as its number of ticks, but not its kind.
 func (t *tracer) describe(a *Action) string {
 	switch a.Kind {
 	case ActTick:
@@ -132,8 +132,8 @@ func (o *clientOp) describeAnswer() string {
 	}
 }
 
-// describeMessage formats the contents of a message, without type, sender, receiver and the
-// identifiers of operations.
+// describeMessage formats a message. It omits the type, the sender, the receiver, and the identifiers
+// of client operations.
 func describeMessage(m *raftpb.Message) string {
 	shown := &raftpb.Message{
 		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
@@ -155,7 +155,7 @@ func describeMessage(m *raftpb.Message) string {
 	return text
 }
 
-// shownState is the last state of a member in the trace, with its log.
+// shownState is a member's state and log, as the trace last showed them.
 type shownState struct {
 	shownFields
 	log []*raftpb.Entry
@@ -171,7 +171,7 @@ type shownFields struct {
 
 func (s *shownState) end() uint64 { return s.first + uint64(len(s.log)) }
 
-// wasDown reports whether the member is down in its last state in the trace.
+// wasDown reports whether the trace last showed the member as down, or has not shown it yet.
 func (t *tracer) wasDown(m *Member) bool {
 	return uint64(len(t.shown)) < m.ID || !t.shown[m.ID-1].up
 }

@@ -55,7 +55,7 @@ func (w *worker) make(n *node, m *move, to *node) (changed bool, v *cluster.Viol
 	return true, nil
 }
 
-// lose removes the messages that are lost before a move, and the message that the move delivers.
+// lose removes messages from n's links: those lost before the move m, and the one that m delivers.
 func (w *worker) lose(n *node, m *move) {
 	switch {
 	case m.kind == cluster.ActTick && m.drops > 0:
@@ -80,7 +80,6 @@ func (w *worker) take(n *node, link, place int) {
 	n.links[link] = w.room[at:len(w.room):len(w.room)]
 }
 
-// push adds a message at the end of a link.
 func (w *worker) push(n *node, link int, message uint32) {
 	at := len(w.room)
 	w.room = append(append(w.room, n.links[link]...), message)

@@ -28,7 +28,7 @@ func (x *explorer) explain(b *broken, e *Exploration) {
 			c.Do(queueOf(c, m.link)[m.place].Action(cluster.ActDeliver))
 		}
 		w.make(&n, m, &to)
-		n, w.room = to, nil // n refers to w.room, so the next move needs other memory
+		n, w.room = to, nil // n points into w.room, so the next move must not reuse that memory
 	}
 	e.Violation = c.Violation
 	if e.Violation == nil {
@@ -53,7 +53,7 @@ func (x *explorer) schedule(v *cluster.Violation, actions []cluster.Action) *sch
 	return s
 }
 
-// retrace repeats a move from state n in the cluster c, so that c records the move's actions.
+// retrace repeats the move m in the cluster c, which records its actions. n is the state before m.
 func (x *explorer) retrace(c *cluster.Cluster, n *node, m *move) {
 	if m.drops > 0 {
 		for _, p := range lost(c, m) {
@@ -85,14 +85,14 @@ func queueOf(c *cluster.Cluster, link uint8) []*cluster.Packet {
 	return inFlight(c, func(from, to uint64) bool { return linkNumber(from, to) == int(link) })
 }
 
-// inFlight returns the messages on the selected links, oldest first.
+// inFlight returns the messages on the links for which on(from, to) is true, oldest first.
 func inFlight(c *cluster.Cluster, on func(from, to uint64) bool) []*cluster.Packet {
 	all := slices.DeleteFunc(slices.Clone(c.InFlight), func(p *cluster.Packet) bool { return !on(p.Sender, p.Message.GetTo()) })
 	slices.SortFunc(all, cluster.ByNumber)
 	return all
 }
 
-// trail returns the keys of all moves from the first state up to b, including b.
+// trail returns the keys of the moves that lead from the first state to b. The last key is b's.
 func (x *explorer) trail(b *broken) (keys []uint64) {
 	for key := b.key; key >= keyOf(1, 0); key = x.keyOf(key >> keyMoves) {
 		keys = append(keys, key)

@@ -21,7 +21,7 @@ type Budget struct {
 	// Terms is the highest term allowed: a member that has reached it starts no campaign. A cluster
 	// begins in term 1, or in term 2 if Model.Leader is set.
 	Terms int
-	// Timeouts counts campaigns of members that do not hear from a leader.
+	// Timeouts limits how often members campaign because they hear from no leader.
 	Timeouts int
 	// Heartbeats limits the ticks of leaders. A leader ticks only if a heartbeat can help another
 	// member, for example one that lacks entries. Before such a tick, all messages in flight from

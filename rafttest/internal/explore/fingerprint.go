@@ -25,7 +25,7 @@ func (f *fingerprint) plus(part fingerprint, i int) {
 	f.lo += part.lo * factor
 }
 
-// placeFactor is even, so that placeFactor*i+1 is odd for each i. Its bits have no pattern.
+// placeFactor has random-looking bits. It is even, so that placeFactor*i+1 is always odd.
 const placeFactor = 0x9e3779b97f4a7c16
 
 // mixed returns a fingerprint of f and n together.

@@ -35,7 +35,7 @@ type move struct {
 	crashAfter uint16
 }
 
-// moves appends all possible moves from n. Their order depends only on n.
+// moves appends all moves that are possible in state n. Their order depends only on n.
 func (x *explorer) moves(n *node, to []move) []move {
 	from := len(to)
 	for link := range n.links {
@@ -71,7 +71,7 @@ func (x *explorer) allows(n *node, what expense, times int) bool {
 	return what == free || limit == Many || int(n.used[what])+times <= limit
 }
 
-// spend adds to the used budget. Events without a limit are not counted.
+// spend charges events to n's budget. It does not count events whose limit is Many.
 func (x *explorer) spend(n *node, what expense, times int) {
 	if what != free && x.budget[what] != Many {
 		n.used[what] += uint8(times)
@@ -209,7 +209,7 @@ func (x *explorer) crash(n *node, to []move, m move) []move {
 	f := &x.members.at(n.members[m.member-1]).facts
 	units := f.units
 	if f.forgets {
-		units = max(units, 1) // so that one copy loses the unsynced commit index, and another keeps it
+		units = max(units, 1) // two variants: the crash loses the unsynced commit index, or it does not
 	}
 	for k := range units + 1 {
 		m.crashBefore = uint16(k) + 1
@@ -222,7 +222,7 @@ func (x *explorer) crash(n *node, to []move, m move) []move {
 // only if the member crashes before the move.
 func (m *move) diskWorks(n *node) bool { return m.crashBefore > 0 || !n.stalled[m.member-1] }
 
-// addStalls adds copies of the moves in to[from:] in which the disk stalls.
+// addStalls appends a variant of each move in to[from:]. In the variant, the member's disk stalls.
 func (x *explorer) addStalls(n *node, to []move, from int) []move {
 	for _, m := range to[from:] {
 		if m.diskWorks(n) && x.allows(n, spendStall, 1) {
@@ -254,7 +254,7 @@ func (x *explorer) addCrashesAfter(n *node, to []move, from int) []move {
 	return to
 }
 
-// unitsOf returns an upper bound for the snapshots, entries and hard states that a move writes.
+// unitsOf returns an upper bound on how many snapshots, entries and hard states a move writes.
 func (x *explorer) unitsOf(m *move) int {
 	const most = 2 // a snapshot or one entry, and the hard state
 	if m.kind == cluster.ActDeliver {

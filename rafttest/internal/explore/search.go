@@ -106,7 +106,7 @@ func (x *explorer) full() bool {
 	return x.model.MostStates > 0 && x.states.Load() >= x.model.MostStates
 }
 
-// tellProgress calls Model.Progress once a second until stop is called.
+// tellProgress calls Model.Progress once a second, until the caller calls the returned function.
 func (x *explorer) tellProgress() (stop func()) {
 	if x.model.Progress == nil {
 		return func() {}

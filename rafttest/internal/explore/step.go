@@ -24,7 +24,7 @@ type worker struct {
 	absorbed func(*move)
 }
 
-// outcome is the effect of a move on its member.
+// outcome is the effect of a move on the member that acts.
 type outcome struct {
 	member, truth uint32
 	// sent holds the messages that the member sends, as numbers in the pool.
@@ -78,7 +78,7 @@ func (w *worker) act(n *node, m *move) outcome {
 	return o
 }
 
-// perform performs a move on a copy of its member, and makes all checks.
+// perform performs a move on a copy of the member that acts, and runs all checks.
 func (w *worker) perform(n *node, m *move) outcome {
 	c := &w.scratch
 	c.Members = c.Members[:0]
@@ -119,7 +119,7 @@ func (w *worker) perform(n *node, m *move) outcome {
 	return o
 }
 
-// crashNow crashes the member of a move, and restarts it at once.
+// crashNow crashes the member that acts in the move m, and restarts it at once.
 func (x *explorer) crashNow(c *cluster.Cluster, m *move) {
 	c.Do(&cluster.Action{Kind: cluster.ActCrash, Member: uint64(m.member), N: uint64(m.crashBefore) - 1})
 	x.settle(c, c.Member(uint64(m.member)), true)
@@ -197,7 +197,7 @@ func requestNumber(n *node, m *move) uint8 {
 	}
 }
 
-// action returns the action of a move that delivers no message.
+// action returns the action of the move m. For a delivery, the caller uses Packet.Action instead.
 func (x *explorer) action(n *node, m *move) cluster.Action {
 	a := cluster.Action{Kind: m.kind, Member: uint64(m.member), Target: uint64(m.target), N: uint64(m.n)}
 	op := cluster.Request{Number: uint64(requestNumber(n, m))}

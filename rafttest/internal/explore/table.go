@@ -46,7 +46,7 @@ func (t *table) offer(f fingerprint, key, level uint64) (added, better bool) {
 	}
 }
 
-// holds reports whether key is the smallest key that leads to the state.
+// holds reports whether key is the smallest key of all known moves that lead to the state f.
 func (t *table) holds(f fingerprint, key uint64) bool {
 	s := &t.shards[f.hi%tableShards]
 	s.mu.Lock()

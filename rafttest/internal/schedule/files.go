@@ -115,7 +115,7 @@ func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
 	return err
 }
 
-// camel turns the words of a rule into a part of a name.
+// camel turns a rule's name into CamelCase, for use in the name of a test.
 func camel(words string) string {
 	var b strings.Builder
 	for _, word := range strings.FieldsFunc(words, func(r rune) bool { return r < 'a' || r > 'z' }) {

@@ -46,8 +46,8 @@ type Outcome struct {
 	Commits uint64
 }
 
-// Recorded returns the schedule of a recorded run. Shrink uses the given function to find runs that
-// are easier to shorten.
+// Recorded returns a copy of s, the schedule of a recorded run. Shrink calls the function similar to
+// find other runs that are easier to shorten.
 func Recorded(s Schedule, similar SimilarRun) *Schedule {
 	s.similar = similar
 	return &s

@@ -91,7 +91,7 @@ type shrinker struct {
 	tried int
 	// budget is the number of actions that may still be replayed.
 	budget int
-	// until is the time at which the phase ends; the zero time means never.
+	// until is the deadline of the current phase of Shrink; the zero time means none.
 	until time.Time
 	// The final check of a fair schedule has phases of its own. lastPhase is the one that breaks
 	// the rule. Replays end after it.
@@ -107,7 +107,7 @@ const (
 	anyTime clockCare = iota
 	// sameTime: all clocks must advance together.
 	sameTime
-	// recordedTime: ticks, and the times at which members are down, stay as recorded.
+	// recordedTime: the shrinker must not change the ticks, or the times when members are down.
 	recordedTime
 )
 
@@ -184,7 +184,7 @@ func (sh *shrinker) breaks(c *Schedule) bool {
 	return out.Violation != nil && out.Violation.Rule == c.Rule
 }
 
-// priceOfEnd is what the final check of a fair schedule costs of the budget, in actions.
+// priceOfEnd is the number of actions charged to the budget for a fair schedule's final check.
 const priceOfEnd = 1_000
 
 func (sh *shrinker) done() bool { return sh.budget <= 0 || sh.timeIsUp() }
@@ -228,7 +228,8 @@ func (sh *shrinker) coarse() {
 	}
 }
 
-// medium removes groups of similar actions, whole members, and sequences of actions, longest first.
+// medium removes groups of similar actions, and whole members. It also removes sequences of actions,
+// long ones before short ones.
 func (sh *shrinker) medium() {
 	sh.dropGroups(byKind)
 	sh.chunks(64)
@@ -297,7 +298,8 @@ func (sh *shrinker) chunks(least int) {
 	}
 }
 
-// withoutChunk returns the best schedule without the removable actions in Actions[from:from+size].
+// withoutChunk returns a copy of sh.best without Actions[from:from+size]. An action stays if
+// sh.removable returns false for it.
 func (sh *shrinker) withoutChunk(from, size int) *Schedule {
 	to := min(from+size, len(sh.best.Actions))
 	c := *sh.best

@@ -73,7 +73,7 @@ func (sh *shrinker) keepMembers(n uint64, keep int) bool {
 	return false
 }
 
-// asking returns the schedule with all requests sent to the given member.
+// asking returns a copy of the schedule in which all proposals, reads and changes go to member id.
 func (s *Schedule) asking(id uint64) *Schedule {
 	return s.filtered(func(a *cluster.Action) bool {
 		if a.Kind == cluster.ActPropose || a.Kind == cluster.ActRead || a.Kind == cluster.ActChange {
@@ -128,7 +128,7 @@ type renaming struct {
 	shift uint64 // all log indexes decrease by this number
 }
 
-// id changes *id to the member's new id. It returns false if the id now names no member.
+// id renumbers *id. It returns false if *id is 0, or if *id is r.gone and r.into is 0.
 func (r renaming) id(id *uint64) bool {
 	if *id == r.gone {
 		*id = r.into

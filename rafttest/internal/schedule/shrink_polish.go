@@ -7,7 +7,7 @@ import (
 )
 
 const (
-	// mostForPolish is the largest number of actions in a schedule that polish works on.
+	// polish skips schedules that have more than mostForPolish actions.
 	mostForPolish = 150
 	// longestWindow is the largest number of actions that one action may replace.
 	longestWindow = 5
@@ -123,7 +123,7 @@ func (sh *shrinker) insert() bool {
 	return false
 }
 
-// options returns the actions that are possible just before Actions[at].
+// options returns the actions that are possible just before sh.best.Actions[at].
 func (sh *shrinker) options(at int) []cluster.Action {
 	p, err := sh.best.player()
 	if err != nil {

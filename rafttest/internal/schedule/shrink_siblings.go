@@ -13,7 +13,7 @@ type SimilarRun func(ctx context.Context, s *Schedule, n uint64, sameTime bool, 
 const (
 	// shrinker.siblings and shrinker.again skip schedules that have at most this many actions.
 	maxWithoutSiblings, maxWithoutAgain = 40, 10
-	// Each of the two phases shortens at most this many other runs.
+	// shrinker.siblings and shrinker.again each shorten at most this many other runs.
 	mostSiblings, mostAgain = 4, 16
 )
 
@@ -55,7 +55,7 @@ func (sh *shrinker) otherRuns(first uint64, visit func(*Schedule) (enoughFound b
 	}
 }
 
-// adopt shortens s, the schedule of another run. A result shorter than sh.best becomes sh.best.
+// adopt shortens s, the schedule of another run. If s ends up shorter, it replaces sh.best.
 func (sh *shrinker) adopt(s *Schedule, budget int, shrink func(*shrinker)) {
 	granted := min(sh.budget, budget)
 	other := &shrinker{ctx: sh.ctx, best: s, clocks: s.relyOnClocks(), budget: granted, until: sh.until}

@@ -66,7 +66,8 @@ func (sh *shrinker) merge(all bool) {
 	}
 }
 
-// mergeNext combines a tick, write or apply action with the member's next action of its kind.
+// mergeNext tries to merge action i, if it is a tick, a write or an apply, with the next action that
+// has the same Kind and Member.
 func (sh *shrinker) mergeNext(i int) bool {
 	a := sh.best.Actions[i]
 	if a.Kind != cluster.ActTick && a.Kind != cluster.ActWrite && a.Kind != cluster.ActApply {
@@ -88,7 +89,7 @@ func (sh *shrinker) mergeNext(i int) bool {
 func (s *Schedule) merged() *Schedule {
 	c := *s
 	c.Actions = nil
-	last := map[uint64]int{} // the index of each member's last tick, if more may be added to it
+	last := map[uint64]int{} // by member: the index in c.Actions of a tick that can absorb later ticks
 	for i := range s.Actions {
 		a := s.Actions[i]
 		at := a.Member
@@ -124,7 +125,7 @@ func (sh *shrinker) numbers() {
 	}
 }
 
-// number reduces the number N of an action: it tries 0, half of N, and N-1.
+// number tries to reduce the field N of action i: to 0, to N/2, or to N-1.
 func (sh *shrinker) number(i int) {
 	set := func(n uint64) bool {
 		c := sh.best.clone()

@@ -145,7 +145,7 @@ func (s *simulation) disturb(kind uint64, m *cluster.Member) {
 		s.change()
 	case faultTransfer:
 		s.do(&cluster.Action{Kind: cluster.ActTransfer, Member: m.ID, Target: s.anyID()})
-		if s.rng.IntN(3) == 0 { // replace the transfer with one to another target
+		if s.rng.IntN(3) == 0 { // override that transfer with a second one
 			s.do(&cluster.Action{Kind: cluster.ActTransfer, Member: m.ID, Target: s.absent()})
 		}
 	case faultCompact:

@@ -131,7 +131,7 @@ func (s *simulation) awake(e *event) (*cluster.Member, *host, bool) {
 	return m, h, ok
 }
 
-// oneOrAll draws how many of n pending writes or batches finish together: one or all.
+// oneOrAll returns 1 or n at random: the number of pending writes or batches that finish together.
 func (s *simulation) oneOrAll(n int) uint64 {
 	if n > 1 && s.rng.IntN(2) == 0 {
 		return uint64(n)
@@ -257,7 +257,7 @@ func (s *simulation) resume(m *cluster.Member, h *host) {
 	}
 }
 
-// thaw ends the suspension, and forgets the messages that have waited.
+// thaw ends the member's suspension, and clears the list of messages that arrived during it.
 func (h *host) thaw() {
 	h.frozen, h.waiting = false, nil
 }

@@ -63,7 +63,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		return
 	}
 	if s.calm {
-		if proposesChange(m) { // this change was requested before the faults ended, so drop it
+		if proposesChange(m) { // drop it: the change was requested before the faults ended
 			s.lose(p)
 			return
 		}
@@ -86,7 +86,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		s.c.Mark(marks.MessageSecondsLate)
 		s.arriveAfter(p, delay+s.rng.Uint64N(3_000_000), false)
 	case m.GetType() == raftpb.MsgTimeoutNow && f.Late+f.Reorder > 0 && s.rng.IntN(3) == 0:
-		// MsgTimeoutNow is rare, so a late one would be very rare. Delay a third of them on purpose.
+		// MsgTimeoutNow is rare, so chance alone would hardly ever delay one. Delay a third of them.
 		s.arriveAfter(p, delay+s.rng.Uint64N(1_000_000), false)
 	case s.chance(f.Reorder * scale):
 		s.arriveAfter(p, delay+s.rng.Uint64N(50_000), false)
@@ -181,10 +181,11 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 	s.arriveAfter(p, after, false)
 }
 
-// An event with snapshotReport as its packet reports the outcome of a snapshot.
+// snapshotReport is a sentinel. An event whose packet is snapshotReport tells a sender whether its
+// snapshot has arrived.
 var snapshotReport = &cluster.Packet{}
 
-// report tells the sender of messages that some may be lost, or whether its snapshot has arrived.
+// report tells a sender that its messages may have been lost, or whether its snapshot has arrived.
 func (s *simulation) report(e *event) {
 	m := s.c.Member(e.a)
 	if m == nil || !m.Up() {
@@ -281,8 +282,8 @@ func (s *simulation) partHalves(lead *cluster.Member) {
 	s.healLater()
 }
 
-// leaderFirst moves the leader to ids[0] in half of the calls. That is the position which most
-// partitions single out.
+// leaderFirst moves the leader to ids[0] in half of the calls. Most partition patterns single out the
+// member at ids[0].
 func (s *simulation) leaderFirst(ids []uint64) {
 	lead := s.c.Leader()
 	if lead == nil || s.rng.IntN(2) == 0 {

@@ -73,7 +73,7 @@ func (s *simulation) drawChange(conf *raftpb.ConfState) *raftpb.ConfChangeSingle
 			add = raftpb.ConfChangeUpdateNode
 		}
 		return &raftpb.ConfChangeSingle{Type: add, NodeId: all[s.rng.IntN(len(all))]}
-	case 2: // add a member that was removed before, if it still has its disk
+	case 2: // add a removed member again, unless its disk is lost
 		for _, m := range s.c.Members {
 			if m.Started && !m.Lost && !cluster.InConfig(conf, m.ID) && len(all) < cluster.MaxMembers {
 				return &raftpb.ConfChangeSingle{Type: add, NodeId: m.ID}

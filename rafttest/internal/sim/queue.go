@@ -58,7 +58,7 @@ func (q *queue) push(e event) {
 	h[i] = e
 }
 
-// hurryWork makes all planned writes and batches end by the given time.
+// hurryWork reschedules all evWrite and evApply events so that none happens after the given time.
 func (q *queue) hurryWork(latest uint64) {
 	for i := range q.events {
 		if e := &q.events[i]; e.kind == evWrite || e.kind == evApply {

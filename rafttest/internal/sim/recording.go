@@ -55,8 +55,8 @@ func (s *simulation) schedule(v *cluster.Violation) *schedule.Schedule {
 	return whole
 }
 
-// origin holds the options of a recorded run, with the setup and the faults that were drawn from
-// its seed.
+// origin holds the options of a recorded run. They include the setup and the faults, as drawn from
+// the run's seed.
 type origin struct{ Options }
 
 func (s *simulation) origin() origin {

@@ -80,7 +80,7 @@ type Result struct {
 	Events, Messages uint64
 	// VirtualTime is the duration of the run in virtual time.
 	VirtualTime time.Duration
-	// Commits is the highest committed index, Operations the number of requests by clients.
+	// Commits is the highest committed index. Operations is the number of client requests.
 	Commits, Operations uint64
 }
 
