@@ -32,6 +32,6 @@ const (
 // has no effect.
 type Condition struct {
 	Kind ConditionKind
-	// Revision is the revision for IfRevision, otherwise 0.
+	// Revision is the revision that the key must have if Kind is IfRevision. For other kinds, it is 0.
 	Revision uint64
 }

@@ -4,7 +4,8 @@ package api
 const (
 	// MaxBatchOps is the largest number of operations in a batch.
 	MaxBatchOps = 1024
-	// MaxBatchBytes limits a batch's body. One value of 1 MiB fits. Send large values separately.
+	// MaxBatchBytes limits the size of a batch's body. A single value of 1 MiB fits, but it is
+	// better to send large values as separate requests.
 	MaxBatchBytes = 2 << 20
 	// MaxListKeys is the largest number of keys in one ListBody.
 	MaxListKeys = 1000
@@ -50,7 +51,7 @@ type BatchAnswer struct {
 
 // BatchResult is the answer to one operation.
 type BatchResult struct {
-	// Status is the HTTP status: 200 for a get, 204 for a write, or an error.
+	// Status is the HTTP status: on success, 200 for a get and 204 for a write.
 	Status int `json:"status"`
 	// Value is the value that a get has found. In JSON, it is in base64.
 	Value []byte `json:"value,omitzero"`

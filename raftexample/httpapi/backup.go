@@ -12,7 +12,7 @@ const (
 	// maxBackups limits the number of backups in progress. During a backup, the database cannot
 	// delete old data.
 	maxBackups = 2
-	// backupPieceTime limits the time that a client takes for each backupPieceBytes of a backup.
+	// A client must read each backupPieceBytes of a backup within backupPieceTime.
 	backupPieceTime  = 30 * time.Second
 	backupPieceBytes = 256 << 10
 )

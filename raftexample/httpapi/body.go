@@ -119,8 +119,8 @@ const (
 	// maxLists limits the number of key listings that are read at the same time. This also limits
 	// the memory that is not reserved yet: the size of a listing is known only after it is read.
 	maxLists = 4
-	// maxWaitingLists limits the number of list requests in progress, including waiting ones. In a
-	// longer queue, requests would wait too long.
+	// maxWaitingLists limits the number of list requests in progress, including waiting ones. With
+	// a higher limit, requests would wait too long.
 	maxWaitingLists = 64
 )
 
@@ -145,7 +145,8 @@ func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Co
 
 var errTooManyReads = errorf(http.StatusServiceUnavailable, "too many reads are in progress: try again")
 
-// inTurn calls the function while it holds the semaphore. If ctx ends first, it returns an error.
+// inTurn acquires the semaphore, calls the function, and releases the semaphore. If ctx ends during
+// the wait, inTurn returns errTooManyReads.
 func inTurn(ctx context.Context, room *semaphore.Weighted, take func() error) error {
 	if err := room.Acquire(ctx, 1); err != nil {
 		return errTooManyReads

@@ -159,7 +159,8 @@ func TestBodiesShareMemoryLimit(t *testing.T) {
 	}
 }
 
-// endedClient is a ResponseWriter whose connection is closed after some calls of SetReadDeadline.
+// endedClient is a ResponseWriter that simulates a closed connection: after a given number of
+// calls, SetReadDeadline fails.
 type endedClient struct {
 	*httptest.ResponseRecorder
 	left int // the number of calls that still succeed

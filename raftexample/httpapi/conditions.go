@@ -34,7 +34,8 @@ func singleHeader(h http.Header, name string) (string, error) {
 	return values[0], nil
 }
 
-// headerCondition returns a write's condition: If-Match with one tag or *, or If-None-Match with *.
+// headerCondition returns the condition in a write's headers. If-Match may be one tag or "*".
+// If-None-Match may only be "*".
 func headerCondition(h http.Header) (kvstore.Condition, error) {
 	match, err := singleHeader(h, "If-Match")
 	if err != nil {

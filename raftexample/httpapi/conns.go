@@ -28,7 +28,8 @@ type conns struct {
 
 type connEntry struct {
 	conn net.Conn
-	// The element in conns.waiting, or nil while the store works on a request from this connection.
+	// The connection's element in conns.waiting. It is nil while the store works on a request from
+	// this connection.
 	place *list.Element
 	// used is true after the client has begun to send a request.
 	used bool
@@ -42,7 +43,7 @@ const unusedGrace = 200 * time.Millisecond
 // connKey is the key of the *connGuard in the context of requests.
 type connKey struct{}
 
-// connGuard can protect a connection from being closed to make room for a new one.
+// connGuard can protect a connection, so that the server does not close it at Options.MaxConns.
 type connGuard struct {
 	conns *conns
 	conn  net.Conn
@@ -54,7 +55,7 @@ func NewServer(h *Handler) *http.Server {
 	server := &http.Server{
 		Handler:           h,
 		ReadHeaderTimeout: 5 * time.Second,
-		// WriteTimeout runs from the headers of the request to the last byte of the answer.
+		// WriteTimeout covers the time from the request's headers to the answer's last byte.
 		WriteTimeout: h.opts.BodyTimeout + h.opts.Timeout + 20*time.Second,
 		IdleTimeout:  2 * time.Minute,
 		// This is enough for a URL with the longest key, percent-encoded.
@@ -192,7 +193,7 @@ func (c *conns) keep(conn net.Conn) (kept bool) {
 	defer c.mu.Unlock()
 	e, ok := c.open[conn]
 	if !ok || e.place == nil {
-		return true // the connection is closed or protected already
+		return true // the connection is already closed, or already protected
 	}
 	if len(c.open)-c.waiting.Len() >= c.max-c.max/4 {
 		return false

@@ -57,7 +57,7 @@ func TestConnectionSlowCloseBlocksNoOther(t *testing.T) {
 	require.Len(t, c.open, 1)
 }
 
-// oneValue is a Store with a single key. The function read returns the value of this key.
+// oneValue is a Store with a single key. The field oneValue.read supplies its value.
 type oneValue struct {
 	Store
 	read func() []byte
@@ -78,7 +78,7 @@ func TestListFreesValuesBeforeRefusal(t *testing.T) {
 	h := New(oneValue{read: func() []byte {
 		value := make([]byte, MaxValueBytes)
 		runtime.AddCleanup(&value[0], func(freed chan struct{}) { close(freed) }, freed)
-		c.mu.Lock() // blocks the request before it sends its refusal
+		c.mu.Lock() // makes the request block before it sends its refusal
 		return value
 	}}, Options{})
 	require.True(t, h.answers.TryAcquire(h.opts.MaxBodyBytes))

@@ -36,7 +36,7 @@ func errorf(status int, format string, args ...any) error {
 // ErrNoSpace: the disk is nearly full. The write would add data, so it had no effect.
 var ErrNoSpace = errors.New("no space left for more data")
 
-// storeErrors maps errors of the store to answers. The first match counts.
+// storeErrors maps errors of the store to answers. The first matching row is used.
 var storeErrors = []struct {
 	err    error
 	status int
@@ -122,7 +122,7 @@ func (h *Handler) fail(w http.ResponseWriter, r *http.Request, err error) {
 	h.writeJSON(w, status, body)
 }
 
-// refusal returns the answer for err. If err is a failure of this member, refusal also logs err.
+// refusal returns the HTTP status and body for err. If the status is 500, it also logs err.
 func (h *Handler) refusal(r *http.Request, err error) (int, ErrorBody) {
 	status, code := statusOf(err)
 	switch status {
@@ -148,7 +148,7 @@ func (h *Handler) writeJSON(w http.ResponseWriter, status int, body any) {
 	h.write(w, append(data, '\n'))
 }
 
-// write sends body. An error is only logged, because it means that the client cannot be reached.
+// write sends body. If that fails, the client cannot be reached, so write only logs the error.
 func (h *Handler) write(w http.ResponseWriter, body []byte) {
 	if _, err := w.Write(body); err != nil {
 		h.log.Debug("response not delivered", "err", err)

@@ -14,7 +14,7 @@ import (
 	"github.com/raft/raft/raftexample/httpapi"
 )
 
-// FuzzRequest checks that each request succeeds or gets an error, but never makes the member fail.
+// FuzzRequest checks that no request causes an internal failure. A request may succeed or be refused.
 func FuzzRequest(f *testing.F) {
 	for _, request := range []string{
 		message("GET /kv/known", ""),

@@ -143,7 +143,7 @@ func (h *Handler) routes() {
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	// A cache could return an old state.
+	// Forbid HTTP caches, because they could return outdated values.
 	w.Header().Set("Cache-Control", "no-store")
 	h.guarded.ServeHTTP(w, r)
 }

@@ -16,7 +16,8 @@ const (
 	// MaxListKeys is the largest number of keys in one ListBody.
 	MaxListKeys     = api.MaxListKeys
 	defaultListKeys = 100
-	// maxListBytes limits an answer. When its keys and values have this size, no more are added.
+	// maxListBytes limits an answer: no further key is added once the keys and values in the answer
+	// total this many bytes.
 	maxListBytes = 1 << 20
 )
 

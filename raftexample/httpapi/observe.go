@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// statusRecorder is a ResponseWriter that records the status, or 0 if the handler sets none.
+// statusRecorder is a ResponseWriter that records the status. If the handler sets none, it stays 0.
 type statusRecorder struct {
 	http.ResponseWriter
 	status int

@@ -41,7 +41,7 @@ type ClusterMember struct {
 // Report is a member's report about itself.
 type Report struct {
 	Status raftnode.Status `json:"status"`
-	// Activity has one element for each of the most recent full seconds, newest first.
+	// Activity has statistics for the last few completed seconds, newest first.
 	Activity []Second `json:"activity"`
 	// Elections has the most recent changes of the leader that this member has seen, newest first.
 	Elections []Election `json:"elections"`
@@ -52,7 +52,8 @@ type Report struct {
 
 // Disk describes the disk with a member's data.
 type Disk struct {
-	// Used is the size of the database, and Free the remaining room, in bytes; 0 if unknown.
+	// Used is the size of the database, and Free is the free disk space. Both are in bytes, and 0
+	// if unknown.
 	Used uint64 `json:"used_bytes"`
 	Free uint64 `json:"free_bytes"`
 	// Full: the member refuses writes that add data.
@@ -68,7 +69,7 @@ type Second struct {
 	Served int `json:"served"`
 	// Failed is the number of answers with status 5xx.
 	Failed int `json:"failed"`
-	// Mean and Slowest are the times of the successful requests, in milliseconds.
+	// Mean and Slowest are the mean and the longest duration of successful requests, in milliseconds.
 	Mean    float64 `json:"mean_ms"`
 	Slowest float64 `json:"slowest_ms"`
 }

@@ -33,9 +33,9 @@ type Store interface {
 	// SetMember adds a member as a voter or a learner. If the member exists, SetMember changes its
 	// role or its URL. With an empty url, the member keeps its URL.
 	SetMember(ctx context.Context, id uint64, url string, learner bool, safety raftnode.Safety) error
-	// RemoveMember returns nil after the member is removed.
+	// RemoveMember returns nil after the member with this id is removed.
 	RemoveMember(ctx context.Context, id uint64, safety raftnode.Safety) error
-	// TransferLeader returns nil after the member has become leader.
+	// TransferLeader returns nil after the member with this id has become leader.
 	TransferLeader(ctx context.Context, id uint64) error
 
 	// Status returns this member's own state.

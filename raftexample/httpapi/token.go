@@ -46,8 +46,8 @@ func OpenToken(path string, log *slog.Logger) (*Token, error) {
 	return t, nil
 }
 
-// ReadTokens returns the tokens in the file, and does not check their length. Clients send the
-// first token.
+// ReadTokens returns the tokens in the file. It does not check the length of a token. A client
+// should send the first token.
 func ReadTokens(path string) ([]string, error) {
 	text, err := textfile.Read(path)
 	if err != nil {
@@ -88,7 +88,7 @@ func (t *Token) read() ([]string, error) {
 	return tokens, err
 }
 
-// accept sets the valid tokens. The caller holds mu, unless no other goroutine has t yet.
+// accept sets the valid tokens. The caller holds mu, except in OpenToken, where t is not shared yet.
 func (t *Token) accept(tokens []string) {
 	t.last = strings.Join(tokens, "\n")
 	for _, token := range tokens {
@@ -126,8 +126,8 @@ func (t *Token) allows(r *http.Request) bool {
 	} else if !strings.EqualFold(scheme, "Bearer") {
 		return false
 	}
-	// The comparison takes constant time. So the time reveals neither the length of a valid token
-	// nor the first difference.
+	// The comparison takes constant time. So an attacker cannot learn the length of a valid token,
+	// or the position of the first wrong byte.
 	sum, same := sha256.Sum256([]byte(got)), 0
 	for _, want := range t.current() {
 		same |= subtle.ConstantTimeCompare(want[:], sum[:])

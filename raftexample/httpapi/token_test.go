@@ -20,7 +20,8 @@ import (
 
 const secret = "correct horse battery"
 
-// guarded returns a handler, the path of its token file, and its log. The file has this content.
+// guarded writes content to a token file. It returns a handler that uses this file, the file's
+// path, and the handler's log.
 func guarded(t *testing.T, content string) (h http.Handler, file string, log *bytes.Buffer) {
 	t.Helper()
 	file, log = filepath.Join(t.TempDir(), "token"), &bytes.Buffer{}

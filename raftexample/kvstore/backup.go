@@ -16,7 +16,7 @@ import (
 // A backup is a frame with the name of the cluster, followed by a snapshot stream. Backups of
 // earlier versions have no name.
 
-// NewBackup returns a backup that contains the name of the cluster and this snapshot stream.
+// NewBackup returns a backup: the name of the cluster, followed by the given snapshot stream.
 func NewBackup(cluster string, state io.Reader) io.Reader {
 	return io.MultiReader(bytes.NewReader(appendFrame(nil, frameCluster, []byte(cluster))), state)
 }
@@ -146,7 +146,8 @@ func Replay(st *storage.Store, id uint64) (*SnapshotReader, error) {
 		return nil, err
 	}
 	if conf == nil {
-		// The member has no configuration yet. The backup needs one, and Restore replaces it.
+		// The member has no configuration yet, but a backup needs one. Use a placeholder, which
+		// Restore replaces.
 		conf = &raftpb.ConfState{Voters: []uint64{id}}
 	}
 	last, err := st.LastIndex()

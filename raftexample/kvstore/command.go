@@ -117,7 +117,7 @@ const (
 	fieldTellCreated = 9 // a flag: the field is empty
 )
 
-// Encode returns an entry's data. An error may match ErrKeySize, ErrValueSize or
+// Encode encodes c as the data of a log entry. An error may match ErrKeySize, ErrValueSize or
 // ErrIdempotencyKeySize.
 func (c Command) Encode() ([]byte, error) {
 	switch {

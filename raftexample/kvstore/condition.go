@@ -65,7 +65,8 @@ func encodeCondition(c Condition) []byte {
 	return binary.AppendUvarint([]byte{byte(c.Kind)}, c.Revision)
 }
 
-// decodeCondition decodes a condition. It returns ErrUnknownCommand for kinds of a later version.
+// decodeCondition decodes a condition. If its kind was introduced by a newer version of this
+// program, the error matches ErrUnknownCommand.
 func decodeCondition(b []byte) (Condition, error) {
 	if len(b) == 0 || b[0] == byte(IfAny) {
 		return Condition{}, fmt.Errorf("%w: condition", ErrMalformed)

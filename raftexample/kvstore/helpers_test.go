@@ -21,7 +21,7 @@ type machine struct {
 	*Store
 	t    testing.TB
 	st   *storage.Store
-	conf *raftpb.ConfState // the result of the next configuration change
+	conf *raftpb.ConfState // the configuration that the next configuration change produces
 }
 
 func newMachine(t testing.TB) *machine {

@@ -10,9 +10,10 @@ import (
 // certainly new, so most new keys need no read from the disk. Each key costs about thirty bytes.
 type knownKeys struct {
 	seed maphash.Seed
-	// hashes counts the idempotency keys by their hash. It is nil until the keys are loaded.
+	// hashes maps a hash to the number of stored idempotency keys with that hash. It is nil until
+	// the keys are loaded.
 	hashes map[uint64]int32
-	// The hashes cover all entries up to this index.
+	// The hashes reflect all log entries up to this index.
 	applied uint64
 }
 
@@ -25,7 +26,7 @@ func (k *knownKeys) begin(applied uint64) {
 	}
 }
 
-// mayHave returns false only if the store certainly has no reply for this key.
+// mayHave reports whether the store may have a reply for this key. A result of false is certain.
 func (k *knownKeys) mayHave(store *storage.Store, key []byte) (bool, error) {
 	if k.hashes == nil {
 		if err := k.load(store); err != nil {
@@ -47,8 +48,8 @@ func (k *knownKeys) load(store *storage.Store) error {
 	return err
 }
 
-// commit updates the hashes after a batch is stored. The given index is that of the last entry in
-// the batch.
+// commit updates the hashes after a batch is stored. The last argument is the index of the batch's
+// last entry.
 func (k *knownKeys) commit(changes []keyChange, applied uint64) {
 	k.applied = applied
 	if k.hashes == nil {

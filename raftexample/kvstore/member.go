@@ -36,8 +36,8 @@ func EncodeMembers(id RequestID, members ...Member) ([]byte, error) {
 	return b, nil
 }
 
-// DecodeMembers decodes the result of EncodeMembers. An empty context has no request and no
-// members. The error matches ErrMalformed or ErrUnknownCommand.
+// DecodeMembers decodes the result of EncodeMembers. For empty input, it returns a zero RequestID
+// and no members. An error matches ErrMalformed or ErrUnknownCommand.
 func DecodeMembers(context []byte) (RequestID, []Member, error) {
 	if len(context) == 0 {
 		return RequestID{}, nil, nil

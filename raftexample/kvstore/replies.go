@@ -129,7 +129,7 @@ type replies struct {
 	// Two queues of idempotency keys, oldest first: storedKeys from earlier batches, addedKeys from
 	// this batch. replies.forget removes from addedKeys only if no key of earlier batches is left.
 	storedKeys, addedKeys []ordered
-	// exhausted is true once loadStoredKeys has read the last key of earlier batches.
+	// exhausted is true once loadStoredKeys has read all keys that earlier batches have stored.
 	exhausted bool
 }
 
@@ -165,7 +165,7 @@ func (r *replies) find(key []byte) (*reply, error) {
 	return &known, err
 }
 
-// add stores a reply. If there are too many, it removes the oldest one.
+// add stores a reply. If the number of replies then exceeds the limit, it removes the oldest one.
 func (r *replies) add(key []byte, rep reply) error {
 	if err := r.load(); err != nil {
 		return err

@@ -27,7 +27,7 @@ var (
 // records, sorted by key, and an end frame with the number of records.
 const (
 	frameHeader  byte = 'H' // version, then the SnapshotMetadata
-	frameRecords byte = 'R' // key and value, each after its length
+	frameRecords byte = 'R' // records: each is a key and a value, both with a length prefix
 	frameEnd     byte = 'E' // count of records
 	frameCluster byte = 'C' // name of a cluster; only at the beginning of backups
 
@@ -89,7 +89,7 @@ func (s *Store) OpenSnapshot() (*SnapshotReader, error) {
 // the stream must contain this metadata. The result belongs to the caller.
 func (r *SnapshotReader) Metadata() *raftpb.SnapshotMetadata { return proto.CloneOf(r.meta) }
 
-// Read implements io.Reader. It returns storage.ErrClosed after Close, or an error of the storage.
+// Read implements io.Reader. It returns storage errors, such as storage.ErrClosed after Close.
 func (r *SnapshotReader) Read(p []byte) (int, error) {
 	for len(r.pending) == 0 {
 		if r.next == 0 {

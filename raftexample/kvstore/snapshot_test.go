@@ -108,7 +108,7 @@ func TestSnapshotClosedEarly(t *testing.T) {
 	require.NoError(t, r.Close(), "again")
 }
 
-// requireRefused checks that a stream is refused, and that nothing of it stays in the store.
+// requireRefused checks that m refuses the stream, and that no snapshot is staged afterwards.
 func requireRefused(t *testing.T, m *machine, meta *raftpb.SnapshotMetadata, stream io.Reader, want error, what string) {
 	t.Helper()
 	require.ErrorIs(t, m.ReceiveSnapshot(meta, stream), want, what)
@@ -286,7 +286,8 @@ func unframed(stream []byte) []byte {
 	return data
 }
 
-// FuzzSnapshotStream checks that any stream is accepted or refused, and never damages the store.
+// FuzzSnapshotStream checks that ReceiveSnapshot accepts a stream or returns ErrSnapshotFormat. No
+// stream may make the store fail.
 func FuzzSnapshotStream(f *testing.F) {
 	from, to := newMachine(f), newMachine(f)
 	from.fill(3, 20)

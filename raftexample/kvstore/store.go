@@ -25,7 +25,7 @@ type Store struct {
 	known *knownKeys
 }
 
-// New returns the state machine in st.
+// New returns a state machine that stores its data in st.
 func New(st *storage.Store) *Store {
 	return &Store{st: st, maxReplies: MaxReplies, known: &knownKeys{seed: maphash.MakeSeed()}}
 }
@@ -227,7 +227,7 @@ type application struct {
 	store     *Store
 	batch     *storage.StateBatch
 	applyConf func(raftpb.ConfChangeI) (*raftpb.ConfState, error)
-	// revisions has the revision of each key that the batch has changed, or 0 after a delete.
+	// revisions has the revision of each key that the batch has changed. A deleted key maps to 0.
 	revisions map[string]uint64
 	replies   replies
 	// conf is the new configuration if the batch has changed it, otherwise nil.
@@ -334,7 +334,8 @@ func (a *application) confChange(e *raftpb.Entry) (Result, error) {
 	return Result{ID: id, ConfState: a.conf, Err: memberErr}, nil
 }
 
-// setURLs stores the addresses of members, and marks members that have left as removed.
+// setURLs stores the URLs of the given members. It also marks a member as removed if it is no
+// longer in the configuration.
 func (a *application) setURLs(members []Member) (err error) {
 	if a.urls == nil {
 		if _, a.urls, err = a.store.readMembers(); err != nil {

@@ -18,11 +18,11 @@ type applyItem struct {
 	snapshot *raftpb.SnapshotMetadata
 	entries  []*raftpb.Entry
 	// This channel is closed when the Ready is durable. It is nil if the entries may be applied
-	// before that.
+	// without waiting for the write.
 	saved <-chan struct{}
 }
 
-// applyLoop applies committed entries in order, and adopts snapshots.
+// applyLoop applies committed entries in order. For an installed snapshot, it calls adoptSnapshot.
 func (n *Node) applyLoop(ctx context.Context, trim *trimmer) error {
 	for {
 		items := n.toApply.take(ctx)
@@ -177,7 +177,7 @@ func (n *Node) updatePeers() error {
 	return nil
 }
 
-// trim counts the applied entries, and requests a compaction of the log when it is due.
+// trim passes the applied entries to the trimmer, and requests a log compaction if one is due.
 func (n *Node) trim(entries []*raftpb.Entry, trim *trimmer) {
 	for _, e := range entries {
 		if c, due := trim.add(e.Index, uint64(len(e.Data))); due {

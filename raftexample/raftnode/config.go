@@ -52,8 +52,8 @@ type Machine interface {
 	WasRemoved(id uint64) (bool, error)
 	// OpenSnapshot returns the current state, to be sent to another member.
 	OpenSnapshot() (*kvstore.SnapshotReader, error)
-	// ReceiveSnapshot stores a received state. Log.Save installs this state when it saves the Ready
-	// with the snapshot.
+	// ReceiveSnapshot stores a received state, but does not install it. Log.Save installs the state
+	// later, when a Ready contains this snapshot.
 	ReceiveSnapshot(meta *raftpb.SnapshotMetadata, body io.Reader) error
 }
 
@@ -63,8 +63,8 @@ type Transport interface {
 	SendSnapshot(m *raftpb.Message, body io.ReadCloser, size int64)
 	AddPeer(id uint64, url string) error
 	RemovePeer(id uint64)
-	// Connected reports whether Send accepts messages for the member. After a connection has
-	// failed, Send drops them until the next connection.
+	// Connected reports whether Send accepts messages for the member with this id. After a
+	// connection has failed, Send drops such messages until there is a new connection.
 	Connected(id uint64) bool
 }
 
@@ -79,8 +79,8 @@ type Config struct {
 	// Bootstrap is the first configuration of a new cluster, sorted by id. It must be the same
 	// on all members. It is only used if Log is new. Leave it empty for a member that joins.
 	Bootstrap []Member
-	// Contacts are members with which a joining member can exchange messages before it has received
-	// the configuration.
+	// Contacts is for a member that joins a cluster. Until it receives the configuration, it can
+	// exchange messages with the members listed here.
 	Contacts []Member
 
 	// TickInterval is the duration of a tick. A heartbeat interval has one tick, an election
@@ -91,8 +91,8 @@ type Config struct {
 	// active members that are catching up, the leader keeps up to eight full sections. A member
 	// that needs earlier entries gets a snapshot. Default 100,000 entries and 64 MiB.
 	SnapshotEntries, SnapshotBytes uint64
-	// RemovalGrace is how long a removed member still gets messages, so that it learns of its
-	// removal. Default 2 s.
+	// RemovalGrace is how long this member goes on sending messages to a removed member, so that
+	// the removed member learns of its removal. Default 2 s.
 	RemovalGrace time.Duration
 	// Observer gets the durations of writes and of applying. Default: none.
 	Observer Observer

@@ -25,7 +25,8 @@ type courtesy struct {
 
 func newCourtesy() *courtesy { return &courtesy{yield: runtime.Gosched} }
 
-// letOthersRun yields, except in the pause after a long yield. Only one goroutine may call it.
+// letOthersRun yields the processor, unless a recent yield was slow: see yieldPause. Only one
+// goroutine may call it.
 func (c *courtesy) letOthersRun() {
 	start := time.Now()
 	if start.Before(c.noYieldUntil) {

@@ -255,7 +255,7 @@ func (f *fakeMachine) OpenSnapshot() (*kvstore.SnapshotReader, error) {
 	return nil, raft.ErrSnapshotTemporarilyUnavailable
 }
 
-// ReceiveSnapshot refuses every snapshot, as if the state machine were newer.
+// ReceiveSnapshot refuses every snapshot as out of date.
 func (f *fakeMachine) ReceiveSnapshot(*raftpb.SnapshotMetadata, io.Reader) error {
 	return raft.ErrSnapOutOfDate
 }

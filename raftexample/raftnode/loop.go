@@ -115,7 +115,7 @@ func (n *Node) noteLeader(rd raft.Ready) {
 	n.leader.set(now.id, now.term)
 }
 
-// saveLoop saves Readys in order. If several are waiting, it combines them.
+// saveLoop saves Readys in order. If several are waiting, it merges them into fewer writes.
 func (n *Node) saveLoop(ctx context.Context) error {
 	for {
 		writes := n.toSave.take(ctx)

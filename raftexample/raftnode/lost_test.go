@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// led passes a Ready to the member that names this leader and term.
+// led gives the member a Ready in which the given id is the leader of the given term.
 func (b *bench) led(id, term uint64) {
 	b.handle(raft.Ready{SoftState: &raft.SoftState{Lead: id}, HardState: &raftpb.HardState{Term: term}, Mark: term})
 }
@@ -66,7 +66,7 @@ func (l *logs) apply(ents ...*raftpb.Entry) {
 	l.b.handle(raft.Ready{CommittedEntries: own, Mark: 1000 + next})
 }
 
-// begins returns the first entry of a leader's term.
+// begins returns the empty entry with which a leader begins the given term.
 func begins(term uint64) *raftpb.Entry { return &raftpb.Entry{Term: term} }
 
 func (l *logs) installSnapshot(index, term uint64) {

@@ -58,7 +58,7 @@ func (n *Node) checkMajority(change *raftpb.ConfChange) error {
 	lost := n.silentOf(after)
 	switch {
 	case moved && len(after) > 1 && !slices.Contains(lost, change.NodeId):
-		lost = append(lost, change.NodeId) // count it as silent: the new URL may be wrong
+		lost = append(lost, change.NodeId) // assume that this voter will not answer: its new URL may be wrong
 	case !moved && len(after) == len(before):
 		return nil
 	}

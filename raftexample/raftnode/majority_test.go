@@ -14,8 +14,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// ledBy returns the status of leader 1 with the given number of followers. Only the followers
-// listed in active answer.
+// ledBy returns the status of a leader with id 1 and the given number of followers. The remaining
+// arguments are the ids of the followers that answer the leader.
 func ledBy(others int, active ...uint64) raft.Status {
 	st := raft.Status{BasicStatus: raft.BasicStatus{RaftState: raft.StateLeader, Lead: 1}}
 	for id := uint64(1); id <= uint64(others)+1; id++ {
@@ -142,7 +142,7 @@ func TestMajorityOfConcurrentChanges(t *testing.T) {
 			b.raft.status.set(ledBy(2, 2, 3))
 			take := b.raft.change
 			b.raft.change = func(ctx context.Context, cc raftpb.ConfChangeI) error {
-				time.Sleep(time.Second) // the second change comes meanwhile, and must wait
+				time.Sleep(time.Second) // the second change arrives during this sleep, and must wait
 				change := cc.(*raftpb.ConfChange)
 				conf := &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 				if tt.learner {

@@ -46,8 +46,8 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 		if !errors.Is(err, errChangePending) {
 			return err
 		}
-		// This member has applied the earlier change, but raft needs a moment to notice. So wait
-		// before the next attempt.
+		// This member has applied the earlier change, but raft may not have processed that yet. So
+		// wait before the next attempt.
 		if !n.pause(ctx, changed) {
 			return fmt.Errorf("%w: %w", ErrNotServed, err)
 		}
@@ -336,10 +336,11 @@ func (n *Node) retire(ctx context.Context, target uint64) error {
 	return nil
 }
 
-// graceTicks is the number of ticks within which a new leader should hear from its followers.
+// graceTicks is the number of ticks that Node.retire waits after it has transferred leadership.
 const graceTicks = 3
 
-// successor returns the active voter whose log is closest to this leader's, or None.
+// successor returns the active voter with the highest match index, other than this leader. If there
+// is none, it returns raft.None.
 func (n *Node) successor() uint64 {
 	best, match := raft.None, uint64(0)
 	for _, p := range n.raft.Status().Progress {

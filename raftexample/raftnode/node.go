@@ -63,14 +63,14 @@ type Node struct {
 
 	// started is closed after the fields raft, transport and peers are set.
 	started chan struct{}
-	// This context ends when the member stops, for any reason.
+	// This context is canceled when the member stops, whatever the reason.
 	running context.Context
 	stop    context.CancelCauseFunc
 	done    chan struct{}
 	err     error
 }
 
-// New prepares a member with its data. Start starts it.
+// New creates a member from cfg. The member does not run until Start is called.
 func New(cfg Config) (*Node, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -201,7 +201,8 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 // reason was a call of Stop. Call Err after Done is closed.
 func (n *Node) Err() error { return n.err }
 
-// watchLog waits for a permanent failure of the storage, which other goroutines may not notice.
+// watchLog returns an error when the storage fails permanently. The other goroutines might not
+// notice such a failure.
 func (n *Node) watchLog(ctx context.Context) error {
 	select {
 	case <-n.cfg.Log.Failed():

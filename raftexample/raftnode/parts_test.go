@@ -148,7 +148,7 @@ func TestMergedItemsShareNoArrays(t *testing.T) {
 	}
 }
 
-// Merging many writes must copy their entries only a few times, not once for each write.
+// When many writes are merged, their entries must be copied only a few times, not once per write.
 func TestMergedWritesAllocateLittle(t *testing.T) {
 	const n = 256
 	writes := make([]write, n)

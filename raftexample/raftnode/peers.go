@@ -39,7 +39,7 @@ func newPeers(self uint64, transport Transport, grace time.Duration, log *slog.L
 	}
 }
 
-// contact adds a member to the transport, even if the applied configuration does not contain it.
+// contact adds a member to the transport, even if that member is not in the applied configuration.
 func (p *peers) contact(id uint64, url string) error {
 	if id == p.self {
 		return nil
@@ -104,7 +104,7 @@ func (p *peers) retire(id uint64) {
 	p.leaving[id] = timer
 }
 
-// forget removes a member from the transport if it is not in the applied configuration.
+// forget removes a member from the transport, unless that member is in the applied configuration.
 func (p *peers) forget(id uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -56,8 +56,8 @@ const (
 	maxHeldBytes = 32 << 20
 )
 
-// hold holds m back, and returns true, if a leadership transfer is in progress and m fits within
-// maxHeld and maxHeldBytes.
+// hold queues m and returns true if a leadership transfer is in progress, and the queue stays
+// within maxHeld and maxHeldBytes.
 func (p *forwardedProposals) hold(m *raftpb.Message) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -134,14 +134,14 @@ func (n *Node) stepHeld() {
 	}
 }
 
-// ReportUnreachable reports that messages to the member may have been lost.
+// ReportUnreachable tells raft that messages to the member with this id may have been lost.
 func (n *Node) ReportUnreachable(id uint64) {
 	if n.isStarted() {
 		n.raft.ReportUnreachable(id)
 	}
 }
 
-// ReportSnapshot reports the outcome of a snapshot transfer to the member.
+// ReportSnapshot tells raft whether sending a snapshot to the member with this id has succeeded.
 func (n *Node) ReportSnapshot(id uint64, status raft.SnapshotStatus) {
 	if n.isStarted() {
 		n.raft.ReportSnapshot(id, status)
@@ -155,7 +155,7 @@ func (n *Node) IsIDRemoved(id uint64) bool {
 	return n.isStarted() && n.peers.wasRemoved(id)
 }
 
-// Forget removes a member from the transport, unless the applied configuration contains it.
+// Forget removes a member from the transport, unless that member is in the applied configuration.
 func (n *Node) Forget(id uint64) {
 	if n.isStarted() {
 		n.peers.forget(id)

@@ -11,7 +11,7 @@ import (
 	"github.com/raft/raft/raftexample/kvstore"
 )
 
-// retryPause is the time before a dropped proposal is retried, unless the leader changes earlier.
+// retryPause is the delay before a dropped proposal is retried. A leader change ends the delay early.
 const retryPause = 50 * time.Millisecond
 
 // retryTicks is how long a member waits for a write with an idempotency key to be applied, before

@@ -27,7 +27,7 @@ func requestIn(data []byte) kvstore.RequestID {
 	return must.Do(kvstore.DecodeCommand(data)).ID
 }
 
-// The method commits sets up the fake raft to commit every proposal at once.
+// commits configures the fake raft, so that it commits every proposal immediately.
 func (b *bench) commits(t *testing.T) {
 	index := uint64(0)
 	b.machine.results = func(e *raftpb.Entry) (kvstore.Result, bool) {

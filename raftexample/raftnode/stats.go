@@ -71,7 +71,8 @@ func newTrips() *trips {
 	return &trips{sent: map[uint64]time.Time{}, last: map[uint64]time.Duration{}}
 }
 
-// begin starts a measurement for each heartbeat in msgs, unless one is running for its receiver.
+// begin starts timing each heartbeat in msgs. It skips receivers that have not yet answered an
+// earlier heartbeat.
 func (t *trips) begin(msgs []*raftpb.Message) {
 	for _, m := range msgs {
 		if m.Type != raftpb.MsgHeartbeat {
@@ -85,7 +86,7 @@ func (t *trips) begin(msgs []*raftpb.Message) {
 	}
 }
 
-// end records the answer to a heartbeat.
+// end finishes the measurement for the sender of m, if m answers a heartbeat.
 func (t *trips) end(m *raftpb.Message) {
 	if m.Type != raftpb.MsgHeartbeatResp {
 		return

@@ -48,7 +48,8 @@ func (n *Node) WasRemoved(id uint64) bool {
 	return removed
 }
 
-// Leader returns the known leader or raft.None. changed is closed when the leader or term changes.
+// Leader returns the known leader or raft.None, and a channel that is closed when the leader or the
+// term changes.
 func (n *Node) Leader() (id uint64, changed <-chan struct{}) {
 	now := n.leader.now()
 	return now.id, now.changed
@@ -111,7 +112,8 @@ func (n *Node) Status() Status {
 	return s
 }
 
-// firstIndex reads the first index from the storage, because the value in raft may be outdated.
+// firstIndex reads the log's first index from the storage, because raft's value (the argument) may
+// be outdated.
 func (n *Node) firstIndex(known uint64) uint64 {
 	first, err := n.cfg.Log.FirstIndex()
 	if err != nil {

@@ -49,7 +49,7 @@ func (t *trimmer) add(index, size uint64) (cut, bool) {
 	return c, true
 }
 
-// reset restarts the counting after an installed snapshot has replaced the log up to this index.
+// reset restarts the counting after a snapshot was installed. The argument is the snapshot's index.
 func (t *trimmer) reset(index uint64) {
 	t.entries, t.bytes, t.ends = 0, 0, []uint64{index}
 }

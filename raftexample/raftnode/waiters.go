@@ -27,17 +27,19 @@ type waiters struct {
 	byID map[kvstore.RequestID]*waiter
 	// term is the term of the last applied entry.
 	term uint64
-	// removedInTerm is 0 until this member is removed from the cluster.
+	// removedInTerm is the term in which this member was removed from the cluster, or 0.
 	removedInTerm uint64
 }
 
 type waiter struct {
 	outcome chan outcome
-	// term is the only term whose leader can add the proposal to the log. 0 means any term.
+	// term is the term in which the proposal was made. Only the leader of that term can add it to
+	// the log. 0 means that any leader can.
 	term uint64
 	// snapshotTerm is the term of the last snapshot that was installed since the proposal, or 0.
 	snapshotTerm uint64
-	// ticksLeft counts down to errOverdue; 0 means no limit.
+	// When ticksLeft has counted down to 0, the request fails with errOverdue. An initial value of
+	// 0 means no limit.
 	ticksLeft int
 }
 
@@ -58,7 +60,7 @@ func (w *waiters) add(id kvstore.RequestID, term uint64, timeoutTicks int) <-cha
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.byID[id] = one
-	w.settle(id, one) // an entry of a later term may be applied already
+	w.settle(id, one) // if the proposal's term is already over, this ends the request now
 	return one.outcome
 }
 
@@ -139,7 +141,7 @@ func (w *waiters) tick(ticks int) {
 	}
 }
 
-// stop wakes all requests, because this member applies no more entries.
+// stop wakes all requests with errEnded. It is called when this member stops.
 func (w *waiters) stop() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

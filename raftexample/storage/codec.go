@@ -26,7 +26,7 @@ const (
 const (
 	prefixMeta  byte = 0x01 // followed by a letter: see the keys below
 	prefixLog   byte = 0x02 // only in format versions 1 and 2; followed by the index of the record's first entry
-	prefixState byte = 0x03 // followed by the generation of the state and the key: see stateKey
+	prefixState byte = 0x03 // followed by the state's generation, then the key: see stateKey
 	prefixEnd   byte = 0x04
 )
 
@@ -129,7 +129,7 @@ func openMessage(key, record []byte, m proto.Message) error {
 
 type applied struct {
 	index, term uint64
-	// gen is the generation of the current state: a number that is part of all its keys.
+	// gen is the generation of the current state. All keys of that state contain this number.
 	gen uint64
 	// conf is the configuration after the entry at index, or nil if there is none yet.
 	conf *raftpb.ConfState

@@ -20,7 +20,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// diskImage is the disk of a member, and the data that an undamaged store reads from it.
+// diskImage is a member's disk, together with the data that a store reads from it before any damage.
 type diskImage struct {
 	fs    *vfs.MemFS
 	state string
@@ -255,7 +255,7 @@ func TestDamageOldBackup(t *testing.T) {
 	_, err := Open(testOptions(mem))
 	require.ErrorIs(t, err, ErrCorrupt)
 	require.ErrorContains(t, err, "old backup")
-	// If the whole directory comes from the backup, the store cannot notice it.
+	// If the whole directory comes from the backup, the store cannot detect that its data are old.
 	require.Contains(t, must.Do(readDamaged(t, backup)), "term 1, vote 1")
 }
 

@@ -84,7 +84,7 @@ func fullWorkload() []op {
 		saveOp(ready(entriesOf(9, 4, 4), 4, 6)), // entries 7 and 8 stay
 		saveOp(ready(nil, 4, 7)),
 		applyOp(7, 7),
-		compactOp(7),                          // entry 8 of the same write stays
+		compactOp(7),                          // entry 8 stays, although it was written together with entry 7
 		saveOp(ready(entriesOf(8, 4), 4, 7)),  // replaces all entries that are left
 		saveOp(ready(run(9, 4, 7<<10), 4, 7)), // entries 9 to 13
 		saveOp(ready(entriesOf(12, 4), 4, 7)), // replaces entries 12 and 13
@@ -155,7 +155,8 @@ func fingerprint(s *Store) (string, error) {
 	return c.log + c.commit + c.state, err
 }
 
-// history returns the contents before the first operation and after each one, without a crash.
+// history runs ops without a crash. It returns the store's contents before the first operation and
+// after each operation.
 func history(t *testing.T, fs vfs.FS, ops []op) []contents {
 	t.Helper()
 	s := mustOpen(t, testOptions(fs))
@@ -231,8 +232,8 @@ func (c *crashFS) CrashClone(cfg vfs.CrashCloneCfg) *vfs.MemFS {
 	return c.MemFS.CrashClone(cfg)
 }
 
-// The test simulates a crash before each file operation except reads. Durable data must not be lost
-// or damaged.
+// The test simulates a crash before each file operation that is not a read. Durable data must not
+// be lost or damaged.
 func TestCrashAtEachOperation(t *testing.T) {
 	for _, c := range []struct {
 		name string

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A failure value runs the database operations of a Store, and keeps the first permanent error.
+// The type failure runs the database operations of a Store, and stores the first permanent error.
 type failure struct {
 	log *slog.Logger
 	// This channel is closed at the first failure.
@@ -44,7 +44,7 @@ func (f *failure) set(what string, cause error) error {
 	defer f.mu.Unlock()
 	if f.err == nil {
 		f.err = &failedError{cause: fmt.Errorf("%s: %w", what, cause)}
-		// Only the text is logged, because errors of Pebble contain stack traces.
+		// Log only the text of the error: Pebble's error values would add stack traces.
 		f.log.Error("storage failed", "operation", what, "err", cause.Error())
 		close(f.failed)
 	}
@@ -57,7 +57,7 @@ func (f *failure) get() error {
 	return f.err
 }
 
-// guard returns the failure if the store has failed. Otherwise it runs fn with failure.await.
+// guard returns the stored error if the store has failed. Otherwise it passes fn to failure.await.
 func (f *failure) guard(what string, fn func() error) error {
 	if err := f.get(); err != nil {
 		return err
@@ -108,7 +108,7 @@ func (f *failure) work(call func()) {
 	}
 }
 
-// end ends all workers. It is called once, after the last call of await.
+// end stops the worker goroutines. It is called once, after the last call of failure.await.
 func (f *failure) end() { close(f.ended) }
 
 // isStuck reports whether the database must not be touched any more.

@@ -38,8 +38,8 @@ func putMessage(b *pebble.Batch, key []byte, m proto.Message) error {
 	return b.Set(key, sealed(key, payload), nil)
 }
 
-// disk returns a disk with this content in the given version. If change is not nil, it modifies the
-// database.
+// disk returns a disk that stores f in the given format version. The last argument is nil, or a
+// function that modifies the database.
 func (f former) disk(t *testing.T, version uint64, change func(*Store, *pebble.Batch) error) *vfs.MemFS {
 	t.Helper()
 	mem := vfs.NewMem()

@@ -67,7 +67,7 @@ func ready(entries []*raftpb.Entry, term, commit uint64) raft.Ready {
 
 var threeVoters = &raftpb.ConfState{Voters: []uint64{1, 2, 3}}
 
-// apply applies the entries in [first, last]. Each writes its own key.
+// apply applies the entries in [first, last]. Entry i sets "key i" to "value i".
 func apply(s *Store, first, last uint64, conf *raftpb.ConfState) error {
 	b, err := s.NewStateBatch()
 	if err != nil {
@@ -107,7 +107,7 @@ func snapshotAt(index, term uint64, entries ...*raftpb.Entry) raft.Ready {
 	return rd
 }
 
-// install stages a snapshot with these keys and values, and saves it.
+// install stages a snapshot with these keys and values, and then installs it with Save.
 func install(s *Store, index, term uint64, pairs ...string) error {
 	if err := stage(s, metadata(index, term), pairs...); err != nil {
 		return err
@@ -131,7 +131,7 @@ type conforming struct {
 	tail int64
 }
 
-// openConforming opens the store on the disk with the given TailCacheBytes.
+// openConforming opens a store on the given disk. The last argument is Options.TailCacheBytes.
 func openConforming(disk *vfs.MemFS, tail int64) (storagetest.Store, error) {
 	fs := newEndingFS(disk)
 	o := testOptions(fs)
@@ -165,7 +165,7 @@ func (c conforming) CreateSnapshot(i uint64, cs *raftpb.ConfState) error {
 	return errors.Join(apply(c.Store, c.Applied()+1, i, cs), c.flushState(i))
 }
 
-// Reopen opens the store again, with only the synced data.
+// Reopen reopens the store, and discards all data that were not synced.
 func (c conforming) Reopen() (storagetest.Store, error) {
 	synced := c.fs.disk.CrashClone(vfs.CrashCloneCfg{})
 	if err := c.Close(); err != nil {
@@ -254,5 +254,5 @@ func (c conforming) Restart() (storagetest.Store, error) {
 	return openConforming(c.fs.disk, c.tail)
 }
 
-// LosePower opens the store again, with only the synced data.
+// LosePower reopens the store, and discards all data that were not synced.
 func (c conforming) LosePower() (storagetest.Store, error) { return c.Reopen() }

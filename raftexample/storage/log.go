@@ -44,7 +44,7 @@ func (s *Store) openLog() error {
 	return err
 }
 
-// logDamage turns errors about damage into CorruptErrors with advice. Other errors stay the same.
+// logDamage turns a raftlog.DamageError into a CorruptError. It returns other errors unchanged.
 func logDamage(err error) error {
 	var damage *raftlog.DamageError
 	if errors.As(err, &damage) {
@@ -76,7 +76,7 @@ type bounds struct {
 	last, lastTerm uint64
 }
 
-// bounds returns the bounds of the log. Save and Compact must not change the log meanwhile.
+// bounds returns the bounds of the log. It must not run concurrently with Save or Compact.
 func (s *Store) bounds() (b bounds, err error) {
 	first, err := s.entries.FirstIndex()
 	if err != nil {

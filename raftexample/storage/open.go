@@ -80,7 +80,7 @@ func cause(err error) error {
 	return err
 }
 
-// MkdirAll creates dir and its missing parents durably, with access for their owner only.
+// MkdirAll creates dir and its missing parents durably. Only their owner can access them.
 func MkdirAll(dir string) error { return createDirectories(privateFS{vfs.Default}, dir) }
 
 // createDirectories creates path and its parents. It syncs the parent of each new directory, so
@@ -241,7 +241,7 @@ func (s *Store) openDatabase(dir string) error {
 	if err == nil {
 		return nil
 	}
-	// Errors of the file system are not damage, except for a missing file.
+	// A missing file is reported as damage. Other errors of the file system are returned unchanged.
 	err = cause(err)
 	var path *fs.PathError
 	if dir == newDatabaseDir || errors.Is(err, ErrCorrupt) || errors.Is(err, ErrWrongStore) || errors.As(err, &path) && !errors.Is(err, fs.ErrNotExist) {
@@ -308,7 +308,7 @@ func (s *Store) loadIdentity() (version uint64, err error) {
 		version, err = openVersion(record)
 		known = min(max(version, oldestVersion), formatVersion)
 		if err != nil || version != known {
-			return err // in other versions, the rest of the record may differ
+			return err // in an unknown version, the rest of the record may have another layout
 		}
 		return openNumbers(keyIdentity, record, &version, &cluster, &member)
 	})

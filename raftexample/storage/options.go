@@ -18,8 +18,8 @@ type Options struct {
 	// Dir is the member's own directory. It is created if it does not exist.
 	Dir string
 
-	// ClusterID and MemberID must not be 0. They are stored in a new directory, and compared at
-	// each later Open.
+	// ClusterID and MemberID must not be 0. The first Open stores them in the directory, and each
+	// later Open checks that they are the same.
 	ClusterID, MemberID uint64
 
 	// FS is the file system. Default: the machine's, with access to new files for their owner only.
@@ -76,7 +76,7 @@ func (o Options) path(elem ...string) string {
 	return o.FS.PathJoin(append([]string{o.Dir}, elem...)...)
 }
 
-// slowDisk is the time after which a slow write is logged.
+// slowDisk is a threshold: disk operations that take longer are logged.
 const slowDisk = 5 * time.Second
 
 // watched returns o with a file system that logs slow operations.
@@ -88,7 +88,7 @@ func (o Options) watched() (Options, io.Closer) {
 	return o, closer
 }
 
-// maxMemTables is the number of full write buffers after which writes wait for a flush.
+// maxMemTables limits the number of full write buffers. At the limit, writes wait for a flush.
 const maxMemTables = 4
 
 // cacheSize returns the size of Pebble's cache. Pebble subtracts the memory of its write buffers
@@ -118,14 +118,15 @@ func (o Options) pebble(f *failure, cache *pebble.Cache) *pebble.Options {
 		DisableWAL: true,
 
 		MemTableStopWritesThreshold: maxMemTables,
-		// Merge new tables later than by default, to copy fewer records that soon become obsolete.
+		// Compact level 0 later than by default: more records are obsolete then, and need no copy.
 		L0CompactionThreshold: 8,
 		L0StopWritesThreshold: 24,
 	}
 	for i := range options.Levels {
 		options.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 	}
-	// Set the defaults now, because staged snapshots use these options to write tables themselves.
+	// Fill in the defaults now, because Staging also uses these options, to write tables outside
+	// the database.
 	options.EnsureDefaults()
 	return options
 }

@@ -44,7 +44,7 @@ func (p privateFS) Lock(name string) (io.Closer, error) {
 	return keepPrivate(name, lock, err)
 }
 
-// keepPrivate removes other users' access to an opened file, and returns the file.
+// keepPrivate makes an opened file accessible only to its owner, and returns the file.
 func keepPrivate[F io.Closer](name string, f F, err error) (F, error) {
 	if err != nil {
 		return f, err

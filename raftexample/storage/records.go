@@ -20,7 +20,8 @@ import (
 //     message begins with a field number, and there is no field 0.
 const listMark byte = 0
 
-// openRecord returns the entries of a log record, and the index that the first one should have.
+// openRecord decodes a log record. It returns the index in the record's key, and the entries. The
+// first entry should have that index.
 func openRecord(key, value []byte) (first uint64, entries []*raftpb.Entry, err error) {
 	payload, err := open(key, value)
 	if err != nil {

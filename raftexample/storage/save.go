@@ -56,8 +56,8 @@ func (s *Store) Save(rd raft.Ready) error {
 	if w.snapshot == nil {
 		return nil
 	}
-	// The log now has the metadata of the snapshot. If a crash interrupts the next step, Open
-	// repeats it.
+	// The log now has the metadata of the snapshot. If a crash interrupts replaceState, Open calls
+	// replaceState again.
 	if err := s.replaceState(w.applied); err != nil {
 		return err
 	}
@@ -132,8 +132,8 @@ func (s *Store) planSnapshot(w *write, meta *raftpb.SnapshotMetadata) error {
 	return nil
 }
 
-// snapshot returns the snapshot to store in the log. Its Data is only the generation of the state
-// machine.
+// snapshot returns the snapshot to store in the log. Its Data contains only the number applied.gen,
+// not the state itself.
 func (a applied) snapshot() *raftpb.Snapshot {
 	return &raftpb.Snapshot{Data: binary.BigEndian.AppendUint64(nil, a.gen), Metadata: a.metadata()}
 }
@@ -144,7 +144,7 @@ func appliedBy(snap *raftpb.Snapshot) applied {
 	return applied{index: meta.GetIndex(), term: meta.GetTerm(), gen: binary.BigEndian.Uint64(snap.GetData()), conf: meta.GetConfState()}
 }
 
-// replaceState deletes the current state machine, and makes a staged snapshot the new one.
+// replaceState replaces the contents of the state machine with a staged snapshot.
 func (s *Store) replaceState(next applied) error {
 	old := s.current().gen
 	err := s.failure.guard("install", func() error {

@@ -36,7 +36,7 @@ type stages struct {
 
 type stagedSnapshot struct{ index, term, gen uint64 }
 
-// find returns the generation of a staged snapshot: the number that is part of all its keys.
+// find returns the generation of a staged snapshot. All keys of the snapshot contain this number.
 func (st *stages) find(meta *raftpb.SnapshotMetadata) (gen uint64, found bool) {
 	st.mu.Lock()
 	defer st.mu.Unlock()

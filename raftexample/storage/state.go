@@ -96,7 +96,7 @@ func (b *StateBatch) Commit(first, last uint64, conf *raftpb.ConfState) error {
 	return nil
 }
 
-// advance returns the applied state after the entries in [first, last].
+// advance returns the applied state that results from applying the entries in [first, last].
 func (s *Store) advance(gen, first, last uint64, conf *raftpb.ConfState) (applied, error) {
 	next := s.current()
 	switch {

@@ -39,7 +39,7 @@ type Store struct {
 	batch  raftlog.Batch
 	// The writes of the log are numbered. This is the number of the last one.
 	sequence uint64
-	// hardUnsaved is set if the last commit index is only in memory.
+	// hardUnsaved is true while the latest commit index is in memory, but not yet on disk.
 	hardUnsaved bool
 
 	// This mutex guards Store.flushed, the index up to which the state machine is known to be
@@ -47,7 +47,7 @@ type Store struct {
 	flushing sync.Mutex
 	flushed  uint64
 
-	// This mutex is held while a batch changes the state machine or Save installs a snapshot.
+	// This mutex is held while a batch changes the state machine, and while Save installs a snapshot.
 	applying sync.Mutex
 
 	// Reads of the state machine read-lock this mutex. Save write-locks it to install a snapshot,
@@ -109,7 +109,7 @@ func (s *Store) Applied() uint64 { return s.current().index }
 // AppliedIndex implements raft.AppliedStorage. It returns Applied, and never an error.
 func (s *Store) AppliedIndex() (uint64, error) { return s.Applied(), nil }
 
-// ConfState returns the configuration at Applied, or nil if there is none yet. Do not change it.
+// ConfState returns the applied configuration, or nil if there is none yet. Do not change it.
 func (s *Store) ConfState() *raftpb.ConfState { return s.current().conf }
 
 // WaitApplied waits until the entry at this index is applied. The error is that of ctx, the failure

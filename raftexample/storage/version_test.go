@@ -30,7 +30,7 @@ func diskOf(t *testing.T, dir string) *vfs.MemFS {
 	return mem
 }
 
-// The contents of the disks in testdata, as the earlier programs reported them.
+// The contents of the disks in testdata, as earlier versions of this program reported them.
 const (
 	version1State = `start 2/1, last 10, term 4, vote 1
 3/1 3 "3/1"
@@ -142,7 +142,7 @@ func TestUpgradeLongLog(t *testing.T) {
 	}
 }
 
-// If there is no space for a copy of the log, the earlier version must still be able to start.
+// If the upgrade finds no space to copy the log, the old program must still be able to open the store.
 func TestUpgradeOnFullDisk(t *testing.T) {
 	mem := version2(t)
 	_, err := Open(testOptions(errorfs.Wrap(mem, errorfs.InjectorFunc(func(op errorfs.Op) error {
