@@ -145,7 +145,7 @@ func TestBackupRestoreOverTLSNamesCertificates(t *testing.T) {
 	require.Len(t, lines, 3)
 	start, _, _ := strings.Cut(lines[1], "\n")
 	o := must.Do(parse(strings.Fields(start)))
-	// Run the second printed command first: it creates the certificates that the first one needs.
+	// Run only the second printed command. It must create the certificates that the first one needs.
 	t.Chdir(t.TempDir())
 	asked(t, strings.Fields(lines[2])...)
 	must.Do(certs.OpenMember(o.member.TLS, o.member.ClusterName, o.member.ID, slog.New(slog.DiscardHandler)))

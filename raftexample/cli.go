@@ -41,7 +41,7 @@ type command struct {
 	// usage is shown by -h. It begins with the syntax.
 	usage        string
 	least, most  int    // the allowed number of arguments
-	countMessage string // the error for a wrong number of arguments; unused if most is 0
+	countMessage string // the error for a wrong number of arguments; not needed if none are allowed
 	// flags declares the flags, and returns the task to run.
 	flags func(set *flag.FlagSet) task
 }

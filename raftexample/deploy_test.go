@@ -80,7 +80,8 @@ func TestDeployGuideTokenLength(t *testing.T) {
 	require.Contains(t, readGuide(), "of at least "+least[1]+" bytes")
 }
 
-// Data that a cluster left in the repository must not slow the build or get into the image.
+// A cluster may have written data into the source tree. These data must not slow the build or get
+// into the image.
 func TestDeployImageLeavesOutData(t *testing.T) {
 	text := must.Do(os.ReadFile(filepath.Join("..", ".dockerignore")))
 	for _, name := range []string{".git", "certs", "**/raftexample-data"} {

@@ -66,7 +66,7 @@ func parse(args []string) (options, error) {
 	return o, o.check(set.Args(), given)
 }
 
-// lines removes line ends and byte-order marks around each argument. Arguments that come from a
+// lines trims line breaks and byte-order marks from each argument. An argument that comes from a
 // Windows file may have them.
 func lines(args []string) []string {
 	clean := make([]string, len(args))
@@ -124,7 +124,7 @@ func (o *options) members() []member.Config {
 	return all
 }
 
-// on returns cfg with the member's data directory in Dir.
+// on returns cfg with cfg.Dir set to the member's data directory.
 func (o *options) on(cfg member.Config) member.Config {
 	cfg.Dir = filepath.Join(o.data, strconv.FormatUint(cfg.ID, 10))
 	if o.single {

@@ -58,13 +58,13 @@ Ctrl-C ends it. raftexample help tells of put, get, status, bench and more.
 
 // way says how clients on this machine reach a member.
 type way struct {
-	flags   string // flags for curl, each followed by a space
-	browser string // text for the greeting if a browser needs a certificate or the token
+	flags   string // the curl flags; each flag ends with a space
+	browser string // a hint to print if a browser needs a certificate or the token
 	// leaf is the certificate of the member, or nil without TLS.
 	leaf *x509.Certificate
 }
 
-// wayTo returns how to reach a member that has started.
+// wayTo returns the way to reach a member. Call it only after the member has started.
 func wayTo(cfg member.Config) way {
 	var w way
 	files := cfg.ClientTLS
@@ -131,7 +131,7 @@ func (w way) url(addr string) string {
 	return "https://" + net.JoinHostPort(host, port)
 }
 
-// quoted returns the word in quotes if a shell needs them.
+// quoted returns its argument, in quotes if a shell needs them.
 func quoted(word string) string {
 	if word != "" && !strings.ContainsAny(word, " \t\n'\"\\$`*?[]()<>|&;~#!{}") {
 		return word

@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// memberInto starts a member whose standard error is the given file. It also returns the address
-// for clients.
+// memberInto starts a member that writes its standard error to the given file. It returns the
+// process, and the member's address for clients.
 func memberInto(t *testing.T, stderr *os.File, args ...string) (*process, string) {
 	t.Helper()
 	addrs := freePorts(t, 2)

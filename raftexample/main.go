@@ -67,7 +67,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 // program that crashes exits with 2.
 const statusMisused = 78
 
-// serve runs members until ctx ends or they have stopped. It returns the exit status.
+// serve runs members until ctx ends or the members have stopped. It returns the exit status.
 func serve(ctx context.Context, opts options, stdout, stderr io.Writer) int {
 	if stderr == io.Writer(os.Stderr) {
 		stderr = ownStderr()
@@ -155,8 +155,8 @@ func limitMemory(members int) {
 	}
 }
 
-// start starts all members or none. If there are several, it skips those that were removed from the
-// cluster.
+// start starts the members, and fails if one of them cannot start. But if there are several, it
+// skips those that were removed from the cluster.
 func start(ctx context.Context, configs []member.Config, logger *slog.Logger) ([]*member.Member, error) {
 	started := make([]*member.Member, len(configs))
 	// The members of a new cluster wait for each other, so start them together.

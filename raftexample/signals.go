@@ -16,7 +16,7 @@ import (
 // sameSignal is the time within which several signals count as one.
 const sameSignal = 200 * time.Millisecond
 
-// untilInterrupted returns a context that ends at the first interrupt or SIGTERM. The second one
+// untilInterrupted returns a context that ends at the first interrupt or SIGTERM. A second signal
 // ends the process at once.
 func untilInterrupted() (context.Context, context.CancelFunc) {
 	ctx, stop := context.WithCancel(context.Background())
@@ -25,7 +25,7 @@ func untilInterrupted() (context.Context, context.CancelFunc) {
 	go func() {
 		<-signals
 		stop()
-		// Some programs send a signal to both a process and its group. Both signals count as one.
+		// Some programs signal both a process and its group. So ignore signals right after the first.
 		for first := time.Now(); time.Since(first) < sameSignal; {
 			<-signals
 		}
@@ -79,7 +79,8 @@ func (h *hangUps) untilClosed(ctx context.Context) (context.Context, context.Can
 	return ctx, stop
 }
 
-// reload makes the members of a service read their files again after each SIGHUP, until ctx ends.
+// reload makes the members read their certificates again after each SIGHUP, until ctx ends. It does
+// nothing if the process has a terminal.
 func (h *hangUps) reload(ctx context.Context, members []*member.Member, log *slog.Logger) {
 	if h.terminal {
 		return

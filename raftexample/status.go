@@ -113,7 +113,7 @@ func printOthers(states []*client.MemberStatus, s streams) {
 	for _, st := range states {
 		for _, p := range st.Peers { // empty except on the leader
 			heard[p.ID] = ", nor does the leader hear from it"
-			if p.Active && p.Match > 0 { // Active is true for a new member even if it has never answered
+			if p.Active && p.Match > 0 { // Active alone is not enough: it starts as true for a new member
 				heard[p.ID] = ", but the leader hears from it"
 			}
 		}

@@ -32,7 +32,7 @@ func ownStderr() io.Writer {
 	}
 	syscall.CloseOnExec(log)
 	if err == nil {
-		_ = syscall.Dup3(fresh, 2, 0) // if this fails, messages of crashes may still block
+		_ = syscall.Dup3(fresh, 2, 0) // if this fails, writing a crash message may still block
 		_ = syscall.Close(fresh)
 	}
 	return os.NewFile(uintptr(log), os.Stderr.Name())

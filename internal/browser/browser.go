@@ -48,8 +48,8 @@ func Find(t *testing.T) string {
 	return ""
 }
 
-// errorCollector is a script that collects all errors of a page. It ignores refused requests,
-// because tests expect them.
+// errorCollector is a script that collects all errors of a page. It ignores HTTP requests that the
+// server refuses, because tests cause such refusals on purpose.
 const errorCollector = `window.faults = [];
 addEventListener('error', (e) => faults.push(e.message));
 addEventListener('unhandledrejection', (e) => faults.push(String(e.reason)));
@@ -228,7 +228,7 @@ func (p *Page) Type(text string) {
 	p.call("Input.insertText", map[string]any{"text": text}, nil)
 }
 
-// Mouse presses the mouse button on the middle of an element, or releases it there.
+// Mouse presses (down is true) or releases the mouse button over the middle of an element.
 func (p *Page) Mouse(down bool, id string) {
 	p.t.Helper()
 	var at struct{ X, Y float64 }

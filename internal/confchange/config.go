@@ -110,7 +110,7 @@ func (c Config) Members() []uint64 {
 	return slices.Compact(members)
 }
 
-// validate checks the rules of Config. All slices must be sorted.
+// validate checks that c follows the rules of Config. It expects the slices to be sorted already.
 func (c Config) validate() error {
 	for _, s := range []struct {
 		name string

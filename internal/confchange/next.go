@@ -66,7 +66,8 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	if !c.follows(changes[last]) {
 		return last
 	}
-	// Apply all legal changes to c again. If the members stay the same, c already has every change.
+	// Apply the changes to c again, skipping illegal ones. If the members stay the same, c already
+	// includes every change.
 	again := c
 	for _, cc := range changes {
 		if next, err := again.next(cc); err == nil {
@@ -95,7 +96,7 @@ func (c Config) Missing(changes []*raftpb.ConfChangeV2) int {
 	return -1
 }
 
-// has reports whether the member named in part has the role in c that part asks for.
+// has reports whether c already gives a member the role that this part of a change asks for.
 func (c Config) has(part *raftpb.ConfChangeSingle) bool {
 	id := part.GetNodeId()
 	votes, learns := slices.Contains(c.Voters, id), slices.Contains(c.learners(), id)
@@ -109,7 +110,7 @@ func (c Config) has(part *raftpb.ConfChangeSingle) bool {
 	}
 }
 
-// learners returns the learners, and the members that will be learners after a joint configuration.
+// learners returns the learners, including those in LearnersNext.
 func (c Config) learners() []uint64 {
 	all := slices.Clone(c.Learners)
 	for _, id := range c.LearnersNext() {
@@ -164,7 +165,7 @@ func (c Config) apply(changes []*raftpb.ConfChangeSingle) (Config, error) {
 	for _, ch := range changes {
 		id := ch.GetNodeId()
 		if id == 0 {
-			// The application cancels a part by setting its id to 0, as it can with etcd's raft.
+			// An application cancels a single change by setting its node id to 0, as in etcd's raft.
 			continue
 		}
 		switch ch.GetType() {
@@ -204,7 +205,7 @@ func (c Config) addLearner(id uint64) Config {
 	return c
 }
 
-// withLearnersNext returns c with ids as its LearnersNext. If c is not joint, it is returned as it is.
+// withLearnersNext returns c with LearnersNext set to ids. If c is not joint, it returns c unchanged.
 func (c Config) withLearnersNext(ids []uint64) Config {
 	if c.Outgoing != nil {
 		out := *c.Outgoing

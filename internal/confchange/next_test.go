@@ -262,7 +262,7 @@ func (m model) config() Config {
 	return c
 }
 
-// next returns false if the change is illegal.
+// next returns the model after the change cc, or false if cc is illegal.
 func (m model) next(cc *raftpb.ConfChangeV2) (model, bool) {
 	leave := len(cc.Changes) == 0 && cc.Transition == raftpb.ConfChangeTransitionAuto
 	isJoint := len(m.outgoing) > 0

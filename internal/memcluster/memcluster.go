@@ -20,14 +20,14 @@ type node interface {
 	Advance()
 }
 
-// Cluster has the members 1 to n. Member id is at index id-1.
+// Cluster has members with the ids 1 to n. Nodes[0] and Disks[0] belong to member 1, and so on.
 type Cluster[N node] struct {
 	tb    testing.TB
 	Nodes []N
 	Disks []*raft.MemoryStorage
 }
 
-// New starts n members with the function start, and makes the first one the leader.
+// New calls start for each of n members, and makes member 1 the leader.
 func New[N node](tb testing.TB, n int, start func(cfg *raft.Config) (N, error)) *Cluster[N] {
 	c := &Cluster[N]{tb: tb}
 	peers := make([]raft.Peer, n)
@@ -93,8 +93,8 @@ func (c *Cluster[N]) handle(i int) (applied int) {
 	return applied
 }
 
-// Compact removes all entries but the last from each log. Call it after Settle, when all entries
-// are applied.
+// Compact removes all entries except the last one from each log. Call it after Settle, so that all
+// entries are applied.
 func (c *Cluster[N]) Compact() {
 	for _, disk := range c.Disks {
 		last, err := disk.LastIndex()

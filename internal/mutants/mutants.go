@@ -64,8 +64,8 @@ const (
 // HeldOut reports whether the mutant was kept aside, that is, not used to improve the checks.
 func (m Mutant) HeldOut() bool { return strings.HasPrefix(m.Number, "H") }
 
-// OfReplica reports whether m breaks package replica or raftlog. If so, the simulation of a state
-// machine must find the fault.
+// OfReplica reports whether the fault is in package replica or raftlog. Such a fault must be found
+// by the simulation that runs a state machine.
 func (m Mutant) OfReplica() bool {
 	return strings.HasPrefix(m.File, "replica/") || strings.HasPrefix(m.File, "raftlog/")
 }
@@ -78,13 +78,13 @@ func (m Mutant) Replacements() []Replacement {
 	return append([]Replacement{{m.File, m.Old, m.New}}, m.Also...)
 }
 
-// All returns all mutants: first those of the table, in order, and then those that are held out.
+// All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica,
 		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
-// formerNames maps names that existing command lines may still use to the numbers of their mutants.
+// formerNames maps old names of mutants to their numbers, so that old command lines still work.
 var formerNames = map[string]string{
 	"nobody-lends-a-hand":                 "H19",
 	"told-to-campaign-unguarded":          "H74",

@@ -102,7 +102,7 @@ func TestBuildErrorNamesMutant(t *testing.T) {
 // changes two packages of which one depends on the other.
 func TestEveryMutantCompiles(t *testing.T) {
 	var exports map[string]string
-	if !race.Enabled && !testing.Short() { // compiling all packages for the type check takes long
+	if !race.Enabled && !testing.Short() { // the type check compiles all packages, which is slow
 		exports = exportsOf(t)
 	}
 	for _, m := range mutants.All() {
@@ -121,7 +121,7 @@ func TestEveryMutantCompiles(t *testing.T) {
 	}
 }
 
-// exportsOf returns, for each package that the module needs, the file with its exported names.
+// exportsOf maps each package that the library needs to its file of compiler export data.
 func exportsOf(t *testing.T) map[string]string {
 	t.Helper()
 	cmd := exec.CommandContext(t.Context(), "go", "list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}", ".", "./replica")
@@ -136,8 +136,8 @@ func exportsOf(t *testing.T) map[string]string {
 	return exports
 }
 
-// checkPackage checks the types of a package. It uses the changed files of a mutant instead of the
-// original ones.
+// checkPackage type-checks a package. The mutant's files in the directory `broken` replace the
+// originals.
 func checkPackage(dir, broken string, exports map[string]string) error {
 	pkg, err := build.ImportDir(filepath.Join(root, dir), 0)
 	if err != nil {

@@ -48,7 +48,7 @@ func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err err
 	return overlayJSONPath, os.WriteFile(overlayJSONPath, content, 0o600)
 }
 
-// rewrite makes the replacement in the text of a file, and writes the result to another one.
+// rewrite reads the file `from`, makes the replacement, and writes the result to the file `to`.
 func (r Replacement) rewrite(from, to string) error {
 	content, err := os.ReadFile(from)
 	if err != nil {

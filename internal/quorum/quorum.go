@@ -57,5 +57,6 @@ func Vote(granted, rejected, voters int) VoteResult {
 	}
 }
 
-// JointVote combines the results of both halves: lost if one is lost, and won if both are won.
+// JointVote combines the results of both halves. The vote is lost if either half has lost it, and
+// won if both have won it.
 func JointVote(in, out VoteResult) VoteResult { return min(in, out) }

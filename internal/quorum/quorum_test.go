@@ -47,7 +47,7 @@ func committedModel(acked []uint64) uint64 {
 }
 
 func TestCommittedModel(t *testing.T) {
-	// Draw mostly small numbers, so that some are equal. The others may have any size.
+	// Draw many small numbers, so that some indexes are equal. Also draw numbers of any size.
 	index := rapid.OneOf(rapid.Uint64Range(0, 5), rapid.Uint64())
 	rapid.Check(t, func(t *rapid.T) {
 		acked := rapid.SliceOfN(index, 0, maxVoters).Draw(t, "acked")

@@ -1,4 +1,4 @@
-// Package race lets tests do less under the race detector, which makes them many times slower.
+// Package race lets tests do less work under the race detector, where they run many times slower.
 package race
 
 import "testing"

@@ -10,8 +10,8 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// Machines makes copies of a state machine, and hosts that run it. It hides the type parameters of
-// package replica.
+// Machines creates copies of a state machine, and creates hosts that run it. It hides the type
+// parameters of package replica.
 type Machines interface {
 	// Copy returns a state machine that belongs to no cluster.
 	Copy(dir string) (Copy, error)
@@ -59,14 +59,15 @@ type Neighbour struct{ First, Last uint64 }
 // Host runs members of groups. Its time, disk and network are simulated. It works only during
 // calls of these methods and of its members' methods.
 type Host interface {
-	// Start starts a member of a group with its own state machine, like replica.Start.
+	// Start starts a member of a group, like replica.Start. Each member has its own state machine.
 	Start(o MemberOptions) (Member, error)
 	// Remove removes the data of a group, like replica.Host.Remove.
 	Remove(group uint64) error
 	// Groups returns the numbers of the groups that have data on this host.
 	Groups() ([]uint64, error)
 
-	// Tick tells the host that time has passed: one tick, or more if it was suspended.
+	// Tick gives the host a tick. A single call also stands for all ticks that a suspended host
+	// has missed.
 	Tick()
 	// Receive gives the host frames from another host.
 	Receive(from uint64, frames []byte) error
@@ -75,8 +76,7 @@ type Host interface {
 	// Step lets all members handle their inputs. The returned frames are valid until the next Step.
 	Step() []Frames
 
-	// BeginWrite begins to write all records that wait for the log. It returns false if there are
-	// none.
+	// BeginWrite begins to write all pending records to the log. It returns false if there are none.
 	BeginWrite() bool
 	// EndWrite makes the write that has begun durable. took is its duration.
 	EndWrite(took time.Duration) error
@@ -93,7 +93,7 @@ type MemberOptions struct {
 	// when such a state machine has made its state durable.
 	Dir    string
 	Synced func()
-	// SnapshotBytes is the number of bytes of commands after which a snapshot is taken.
+	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
 	SnapshotBytes int64
 	Random        *rand.Rand
 }
@@ -115,11 +115,12 @@ type Member interface {
 
 	// Do begins a call like replica.Member.Do.
 	Do(command any) (Call, error)
-	// Read begins a call like replica.Member.Read. Once it ends, the caller may read the machine.
+	// Read begins a call like replica.Member.Read. When the call is done, the state machine may be
+	// read.
 	Read(now time.Duration) Call
 	// ReadStale reports whether replica.Member.ReadStale would return at once.
 	ReadStale(now, maxAge time.Duration) bool
-	// Add begins to add a member. It replaces the member `former`, unless that is 0.
+	// Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
 	Add(id uint64, address string, former uint64) Call
 	// Remove begins to remove a member.
 	Remove(id uint64) Call
@@ -171,7 +172,7 @@ type Tag struct{ Origin, Number uint64 }
 type Entry struct {
 	Index, Term uint64
 	Tag         Tag
-	// Command is the encoded command for the state machine. IsCommand is set if there is one.
+	// IsCommand is set if the entry has a command for the state machine. Command is its encoding.
 	IsCommand bool
 	Command   []byte
 	// Ran is set if the state machine has executed the command. Result is its result.

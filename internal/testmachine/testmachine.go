@@ -70,7 +70,7 @@ func (m *Memory) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(m)
 }
 
-// Disk is a Memory that also writes its state to a file, with one line for each commit.
+// Disk is a Memory that also writes its state to a file. Each call of Commit appends a record.
 type Disk struct {
 	Memory
 	file *os.File

@@ -177,8 +177,8 @@ func whyInvalid(p *credentials, now time.Time) string {
 // Leaf returns the current certificate.
 func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
 
-// Ends returns when the current certificate expires. If all authorities expire before it, Ends
-// returns the latest expiry among them.
+// Ends returns the expiry time of the current certificate. If all authorities expire earlier, it
+// returns the expiry time of the one that expires last.
 func (s *Source) Ends() time.Time { return s.current().ends }
 
 const (
@@ -208,7 +208,7 @@ func (s *Source) ForClients() *tls.Config {
 	return s.server(tls.VersionTLS12, nil)
 }
 
-// ForPeers returns the TLS configuration of a server for members of the cluster.
+// ForPeers returns the TLS configuration for accepting connections from members of the cluster.
 func (s *Source) ForPeers(cluster string) *tls.Config {
 	return s.server(tls.VersionTLS13, func(cs tls.ConnectionState) error {
 		_, err := MemberOf(cs.PeerCertificates[0], cluster)

@@ -22,7 +22,7 @@ type attack struct {
 
 var errSkipped = errors.New("skipped")
 
-// attacks are all attacks. They need not clean up, because run.recover ends all faults.
+// attacks lists all attacks. An attack need not clean up, because run.recover ends all faults.
 var attacks = []attack{
 	{"kill one member", 6, func(r *run, ctx context.Context) error { return r.killSome(ctx, 1) }},
 	{"kill two members", 2, func(r *run, ctx context.Context) error { return r.killSome(ctx, 2) }},
@@ -233,7 +233,7 @@ func (r *run) failDisk(ctx context.Context, what, says string) error {
 	return r.requireStopped(n, 10*time.Second, says)
 }
 
-// writeMuch writes enough data that the members need new files.
+// writeMuch writes so much data that the members must create new files.
 func (r *run) writeMuch(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()

@@ -31,7 +31,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// chaos runs the program with limits for a busy machine, and returns the exit status and output.
+// chaos runs the program with limits that suit a busy machine. It returns the exit status and output.
 func chaos(t *testing.T, args ...string) (status int, said string) {
 	var out bytes.Buffer
 	args = append([]string{"-seed", "1", "-for", "1s", "-clients", "32", "-pace", "50ms", "-limit", "30s"}, args...)
@@ -87,7 +87,7 @@ func TestChaosMisuse(t *testing.T) {
 	}
 }
 
-// op returns an operation. If its end time is 0, its outcome is unknown.
+// op returns an operation. end == 0 means that the outcome is unknown.
 func op(in access, out seen, call, end int64) porcupine.Operation {
 	if in.key = "k"; end == 0 {
 		out.unknown, end = true, math.MaxInt64
@@ -298,7 +298,7 @@ func pairOf(t *testing.T) (n *network, conn net.Conn, dial func() (net.Conn, err
 	return n, conn, dial
 }
 
-// send writes text, and returns the answer that arrives within the limit.
+// send writes text to conn, and returns the answer that arrives within the time limit.
 func send(t *testing.T, conn net.Conn, text string, limit time.Duration) string {
 	t.Helper()
 	if _, err := io.WriteString(conn, text); err != nil {

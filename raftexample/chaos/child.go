@@ -21,7 +21,7 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-// asMember is an environment variable. It holds the memberSpec of the member that the process runs.
+// asMember names the environment variable that passes a memberSpec to a member's process.
 const asMember = "RAFTEXAMPLE_CHAOS_MEMBER"
 
 // memberSpec has the settings of a member's process.
@@ -96,7 +96,7 @@ type diskFaults struct {
 	writes, syncs, space atomic.Int64
 }
 
-// These commands make operations fail: the next write, the next sync, or all that need space.
+// These commands make the next write fail, or the next sync, or all operations that need space.
 const (
 	failWrite = "write"
 	failSync  = "sync"

@@ -44,7 +44,7 @@ type clients struct {
 	mu        sync.Mutex
 	histories map[string][]porcupine.Operation
 	lists     []list
-	uses      []int // the number of operations of each group
+	uses      []int // the number of operations of each group of clients
 	counts    counts
 	watch     *watch
 }
@@ -68,7 +68,7 @@ type watch struct {
 	failedReads, failedWrites int    // a failed write had no effect, or its outcome is unknown
 	unanswered                int    // writes that got no answer, and must not be sent again
 	said                      string // the answer to the last failed operation
-	readCourse, writeCourse   string // which members got the slowest read and write, and their answers
+	readCourse, writeCourse   string // the attemptLog of the slowest read and of the slowest write
 }
 
 func startClients(c *cluster, n int, pace time.Duration, seed uint64) *clients {
@@ -152,7 +152,7 @@ func (w *clients) access(client int, in access, first int) (seen, outcome) {
 		header = append(header, "Idempotency-Key", fmt.Sprintf("%d-%v-%s-%d", client, in.verb, in.key, w.start.UnixNano()+op.Call))
 	}
 	rq := request{methods[in.verb], "/kv/" + in.key, in.value, header, !in.once, ""}
-	if first>>10%3 == 0 { // a third of the operations are sent in batches, spread over all members
+	if first>>10%3 == 0 { // send a third of the operations in batches, using all members
 		rq.neighbour = neighbourOf(in.key)
 		rq.method, rq.path, rq.body = http.MethodPost, "/batch", batchOf(in, rq)
 	}
@@ -405,7 +405,7 @@ func (w *clients) look() counts {
 // Some operations are sent in a batch, together with a read of a neighbour: another key that
 // the group uses at the same time. In the history, these are two operations.
 
-// neighbourOf returns the group's next key after this one.
+// neighbourOf returns the key with the same prefix and the next suffix in the list `names`.
 func neighbourOf(key string) string {
 	for i, name := range names {
 		if prefix, ok := strings.CutSuffix(key, name); ok {

@@ -254,7 +254,7 @@ type answer struct {
 	attemptLog string
 }
 
-// summary describes the answer in one line. An answer without a status has an error text instead.
+// summary describes the answer in one line. If the status is 0, the body is an error text.
 func (a answer) summary() string {
 	switch {
 	case a.status == 0:
@@ -473,8 +473,8 @@ func (c *cluster) startInVain(n *node) error {
 	return nil
 }
 
-// replace deletes a member's data, checks that the member does not run without them, and replaces
-// it with a new member.
+// replace deletes a member's data, and checks that the member then fails to run. After that, it
+// replaces the member with a new one.
 func (c *cluster) replace(ctx context.Context, n *node) error {
 	c.kill(n)
 	if err := os.RemoveAll(n.spec.Dir); err != nil {

@@ -201,7 +201,7 @@ func (r *run) prepare() (clean func() error, err error) {
 	}, nil
 }
 
-// all performs attacks until the time is over. Then it reads every key at every member.
+// all performs attacks until the time is up. Then it reads every key from every member.
 func (r *run) all(ctx context.Context) (err error) {
 	if err := r.c.begin(ctx); err != nil {
 		return err
@@ -235,7 +235,8 @@ func (r *run) goesOn(n int, since time.Duration) bool {
 	return len(r.broken) == 0 && (since < r.o.length || r.o.attacks != "" && n < len(r.chosen))
 }
 
-// next returns a random attack, or the next requested one.
+// next returns the attack to run next: the requested attacks in turn, or a random one if none were
+// requested.
 func (r *run) next(i int) attack {
 	if r.o.attacks != "" {
 		return r.chosen[i%len(r.chosen)]

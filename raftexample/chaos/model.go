@@ -63,8 +63,8 @@ type keyState struct {
 // value was never read.
 const notKnown = math.MaxUint64
 
-// matches reports whether the key can have the revision that a client has seen. It returns the
-// state with this revision.
+// matches reports whether the key can have the revision that a client has seen. If so, it also
+// returns h with that revision filled in.
 func (h keyState) matches(revision uint64) (bool, keyState) {
 	if h.revision != notKnown {
 		return h.revision == revision, h
@@ -168,7 +168,8 @@ func withRevisions(history []porcupine.Operation) []porcupine.Operation {
 	return history
 }
 
-// list is the answer to a list request: the revisions of keys at one index, 0 for missing keys.
+// list is the answer to a list request. It has the revision of each key as of one log index. A
+// missing key has revision 0.
 type list struct {
 	index     uint64
 	revisions map[string]uint64
@@ -199,8 +200,8 @@ func (w *clients) tornLists() []string {
 	return torn
 }
 
-// knownRevisions returns the revisions that clients have seen of each key, and the keys for
-// which there was a delete request.
+// knownRevisions returns, for each key, the revisions that clients have seen. It also returns the
+// keys that a client has tried to delete.
 func (w *clients) knownRevisions() (known map[string][]uint64, deleted map[string]bool) {
 	known, deleted = map[string][]uint64{}, map[string]bool{}
 	for key, history := range w.histories {

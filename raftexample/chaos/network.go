@@ -213,7 +213,7 @@ func (n *network) carry(p *pipe, l link, to io.Writer, from io.Reader) {
 	}
 }
 
-// pass waits as long as the link is silent, and then for the delay of the link.
+// pass blocks while the link is silent. Then it sleeps for the link's delay.
 func (n *network) pass(l link) {
 	for {
 		n.mu.Lock()

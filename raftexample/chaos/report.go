@@ -42,7 +42,7 @@ func (r *run) resultOf(name string) *result {
 	return &r.done[i]
 }
 
-// tell prints the counts of the clients every few seconds.
+// tell prints the number of client operations and the state of the members, every few seconds.
 func (r *run) tell(ctx context.Context) {
 	const every = 5 * time.Second
 	last := 0

@@ -54,8 +54,7 @@ func watchStalls(dir string) (s *stalls, stop func() error, err error) {
 
 func (s *stalls) reset() { s.longest.Store(0) }
 
-// String describes the longest stall since the last reset. It returns "" if there was only a short
-// one.
+// String describes the longest stall since the last reset, or returns "" if that stall was short.
 func (s *stalls) String() string {
 	if longest := time.Duration(s.longest.Load()); longest >= shortStall {
 		return fmt.Sprintf("; the machine was slow: waking up and syncing a file took up to %v", longest.Round(time.Millisecond))

@@ -54,7 +54,7 @@ const defaultGather = 128
 // Client sends requests to the members of one cluster. It may be used from several goroutines.
 type Client struct {
 	cfg Config
-	// endpointCursor % len(cfg.Endpoints) is the index of the endpoint to try first. It only grows.
+	// endpointCursor only grows. Modulo len(cfg.Endpoints), it is the endpoint to try first.
 	endpointCursor atomic.Uint64
 	name           string        // random; the prefix of this client's idempotency keys
 	writes         atomic.Uint64 // the number of idempotency keys made so far
@@ -159,8 +159,8 @@ type answer struct {
 	body []byte
 }
 
-// firstPause is the pause after the first round of all endpoints. The pause doubles after each
-// further round, up to maxPause.
+// When all endpoints have failed, the client pauses before it tries them again. The pause begins at
+// firstPause, and doubles each time up to maxPause.
 const (
 	firstPause = 20 * time.Millisecond
 	maxPause   = time.Second
@@ -399,7 +399,7 @@ func withoutEffect(err error) bool {
 	return code == api.CodeUnavailable || code == api.CodeNotLeader
 }
 
-// unsentError is the reason why a waiting operation was not sent.
+// unsentError marks the error of an operation that failed while it waited to be sent.
 type unsentError struct{ error }
 
 func (e *unsentError) Unwrap() error { return e.error }

@@ -25,11 +25,11 @@ const (
 	// Two requests are enough to keep the member busy: one is on the network while the member serves
 	// the other. A higher limit would only make the batches smaller.
 	maxUnderWay = 2
-	// maxGatherValue is the largest value in a batch. Larger ones are sent separately.
+	// maxGatherValue limits the size of a value in a batch. Larger values are sent separately.
 	maxGatherValue = 16 << 10
-	// maxGatherKey is the largest percent-encoded key in a batch. All valid keys are shorter.
+	// maxGatherKey limits the length of a percent-encoded key in a batch. All valid keys are shorter.
 	maxGatherKey = 16 << 10
-	// maxGatherBytes limits the body of a batch. It is well below the limit of a member.
+	// maxGatherBytes limits the body of a batch. It is well below the size that members accept.
 	maxGatherBytes = api.MaxBatchBytes / 4
 	// noBatchesFor is how long an endpoint gets no batches after it has refused one.
 	noBatchesFor = time.Minute
@@ -39,7 +39,7 @@ const (
 // because writes take longer.
 type lanes struct {
 	reads, writes lane
-	// noBatchesUntil is a Unix time in nanoseconds.
+	// The endpoint gets no batches before noBatchesUntil, a Unix time in nanoseconds.
 	noBatchesUntil atomic.Int64
 }
 
@@ -83,7 +83,7 @@ type lane struct {
 type waiter struct {
 	// encoded is the operation in JSON, for the body of a batch.
 	encoded []byte
-	// settled is closed after the next four fields are set.
+	// settled is closed after the four fields below are set.
 	settled chan struct{}
 	alone   bool   // true if the waiting goroutine must send the operation as a separate request
 	counted bool   // true if lane.underWay already includes that separate request
@@ -109,7 +109,7 @@ type batch struct {
 	cancel context.CancelFunc
 }
 
-// attempt sends an operation, alone or in a batch, as soon as the limit for requests allows it.
+// attempt sends an operation, alone or in a batch. It waits while too many requests are in flight.
 func (l *lane) attempt(ctx context.Context, op *api.BatchOp) (answer, error) {
 	if l.enter(nil) {
 		return l.alone(ctx, op)
@@ -227,7 +227,7 @@ func (l *lane) next() {
 	case 0:
 		l.underWay--
 	case 1:
-		// A single operation needs no batch. Its caller sends it, with its own context.
+		// A single operation needs no batch. The waiting caller sends it under the caller's context.
 		next[0].sendAlone(true)
 	default:
 		// The batch gets the full AttemptTimeout, whatever the deadlines of its operations.
@@ -360,7 +360,7 @@ func resultsIn(body []byte, count int) ([]api.BatchResult, error) {
 	return answer.Results, nil
 }
 
-// outcomeOf converts one result of a batch to the answer or error of a separate request.
+// outcomeOf converts one result of a batch to what a separate request would have returned.
 func outcomeOf(r api.BatchResult) (answer, error) {
 	etag := ""
 	if r.Revision != 0 {

@@ -110,7 +110,8 @@ func (g *gathering) lines() []string {
 	return lines
 }
 
-// one returns the only unanswered request whose "METHOD host/path" has this prefix.
+// one returns the unanswered request whose "METHOD host/path" has this prefix. There must be
+// exactly one.
 func (g *gathering) one(prefix string) *sent {
 	g.t.Helper()
 	found := slices.DeleteFunc(g.underWay(), func(s *sent) bool { return !strings.HasPrefix(s.line, prefix) })
@@ -237,7 +238,8 @@ func (g *gathering) err(key string) error {
 	return g.errs[key]
 }
 
-// occupied starts two reads and two writes. That is the limit, so further operations must wait.
+// occupied starts two reads and two writes. No more requests may be in flight, so further
+// operations must wait.
 func (g *gathering) occupied() {
 	g.get(g.t.Context(), "r1", "r2")
 	g.put(g.t.Context(), kvstore.Condition{}, "w1", "w2")

@@ -165,7 +165,7 @@ func (c *Client) Members(ctx context.Context) ([]api.Member, error) {
 
 func memberPath(id uint64) string { return "/members/" + strconv.FormatUint(id, 10) }
 
-// SetMember adds, promotes, demotes or moves a member: see httpapi.Store.
+// SetMember adds, promotes or demotes a member, or changes its URL: see httpapi.Store.
 func (c *Client) SetMember(ctx context.Context, id uint64, peerURL string, learner bool, safety api.Safety) error {
 	query := api.SafetyQuery(safety)
 	query.Set("learner", strconv.FormatBool(learner))
@@ -223,7 +223,7 @@ func (c *Client) Health(ctx context.Context, endpoint string) error {
 	return err
 }
 
-// once sends a request to one endpoint. Errors name the endpoint.
+// once sends a GET request to one endpoint, without retries. Errors include the endpoint.
 func (c *Client) once(ctx context.Context, endpoint, path string) (answer, error) {
 	a, err := c.alone(ctx, endpoint, request{method: http.MethodGet, path: path})
 	if err != nil {

@@ -30,8 +30,8 @@ type Writer struct {
 	close   context.CancelFunc
 }
 
-// item is either a line to write, or a marker from Flush. The goroutine closes item.passed when it
-// reaches the marker.
+// item is either a line to write, or a marker from Flush. Writer.run closes item.passed when it
+// reaches a marker.
 type item struct {
 	line   []byte
 	passed chan struct{}
@@ -80,7 +80,7 @@ func (q *Writer) Flush(limit time.Duration) {
 	}
 }
 
-// Close calls Flush, and then ends the Writer, which drops all later lines.
+// Close calls Flush, and then stops the Writer. Lines that are written later are dropped.
 func (q *Writer) Close(limit time.Duration) {
 	q.Flush(limit)
 	q.close()

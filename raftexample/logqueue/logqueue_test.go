@@ -19,7 +19,7 @@ import (
 type reader struct {
 	mu      sync.Mutex
 	lines   []string
-	stalled chan struct{} // closed when the reader accepts lines again
+	stalled chan struct{} // Write blocks until this channel is closed
 	gone    bool
 }
 

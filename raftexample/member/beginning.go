@@ -159,7 +159,7 @@ func (in *introduction) missing() string {
 	return fmt.Sprintf("this member is new, and waits until most of the others know it: members %v do not", in.silent)
 }
 
-// welcomed records the others' answers. It returns an error if this member must not start.
+// welcomed records the answers to an introduction. It returns an error if this member must not start.
 func (m *Member) welcomed(in *introduction, answers []introduced) error {
 	in.knownByCount, in.silent, in.why = 0, nil, nil
 	me := m.record.get()
@@ -209,7 +209,7 @@ func (m *Member) forgetRemoved(ctx context.Context, in *introduction) {
 // checkMembership returns an error if this member was removed, or if it is not in the cluster and
 // was started without --join.
 func (m *Member) checkMembership(ctx context.Context, joined bool) error {
-	// If no other member answers, this one may go on: the others may all be down.
+	// This member may start even if no other member answers, because they may all be down.
 	members, err := m.peers.anyMembership(ctx, m.cfg.others(), m.cfg.ID)
 	switch {
 	case errors.Is(err, raftnode.ErrRemoved):

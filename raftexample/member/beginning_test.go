@@ -95,7 +95,7 @@ func TestStartAfterRemovals(t *testing.T) {
 	c.must(204, c.leader(), "POST", "/members/4?learner=true", c.url(4))
 	c.must(204, c.leader(), "DELETE", "/members/4", "")
 
-	// Member 5 starts with a list of members that includes removed ones. It must not wait for them.
+	// Member 5 starts with a list that includes removed members. It must not wait for those members.
 	listener := c.reserve(5)
 	c.must(204, c.leader(), "POST", "/members/5?learner=true", c.url(5))
 	c.put(c.leader(), "a", "1")

@@ -35,7 +35,7 @@ func newMonitor(surroundings metrics.Surroundings) (*monitor, error) {
 	return &monitor{registry: registry, timings: timings}, err
 }
 
-// watch adds the metrics of the member, which must have started.
+// watch registers the metrics of m. Call it only after m has started.
 func (mon *monitor) watch(m *Member) error {
 	return metrics.Register(mon.registry, metrics.Source{
 		Status: m.node.Status, Stats: m.node.Stats, Transport: m.transport.Stats, DiskUsage: m.storage.DiskUsage,

@@ -143,7 +143,7 @@ func (c *cluster) closeAll() {
 	}
 }
 
-// reserve opens a listener for the peers of a member, and records its address.
+// reserve opens the listener on which a member will accept its peers, and records the address.
 func (c *cluster) reserve(id uint64) net.Listener {
 	c.t.Helper()
 	// The port is below the range for outgoing connections. Otherwise, an outgoing connection
@@ -274,7 +274,7 @@ func (c *cluster) must(status int, id uint64, method, path, body string, header 
 			return got
 		}
 		if err != nil || got.status != http.StatusServiceUnavailable || time.Now().After(deadline) {
-			// The test cannot use require here, because other goroutines call this function.
+			// Do not use require here: this function also runs outside the test's goroutine.
 			c.t.Errorf("%s %s on member %d: %d instead of %d: %s, %v", method, path, id, got.status, status, got.body, err)
 			return got
 		}

@@ -44,8 +44,8 @@ type Config struct {
 	//   - After the first start, the members come from the log. The URLs here then only help to reach
 	//     members that have moved.
 	Cluster []raftnode.Member
-	// Join: the cluster exists already, and this member was added to it or will be. Later starts do
-	// not need Join.
+	// Join means that the cluster exists already, and this member was or will be added to it. Only
+	// the first start needs Join.
 	Join bool
 
 	// ClientAddr is the address for clients: host and port.
@@ -99,7 +99,7 @@ type Config struct {
 
 	// Logger gets the member's log. Lines at Info and above are for operators. Default: no log.
 	Logger *slog.Logger
-	// LogDropped returns the number of dropped log lines, for the metrics. Default: none.
+	// LogDropped, if set, returns the number of dropped log lines, for the metrics.
 	LogDropped func() uint64
 }
 
@@ -185,7 +185,7 @@ func (c *Config) checkCluster() error {
 	return nil
 }
 
-// checkPeerURL returns an error if other members cannot reach m at its URL.
+// checkPeerURL returns an error if other members could not connect to m.URL.
 func (c *Config) checkPeerURL(m raftnode.Member) error {
 	err := raftnode.CheckPeerURL(m.URL)
 	switch {
@@ -225,7 +225,7 @@ func contains(members []raftnode.Member, id uint64) bool {
 	return slices.ContainsFunc(members, func(m raftnode.Member) bool { return m.ID == id })
 }
 
-// ClusterID returns a number, never 0, for the name of a cluster.
+// ClusterID returns a hash of the cluster's name. It is never 0.
 func ClusterID(name string) uint64 {
 	h := fnv.New64a()
 	h.Write([]byte(name))

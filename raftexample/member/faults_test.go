@@ -122,8 +122,8 @@ func TestWriteSucceedsWhileLeaderChanges(t *testing.T) {
 		more()
 		old, rest := c.leader(), others()
 		c.isolate(old, true)
-		// Reconnect only after an election. Members notice that their forwarded proposals were lost
-		// only when the leader changes.
+		// Reconnect the old leader only after an election. Until the leader changes, members do not
+		// notice that their forwarded proposals were lost.
 		c.eventually(func() bool {
 			leader := c.members[rest[0]].Status().Leader
 			return leader != 0 && leader != old
@@ -141,7 +141,7 @@ func TestWriteSucceedsWhileLeaderChanges(t *testing.T) {
 	delete(c.members, removed)
 }
 
-// A retry with the same idempotency key always gets the first answer.
+// A retry with the same idempotency key always gets the same answer as the first attempt.
 func TestRetryGetsFirstAnswer(t *testing.T) {
 	c := newCluster(t, 3, member.Config{SnapshotEntries: 50})
 	create := func(status int, id uint64, key, value string) string {
@@ -164,7 +164,7 @@ func TestRetryGetsFirstAnswer(t *testing.T) {
 		c.put(next, "while", strconv.Itoa(i))
 	}
 	c.start(c.config(old))
-	retry(old) // the old leader has this answer from a snapshot
+	retry(old) // the old leader has learned the first answers from a snapshot
 	require.Equal(t, "changed", c.get(old, "a"))
 }
 
@@ -212,7 +212,8 @@ func TestPowerFailureKeepsAcknowledgedWrites(t *testing.T) {
 			c.shutdown(id)
 		}
 		for id := range c.disks {
-			// The database is in memory, but the member looks for its directory on the real disk.
+			// The database is in memory, but the member checks the real disk for the database
+			// directory.
 			require.NoError(t, os.MkdirAll(filepath.Join(c.config(id).Dir, "db", "elsewhere"), 0o700))
 			c.start(c.config(id))
 		}

@@ -2,9 +2,10 @@ package member
 
 // Limits of open files. Each connection counts as an open file.
 const (
-	// ownFiles is the number of files for the process itself and for connections between members.
+	// ownFiles is the number of files reserved for the process itself and for connections between
+	// members.
 	ownFiles = 64
-	// mostTables is the largest number of files that the database keeps open.
+	// mostTables limits the number of files that the database keeps open.
 	mostTables = 1000
 	// leastConns is the smallest limit for connections, even if the process may open only few
 	// files. It applies to clients and to peers separately.

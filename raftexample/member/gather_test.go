@@ -41,7 +41,7 @@ func TestSharedClientAppliesWritesOnce(t *testing.T) {
 		endpoints = append(endpoints, "http://"+c.members[id].ClientAddr())
 	}
 	shared := must.Do(client.New(client.Config{Endpoints: endpoints, HTTP: c.client}))
-	var latest sync.Map // an acknowledged revision of each key; later reads must not be older
+	var latest sync.Map // an acknowledged revision of each key; later reads must not return an older one
 	step := func(key string) error {
 		for {
 			known, _ := latest.LoadOrStore(key, uint64(0))

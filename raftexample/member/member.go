@@ -46,7 +46,7 @@ type Member struct {
 	servers  sync.WaitGroup
 	forPeers atomic.Pointer[http.ServeMux] // serves peers; nil until the member has started
 	starting atomic.Pointer[string]        // why clients are not served yet; nil once they are
-	store    *store                        // its Node is set after the member has started
+	store    *store                        // store.Node is set after the member has started
 	failed   chan error                    // receives the error of an HTTP server that has failed
 
 	stopWatchers context.CancelFunc
@@ -231,7 +231,7 @@ func (m *Member) servePeers() {
 	m.serveOn(m.peerServer, m.peerListener)
 }
 
-// serve lets the running servers accept all requests of peers and clients.
+// serve makes the servers, which are already running, begin to accept all requests.
 func (m *Member) serve() {
 	mux := http.NewServeMux()
 	mux.Handle("/", m.transport.Handler())
@@ -250,7 +250,7 @@ func (m *Member) serveOn(server *http.Server, listener net.Listener) {
 	})
 }
 
-// every calls f repeatedly, with a pause before each call, until ctx ends.
+// every calls f once per pause, until ctx ends. The first call comes after one pause.
 func every(ctx context.Context, pause time.Duration, f func()) {
 	tick := time.NewTicker(pause)
 	defer tick.Stop()

@@ -254,7 +254,7 @@ func TestAddressChangeIsReported(t *testing.T) {
 	c.must(204, leader, "POST", "/members/4?learner=true", c.url(4))
 	startElsewhere(c, 4, true)
 
-	// A cluster with one member works with any URL, until others join.
+	// The only member of a cluster can run with any URL. The URL matters only when others join.
 	only := newCluster(t, 1, member.Config{})
 	only.put(1, "a", "1")
 	only.shutdown(1)
@@ -440,7 +440,7 @@ func TestAddressChangeOfAllMembers(t *testing.T) {
 	c.leader()
 	require.Equal(t, "1", c.get(1, "a"))
 
-	// The log of each member tells the operator to send these requests.
+	// Each member logs a warning that tells the operator to send these requests.
 	for _, id := range []uint64{1, 2, 3} {
 		require.Eventually(t, func() bool {
 			resp, err := c.ask(1, "POST", fmt.Sprint("/members/", id), c.url(id))

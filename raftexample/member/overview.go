@@ -67,7 +67,7 @@ func (a *activity) synced(took time.Duration) {
 	s.slowestFsync = max(s.slowestFsync, took)
 }
 
-// fsync returns the mean and the longest time of a sync in the last minutes, in milliseconds.
+// fsync returns the mean and the longest duration of recent syncs, in milliseconds.
 func (a *activity) fsync() (mean, slowest float64) {
 	first := a.now().Unix() - activitySeconds
 	a.mu.Lock()
@@ -122,7 +122,7 @@ func (a *activity) elected(leader, term uint64) {
 	}
 }
 
-// report returns the remembered activity, the latest first.
+// report returns the recorded activity, newest first.
 func (a *activity) report() ([]httpapi.Second, []httpapi.Election) {
 	now := a.now().Unix()
 	a.mu.Lock()

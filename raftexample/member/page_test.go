@@ -234,7 +234,7 @@ func TestPageOnPhoneByKeys(t *testing.T) {
 	p.Press("Enter", false)
 	p.Until(`document.getElementById('answer').textContent.startsWith('Read: 5 bytes')`)
 
-	// With "Skip to keys", a user reaches the form for keys without passing the members.
+	// With "Skip to keys", a user reaches the form for keys without tabbing through the members.
 	p.Reload()
 	p.Until("document.querySelectorAll('.member .log').length === 3")
 	p.tabTo(t, "Skip to keys")

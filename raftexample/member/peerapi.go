@@ -51,7 +51,7 @@ func (m *Member) peerHandler() http.Handler {
 	return m.fromCluster(mux)
 }
 
-// fromCluster refuses requests from browsers and from members of other clusters.
+// fromCluster refuses requests that come from a browser or from a member of another cluster.
 func (m *Member) fromCluster(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Origin") != "" || r.Header.Get("Sec-Fetch-Site") != "" {

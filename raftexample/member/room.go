@@ -32,7 +32,7 @@ const (
 // room checks whether the disk is nearly full. If so, this member refuses writes that add data, but
 // still votes, and serves reads and deletes. A completely full disk would stop the member.
 type room struct {
-	// reserve is the number of bytes that must stay free; 0 means that there is no limit.
+	// reserve is the number of bytes that must stay free. 0 turns the check off.
 	reserve uint64
 	// left returns how many more bytes of data the disk can take, or an error if that is unknown.
 	left func() (uint64, error)
@@ -45,14 +45,14 @@ type room struct {
 	low        bool
 	writing    uint64 // the total size of the writes in progress
 	unmeasured uint64 // the total size of the writes that freeBytes may not reflect yet
-	// refusing is true while the disk has no room for appends of the leader.
+	// refusing is true while the disk has no room for the entries that the leader sends.
 	refusing bool
 	// refusedIndex is the index of the first uncommitted entry that this member has refused, or 0.
 	refusedIndex uint64
 	refusedAt    time.Time
 }
 
-// take reserves room for a write of this size. If ok is true, call done when the write has ended.
+// take reserves room for a write of this size. If it succeeds, call done() after the write.
 func (r *room) take(size int) (done func(), ok bool) {
 	if r.reserve == 0 {
 		return func() {}, true
@@ -77,8 +77,8 @@ func (r *room) take(size int) (done func(), ok bool) {
 	}, true
 }
 
-// fits reports whether the reserve stays free after n more bytes. It returns true if the free space
-// is unknown.
+// fits reports whether the reserve would still be free after a write of n bytes. It returns true if
+// the free space is unknown.
 func (r *room) fits(n uint64) bool {
 	return !r.known || r.freeBytes >= r.reserve && (r.unmeasured+n)*roomFactor <= r.freeBytes-r.reserve
 }
@@ -212,7 +212,7 @@ func (a admission) ReceiveSnapshot(ctx context.Context, m *raftpb.Message, body 
 	return a.Node.ReceiveSnapshot(ctx, m, &admittedBody{body: body, room: a.room})
 }
 
-// admittedBody is the body of a snapshot. It ends with an error when the disk has no room for more.
+// admittedBody is the body of a snapshot. Read returns an error when the disk has no room for more.
 type admittedBody struct {
 	body io.Reader
 	room *room
@@ -239,7 +239,7 @@ type roomAnswer struct {
 // this member refuses all puts. If a put entered the log, it could not be committed, and would
 // block all later entries, even deletes.
 type shortage struct {
-	// full has the ids of members with a full disk, or nil while enough others have room.
+	// full has the ids of the voters with a full disk. It is nil if there is no shortage.
 	full atomic.Pointer[[]uint64]
 }
 

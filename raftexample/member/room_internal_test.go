@@ -46,7 +46,7 @@ func TestDiskFullCountsRunningWrites(t *testing.T) {
 			return done
 		}
 		first, second := take(5), take(5)
-		time.Sleep(2 * roomAge) // force a new measurement, which must still count the two open writes
+		time.Sleep(2 * roomAge) // force a new measurement; it must still include both unfinished writes
 		_, ok := r.take(1)
 		require.False(t, ok)
 

@@ -116,7 +116,8 @@ func isLoopback(addr net.Addr) bool {
 	return !ok || tcp.IP.IsLoopback()
 }
 
-// mayChange returns an error if the sender must not change the members. With TLS, only members may.
+// mayChange returns an error unless the sender may change the membership. With TLS, only members
+// may do so.
 func (s *security) mayChange(r *http.Request, members []raftnode.Member) error {
 	if s.peers == nil {
 		return nil

@@ -31,7 +31,7 @@ type store struct {
 	room     *room
 	shortage *shortage
 	peers    *peerClient
-	// membersAsReached is the method of Member with the same name.
+	// membersAsReached is Member.membersAsReached.
 	membersAsReached func() []raftnode.Member
 }
 

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	// maxStrangers limits how many unknown members may connect: members that are not in the
-	// configuration that this member has applied.
+	// maxStrangers limits how many unknown members may connect. A member is unknown if it is not in
+	// the configuration that was last applied here.
 	maxStrangers = 16
 	// strangerMemory is how long an unknown member is remembered after it has disconnected.
 	strangerMemory = 5 * time.Minute
@@ -52,7 +52,8 @@ func (s *strangers) meet(members []raftnode.Member) {
 	}
 }
 
-// forget removes unknown members that were disconnected for a long time, and calls drop for each.
+// forget removes unknown members that have been disconnected for strangerMemory, and calls drop for
+// each.
 func (s *strangers) forget(members []raftnode.Member, connected map[uint64]bool, drop func(id uint64)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -69,8 +70,8 @@ func (s *strangers) forget(members []raftnode.Member, connected map[uint64]bool,
 	}
 }
 
-// forgetStrangers removes unknown members that were disconnected for a long time, also from the
-// transport.
+// forgetStrangers removes unknown members that have been disconnected for a long time. It also
+// removes them from the transport.
 func (m *Member) forgetStrangers() {
 	connected := map[uint64]bool{}
 	for _, p := range m.transport.Stats().Peers {

@@ -16,7 +16,7 @@ const urlPause = time.Second
 // is a leader.
 func (m *Member) checkURL(ctx context.Context) {
 	if raftnode.CheckPeerURL(m.cfg.self().URL) != nil {
-		return // others cannot reach this URL; Config.checkPeerURL has logged that
+		return // others cannot reach this URL; Config.checkPeerURL has already warned about it
 	}
 	if stored := find(m.node.Members(), m.cfg.ID).URL; stored != "" && stored != m.cfg.self().URL {
 		m.log.Warn("this member has another URL than in its data: if others have moved too, start all with the new URLs in --cluster, so that they find each other; then this member logs how to make the URLs known",
@@ -37,7 +37,7 @@ func (m *Member) checkURL(ctx context.Context) {
 	})
 }
 
-// compareURL logs a warning if the current list of members has another URL for this member.
+// compareURL logs a warning if this member's URL in the list differs from its configured URL.
 func (m *Member) compareURL(members []raftnode.Member) {
 	own := m.cfg.self().URL
 	known := find(members, m.cfg.ID)

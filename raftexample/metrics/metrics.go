@@ -145,8 +145,8 @@ func one(b bool) float64 {
 // collector exports the values of a Source as metrics.
 type collector struct{ source Source }
 
-// Describe implements prometheus.Collector. It describes no metrics in advance, because each peer
-// adds some.
+// Describe implements prometheus.Collector. It describes no metrics in advance, because the set of
+// metrics depends on the peers.
 func (c *collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.

@@ -19,7 +19,7 @@ const (
 	markUTF16BE = "\xfe\xff"
 )
 
-// Read returns the text of the file: see Decode. An error names the file.
+// Read reads a file and converts it with Decode. Errors include the path.
 func Read(path string) ([]byte, error) {
 	data, err := os.ReadFile(path)
 	if err != nil {

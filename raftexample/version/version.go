@@ -6,7 +6,7 @@ import (
 	"runtime/debug"
 )
 
-// revision is set by the linker if the build does not see the repository, as in a container.
+// revision is set with a linker flag if the build has no .git directory, as in a Docker build.
 var revision string
 
 // Build describes the build of a program.
