@@ -23,7 +23,7 @@ import (
 	"github.com/raft/raft/compare/internal/store"
 )
 
-// others are the modules to compare with.
+// others lists the modules with which this library is compared.
 var others = []string{
 	"go.etcd.io/raft/v3",
 	"github.com/hashicorp/raft",
@@ -134,7 +134,7 @@ func run(args []string, out, progress io.Writer) error {
 	)
 }
 
-// choose returns the cases that match -run. With -alone, it leaves out the other libraries.
+// choose returns the cases that match -run. With -alone, it omits the other libraries.
 func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error) {
 	pattern, err := regexp.Compile(o.run)
 	if err != nil {

@@ -48,7 +48,8 @@ func (a *auction) Restore(snapshot []byte) error {
 	return json.Unmarshal(snapshot, &a.highest)
 }
 
-// bidders returns the clients' workload. Each lot is used only briefly, to keep its history short.
+// bidders returns the clients' workload. The clients soon move on to a new lot, so that the history
+// of each lot stays short.
 func bidders() *rafttest.Workload {
 	return &rafttest.Workload{
 		Command: func(r *rand.Rand, number uint64) []byte {

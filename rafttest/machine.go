@@ -37,7 +37,7 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	// when the machine is no longer used.
 	New func(dir string) M
 
-	// Command returns a command of a client. It must depend only on r.
+	// Command returns a random command for a client to send. The command must depend only on r.
 	Command func(r *rand.Rand) C
 
 	// Read returns what a client reads. The result must be a copy, which later commands do not
@@ -57,7 +57,8 @@ type MachineFailure struct {
 	Rule   Rule
 	Detail string
 	Seed   uint64
-	// Schedule repeats the failure, see Machine.Schedule. It is "" if the failure needs no cluster.
+	// Schedule is a value for Machine.Schedule that repeats the failure. It is "" if the failure was
+	// found without a cluster.
 	Schedule string
 	// Events is the number of events in the schedule.
 	Events int

@@ -30,7 +30,7 @@ func (t *machineTest) checkAlone(seed uint64) *MachineFailure {
 	return fewestCommands(seed, slices.Insert(numbers, rng.IntN(aloneCommands), snapshotHere), t.checkSnapshot)
 }
 
-// snapshotHere stands for a snapshot in a list of command numbers.
+// In a list of command numbers, snapshotHere marks the point at which a snapshot is taken.
 const snapshotHere = 0
 
 // fewestCommands runs a check with a list of commands. If the check fails, fewestCommands removes
@@ -136,7 +136,7 @@ func (t *machineTest) checkDeterministic(seed uint64, numbers []uint64) *Machine
 	return nil
 }
 
-// after lists the commands that led to a failure, as a prefix for the failure's message.
+// after returns the prefix "after <commands>: " for the message of a failure.
 func (t *machineTest) after(seed uint64, numbers []uint64) string {
 	if len(numbers) == 0 {
 		return ""

@@ -69,7 +69,7 @@ func (g *machineGroup) member(host uint64) *machineMember {
 	return nil
 }
 
-// has reports whether m is in the newest member list that any host knows.
+// has reports whether m is in the member list of g.newest().
 func (g *machineGroup) has(m *machineMember) bool {
 	_, is := g.newest().Members[m.host.id]
 	return is

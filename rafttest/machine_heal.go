@@ -80,7 +80,7 @@ func (r *machineRun) checkResting() {
 		return
 	}
 	silent := groups[i].newest().Lead
-	// The leader's host is about to stop. Stop checking the groups that have no majority without it.
+	// The leader's host is about to stop. Skip the groups that need this host for a majority.
 	groups = slices.DeleteFunc(groups, func(g *machineGroup) bool {
 		voters := g.newest().Voters
 		return len(voters) < 3 && slices.Contains(voters, silent)
@@ -101,7 +101,7 @@ func (r *machineRun) checkResting() {
 	}
 }
 
-// checkStepDown stops all hosts except that of a resting leader. This leader must step down.
+// checkStepDown stops all hosts except the leader's, while g rests. The leader must then step down.
 func (r *machineRun) checkStepDown(g *machineGroup) {
 	leader := g.member(g.newest().Lead)
 	for _, h := range r.hosts {

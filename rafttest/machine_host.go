@@ -63,7 +63,7 @@ func (r *machineRun) addHost(id uint64) *machineHost {
 	return r.hosts[id-1]
 }
 
-// over reports whether the host has ended, because its only member was removed.
+// over reports whether h is a single-group host that has ended because its member was removed.
 func (h *machineHost) over() bool {
 	return h.single && !slices.ContainsFunc(h.members, func(m *machineMember) bool { return !m.gone })
 }
@@ -89,7 +89,8 @@ func (r *machineRun) start(h *machineHost) {
 	}
 }
 
-// checkRemoved checks that groups removed from a host have no data there, and do not start again.
+// checkRemoved checks each group that was removed from h: its data must be gone from h, and it must
+// not be able to start there again.
 func (r *machineRun) checkRemoved(h *machineHost) error {
 	left, err := h.sim.Groups()
 	for _, m := range h.members {
@@ -175,7 +176,8 @@ func (r *machineRun) work(h *machineHost) {
 	}
 }
 
-// write begins a write to the log if data are waiting, and ends a write whose time is over.
+// write begins a write to the log if data are waiting. It completes the current write at step
+// h.writeEnds.
 func (r *machineRun) write(h *machineHost) error {
 	if h.writeEnds == 0 && h.sim.BeginWrite() {
 		h.writeBegan, h.writeEnds = r.now, r.now+r.writeDelay(h)

@@ -22,7 +22,8 @@ type machineMember struct {
 	// gone is set when the group has removed the member. removed is set when the host has deleted
 	// the member's data.
 	gone, removed bool
-	// dir is the directory of a persistent machine. synced is a copy of its durable contents.
+	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
+	// made when the machine's state was last durable.
 	dir, synced string
 	due         [replicasim.Kinds]int
 	fetch       *replicasim.Snapshot
@@ -36,7 +37,7 @@ func (m *machineMember) String() string {
 	return fmt.Sprintf("member %d of group %d", m.host.id, m.group.id)
 }
 
-// tend starts a member, lets it work, or removes its data, as needed.
+// tend starts a member, runs its jobs, or removes its data, depending on the member's state.
 func (r *machineRun) tend(m *machineMember) error {
 	switch {
 	case m.sim != nil:
@@ -105,7 +106,7 @@ func (t *machineTest) copyDir(from string) string {
 	return dir
 }
 
-// checkEnded checks that a member ends only if it was removed or told to stop.
+// checkEnded fails the run if a member has ended, although it was neither removed nor told to stop.
 func (r *machineRun) checkEnded(m *machineMember) {
 	err := m.sim.Ended()
 	if err == nil {

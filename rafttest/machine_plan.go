@@ -39,7 +39,7 @@ type machineEvent struct {
 // The kinds of events. In their comments, M, X and N stand for the values of the fields member,
 // other and length.
 const (
-	eventDo      = "do"      // a client sends command number X to M, and waits for N steps
+	eventDo      = "do"      // a client sends command number X to M, and gives up after N steps
 	eventRead    = "read"    // a client reads from M
 	eventStale   = "stale"   // a client reads from M, and accepts a state that is N steps old
 	eventKill    = "kill"    // the process of host M ends, and starts again after N steps
@@ -65,7 +65,7 @@ var eventKinds = []string{
 	eventAdd, eventReplace, eventRemove, eventMove, eventLead, eventFull, eventFill, eventStop, eventRenew,
 }
 
-// ofHost are the kinds of events that hit all groups of a host.
+// ofHost lists the kinds of events that affect all groups of a host.
 var ofHost = []string{eventKill, eventPower, eventStall, eventSlow, eventCut, eventBreak, eventLag, eventFull, eventFill}
 
 // mostMachineHosts limits the number of hosts in a run, removed ones included.
@@ -89,7 +89,7 @@ func newPlan(seed uint64) *machinePlan {
 		}
 	}
 	if rng.IntN(8) == 0 {
-		w.faults = []string{eventKill, eventReplace, eventRemove} // so a member may restart after all others were replaced
+		w.faults = []string{eventKill, eventReplace, eventRemove} // with these, a member may restart after all others were replaced
 	}
 	w.busy = rng.IntN(4) == 0
 	for n := range uint64(30+rng.IntN(130)) * (1 + p.groups) / 2 {
@@ -187,7 +187,8 @@ func (w *planWriter) newHost(placed []uint64) uint64 {
 // workers returns the number of workers on each host. With a single group, a host has one worker.
 func (p *machinePlan) workers() int { return 1 + int(min(p.groups-1, p.noise(9)%3)) }
 
-// slots returns the numbers by which events name groups: 1, 2 and so on, or 0 for a single group.
+// slots returns the numbers that events use to refer to groups: 1, 2 and so on. If the plan has a
+// single group, its number is 0.
 func (p *machinePlan) slots() []uint64 {
 	if p.groups == 1 {
 		return []uint64{0}
@@ -255,7 +256,7 @@ func parsePlan(text string) (*machinePlan, error) {
 	}
 	p.rests = strings.Contains(lines[0], restsSign)
 	if _, rest, found := strings.Cut(lines[0], " bytes"); found {
-		_, _ = fmt.Sscanf(rest, groupsSign, &p.groups) // without this part, there is one group
+		_, _ = fmt.Sscanf(rest, groupsSign, &p.groups) // the number of groups is optional, and defaults to 1
 	}
 	for _, line := range lines[1:] {
 		var e machineEvent
@@ -276,7 +277,7 @@ func parsePlan(text string) (*machinePlan, error) {
 	return p, nil
 }
 
-// lossless reports whether the plan only causes delays, so that every client must get a result.
+// lossless reports whether the plan's faults only cause delays. If so, every client must get a result.
 func (p *machinePlan) lossless() bool {
 	return !slices.ContainsFunc(p.events, func(e machineEvent) bool {
 		return slices.Contains([]string{eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew}, e.what)

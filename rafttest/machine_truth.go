@@ -33,11 +33,11 @@ type machineTruth struct {
 
 type trueEntry struct {
 	replicasim.Entry
-	// by is the first member that has applied the entry.
+	// The field by is the member that applied the entry first.
 	by *machineMember
 }
 
-// machineClient is a client that waits for one answer of a member.
+// machineClient is a client that has sent one request to a member, and waits for the answer.
 type machineClient struct {
 	member  *machineMember
 	what    string
@@ -85,7 +85,7 @@ func (t *machineTruth) highestAt(step int) uint64 {
 	return t.highestByStep[i]
 }
 
-// observe checks the entries that a member has applied, and its answers.
+// observe checks the entries that m has applied, and the answers that m has given to clients.
 func (t *machineTruth) observe(m *machineMember) {
 	for _, e := range m.sim.Handed() {
 		t.applied(m, e)
@@ -105,7 +105,8 @@ func (t *machineTruth) observe(m *machineMember) {
 
 var errGaveUp = errors.New("the client gave up")
 
-// ended gives each open request of a member the error err. If err is nil, no request may be open.
+// ended completes all unanswered requests to m with the error err. If err is nil, m must have
+// answered all requests; otherwise the run fails.
 func (t *machineTruth) ended(m *machineMember, err error) {
 	for _, c := range t.clients {
 		if c.member != m || c.over {
@@ -118,7 +119,8 @@ func (t *machineTruth) ended(m *machineMember, err error) {
 	}
 }
 
-// applied compares an entry and its result with those of other members and of the single copy.
+// applied checks an entry that m has applied. The entry must be the same on all members, and its
+// result must equal the result on the single copy of the machine.
 func (t *machineTruth) applied(m *machineMember, e replicasim.Entry) {
 	switch {
 	case e.Index > t.last()+1:

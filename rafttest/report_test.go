@@ -138,8 +138,8 @@ func TestCheckOfPassingRuns(t *testing.T) {
 	assert.Contains(t, check(t, run, Options{Members: 10}, 1, t.TempDir(), GoTest{}), "Members")
 }
 
-// counter is a correct state machine that counts commands. Its answers do not fit the model of the
-// default state machine.
+// counter is a correct state machine that counts commands. Its answers do not fit RegisterModel,
+// which describes the default state machine.
 type counter struct{ n uint64 }
 
 func (c *counter) Apply([]byte) []byte { c.n++; return c.Snapshot() }

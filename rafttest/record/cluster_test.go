@@ -43,7 +43,7 @@ type member struct {
 	conf    *raftpb.ConfState
 }
 
-// shaky is a storage that returns the errors of the function fail.
+// shaky is a storage with injected errors: if its field fail returns an error, the read fails.
 type shaky struct {
 	*raft.MemoryStorage
 	fail func() error
@@ -122,7 +122,7 @@ func (c *cluster) deliverTo(members ...*member) {
 	c.network = nil
 }
 
-// take asks for a Ready and sends its messages.
+// take gets a Ready from m, and sends the messages in it.
 func (c *cluster) take(m *member) {
 	has := m.HasReady()
 	m.did(record.KindHasReady, nil).HasReady = has

@@ -18,7 +18,7 @@ const (
 	step   = 0xa0761d6478bd642f
 )
 
-// word adds a number to the digest. If exactly one of d and v changes, the result changes, too.
+// word adds v to the digest. Changing only d, or only v, always changes the result.
 func (d digest) word(v uint64) digest {
 	return digest(bits.RotateLeft64(uint64(d)^v*spread, 29)*mix + step)
 }

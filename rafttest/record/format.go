@@ -38,7 +38,7 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// These are the types of records that are not inputs. The record of an input has its Kind as type.
+// The record of an input normally has the input's Kind as its type. These are all other record types.
 const (
 	// recStepNil replaces KindStep if the message has nil entries. In the record, the positions of
 	// the nil entries follow the message.

@@ -13,7 +13,7 @@ import (
 // Kind says which method was called.
 type Kind uint8
 
-// The kinds of inputs. Recordings contain their numbers, so add new ones only at the end.
+// The kinds of inputs. Recordings store these numeric values, so add new kinds only at the end.
 const (
 	KindStart Kind = iota + 1 // raft.NewRawNode
 	KindBootstrap

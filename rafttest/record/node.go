@@ -80,7 +80,8 @@ type reporting struct {
 
 func (r reporting) AppliedIndex() (uint64, error) { return r.applied, nil }
 
-// report moves cfg.Applied into the storage, so that raft.NewRawNode reads it from there.
+// report wraps cfg.Storage in a storage that reports cfg.Applied as its applied index, and clears
+// cfg.Applied. raft.NewRawNode then reads the index from the storage.
 func report(cfg *raft.Config) {
 	cfg.Storage, cfg.Applied = reporting{cfg.Storage, cfg.Applied}, 0
 }
@@ -121,7 +122,7 @@ func (n *Node) Tick() {
 // TickN advances the clock by k ticks at once; see RawNode.TickN.
 func (n *Node) TickN(k int) { n.call(Input{Kind: KindTickN, Ticks: k}) }
 
-// Skip counts k missed ticks, which bring no timeout closer; see RawNode.Skip.
+// Skip advances the clock by k ticks, but brings no election or heartbeat closer; see RawNode.Skip.
 func (n *Node) Skip(k int) { n.call(Input{Kind: KindSkip, Ticks: k}) }
 
 // Campaign starts an election now; see RawNode.Campaign.
@@ -172,8 +173,8 @@ func (n *Node) AckAppend(mark uint64) error {
 	return n.call(Input{Kind: KindAckAppend, Mark: mark}).Err
 }
 
-// TakeAcks returns acknowledgements to send when the current writes are durable; see
-// RawNode.TakeAcks.
+// TakeAcks returns held-back acknowledgements. Send them only after the current writes are durable;
+// see RawNode.TakeAcks.
 func (n *Node) TakeAcks() []*raftpb.Message { return n.call(Input{Kind: KindTakeAcks}).Ready.Messages }
 
 // AckApply acknowledges applied entries; see RawNode.AckApply.
@@ -187,7 +188,7 @@ func (n *Node) ReadIndex() (id uint64, err error) {
 	return s.ReadID, s.Err
 }
 
-// TransferLeader asks the leader for a transfer to target; see RawNode.TransferLeader.
+// TransferLeader asks the leader to hand over leadership to target; see RawNode.TransferLeader.
 func (n *Node) TransferLeader(target uint64) error {
 	return n.call(Input{Kind: KindTransferLeader, Member: target}).Err
 }
@@ -232,7 +233,7 @@ func (n *Node) AppendState(b []byte, rename func(id uint64) uint64) []byte {
 	return n.rn.AppendState(b, rename)
 }
 
-// Clone returns a copy of the member, which is not recorded; see RawNode.Clone.
+// Clone returns a copy of the member; see RawNode.Clone. Calls on the copy are not recorded.
 func (n *Node) Clone(storage raft.Storage, rand raft.Rand) *raft.RawNode {
 	if storage == nil {
 		storage = n.storage

@@ -29,7 +29,7 @@ type record struct {
 	input    Input
 	settings settings
 
-	// For reads of the storage: the arguments and the results of the method.
+	// For a call of a Storage method: its arguments and its results.
 	args      [3]uint64
 	err       error
 	number    uint64 // an index or a term; in the record of a call's result, a digest or a read id
@@ -84,8 +84,8 @@ func (r *reader) readBlock() error {
 	begun, err := r.begins()
 	for err == nil && begun {
 		if err = r.begin(); err == nil {
-			// If another magic follows at once, the member restarted before it wrote a block.
-			// The loop then reads that magic, too.
+			// If another magic string follows at once, the member restarted before it wrote a block. The
+			// next iteration reads that string.
 			if begun, err = r.begins(); err != nil {
 				err = r.cut(err)
 			}
@@ -114,7 +114,7 @@ func (r *reader) readBlock() error {
 	if r.block.Reset(); r.block.Cap() > keepBuffer {
 		r.block = bytes.Buffer{}
 	}
-	if _, err := io.CopyN(&r.block, r.src, int64(size)); err != nil { // size may be wrong, so memory grows only as bytes arrive
+	if _, err := io.CopyN(&r.block, r.src, int64(size)); err != nil { // size may be damaged, so do not allocate it in advance
 		return r.cut(err)
 	}
 	r.offset += int64(n) + crc32.Size + int64(size)
@@ -425,7 +425,8 @@ func (f *fields) settings(version byte) settings {
 	return s
 }
 
-// holes sets those entries of a message to nil that were nil in the recorded call.
+// holes reads the positions of the entries that were nil in the recorded message, and sets these
+// entries of m to nil.
 func (f *fields) holes(m *raftpb.Message) {
 	for f.err == nil {
 		i := f.uint()

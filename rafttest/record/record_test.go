@@ -144,7 +144,7 @@ func TestConsecutiveTicksShareRecord(t *testing.T) {
 	n, err := record.New(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()}, &file)
 	require.NoError(t, err)
 	for range 8 {
-		n.Tick() // too few ticks for an election, which would draw a random number
+		n.Tick() // too few ticks to start an election; an election would draw a random number
 	}
 	require.NoError(t, n.Flush())
 	before := file.Len()
@@ -157,7 +157,7 @@ func TestConsecutiveTicksShareRecord(t *testing.T) {
 	assert.Less(t, res.Inputs, 500)
 }
 
-// termless is a storage that returns an error for the term of each entry.
+// termless is a storage whose method Term always returns err.
 type termless struct {
 	*raft.MemoryStorage
 	err error
@@ -368,7 +368,8 @@ func TestAppliedIndexOfStorageIsRecorded(t *testing.T) {
 	steps, _ := replay(t, file.Bytes())
 	require.NotEmpty(t, steps)
 
-	// With Config.Applied, a skipped configuration change is an error, with or without recording.
+	// Config.Applied, in contrast, must not point past a change that the stored configuration lacks.
+	// record.New must return the same error as raft.NewRawNode.
 	cfg := raft.Config{ID: 1, Storage: durable{storage}, Applied: 2}
 	_, want := raft.NewRawNode(&cfg)
 	require.ErrorIs(t, want, raft.ErrConfig)

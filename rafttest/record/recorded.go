@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// recorded is the Storage and the Rand of a replay. It gives the recorded answers.
+// recorded is the Storage and the Rand of a replay. Its methods return the recorded results.
 type recorded struct{ p *player }
 
 // answer returns the recorded result of a Storage call. If the replay is not inside a call of the
@@ -53,7 +53,7 @@ func (p *player) answer(asked *record) *record {
 	return &record{err: errNotRecorded, drawn: asked.bound - 1}
 }
 
-// next returns the next record, which must answer the Storage or Rand call described by asked.
+// next returns the next record, which must hold the result of the given Storage or Rand call.
 func (p *player) next(asked *record) (*record, error) {
 	rec, err := p.peek()
 	switch {

@@ -21,7 +21,7 @@ type recorder struct {
 	buf []byte
 	// ticks is the number of successive ticks that are not in buf yet.
 	ticks uint64
-	// calling is set during a call of the member. Only then are reads of the storage recorded.
+	// calling is set while a RawNode method runs. Only then are reads of the storage recorded.
 	calling bool
 	// urgent: buf must be written when the call returns.
 	urgent bool
@@ -119,7 +119,7 @@ func (r *recorder) answer(kind Kind, args ...uint64) bool {
 	}
 	r.flushTicks()
 	if len(r.buf) > keepBuffer {
-		r.flush() // write a block within the call, because one call may read a lot of data
+		r.flush() // do not wait for the end of the call, because one call may read a lot of data
 	}
 	r.buf = append(r.buf, byte(kind))
 	for _, v := range args {
@@ -128,7 +128,7 @@ func (r *recorder) answer(kind Kind, args ...uint64) bool {
 	return true
 }
 
-// outcome records err, the error of a storage. It returns true if err is nil.
+// outcome records the error that a Storage call returned, even if it is nil. It returns err == nil.
 func (r *recorder) outcome(err error) (ok bool) {
 	if err == nil {
 		r.uint(0)

@@ -38,7 +38,7 @@ type Result struct {
 	// Lives counts the starts, and Inputs the inputs. Up to 255 successive ticks count as one
 	// input.
 	Lives, Inputs int
-	// Verified is the number of recorded results that were compared and equal.
+	// Verified is the number of recorded results that the replay has reproduced.
 	Verified int
 	// Truncated: the last call or block of the recording is incomplete, for example because the
 	// process was killed. Everything before it was replayed.
@@ -86,8 +86,8 @@ type player struct {
 	ahead  *record
 	step   Step
 	result Result
-	// calling is set during a call of the member. Recorded Storage results are returned only during
-	// such a call.
+	// calling is set while a RawNode method runs. Only then does the replay's Storage return recorded
+	// results.
 	calling bool
 
 	// onDifference, if not nil, gets the first difference. The replay then goes on while it can.
@@ -126,7 +126,7 @@ func (p *player) run() (Result, error) {
 	return p.result, err
 }
 
-// peek returns the next record without taking it. At the end, it returns a record of kind recEnd.
+// peek returns the next record without consuming it. After the last record, it returns a recEnd.
 func (p *player) peek() (*record, error) {
 	if p.ahead == nil {
 		rec, err := p.in.next()
@@ -196,7 +196,7 @@ func (p *player) input(rec *record) error {
 	return nil
 }
 
-// detour is the value of the panic with which player.answer ends a call.
+// detour is a panic value. player.answer panics with it to abort the current RawNode call.
 type detour struct{ err error }
 
 // errPanicked: the storage or the random source panicked when the recording was made.

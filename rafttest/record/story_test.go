@@ -49,7 +49,7 @@ func story(t tb) *cluster {
 	three.did(record.KindForgetLeader, three.ForgetLeader())
 	three.did(record.KindPropose, three.Propose([]byte("z=3")))
 
-	// While the third member is down, the leader compacts the entries that this member needs next.
+	// While member 3 is down, the leader compacts the entries that member 3 needs next.
 	c.crash(three, true)
 	three.down = true
 	one.did(record.KindPropose, one.Propose([]byte("x=4")))

@@ -75,10 +75,11 @@ type tracer struct {
 	trace   *trace.Trace
 	members map[uint64]bool
 	id      uint64
-	// ticks is the number of ticks so far, and at is the time of the last event.
+	// ticks is the number of ticks so far. The field at is the time of the last event.
 	ticks, at uint64
 	log       logView
-	// last is the state after the last step, without the log. configVersion is its ConfigVersion.
+	// The field last is the state after the previous step, without the log. configVersion is the
+	// member's ConfigVersion after that step.
 	last          trace.State
 	configVersion uint64
 	version       string // the version of this library
@@ -167,7 +168,7 @@ func (t *tracer) violation(rule, detail string) {
 	t.add(trace.Event{Kind: trace.Fail, Member: t.id, Text: rule + ": " + detail})
 }
 
-// received adds an arrived message to the trace. place is the index of the event.
+// received adds the message of s to the trace. The message arrived at the event with index place.
 func (t *tracer) received(s Step, place int) (number int) {
 	if s.Message.GetFrom() == raft.None {
 		return 0
@@ -334,7 +335,7 @@ func describeReady(rd raft.Ready) string {
 type logView struct {
 	first   uint64
 	entries []trace.Entry
-	// from is the first index that the current step has changed, or 0.
+	// The field from is the lowest log index that the current step has changed, or 0.
 	from uint64
 	// reads are the entries that the core has read from its storage in this step.
 	reads []*raftpb.Entry
@@ -449,7 +450,7 @@ func (l *logView) changed(index uint64) {
 	}
 }
 
-// received returns the entries of a Ready or a MsgApp. The member may have appended only some.
+// received returns the entries of a Ready or a MsgApp. The member may not have appended them all.
 func received(s Step) []*raftpb.Entry {
 	switch {
 	case s.Kind == KindReady:

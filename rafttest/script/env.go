@@ -17,7 +17,7 @@ type env struct {
 	members []*member // by ascending id
 	// network holds the messages on their way, oldest first.
 	network []*raftpb.Message
-	// delayed holds messages that are kept back until the command resume.
+	// delayed holds messages that are kept back until the script's "resume" command.
 	delayed []*raftpb.Message
 	cuts    []link
 
@@ -36,7 +36,7 @@ func newEnv() *env {
 
 func (e *env) printf(format string, values ...any) { fmt.Fprintf(&e.out, format+"\n", values...) }
 
-// detailf prints a line that quiet commands omit.
+// detailf prints a line, unless e.quiet is set.
 func (e *env) detailf(format string, values ...any) {
 	if !e.quiet {
 		e.printf(format, values...)
@@ -68,7 +68,7 @@ func (e *env) find(id uint64) *member {
 	return e.members[i]
 }
 
-// member takes the id of a running member from the arguments, and returns the member.
+// member reads the next argument as the id of a running member, and returns that member.
 func (e *env) member(a *args) *member {
 	id := a.number("the id of a member")
 	m := e.find(id)

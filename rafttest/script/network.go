@@ -122,7 +122,7 @@ func (e *env) pick(verb string, a *args) error {
 		return nil
 	}
 	for _, m := range fits {
-		// Duplicates share a pointer, so remove only the first of them.
+		// Duplicates of a message are the same pointer. Remove only the first occurrence.
 		i := slices.Index(e.network, m)
 		e.network = slices.Delete(e.network, i, i+1)
 		e.detailf("%s", raftpb.DescribeMessage(m))

@@ -9,7 +9,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// receive takes one Ready, prints it, and sends its messages.
+// receive gets one Ready from m, prints it, and sends its messages.
 func (e *env) receive(m *member) error {
 	rd, err := m.node.Ready()
 	if err != nil {
@@ -53,7 +53,7 @@ func (e *env) handle(m *member) (moved bool, err error) {
 	return true, e.check()
 }
 
-// stopped takes a member down after a permanent error.
+// stopped marks a member as down after a permanent error, and prints the error.
 func (e *env) stopped(m *member, err error) {
 	m.node = nil
 	e.printf("%d has stopped for good: %v", m.id, err)
@@ -229,7 +229,7 @@ func (e *env) settle(ms []*member, quiet bool) error {
 	return fmt.Errorf("the members do not come to rest")
 }
 
-// wait passes ticks to members, and handles all effects after each tick.
+// wait ticks the given members n times. After each tick, it lets the whole cluster settle.
 func (e *env) wait(a *args) error {
 	n := a.number("the number of ticks")
 	ms := e.some(a)

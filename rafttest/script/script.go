@@ -164,7 +164,7 @@ func (a *args) fail(format string, values ...any) {
 	}
 }
 
-// word removes and returns the next word. If there is none, it records an error: what+" is missing".
+// word removes and returns the next word. If there is none, it records the error "<what> is missing".
 func (a *args) word(what string) string {
 	w, ok := a.optional()
 	if !ok {
@@ -215,7 +215,7 @@ func (a *args) numbers(what string, words []string) []uint64 {
 	return ns
 }
 
-// list takes an argument such as name=(1, 2), and returns its numbers.
+// list removes an argument such as name=(1, 2) from the arguments, and returns its numbers.
 func (a *args) list(name string) []uint64 {
 	words := a.named[name]
 	delete(a.named, name)

@@ -150,7 +150,7 @@ func readSome(s Store, rng *rand.Rand) error {
 	return nil
 }
 
-// growingLog makes the writes of a follower whose leaders change.
+// growingLog writes to a store like a follower whose leader changes often.
 type growingLog struct {
 	rng                    *rand.Rand
 	term                   uint64

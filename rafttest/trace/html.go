@@ -50,7 +50,7 @@ func WriteHTML(w io.Writer, t *Trace) error {
 func pagePart(name string) string {
 	text, err := page.ReadFile("page/" + name)
 	if err != nil {
-		panic(err) // the file is embedded in the program
+		panic(err) // cannot happen: the file is embedded in the program
 	}
 	return string(text)
 }

@@ -109,10 +109,10 @@ func TestPageSourceFitsOnScreen(t *testing.T) {
 
 // visit says how to open a page, and what to do there.
 type visit struct {
-	hash string // the fragment of the URL, with its #
+	hash string // the fragment of the URL, including the #
 	browser.Window
-	// script is the body of a JavaScript function. It may use "await settled()". The Go function
-	// look runs the script, and passes its return value to the test.
+	// script is the body of a JavaScript function. It may use "await settled()". The Go helper
+	// look() runs the script, and passes the script's result to the test.
 	script string
 }
 

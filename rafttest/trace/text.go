@@ -181,7 +181,7 @@ func describeChange(before, after *State) string {
 		}
 	}
 	if !after.Up {
-		// If a member is down, only the state on its disk counts.
+		// For a member that is down, compare only the state on its disk.
 		add(before.Up, "down")
 		before = &State{First: before.First, Last: before.Last, Durable: before.Durable}
 		after = &State{First: after.First, Last: after.Last, Durable: after.Durable, LogFrom: after.LogFrom, Log: after.Log}

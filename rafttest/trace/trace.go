@@ -110,7 +110,7 @@ type State struct {
 // Entry is one entry of a log.
 type Entry struct {
 	Term uint64 `json:"t"`
-	// Text describes the contents. It is empty for the first entry of a leader.
+	// Text describes the contents. It is empty for the entry that a new leader appends first.
 	Text string `json:"x,omitempty"`
 	// Change: the entry holds a configuration change.
 	Change bool `json:"c,omitempty"`
@@ -220,7 +220,7 @@ func (t *Trace) checkViolation(v *Violation) error {
 	return cmp.Or(t.checkPlace(v.Event), t.checkMembers(members...), t.checkNumbers(v.Messages...))
 }
 
-// given returns a slice with only n, or nil if n is 0, which stands for no member or message.
+// given returns a slice that contains only n. If n is 0 (no member or no message), it returns nil.
 func given[T int | uint64](n T) []T {
 	if n == 0 {
 		return nil

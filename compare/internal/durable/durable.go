@@ -118,7 +118,7 @@ const warmUpWrites = 240_000
 
 const warmUpClients = 512
 
-// writeAll measures writes by this number of clients, after the warm-up.
+// writeAll first makes warmUp unmeasured writes. Then it measures writes by concurrent clients.
 func writeAll(c cluster, clients, warmUp, writes int) ([]measure.Figure, error) {
 	data := measure.Payloads(warmUp+writes, valueSize)
 	write := func(from int) func(context.Context, int, int) error {

@@ -52,8 +52,8 @@ func (f floor) figures(measured []measure.Figure) []measure.Figure {
 	}
 }
 
-// measureSyncs writes to several files at once, and returns the median time until a majority of
-// them is synced.
+// measureSyncs writes and syncs several files at once. It returns the median time until a majority
+// of the files is synced.
 func measureSyncs(name string, count int) (median time.Duration, err error) {
 	files := make([]*os.File, count)
 	for i := range files {

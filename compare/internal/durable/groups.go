@@ -11,8 +11,8 @@ import (
 	"github.com/raft/raft/compare/internal/measure"
 )
 
-// manyGroups are the numbers of groups on hosts that are idle, killed or restarted. Dragonboat
-// cannot run 10,000 groups.
+// manyGroups are the numbers of groups in the cases with idle, killed or restarted hosts.
+// Dragonboat cannot run 10,000 groups.
 var manyGroups = []int{1_000, 10_000}
 
 // Groups measures three hosts with many groups: writes of 256 bytes, idle groups, and a host that
@@ -110,7 +110,7 @@ const (
 	allServed  = "until all groups serve again"
 )
 
-// with starts hosts, and calls f when each group has a leader and has applied one value.
+// The method with starts a cluster of hosts, and writes one value to each group. Then it calls f.
 func (lib hostLibrary) with(dir string, cfg hostConfig, f func(*hosts) ([]measure.Figure, error)) (_ measure.Sample, err error) {
 	counters := make([]*load.Counter, members)
 	if cfg.Child != 0 {

@@ -178,7 +178,7 @@ func (c *hashicorp) stop() (err error) {
 	return err
 }
 
-// countingFSM counts commands, several at a time.
+// countingFSM is a state machine that counts commands. It accepts them in batches.
 type countingFSM struct{ counter *load.Counter }
 
 var _ raft.BatchingFSM = countingFSM{}

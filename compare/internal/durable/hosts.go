@@ -50,7 +50,7 @@ type hostConfig struct {
 type hostLibrary struct {
 	name string
 	open func(hostConfig) (host, error)
-	// most is the largest number of groups that a host can run.
+	// The field most is the largest number of groups that a host can run.
 	most int
 }
 
@@ -161,7 +161,7 @@ func startGroups(h host, groups int, c *load.Counter) error {
 	return starting.Wait()
 }
 
-// groupOf returns the group for a value. It depends on the number at the beginning of the value.
+// groupOf returns the group to which a value is written. The value's first 8 bytes decide it.
 func groupOf(data []byte, groups int) uint64 {
 	return binary.BigEndian.Uint64(data)%uint64(groups) + 1
 }
@@ -183,7 +183,7 @@ func (c *groupCounter) Add(data []byte) {
 	}
 }
 
-// waitLeaders waits until each group has a leader other than the stopped host.
+// waitLeaders waits until each group has a leader, and that leader is not the stopped host.
 func (h *hosts) waitLeaders(stopped uint64) error {
 	deadline := time.Now().Add(load.Patience)
 	for group := uint64(1); group <= uint64(h.config.Groups); group++ {
@@ -236,7 +236,7 @@ func (h *hosts) write(ctx context.Context, data []byte) error {
 // never learn of a leader.
 var errDropped = errors.New("the host knows no leader")
 
-// at returns the host with this id. If that host runs in another process, it returns host 1.
+// The method at returns the host with this id, or host 1 if that host runs in another process.
 func (h *hosts) at(id uint64) host {
 	if host := h.running[id]; host != nil {
 		return host
@@ -262,7 +262,7 @@ func (h *hosts) stop() error {
 	return stopping.Wait()
 }
 
-// led returns the number of groups that each host leads.
+// led returns, for each host, the number of groups that it leads.
 func (h *hosts) led() map[uint64]int {
 	led := map[uint64]int{}
 	for group := uint64(1); group <= uint64(h.config.Groups); group++ {

@@ -10,7 +10,7 @@ import (
 // compactEvery is the number of proposals after which the logs are compacted.
 const compactEvery = 8192
 
-// Core measures proposals through RawNode, the API without goroutines, until they are committed.
+// Core measures the cost of committing proposals through RawNode, the API without goroutines.
 func Core(scale measure.Scale) (cases []measure.Case) {
 	for _, members := range []int{1, 3, 5} {
 		for _, at := range []int{1, 16, 256} {
@@ -70,8 +70,8 @@ func commit(g *group, n, at, size int) (measure.Sample, error) {
 	return measure.Sample{Work: work, Figures: figures}, err
 }
 
-// commitAll makes a proposal for each value, in batches. After each batch, it waits until all
-// members have applied it.
+// commitAll proposes the values in batches. After each batch, it waits until all members have
+// applied that batch.
 func commitAll(g *group, data [][]byte, at int) error {
 	for batch := range slices.Chunk(data, at) {
 		for _, d := range batch {

@@ -150,7 +150,7 @@ func saveEtcd(disk *etcd.MemoryStorage, rd etcd.Ready) error {
 	return nil
 }
 
-// applyEtcd applies a configuration change, or calls add with the data of a command.
+// applyEtcd applies an entry. It passes a configuration change to the node, and a command to add().
 func applyEtcd(node interface {
 	ApplyConfChange(raftpb.ConfChangeI) *raftpb.ConfState
 }, e *raftpb.Entry, add func([]byte)) error {

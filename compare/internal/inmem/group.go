@@ -128,7 +128,7 @@ func (g *group) compact() error {
 	return nil
 }
 
-// agreed returns the work that each member has applied. It fails if the members differ.
+// agreed returns the work that all members have applied. It fails if they applied different work.
 func (g *group) agreed() (measure.Work, error) {
 	first := g.members[0].done().applied
 	for i, m := range g.members {

@@ -9,7 +9,7 @@ import (
 
 const idleGroup = "Idle: three members with nothing to do"
 
-// never is a number of ticks so large that no measurement reaches it, up to a measure.Scale of 60.
+// never is a number of ticks that no measurement reaches, as long as measure.Scale is at most 60.
 const never = 1 << 28
 
 // Idle measures the cost of idle members.

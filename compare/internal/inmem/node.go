@@ -45,7 +45,7 @@ func startNodes(proposals int, start func(*nodes) error) (*nodes, error) {
 		return nil, err
 	}
 	for {
-		_ = g.members[0].Campaign(g.ctx) // refused until the member has applied the configuration
+		_ = g.members[0].Campaign(g.ctx) // fails until the member has applied the initial configuration
 		select {
 		case <-g.leads:
 			return g, nil
@@ -83,7 +83,8 @@ func (g *nodes) applied(i int, data []byte) {
 // callers are goroutines that make one proposal after another.
 type callers struct {
 	n int
-	// If patient is set, each caller waits until the leader has applied its last proposal.
+	// If patient is set, each caller proposes again only after the leader has applied the caller's
+	// previous proposal.
 	patient bool
 }
 
@@ -94,7 +95,8 @@ func (c callers) String() string {
 	return measure.Count(c.n, "goroutine", "goroutines")
 }
 
-// Node measures proposals through raft.Node, the API with goroutines, until all members apply them.
+// Node measures proposals through raft.Node, the API with goroutines. The measurement ends when all
+// members have applied the proposals.
 func Node(scale measure.Scale) (cases []measure.Case) {
 	for _, by := range []callers{{n: 1}, {n: 64}, {n: 512}, {1, true}, {64, true}, {512, true}} {
 		n := scale.Batches(131_072, 512)

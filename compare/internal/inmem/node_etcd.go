@@ -33,7 +33,7 @@ func driveEtcd(g *nodes, all []etcd.Node, i int, disk *etcd.MemoryStorage) error
 			return err
 		}
 		for _, m := range rd.Messages {
-			// Ignore errors: Raft tolerates lost messages, and each member reports its own failure.
+			// Ignore errors: Raft tolerates lost messages, and a failed receiver reports its own error.
 			_ = all[m.GetTo()-1].Step(g.ctx, m)
 		}
 		for _, e := range rd.CommittedEntries {

@@ -30,7 +30,7 @@ func driveOurs(g *nodes, all []*raft.Node, i int, disk *raft.MemoryStorage) erro
 			g.led()
 		}
 		for _, m := range rd.Messages {
-			// Ignore errors: Raft tolerates lost messages, and each member reports its own failure.
+			// Ignore errors: Raft tolerates lost messages, and a failed receiver reports its own error.
 			_ = all[m.To-1].Step(g.ctx, m)
 		}
 		if rd.Snapshot != nil || len(rd.Entries) > 0 || rd.HardState != nil {
@@ -48,7 +48,7 @@ func driveOurs(g *nodes, all []*raft.Node, i int, disk *raft.MemoryStorage) erro
 	return all[i].Err()
 }
 
-// applyOurs applies a configuration change, or calls add with the data of a command.
+// applyOurs applies an entry. It passes a configuration change to the node, and a command to add().
 func applyOurs(node interface {
 	ApplyConfChange(raftpb.ConfChangeI) (*raftpb.ConfState, error)
 }, e *raftpb.Entry, add func([]byte)) error {

@@ -31,7 +31,7 @@ func Reads(scale measure.Scale) (cases []measure.Case) {
 }
 
 func readAll(g *group, n, at int) (measure.Sample, error) {
-	// The leader gets its lease from the answers to heartbeats, so send some before the reads.
+	// Send some heartbeats before the reads, because their answers give the leader its lease.
 	for range 4 {
 		g.members[0].Tick()
 		if err := g.settle(); err != nil {

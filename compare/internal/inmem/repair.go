@@ -48,7 +48,7 @@ func catchUp(g *group, entries int) (measure.Sample, error) {
 	return reconnect(g, entries)
 }
 
-// history holds the terms of a log's entries. The first entry has index 2, after an empty snapshot.
+// history lists the terms of a log's entries, from index 2 on. An empty snapshot has index 1.
 type history []uint64
 
 // prefix is the number of entries that all logs have in common. It is also the commit index.

@@ -2,7 +2,7 @@ package measure
 
 import "time"
 
-// Scale is the part of the full work to do; 1 is all of it. Tests do less.
+// Scale is the fraction of the full work to do; 1 is all of it. Tests use a smaller scale.
 type Scale float64
 
 // Of returns n times s, but at least 1.

@@ -94,7 +94,7 @@ func (p *pair) checkAcks(d difference) error {
 	return nil
 }
 
-// termIn returns the term of an entry according to an append, or 0 if the append lacks it.
+// termIn returns the term that the append m gives for this index, or 0 if m does not cover the index.
 func termIn(m *raftpb.Message, index uint64) uint64 {
 	switch last := m.Index + uint64(len(m.Entries)); {
 	case index == m.Index:

@@ -248,7 +248,7 @@ func to(id uint64, messages []*raftpb.Message) []*raftpb.Message {
 func (d difference) onlyOurs() []*raftpb.Message   { return less(d.ours.messages, d.theirs.messages) }
 func (d difference) onlyTheirs() []*raftpb.Message { return less(d.theirs.messages, d.ours.messages) }
 
-// less returns the messages that occur more often in a than in b.
+// less returns the multiset difference a - b: each message in b cancels one matching message in a.
 func less(a, b []*raftpb.Message) []*raftpb.Message {
 	rest := slices.Clone(a)
 	for _, x := range b {

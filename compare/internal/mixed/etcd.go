@@ -88,7 +88,7 @@ type theirNode struct {
 	*etcd.RawNode
 	storage *etcd.MemoryStorage
 	rd      etcd.Ready // the last Ready
-	// lastRead is the id of the last read. Ids are not used again after a restart.
+	// lastRead points to the id of the last read. It survives restarts, so ids never repeat.
 	lastRead *uint64
 }
 
@@ -96,7 +96,8 @@ func (n *theirNode) Step(m *raftpb.Message) error {
 	return n.RawNode.Step(translate(m, &etcdpb.Message{}))
 }
 
-// ProposeConfChange sets all fields, as callers of etcd's raft do, so that zeros are encoded too.
+// ProposeConfChange sets even the fields that are zero, as callers of etcd's raft do. These fields
+// then appear in the encoding.
 func (n *theirNode) ProposeConfChange(cc raftpb.ConfChangeI) error {
 	v2 := &etcdpb.ConfChangeV2{Transition: etcdpb.ConfChangeTransition(cc.AsV2().Transition).Enum()}
 	for _, c := range cc.AsV2().Changes {

@@ -187,7 +187,7 @@ func (m *host) work(crash crashPoint) error {
 func (m *host) send(messages []*raftpb.Message) {
 	for _, msg := range messages {
 		if msg.Type == raftpb.MsgSnap {
-			term, _ := m.disk.Term(m.state.index) // known, because nothing after this entry is compacted
+			term, _ := m.disk.Term(m.state.index) // cannot fail: the log is never compacted past the applied index
 			msg = proto.CloneOf(msg)
 			msg.Snapshot = &raftpb.Snapshot{Data: m.state.encode(), Metadata: &raftpb.SnapshotMetadata{
 				Index: m.state.index, Term: term, ConfState: m.conf,

@@ -44,7 +44,7 @@ const (
 	// beforeSave is a crash before anything in the Ready is saved. Only messages that need not
 	// wait for the save are sent.
 	beforeSave
-	// afterSave is a crash when everything is saved, and nothing is applied.
+	// afterSave is a crash after everything in the Ready is saved, but before anything is applied.
 	afterSave
 )
 
@@ -60,9 +60,9 @@ type view struct {
 // outside receives the outputs of a member.
 type outside interface {
 	send(m envelope)
-	// applied gets the state after the member has applied entries or a snapshot.
+	// applied is called with the new state after the member has applied entries or a snapshot.
 	applied(id uint64, s state)
-	// configured gets the configuration after each applied change.
+	// configured is called with the new configuration each time the member applies a change.
 	configured(id, index uint64, now *raftpb.ConfState)
 	// answered is called when a read gets its index. The parameter floor is the lowest correct
 	// index.
@@ -122,8 +122,8 @@ func bind(command []byte, term uint64) []byte {
 	return append(binary.BigEndian.AppendUint64(command, term), 0)
 }
 
-// checkBound returns an error if bind has appended a term to the command, but the entry has another
-// term.
+// checkBound returns an error if the command carries a term (see bind) that differs from the term
+// of its entry.
 func checkBound(term uint64, command []byte) error {
 	n := len(command)
 	if n%8 == 1 && binary.BigEndian.Uint64(command[n-9:]) != term {

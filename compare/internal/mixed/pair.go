@@ -48,7 +48,7 @@ type difference struct {
 	before, ours, theirs effects
 	// followers holds what our member has learned as a leader about the other members.
 	followers map[uint64]follower
-	// to is the receiver of the messages that differ. difference.parts sets it.
+	// The field to is the receiver of the messages that differ. difference.parts sets it.
 	to uint64
 }
 
@@ -89,7 +89,8 @@ func (r *recorder) applied(_ uint64, s state)                    { r.state = s }
 func (r *recorder) configured(uint64, uint64, *raftpb.ConfState) {}
 func (r *recorder) answered(uint64, uint64, uint64)              {} // a pair ignores reads: see pair.take
 
-// atOnce draws the shortest election timeout, as etcd's raft does with a random source of zeros.
+// atOnce is a Rand that always gives the shortest election timeout. etcd's raft gets the same
+// timeout from a random source that returns only zeros.
 type atOnce struct{}
 
 func (atOnce) IntN(int) int { return 0 }
@@ -121,7 +122,7 @@ func (p *pair) take(in input) error {
 	return errors.Join(p.our.take(in), p.their.take(in))
 }
 
-// rememberTerms stores the terms of the entries that are compacted next.
+// rememberTerms stores the terms of the applied entries, before a compaction removes them.
 func (p *pair) rememberTerms() {
 	for i := p.ourSays.state.index; ; i-- {
 		term, err := p.our.disk.Term(i)
@@ -141,11 +142,13 @@ func (p *pair) view() view {
 	return p.their.view()
 }
 
-// work handles the Readys of both members, compares the effects, and sends the speaker's messages.
+// work handles the Readys of both members, and compares the effects. It sends the messages of only
+// one member: ours if p.weSpeak is set, otherwise theirs.
 func (p *pair) work(crash crashPoint) error {
 	p.ourSays.envelopes, p.theySay.envelopes = nil, nil
 	in, before := p.input, p.before
-	// pair.take does not set p.input for a read. Clear it, or a read would be mistaken for this input.
+	// Clear p.input afterwards. pair.take does not set it for a read, so the next read would otherwise
+	// be mistaken for the current input.
 	defer func() { p.input = input{} }()
 	if err := errors.Join(p.our.work(crash), p.their.work(crash)); err != nil {
 		return err
@@ -178,7 +181,7 @@ func (p *pair) work(crash crashPoint) error {
 	return nil
 }
 
-// note records what an input and its effects show about the followers.
+// note updates p.followers from the message that our member received, and the appends that it sent.
 func (p *pair) note(d difference) {
 	of := func(id uint64) follower {
 		if f := p.followers[id]; f.term == d.ours.term {
@@ -213,7 +216,7 @@ func alike(a, b *raftpb.Message) bool {
 	return raftpb.DescribeMessage(a) == raftpb.DescribeMessage(b)
 }
 
-// said returns the messages, sorted by receiver. It clears the fields that only this library has.
+// said returns the sent messages, sorted by receiver. It clears the fields that etcd's raft lacks.
 func (r *recorder) said() (messages []*raftpb.Message) {
 	sorted := slices.Clone(r.envelopes)
 	slices.SortStableFunc(sorted, func(a, b envelope) int { return int(a.to) - int(b.to) })
@@ -222,7 +225,7 @@ func (r *recorder) said() (messages []*raftpb.Message) {
 		m.Epoch, m.NoAck = 0, false
 		switch m.Type {
 		case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgSnap:
-			m.Commit, m.RejectHint = 0, 0 // in these messages, only this library sets them
+			m.Commit, m.RejectHint = 0, 0 // etcd's raft does not set these fields in these messages
 		}
 		if m.Type == raftpb.MsgHeartbeat && len(m.Context) > 0 {
 			m.Context = []byte("a read")

@@ -80,7 +80,8 @@ func (g *gatherer) do(ctx context.Context, op clientv3.Op) ([]byte, error) {
 	return o.value, o.err
 }
 
-// send sends a transaction, and then the waiting operations, until there are none left.
+// send sends ops as one transaction. It then sends the waiting operations in further transactions,
+// until g.next returns none.
 func (g *gatherer) send(ops []*operation) {
 	for len(ops) > 0 {
 		then := make([]clientv3.Op, len(ops))
