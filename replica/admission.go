@@ -37,7 +37,7 @@ type admission struct {
 	// founders are the members that the group begins with, or began with.
 	founders map[uint64]string
 	answers  map[uint64]*welcome
-	// why describes what the member waits for. It is empty until the others have had time to answer.
+	// why says what the new member waits for. It is empty until the others have had time to answer.
 	why string
 }
 
@@ -68,7 +68,7 @@ func (a *admission) evaluate() (done bool, why string) {
 		w := a.answers[id]
 		switch {
 		case w == nil:
-		case begun || maps.Equal(w.Founders, a.founders): // a member that joins a running group may have other Members in its Config
+		case begun || maps.Equal(w.Founders, a.founders): // the Configs must agree only if the group has not begun yet
 			noted++
 		default:
 			why = fmt.Sprintf("member %d has other Members in its Config: %v instead of %v", id, w.Founders, a.founders)
@@ -207,7 +207,7 @@ func (g *group) introduced(f *frame) {
 	}
 	g.sendData(f.from, frameWelcome, data)
 	if a := g.joining; a != nil && a.answers[f.from] == nil {
-		g.introduceTo(f.from) // the sender may have been down when this member asked before
+		g.introduceTo(f.from) // ask again: the sender may have missed this member's introduction while it was down
 	}
 }
 

@@ -20,7 +20,7 @@ const (
 	mostHandovers = 500
 )
 
-// slower reports whether the host with load l has a much slower disk than the other host.
+// slower reports whether load l shows a much slower disk than load `other`.
 func (l load) slower(other load) bool {
 	return l.write >= slowWrite && l.write/slowFactor >= other.write
 }
@@ -102,7 +102,7 @@ func (e *engine) resign(g *group) bool {
 	}
 	best := slices.MaxFunc(voters, g.compareSuccessors).ID
 	e.transfer(g, best)
-	e.watch(best).load.leads++ // an estimate, so that the next group may go to another host
+	e.watch(best).load.leads++ // count this group at once, so that the next group may go to another host
 	return true
 }
 

@@ -88,10 +88,10 @@ func (c *call) fail(cause error) {
 	c.finish(&outcomeError{outcome: outcome, cause: cause})
 }
 
-// errAbandoned ends a call whose caller has given up before the call had an effect.
+// errAbandoned is the error of a call whose caller gave up before the call had an effect.
 var errAbandoned = errors.New("replica: the caller has given up")
 
-// dropAbandoned finishes the call if its caller has given up. It reports whether that is so.
+// If the caller has given up, dropAbandoned finishes the call and returns true.
 func (c *call) dropAbandoned() bool {
 	abandoned := c.state.Load() == callAbandoned
 	if abandoned {
@@ -144,7 +144,7 @@ type fence struct {
 	number      uint64
 	askedAt     uint64 // the tick at which the frameFence was sent
 	term        uint64 // the term of the leader that was asked
-	firstUnsent uint64 // the fence covers the proposals with numbers below this one
+	firstUnsent uint64 // the fence checks the proposals whose numbers are below firstUnsent
 	leaderLast  uint64 // the leader's answer: its last log index; 0 before the answer
 }
 
@@ -275,7 +275,7 @@ func (q *calls) dropped(seq uint64, why error) {
 	}
 }
 
-// errSnapshot says why an outcome is unknown: the member has received a snapshot.
+// errSnapshot is the reason for a call's unknown outcome after this member has received a snapshot.
 var errSnapshot = errors.New("this member lagged and received a snapshot, which may contain the effect")
 
 // replaced handles a received snapshot whose last entry has the given term. The snapshot may or may
@@ -314,7 +314,7 @@ func (q *calls) end(cause error) {
 func (q *calls) askFence(term, now uint64) bool {
 	f := &q.fence
 	if f.term == term && (f.leaderLast > 0 || now < f.askedAt+electionTicks) {
-		return false // the last fence is recent, or its answer still waits for checkFence
+		return false // this member has just asked, or checkFence has not used the answer yet
 	}
 	if q.firstUnsent <= q.first {
 		return false // the oldest call was not sent yet

@@ -56,7 +56,7 @@ func (r refusal) Error() string {
 	}
 }
 
-// Is makes errors.Is find ErrRemoved in a refusedSender.
+// Is makes errors.Is(refusedSender, ErrRemoved) true.
 func (r refusal) Is(target error) bool { return r == refusedSender && target == ErrRemoved }
 
 // refusalOf returns the refusal that describes err, or tryAgain if none does.
@@ -129,7 +129,7 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 		}
 		return accepted
 	case g.engine.now < max(g.leadsSince, g.wokeAt)+electionTicks:
-		return tryAgain // the leader is new or has rested, and has not heard from all members yet
+		return tryAgain // this leader was just elected or just woke, and may not have heard from all members yet
 	}
 	return refusedMajority
 }
@@ -159,7 +159,7 @@ func (g *group) hears(id uint64) bool {
 	}
 	limit := uint64(electionTicks)
 	if g.engine.rests {
-		limit += restAfter // heartbeats may pause for that long (awake.go)
+		limit += restAfter // the leader may pause its heartbeats for restAfter ticks (awake.go)
 	}
 	at, ever := g.heard.get(id)
 	return ever && g.engine.now < at+limit
@@ -240,7 +240,8 @@ func (g *group) caughtUp() (ids []uint64) {
 	return ids
 }
 
-// promote proposes to make a new member (g.members.candidates) a voter, once it has caught up.
+// promote proposes to turn a new member that has caught up into a voter. The new members are those
+// in g.members.candidates.
 func (g *group) promote(caughtUp []uint64) {
 	for _, id := range caughtUp {
 		former, candidate := g.members.candidates[id]
@@ -307,7 +308,7 @@ func (g *group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	}
 	g.setMembers(g.engine.memberships.share(next))
 	g.viewChanged()
-	g.wake() // this member may have to leave, or to send the log to a new member
+	g.wake() // the change may have removed this member, or added one that needs the log
 	return change, nil
 }
 

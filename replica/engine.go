@@ -29,7 +29,7 @@ type engine struct {
 	neighbour map[uint64]*neighbour // the neighbours by id
 	// many is set on a Host, whose engines balance leadership with other hosts (balance.go).
 	many bool
-	// This engine belongs to worker number workerIndex of the host's workerCount workers.
+	// The host has workerCount workers. workerIndex says which of them runs this engine.
 	workerIndex, workerCount uint64
 	load                     *ownLoad
 	now                      uint64 // in ticks

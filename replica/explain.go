@@ -86,7 +86,7 @@ func (g *group) explain(tick time.Duration) string {
 	return strings.Join(reasons, ", ")
 }
 
-// outside returns advice if this member was never added to the cluster, and otherwise "".
+// outside returns advice for the user if this member was never added to the cluster, or else "".
 func (g *group) outside() string {
 	if last, err := g.log.LastIndex(); err != nil || last > 0 || g.lead != raft.None {
 		return ""
@@ -94,7 +94,7 @@ func (g *group) outside() string {
 	why := fmt.Sprintf("this member has not been added to the cluster yet: call Add on one of its members, with the address %s", g.configured[g.engine.self])
 	if record, err := g.record(); err == nil && record != nil {
 		founders := maps.Clone(record.Founders)
-		maps.DeleteFunc(founders, func(_ uint64, address string) bool { return address == "" }) // Recover adds a founder without an address
+		maps.DeleteFunc(founders, func(_ uint64, address string) bool { return address == "" }) // omit the dummy founder that Recover adds
 		why += fmt.Sprintf(". The cluster began with members %v", slices.Sorted(maps.Keys(founders)))
 	}
 	return why

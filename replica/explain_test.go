@@ -41,7 +41,7 @@ func TestCallTimeoutNamesReason(t *testing.T) {
 	reason("^"+want, func(ctx context.Context) error { return c.members[1].Read(ctx, func(Counters) {}) })
 }
 
-// If new members cannot begin, the error of a call says why.
+// If new members are not admitted, the error of a call says why.
 func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 	fails := func(m *counterMember, want string) {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {

@@ -16,8 +16,8 @@ import (
 
 type snapshotRequest struct {
 	Group, Index, Term uint64
-	// Source and Offset say what the receiver already has: the first Offset bytes of the file
-	// whose header names this Source.
+	// The receiver already has the first Offset bytes of a file. Source identifies that file: it is
+	// the Source in the file's header.
 	Source string
 	Offset int64
 }
@@ -32,7 +32,7 @@ const (
 	copyPiece     = 256 << 10
 )
 
-// serve sends the rest of a snapshot file on conn.
+// serve sends a snapshot file on conn, except for the part that the receiver already has.
 func (d *snapshotDir) serve(conn net.Conn, req *snapshotRequest) error {
 	f, err := d.open(d.name(req.Index, req.Term))
 	if err != nil {
@@ -53,7 +53,7 @@ func (d *snapshotDir) serve(conn net.Conn, req *snapshotRequest) error {
 	if _, err := f.Seek(offer.Offset, io.SeekStart); err != nil {
 		return err
 	}
-	buf := make([]byte, copyPiece) // io.Copy would allocate a buffer for each piece
+	buf := make([]byte, copyPiece) // one buffer for all pieces: io.Copy would allocate one per piece
 	for {
 		n, err := f.Read(buf[:d.sending.piece(copyPiece)])
 		if errors.Is(err, io.EOF) {

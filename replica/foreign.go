@@ -32,10 +32,10 @@ func (g *group) foreign(f *frame) bool {
 		return false
 	}
 	if _, spent := g.members.removed[f.from]; spent {
-		return false // the sender was removed, and must learn that
+		return false // the sender was removed: accept its frame, so that it can learn of its removal
 	}
 	if last, err := g.log.LastIndex(); err != nil || last == 0 {
-		return false // an empty log cannot contradict another one
+		return false // this member's log is empty, so it cannot conflict with the sender's log
 	}
 	g.introduceTo(f.from)
 	return true

@@ -19,7 +19,7 @@ func TestMembershipRefusesMemberOfAnotherCluster(t *testing.T) {
 		c.add(1, i+1)
 	}
 	c.stop(1)
-	c.start(1) // so that its term is higher than that of member 2
+	c.start(1) // the restart gives member 1 a higher term than member 2 will have
 	address := c.join(2, func(cfg *replica.Config) { delete(cfg.Members, 1) })
 	for i := range 5 {
 		c.add(2, i+1)

@@ -42,7 +42,7 @@ type group struct {
 	configured  map[uint64]string
 	beganAt     uint64 // the tick at which this member began to take part
 	awakeIndex  int    // the group's index in engine.awake
-	oldAcksUpTo uint64 // acknowledgements up to this index do not show that their sender still runs
+	oldAcksUpTo uint64 // an acknowledgement up to this index is too old to prove that its sender is alive
 	busyAt      uint64 // the tick at which the group last had something to do
 	campaignAt  uint64 // the tick at which this member will campaign, or 0
 	wroteAt     uint64 // the tick at which this member last got new entries
@@ -98,7 +98,8 @@ type group struct {
 
 	// applyingIndex and applyingTerm identify the last entry that was given to the state machine.
 	applyingIndex, applyingTerm uint64
-	// applied is the state machine's last applied index. It is reset to 0 once passed to AckApply.
+	// applied is the state machine's last applied index. group.acknowledge passes it to AckApply, and
+	// then resets it to 0.
 	applied  uint64
 	replayed replay
 	// deferred holds committed entries and received snapshots, in order, that wait until a write is
@@ -134,7 +135,7 @@ func unlessEmpty[S ~[]E, E any](s, other S) S {
 // that depend on them.
 type termAndVote struct{ term, vote, incarnation uint64 }
 
-// prefetchNode loads the state of package raft, which follows the RawNode in memory.
+// prefetchNode prefetches the RawNode and the Raft state, which are adjacent in memory.
 func (g *group) prefetchNode() { prefetch.Object((*[512]byte)(unsafe.Pointer(g.rn))) }
 
 func (g *group) begin(c *call) {
@@ -290,7 +291,7 @@ func (g *group) save(rd *raft.Ready) error {
 	if !rd.MustSync {
 		if g.writingMark == 0 {
 			g.durableMark = g.lastMark
-		} // if a write is in progress, this one counts as durable when that one ends
+		} // otherwise group.durable advances durableMark when the write in progress ends
 		return nil
 	}
 	for _, e := range rd.Entries {
@@ -409,7 +410,7 @@ func (g *group) received(f *frame) {
 		}
 		g.calls.dropped(n[0], why)
 	case frameWake:
-		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have ended, despite its earlier acknowledgements
+		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have stopped, so its earlier acknowledgements do not prove that it is alive
 	case frameRest:
 		g.askedToRest(f)
 	case frameRemoved:
@@ -433,7 +434,7 @@ func (g *group) step(f *frame) {
 		g.forwarded(m)
 		return
 	case m.Type == raftpb.MsgTransferLeader && g.leads && m.From != g.engine.self && !g.hears(m.From):
-		return // a transfer to a silent member would time out, and block commands meanwhile
+		return // a transfer to a silent member (m.From) would block commands until it times out
 	}
 	if len(m.Entries) > 0 {
 		prefetch.Object(g.log) // group.save will need it
@@ -512,7 +513,8 @@ func (g *group) tick() {
 	}
 }
 
-// askFence asks the leader where its log ends, if a call is so late that its proposal may be lost.
+// askFence asks the leader for its last log index if a call has waited so long that its proposal
+// may be lost.
 func (g *group) askFence() {
 	now := g.engine.now
 	c := g.calls.oldest()

@@ -124,7 +124,7 @@ func (h *Host) Remove(group uint64) error {
 		if !started && !host.log.Has(group) {
 			return fmt.Errorf("%w: group %d has no data on this host", ErrConfig, group)
 		}
-	} else if !errors.Is(err, ErrRemoved) { // go on after ErrRemoved: the earlier removal may have failed halfway
+	} else if !errors.Is(err, ErrRemoved) { // ErrRemoved is no reason to stop: an earlier removal may have failed halfway
 		return err
 	}
 	err = host.placement.remove(group, &host.worker(group).refused, func(b *raftlog.Batch) error {
@@ -161,12 +161,12 @@ func (h *host) resign() {
 	handing.Wait()
 }
 
-// resign makes the leaders of one worker hand over. It waits for them until ctx ends.
+// resign makes this worker's leaders hand over. It waits until they have done so, or ctx ends.
 func (w *worker) resign(ctx context.Context, tick time.Duration) {
 	var handing []*group
 	left := make(chan int, 1)
 	w.event(func(e *engine) {
-		e.sayAlive() // this tells the other hosts not to hand groups back to this one
+		e.sayAlive() // announces that this host is closing, so other hosts hand no groups back to it
 		handing = slices.DeleteFunc(slices.Clone(e.order), func(g *group) bool { return !e.resign(g) })
 		left <- len(handing)
 	})

@@ -239,7 +239,7 @@ func TestRemovalOfGroupThatNeverBegan(t *testing.T) {
 	h.start(1, 1, 2, 3)
 	h.add(1, 1, 1)
 	h.startOn(4, replica.Group{ID: 1}) // it is admitted, but not added
-	h.startOn(4, replica.Group{ID: 2}) // it is not admitted: no other host runs the group
+	h.startOn(4, replica.Group{ID: 2}) // this member is not admitted: no other host runs group 2
 	require.Eventually(t, func() bool { return h.hosts[4].Metrics().LogWrites > 0 }, 10*time.Second, time.Millisecond)
 	for group, m := range h.members[4] {
 		require.NoError(t, m.Close())
@@ -424,7 +424,7 @@ func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
 		require.Eventually(t, func() bool { return h.leaders()[0] == 0 && h.hosts[3].Metrics().Leading >= want }, 20*time.Second, 10*time.Millisecond)
 		h.hosts[3].Resign()
 		require.Eventually(t, func() bool { return h.hosts[3].Metrics().Leading == 0 }, 20*time.Second, 10*time.Millisecond)
-		// On a busy machine, host 3 may still win an election. So wait for a second in which it never leads.
+		// On a busy machine, host 3 may still win an election. Wait until it has not led for a second.
 		resigned := time.Now()
 		require.Eventually(t, func() bool {
 			if h.hosts[3].Metrics().Leading > 0 {
@@ -493,7 +493,7 @@ func TestHostMoveAfterRemovalFromAnotherGroup(t *testing.T) {
 	<-h.members[3][1].Done()
 	address := freeAddress(t)
 	require.NoError(t, h.members[1][2].Move(ctx, 3, address))
-	require.NoError(t, h.members[1][1].Lead(ctx, 2)) // host 2 soon hands back to host 1
+	require.NoError(t, h.members[1][1].Lead(ctx, 2)) // host 1 has a higher priority, so it soon leads again
 	cfg := h.configs[3]
 	cfg.Members = maps.Clone(cfg.Members)
 	cfg.Members[3] = address

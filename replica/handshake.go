@@ -47,10 +47,12 @@ type greeting struct {
 	Snapshot *snapshotRequest `json:",omitempty"`
 }
 
-// greetingAnswer is the answer of the other host. After a refusal, that host closes the connection.
+// greetingAnswer is the answer to a greeting. A host that refuses a connection answers, and then
+// closes the connection.
 type greetingAnswer struct {
 	Refused string `json:",omitempty"`
-	// OtherDir: the connection is refused, because the sender is known with another directory id.
+	// OtherDir: the connection is refused, because the answering host has stored a different
+	// directory id for the connecting host.
 	OtherDir bool `json:"OtherLife,omitempty"`
 	// Snapshot is set for purposeSnapshot.
 	Snapshot *snapshotOffer `json:",omitempty"`
@@ -111,7 +113,7 @@ func (d *dialer) dial(ctx context.Context, to uint64, address string, g greeting
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		_ = conn.Close() // err says more than an error of Close
+		_ = conn.Close() // ignore an error of Close: err is more useful
 		return nil, answer, err
 	}
 	return secured, answer, nil

@@ -50,7 +50,7 @@ type host struct {
 	pending sync.Map         // a *sync.Pool for each type of result: see pendingOf
 	many    bool
 	load    ownLoad
-	// measured holds the log's statistics from the last update of the average write time. Only
+	// measured is the log's statistics at the time when the average write time was last updated. Only
 	// host.tick uses it.
 	measured raftlog.Stats
 	// failure is the error of closing this host.
@@ -61,7 +61,8 @@ const (
 	// logFileSize is smaller than the usual number of bytes between two snapshots. So a compaction
 	// usually frees whole files, which the log can reuse instead of creating new ones.
 	logFileSize = 4 << 20
-	// logCacheSize suffices for followers that keep up. Entries for the others come from the files.
+	// logCacheSize is enough for followers that keep up. Entries for lagging followers are read from
+	// the log's files.
 	logCacheSize = 8 << 20
 )
 
@@ -160,7 +161,7 @@ func (h *host) tick() {
 	}
 }
 
-// releaseMemory releases the spare memory that the groups share. The engines release the rest.
+// releaseMemory releases unused buffers of the log and the peers. Each engine releases its own.
 func (h *host) releaseMemory() {
 	h.log.ReleaseMemory()
 	for _, p := range *h.peers.Load() {
@@ -224,8 +225,8 @@ func (h *host) heard(g *greeting) {
 // lost tells the engines that frames to a host may have been lost.
 func (h *host) lost(to uint64) { h.event(func(e *engine) { e.unreachable(to) }) }
 
-// refused tells the engines that another host refuses connections from this one, because it knows
-// this host's id from another directory.
+// refused tells the engines that another host refuses connections from this one. The other host has
+// stored a different directory id for this host.
 func (h *host) refused(by uint64, err error) { h.event(func(e *engine) { e.refused(by, err) }) }
 
 // reach stores the addresses of hosts, and starts goroutines that connect to the new ones.
@@ -233,7 +234,7 @@ func (h *host) reach(addresses map[uint64]string) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closing {
-		return // start no goroutine: h.close may be waiting for h.running already
+		return // start no goroutine: h.close may already have called h.running.Wait
 	}
 	peers := *h.peers.Load()
 	for id, address := range addresses {

@@ -142,7 +142,8 @@ type HostMetrics struct {
 	LogFull bool
 }
 
-// Metrics returns the current metrics. Status says which groups have no leader or do not run.
+// Metrics returns the current metrics. To see which groups have no leader or do not run, call
+// Host.Status.
 func (h *Host) Metrics() HostMetrics {
 	type answer struct {
 		runs   bool

@@ -30,7 +30,8 @@ type identity struct {
 	record identityRecord
 }
 
-// identityRecord is the content of the identity file, as JSON. Some JSON keys keep older names.
+// identityRecord is the content of the identity file, as JSON. Some fields were renamed, but their
+// JSON keys were not.
 type identityRecord struct {
 	ID    uint64
 	DirID string `json:"Life"`
@@ -56,7 +57,7 @@ func openIdentity(dir string, id uint64, used bool) (*identity, error) {
 		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d", ErrConfig, dir, i.record.ID, id)
 	}
 	if spare, err := os.Stat(i.path + unfinishedSuffix); err != nil || spare.Size() < spareRoom {
-		keepRoom(i.path, spareRoom) // a crash or an earlier version may have left no reserved room
+		keepRoom(i.path, spareRoom) // the reserved room may be missing after a crash or an upgrade
 	}
 	return i, nil
 }
@@ -75,7 +76,7 @@ func checkLog(dir string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
-	// Other files do not count: a new file system holds lost+found.
+	// Look for *.log files, not for any file: even a new file system contains lost+found.
 	if slices.ContainsFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) == ".log" }) {
 		return nil
 	}
@@ -154,5 +155,6 @@ const spareRoom = 4096
 // advance. So even with a full disk, this member can store the directory id of a new member. If it
 // could not, it would have to refuse all new members, even the one that is to replace it.
 func keepRoom(path string, size int) {
-	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644) // if there is no room, the next writeFile may fail
+	// Ignore errors: without the reserved room, writeFile fails only if the disk is full.
+	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644)
 }

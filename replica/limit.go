@@ -36,8 +36,8 @@ func (l *limit) enter(ctx context.Context, ended <-chan struct{}) bool {
 			return false
 		}
 	}
-	// This caller gives up, but a place is already reserved for it. Take the place and give it
-	// back.
+	// This caller gives up, but a place was already granted to it. Accept the place, and release it
+	// at once.
 	<-l.granted
 	l.leave()
 	return false

@@ -23,7 +23,7 @@ type listener struct {
 	net.Listener
 	self   uint64
 	logger *slog.Logger
-	// deliver takes frames. It must not keep the slice.
+	// deliver is called with received frames. It must not use the slice after it returns.
 	deliver func([]frame)
 	// heard is called when another host has connected to send frames.
 	heard func(g *greeting)
@@ -44,7 +44,7 @@ type incoming struct {
 	done chan struct{}
 }
 
-// run accepts connections until ctx ends, and returns when all of them have ended.
+// run accepts connections until ctx ends. It returns when all accepted connections are closed.
 func (l *listener) run(ctx context.Context) {
 	var open sync.WaitGroup
 	defer open.Wait()
@@ -152,7 +152,7 @@ func (l *listener) takeOver(r route, conn net.Conn) *incoming {
 	return in
 }
 
-// ping regularly writes to an incoming connection, so that the other host knows that it works.
+// ping regularly writes to an incoming connection, to show the other host that the connection works.
 func ping(ctx context.Context, conn net.Conn) {
 	ticker := time.NewTicker(pingInterval)
 	defer ticker.Stop()

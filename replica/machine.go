@@ -14,7 +14,8 @@ import "io"
 // Persistent.Sync. Functions given to Member.Read only read, so several of them may run at the same
 // time, and together with Snapshot.
 type Machine[C, R any] interface {
-	// Apply executes a command. It must not change the command's data: a []byte is part of the log.
+	// Apply executes a command. It must not change the command's data: if the command is a []byte, it
+	// shares its memory with the log.
 	Apply(C) R
 
 	// Snapshot returns a function that writes the current state. Apply may be called while that

@@ -32,7 +32,8 @@ func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, op
 // Replace adds a member in place of another one. The old member is removed at the moment when
 // the new one has caught up and becomes a voter.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
-	known := func() bool { return m.member.has(former) || m.member.has(id) } // an earlier call may have replaced the former member
+	// If an earlier call has succeeded, only the new member is left.
+	known := func() bool { return m.member.has(former) || m.member.has(id) }
 	if !known() {
 		// This member may not know the latest changes yet.
 		err := m.member.catchUp(ctx)
@@ -79,7 +80,7 @@ func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 		m.member.worker.event(func(e *engine) { e.transfer(g, id) })
 		select {
 		case <-changed:
-		case <-time.After(m.host.cfg.Tick): // a new leader may not have heard from that member yet: ask again
+		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 		case <-ctx.Done():
 			return fmt.Errorf("replica: member %d does not lead: %w", id, ctx.Err())
 		case <-m.done:
@@ -91,7 +92,7 @@ func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 // transfer asks the leader of a group to hand leadership over.
 func (e *engine) transfer(g *group, to uint64) {
 	if g.err != nil || !g.started || g.leads && to != e.self && !g.hears(to) {
-		return // a transfer to a silent member would time out, and block commands meanwhile
+		return // a transfer to a silent member would block commands until it times out
 	}
 	g.wakeAll()
 	g.skipTicks(e.now) // count skipped ticks now: counted later, they would make the transfer time out
@@ -170,7 +171,7 @@ func (m *member) obstacle(id uint64, address string) string {
 	var slow net.Error
 	switch {
 	case err == nil:
-		_ = conn.Close() // this does no harm: the member there only waits for a greeting
+		_ = conn.Close() // this probe does no harm: the listener drops a connection without a greeting
 		return ""
 	case errors.As(err, &slow) && slow.Timeout():
 		return ""
@@ -178,7 +179,7 @@ func (m *member) obstacle(id uint64, address string) string {
 	return fmt.Sprintf(", because nothing answers there (%v)", err)
 }
 
-// usable returns an error if no member can have this id and address.
+// usable returns an error if the id or the address is not valid for a member.
 func (m *member) usable(id uint64, address string) error {
 	problem := m.host.cfg.checkAddress(address)
 	if id == 0 {

@@ -77,7 +77,7 @@ func (m *membership) occupied(id uint64, details *changeDetails) bool {
 	return false
 }
 
-// context returns the context of a change: unused room for the tag, and then the encoded details.
+// context returns the Context field of a ConfChangeV2: room for the tag, then the encoded details.
 func (d *changeDetails) context() ([]byte, error) {
 	data, err := json.Marshal(d)
 	if err != nil {

@@ -42,7 +42,7 @@ func (c *callCounts) count(kind callKind, err error) {
 	}
 }
 
-// counted adds a call that has ended to the counts of this member and of its host.
+// counted adds a finished call to the metrics of this member and of its host.
 func (m *Member[M, C, R]) counted(kind callKind, err error) {
 	m.counts.count(kind, err)
 	m.host.counts.count(kind, err)

@@ -10,7 +10,7 @@ import (
 // Hosts that share groups watch each other. Each host sends the others a frameAlive every
 // aliveTicks ticks, which also says how busy the host is.
 
-// The third number of a frameAlive has these bits.
+// These flags are the bits of the third number in a frameAlive.
 const (
 	aliveShares = 1 << iota // the sender shares a group with the receiver
 	aliveFull               // the sender's disk is full
@@ -31,7 +31,7 @@ type neighbour struct {
 	silent bool
 	load   load
 	shares bool // this host knows a group that has members on both hosts
-	needed bool // the neighbour knows such a group, so it needs signs of life from this host
+	needed bool // the neighbour knows a shared group, so it needs signs of life from this host
 	full   bool // the disk of the neighbour is full
 }
 
@@ -85,7 +85,7 @@ func (l *ownLoad) get() load {
 	return own
 }
 
-// lead changes the number of groups that this host leads by one, up or down.
+// lead adds 1 to the number of groups that this host leads, or subtracts 1 if `leads` is false.
 func (l *ownLoad) lead(leads bool) {
 	if leads {
 		l.leads.Add(1)

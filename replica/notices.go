@@ -13,7 +13,7 @@ import (
 //   - An urgent entry is committed: a change of the members, or a command forwarded by a follower.
 //   - A follower's read needs a notice that was omitted (see tellReader).
 type commitNotices struct {
-	// These are the indexes of the first and last urgent entry that still need a notice, or 0.
+	// The indexes of the first and the last urgent entry whose commit notice was not sent yet, or 0.
 	firstUrgent, lastUrgent uint64
 	// lastCommit is the commit index at the last call of mayOmit.
 	lastCommit uint64
@@ -72,7 +72,7 @@ func (g *group) tellReader(answer *raftpb.Message) error {
 	}
 	term, err := g.rn.Term(answer.Index)
 	if err != nil {
-		return nil // the entry may be compacted; then it is so old that heartbeats have announced it
+		return nil // the entry was probably compacted, so it is old: heartbeats have announced its commit
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.ID == answer.To && p.State == progress.Replicate && p.Next > answer.Index {

@@ -74,7 +74,7 @@ func (p *pacer) wait(n int, ended <-chan struct{}) error {
 	}
 }
 
-// pacedWriter writes no faster than its pacer allows, and nothing after the member has ended.
+// pacedWriter writes no faster than its pacer allows. Its writes fail once `ended` is closed.
 type pacedWriter struct {
 	io.Writer
 	pacer *pacer

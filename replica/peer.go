@@ -43,8 +43,8 @@ type peer struct {
 	logger *slog.Logger
 	// lost is called when frames may have been lost.
 	lost func(host uint64)
-	// refused is called if the other host refuses connections, because it knows this host with
-	// another directory id.
+	// refused is called if the other host refuses connections, because it has stored a different
+	// directory id for this host.
 	refused func(host uint64, err error)
 
 	mu sync.Mutex
@@ -60,7 +60,8 @@ type peer struct {
 	// sends counts the calls of peer.send. The peers of all lanes to one host share it.
 	sends *atomic.Uint64
 	wake  chan struct{}
-	// heard receives a signal when the other host has connected, so it can be reached again.
+	// heard receives a signal when the other host has connected to this one. That shows that the
+	// other host is up again.
 	heard chan struct{}
 }
 
@@ -77,7 +78,7 @@ func (p *peer) where() string {
 	return p.addresses[0]
 }
 
-// maxAddresses leaves room for the two newest addresses of a host, and the one that has worked.
+// maxAddresses is enough for the two newest addresses of a host, plus the last one that worked.
 const maxAddresses = 3
 
 // move sets a new address. The next connection uses it.
@@ -155,8 +156,8 @@ func (p *peer) connected(conn net.Conn) {
 	p.socket, p.sending = socketOf(conn), false
 }
 
-// sent is called when the goroutine has sent everything that it had taken. It keeps the buffer for
-// later frames.
+// sent is called when the peer's goroutine has written all of buf. The peer reuses buf for later
+// frames.
 func (p *peer) sent(buf []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -260,7 +261,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 	}
 }
 
-// errUnused ends a connection to a host that shares no group with this one any more.
+// errUnused is the reason for closing an idle connection: the two hosts no longer share a group.
 var errUnused = errors.New("replica: nothing was sent for a long time")
 
 // giveUp reports whether the connection is unused: p.sends still has the given value, and no frames

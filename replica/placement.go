@@ -23,11 +23,11 @@ type placement struct {
 	removed *removedGroups
 	// removing is held while the data of a group are removed. It guards the next field.
 	removing sync.Mutex
-	removal  *raftlog.Batch // the records of the last removal while they are not durable, or nil
+	removal  *raftlog.Batch // the records of the last removal; nil once they are durable
 }
 
-// openPlacement reads which groups were removed, and deletes their snapshots if a crash has left
-// any.
+// openPlacement reads which groups were removed. It deletes any of their snapshots that a crash has
+// left behind.
 func openPlacement(log *raftlog.Log, fs raftlog.FS, dir string) (*placement, error) {
 	removed, err := readRemoved(log)
 	if err != nil {
@@ -64,7 +64,7 @@ func (p *placement) checkSettled(group uint64, refused *refusedBatches) error {
 	if err := p.log.Err(); err != nil {
 		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
 	}
-	// Log.Settled blocks until the current write ends. Call it only if batches were refused.
+	// Log.Settled blocks until the current write ends, so skip it if no refused batch is waiting.
 	if refused.none() || p.log.Settled(p.log.Group(group)) {
 		return nil
 	}
@@ -89,7 +89,7 @@ func (p *placement) remove(group uint64, refused *refusedBatches, write func(*ra
 	if err := p.writeRemoval(write); err != nil {
 		return err
 	}
-	if !p.removed.all.has(group) || p.log.Has(group) { // damage can bring back the data of a removed group
+	if !p.removed.all.has(group) || p.log.Has(group) { // after damage to the log, a removed group's data can reappear
 		err := p.checkSettled(group, refused)
 		if err != nil && (!errors.Is(err, ErrFull) || !refused.drop(p.log, p.log.Group(group))) {
 			return err
@@ -140,7 +140,7 @@ func (p *placement) removeSnapshots(group uint64) error {
 	return nil
 }
 
-// finishRemoving removes snapshots of removed groups that a crash has left.
+// finishRemoving deletes the snapshots of removed groups, in case a crash interrupted a removal.
 func (p *placement) finishRemoving() error {
 	names, err := p.fs.List(filepath.Join(p.dir, "snapshots"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

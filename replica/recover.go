@@ -74,7 +74,7 @@ func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
 		return err
 	}
 	if err := checkLog(dir); err != nil {
-		return err // raftlog.Open would make an empty log, and the member could then start without its votes
+		return err // raftlog.Open would create an empty log, and the member would forget how it has voted
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{Logger: quiet, OnDamage: func(*raftlog.Group) {}})
@@ -123,7 +123,9 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 		entries = append(entries, &raftpb.Entry{Type: change.EntryType(), Term: next.Term, Index: last + 1 + uint64(i), Data: data})
 	}
 	others := slices.DeleteFunc(slices.Sorted(maps.Keys(members.addresses)), func(other uint64) bool { return other == id })
-	if alone { // refuse the other members before the log removes them, so that they never get an answer
+	// Refuse connections from the other members first, and only then remove them in the log. In this
+	// order, they never get an answer from the recovered member.
+	if alone {
 		err = me.update(func(r *identityRecord) {
 			for _, other := range others {
 				r.DirIDs[other] = "refused since a recovery"

@@ -51,7 +51,7 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 	if err != nil {
 		return nil, errors.Join(err, h.Close())
 	}
-	// The host has no other member, so end the host when this member has ended.
+	// This is the host's only member, so close the host when the member ends.
 	done := make(chan struct{})
 	m.done = done
 	go func() {

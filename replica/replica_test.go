@@ -93,7 +93,7 @@ func newCluster(t *testing.T, n int, change ...func(*replica.Config)) *cluster {
 	return c
 }
 
-// join starts a member that was not in the cluster at the beginning.
+// join starts a member that is not a founder of the cluster.
 func (c *cluster) join(id uint64, change ...func(*replica.Config)) (address string) {
 	cfg := c.configs[1]
 	cfg.ID, cfg.Dir, cfg.Members = id, c.t.TempDir(), maps.Clone(cfg.Members)
@@ -159,7 +159,7 @@ func within(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-// No command is lost while the members are restarted in turn. The commands go to all members.
+// No command is lost while the members are restarted in turn. Each member gets some of the commands.
 func TestRestart(t *testing.T) {
 	t.Parallel()
 	for _, interval := range []int64{0, 400} { // 400: a snapshot every few commands
@@ -530,7 +530,7 @@ func TestRecoverRefusesUnknownFormerMembers(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	ctx := within(t, time.Minute)
-	c.add(1, 1) // so member 1 has stored the command
+	c.add(1, 1) // member 1 answers this command, so it has stored the command
 	c.stop(1)
 	for _, id := range []uint64{4, 5} {
 		require.NoError(t, c.members[2].Add(ctx, id, c.join(id)))

@@ -40,11 +40,12 @@ func (e *engine) silenced(host uint64) {
 		if g.resting && g.leads && g.majoritySilent() {
 			g.wake()
 		}
-		if g.rn.BasicStatus().Lead != host { // g.lead may be out of date: this step may have brought a message of the next leader
+		// Ask package raft: g.lead is out of date if this step brought a message from a new leader.
+		if g.rn.BasicStatus().Lead != host {
 			continue
 		}
 		g.wake()
-		_ = g.rn.ForgetLeader() // after an error, settle ends the group
+		_ = g.rn.ForgetLeader() // ignore an error here: group.settle gets it, too, and ends the group
 		e.touch(g)
 		heirs := slices.DeleteFunc(slices.Clone(g.members.conf.GetVoters()), func(id uint64) bool { return id == host })
 		g.campaignIfFirst(heirs)
@@ -199,7 +200,7 @@ func (g *group) wakeAll() {
 	g.wake()
 }
 
-// wake is called when this member has something to do. If it rests, it gets ticks again.
+// wake is called when this member has something to do. A resting member then gets ticks again.
 func (g *group) wake() {
 	g.busyAt = g.engine.now
 	if !g.resting {

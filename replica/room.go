@@ -50,8 +50,8 @@ func (g *group) freeLog() {
 	}
 	g.compact()
 	s := &g.snapshots
-	// Take no snapshot at the index of the last one: it would replace a file that may be in
-	// transfer.
+	// Take no snapshot at the same index as the newest one. The new file would replace the old file,
+	// which a follower may be fetching.
 	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.applyingIndex) && !g.mustQueue() {
 		g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, save: g.beginSnapshot()})
 	}

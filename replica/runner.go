@@ -79,8 +79,8 @@ type runner struct {
 	// stateMu is write-locked while the state machine changes, and read-locked while callers read
 	// it.
 	stateMu sync.RWMutex
-	// readErr is the error for reads after the state machine failed or the member ended. stateMu
-	// guards it.
+	// readErr is the error that reads return once the state machine has failed or the member has
+	// ended. stateMu guards it.
 	readErr error
 
 	files *snapshotDir
@@ -91,8 +91,8 @@ type runner struct {
 	// spawn runs a slow function. Outside simulations, it is background.Go.
 	spawn      func(func())
 	background sync.WaitGroup
-	// fetch is the latest transfer of a snapshot to this member. Only the worker uses it until the
-	// group ends.
+	// fetch is the latest transfer of a snapshot to this member. While the group runs, only the
+	// worker may use this field.
 	fetch fetching
 }
 
@@ -263,7 +263,7 @@ func (r *runner) reportApplied(t *task) {
 	urgent := false
 	for _, e := range t.entries {
 		r.unreported += len(e.Data) + entryOverhead
-		urgent = urgent || e.Type != raftpb.EntryNormal // the next change of the members waits for this one
+		urgent = urgent || e.Type != raftpb.EntryNormal // no further change of the members is accepted until this one is reported
 	}
 	if urgent = urgent || r.unreported >= reportEvery; urgent {
 		r.unreported = 0
@@ -289,7 +289,8 @@ func (r *runner) applyAll(t *task) (err error) {
 		}
 		r.readErr = err
 		if r.disk == nil || err == nil {
-			// Finish the calls only now, all at once, so that the callers' next calls share a write.
+			// Finish all calls together, after the last Apply. Then the callers' next calls arrive
+			// together, and share a write.
 			for i := range applied {
 				t.finish(i)
 			}

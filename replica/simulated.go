@@ -86,7 +86,7 @@ func (c *simulatedCopy[M, C, R]) Restore(r io.Reader) error {
 	return disk.Commit(max(c.applied, 1))
 }
 
-// Close releases the files of the state machine, if it has a method for that.
+// Close closes the state machine if it is an io.Closer.
 func (c *simulatedCopy[M, C, R]) Close() {
 	if c, ok := any(c.machine).(io.Closer); ok {
 		_ = c.Close() // the state machine and its files are not used any more

@@ -72,7 +72,8 @@ func (c *simulatedCall) noteTag() bool {
 		data = c.change.GetContext()
 	}
 	t, q := readTag(data), &c.member.group.calls
-	// Record the tag only if the call was proposed: the number of a refused proposal is used again.
+	// Record the tag only if package raft accepted the proposal. After a refusal, the next proposal
+	// gets the same tag.
 	if i := t.seq - q.first; i < uint64(len(q.proposed)) && q.proposed[i] == c.call && !slices.Contains(c.tags, simulatedTag(t)) {
 		c.tags = append(c.tags, simulatedTag(t))
 	}

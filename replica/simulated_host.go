@@ -14,7 +14,8 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// simulatedHost does the work of host and its workers, at the times that a simulator chooses.
+// simulatedHost replaces the types host and worker in simulations. The simulator chooses when each
+// part of their work runs.
 type simulatedHost struct {
 	create    func(dir string) simulatedMachine
 	fs        raftlog.FS

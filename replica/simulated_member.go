@@ -28,7 +28,7 @@ type simulatedMember struct {
 	applied uint64
 	wanted  *fetchSnapshot
 	view    view
-	// resigning is the number of ticks that a stopping member still waits for another leader.
+	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil
 	lastWrite int    // the number of the last batch that was submitted before the group ended

@@ -15,7 +15,7 @@ import (
 type idleGroup struct {
 	*replicasim.Neighbour
 	log *raftlog.Log
-	// waits: the log had no room for the last entry.
+	// waits is set once an append has failed because the log was full.
 	waits bool
 }
 
@@ -43,7 +43,7 @@ func (i *idleGroup) fill(size int) error {
 		}
 	}
 	if err := i.log.Write(&b); errors.Is(err, raftlog.ErrFull) {
-		i.waits = true // append nothing more until a restart: later entries would leave a gap
+		i.waits = true // append nothing more until a restart: without this entry, the log would have a gap
 		return nil
 	} else if err != nil {
 		return err

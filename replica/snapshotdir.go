@@ -72,7 +72,7 @@ func (d *snapshotDir) list(suffix string) (names []string, err error) {
 	return names, nil
 }
 
-// make makes the directory when it is first needed. Most groups of a large host have none.
+// make creates the directory when it is first needed. Most groups of a large host never need it.
 func (d *snapshotDir) make() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -180,7 +180,7 @@ func (w *steadyWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// snapshotFile is a file that is read from its beginning.
+// snapshotFile is an open snapshot file. Reading starts at its first byte.
 type snapshotFile struct {
 	*io.SectionReader
 	io.Closer

@@ -27,7 +27,7 @@ const (
 	snapshotMagic = "rreplic1"
 	snapshotBlock = 64 << 10
 	blockHeader   = 8
-	// maxHeader is enough for the addresses of 100,000 removed members.
+	// maxHeader limits the bytes of the file's header. The addresses of 100,000 removed members fit.
 	maxHeader = 16 << 20
 )
 
@@ -71,10 +71,10 @@ func newSnapshotHeader(group uint64, info *snapshotInfo, source string) (*snapsh
 	}, nil
 }
 
-// snapshotWriter writes a snapshot file. Its method Write takes the state.
+// snapshotWriter writes a snapshot file. The state machine's state is passed to its method Write.
 type snapshotWriter struct {
 	w    io.Writer
-	buf  []byte // room for the header of a block, and its data
+	buf  []byte // the current block: room for its header, followed by its data
 	crc  uint32
 	size int64
 	err  error
@@ -171,7 +171,7 @@ func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
 	return s, nil
 }
 
-// damaged returns errSnapshotDamaged if err says that a file has ended too early, or else err.
+// damaged turns an end-of-file error into errSnapshotDamaged. It returns other errors unchanged.
 func damaged(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return fmt.Errorf("%w: it ends too early", errSnapshotDamaged)

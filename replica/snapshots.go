@@ -133,7 +133,9 @@ func (g *group) saveWanted() {
 		return
 	}
 	if g.applyingIndex < s.stateAt {
-		return // the state includes entries after g.applyingIndex, which the receiver would apply again
+		// The state already includes entries after g.applyingIndex. The receiver of a snapshot at that
+		// index would apply them twice.
+		return
 	}
 	if g.mustQueue() {
 		return
@@ -144,7 +146,7 @@ func (g *group) saveWanted() {
 	g.engine.out.tasks = append(g.engine.out.tasks, task{g: g, save: info})
 }
 
-// maxRetryShift limits the pause after failures to 640 ticks.
+// maxRetryShift limits how often the pause after a failed snapshot doubles: up to 640 ticks.
 const maxRetryShift = 6
 
 // tried is called after each attempt to write a snapshot that holds the state. Each failure doubles
@@ -179,7 +181,7 @@ func (e *engine) saved(g *group, info *snapshotInfo, err error) {
 	switch last := g.snapshots.newest(); {
 	case last != nil && last.Index > info.Index:
 		return // a newer snapshot was received in the meantime
-	case last != nil && last.Index == info.Index: // same index: the new file replaces one that did not hold the state
+	case last != nil && last.Index == info.Index: // the older file at this index was stateless: replace it
 		g.snapshots.kept[len(g.snapshots.kept)-1] = info
 	default:
 		g.snapshots.kept = append(g.snapshots.kept, info)
@@ -187,7 +189,7 @@ func (e *engine) saved(g *group, info *snapshotInfo, err error) {
 	g.compact()
 }
 
-// compact deletes unneeded snapshot files, and then the log before the oldest file that is left.
+// compact deletes unneeded snapshot files. Then it compacts the log up to the oldest one left.
 func (g *group) compact() {
 	s := &g.snapshots
 	needed := func(info *snapshotInfo) bool {
@@ -225,13 +227,13 @@ func (g *group) haveSnapshot(f *frame) bool {
 	s := g.rn.BasicStatus()
 	switch {
 	case f.message.Term < s.Term || meta.GetIndex() <= s.Commit:
-		return true // package raft can answer without the file
+		return true // the snapshot is outdated, so package raft can answer without the file
 	case g.find(meta) != nil:
 		return true
 	case g.engine.full != nil:
 		return false // there is no room for the file
 	case g.snapshots.fetching != nil && f.message.Term <= g.snapshots.announced.message.Term:
-		return false // the file is already being received
+		return false // a snapshot offered in this term or a later one is already being received
 	}
 	g.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.from)
 	kept := *f
@@ -291,7 +293,7 @@ func (g *group) install(info *snapshotInfo) {
 	g.dropSnapshots()
 }
 
-// dropSnapshots deletes the files that neither this member nor its state machine needs.
+// dropSnapshots deletes all files except those in snapshots.kept and snapshots.restoring.
 func (g *group) dropSnapshots() {
 	keep := slices.Concat(g.snapshots.restoring, g.snapshots.kept)
 	g.engine.out.effects = append(g.engine.out.effects, dropSnapshots{g: g, keep: keep})

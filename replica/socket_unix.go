@@ -35,7 +35,7 @@ func socketOf(conn net.Conn) *socket {
 	return s
 }
 
-// send sends as much as the system takes at once, and returns the rest.
+// send writes as many bytes as the operating system accepts without blocking. It returns the rest.
 func (s *socket) send(frames []byte) (rest []byte) {
 	s.frames, s.sent = frames, 0
 	_ = s.conn.Write(s.write) // after an error, s.sent is 0, so the caller gets all frames back

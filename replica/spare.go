@@ -25,7 +25,7 @@ func (g *group) mayDelaySync(rd *raft.Ready) bool {
 func (g *group) endSyncDelay() {
 	if g.syncDelayed && g.writingMark != 0 && g.reads.pending() {
 		g.syncDelayed = false
-		g.engine.batch().urgent = true // even an empty batch ends the delay if it is urgent
+		g.engine.batch().urgent = true // an urgent batch ends the delay, even if the batch is empty
 	}
 }
 

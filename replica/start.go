@@ -20,7 +20,7 @@ import (
 // saves memory after a restart, when all groups may have much to apply at once.
 const maxApplyingPerGroup = 4 * reportEvery
 
-// maxCalls limits the calls of a group that run at the same time. More calls wait.
+// maxCalls limits how many calls of a group run at the same time. Further calls must wait.
 const maxCalls = 8192
 
 // member is a group, and what its host needs to run it.
@@ -95,19 +95,21 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	}
 	g, err := openGroup(ctx, groupConfig{
 		self: h.cfg.ID, id: id, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
-		random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG is small, and there may be thousands
+		random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
 		logger: ofGroup(h.logger, id), coreLogger: ofGroup(h.cfg.Logger, id),
 	}, files, machine)
 	if err != nil {
 		return nil, err
 	}
-	g.membersCompared = h.many && group.Members == nil // Config.Members may name more hosts than the group has
+	// If the members come from Config.Members, skip compareMembers: that list may name hosts outside
+	// this group.
+	g.membersCompared = h.many && group.Members == nil
 	w, r := h.worker(id), g.runner
 	m = &member{host: h, release: release, group: g, worker: w, view: view{members: g.members}, slots: newLimit(maxCalls), ended: ended, done: make(chan struct{})}
 	r.event = func(f func(*engine)) { w.event(f) }
 	r.report = w.applied
 	m.runner = r
-	h.reach(h.unknown(members)) // use these addresses until the log names others
+	h.reach(h.unknown(members)) // use the configured addresses until the log provides addresses
 	var former map[uint64]string
 	if id == 0 {
 		former = h.identity.get().Founders
@@ -208,7 +210,7 @@ type groupConfig struct {
 	// applying limits the bytes of entries that are being applied. 0 means the default.
 	applying uint64
 	random   *rand.Rand
-	// logger adds the member's id to each line. coreLogger does not: package raft adds it itself.
+	// logger adds the member's id to each line. coreLogger does not, because package raft adds the id.
 	logger, coreLogger *slog.Logger
 }
 
@@ -220,7 +222,7 @@ func newGroup(cfg groupConfig) (*group, error) {
 	if newest := g.snapshots.newest(); newest != nil {
 		g.members, g.applyingIndex, g.applyingTerm = newest.members, newest.Index, newest.Term
 	}
-	g.calls.self, g.calls.first = cfg.self, cfg.random.Uint64()>>1 // so that the numbers never wrap around
+	g.calls.self, g.calls.first = cfg.self, cfg.random.Uint64()>>1 // >>1, so that proposal numbers never overflow
 	g.calls.fence.number = cfg.random.Uint64()
 	first, err := cfg.log.FirstIndex()
 	if err != nil {
@@ -264,7 +266,8 @@ func usableSnapshots(logger *slog.Logger, files *snapshotDir, log *raftlog.Group
 			logger.Error("a snapshot cannot be used", "err", err)
 			continue
 		}
-		// Skip a snapshot that was never installed: the log ends before it, or has another term.
+		// Skip a snapshot that was never installed: then the log has no entry with the snapshot's index
+		// and term.
 		if term, err := log.Term(info.Index); err == nil && term == info.Term {
 			usable = append(usable, info)
 		}

@@ -14,7 +14,7 @@ type Status struct {
 	ID, Leader, Term uint64
 	// Members are all members by ascending id, or none before this member has heard of a cluster.
 	Members []MemberStatus
-	// These are indexes in the log, or 0.
+	// The following fields are log indexes. 0 means none.
 	Committed             uint64 // the last command that this member knows to be committed
 	Applied               uint64 // the last command that its state machine has applied
 	Snapshot              uint64 // the last command in its newest snapshot

@@ -59,7 +59,7 @@ func (g *group) setSaving() {
 	t.saving, t.last = t.saving+1, g.engine.now
 }
 
-// endSaving is called when the group's snapshot has ended. It lets waiting groups begin theirs.
+// endSaving notes that the group is no longer taking a snapshot, so a queued group may begin one.
 func (g *group) endSaving() {
 	if !g.snapshots.saving {
 		return

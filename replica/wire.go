@@ -84,7 +84,7 @@ const (
 	frameDropped
 	// frameRemoved: the receiver was removed from the cluster.
 	frameRemoved
-	_ // earlier versions send this kind when their disk is full or has room again
+	_ // reserved: earlier versions send this kind when their disk is full or has room again
 	// frameIntroduction asks for a frameWelcome. A new member sends it to be admitted
 	// (admission.go). Other members send it to check an unknown member (foreign.go). The data are
 	// the directory id of the sender's host.
@@ -163,7 +163,8 @@ func (ms *messages) next(size int) *raftpb.Message {
 	return m
 }
 
-// decodeFrame decodes a frame without its length. The result does not refer to b.
+// decodeFrame decodes one frame; b must not include the length prefix. The result shares no memory
+// with b.
 func decodeFrame(b []byte, from uint64, ms *messages) (frame, error) {
 	f := frame{from: from}
 	if len(b) == 0 {
@@ -243,7 +244,7 @@ func frameBuffered(r *bufio.Reader) bool {
 	return err == nil && n > 0 && size <= uint64(r.Buffered()-n)
 }
 
-// wholeFrames returns the frames at the beginning of b that fit completely into this size.
+// wholeFrames cuts b to at most `size` bytes, without splitting a frame.
 func wholeFrames(b []byte, size int) []byte {
 	end := 0
 	for end < len(b) {

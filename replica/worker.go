@@ -136,7 +136,7 @@ func (w *worker) waitingCalls() int {
 	return len(w.in.calls)
 }
 
-// runners is a list of runners with tasks. Several goroutines can take runners from it.
+// runners is a list of runners that have tasks. Several goroutines may call take at the same time.
 type runners struct {
 	all   []*runner
 	taken atomic.Int64
