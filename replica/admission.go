@@ -230,8 +230,8 @@ func (g *group) welcomed(f *frame) {
 	g.introduce()
 }
 
-// refused is called when another host refuses connections, because it knows this host with another
-// directory id. Each new member here that waits to be admitted by that host then ends.
+// refused ends the new members that wait for admission by another host. It is called when the other
+// host refuses connections, because it remembers a different directory id for this one.
 func (e *engine) refused(by uint64, err error) {
 	for _, g := range slices.Clone(e.order) {
 		if g.joining != nil && g.joining.others[by] != "" {

@@ -111,8 +111,8 @@ func (n *network) place(id uint64) (place, error) {
 	return place{peer: peer, client: client, proxy: proxy}, err
 }
 
-// freeAddr returns an address on this machine whose port is free. The system does not use ports of
-// this range for outgoing connections, so the port normally stays free.
+// freeAddr returns an address on this machine whose port is free. The port lies between 23000 and
+// 23999. The system does not use those for outgoing connections, so the port normally stays free.
 func freeAddr() (string, error) {
 	var err error
 	for range 1000 {

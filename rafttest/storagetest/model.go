@@ -142,8 +142,8 @@ func (m *model) install(rt *rapid.T) {
 	m.hard, m.snap = hard, snap
 }
 
-// reopen crashes the store and opens it again. The effects of CreateSnapshot and Compact need not be
-// durable before the next Save. So that the crash cannot lose them, reopen first calls Save.
+// reopen crashes the store and opens it again. It calls Save first, because a crash may lose the
+// effects of CreateSnapshot and Compact until the next Save.
 func (m *model) reopen(rt *rapid.T) {
 	if m.hard.GetTerm() == 0 || rapid.Bool().Draw(rt, "save a hard state") {
 		m.vote(rt)
