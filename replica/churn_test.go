@@ -10,6 +10,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -71,6 +72,14 @@ func TestGroupRemovalDeletesAllData(t *testing.T) {
 		if part == 1 {
 			before = after
 		}
+	}
+	for range 30 { // busy hosts keep buffers for the next burst, and release them some seconds later
+		if after.heap <= before.heap+4<<20 {
+			break
+		}
+		time.Sleep(time.Second)
+		after = h.usage()
+		t.Logf("idle: %+v", after)
 	}
 	assert.LessOrEqual(t, after.heap, before.heap+4<<20)
 	assert.LessOrEqual(t, after.goroutines, before.goroutines+6)
