@@ -99,6 +99,7 @@ func (r *machineRun) checkResting() {
 	if r.failure == nil && len(groups[0].newest().Voters) > 1 {
 		r.checkStepDown(groups[0])
 	}
+	r.waitUntil(r.atRest, "apply the last entries when all hosts are back")
 }
 
 // checkStepDown stops all hosts except the leader's, while g rests. The leader must then step down.
@@ -113,7 +114,6 @@ func (r *machineRun) checkStepDown(g *machineGroup) {
 	for _, h := range r.hosts {
 		h.startAt = r.now
 	}
-	r.waitUntil(r.atRest, "serve again when the majority is back")
 }
 
 // wake sends a command to a resting group, and drops the first messages that the command causes.

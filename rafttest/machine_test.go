@@ -76,10 +76,16 @@ func TestMachineReplacedMemberLeadsNoMore(t *testing.T) {
 	machine.Run(t)
 }
 
-// The final check must wait until the state machines have applied the last entry. Here the groups
-// have at most two members, and begin to rest while a state machine still applies that entry.
+// The final check must wait until the state machines have applied the last entry. In these runs,
+// a group begins to rest while a state machine still applies that entry.
 func TestMachineFinalCheckWaitsForTheStateMachines(t *testing.T) {
 	machine := testmachine.InMemory
 	machine.Schedule = "seed 238, 2 members, snapshots after 722 bytes, 3 groups, idle groups rest"
+	machine.Run(t)
+	machine.Schedule = `seed 3162, 3 members, snapshots after 883 bytes, 5 groups, idle groups rest
+9214 remove 3 2 38 group 1
+9237 remove 1 2 28 group 2
+11185 kill 1 4 30
+11614 remove 1 2 204 group 3`
 	machine.Run(t)
 }
