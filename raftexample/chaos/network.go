@@ -10,6 +10,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -111,13 +112,20 @@ func (n *network) place(id uint64) (place, error) {
 	return place{peer: peer, client: client, proxy: proxy}, err
 }
 
+// freeAddr tries the ports in order, from a random start. Random ports could repeat: a port looks
+// free while its member is down or has not started yet.
+var (
+	firstPort  = rand.Int64N(1000)
+	portsTried atomic.Int64
+)
+
 // freeAddr returns an address on this machine whose port is free. The port lies between 23000 and
 // 23999. The system does not use those for outgoing connections, so the port normally stays free.
 func freeAddr() (string, error) {
 	var err error
 	for range 1000 {
 		var listener net.Listener
-		listener, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 23_000+rand.IntN(1000)))
+		listener, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 23_000+(firstPort+portsTried.Add(1))%1000))
 		if err == nil {
 			return listener.Addr().String(), listener.Close()
 		}
