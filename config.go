@@ -160,6 +160,16 @@ type ownOptions struct {
 	logger *slog.Logger
 }
 
+// noOwnOptions is shared by all members that have neither a Rand nor a Logger.
+var noOwnOptions = ownOptions{logger: silent}
+
+func (c *Config) ownOptions() *ownOptions {
+	if c.Rand == nil && c.Logger == silent {
+		return &noOwnOptions
+	}
+	return &ownOptions{rand: c.Rand, logger: c.Logger}
+}
+
 var defaults = options{
 	ElectionTick:             10,
 	HeartbeatTick:            1,

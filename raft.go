@@ -154,7 +154,7 @@ func newRaft(cfg *Config) (*raft, error) {
 	}
 	r := &raft{
 		cfg:         cfg.options(),
-		own:         &ownOptions{rand: cfg.Rand, logger: cfg.Logger},
+		own:         cfg.ownOptions(),
 		id:          cfg.ID,
 		term:        hs.GetTerm(),
 		vote:        hs.GetVote(),
