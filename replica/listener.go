@@ -44,15 +44,18 @@ type incoming struct {
 	done chan struct{}
 }
 
-// run accepts connections until ctx ends. It returns when all accepted connections are closed.
+// run accepts connections until ctx ends. It returns when the port is free again, and all accepted
+// connections are closed.
 func (l *listener) run(ctx context.Context) {
 	var open sync.WaitGroup
 	defer open.Wait()
-	stop := context.AfterFunc(ctx, func() { _ = l.Close() })
-	defer stop()
+	open.Go(func() { // Accept can fail before Close has released the port, so run waits for Close
+		<-ctx.Done()
+		_ = l.Close()
+	})
 	for {
 		conn, err := l.Accept()
-		if ctx.Err() != nil {
+		if err != nil && ctx.Err() != nil {
 			return
 		}
 		if err != nil {
