@@ -22,7 +22,15 @@ func lockFile(name string) (io.Closer, error) {
 		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
 	}
 	writePID(f)
-	return f, nil
+	return lockedFile{f}, nil
+}
+
+type lockedFile struct{ *os.File }
+
+// Close unlocks the file and closes it. Closing alone would leave the file locked if the program is
+// just starting a child process, because the child briefly has a copy of the descriptor.
+func (f lockedFile) Close() error {
+	return errors.Join(syscall.Flock(int(f.Fd()), syscall.LOCK_UN), f.File.Close())
 }
 
 // writePID puts the process id into the lock file, for the error messages of other processes. It
