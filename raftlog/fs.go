@@ -24,10 +24,10 @@ type FS interface {
 	Rename(from, to string) error
 	// Remove deletes a file.
 	Remove(name string) error
+	// SyncDir makes the file names in the directory durable.
+	SyncDir(dir string) error
 	// Lock locks the file until the returned Closer is closed. If the file is already locked, the
 	// error matches ErrLocked.
-	SyncDir(dir string) error
-	// Lock locks the file until the result is closed. ErrLocked means that it is already locked.
 	Lock(name string) (io.Closer, error)
 }
 
