@@ -97,6 +97,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("replica: %w", err), log.Close())
 	}
+	l = port{l}
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, cfg.TLS)
 	}

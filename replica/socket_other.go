@@ -10,3 +10,6 @@ type socket struct{}
 func socketOf(net.Conn) *socket { return nil }
 
 func (s *socket) send(frames []byte) (rest []byte) { return frames }
+
+// port is a listening socket.
+type port struct{ net.Listener }

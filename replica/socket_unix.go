@@ -42,3 +42,15 @@ func (s *socket) send(frames []byte) (rest []byte) {
 	s.frames = nil
 	return frames[s.sent:]
 }
+
+// port is a listening socket.
+type port struct{ net.Listener }
+
+// Close stops listening, and closes the socket. Closing alone would leave the port in use if the
+// program is just starting a child process, because the child briefly has a copy of the descriptor.
+func (p port) Close() error {
+	if raw, err := p.Listener.(syscall.Conn).SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { _ = syscall.Shutdown(int(fd), syscall.SHUT_RDWR) }) // not all systems allow this
+	}
+	return p.Listener.Close()
+}
