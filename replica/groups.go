@@ -65,6 +65,7 @@ func newHost(cfg Config, many bool) (*Host, error) {
 // the host go on. A member can be started again when Done is closed.
 //
 // The error of Start matches:
+//   - ErrClosed if the host is closed before the member runs;
 //   - ErrConfig if the group is running already;
 //   - ErrRemoved if the group's data were removed from this host;
 //   - ErrFull if writes of the group's former run still wait for room on the disk;
@@ -75,8 +76,17 @@ func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group,
 		return nil, err
 	}
 	m := &Member[M, C, R]{host: h.host, typed: typedMachine[M, C, R]{machine: machine, codec: codec}, opened: time.Now(), pending: pendingOf[R](h.host)}
+	if err := h.host.enter(group.ID); err != nil {
+		return nil, err
+	}
+	defer h.host.running.Done()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(h.host.ctx, cancel)() // so that Host.Close need not wait for a long restore
 	m.member, err = h.host.start(ctx, group, &m.typed)
-	if err != nil {
+	if err != nil && h.host.ctx.Err() != nil {
+		return nil, closedError(group.ID)
+	} else if err != nil {
 		return nil, err
 	}
 	m.done = m.member.done
@@ -110,12 +120,17 @@ func (h *Host) Groups() []uint64 {
 // this host again. If the data were removed before, Remove returns nil.
 //
 // The error matches:
+//   - ErrClosed if the host is closed;
 //   - ErrConfig if the group is running;
 //   - ErrConfig if the group has no data on this host and was not started since NewHost;
 //   - ErrFull if the disk has no room to record the removal. Call Remove again when there is room.
 func (h *Host) Remove(group uint64) error {
 	host := h.host
-	release, err := host.claim(group)
+	if err := host.enter(group); err != nil {
+		return err
+	}
+	defer host.running.Done()
+	release, err := host.placement.claim(group)
 	if err == nil {
 		defer release()
 		host.mu.Lock()
@@ -140,7 +155,9 @@ func (h *Host) Remove(group uint64) error {
 	return err
 }
 
-// Close ends all members, and releases the directory. Leaders first hand over to other hosts.
+// Close ends all members, and releases the directory and the port. Leaders first hand over to other
+// hosts. Close also waits for calls of Start and Remove that have begun, so no state machine is used
+// after it has returned.
 func (h *Host) Close() error {
 	h.closed.Do(func() {
 		h.host.resign()
@@ -191,12 +208,16 @@ func (w *worker) resign(ctx context.Context, tick time.Duration) {
 	}
 }
 
-// claim reserves a group: until release is called, no other call can start or remove it.
-func (h *host) claim(group uint64) (release func(), err error) {
+// enter registers a call of Start or Remove, so that host.close waits for it. The call must end with
+// h.running.Done. If the host is closing, enter refuses the call.
+func (h *host) enter(group uint64) error {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closing {
-		return nil, fmt.Errorf("group %d: %w", group, ErrClosed)
+		return closedError(group)
 	}
-	return h.placement.claim(group)
+	h.running.Add(1)
+	return nil
 }
+
+func closedError(group uint64) error { return fmt.Errorf("group %d: %w", group, ErrClosed) }

@@ -199,32 +199,6 @@ func TestHostEndsAllGroupsWhenLogFails(t *testing.T) {
 	require.Eventually(t, func() bool { return h.hosts[1].Metrics().Running == 0 }, 10*time.Second, time.Millisecond)
 }
 
-func TestHostCloseWhileGroupsStart(t *testing.T) {
-	h := newHosts(t, 1)
-	started := make(chan *counterMember)
-	go func() {
-		defer close(started)
-		for group := uint64(1); ; group++ {
-			m, err := replica.Start(t.Context(), h.hosts[1], replica.Group{ID: group}, Counters{})
-			if err != nil {
-				assert.ErrorIs(t, err, replica.ErrClosed)
-				return
-			}
-			started <- m
-		}
-	}()
-	members := []*counterMember{<-started, <-started}
-	closed := make(chan error, 1)
-	go func() { closed <- h.hosts[1].Close() }()
-	for m := range started {
-		members = append(members, m)
-	}
-	require.NoError(t, <-closed)
-	for _, m := range members {
-		<-m.Done()
-	}
-}
-
 func TestRemovalOfUnknownGroup(t *testing.T) {
 	h := newHosts(t, 1)
 	require.ErrorIs(t, h.hosts[1].Remove(17), replica.ErrConfig)

@@ -30,7 +30,7 @@ type host struct {
 	workers  []*worker
 	listener *listener
 	dialer   *dialer
-	running  sync.WaitGroup
+	running  sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
 	// maybeFull receives a signal when the log may be full.
 	maybeFull chan struct{}
 	// writing and sending limit how fast the snapshots of all groups together are written and sent.
@@ -365,7 +365,7 @@ func (h *host) whyFailed() error {
 }
 
 // close ends all groups with err, and closes the log. It returns when no goroutine of the host runs
-// any more.
+// any more, and no call of Start or Remove.
 func (h *host) close(err error) error {
 	h.mu.Lock()
 	h.closing = true

@@ -65,7 +65,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	} else if problem := h.cfg.checkMembers(members); problem != "" {
 		return nil, fmt.Errorf("%w: Group: %s", ErrConfig, problem)
 	}
-	release, err := h.claim(id)
+	release, err := h.placement.claim(id)
 	if err != nil {
 		return nil, err
 	}
@@ -117,7 +117,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.closing {
-		return nil, fmt.Errorf("group %d: %w", id, ErrClosed)
+		return nil, closedError(id)
 	}
 	h.groups[id] = m
 	// Post the event while the mutex is held, so that it comes before any other event for this
