@@ -106,3 +106,15 @@ func TestHostCloseWhileGroupsAreRemoved(t *testing.T) {
 	h.open(1)
 	assert.Len(t, h.hosts[1].Groups(), refused)
 }
+
+// A member must stop sending its snapshot when it ends. The open file would keep its space on the
+// disk, even after Host.Remove.
+func TestSnapshotTransferEndsWithMember(t *testing.T) {
+	h, m := bulkyHost(t)
+	conn, size, err := h.hosts[1].Fetch(t.Context(), 1)
+	require.NoError(t, err)
+	defer conn.Close()
+	require.NoError(t, m.Close())
+	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
+	assert.Less(t, received, size)
+}

@@ -271,14 +271,28 @@ func (h *host) address(id uint64) string {
 	return ""
 }
 
-// serve answers a host that has connected to receive a snapshot.
+// serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
+// member ends.
 func (h *host) serve(conn net.Conn, g *greeting) error {
 	h.mu.Lock()
 	m := h.groups[g.Snapshot.Group]
+	if m != nil {
+		m.runner.background.Add(1) // so that member.finish waits until the file is closed
+		defer m.runner.background.Done()
+	}
 	h.mu.Unlock()
 	if m == nil {
 		return writeGreeting(conn, greetingAnswer{Refused: fmt.Sprintf("no group %d", g.Snapshot.Group)})
 	}
+	served := make(chan struct{})
+	defer close(served)
+	m.runner.background.Go(func() {
+		select {
+		case <-m.ended:
+			_ = conn.Close()
+		case <-served:
+		}
+	})
 	return m.runner.files.serve(conn, g.Snapshot)
 }
 
