@@ -189,6 +189,10 @@ func (t *ticks) set(host, tick uint64) {
 	*t = append(*t, heardAt{host, tick})
 }
 
+func (t *ticks) forget(host uint64) {
+	*t = slices.DeleteFunc(*t, func(h heardAt) bool { return h.host == host })
+}
+
 // judgeForwarded returns why this leader refuses a forwarded proposal, or nil. The leader refuses
 // all proposals of removed members. It refuses commands if disks are full. For a change of the
 // members, g.judge decides.

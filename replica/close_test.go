@@ -118,3 +118,19 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
 	assert.Less(t, received, size)
 }
+
+// A closing member tells the others, so they do not count on it for another election timeout. A
+// leader might otherwise hand over to the closed member, or remove a member that the majority needs.
+func TestClosedMemberIsNotActive(t *testing.T) {
+	t.Parallel()
+	for _, rests := range []bool{false, true} {
+		const tick = 200 * time.Millisecond
+		h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce, cfg.Tick = rests, tick })
+		h.start(1, 1, 2, 3)
+		leader := h.members[1][1]
+		require.NoError(t, leader.Lead(within(t, 30*time.Second), 1))
+		h.add(2, 1, 1)
+		require.NoError(t, h.members[2][1].Close())
+		require.Eventually(t, func() bool { return !leader.Status().Members[1].Active }, 7*tick, time.Millisecond, "Quiesce=%v", rests)
+	}
+}

@@ -179,14 +179,15 @@ func (e *engine) releaseMemory() {
 	}
 }
 
-// announceEnd wakes the other members when this member ends. Resting members watch only hosts, and
-// this host goes on sending signs of life, so they would not notice the end. If the whole host is
-// closing, announceEnd does nothing: the other hosts will notice its silence.
+// announceEnd tells the other members that this member ends, so that they no longer count on it.
+// Resting members would never notice the end: they watch only hosts, and this host goes on sending
+// signs of life. If the whole host is closing, announceEnd does nothing: the other hosts will notice
+// its silence.
 func (g *group) announceEnd() {
-	if e := g.engine; e.rests && g.started && !g.isRemoved() && !e.load.closing.Load() {
+	if e := g.engine; g.started && !g.isRemoved() && !e.load.closing.Load() {
 		for id := range g.members.addresses {
 			if id != e.self {
-				g.sendNumbers(id, frameWake, numbers{})
+				g.sendNumbers(id, frameWake, numbers{1})
 			}
 		}
 	}

@@ -28,7 +28,8 @@ type MemberStatus struct {
 	// Voter: the member counts for majorities. Members that are not voters only receive the log.
 	Voter bool
 	// Active: the member on which Status was called has heard from the member described here within
-	// the last election timeout. Only the leader hears from all members.
+	// the last election timeout, and has not learned that it ended. Only the leader hears from all
+	// members.
 	Active bool
 	// Match is the last index that this member has stored, as far as the leader knows. It is 0
 	// unless the leader returned this Status.

@@ -97,6 +97,7 @@ const (
 	// frameRest asks the receiver to rest. Its MsgApp says that the whole log is committed.
 	frameRest
 	// frameWake asks a resting member to wake: the sender has work, lacks entries, or has ended.
+	// Numbers: 1 if the sender has ended.
 	frameWake
 	// frameSpare is a frameMessage whose entries may be synced later: see spare.go.
 	frameSpare
