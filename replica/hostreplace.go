@@ -2,8 +2,8 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 )
@@ -11,15 +11,18 @@ import (
 // replacedTogether limits how many groups get their new members at the same time.
 const replacedTogether = 64
 
-// Replace replaces a host by another one in all groups that run here, as Member.Replace does in one
-// group. The groups must run on the new host. The former host may be down.
+// Replace replaces a host by another one in all groups of this host, as Member.Replace does in one
+// group. The groups must run here and on the new host. The former host may be down.
 //
 // If Replace fails in some groups, it still goes on with the others, and the error says how many
-// failed. After an error, call Replace again. It skips groups in which the former host has no member.
+// failed. A group that has data here but does not run counts as failed, unless its member has ended
+// with ErrRemoved. After an error, call Replace again. It skips groups in which the former host has
+// no member.
 func (h *Host) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
-	h.host.mu.Lock()
-	members := slices.Collect(maps.Values(h.host.groups))
-	h.host.mu.Unlock()
+	members, stopped, err := h.toChange()
+	if err != nil {
+		return err
+	}
 	var running sync.WaitGroup
 	failures := make([]error, len(members))
 	free := make(chan struct{}, replacedTogether)
@@ -33,12 +36,31 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, o
 		})
 	}
 	running.Wait()
-	failures = slices.DeleteFunc(failures, func(err error) bool { return err == nil })
+	failures = append(slices.DeleteFunc(failures, func(err error) bool { return err == nil }), stopped...)
 	if len(failures) > 0 {
 		return fmt.Errorf("replica: host %d was not replaced in %d of %d groups: %w",
-			former, len(failures), len(members), failures[0])
+			former, len(failures), len(members)+len(stopped), failures[0])
 	}
 	return nil
+}
+
+// toChange returns the members that run on this host. For each other group that may still count on
+// this host, `stopped` has an error that says why the group does not run.
+func (h *Host) toChange() (members []*member, stopped []error, err error) {
+	groups, host := h.Groups(), h.host
+	host.mu.Lock()
+	defer host.mu.Unlock()
+	if host.closing {
+		return nil, nil, ErrClosed
+	}
+	for _, id := range groups {
+		if m, why := host.groups[id], host.endings[id]; m != nil {
+			members = append(members, m)
+		} else if !errors.Is(why, ErrRemoved) {
+			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start it, or remove its data", id, whyStopped(why)))
+		}
+	}
+	return members, stopped, nil
 }
 
 // replace adds member `id` in place of member `former`. It does nothing if `former` is not in the
