@@ -354,10 +354,12 @@ func (e *engine) damaged(log *raftlog.Group) {
 	}
 }
 
-// removeAll ends all groups, because the log has failed.
+// removeAll ends all groups, because the host is closing or the log has failed.
 func (e *engine) removeAll(err error) {
 	e.load.closing.Store(true)
-	for _, g := range slices.Clone(e.order) {
+	all := e.order
+	e.order = nil // otherwise engine.remove would search all groups for each one
+	for _, g := range all {
 		e.remove(g, err)
 	}
 }

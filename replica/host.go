@@ -386,8 +386,8 @@ func (h *host) close(err error) error {
 	h.load.closing.Store(true)
 	groups := maps.Clone(h.groups)
 	h.mu.Unlock()
+	h.event(func(e *engine) { e.removeAll(err) })
 	for _, m := range groups {
-		m.worker.event(func(e *engine) { e.remove(m.group, err) })
 		<-m.ended
 	}
 	h.cancel()
