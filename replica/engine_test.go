@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -344,6 +345,22 @@ func TestLeaderDoesNotHandOverToSilentMember(t *testing.T) {
 	require.True(t, asks())
 	m.engine.now += 2 * electionTicks
 	require.False(t, asks())
+}
+
+// A member may end while its answer to the leader waits for the disk. The leader takes that answer
+// for a sign of life, so the member must announce its end again afterwards.
+func TestEndIsAnnouncedAfterLastAnswer(t *testing.T) {
+	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
+	m.append(3)
+	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 5, Commit: 3, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
+	m.step()
+	m.event(func(e *engine) { e.remove(m.g, ErrClosed) })
+	m.step()
+	m.write()
+	sent := *m.engine.step(&m.in).frames.to(route{host: 2})
+	answer, announced := bytes.CutSuffix(sent, appendNumbers(nil, 0, frameWake, numbers{1}))
+	require.True(t, announced)
+	require.NotEmpty(t, answer)
 }
 
 func TestLeaderPreferenceSkipsReplacedMember(t *testing.T) {

@@ -184,11 +184,19 @@ func (e *engine) releaseMemory() {
 // signs of life. If the whole host is closing, announceEnd does nothing: the other hosts will notice
 // its silence.
 func (g *group) announceEnd() {
-	if e := g.engine; g.started && !g.isRemoved() && !e.load.closing.Load() {
-		for id := range g.members.addresses {
-			if id != e.self {
-				g.sendNumbers(id, frameWake, numbers{1})
-			}
+	e := g.engine
+	if !g.started || g.isRemoved() || e.load.closing.Load() {
+		return
+	}
+	for id := range g.members.addresses {
+		if id == e.self {
+			continue
+		}
+		g.sendNumbers(id, frameWake, numbers{1})
+		if g.writingMark != 0 {
+			// Answers wait for that write, and will look like signs of life. Repeat the frame after them.
+			buf := e.batch().answers.to(route{host: id})
+			*buf = appendNumbers(*buf, g.id, frameWake, numbers{1})
 		}
 	}
 }
