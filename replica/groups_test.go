@@ -251,8 +251,8 @@ func TestGroupRemoval(t *testing.T) {
 }
 
 // restingHosts starts three hosts whose idle groups rest, and n groups that all of them share.
-func restingHosts(t *testing.T, n uint64) *hosts {
-	h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce, cfg.Logger = true, slog.New(slog.DiscardHandler) })
+func restingHosts(t *testing.T, n uint64, change ...func(*replica.Config)) *hosts {
+	h := newHosts(t, 3, append(change, func(cfg *replica.Config) { cfg.Quiesce, cfg.Logger = true, slog.New(slog.DiscardHandler) })...)
 	h.startEach(n, 1, 2, 3)
 	return h
 }
@@ -269,7 +269,8 @@ func TestRestingGroupAnswersOnEveryMember(t *testing.T) {
 // member 2 is closed, but its host still runs. Removing member 3 would leave two voters, of which
 // only one runs.
 func TestRestingGroupKeepsItsMajority(t *testing.T) {
-	h := restingHosts(t, 2)
+	t.Parallel()
+	h := restingHosts(t, 2, slowTick)
 	h.addEach(2, 1, 1)
 	require.NoError(t, h.members[1][1].Lead(t.Context(), 1))
 	h.untilResting(1, 2, 3)

@@ -73,6 +73,10 @@ func configs(t testing.TB, n int, change ...func(*replica.Config)) map[uint64]re
 	return configs
 }
 
+// slowTick is for tests that an unplanned election would disturb. With the tick of the other tests,
+// a pause of 100 ms on a busy machine causes one.
+func slowTick(cfg *replica.Config) { cfg.Tick = 100 * time.Millisecond }
+
 // cluster holds the members in this process, by id.
 type cluster struct {
 	t       *testing.T
@@ -462,7 +466,8 @@ func TestLeaderHandsOverWhenClosed(t *testing.T) {
 }
 
 func TestLeaderHandsOverBeforeItsRemoval(t *testing.T) {
-	c := newCluster(t, 3)
+	t.Parallel()
+	c := newCluster(t, 3, slowTick)
 	ctx := within(t, 30*time.Second)
 	require.NoError(t, c.members[2].Lead(ctx, 1))
 	require.NoError(t, c.members[2].Remove(ctx, 1))
@@ -641,7 +646,7 @@ func TestReadAfterPanic(t *testing.T) {
 func TestMembershipRemoveSelf(t *testing.T) {
 	t.Parallel()
 	for _, id := range []uint64{2, 1} {
-		c := newCluster(t, 3)
+		c := newCluster(t, 3, slowTick)
 		ctx := within(t, 20*time.Second)
 		require.NoError(t, c.members[2].Lead(ctx, 1))
 		require.NoError(t, c.members[id].Remove(ctx, id))

@@ -20,9 +20,6 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// slowTick is for tests that keep the processor busy, and do not measure time.
-const slowTick = 100 * time.Millisecond
-
 // onSmallDisk runs the test again in a child process, which is allowed to mount a disk. In the
 // child, it returns the directory of a disk with this size in MiB. In the parent, it returns "".
 func onSmallDisk(t *testing.T, size int) string {
@@ -69,8 +66,7 @@ func clusterOnFullDisk(t *testing.T, size int, full ...uint64) (c *cluster, free
 	if dir == "" {
 		return nil, nil
 	}
-	c = newCluster(t, 3, func(cfg *replica.Config) {
-		cfg.Tick = slowTick
+	c = newCluster(t, 3, slowTick, func(cfg *replica.Config) {
 		if slices.Contains(full, cfg.ID) {
 			cfg.Dir = filepath.Join(dir, fmt.Sprint(cfg.ID))
 		}
@@ -147,7 +143,7 @@ func TestDiskFullDuringManyWrites(t *testing.T) {
 	if c == nil {
 		return
 	}
-	ctx := within(t, time.Minute)
+	ctx := within(t, 5*time.Minute) // with the race detector, the commands take 20 s on an idle machine
 	var clients sync.WaitGroup
 	var applied, refused [64]int
 	for i := range applied {
@@ -209,7 +205,7 @@ func TestGroupRemovalFromFullDisk(t *testing.T) {
 	if dir == "" {
 		return
 	}
-	h := newHosts(t, 1, func(cfg *replica.Config) { cfg.Dir, cfg.Tick = dir, slowTick })
+	h := newHosts(t, 1, slowTick, func(cfg *replica.Config) { cfg.Dir = dir })
 	for group := uint64(1); group <= 4; group++ {
 		h.start(group, 1)
 		h.add(1, group, 1)
