@@ -12,7 +12,6 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/raft/raft/raftlog"
 )
@@ -33,6 +32,8 @@ type host struct {
 	running  sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
 	// maybeFull receives a signal when the log may be full.
 	maybeFull chan struct{}
+	// needsTicks receives a signal when a worker is no longer idle.
+	needsTicks chan struct{}
 	// writing and sending limit how fast the snapshots of all groups together are written and sent.
 	writing, sending *pacer
 	// receiving is a semaphore that limits the snapshots being received.
@@ -105,7 +106,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
 		identity: me, dialer: &dialer{self: cfg.ID, dirID: me.get().DirID, address: cfg.Members[cfg.ID], priority: cfg.Priority, tls: cfg.TLS},
 	}
-	h.many, h.receiving = many, make(chan struct{}, mostReceived)
+	h.many, h.receiving, h.needsTicks = many, make(chan struct{}, mostReceived), make(chan struct{}, 1)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.writing, h.sending = newPacer(h.ctx, cfg.SnapshotRate), newPacer(h.ctx, cfg.SnapshotRate)
 	h.peers.Store(&map[route]*peer{})
@@ -136,30 +137,6 @@ func workerOf(group uint64, workers int) int { return int(group % uint64(workers
 // damaged ends the member of a group whose log has lost data.
 func (h *host) damaged(log *raftlog.Group) {
 	h.worker(log.ID()).event(func(e *engine) { e.damaged(log) })
-}
-
-func (h *host) tick() {
-	ticker := time.NewTicker(h.cfg.Tick)
-	defer ticker.Stop()
-	for ticks := 1; ; ticks++ {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-ticker.C:
-		}
-		now := h.log.Stats()
-		if h.load.measured(now.Writes-h.measured.Writes, now.Time-h.measured.Time) {
-			h.measured = now
-		}
-		h.load.waits(now.Waiting)
-		for _, w := range h.workers {
-			w.watch(h.ctx)
-			w.post(func(in *input) { in.ticked = true })
-		}
-		if ticks%releaseTicks == 0 {
-			h.releaseMemory()
-		}
-	}
 }
 
 // releaseMemory releases unused buffers of the log and the peers. Each engine releases its own.

@@ -31,11 +31,15 @@ type worker struct {
 	// once, so worker.gather waits for up to this many calls.
 	answered int
 
+	// idle: no group of this worker needs ticks (clock.go). tickedAt is the time of the last tick.
+	idle     atomic.Bool
+	tickedAt time.Time
+
 	refused refusedBatches
 }
 
 func newWorker(h *host) *worker {
-	w := &worker{host: h, engine: newEngine(h.cfg.ID), wake: make(chan struct{}, 1), own: &runners{}}
+	w := &worker{host: h, engine: newEngine(h.cfg.ID), wake: make(chan struct{}, 1), own: &runners{}, tickedAt: time.Now()}
 	w.engine.priorities[h.cfg.ID], w.engine.rests = h.cfg.Priority, h.cfg.Quiesce
 	w.engine.many, w.engine.load, w.engine.dirID = h.many, &h.load, h.identity.get().DirID
 	return w
@@ -101,8 +105,10 @@ func (w *worker) run(ctx context.Context) {
 		w.mu.Lock()
 		in, w.in = w.in, in
 		w.mu.Unlock()
+		w.catchUp(&in)
 		w.perform(w.engine.step(&in))
 		in.reset()
+		w.noteIdle()
 		if len(w.own.all) > 0 && !w.apply() {
 			return
 		}
