@@ -410,10 +410,7 @@ func (g *group) received(f *frame) {
 		}
 		g.calls.dropped(n[0], why)
 	case frameWake:
-		g.oldAcksUpTo = g.rn.BasicStatus().LastIndex // the sender may have stopped, so its earlier acknowledgements do not prove that it is alive
-		if n[0] != 0 {
-			g.heard.forget(f.from)
-		}
+		g.askedToWake(f)
 	case frameRest:
 		g.askedToRest(f)
 	case frameRemoved:

@@ -149,6 +149,15 @@ func (g *group) askedToRest(f *frame) {
 	g.sendNumbers(f.from, frameWake, numbers{})
 }
 
+// askedToWake handles a frameWake. The sender may have stopped, so its earlier acknowledgements do not
+// prove that it is alive. If it says that it has ended, it no longer counts as heard.
+func (g *group) askedToWake(f *frame) {
+	g.oldAcksUpTo = g.rn.BasicStatus().LastIndex
+	if f.numbers[0] != 0 {
+		g.heard.forget(f.from)
+	}
+}
+
 func (g *group) rest() {
 	if !g.resting {
 		g.resting = true
