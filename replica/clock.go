@@ -5,53 +5,49 @@ import (
 	"time"
 )
 
-// A host gives each worker a tick every Config.Tick. If all groups rest, waking up for these ticks
-// would be most of the host's work. So the host then wakes only every aliveTicks ticks, to send signs
-// of life. An idle worker makes up for the missed ticks before it handles any other input.
+// A host counts ticks from its start. Before each step, a worker compares that count with the ticks
+// that it has handled. The host's timer only makes sure that a worker without input takes a step, too.
+//
+// If all groups rest, waking up for each tick would be most of the host's work. So the timer then
+// fires only every aliveTicks ticks, when signs of life are due.
 
-// tick gives ticks to the workers, until the host ends.
+// now returns the number of ticks since the host has started.
+func (h *host) now() uint64 { return uint64(time.Since(h.started) / h.cfg.Tick) }
+
+// tick wakes the workers when they need ticks, until the host ends.
 func (h *host) tick() {
-	ticker := time.NewTicker(h.cfg.Tick)
-	defer ticker.Stop()
-	for ticks := 0; h.ctx.Err() == nil; {
-		passed := h.awaitTicks(ticker)
-		for range passed {
-			h.measureLoad()
-			if ticks++; ticks%releaseTicks == 0 {
-				h.releaseMemory()
-			}
+	timer := time.NewTimer(h.cfg.Tick)
+	defer timer.Stop()
+	for last := uint64(0); ; {
+		timer.Reset(time.Duration(h.nextTick(last))*h.cfg.Tick - time.Since(h.started))
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-h.needsTicks:
+			continue
+		case <-timer.C:
 		}
-		if passed > 0 {
-			for _, w := range h.workers {
-				w.watch(h.ctx)
-				w.post(func(in *input) { in.ticked = true })
-			}
+		now := h.now()
+		for range min(now-last, aliveTicks) {
+			h.measureLoad()
+		}
+		if now/releaseTicks > last/releaseTicks {
+			h.releaseMemory()
+		}
+		last = now
+		for _, w := range h.workers {
+			w.watch(h.ctx)
+			notify(w.wake)
 		}
 	}
 }
 
-// awaitTicks waits for one tick, or for aliveTicks ticks if all workers are idle. It returns the
-// number of ticks, or 0 if the wait was interrupted.
-func (h *host) awaitTicks(ticker *time.Ticker) (passed int) {
+// nextTick returns the tick at which the timer must fire, if it last fired at tick `last`.
+func (h *host) nextTick(last uint64) uint64 {
 	if slices.ContainsFunc(h.workers, func(w *worker) bool { return !w.idle.Load() }) {
-		select {
-		case <-h.ctx.Done():
-			return 0
-		case <-ticker.C:
-			return 1
-		}
+		return last + 1
 	}
-	select {
-	case <-h.ctx.Done():
-	case <-h.needsTicks:
-	case <-time.After(aliveTicks * h.cfg.Tick):
-		passed = aliveTicks
-	}
-	select {
-	case <-ticker.C: // drop this old tick: worker.catchUp counts it
-	default:
-	}
-	return passed
+	return (last/aliveTicks + 1) * aliveTicks
 }
 
 func (h *host) measureLoad() {
@@ -62,29 +58,31 @@ func (h *host) measureLoad() {
 	h.load.waits(now.Waiting)
 }
 
-// catchUp is called before each step. If the worker is idle, catchUp gives the engine the ticks
-// that have passed, in place of in.ticked. A group that the input wakes then starts at the right tick.
+// catchUp is called before each step, and gives the engine the ticks that have passed.
+//   - If a group is awake, they count as one tick: see input.ticked.
+//   - If all groups rest, the engine gets up to aliveTicks ticks before the input. So a group that the
+//     input wakes starts at the right tick. If a tick wakes a group, the remaining ticks are dropped,
+//     because they would shorten that group's timeouts.
+//
+// So an engine can fall behind the clock, and a busy engine more than an idle one. It then sends an
+// extra sign of life. Otherwise it could seem silent to a host that was paused for just as long.
 func (w *worker) catchUp(in *input) {
-	if !w.idle.Load() {
-		if in.ticked {
-			w.tickedAt = time.Now()
-		}
-		return
+	now := w.host.now()
+	missed, given := now-w.ticks, uint64(0)
+	w.ticks = now
+	if missed > 0 && len(w.engine.awake) > 0 {
+		in.ticked, given = true, 1
 	}
-	in.ticked = false
-	missed := time.Since(w.tickedAt) / w.host.cfg.Tick
-	w.tickedAt = w.tickedAt.Add(missed * w.host.cfg.Tick)
-	// More ticks are missed only if this process was paused. They must not make other hosts seem silent.
-	for range min(missed, aliveTicks) {
-		if len(w.engine.awake) > 0 {
-			return // a tick has woken a group, whose timeouts must not run faster than the clock
-		}
+	for ; given < min(missed, aliveTicks) && len(w.engine.awake) == 0; given++ {
 		w.perform(w.engine.step(&input{ticked: true}))
+	}
+	if given < missed {
+		in.events = append(in.events, (*engine).sayAlive)
 	}
 }
 
 // noteIdle is called after each step. A worker with tasks is not idle, because worker.watch needs
-// ticks to notice a slow task.
+// the timer to notice a slow task.
 func (w *worker) noteIdle() {
 	if idle := len(w.engine.awake) == 0 && len(w.own.all) == 0; idle != w.idle.Load() {
 		w.idle.Store(idle)

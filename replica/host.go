@@ -12,6 +12,7 @@ import (
 	"runtime"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raft/raft/raftlog"
 )
@@ -32,6 +33,8 @@ type host struct {
 	running  sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
 	// maybeFull receives a signal when the log may be full.
 	maybeFull chan struct{}
+	// started is the time of tick 0.
+	started time.Time
 	// needsTicks receives a signal when a worker is no longer idle.
 	needsTicks chan struct{}
 	// writing and sending limit how fast the snapshots of all groups together are written and sent.
@@ -106,7 +109,8 @@ func openHost(cfg Config, many bool) (*host, error) {
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
 		identity: me, dialer: &dialer{self: cfg.ID, dirID: me.get().DirID, address: cfg.Members[cfg.ID], priority: cfg.Priority, tls: cfg.TLS},
 	}
-	h.many, h.receiving, h.needsTicks = many, make(chan struct{}, mostReceived), make(chan struct{}, 1)
+	h.many, h.receiving = many, make(chan struct{}, mostReceived)
+	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.writing, h.sending = newPacer(h.ctx, cfg.SnapshotRate), newPacer(h.ctx, cfg.SnapshotRate)
 	h.peers.Store(&map[route]*peer{})

@@ -51,7 +51,7 @@ type ownLoad struct {
 // minMeasured is the smallest number of writes from which their average time is computed.
 const minMeasured = 20
 
-// measured updates the average time of a log write. The host calls it at each tick, with the number
+// measured updates the average time of a log write. The host calls it once per tick, with the number
 // and total time of the writes since the last call that returned true.
 //
 // If these are too few writes for a new average, measured returns false, and lowers the old average

@@ -31,15 +31,14 @@ type worker struct {
 	// once, so worker.gather waits for up to this many calls.
 	answered int
 
-	// idle: no group of this worker needs ticks (clock.go). tickedAt is the time of the last tick.
-	idle     atomic.Bool
-	tickedAt time.Time
+	idle  atomic.Bool // this worker does not need each tick on time (clock.go)
+	ticks uint64      // the value of host.now at the last step
 
 	refused refusedBatches
 }
 
 func newWorker(h *host) *worker {
-	w := &worker{host: h, engine: newEngine(h.cfg.ID), wake: make(chan struct{}, 1), own: &runners{}, tickedAt: time.Now()}
+	w := &worker{host: h, engine: newEngine(h.cfg.ID), wake: make(chan struct{}, 1), own: &runners{}}
 	w.engine.priorities[h.cfg.ID], w.engine.rests = h.cfg.Priority, h.cfg.Quiesce
 	w.engine.many, w.engine.load, w.engine.dirID = h.many, &h.load, h.identity.get().DirID
 	return w
