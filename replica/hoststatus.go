@@ -129,6 +129,9 @@ type HostMetrics struct {
 	// Leading is the number of groups that this host leads. Leaderless is the number of groups
 	// that run here and have no leader, as far as this host knows.
 	Leading, Leaderless int
+	// Degraded is the number of running groups that have a member on a silent host: one from which
+	// nothing has arrived for 20 ticks. Resting is the number of groups that rest (Config.Quiesce).
+	Degraded, Resting int
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
 	// of all groups.
 	Commands, Reads, Failed                          uint64
@@ -146,12 +149,12 @@ type HostMetrics struct {
 // Host.Status.
 func (h *Host) Metrics() HostMetrics {
 	type answer struct {
-		runs   bool
-		lead   uint64
-		counts groupCounts
+		runs, degraded, resting bool
+		lead                    uint64
+		counts                  groupCounts
 	}
 	groups, counts := ask(h.host, func(_ *engine, g *group) answer {
-		return answer{runs: g.err == nil, lead: g.lead, counts: g.counts}
+		return answer{runs: g.err == nil, degraded: g.degraded(), resting: g.resting, lead: g.lead, counts: g.counts}
 	})
 	log, calls := h.host.log.Stats(), &h.host.counts
 	m := HostMetrics{
@@ -165,6 +168,8 @@ func (h *Host) Metrics() HostMetrics {
 			continue
 		}
 		m.Running++
+		m.Degraded += int(oneIf(g.degraded))
+		m.Resting += int(oneIf(g.resting))
 		switch g.lead {
 		case m.ID:
 			m.Leading++
@@ -175,6 +180,16 @@ func (h *Host) Metrics() HostMetrics {
 	m.Stopped = max(0, len(h.Groups())-m.Running)
 	m.Elections, m.SnapshotsSaved, m.SnapshotsSent, m.SnapshotsReceived = counts.elections, counts.saved, counts.sent, counts.received
 	return m
+}
+
+// degraded reports whether a member of the group is on a silent host.
+func (g *group) degraded() bool {
+	for id := range g.members.addresses {
+		if n := g.engine.neighbour[id]; n != nil && n.silent {
+			return true
+		}
+	}
+	return false
 }
 
 func (c *groupCounts) add(other groupCounts) {
@@ -197,5 +212,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		metric{"groups_stopped", "gauge", "Groups that have data on this host, but do not run.", m.Stopped},
 		metric{"groups_leading", "gauge", "Groups that this host leads.", m.Leading},
 		metric{"groups_leaderless", "gauge", "Groups on this host without a known leader.", m.Leaderless},
+		metric{"groups_degraded", "gauge", "Groups on this host that have a member on a silent host.", m.Degraded},
+		metric{"groups_resting", "gauge", "Groups on this host that rest.", m.Resting},
 	))
 }

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
@@ -57,6 +58,40 @@ func TestHostStatusAndMetrics(t *testing.T) {
 	h.close(1)
 	h.open(1)
 	assert.Equal(t, "not started", h.hosts[1].Status()[0].Stopped)
+}
+
+// The groups of a failed host go on with other leaders. The metrics must still show the failure.
+func TestHostMetricsShowSilentHost(t *testing.T) {
+	for name, quiesce := range map[string]bool{"awake": false, "resting": true} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce = quiesce })
+			h.start(1, 1, 2, 3)
+			h.start(2, 1, 2)
+			h.addEach(2, 1, 1)
+			resting := 0
+			if quiesce {
+				resting = 2
+			}
+			untilDegraded := func(want int) {
+				t.Helper()
+				require.EventuallyWithT(t, func(t *assert.CollectT) {
+					m := h.hosts[1].Metrics()
+					assert.Equal(t, []int{want, resting, 0}, []int{m.Degraded, m.Resting, m.Leaderless})
+					var text strings.Builder
+					assert.NoError(t, m.WritePrometheus(&text))
+					assert.Contains(t, text.String(), fmt.Sprintf("\nreplica_groups_degraded{member=\"1\"} %d\n", want))
+					assert.Contains(t, text.String(), fmt.Sprintf("\nreplica_groups_resting{member=\"1\"} %d\n", resting))
+				}, 20*time.Second, 5*time.Millisecond)
+			}
+			untilDegraded(0)
+			h.close(3)
+			untilDegraded(1)
+			h.open(3)
+			h.startEach(1, 3)
+			untilDegraded(0)
+		})
+	}
 }
 
 // A host that closes must hand its groups over, even if they all rest. Resting groups send no
