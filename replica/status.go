@@ -29,7 +29,7 @@ type MemberStatus struct {
 	Voter bool
 	// Active: the member on which Status was called has heard from the member described here within
 	// the last election timeout, and has not learned that it ended. Only the leader hears from all
-	// members.
+	// members. In a group that rests, Active says that the member's host is not silent.
 	Active bool
 	// Match is the last index that this member has stored, as far as the leader knows. It is 0
 	// unless the leader returned this Status.

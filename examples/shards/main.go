@@ -1,6 +1,5 @@
 // Shards spreads counters over 64 groups on three hosts. Each group has its own leader, so that
-// all hosts share the work. Start three hosts, each in a terminal of its own, and stop any of them
-// at any time:
+// all hosts share the work. Start three hosts, each in a terminal of its own:
 //
 //	go run ./examples/shards -id 1
 //	go run ./examples/shards -id 2
@@ -13,6 +12,9 @@
 //	curl http://127.0.0.1:8003/counters
 //
 // http://127.0.0.1:8001 shows who leads each group. /metrics is for Prometheus.
+//
+// The first write to a group needs all three hosts. After that, you can stop any one of them. The
+// data are in the directory shards-data. To start afresh, stop all hosts and delete it.
 //
 // Replace a host, for example one whose disk was lost, by a new one:
 //
