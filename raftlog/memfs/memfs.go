@@ -194,6 +194,21 @@ func (s *FS) Flip(name string, offset int64, bits byte) {
 	}
 }
 
+// Truncate cuts a file to at most size bytes, to imitate a failing file system or a careless
+// operator. The change is durable. The file must exist.
+func (s *FS) Truncate(name string, size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := s.names[filepath.Clean(name)]
+	cut := func(b []byte, offset int64) []byte { return b[:min(int64(len(b)), max(0, size-offset))] }
+	n.content, n.durable = cut(n.content, 0), cut(n.durable, 0)
+	// No unsynced write may bring the lost part back.
+	for i, w := range n.writes {
+		n.writes[i].data = cut(w.data, w.offset)
+	}
+	n.writes = slices.DeleteFunc(n.writes, func(w write) bool { return len(w.data) == 0 })
+}
+
 func (c change) apply(names map[string]*node) {
 	for name, n := range c {
 		if n == nil {
