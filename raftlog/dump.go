@@ -25,6 +25,9 @@ func Dump(w io.Writer, dir string, opts Options) error {
 	if d.numbers, first, err = d.log.list(); err != nil && !errors.Is(err, ErrDamaged) {
 		return err
 	}
+	if damage := (*DamageError)(nil); len(d.numbers) == 0 && errors.As(err, &damage) {
+		d.damagedFile(damage)
+	}
 	for i := range d.numbers {
 		if d.numbers[i] < first {
 			d.unneeded(d.numbers[i])
@@ -59,6 +62,9 @@ func (l *Log) list() (numbers []uint32, first uint32, err error) {
 		}
 	}
 	if len(numbers) == 0 {
+		if damage := checkUnused(l.dir, names); damage != nil {
+			return nil, 0, damage
+		}
 		return nil, 0, fmt.Errorf("%w: %s holds no log", ErrNotLog, l.dir)
 	}
 	first, err = l.firstNeeded(numbers[len(numbers)-1])
@@ -76,6 +82,11 @@ func (d *dump) damage(offset int64, format string, args ...any) {
 	d.print("%10d  DAMAGED: %s", offset, fmt.Sprintf(format, args...))
 }
 
+func (d *dump) damagedFile(damage *DamageError) {
+	d.print("%s", damage.File)
+	d.damage(damage.Offset, "%s", damage.Reason)
+}
+
 func (d *dump) unneeded(number uint32) {
 	d.print("%s: not needed any more", fileName(d.log.dir, number, logSuffix))
 }
@@ -90,8 +101,7 @@ func (d *dump) file(i int) error {
 			d.unneeded(number)
 			return nil
 		}
-		d.print("%s", damage.File)
-		d.damage(damage.Offset, "%s", damage.Reason)
+		d.damagedFile(damage)
 		return nil
 	} else if err != nil {
 		return err
@@ -113,13 +123,35 @@ func (d *dump) file(i int) error {
 	}
 	d.print("%s: log %016x", f.name, h.log)
 	d.frames(f, content, end, last)
+	d.lostEnd(f, content, last)
 	return d.err
+}
+
+// lostEnd prints damage if a file is cut short, or if the file after the last one is missing.
+func (d *dump) lostEnd(f *file, content []byte, last bool) {
+	if !last {
+		content = nil
+	}
+	stop, _ := f.visit(content, firstFrame, func(*record, position) error { return nil }) // d.frames has reported any error
+	if damage := f.checkSize(content, stop); damage != nil {
+		d.damage(damage.Offset, "%s", damage.Reason)
+	}
+	if damage := f.checkNewest(); last && damage != nil {
+		// A log that is in use may have begun the next file meanwhile.
+		if numbers, _, _ := d.log.list(); len(numbers) == 0 || numbers[len(numbers)-1] <= f.number {
+			d.damagedFile(damage)
+		}
+	}
 }
 
 // readLiveFile reads a file to which the log may be writing. The read may pass a frame's place just
 // before the frame is written, and then find a later frame. This looks like a missing frame. So
 // readLiveFile repeats the read until no frame is missing, or the same frame is missing twice.
 func readLiveFile(f *file) (content []byte, err error) {
+	// The file may have grown just before its mark was read.
+	if f.size, err = f.file.Size(); err != nil {
+		return nil, err
+	}
 	for before := int64(0); ; {
 		if content, err = readFile(f.file, f.size, content[:0]); err != nil {
 			return nil, err

@@ -17,6 +17,7 @@ type file struct {
 	file   File
 	end    int64 // where the last frame ends
 	size   int64
+	mark   mark
 	// unreadablePage describes the last page that Open could not read. It is nil if there was none.
 	unreadablePage *DamageError
 	// references counts how often the indexes and the states of all groups refer to the file.
@@ -135,6 +136,9 @@ const (
 	newSuffix   = ".new"
 	lockName    = "LOCK"
 )
+
+// createdName is the name of an empty file that is made after the first file of the log.
+const createdName = "CREATED"
 
 func fileName(dir string, number uint32, suffix string) string {
 	return filepath.Join(dir, fmt.Sprintf("%010d%s", number, suffix))

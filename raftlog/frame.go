@@ -9,8 +9,8 @@ import (
 	"hash/crc64"
 )
 
-// docs/raftlog.md describes the format. The first page of a file holds its header. Then come
-// frames, each with the records of one write. A frame begins at a multiple of 8 bytes.
+// docs/raftlog.md describes the format. The first page of a file holds its header and its mark.
+// Then come frames, each with the records of one write. A frame begins at a multiple of 8 bytes.
 const (
 	formatVersion   = 1
 	magic           = "raftlog\n"

@@ -284,6 +284,12 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	if err := sync(f.file); err != nil {
 		return err
 	}
+	if size := max(f.size, f.end+int64(len(frame))); size > f.mark.size {
+		// The file has grown, and only the sync has made its new size durable.
+		if err := f.setMark(mark{size: size}); err != nil {
+			return err
+		}
+	}
 	l.stats.end(len(frame))
 	at := position{file: f.number, offset: uint32(f.end) + uint32(begin)}
 	f.end += int64(len(frame))

@@ -17,7 +17,7 @@ import (
 //
 // The error is ErrLocked if the log is already open, ErrNotLog if the directory holds something
 // else, and ErrVersion if a newer version of this package wrote the log. It is a *DamageError
-// if durable data are lost.
+// if durable data are lost, or if a file is missing or cut short.
 func Open(dir string, opts Options) (*Log, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -60,7 +60,7 @@ func listFiles(fs FS, dir string) ([]string, error) {
 		switch {
 		case isLog:
 			return names, nil
-		case !isNew && !isSpare && name != lockName && name != "lost+found" && !strings.HasPrefix(name, "."):
+		case !isNew && !isSpare && name != lockName && name != createdName && name != "lost+found" && !strings.HasPrefix(name, "."):
 			other = name
 		}
 	}
@@ -88,14 +88,23 @@ func (l *Log) open() error {
 			}
 		}
 	}
-	if len(numbers) == 0 && l.spares.last > 1 {
-		// A log makes its second spare file only after its first log file. So log files once existed.
-		return &DamageError{File: l.dir, Reason: "there are spare files, but all files of the log are missing"}
+	if len(numbers) > 0 {
+		err = l.recover(numbers)
+	} else if damage := checkUnused(l.dir, names); damage != nil {
+		err = damage
+	} else {
+		err = l.create()
 	}
-	if len(numbers) == 0 {
-		return l.create()
+	if err != nil {
+		return err
 	}
-	return l.recover(numbers)
+	if !slices.Contains(names, createdName) {
+		if err := l.markDirectory(); err != nil {
+			return fmt.Errorf("raftlog: %w", err)
+		}
+	}
+	l.prepareSpare()
+	return nil
 }
 
 // create makes the first file. Its header says that there is no earlier file.
@@ -122,7 +131,6 @@ func (l *Log) create() error {
 	l.files.add(f)
 	l.files.needed = 1
 	l.beginTally(1)
-	l.prepareSpare()
 	return nil
 }
 

@@ -64,7 +64,7 @@ func TestOpenRefuses(t *testing.T) {
 			t.Cleanup(func() { require.NoError(t, log.Close()) })
 		}, raftlog.ErrLocked, "in use by this process"},
 		{"a newer format", write("0000000001.log", newerHeader), raftlog.ErrVersion, "version 2"},
-		{"a log without its first file", write("0000000002.log", secondHeader), raftlog.ErrDamaged, "0000000001.log at offset 0: the file is missing"},
+		{"a log without its first file", write("0000000002.log", secondHeader+string(make([]byte, 64<<10))), raftlog.ErrDamaged, "0000000001.log at offset 0: the file is missing"},
 		{"a file whose header has another number", write("0000000003.log", secondHeader), raftlog.ErrDamaged, "it is file 2"},
 		{"a file that is empty", write("0000000001.log", ""), raftlog.ErrDamaged, "header"},
 		{"only a spare file", write("0000000002.spare", ""), raftlog.ErrDamaged, "missing"},

@@ -18,16 +18,19 @@ func (l *Log) recover(numbers []uint32) error {
 	if err := l.openFiles(first, newest); err != nil {
 		return err
 	}
+	var retired []uint32
 	for _, n := range numbers {
 		if n < first {
+			retired = append(retired, n)
 			l.spares.names = append(l.spares.names, fileName(l.dir, n, logSuffix))
 		}
 	}
-	return l.readFiles()
+	return l.readFiles(retired)
 }
 
 // firstNeeded returns the number of the oldest file that is still part of the log. The header of
 // the newest file holds this number, but a record in the newest file may hold a later value.
+// The error is a *DamageError if the newest file is cut short, or if a newer one is missing.
 func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 	h, f, err := l.readHeader(newest)
 	if err != nil {
@@ -39,7 +42,7 @@ func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 		return 0, fmt.Errorf("raftlog: %w", err)
 	}
 	first := h.first
-	_, err = f.visit(content, firstFrame, func(r *record, _ position) error {
+	stop, err := f.visit(content, firstFrame, func(r *record, _ position) error {
 		switch r.kind {
 		case kindRelease:
 			first = r.file
@@ -50,6 +53,9 @@ func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 		}
 		return nil
 	})
+	if damage := cmp.Or(f.checkNewest(), f.checkSize(content, stop)); damage != nil {
+		return first, damage
+	}
 	return first, err
 }
 
@@ -61,7 +67,7 @@ func (l *Log) readHeader(number uint32) (fileHeader, *file, error) {
 	} else if err != nil {
 		return fileHeader{}, nil, fmt.Errorf("raftlog: %w", err)
 	}
-	b, err := readFile(f.file, min(fileHeaderSize, f.size), nil)
+	b, err := readFile(f.file, min(markOffset+markSize, f.size), nil)
 	var h fileHeader
 	if err == nil {
 		h, err = decodeFileHeader(b)
@@ -78,6 +84,7 @@ func (l *Log) readHeader(number uint32) (fileHeader, *file, error) {
 		return h, nil, errors.Join(err, f.file.Close())
 	}
 	f.seal = newSeal(h.log, number)
+	f.mark = f.seal.decodeMark(b)
 	return h, f, nil
 }
 
@@ -92,13 +99,18 @@ func (l *Log) openFiles(first, newest uint32) error {
 			l.files.current().end = int64(h.previousEnd)
 		}
 		l.files.add(f)
+		// With OnDamage, readFrames finds out which groups had records in the lost part.
+		if damage := f.checkSize(nil, 0); damage != nil && (l.opts.OnDamage == nil || f.size < firstFrame) {
+			return damage
+		}
 	}
 	l.files.needed = first
 	return nil
 }
 
 // readFiles reads the records of all files. Then it makes sure that the last frame is durable.
-func (l *Log) readFiles() error {
+// retired are the numbers of the files that are no longer needed.
+func (l *Log) readFiles(retired []uint32) error {
 	var b []byte
 	total, done, told := int64(0), int64(0), int64(0)
 	for _, f := range l.files.list {
@@ -111,7 +123,7 @@ func (l *Log) readFiles() error {
 		}
 		l.beginTally(f.number)
 		if f == l.files.current() {
-			return l.readLast(f, b)
+			return l.readLast(f, b, retired)
 		}
 		if _, _, err := l.readFrames(f, b[:min(f.end, int64(len(b)))]); err != nil {
 			return err
@@ -187,7 +199,7 @@ func records(f *file, offset int64, payload []byte, visit func(r *record, at pos
 }
 
 // readLast reads the newest file, and prepares the log for new records.
-func (l *Log) readLast(f *file, b []byte) error {
+func (l *Log) readLast(f *file, b []byte, retired []uint32) error {
 	stop, last, err := l.readFrames(f, b)
 	if err != nil {
 		return err
@@ -199,33 +211,37 @@ func (l *Log) readLast(f *file, b []byte) error {
 	if err := l.checkGroups(); err != nil {
 		return err
 	}
-	if err := l.syncRecovered(f, b, last); err != nil {
+	if err := l.syncRecovered(f, b, last, retired); err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
-	l.prepareSpare()
 	return nil
 }
 
 // syncRecovered makes all records that Open has read durable. It also makes sure that no later Open
-// reads an incomplete frame that this Open has ignored.
+// reads an incomplete frame that this Open has ignored, and adds missing marks.
 //
 // An empty frame after the last records proves that the last sync succeeded. Without this proof,
 // that sync may have failed, and the last frame with records may be only in the system's cache.
 // Another sync is not enough, because the system does not retry the data of a failed sync. So
-// syncRecovered writes that frame again before it syncs.
-func (l *Log) syncRecovered(f *file, b []byte, last int64) error {
+// syncRecovered writes that frame and the file's mark again before it syncs.
+func (l *Log) syncRecovered(f *file, b []byte, last int64, retired []uint32) error {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return err
 	}
-	if size, ok := f.seal.frameSize(b[f.end:], f.end); ok && size == 0 {
-		return nil
+	size, ok := f.seal.frameSize(b[f.end:], f.end)
+	confirmed := ok && size == 0
+	if err := l.markOlderFiles(retired, confirmed); err != nil {
+		return err
+	}
+	if err := f.markSizeAtOpen(b); err != nil || confirmed {
+		return err
 	}
 	if last > 0 {
 		if _, err := f.file.WriteAt(b[last:f.end], last); err != nil {
 			return err
 		}
 	}
-	if err := f.file.Sync(); err != nil {
+	if err := f.setMark(f.mark); err != nil { // also syncs the frame
 		return err
 	}
 	if err := l.confirm(); err != nil {

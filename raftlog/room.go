@@ -205,7 +205,7 @@ func (l *Log) MakeRoom() error {
 }
 
 // nextFile makes the first spare file the current file. The file gets its final name when its
-// header is durable.
+// header is durable. Then the old file gets its mark, before the new one can hold any frame.
 func (l *Log) nextFile() error {
 	old := l.files.current()
 	name := l.spares.names[0]
@@ -218,6 +218,9 @@ func (l *Log) nextFile() error {
 	l.beginTally(h.number)
 	l.files.add(f)
 	l.unconfirmed = false // the header of the new file proves that the last frame was durable
+	if err := old.markNext(); err != nil {
+		return l.fail(err)
+	}
 	l.files.needed = max(l.files.needed, h.first)
 	if err := l.retire(); err != nil {
 		return l.fail(err)
@@ -235,12 +238,7 @@ func (l *Log) beginFile(spare string, h fileHeader) (*file, error) {
 	if err != nil {
 		return nil, err
 	}
-	page := make([]byte, pageSize)
-	appendFileHeader(page[:0], h)
-	_, err = f.WriteAt(page, 0)
-	if err == nil {
-		err = f.Sync()
-	}
+	m, err := writeFirstPage(f, h)
 	// Windows cannot rename an open file.
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
@@ -251,7 +249,32 @@ func (l *Log) beginFile(spare string, h fileHeader) (*file, error) {
 	if err := l.opts.FS.SyncDir(l.dir); err != nil {
 		return nil, err
 	}
-	return l.openFile(h, name)
+	begun, err := l.openFile(h, name)
+	if err != nil {
+		return nil, err
+	}
+	begun.mark = m
+	return begun, nil
+}
+
+// writeFirstPage gives a spare file its header and its mark, and syncs it.
+func writeFirstPage(f File, h fileHeader) (mark, error) {
+	size, err := f.Size()
+	if err != nil {
+		return mark{}, err
+	}
+	m, page := mark{size: max(size, pageSize)}, make([]byte, pageSize)
+	// The size of a reused file may date from a failed sync. A write of its last page makes it durable.
+	last := (m.size - 1) &^ (pageSize - 1)
+	if _, err := f.WriteAt(page[:m.size-last], last); err != nil {
+		return mark{}, err
+	}
+	appendFileHeader(page[:0], h)
+	newSeal(h.log, h.number).putMark(page[markOffset:], m)
+	if _, err := f.WriteAt(page, 0); err != nil {
+		return mark{}, err
+	}
+	return m, f.Sync()
 }
 
 func (l *Log) openFile(h fileHeader, name string) (*file, error) {
