@@ -1,14 +1,17 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
-	"os"
 	"time"
+
+	"github.com/raft/raft/raftlog"
 )
 
 // A host that needs a snapshot connects to the host that has it, and asks for the file from an
@@ -84,41 +87,52 @@ type fetcher struct {
 }
 
 // run receives the file and returns a description of it. After a broken connection it continues
-// where it stopped. It also uses the bytes that an earlier run has received.
+// where it stopped. It also uses the bytes that an earlier run has received. If the disk fails, run
+// deletes the file and gives up.
 func (f *fetcher) run(ctx context.Context) (*snapshotInfo, error) {
 	if err := f.files.make(); err != nil {
 		return nil, err
 	}
-	name := f.files.name(f.wanted.Index, f.wanted.Term)
-	partial, err := os.OpenFile(name+partialSuffix, os.O_RDWR|os.O_CREATE, 0o644)
-	if err != nil {
+	partial := &partialFile{fs: f.files.fs, name: f.files.name(f.wanted.Index, f.wanted.Term) + partialSuffix}
+	if err := partial.open(); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
-	defer partial.Close()
+	err := partial.resume(ctx)
+	if err == nil {
+		err = f.receive(ctx, partial)
+	}
+	if err == nil {
+		err = partial.sync()
+	}
+	// Close before accept: Windows cannot rename an open file.
+	if err := cmp.Or(partial.close(), err); err != nil {
+		return nil, err
+	}
+	return f.files.accept(partial.name, f.wanted)
+}
+
+// receive connects again and again until the file is complete.
+func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 	pause := minPause
 	for attempt := 1; ; attempt++ {
 		got, err := f.try(ctx, partial)
 		if err == nil {
-			break
+			return nil
 		}
 		if got > 0 {
 			attempt, pause = 0, minPause
 		}
-		if errors.Is(err, errRefused) || attempt >= fetchAttempts {
-			return nil, err
+		if partial.err != nil || errors.Is(err, errRefused) || attempt >= fetchAttempts {
+			return err
 		}
 		f.logger.Debug("receiving a snapshot again", "index", f.wanted.Index, "err", err)
 		select {
 		case <-ctx.Done():
-			return nil, context.Cause(ctx)
+			return context.Cause(ctx)
 		case <-time.After(pause):
 		}
 		pause = min(2*pause, maxPause)
 	}
-	if err := partial.Sync(); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
-	}
-	return f.files.accept(partial.Name(), f.wanted)
 }
 
 // accept checks that a received file contains the wanted snapshot. If so, accept gives the file its
@@ -139,16 +153,10 @@ func (d *snapshotDir) accept(partial string, wanted *snapshotInfo) (*snapshotInf
 
 // try opens a connection and receives the missing bytes. It returns the number of bytes that have
 // arrived.
-func (f *fetcher) try(ctx context.Context, partial *os.File) (got int64, err error) {
+func (f *fetcher) try(ctx context.Context, partial *partialFile) (got int64, err error) {
 	req := &snapshotRequest{Group: f.files.group, Index: f.wanted.Index, Term: f.wanted.Term}
-	if _, err := partial.Seek(0, io.SeekStart); err != nil {
-		return 0, err
-	}
-	if r, err := newSnapshotReader(partial); err == nil {
-		req.Source = r.header.Source
-		if req.Offset, err = partial.Seek(0, io.SeekEnd); err != nil {
-			return 0, err
-		}
+	if r, err := newSnapshotReader(io.NewSectionReader(partial.file, 0, partial.size)); err == nil {
+		req.Source, req.Offset = r.header.Source, partial.size
 	}
 	conn, answer, err := f.dialer.dial(ctx, f.from, f.address(f.from), greeting{Purpose: purposeSnapshot, Snapshot: req})
 	if err != nil {
@@ -161,13 +169,12 @@ func (f *fetcher) try(ctx context.Context, partial *os.File) (got int64, err err
 	if offer == nil || offer.Offset != 0 && offer.Offset != req.Offset {
 		return 0, fmt.Errorf("replica: member %d offers no snapshot, or another part than requested", f.from)
 	}
-	if err := partial.Truncate(offer.Offset); err != nil {
-		return 0, err
+	if offer.Offset == 0 {
+		if err := partial.restart(); err != nil {
+			return 0, err
+		}
 	}
-	if _, err := partial.Seek(offer.Offset, io.SeekStart); err != nil {
-		return 0, err
-	}
-	w := &steadyWriter{w: pacedWriter{Writer: partial, pacer: f.files.writing, ended: f.files.ended}, sync: partial.Sync}
+	w := &steadyWriter{w: pacedWriter{Writer: partial, pacer: f.files.writing, ended: f.files.ended}, sync: partial.sync}
 	buf := make([]byte, copyPiece)
 	for left := offer.Size - offer.Offset; left > 0; {
 		if err := conn.SetDeadline(time.Now().Add(silenceTimeout)); err != nil {
@@ -185,4 +192,76 @@ func (f *fetcher) try(ctx context.Context, partial *os.File) (got int64, err err
 		}
 	}
 	return got, nil
+}
+
+// partialFile is a snapshot file that is being received.
+//
+// Linux reports a failed sync only once. It keeps the data in its cache, but never writes them. So
+// after a failure, neither a later sync nor a read shows what the disk holds.
+type partialFile struct {
+	fs   raftlog.FS
+	name string
+	file raftlog.File // nil if restart has failed
+	size int64        // the number of bytes that count as received; Write continues here
+	err  error        // the first failure of the disk
+}
+
+func (p *partialFile) open() error {
+	file, err := p.fs.Open(p.name, true)
+	if err == nil {
+		p.file, p.size = file, 0
+	}
+	return err
+}
+
+// note records a failure of the disk. It returns the first failure, or nil.
+func (p *partialFile) note(err error) error {
+	p.err = cmp.Or(p.err, err)
+	return p.err
+}
+
+// Write implements io.Writer.
+func (p *partialFile) Write(b []byte) (int, error) {
+	n, err := p.file.WriteAt(b, p.size)
+	p.size += int64(n)
+	return n, p.note(err)
+}
+
+func (p *partialFile) sync() error { return p.note(p.file.Sync()) }
+
+// resume takes over the bytes of an earlier run. Their sync may have failed, so it writes them again.
+// It stops at the first block that is not intact: a power failure leaves holes, which must not count
+// as damage to the sender's file.
+func (p *partialFile) resume(ctx context.Context) error {
+	old := &contextReader{Reader: io.NewSectionReader(p.file, 0, math.MaxInt64), ctx: ctx}
+	intact := int64(0)
+	r, err := newSnapshotReader(io.TeeReader(old, &steadyWriter{w: p, sync: p.sync}))
+	for ; err == nil && p.err == nil; err = r.next() {
+		intact = p.size
+	}
+	p.size = intact
+	return cmp.Or(p.err, context.Cause(ctx))
+}
+
+// restart makes the file empty.
+func (p *partialFile) restart() error {
+	if size, err := p.file.Size(); err != nil || size == 0 {
+		return p.note(err)
+	}
+	err := errors.Join(p.file.Close(), p.fs.Remove(p.name))
+	if p.file = nil; err == nil {
+		err = p.open()
+	}
+	return p.note(err)
+}
+
+// close closes the file. If the disk has failed, close deletes the file and returns that failure.
+func (p *partialFile) close() error {
+	if p.file != nil {
+		p.err = cmp.Or(p.err, p.file.Close())
+	}
+	if p.err == nil {
+		return nil
+	}
+	return fmt.Errorf("replica: storing a received snapshot: %w", errors.Join(p.err, p.fs.Remove(p.name)))
 }

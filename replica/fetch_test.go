@@ -2,10 +2,12 @@ package replica
 
 import (
 	"bytes"
+	"errors"
 	"io"
 	"log/slog"
 	"net"
 	"os"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -13,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftlog/memfs"
 )
 
 // brittleConn breaks after a number of bytes.
@@ -94,6 +98,100 @@ func TestSnapshotTransferRestartsWithAnotherFile(t *testing.T) {
 	require.NoError(t, os.WriteFile(f.files.name(9, 3)+partialSuffix, part[:500_000], 0o644))
 	_, err = f.run(t.Context())
 	require.NoError(t, err)
+}
+
+var errSnapshotDisk = errors.New("input/output error")
+
+// memoryTransfer returns a fetcher that stores a snapshot of this size in memory. It also returns
+// the sender's file, and a counter of the bytes sent.
+func memoryTransfer(t *testing.T, size int) (f *fetcher, fs *memfs.FS, content []byte, sent *atomic.Int64) {
+	source := testDir(t)
+	_, err := source.save(&snapshotInfo{Index: 9, Term: 3, members: testMembers}, writeBody(bytes.Repeat([]byte("x"), size)))
+	require.NoError(t, err)
+	content, err = os.ReadFile(source.name(9, 3))
+	require.NoError(t, err)
+	address, sent := serveSnapshots(t, source, 2*size)
+	f, fs = newFetcher(t, address, &snapshotInfo{Index: 9, Term: 3}), memfs.New()
+	f.files, err = openSnapshotDir(fs, "snapshots", source.group)
+	require.NoError(t, err)
+	return f, fs, content, sent
+}
+
+// failOnce makes the first operation of this kind on a file with this suffix fail.
+func failOnce(fs *memfs.FS, kind memfs.OpKind, suffix string) {
+	failed := false
+	fs.Fault = func(op memfs.Op) error {
+		if failed || op.Kind != kind || !strings.HasSuffix(op.Name, suffix) {
+			return nil
+		}
+		failed = true
+		return errSnapshotDisk
+	}
+}
+
+func requireDurableTransfer(t *testing.T, f *fetcher, fs *memfs.FS) {
+	t.Helper()
+	_, err := f.run(t.Context())
+	require.NoError(t, err)
+	fs.PowerFailure(nil, 0)
+	_, err = f.files.check(f.files.name(9, 3))
+	require.NoError(t, err)
+}
+
+func TestSnapshotTransferEndsWhenTheDiskFails(t *testing.T) {
+	for _, tt := range []struct {
+		name string
+		kind memfs.OpKind
+		size int
+	}{
+		{"write", memfs.Write, 1 << 20},
+		{"sync during the transfer", memfs.Sync, steadyPiece + 1<<20},
+		{"last sync", memfs.Sync, 1 << 20},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f, fs, _, _ := memoryTransfer(t, tt.size)
+			failOnce(fs, tt.kind, partialSuffix)
+			_, err := f.run(t.Context())
+			require.ErrorIs(t, err, errSnapshotDisk)
+			require.NotErrorIs(t, err, errSnapshotDamaged, "the sender's file is intact")
+			left, err := f.files.list("")
+			require.NoError(t, err)
+			require.Empty(t, left)
+			requireDurableTransfer(t, f, fs)
+		})
+	}
+}
+
+// An earlier process has left a part of the file, and the sync of that part has failed.
+func TestSnapshotTransferResumesAfterRestart(t *testing.T) {
+	const size = 1 << 20
+	for _, tt := range []struct {
+		name         string
+		left, intact int // the byte at the offset intact is damaged, if it was left
+	}{
+		{"half of the file", size / 2, size / 2},
+		{"the whole file", 2 * size, size + 1<<10},
+		{"a damaged block", size / 2, size / 4},
+		{"a damaged header", size / 2, 20},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			f, fs, content, sent := memoryTransfer(t, size)
+			left := content[:min(tt.left, len(content))]
+			if tt.intact < len(left) {
+				left[tt.intact]++
+			}
+			file, err := fs.Open(f.files.name(9, 3)+partialSuffix, true)
+			require.NoError(t, err)
+			_, err = file.WriteAt(left, 0)
+			require.NoError(t, err)
+			failOnce(fs, memfs.Sync, partialSuffix)
+			require.ErrorIs(t, file.Sync(), errSnapshotDisk)
+			fs.Kill()
+
+			requireDurableTransfer(t, f, fs)
+			assert.Less(t, int(sent.Load()), size-tt.intact+2*snapshotBlock, "intact blocks are not sent again")
+		})
+	}
 }
 
 func TestSnapshotTransferOfDeletedFile(t *testing.T) {
