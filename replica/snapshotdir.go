@@ -43,14 +43,25 @@ func snapshotPath(dir string, group uint64) string {
 }
 
 // openSnapshotDir opens a directory, if it exists, and removes files that a crash left unfinished.
+// It makes the names of the complete files durable: an earlier process may have failed to.
 func openSnapshotDir(fs raftlog.FS, path string, group uint64) (*snapshotDir, error) {
 	d := &snapshotDir{fs: fs, path: path, group: group}
-	left, err := d.list(unfinishedSuffix)
+	names, err := d.list("")
 	if err != nil {
 		return nil, err
 	}
-	for _, name := range left {
+	complete := false
+	for _, name := range names {
+		complete = complete || strings.HasSuffix(name, snapshotSuffix)
+		if !strings.HasSuffix(name, unfinishedSuffix) {
+			continue
+		}
 		if err := fs.Remove(name); err != nil {
+			return nil, fmt.Errorf("replica: %w", err)
+		}
+	}
+	if complete {
+		if err := fs.SyncDir(path); err != nil {
 			return nil, fmt.Errorf("replica: %w", err)
 		}
 	}
@@ -293,8 +304,14 @@ func makeDir(path string) error {
 			return err
 		}
 	}
-	if err := os.Mkdir(path, 0o755); err != nil && !errors.Is(err, fs.ErrExist) {
+	err := os.Mkdir(path, 0o755)
+	made := err == nil
+	if !made && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return raftlog.OS().SyncDir(parent)
+	if err = raftlog.OS().SyncDir(parent); err != nil && made {
+		// Otherwise the next call would find the directory, and take it for durable.
+		return errors.Join(err, os.Remove(path))
+	}
+	return err
 }

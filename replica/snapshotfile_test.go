@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -129,4 +130,39 @@ func TestSnapshotRefusedByReceiverIsKept(t *testing.T) {
 	s := snapshots{kept: []*snapshotInfo{first, second}, refused: []uint64{20}}
 	assert.Same(t, first, s.newestWhole())
 	assert.Same(t, second, s.newest())
+}
+
+// A failed sync must fail the snapshot, even if the state machine ignores the error of its write.
+func TestSnapshotIsNotSavedAfterFailedSync(t *testing.T) {
+	for _, size := range []int{100, steadyPiece + 100} {
+		fs := memfs.New()
+		d, err := openSnapshotDir(fs, "snapshots", 7)
+		require.NoError(t, err)
+		failOnce(fs, memfs.Sync, unfinishedSuffix)
+		_, err = d.save(&snapshotInfo{Index: 5, Term: 2, members: testMembers}, func(w io.Writer) error {
+			_, _ = w.Write(make([]byte, size))
+			return nil
+		})
+		require.ErrorIs(t, err, errSnapshotDisk)
+		left, err := d.list("")
+		require.NoError(t, err)
+		require.Empty(t, left)
+	}
+}
+
+// A restarted member uses every snapshot that it finds, so the name must be durable by then.
+func TestSnapshotFoundAtRestartIsDurable(t *testing.T) {
+	fs := memfs.New()
+	d, err := openSnapshotDir(fs, "snapshots", 7)
+	require.NoError(t, err)
+	failOnce(fs, memfs.SyncDir, "snapshots")
+	_, err = d.save(&snapshotInfo{Index: 5, Term: 2, members: testMembers}, writeBody([]byte("state")))
+	require.ErrorIs(t, err, errSnapshotDisk)
+	fs.Kill()
+
+	d, err = openSnapshotDir(fs, "snapshots", 7)
+	require.NoError(t, err)
+	fs.PowerFailure(nil, 0)
+	_, err = d.check(d.name(5, 2))
+	require.NoError(t, err)
 }
