@@ -439,7 +439,7 @@ func TestDocsLinks(t *testing.T) {
 func TestDocsFileNames(t *testing.T) {
 	known := map[string]bool{}
 	require.NoError(t, filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
-		if d != nil && name == ".git" {
+		if d != nil && d.IsDir() && name == ".git" {
 			return fs.SkipDir
 		}
 		known[filepath.ToSlash(name)], known[filepath.Base(name)] = true, true
