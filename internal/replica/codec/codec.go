@@ -1,0 +1,178 @@
+// Package codec turns the commands of package replica into bytes, and back. It gives three
+// guarantees:
+//
+//   - A command that Encode accepts decodes to the same command (compare.go).
+//   - A decoded time does not depend on the zone of the host (zones.go).
+//   - A strict Decode fails if the sender has used a field that the type lacks (unknown.go, proto.go).
+//
+// The bytes are plain JSON, protobuf or the result of MarshalBinary, without a header.
+package codec
+
+import (
+	"bytes"
+	"encoding"
+	"fmt"
+	"reflect"
+	"sync"
+
+	"google.golang.org/protobuf/proto"
+)
+
+// Codec encodes and decodes commands of type C. Any goroutine may use it. The zero Codec
+// works if C is []byte.
+type Codec[C any] struct {
+	format *format[C] // nil for []byte
+}
+
+// format is the encoding of one type.
+type format[C any] struct {
+	// marshal returns `room` unused bytes, followed by the encoded command. safe means that the
+	// command certainly decodes to the same command.
+	marshal   func(room int, c C) (data []byte, safe bool, err error)
+	unmarshal func(data []byte) (C, error)
+	// unknown finds a field in data that unmarshal has passed over when it returned c. It is nil if
+	// the encoding has no fields.
+	unknown func(data []byte, c C) *fault
+	// binary is set if the command's MarshalBinary is used.
+	binary bool
+	times  timeSource
+}
+
+// formats maps the reflect.Type of C to its *format[C]. The groups of a host share it.
+var formats sync.Map
+
+// New chooses the encoding by the type of the commands. []byte stays as it is. Other types use
+// protobuf, encoding.BinaryMarshaler, or else JSON. The error says why C cannot be used.
+func New[C any]() (Codec[C], error) {
+	typ := reflect.TypeFor[C]()
+	if typ == reflect.TypeFor[[]byte]() {
+		return Codec[C]{}, nil
+	}
+	if f, ok := formats.Load(typ); ok {
+		return Codec[C]{f.(*format[C])}, nil
+	}
+	f, err := chooseFormat[C](typ)
+	if err == nil {
+		formats.Store(typ, f)
+	}
+	return Codec[C]{f}, err
+}
+
+func chooseFormat[C any](typ reflect.Type) (*format[C], error) {
+	if typ.Kind() == reflect.Interface {
+		return nil, fmt.Errorf("commands of the interface type %v cannot be decoded: use a struct with a field for each kind of command", typ)
+	}
+	if implements[proto.Message](typ) {
+		return protoFormat[C](typ), nil
+	}
+	target := typ // the type to decode into: for a pointer, the type that it points to
+	if typ.Kind() == reflect.Pointer {
+		target = typ.Elem()
+	}
+	marshals := implements[encoding.BinaryMarshaler](typ)
+	unmarshals := implements[encoding.BinaryUnmarshaler](reflect.PointerTo(target))
+	switch {
+	case marshals && unmarshals:
+		return binaryFormat[C](typ, target), nil
+	case unmarshals && implements[encoding.BinaryMarshaler](reflect.PointerTo(typ)):
+		return nil, fmt.Errorf("MarshalBinary of %v has a pointer receiver: give it a value receiver, or use *%[1]v as the type of the commands", typ)
+	case marshals || unmarshals:
+		return nil, fmt.Errorf("commands of type %v have only one of MarshalBinary and UnmarshalBinary", typ)
+	}
+	if field := lostField(typ, map[reflect.Type]bool{}); field != "" {
+		return nil, fmt.Errorf("commands of type %v are encoded as JSON, which leaves out %s: "+
+			"export it, or give the type MarshalBinary and UnmarshalBinary", typ, field)
+	}
+	return jsonFormat[C](typ), nil
+}
+
+// Encode returns `room` unused bytes, followed by the encoded command. It fails if a strict Decode
+// would fail or return another command, or if a method of the command panics.
+func (c Codec[C]) Encode(room int, command C) ([]byte, error) {
+	if c.format == nil {
+		return behind(room, any(command).([]byte)), nil
+	}
+	return c.format.encode(room, command)
+}
+
+// Decode decodes a command. It does not change data, but the command may refer to them.
+//
+// If strict is set, a field that C lacks is an error. Set it only for data from Encode: other
+// writers do not show which fields the sender has left unused.
+func (c Codec[C]) Decode(data []byte, strict bool) (C, error) {
+	if c.format == nil {
+		return any(data).(C), nil
+	}
+	return c.format.decode(data, strict)
+}
+
+func (f *format[C]) encode(room int, c C) (data []byte, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			data, err = nil, fmt.Errorf("encoding or decoding a %T panics: %v", c, reason)
+		}
+	}()
+	data, safe, err := f.marshal(room, c)
+	if err == nil && !safe {
+		err = f.check(c, data[room:])
+	}
+	if err != nil {
+		return nil, err
+	}
+	return data, nil
+}
+
+// check decodes data as a member would, and compares the result with the given command.
+func (f *format[C]) check(given C, data []byte) error {
+	arrived, err := f.decode(bytes.Clone(data), true) // a copy, in case UnmarshalBinary writes to it
+	if err != nil {
+		return fmt.Errorf("no member could decode it: %w: change the value, or carry it in a []byte", err)
+	}
+	if diff := compare(reflect.ValueOf(&given).Elem(), reflect.ValueOf(&arrived).Elem(), f.binary); diff != nil {
+		return diff
+	}
+	return nil
+}
+
+func (f *format[C]) decode(data []byte, strict bool) (C, error) {
+	c, err := f.unmarshal(data)
+	if err != nil {
+		return c, err
+	}
+	if strict && f.unknown != nil {
+		if unknown := f.unknown(data, c); unknown != nil {
+			return c, unknown
+		}
+	}
+	if f.times != noTimes {
+		c = f.pinZones(c, data)
+	}
+	return c, nil
+}
+
+// behind returns a copy of data, preceded by `room` unused bytes.
+func behind(room int, data []byte) []byte {
+	b := make([]byte, room+len(data))
+	copy(b[room:], data)
+	return b
+}
+
+// binaryFormat uses the methods of the command. target is typ, or the type that it points to.
+func binaryFormat[C any](typ, target reflect.Type) *format[C] {
+	f := &format[C]{binary: true, times: timesIn(target)}
+	f.marshal = func(room int, c C) ([]byte, bool, error) {
+		data, err := any(c).(encoding.BinaryMarshaler).MarshalBinary()
+		return behind(room, data), false, err
+	}
+	f.unmarshal = func(data []byte) (c C, err error) {
+		err = any(&c).(encoding.BinaryUnmarshaler).UnmarshalBinary(data)
+		return c, err
+	}
+	if typ != target {
+		f.unmarshal = func(data []byte) (C, error) {
+			c := reflect.New(target).Interface()
+			return c.(C), c.(encoding.BinaryUnmarshaler).UnmarshalBinary(data)
+		}
+	}
+	return f
+}

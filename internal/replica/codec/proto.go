@@ -1,0 +1,141 @@
+package codec
+
+import (
+	"fmt"
+	"reflect"
+
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+)
+
+// protoFormat encodes commands as protobuf. Marshal itself refuses invalid UTF-8 and missing
+// required fields. A walk finds the other dangers, and ends a cycle before Marshal overflows the
+// stack.
+func protoFormat[C any](typ reflect.Type) *format[C] {
+	plain := isMessage(typ)
+	flat := plain && isFlat(reflect.New(typ.Elem()).Interface().(proto.Message).ProtoReflect().Descriptor())
+	f := &format[C]{}
+	f.marshal = func(room int, c C) ([]byte, bool, error) {
+		m := any(c).(proto.Message)
+		reflected := m.ProtoReflect()
+		if !reflected.IsValid() {
+			return nil, false, faultf("is nil, but would arrive as an empty message: pass a message")
+		}
+		w := protoWalk{flat: flat, unknown: strayField}
+		if bad := w.message(reflected, 0); bad != nil {
+			return nil, false, bad
+		}
+		data, err := proto.MarshalOptions{}.MarshalAppend(make([]byte, room, room+proto.Size(m)), m)
+		return data, plain && !w.unsure, err
+	}
+	f.unmarshal = func(data []byte) (C, error) {
+		c := reflect.New(typ.Elem()).Interface()
+		return c.(C), proto.Unmarshal(data, c.(proto.Message))
+	}
+	f.unknown = func(_ []byte, c C) *fault {
+		w := protoWalk{flat: flat, unknown: unknownField}
+		return w.message(any(c).(proto.Message).ProtoReflect(), 0)
+	}
+	return f
+}
+
+func strayField() *fault {
+	return faultf("is a field that this program does not know, and would stop the members: " +
+		"refuse the request, or decode it with DiscardUnknown")
+}
+
+// isFlat reports whether a message of this type cannot contain other messages.
+func isFlat(d protoreflect.MessageDescriptor) bool {
+	for i := range d.Fields().Len() {
+		if holdsMessages(d.Fields().Get(i)) {
+			return false
+		}
+	}
+	return d.ExtensionRanges().Len() == 0
+}
+
+func holdsMessages(f protoreflect.FieldDescriptor) bool {
+	if f.IsMap() {
+		f = f.MapValue()
+	}
+	return f.Message() != nil
+}
+
+// protoWalk looks for unknown fields, and for messages that are nested too deeply.
+type protoWalk struct {
+	flat    bool          // the command cannot contain other messages
+	unknown func() *fault // returns the fault for an unknown field
+	// unsure is set if only decoding can show whether the command arrives.
+	unsure bool
+}
+
+func (w *protoWalk) message(m protoreflect.Message, depth int) *fault {
+	if raw := m.GetUnknown(); len(raw) > 0 {
+		number, _, _ := protowire.ConsumeTag(raw)
+		return w.unknown().inField(fmt.Sprintf("(field %d of %s)", number, m.Descriptor().FullName()))
+	}
+	if w.flat {
+		return nil
+	}
+	if depth > protowire.DefaultRecursionLimit {
+		return tooDeep()
+	}
+	w.unsure = w.unsure || depth > safeDepth
+	d := m.Descriptor()
+	for i, fields := 0, d.Fields(); i < fields.Len(); i++ {
+		if f := fields.Get(i); holdsMessages(f) && m.Has(f) {
+			if bad := w.field(f, m.Get(f), depth+1); bad != nil {
+				return bad.inField(f.TextName())
+			}
+		}
+	}
+	if d.ExtensionRanges().Len() > 0 {
+		return w.extensions(m, depth)
+	}
+	return nil
+}
+
+func (w *protoWalk) extensions(m protoreflect.Message, depth int) *fault {
+	var fields []protoreflect.FieldDescriptor
+	for f := range m.Range {
+		if f.IsExtension() {
+			fields = append(fields, f)
+		}
+	}
+	for _, f := range fields {
+		w.unsure = true // the extension may not be registered
+		if holdsMessages(f) {
+			if bad := w.field(f, m.Get(f), depth+1); bad != nil {
+				return bad.inField(f.TextName())
+			}
+		}
+	}
+	return nil
+}
+
+func (w *protoWalk) field(f protoreflect.FieldDescriptor, v protoreflect.Value, depth int) *fault {
+	switch {
+	case f.IsMap():
+		return w.entries(v.Map(), depth)
+	case !f.IsList():
+		return w.message(v.Message(), depth)
+	}
+	for i, list := 0, v.List(); i < list.Len(); i++ {
+		if bad := w.message(list.Get(i).Message(), depth); bad != nil {
+			return bad.inElement(i)
+		}
+	}
+	return nil
+}
+
+func (w *protoWalk) entries(m protoreflect.Map, depth int) *fault {
+	inner := *w // a copy, so that w stays on the stack for messages without maps
+	for key, value := range m.Range {
+		if bad := inner.message(value.Message(), depth); bad != nil {
+			return bad.inElement(key.String())
+		}
+	}
+	w.unsure = inner.unsure
+	return nil
+}

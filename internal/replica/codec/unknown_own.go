@@ -1,0 +1,112 @@
+package codec
+
+import (
+	"bytes"
+	"encoding/json"
+	"maps"
+	"reflect"
+	"slices"
+)
+
+// findIgnored is findUnknown for a type with its own methods for JSON. No layout tells which names
+// these methods know, so it tries them out. A name is unknown if it is missing when the decoded
+// value is encoded again, and if the value decodes the same without it. So a method may still
+// accept the former name of a field.
+//
+// The sender cannot mark unused fields in such a value. Those that look like zero count as unused.
+func findIgnored(text []byte, typ reflect.Type) *fault {
+	kept := recode(text, typ)
+	if kept == nil || bytes.Equal(kept, text) {
+		return nil
+	}
+	s := ignoredSearch{typ: typ, sent: parse(text), kept: kept, known: map[string]bool{}}
+	return s.value(s.sent, parse(kept))
+}
+
+// recode decodes a text into a value of the type, and encodes that. It returns nil if this fails.
+func recode(text []byte, typ reflect.Type) (again []byte) {
+	defer func() { _ = recover() }() // a stored command must decode even if it cannot be encoded
+	v := reflect.New(typ).Interface()
+	if json.Unmarshal(text, v) == nil {
+		again, _ = json.Marshal(v)
+	}
+	return again
+}
+
+// parse returns the tree of a valid JSON text.
+func parse(text []byte) (tree any) {
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	_ = d.Decode(&tree) // cannot fail for a valid text
+	return tree
+}
+
+type ignoredSearch struct {
+	typ   reflect.Type
+	sent  any             // the tree of the whole text
+	kept  []byte          // the result of recode for the whole text
+	known map[string]bool // names that have an effect although the type does not write them
+}
+
+// value compares a part of the sent tree with the same part of the kept one.
+func (s *ignoredSearch) value(sent, kept any) *fault {
+	switch sent := sent.(type) {
+	case []any:
+		kept, _ := kept.([]any)
+		for i := range min(len(sent), len(kept)) {
+			if bad := s.value(sent[i], kept[i]); bad != nil {
+				return bad.inElement(i)
+			}
+		}
+	case map[string]any:
+		if kept, ok := kept.(map[string]any); ok {
+			return s.object(sent, kept)
+		}
+	}
+	return nil
+}
+
+func (s *ignoredSearch) object(sent, kept map[string]any) *fault {
+	for _, name := range slices.Sorted(maps.Keys(sent)) {
+		if part, ok := kept[name]; ok {
+			if bad := s.value(sent[name], part); bad != nil {
+				return bad.inField(name)
+			}
+		} else if !looksZero(sent[name]) && !s.hasEffect(sent, name) {
+			return unknownField().inField(name)
+		}
+	}
+	return nil
+}
+
+// maxTrials limits the names that are tried out, because each trial decodes the whole text. More
+// names than that are the keys of a map, which the type has rewritten.
+const maxTrials = 16
+
+// hasEffect reports whether the whole text decodes differently without this name of the object.
+func (s *ignoredSearch) hasEffect(object map[string]any, name string) bool {
+	if len(s.known) == maxTrials {
+		return true
+	}
+	if !s.known[name] {
+		value := object[name]
+		delete(object, name)
+		without, _ := json.Marshal(s.sent) // cannot fail for a parsed tree
+		object[name] = value
+		s.known[name] = !bytes.Equal(recode(without, s.typ), s.kept)
+	}
+	return s.known[name]
+}
+
+// looksZero reports whether a zero value may have this tree. An empty object does not count,
+// because it usually stands for a pointer to an empty struct.
+func looksZero(tree any) bool {
+	used := func(part any) bool { return !looksZero(part) }
+	switch tree := tree.(type) {
+	case []any:
+		return !slices.ContainsFunc(tree, used)
+	case map[string]any:
+		return len(tree) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(tree)), used)
+	}
+	return slices.Contains([]any{nil, false, json.Number("0"), "", "0", "0001-01-01T00:00:00Z"}, tree)
+}
