@@ -54,7 +54,7 @@ func reencode[C any](t *testing.T, c C) (string, C) {
 	b, err := codec.encode(6, c)
 	require.NoError(t, err)
 	require.Equal(t, make([]byte, 6), b[:6])
-	decoded, err := codec.decode(b[6:])
+	decoded, err := codec.decode(b[6:], true)
 	require.NoError(t, err)
 	return string(b[6:]), decoded
 }

@@ -38,7 +38,7 @@ func (s *diskSum) Sync() error               { return nil }
 
 // typed turns a state machine whose commands are bytes into an anyMachine.
 func typed[R any, M Machine[[]byte, R]](machine M) anyMachine {
-	return &typedMachine[M, []byte, R]{machine: machine, codec: rawCodec[[]byte]()}
+	return &typedMachine[M, []byte, R]{machine: machine}
 }
 
 // engineMember is member 1 of {1, 2}. The test plays member 2, the disk and the clock.

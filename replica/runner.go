@@ -16,8 +16,8 @@ import (
 // anyMachine is a Machine without its type parameters.
 type anyMachine interface {
 	// apply executes an encoded command. It stores the command's result in the variable that
-	// result points to, unless result is nil.
-	apply(command []byte, result any) error
+	// result points to, unless result is nil. If strict is set, an unknown field is an error.
+	apply(command []byte, strict bool, result any) error
 	snapshot() (func(io.Writer) error, error)
 	restore(io.Reader) error
 	// persistent returns the state machine as a Persistent, or nil if its state is in memory.
@@ -32,8 +32,8 @@ type typedMachine[M Machine[C, R], C, R any] struct {
 	codec   codec[C]
 }
 
-func (t *typedMachine[M, C, R]) apply(command []byte, result any) error {
-	c, err := t.codec.decode(command)
+func (t *typedMachine[M, C, R]) apply(command []byte, strict bool, result any) error {
+	c, err := t.codec.decode(command, strict)
 	if err != nil {
 		return fmt.Errorf("replica: decoding a command: %w", err)
 	}
@@ -303,7 +303,7 @@ func (r *runner) applyAll(t *task) (err error) {
 			result = t.calls[i].result
 		}
 		if e.Type == raftpb.EntryNormal && len(e.Data) >= tagSize && e.Index > r.diskIndex {
-			if err := r.machine.apply(commandIn(e), result); err != nil {
+			if err := r.machine.apply(commandIn(e), readTag(e.Data).strict(), result); err != nil {
 				return &ApplyError{Index: e.Index, Command: commandIn(e), Reason: err}
 			}
 		}

@@ -58,7 +58,7 @@ type simulatedCopy[M Machine[C, R], C, R any] struct {
 
 func (c *simulatedCopy[M, C, R]) Apply(command []byte) (any, error) {
 	var r R
-	if err := c.apply(command, &r); err != nil {
+	if err := c.apply(command, true, &r); err != nil {
 		return nil, err
 	}
 	c.applied++
@@ -132,8 +132,8 @@ func (d observedDisk) Sync() error {
 	return err
 }
 
-func (m *observedMachine) apply(command []byte, result any) error {
-	err := m.anyMachine.apply(command, result)
+func (m *observedMachine) apply(command []byte, strict bool, result any) error {
+	err := m.anyMachine.apply(command, strict, result)
 	if err == nil {
 		m.ran = append(m.ran, result)
 	}

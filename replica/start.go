@@ -222,7 +222,7 @@ func newGroup(cfg groupConfig) (*group, error) {
 	if newest := g.snapshots.newest(); newest != nil {
 		g.members, g.applyingIndex, g.applyingTerm = newest.members, newest.Index, newest.Term
 	}
-	g.calls.self, g.calls.first = cfg.self, cfg.random.Uint64()>>1 // >>1, so that proposal numbers never overflow
+	g.calls.self, g.calls.first = cfg.self, firstSeq(cfg.random.Uint64())
 	g.calls.fence.number = cfg.random.Uint64()
 	first, err := cfg.log.FirstIndex()
 	if err != nil {
