@@ -25,6 +25,13 @@
 // and UnmarshalBinary, or a protobuf message, uses its own encoding. All other types are
 // encoded as JSON, so their fields must be exported.
 //
+// Do refuses a command that would change on the way, or that could not be decoded. A time arrives
+// in a fixed zone or in UTC, never in the zone of the host.
+//
+// A member stops with an ApplyError if a command uses a field that its type lacks. So use a new
+// field only when all members have it, and keep an old field while a log holds commands that use
+// it. docs/replica.md has the details.
+//
 // Results are never encoded. Do returns the value that Apply has returned on this member. So a
 // result may even be an error.
 //

@@ -66,6 +66,9 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 // too many other calls run, until ctx ends. The command takes effect once or not at all. The caller
 // may modify the command after Do has returned.
 //
+// Do refuses a command, with ErrNoEffect, if Apply would not get it as it was given: for example an
+// int in a field of type any, or text that is not valid UTF-8. See Commands in the package comment.
+//
 // If Do fails, its error matches ErrNoEffect or ErrUnknownOutcome. ErrNoEffect: the command was not
 // applied and never will be. ErrUnknownOutcome: it may have been applied, or may be applied later.
 // If ctx ended, the error also matches ctx.Err(), and says what Do was waiting for. If this member
