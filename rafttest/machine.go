@@ -79,6 +79,9 @@ const (
 	SingleCopy Rule = "answers of a single copy"
 	// AppliedOnce: a command takes effect at most once, and not at all if its client got ErrNoEffect.
 	AppliedOnce Rule = "applied once"
+	// OneHistory: all members that take part in a group belong to the same cluster, and still have
+	// everything that they have stored.
+	OneHistory Rule = "one history"
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = "recovery"
 )

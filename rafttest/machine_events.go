@@ -1,9 +1,6 @@
 package rafttest
 
-import (
-	"fmt"
-	"time"
-)
+import "time"
 
 func (r *machineRun) performEvent(e machineEvent) {
 	h, other := r.host(e.member), r.host(e.other)
@@ -28,6 +25,12 @@ func (r *machineRun) performEvent(e machineEvent) {
 		if err := h.sim.Fill(e.length); err != nil && !h.off {
 			r.fail(Recovers, "the log of host %d: %v", h.id, err)
 		}
+	case eventWipe:
+		r.wipe(h, e.length)
+	case eventDamage:
+		r.damage(h, e.other, e.length)
+	case eventUpgrade:
+		r.upgrade(h, e.length)
 	case eventCut:
 		r.cut[[2]uint64{min(h.id, e.other), max(h.id, e.other)}] = r.now + e.length
 		fallthrough
@@ -40,7 +43,7 @@ func (r *machineRun) performEvent(e machineEvent) {
 		if g == nil {
 			return
 		}
-		if m := g.member(h.id); m != nil && m.sim != nil {
+		if m := g.member(h.id); m != nil && m.sim != nil && m.lost == nil {
 			r.performIn(m, e)
 		}
 	}
@@ -51,6 +54,10 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 	switch e.what {
 	case eventLead:
 		m.sim.Lead(e.other)
+	case eventJoiners:
+		r.startJoiners(m.group, e.other, e.length)
+	case eventStranger:
+		r.disturb(m, e.other, e.length%2 == 0)
 	case eventStop:
 		m.startAt = r.now + e.length
 		m.stop()
@@ -70,7 +77,10 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 func (r *machineRun) ask(m *machineMember, e machineEvent) {
 	g := m.group
 	c := &machineClient{member: m, what: e.what, knownIndex: g.truth.highest, giveUp: r.now + noTimeout}
-	address := fmt.Sprintf("host-%d:%d", e.other, r.now)
+	address := r.address(e.other, r.now)
+	if other := g.member(e.other); other != nil && other.foreign && e.what != eventDo && e.what != eventRemove {
+		address = r.beside.address(e.other, 1)
+	}
 	switch e.what {
 	case eventDo:
 		c.command, c.giveUp = r.commandNumber(r.plan.seed, e.other), r.now+e.length
@@ -97,6 +107,12 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 		}
 		r.join(g, e.other, false)
 		c.call = m.sim.Add(e.other, address, uint64(e.length))
+	case eventForeign:
+		if r.beside == nil || g.member(e.other) != nil {
+			return
+		}
+		r.join(g, e.other, false).foreign = true
+		c.call = m.sim.Add(e.other, r.beside.address(e.other, 1), 0)
 	case eventRemove:
 		c.call = m.sim.Remove(e.other)
 	case eventMove:

@@ -18,6 +18,8 @@ type machineGroup struct {
 	members  []*machineMember // in the order in which they joined
 	truth    machineTruth
 	fetched  bool // a member has received a snapshot
+	// doomed: a member has seen a configuration in which the lost members leave no majority.
+	doomed bool
 	// over: the whole group is being removed.
 	over bool
 }
@@ -37,13 +39,20 @@ func (r *machineRun) begin(slot, id uint64) {
 }
 
 // join adds a member of a group to a host, unless the group has or had a member there.
-func (r *machineRun) join(g *machineGroup, host uint64, founder bool) {
+func (r *machineRun) join(g *machineGroup, host uint64, founder bool) *machineMember {
 	h := r.addHost(host)
-	if g.member(host) != nil {
-		return
+	if m := g.member(host); m != nil {
+		return m
 	}
 	m := &machineMember{host: h, group: g, founder: founder, dir: r.newDir()}
+	if h.wiped {
+		m.lost = &loss{}
+	}
+	if noise := r.plan.noise(host, g.id, 10); !founder && noise%4 == 0 {
+		m.hangsUntil = r.now + int(noise/4%500)
+	}
 	h.members, g.members = append(h.members, m), append(g.members, m)
+	return m
 }
 
 // inSlot returns the newest group in a slot. Events that name the slot apply to this group.
@@ -57,7 +66,7 @@ func (r *machineRun) inSlot(slot uint64) *machineGroup {
 }
 
 func (r *machineRun) running() []*machineGroup {
-	return slices.DeleteFunc(slices.Clone(r.groups), func(g *machineGroup) bool { return g.over })
+	return slices.DeleteFunc(slices.Clone(r.groups), func(g *machineGroup) bool { return g.over || g.stranded() })
 }
 
 func (g *machineGroup) member(host uint64) *machineMember {
@@ -79,7 +88,7 @@ func (g *machineGroup) has(m *machineMember) bool {
 func (g *machineGroup) newest() (v replicasim.View) {
 	applied := uint64(0)
 	for _, m := range g.members {
-		if m.sim != nil && m.sim.Applied() >= applied {
+		if m.sim != nil && !m.alone() && m.sim.Applied() >= applied {
 			applied, v = m.sim.Applied(), m.sim.View()
 		}
 	}
@@ -101,7 +110,10 @@ func (g *machineGroup) all(are func(replicasim.View) bool) bool {
 // removed its data.
 func (g *machineGroup) atRest() bool {
 	if g.over {
-		return !slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.removed })
+		return !slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.removed && !m.absent() })
+	}
+	if g.stranded() {
+		return true
 	}
 	v := g.newest()
 	if v.Lead == 0 || len(v.Voters) != len(v.Members) {
@@ -111,6 +123,10 @@ func (g *machineGroup) atRest() bool {
 		_, is := v.Members[m.host.id]
 		_, spent := v.Removed[m.host.id]
 		switch {
+		case m.lost != nil || m.foreign:
+			if is {
+				return false
+			}
 		case spent && !m.gone && (m.sim == nil || knowsOne(m.sim.View(), v)):
 			return false
 		case is && (m.sim == nil || m.sim.Applied() != g.truth.last() || m.sim.View().Lead != v.Lead):

@@ -16,9 +16,13 @@ func (r *machineRun) heal() {
 	for _, h := range r.hosts {
 		h.stalledUntil, h.slowUntil, h.lagUntil, h.fullUntil, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1
 		for _, m := range h.members {
-			m.startAt = 0
+			m.startAt, m.hangsUntil = 0, 0
+		}
+		if h.version == replicasim.Earlier {
+			r.upgrade(h, 0)
 		}
 	}
+	r.mend()
 	r.waitUntil(r.atRest, "come to rest after all faults")
 	for _, g := range r.running() {
 		for _, m := range g.members {
@@ -29,6 +33,8 @@ func (r *machineRun) heal() {
 		}
 	}
 	r.waitUntil(r.atRest, "serve a client on each member after all faults")
+	r.waitUntil(r.named, "get an id")
+	r.waitUntil(r.atRest, "apply the entry with its id")
 	if r.plan.rests {
 		r.checkResting()
 	}
@@ -36,6 +42,9 @@ func (r *machineRun) heal() {
 		if r.failure == nil {
 			g.truth.checkEnd()
 		}
+	}
+	if r.plan.beside {
+		r.checkOtherCluster()
 	}
 }
 

@@ -2,6 +2,7 @@ package rafttest
 
 import (
 	"errors"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -13,14 +14,18 @@ import (
 
 // machineHost is a process and its disk.
 type machineHost struct {
+	run     *machineRun
 	id      uint64
 	sim     replicasim.Host // nil if it is down
 	members []*machineMember
 	// single: the host runs a member of only one group, and ends when this member is removed.
-	single    bool
-	lives     uint64
-	startAt   int
-	incoming  [][2]machineLane // incoming[id-1] holds the frames on their way from host id
+	single  bool
+	lives   uint64
+	startAt int
+	version replicasim.Version
+	// wiped: the host has lost its disk, and runs with an empty one.
+	wiped     bool
+	incoming  []*machineLink // the frames on their way to this host
 	fs        *memfs.FS
 	neighbour replicasim.Neighbour
 	// powerIn is the number of disk operations until the power fails, or -1 if it does not fail.
@@ -46,21 +51,26 @@ func (r *machineRun) host(id uint64) *machineHost {
 // addHost returns the host with this id. It first creates all missing hosts up to this id.
 func (r *machineRun) addHost(id uint64) *machineHost {
 	for uint64(len(r.hosts)) < id {
-		h := &machineHost{id: uint64(len(r.hosts)) + 1, single: r.plan.groups == 1, powerIn: -1, fs: memfs.New()}
-		h.neighbour.First = 1
-		h.fs.Fault = func(memfs.Op) error {
-			if h.powerIn < 0 {
-				return nil
-			}
-			if h.powerIn--; h.powerIn >= 0 {
-				return nil
-			}
-			h.off = true
-			return memfs.ErrPower
-		}
+		h := &machineHost{run: r, id: uint64(len(r.hosts)) + 1, single: r.plan.groups == 1, powerIn: -1}
+		h.version = r.plan.versionOf(h.id)
+		h.newDisk()
 		r.hosts = append(r.hosts, h)
 	}
 	return r.hosts[id-1]
+}
+
+func (h *machineHost) newDisk() {
+	h.fs, h.neighbour, h.fullUntil = memfs.New(), replicasim.Neighbour{First: 1}, 0
+	h.fs.Fault = func(memfs.Op) error {
+		if h.powerIn < 0 {
+			return nil
+		}
+		if h.powerIn--; h.powerIn >= 0 {
+			return nil
+		}
+		h.off = true
+		return memfs.ErrPower
+	}
 }
 
 // over reports whether h is a single-group host that has ended because its member was removed.
@@ -71,13 +81,7 @@ func (h *machineHost) over() bool {
 func (r *machineRun) start(h *machineHost) {
 	h.lives++
 	h.off, h.active, h.lastTick, h.writeEnds = false, true, r.ticks(h), 0
-	priorities := map[uint64]int{}
-	if r.plan.seed%4 == 0 {
-		priorities[2] = 1
-	}
-	sim, err := r.machines.NewHost(replicasim.HostOptions{
-		ID: h.id, FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Priorities: priorities, Rests: r.plan.rests, Neighbour: &h.neighbour,
-	})
+	sim, err := r.machines.NewHost(r.hostOptions(h))
 	if err == nil {
 		h.sim = sim
 		err = r.checkRemoved(h)
@@ -89,12 +93,30 @@ func (r *machineRun) start(h *machineHost) {
 	}
 }
 
+func (r *machineRun) hostOptions(h *machineHost) replicasim.HostOptions {
+	o := replicasim.HostOptions{
+		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, 1), Version: h.version,
+		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
+		Dial: func(address string) replicasim.Host {
+			if to := r.reach(h, address); to != nil {
+				to.active = true
+				return to.sim
+			}
+			return nil
+		},
+	}
+	if r.plan.seed%4 == 0 && h.id == 2 {
+		o.Priority = 1
+	}
+	return o
+}
+
 // checkRemoved checks each group that was removed from h: its data must be gone from h, and it must
 // not be able to start there again.
 func (r *machineRun) checkRemoved(h *machineHost) error {
 	left, err := h.sim.Groups()
 	for _, m := range h.members {
-		if !m.removed || err != nil {
+		if !m.removed || m.lost != nil || err != nil {
 			continue
 		}
 		if slices.Contains(left, m.group.id) {
@@ -117,7 +139,7 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 			m.close()
 		}
 	}
-	h.sim, h.startAt, h.off, h.powerIn = nil, r.now+down, false, -1
+	h.sim, h.startAt, h.off, h.powerIn, h.incoming = nil, r.now+down, false, -1, nil
 	for _, other := range r.hosts {
 		r.breakConnections(h, other)
 	}
@@ -167,6 +189,7 @@ func (r *machineRun) work(h *machineHost) {
 	}
 	for _, m := range h.members {
 		if m.sim != nil {
+			r.checkBelongs(m)
 			m.group.truth.observe(m)
 			r.checkEnded(m)
 		}
@@ -196,71 +219,4 @@ func (r *machineRun) writeDelay(h *machineHost) int {
 		return noise % 100
 	}
 	return noise % 4
-}
-
-// A machineLane holds the frames on their way from one host to another. It keeps their order.
-type machineLane []delivery
-
-type delivery struct {
-	due   int
-	bytes []byte
-}
-
-// lanesFrom returns the two lanes that carry frames from the host with this id to h.
-func (h *machineHost) lanesFrom(id uint64) *[2]machineLane {
-	for uint64(len(h.incoming)) < id {
-		h.incoming = append(h.incoming, [2]machineLane{})
-	}
-	return &h.incoming[id-1]
-}
-
-// breakConnections drops all frames on their way between two hosts. It tells the hosts that frames
-// may be lost.
-func (r *machineRun) breakConnections(a, b *machineHost) {
-	for _, pair := range [][2]*machineHost{{a, b}, {b, a}} {
-		*pair[0].lanesFrom(pair[1].id) = [2]machineLane{}
-		if pair[0].sim != nil && a != b {
-			pair[0].sim.Lost(pair[1].id)
-			pair[0].active = true
-		}
-	}
-}
-
-func (r *machineRun) isCut(a, b uint64) bool {
-	return r.now < r.cut[[2]uint64{min(a, b), max(a, b)}]
-}
-
-func (r *machineRun) send(h *machineHost, frames []replicasim.Frames) {
-	for _, f := range frames {
-		to := r.host(f.To)
-		if to == nil || to.sim == nil || r.isCut(h.id, f.To) {
-			h.sim.Lost(f.To)
-			h.active = true
-			continue
-		}
-		lane := &to.lanesFrom(h.id)[f.Lane]
-		due := r.now + 1 + int(r.plan.noise(uint64(r.now), h.id, f.To)%3)
-		if r.now < h.lagUntil {
-			due += int(r.plan.noise(uint64(r.now), h.id, f.To, 1) % 100)
-		}
-		if n := len(*lane); n > 0 {
-			due = max(due, (*lane)[n-1].due)
-		}
-		*lane = append(*lane, delivery{due: due, bytes: slices.Clone(f.Bytes)})
-	}
-}
-
-func (r *machineRun) deliver(h *machineHost) error {
-	for from := range h.incoming {
-		for i := range h.incoming[from] {
-			lane := &h.incoming[from][i]
-			for len(*lane) > 0 && (*lane)[0].due <= r.now {
-				if err := h.sim.Receive(uint64(from)+1, (*lane)[0].bytes); err != nil {
-					return err
-				}
-				*lane, h.active = (*lane)[1:], true
-			}
-		}
-	}
-	return nil
 }

@@ -1,6 +1,7 @@
 package rafttest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
@@ -22,6 +23,19 @@ type machineMember struct {
 	// gone is set when the group has removed the member. removed is set when the host has deleted
 	// the member's data.
 	gone, removed bool
+	// with are the hosts that were started together with this one, to be added.
+	with    []uint64
+	members map[uint64]string // as configured at the last start
+	// lost is set if the member's host has lost its disk. foreign: this member does not exist, but
+	// its id was added with the address of a host of the other cluster.
+	lost    *loss
+	foreign bool
+	// begun: the member has stored that it takes part, in this cluster. applied is the highest index that its machine
+	// has reached. The machine does nothing before the step hangsUntil.
+	begun      bool
+	cluster    uint64
+	applied    uint64
+	hangsUntil int
 	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
 	// made when the machine's state was last durable.
 	dir, synced string
@@ -43,7 +57,7 @@ func (r *machineRun) tend(m *machineMember) error {
 	case m.sim != nil:
 		r.fetchSnapshot(m)
 		return r.runJobs(m)
-	case m.removed || r.now < m.startAt:
+	case m.removed || m.absent() || r.now < m.startAt:
 		return nil
 	}
 	m.host.active = true
@@ -54,6 +68,9 @@ func (r *machineRun) tend(m *machineMember) error {
 		}
 	} else {
 		m.sim, err = m.host.sim.Start(r.options(m))
+		if m.lost != nil {
+			err = r.startedAfterLoss(m, err)
+		}
 	}
 	if errors.Is(err, replica.ErrFull) {
 		m.startAt = r.now + 20
@@ -67,8 +84,10 @@ func (r *machineRun) tend(m *machineMember) error {
 
 func (r *machineRun) options(m *machineMember) replicasim.MemberOptions {
 	m.due, m.fetch = [replicasim.Kinds]int{}, nil
+	members, join := r.configured(m)
+	m.members = members
 	return replicasim.MemberOptions{
-		Group: m.group.id, Members: m.configured(), Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
+		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
 		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
 		Synced: func() { // the state is durable now; a power failure may lose later changes
 			if !r.closes {
@@ -78,22 +97,36 @@ func (r *machineRun) options(m *machineMember) replicasim.MemberOptions {
 	}
 }
 
-// configured returns the member list with which a member starts. An initial member of a group lists
-// all initial members. A member that is added later lists the current members and itself.
-func (m *machineMember) configured() map[uint64]string {
-	members := map[uint64]string{}
-	if !m.founder {
-		maps.Copy(members, m.group.newest().Members)
+// configured returns how a member starts. A founder lists all founders, or waits to be named by them.
+// A member that is added later lists itself and the current members, or only itself.
+func (r *machineRun) configured(m *machineMember) (members map[uint64]string, join bool) {
+	g, id := m.group, m.host.id
+	noise := r.plan.noise(id, g.id, 11) % 6
+	switch {
+	case m.alone():
+	case m.founder && len(g.founders) == 1:
+		join = m.lost != nil && m.lost.begun
+	case m.founder:
+		join = noise == 0 && id != g.founders[0] && !r.plan.earlier
+	default:
+		join = noise < 3 && m.with == nil || r.plan.has(eventWipe, eventDamage)
 	}
-	if len(members) == 0 {
-		for _, id := range m.group.founders {
-			members[id] = fmt.Sprintf("host-%d:1", id)
+	members = map[uint64]string{}
+	if !join || noise > 1 || r.beside != nil && r.beside.reused == id {
+		if !m.founder {
+			maps.Copy(members, g.newest().Members)
+			maps.DeleteFunc(members, func(id uint64, _ string) bool { return g.member(id).foreign })
+		}
+		if len(members) == 0 {
+			for _, founder := range g.founders {
+				members[founder] = r.address(founder, 1)
+			}
 		}
 	}
-	if members[m.host.id] == "" {
-		members[m.host.id] = fmt.Sprintf("host-%d:1", m.host.id)
+	for _, other := range append([]uint64{id}, m.with...) {
+		members[other] = cmp.Or(members[other], r.address(other, 1))
 	}
-	return members
+	return members, join || !m.founder && len(members) == 1
 }
 
 func (t *machineTest) copyDir(from string) string {
@@ -115,6 +148,8 @@ func (r *machineRun) checkEnded(m *machineMember) {
 	switch {
 	case errors.Is(err, replica.ErrRemoved):
 		m.gone = true
+	case errors.Is(err, replica.ErrIdentity) && m.lost != nil:
+		r.refused(m)
 	case !errors.Is(err, replica.ErrClosed) || !m.stopped:
 		r.fail(Recovers, "%v has ended: %v", m, err)
 	}
@@ -129,6 +164,9 @@ func (m *machineMember) stop() {
 }
 
 func (m *machineMember) close() {
+	if m.alone() && m.lost.refusals == 0 {
+		m.lost.givenUp = true // only the run in which it has founded can be refused
+	}
 	m.sim.Close()
 	m.sim, m.stopped = nil, false
 }
@@ -136,7 +174,7 @@ func (m *machineMember) close() {
 // runJobs performs the member's jobs that are due, such as applying entries or writing snapshots.
 func (r *machineRun) runJobs(m *machineMember) error {
 	for kind := range replicasim.Kinds {
-		if m.sim.Jobs(kind) == 0 {
+		if m.sim.Jobs(kind) == 0 || kind == replicasim.Apply && r.now < m.hangsUntil {
 			continue
 		}
 		if m.due[kind] == 0 {
@@ -184,6 +222,6 @@ func (r *machineRun) fetchSnapshot(m *machineMember) {
 		return
 	}
 	m.group.fetched = true
-	data, err := from.sim.Snapshot(wanted)
+	data, err := from.sim.Snapshot(wanted, m.sim)
 	m.sim.Fetched(wanted, data, err)
 }

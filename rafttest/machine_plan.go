@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/internal/replicasim"
 )
 
 // machinePlan lists the events of a run, such as requests and faults. The run depends only on its
@@ -20,8 +22,11 @@ type machinePlan struct {
 	// snapshotBytes is the value of replica.Config.SnapshotBytes.
 	snapshotBytes int64
 	// rests is the value of replica.Config.Quiesce: whether idle groups stop their heartbeats.
-	rests  bool
-	events []machineEvent
+	rests bool
+	// beside: another cluster with the same ids runs on the network, and dials an address that this
+	// one has taken over. earlier: most hosts begin with an earlier version.
+	beside, earlier bool
+	events          []machineEvent
 }
 
 // machineEvent is a request or a fault at a step of the clock. Its fields are:
@@ -58,15 +63,23 @@ const (
 	eventFill    = "fill"    // another group writes N bytes to the log of host M
 	eventStop    = "stop"    // member M, but not its host, stops, and starts again after N steps
 	eventRenew   = "renew"   // the group is removed, and a new one with the id X replaces it
+
+	eventJoiners  = "joiners"  // N new members from X on start at once, and name each other in their Members
+	eventWipe     = "wipe"     // host M loses its disk, and starts again after N steps
+	eventDamage   = "damage"   // host M stops. Its newest log file is deleted (X is even) or cut; then as eventWipe
+	eventStranger = "stranger" // a stranger tells M, in the name of host X, that it was removed
+	eventForeign  = "foreign"  // M is asked to add member X of the other cluster
+	eventUpgrade  = "upgrade"  // host M restarts after N steps: with this version, or back with the earlier one
 )
 
 var eventKinds = []string{
 	eventDo, eventRead, eventStale, eventKill, eventPower, eventStall, eventSlow, eventCut, eventBreak, eventLag,
 	eventAdd, eventReplace, eventRemove, eventMove, eventLead, eventFull, eventFill, eventStop, eventRenew,
+	eventJoiners, eventWipe, eventDamage, eventStranger, eventForeign, eventUpgrade,
 }
 
 // ofHost lists the kinds of events that affect all groups of a host.
-var ofHost = []string{eventKill, eventPower, eventStall, eventSlow, eventCut, eventBreak, eventLag, eventFull, eventFill}
+var ofHost = []string{eventKill, eventPower, eventStall, eventSlow, eventCut, eventBreak, eventLag, eventFull, eventFill, eventWipe, eventDamage, eventUpgrade}
 
 // mostMachineHosts limits the number of hosts in a run, removed ones included.
 const mostMachineHosts = 7
@@ -82,20 +95,44 @@ func newPlan(seed uint64) *machinePlan {
 	for _, slot := range p.slots() {
 		w.placed[slot] = p.foundersOf(slot)
 	}
-	// Each run has only some kinds of faults, but many faults of each kind.
-	for _, kind := range eventKinds[3:] {
-		if rng.IntN(3) == 0 && (p.groups > 1 || kind != eventStop && kind != eventRenew) {
-			w.faults = append(w.faults, kind)
-		}
-	}
-	if rng.IntN(8) == 0 {
-		w.faults = []string{eventKill, eventReplace, eventRemove} // with these, a member may restart after all others were replaced
-	}
+	w.chooseFaults()
 	w.busy = rng.IntN(4) == 0
 	for n := range uint64(30+rng.IntN(130)) * (1 + p.groups) / 2 {
 		w.write(n)
 	}
 	return p
+}
+
+// chooseFaults gives a run only some kinds of faults, but many faults of each kind.
+func (w *planWriter) chooseFaults() {
+	rng := w.rng
+	w.beside = rng.IntN(5) == 0
+	w.earlier = !w.beside && rng.IntN(6) == 0
+	for _, kind := range eventKinds[3:] {
+		chosen := rng.IntN(3) == 0
+		switch kind {
+		case eventStop, eventRenew:
+			chosen = chosen && w.groups > 1
+		case eventWipe, eventDamage:
+			chosen = chosen && rng.IntN(3) == 0
+		case eventForeign:
+			chosen = w.beside
+		case eventUpgrade:
+			chosen = w.earlier
+		}
+		if chosen {
+			w.faults = append(w.faults, kind)
+		}
+	}
+	switch rng.IntN(16) {
+	case 0, 1:
+		w.faults = []string{eventKill, eventReplace, eventRemove} // with these, a member may restart after all others were replaced
+	case 2:
+		w.faults = []string{eventAdd, eventAdd, eventReplace, eventCut, eventWipe} // a cluster grows, and loses a founder
+	}
+	if rng.IntN(3) == 0 {
+		w.at = 1 // faults hit the founding
+	}
 }
 
 type planWriter struct {
@@ -155,6 +192,20 @@ func (w *planWriter) write(n uint64) {
 		if !slices.Contains(placed, e.other) {
 			w.placed[e.group] = append(placed, e.other)
 		}
+	case eventJoiners:
+		e.other = slices.Max(placed) + 1
+		if e.length = min(2+rng.IntN(3), mostMachineHosts+1-int(e.other)); e.length == 0 {
+			return
+		}
+		w.hosts = max(w.hosts, e.other+uint64(e.length)-1)
+	case eventWipe, eventDamage:
+		if rng.IntN(3) > 0 {
+			return // few clusters would survive many of these
+		}
+	case eventStranger:
+		e.other = 1 + rng.Uint64N(mostMachineHosts+1)
+	case eventForeign:
+		e.other = w.founders + 1
 	case eventFill:
 		e.length = 1000 + rng.IntN(50_000)
 	case eventRenew:
@@ -227,6 +278,12 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	if p.rests {
 		b.WriteString(restsSign)
 	}
+	if p.beside {
+		b.WriteString(besideSign)
+	}
+	if p.earlier {
+		b.WriteString(earlierSign)
+	}
 	b.WriteByte('\n')
 	for _, e := range p.events {
 		fmt.Fprintf(&b, "%d %s %d %d %d", e.at, e.what, e.member, e.other, e.length)
@@ -246,6 +303,8 @@ const (
 	groupSign   = " group "
 	groupsSign  = ", %d groups"
 	restsSign   = ", idle groups rest"
+	besideSign  = ", beside another cluster"
+	earlierSign = ", from an earlier version"
 )
 
 func parsePlan(text string) (*machinePlan, error) {
@@ -254,7 +313,7 @@ func parsePlan(text string) (*machinePlan, error) {
 	if _, err := fmt.Sscanf(lines[0], "seed %d, %d members, snapshots after %d bytes", &p.seed, &p.founders, &p.snapshotBytes); err != nil {
 		return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 	}
-	p.rests = strings.Contains(lines[0], restsSign)
+	p.rests, p.beside, p.earlier = strings.Contains(lines[0], restsSign), strings.Contains(lines[0], besideSign), strings.Contains(lines[0], earlierSign)
 	if _, rest, found := strings.Cut(lines[0], " bytes"); found {
 		_, _ = fmt.Sscanf(rest, groupsSign, &p.groups) // the number of groups is optional, and defaults to 1
 	}
@@ -279,9 +338,23 @@ func parsePlan(text string) (*machinePlan, error) {
 
 // lossless reports whether the plan's faults only cause delays. If so, every client must get a result.
 func (p *machinePlan) lossless() bool {
-	return !slices.ContainsFunc(p.events, func(e machineEvent) bool {
-		return slices.Contains([]string{eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew}, e.what)
-	})
+	return !p.earlier && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign)
+}
+
+// has reports whether the plan has an event of one of these kinds.
+func (p *machinePlan) has(kinds ...string) bool {
+	return slices.ContainsFunc(p.events, func(e machineEvent) bool { return slices.Contains(kinds, e.what) })
+}
+
+// versionOf returns the version with which a host begins.
+func (p *machinePlan) versionOf(host uint64) replicasim.Version {
+	switch noise := p.noise(host, 12) % 8; {
+	case noise == 0:
+		return replicasim.Later
+	case noise > 1 && p.earlier:
+		return replicasim.Earlier
+	}
+	return replicasim.Current
 }
 
 // noise returns a pseudo-random number that depends only on the seed and the arguments.

@@ -11,14 +11,20 @@ import (
 // machineRun is a simulated cluster of package replica. Virtual time passes in steps.
 type machineRun struct {
 	*machineTest
-	plan  *machinePlan
-	now   int
-	hosts []*machineHost // the host with the id i is at index i-1
+	plan *machinePlan
+	// name begins the addresses of this cluster. beside is the other cluster on the same network, or nil.
+	name   string
+	beside *machineRun
+	// reused is the id of a host that is gone, and whose address the other cluster has now; or 0.
+	reused uint64
+	now    int
+	hosts  []*machineHost // the host with the id i is at index i-1
 	// groups are all groups so far, oldest first.
 	groups []*machineGroup
 	// cut maps a pair of hosts, the lower id first, to the step until which these hosts cannot
 	// reach each other.
 	cut     map[[2]uint64]int
+	mending bool   // the faults have ended, and an operator looks after the groups
 	served  uint64 // the number of commands that serve has sent in addition to the plan
 	failure *MachineFailure
 }
@@ -31,7 +37,7 @@ const (
 func (t *machineTest) run(p *machinePlan) *MachineFailure { return t.newRun(p).perform() }
 
 func (t *machineTest) newRun(p *machinePlan) *machineRun {
-	return &machineRun{machineTest: t, plan: p, cut: map[[2]uint64]int{}}
+	return &machineRun{machineTest: t, plan: p, name: "host", cut: map[[2]uint64]int{}}
 }
 
 func (r *machineRun) perform() (f *MachineFailure) {
@@ -41,6 +47,18 @@ func (r *machineRun) perform() (f *MachineFailure) {
 			f = r.failed(&MachineFailure{Rule: Recovers, Detail: fmt.Sprintf("panic: %v\n%s", reason, debug.Stack())})
 		}
 	}()
+	if r.plan.beside {
+		r.startOtherCluster()
+	}
+	r.play()
+	if r.failure == nil {
+		r.heal()
+	}
+	return r.failed(r.failure)
+}
+
+// play starts the groups, and performs the events of the plan.
+func (r *machineRun) play() {
 	for _, slot := range r.plan.slots() {
 		r.begin(slot, slot)
 	}
@@ -53,10 +71,6 @@ func (r *machineRun) perform() (f *MachineFailure) {
 		}
 		r.performEvent(e)
 	}
-	if r.failure == nil {
-		r.heal()
-	}
-	return r.failed(r.failure)
 }
 
 // failed adds the schedule to a failure.
@@ -68,6 +82,9 @@ func (r *machineRun) failed(f *MachineFailure) *MachineFailure {
 }
 
 func (r *machineRun) close() {
+	if r.plan.beside && r.beside != nil {
+		r.beside.close()
+	}
 	for _, g := range r.groups {
 		g.truth.close()
 	}
@@ -87,7 +104,13 @@ func (r *machineRun) fail(rule Rule, format string, args ...any) {
 }
 
 func (r *machineRun) step() {
+	if r.plan.beside {
+		r.stepOtherCluster()
+	}
 	r.now++
+	if r.mending && r.now%200 == 0 {
+		r.operate()
+	}
 	for _, g := range r.groups {
 		g.truth.highestByStep = append(g.truth.highestByStep, g.truth.highest)
 	}

@@ -88,7 +88,9 @@ func (t *machineTruth) highestAt(step int) uint64 {
 // observe checks the entries that m has applied, and the answers that m has given to clients.
 func (t *machineTruth) observe(m *machineMember) {
 	for _, e := range m.sim.Handed() {
-		t.applied(m, e)
+		if !m.alone() {
+			t.applied(m, e)
+		}
 	}
 	for _, c := range t.clients {
 		if c.member != m || c.over {
@@ -245,7 +247,7 @@ func (t *machineTruth) checkEnd() {
 		t.r.fail(LeaderCompleteness, "the log ends at %d, although a client knows the effect of the entry at %d", t.last(), t.highest)
 	}
 	for _, m := range t.group.members {
-		if m.sim != nil && t.group.has(m) {
+		if m.sim != nil && t.group.has(m) && !t.group.stranded() && m.lost == nil {
 			t.checkRead(m, t.last(), "a read at the end")
 		}
 	}

@@ -1,241 +1,238 @@
 package replica
 
 import (
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 )
 
-// A new member introduces itself to the other members before it takes part in its group. It is
-// admitted as soon as a majority of them has answered, if none has refused it.
-//
-// Admission keeps out a host that comes back without its data, and so without its votes. Each
-// member stores the directory id of every host that introduces itself, and refuses that host if the
-// id changes (identity.go). A majority stored the old id at the first admission. After the loss,
-// the host needs answers from a majority again. Any two majorities share a member, so at least one
-// of these members knows the old id and refuses the host.
-
-// welcome is the answer to an introduction.
-type welcome struct {
-	Begun bool // the answering member takes part in the group
-	// Founders are the group's first members if Begun is set, or else those in the sender's Config.
-	Founders map[uint64]string
-	// Members are the current members, as far as the answering member knows.
-	Members map[uint64]string
-	// DirID is the directory id that the introduction named. Earlier versions leave it out.
-	DirID string `json:"Life,omitempty"`
-}
+// A member without a log introduces itself to the other members, and stores nothing until their
+// answers decide one of these (docs/membership.md):
+//   - All founders are new, and propose the same id. They found the cluster.
+//   - A cluster runs, and its id shows that this very directory is among its founders.
+//   - A cluster has added this member, and a majority of the other voters has stored its directory id.
+//   - A cluster counts on this member's votes, but not on this directory. The member is refused.
 
 // admission holds the answers that a new member has received to its introduction.
 type admission struct {
-	id      uint64
-	members map[uint64]string // as configured
-	// others are the members to ask. At first they come from the Config, later from the answers.
-	others map[uint64]string
-	// founders are the members that the group begins with, or began with.
-	founders map[uint64]string
-	answers  map[uint64]*welcome
+	self, group uint64
+	dirID       string
+	features    features          // of this host
+	members     map[uint64]string // as configured
+	join        bool              // this member never founds
+	// others are the members to ask: those in the Config, and those of the running cluster.
+	others  map[uint64]string
+	answers map[uint64]*answer
+	// running is the last running cluster that has answered, or nil.
+	running *lineage
+	// proposal is the id that this member would give to a new cluster, or 0.
+	proposal clusterID
 	// why says what the new member waits for. It is empty until the others have had time to answer.
 	why string
 }
 
-func newAdmission(id uint64, members map[uint64]string) *admission {
-	a := &admission{id: id, members: members, others: maps.Clone(members), answers: map[uint64]*welcome{}}
-	delete(a.others, id)
-	return a
+// answer is a welcome, its sender, and the tick of its arrival.
+type answer struct {
+	welcome
+	from *remote
+	at   uint64
 }
 
-// evaluate updates a.others and a.founders from the answers. It returns whether the member is
-// admitted, and if not, the reason.
-func (a *admission) evaluate() (done bool, why string) {
-	a.founders = a.members
-	begun := false
-	now := map[uint64]string{} // the current members, as named by those that already take part
-	for _, w := range a.answers {
-		if w.Begun {
-			a.founders, begun = w.Founders, true
-			maps.Copy(now, w.Members)
+// verdict is what follows from the answers so far.
+type verdict struct {
+	// admitted is the cluster in which this member takes part, once dirs are stored; or nil.
+	admitted *lineage
+	// dirs are the directory ids to store. members are the current members of a running cluster.
+	dirs, members map[uint64]string
+	proposal      clusterID
+	refusedBy     uint64 // a member that counts on a former directory of this one
+	why           string // what this member waits for
+}
+
+func (a *admission) evaluate() verdict {
+	newest := a.newest()
+	if newest == nil {
+		return a.found()
+	}
+	v := a.enter(newest)
+	v.members = newest.Members
+	return v
+}
+
+// newest returns the answer of a running cluster that knows most, or nil. It prefers a cluster that
+// names this member.
+func (a *admission) newest() (best *answer) {
+	names := func(w *answer) uint64 { return oneIf(w.Members[a.self] != "") }
+	for _, id := range slices.Sorted(maps.Keys(a.answers)) {
+		if w := a.answers[id]; w.Begun && (best == nil || cmp.Or(cmp.Compare(names(w), names(best)), cmp.Compare(w.Applied, best.Applied)) > 0) {
+			best = w
 		}
 	}
-	if len(now) > 0 {
-		a.others = now
-		delete(a.others, a.id)
+	return best
+}
+
+// found decides whether this member founds a cluster. Each founder first proposes the id that
+// follows from the directories that it has seen. So all agree on the id, even if a directory is
+// replaced meanwhile.
+func (a *admission) found() verdict {
+	if a.join && len(a.members) == 1 {
+		return verdict{why: a.notAdded()}
 	}
-	noted := 0
-	for id := range a.others {
-		w := a.answers[id]
-		switch {
+	dirs, old := map[uint64]string{a.self: a.dirID}, !a.features.has(featureClusterID)
+	for _, id := range slices.Sorted(maps.Keys(a.members)) {
+		switch w := a.answers[id]; {
 		case w == nil:
-		case begun || maps.Equal(w.Founders, a.founders): // the Configs must agree only if the group has not begun yet
-			noted++
+		case w.Join && a.running != nil:
+			return verdict{why: fmt.Sprintf("a cluster has answered before, and now member %d waits to join one: it may have lost its disk", id)}
+		case !w.agrees(a.members):
+			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v", id, w.Founders, a.members)}
 		default:
-			why = fmt.Sprintf("member %d has other Members in its Config: %v instead of %v", id, w.Founders, a.founders)
+			dirs[id], old = w.from.dirID, old || !w.from.features.has(featureClusterID)
 		}
 	}
-	if 2*noted > len(a.others) || len(a.others) == 0 {
-		return true, ""
-	}
-	if why == "" {
-		var missing []string
-		for _, id := range slices.Sorted(maps.Keys(a.others)) {
-			if a.answers[id] == nil {
-				missing = append(missing, fmt.Sprintf("member %d at %s", id, a.others[id]))
-			}
-		}
-		why = "no answer from " + strings.Join(missing, ", ")
-		if len(a.answers) == 0 {
-			why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", a.members[a.id])
-		}
-	}
-	return false, why
-}
-
-// logPauseTicks is the least number of ticks between two log lines about members that cannot take part.
-const logPauseTicks = 100
-
-// groupRecord is stored in the log when a member begins to take part in its group.
-type groupRecord struct {
-	Founders map[uint64]string
-	// Expelled are the members that Recover has removed. Their logs may contradict this log.
-	Expelled []uint64 `json:",omitempty"`
-}
-
-// admit starts a group. A new member first introduces itself to the others. `former` is usually nil.
-// It lists the founders if an earlier version of this package stored them in the identity file.
-func (e *engine) admit(g *group, members, former map[uint64]string) {
-	e.add(g)
-	g.configured = members
-	record, err := g.record()
 	switch {
-	case err != nil:
-		e.remove(g, err)
-	case record != nil:
-		g.expelled = record.Expelled
-		e.begin(g, record.Founders)
-	case former != nil:
-		g.takePart(former)
-	default:
-		g.joining = newAdmission(e.self, members)
-		g.introduce()
+	case len(dirs) < len(a.members):
+		return verdict{why: a.unanswered(a.members)}
+	case a.join:
+		return verdict{why: "Join is set, and no running cluster has answered. To found one, leave Join unset on at least one member"}
+	case old:
+		return verdict{admitted: &lineage{Founders: a.members}, dirs: dirs}
 	}
-}
-
-// record returns the stored groupRecord, or nil if this member has never taken part in the group.
-func (g *group) record() (*groupRecord, error) {
-	note := g.log.Note()
-	if note == nil {
-		return nil, nil
-	}
-	r := &groupRecord{}
-	if err := json.Unmarshal(note, r); err != nil {
-		return nil, fmt.Errorf("replica: the record of group %d: %w", g.id, err)
-	}
-	return r, nil
-}
-
-// introduce lets this new member take part if enough members have answered its introduction. If not,
-// it sends the introduction to those that have not answered.
-func (g *group) introduce() {
-	a := g.joining
-	if done, _ := a.evaluate(); done {
-		g.joining = nil
-		g.takePart(a.founders)
-		return
-	}
-	g.engine.out.effects = append(g.engine.out.effects, hostsNamed{addresses: a.others})
-	for id := range a.others {
-		if a.answers[id] == nil {
-			g.introduceTo(id)
+	proposal := foundedID(a.group, a.members, dirs)
+	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+		if w := a.answers[id]; w != nil && !w.Join && w.Cluster != proposal {
+			return verdict{proposal: proposal, why: fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)}
 		}
 	}
+	return verdict{admitted: &lineage{Founders: a.members, Cluster: proposal}, dirs: dirs, proposal: proposal}
 }
 
-// takePart starts this member, and stores a groupRecord so that a restart needs no new admission.
-func (g *group) takePart(founders map[uint64]string) {
-	note, err := json.Marshal(groupRecord{Founders: founders})
-	if err == nil {
-		err = g.engine.batch().SetNote(g.log, note)
+// agrees reports whether a new member is willing to be one of these founders.
+func (w *welcome) agrees(founders map[uint64]string) bool {
+	if !w.Join {
+		return maps.Equal(w.Founders, founders)
 	}
-	if err != nil {
-		g.engine.remove(g, fmt.Errorf("replica: storing the record of group %d: %w", g.id, err))
-		return
-	}
-	g.engine.begin(g, founders)
-}
-
-// introduceAgain is called from time to time while this member waits for admission. It repeats the
-// introduction, because messages may be lost, and members may change.
-func (g *group) introduceAgain() {
-	a := g.joining
-	_, a.why = a.evaluate()
-	if e := g.engine; e.now >= e.nextLogAt {
-		e.nextLogAt = e.now + logPauseTicks
-		g.logger.Info("this new member waits for answers of a majority of the others", "why", a.why)
-	}
-	clear(a.answers)
-	g.introduce()
-}
-
-// reachable is called when another host has connected. That host may have been down and missed
-// earlier introductions. So each new member here that still needs its answer asks it again.
-func (e *engine) reachable(host uint64) {
-	for _, g := range e.order {
-		if a := g.joining; a != nil && a.others[host] != "" && a.answers[host] == nil {
-			g.introduceTo(host)
+	for id := range w.Founders {
+		if founders[id] == "" {
+			return false
 		}
 	}
+	return true
 }
 
-// introduced answers the introduction of another member.
-func (g *group) introduced(f *frame) {
-	if _, spent := g.members.removed[f.from]; spent {
-		g.sendNumbers(f.from, frameRemoved, numbers{})
-		return
+// enter decides whether this member takes part in the running cluster that w describes.
+func (a *admission) enter(w *answer) verdict {
+	founder := w.Founders[a.self] != ""
+	switch {
+	case founder && w.Cluster != 0:
+		return a.enterAsFounder(w)
+	case !founder && w.Members[a.self] == "":
+		return verdict{why: a.notAdded() + ". " + began(w.Founders)}
+	case !founder && slices.Contains(w.Voters, a.self):
+		return verdict{refusedBy: w.from.id} // a member becomes a voter only after it has stored the log
 	}
-	w := welcome{Founders: g.configured}
-	// The other members rely on Begun, so a crash must not undo it. g.record returns a record only
-	// when it is durable, so Begun is not set too early.
-	if record, err := g.record(); err == nil && record != nil {
-		w = welcome{Begun: true, Founders: record.Founders, Members: g.members.addresses}
+	// The founder of a cluster without an id cannot prove its directory, and is treated like an added member.
+	voters := maps.Clone(w.Members)
+	if len(voters) == 0 {
+		voters = maps.Clone(w.Founders) // the answering member has not applied the first entries yet
 	}
-	w.DirID = string(f.data)
-	data, err := json.Marshal(w)
-	if err != nil {
-		panic(fmt.Sprintf("replica: encoding %v: %v", w, err))
-	}
-	g.sendData(f.from, frameWelcome, data)
-	if a := g.joining; a != nil && a.answers[f.from] == nil {
-		g.introduceTo(f.from) // ask again: the sender may have missed this member's introduction while it was down
-	}
-}
-
-// introduceTo sends an introduction with this host's directory id. The answer repeats that id.
-func (g *group) introduceTo(id uint64) { g.sendData(id, frameIntroduction, []byte(g.engine.dirID)) }
-
-// welcomed handles the answer to an introduction. An answer that names another directory id is
-// ignored. It was meant for a directory that this host has lost since, and the answering member may
-// refuse the new directory.
-func (g *group) welcomed(f *frame) {
-	w := &welcome{}
-	if err := json.Unmarshal(f.data, w); err != nil {
-		g.logger.Warn("the answer to an introduction is malformed", "from", f.from, "err", err)
-		return
-	}
-	if w.DirID != "" && w.DirID != g.engine.dirID {
-		return
-	}
-	g.joining.answers[f.from] = w
-	g.introduce()
-}
-
-// refused ends the new members that wait for admission by another host. It is called when the other
-// host refuses connections, because it remembers a different directory id for this one.
-func (e *engine) refused(by uint64, err error) {
-	for _, g := range slices.Clone(e.order) {
-		if g.joining != nil && g.joining.others[by] != "" {
-			e.remove(g, fmt.Errorf("%w: %w", ErrIdentity, err))
+	maps.DeleteFunc(voters, func(id uint64, _ string) bool {
+		return id == a.self || len(w.Voters) > 0 && !slices.Contains(w.Voters, id)
+	})
+	v, noted := verdict{dirs: map[uint64]string{}}, 0
+	maps.Copy(v.dirs, w.Dirs)
+	for id := range voters {
+		other := a.answers[id]
+		if other == nil || other.Begun && !other.same(w.lineage) {
+			continue
+		}
+		if other.Begun || founder && other.agrees(w.Founders) {
+			v.dirs[id] = other.from.dirID
+		}
+		if other.hasStored(a.self, a.dirID) {
+			noted++
 		}
 	}
+	if 2*noted > len(voters) {
+		v.admitted = &w.lineage
+	} else {
+		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the members have not reached this one at %s yet", w.Members[a.self]))
+	}
+	return v
+}
+
+// hasStored reports whether the answering host knows a member by this directory. Earlier versions
+// store the directory id of each host that connects.
+func (w *answer) hasStored(member uint64, dirID string) bool {
+	return w.Dirs[member] == dirID || !w.from.features.has(featureClusterID)
+}
+
+// enterAsFounder admits this member if the cluster's id was made from its directory.
+func (a *admission) enterAsFounder(w *answer) verdict {
+	dirs := merged(w.Dirs, map[uint64]string{a.self: a.dirID})
+	switch foundedID(a.group, w.Founders, dirs) {
+	case w.Cluster:
+		return verdict{admitted: &w.lineage, dirs: dirs}
+	case 0:
+		return verdict{why: fmt.Sprintf("member %d does not know the directories of all founders", w.from.id)}
+	}
+	return verdict{refusedBy: w.from.id}
+}
+
+// unanswered names the given members that have not answered. It returns "" if all have.
+func (a *admission) unanswered(members map[uint64]string) string {
+	var missing []string
+	for _, id := range slices.Sorted(maps.Keys(members)) {
+		if id != a.self && a.answers[id] == nil {
+			missing = append(missing, fmt.Sprintf("member %d at %s", id, members[id]))
+		}
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	why := "no answer from " + strings.Join(missing, ", ")
+	if len(a.answers) == 0 {
+		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", a.members[a.self])
+	}
+	return why
+}
+
+func (a *admission) notAdded() string {
+	return "this member has not been added to the cluster yet: call Add on one of its members, with the address " + a.members[a.self]
+}
+
+func began(founders map[uint64]string) string {
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(founders)), func(id uint64) bool { return founders[id] == "" }) // omit the dummy founder that Recover adds
+	return fmt.Sprintf("The cluster began with members %v", ids)
+}
+
+// follow makes this member ask the given members of a running cluster, beside those in its Config.
+// The cluster's addresses count only if the cluster has added this member.
+func (a *admission) follow(members map[uint64]string) {
+	if members[a.self] != "" {
+		a.others = merged(a.members, members)
+	} else {
+		a.others = merged(members, a.members)
+	}
+	delete(a.others, a.self)
+}
+
+// needs reports whether the host at an address is one that this member relies on. A member that is
+// only being added does not count: it may belong to another cluster.
+func (a *admission) needs(id uint64, address string) bool {
+	if w := a.newest(); w != nil && len(w.Voters) > 0 && !slices.Contains(w.Voters, id) {
+		return false
+	}
+	return a.others[id] == address && (a.members[id] != "" || a.newest() != nil)
+}
+
+// welcomes reports whether the answer of a host counts, although this member has not asked for it by
+// its address. The members that it knows may all have been replaced.
+func (a *admission) welcomes(w *welcome) bool {
+	if a.running != nil {
+		return w.Begun && a.running.same(w.lineage)
+	}
+	return w.Begun && a.join
 }

@@ -1,55 +1,90 @@
 package replica
 
 import (
-	"bytes"
 	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftpb"
 )
 
-func TestAdmissionOfNewMembers(t *testing.T) {
-	three := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
-	five := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3", 4: "a:4", 5: "a:5"}
-	fresh := func(founders map[uint64]string) *welcome { return &welcome{Founders: founders} }
-	begun := func(founders, members map[uint64]string) *welcome {
-		return &welcome{Begun: true, Founders: founders, Members: members}
+func listOf(ids ...uint64) map[uint64]string {
+	list := map[uint64]string{}
+	for _, id := range ids {
+		list[id] = fmt.Sprint("a:", id)
 	}
+	return list
+}
+
+func dirsOf(ids ...uint64) map[uint64]string {
+	dirs := map[uint64]string{}
+	for _, id := range ids {
+		dirs[id] = testDirOf(id)
+	}
+	return dirs
+}
+
+func lineageOf(founders ...uint64) lineage {
+	return lineage{Founders: listOf(founders...), Cluster: foundedID(0, listOf(founders...), dirsOf(founders...))}
+}
+
+// In these cases, the new member has the id 1.
+func TestAdmissionOfNewMembers(t *testing.T) {
+	type answers = map[uint64]welcome
+	three, five, others := lineageOf(1, 2, 3), lineageOf(1, 2, 3, 4, 5), lineageOf(2, 3, 4)
+	withoutID := lineage{Founders: three.Founders}
+	lost := lineage{Founders: three.Founders, Cluster: 99}
+	begun := func(l lineage, voters []uint64, learners []uint64, stored ...uint64) welcome {
+		return welcome{Begun: true, lineage: l, Voters: voters, Members: listOf(slices.Concat(voters, learners)...), Dirs: dirsOf(stored...)}
+	}
+	added, unaware := begun(others, []uint64{2, 3, 4}, []uint64{1, 5}, 1, 2, 3, 4), begun(others, []uint64{2, 3, 4}, nil, 2, 3, 4)
 	for _, tt := range []struct {
-		name     string
-		id       uint64
-		members  map[uint64]string
-		answers  map[uint64]*welcome
-		done     bool
-		founders map[uint64]string
-		why      string
+		name      string
+		members   map[uint64]string
+		join, old bool // old: the answers come from an earlier version
+		answers   answers
+		admitted  *lineage
+		refusedBy uint64
+		why       string
 	}{
-		{"alone", 1, map[uint64]string{1: "a:1"}, nil, true, map[uint64]string{1: "a:1"}, ""},
-		{"no answers", 1, three, nil, false, three,
-			"no answer from member 2 at a:2, member 3 at a:3. Start them, too. If they run, this member may have been added " +
-				"with another address than a:1: correct it with Move"},
-		{"half of the others is no majority", 1, three, map[uint64]*welcome{2: fresh(three)}, false, three, "no answer from member 3 at a:3"},
-		{"all are new", 1, three, map[uint64]*welcome{2: fresh(three), 3: fresh(three)}, true, three, ""},
-		{"a majority of the others", 1, five, map[uint64]*welcome{2: fresh(five), 3: fresh(five), 4: fresh(five)}, true, five, ""},
-		{"another configuration", 1, five, map[uint64]*welcome{2: fresh(five), 3: fresh(three), 4: fresh(five)}, false, five,
-			"member 3 has other Members in its Config: map[1:a:1 2:a:2 3:a:3] instead of map[1:a:1 2:a:2 3:a:3 4:a:4 5:a:5]"},
-		{"the others have begun without waiting", 3, three, map[uint64]*welcome{1: begun(three, three), 2: begun(three, three)}, true, three, ""},
-		{"joining a cluster", 4, map[uint64]string{1: "a:1", 4: "a:4"}, map[uint64]*welcome{1: begun(three, three)}, false, three,
-			"no answer from member 2 at a:2, member 3 at a:3"},
-		{"joining a cluster that has changed", 5, map[uint64]string{1: "a:1", 4: "a:4", 5: "a:5"},
-			map[uint64]*welcome{4: begun(three, map[uint64]string{4: "a:4"})}, true, three, ""},
-		{"joining at the same time as another member", 5, map[uint64]string{1: "a:1", 5: "a:5"},
-			map[uint64]*welcome{1: begun(map[uint64]string{1: "a:1"}, map[uint64]string{1: "a:1", 4: "a:4", 5: "a:5"}), 4: fresh(map[uint64]string{1: "a:1", 4: "a:4"})},
-			true, map[uint64]string{1: "a:1"}, ""},
+		{name: "alone", members: listOf(1), admitted: new(lineageOf(1))},
+		{name: "alone with Join", members: listOf(1), join: true, why: "has not been added"},
+		{name: "no answers", members: three.Founders, why: "no answer from member 2 at a:2, member 3 at a:3. Start them, too"},
+		{name: "all propose the same id", members: three.Founders, answers: answers{2: {lineage: three}, 3: {lineage: three}}, admitted: &three},
+		{name: "all are new, but Join is set", members: three.Founders, join: true, answers: answers{2: {lineage: three}, 3: {lineage: three}}, why: "Join is set"},
+		{name: "one proposes nothing yet", members: three.Founders, answers: answers{2: {lineage: three}, 3: {lineage: withoutID}}, why: "member 3 has not heard"},
+		{name: "one has seen another directory", members: three.Founders, answers: answers{2: {lineage: lost}, 3: {lineage: three}}, why: "member 2 has not heard"},
+		{name: "a majority is not enough", members: five.Founders, answers: answers{2: {lineage: five}, 3: {lineage: five}, 4: {lineage: five}}, why: "no answer from member 5 at a:5"},
+		{name: "another list", members: three.Founders, answers: answers{2: {lineage: five}, 3: {lineage: three}}, why: "member 2 has other Members"},
+		{name: "one waits to be named", members: three.Founders, answers: answers{2: {lineage: three}, 3: {Join: true, lineage: lineage{Founders: listOf(3)}}}, admitted: &three},
+		{name: "one waits for another cluster", members: three.Founders, answers: answers{2: {lineage: three}, 3: {Join: true, lineage: lineage{Founders: listOf(3, 7)}}}, why: "member 3 has other Members"},
+		{name: "founders of an earlier version", members: three.Founders, old: true, answers: answers{2: {lineage: withoutID}, 3: {lineage: withoutID}}, admitted: &withoutID},
+		{name: "one runs already", members: three.Founders, answers: answers{2: {lineage: three}, 3: begun(lineageOf(3), []uint64{3}, nil, 3)}, why: "The cluster began with members [3]"},
+		{name: "a late founder", members: three.Founders, answers: answers{2: begun(three, []uint64{1, 2, 3}, nil, 1, 2, 3)}, admitted: &three},
+		{name: "a founder with another directory", members: three.Founders, answers: answers{2: begun(lost, []uint64{1, 2, 3}, nil, 2, 3)}, refusedBy: 2},
+		{name: "a late founder without an id", members: three.Founders, old: true, answers: answers{2: begun(withoutID, []uint64{1, 2, 3}, nil)}, why: "no answer from member 3"},
+		{name: "added, and stored by a minority", members: listOf(1, 2), answers: answers{2: added, 3: unaware, 5: added}, why: "no answer from member 4"},
+		{name: "added, and stored by a majority", members: listOf(1, 2), answers: answers{2: added, 3: added}, admitted: &others},
+		{name: "stored by another cluster", members: listOf(1, 2), answers: answers{2: added, 3: begun(lineageOf(3), []uint64{3}, []uint64{1}, 1, 3)}, why: "no answer from member 4"},
+		{name: "a voter without a log", members: listOf(1, 2), answers: answers{2: begun(others, []uint64{1, 2, 3, 4}, nil, 2, 3, 4)}, refusedBy: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := newAdmission(tt.id, tt.members)
-			a.answers = tt.answers
-			done, why := a.evaluate()
-			assert.Equal(t, tt.done, done)
-			assert.Equal(t, tt.founders, a.founders)
-			assert.Equal(t, tt.why, why)
+			a := &admission{self: 1, dirID: testDirOf(1), features: allFeatures, members: tt.members, join: tt.join, answers: map[uint64]*answer{}}
+			for id, w := range tt.answers {
+				if a.answers[id] = (&answer{welcome: w, from: testRemote(id)}); tt.old {
+					a.answers[id].from.features = 0
+				}
+			}
+			v := a.evaluate()
+			assert.Equal(t, tt.admitted, v.admitted)
+			assert.Equal(t, tt.refusedBy, v.refusedBy)
+			assert.Contains(t, v.why, tt.why)
+			assert.Equal(t, tt.why == "", v.why == "", v.why)
 		})
 	}
 }
@@ -58,35 +93,83 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 // answer, the others may wait for this member to start the log. If a crash then erased the record,
 // this member could wait for them in turn, and the log would never start.
 func TestAdmissionAnswerIsDurable(t *testing.T) {
-	members := map[uint64]string{1: "a:1"}
-	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, nil)
+	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, listOf(1), nil)
 	m.step()
-	introduce := func() (w welcome) {
-		out := m.engine.step(&input{frames: []frame{{from: 2, kind: frameIntroduction}}})
-		buf := *out.frames.to(route{host: 2})
-		data := buf[bytes.IndexByte(buf, '{'):]
-		require.NoError(t, json.Unmarshal(data, &w))
-		return w
+	begun := func() bool {
+		out := m.engine.step(&input{frames: []frame{known(frame{from: 2, kind: frameIntroduction}, 0)}})
+		f, err := readerOf(*out.frames.to(route{host: 2}), "").next()
+		require.NoError(t, err)
+		var w welcome
+		require.NoError(t, json.Unmarshal(f.data, &w))
+		return w.Begun
 	}
-	assert.Equal(t, welcome{Founders: members}, introduce())
+	assert.False(t, begun())
 	m.write()
-	assert.Equal(t, welcome{Begun: true, Founders: members}, introduce())
+	assert.True(t, begun())
+}
+
+func welcomeFrame(t *testing.T, from uint64, w welcome) frame {
+	data, err := json.Marshal(w)
+	require.NoError(t, err)
+	return known(frame{from: from, kind: frameWelcome, data: data}, 0)
 }
 
 // A new member must ignore answers that were meant for an earlier directory of its host. Such
 // answers can arrive late, after the host has lost its disk.
 func TestAdmissionIgnoresLateAnswers(t *testing.T) {
-	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
-	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, members, nil)
-	m.step()
-	m.engine.dirID = "present"
-	answers := func(dirID string) []frame {
-		data, err := json.Marshal(welcome{Founders: members, DirID: dirID})
-		require.NoError(t, err)
-		return []frame{{from: 2, kind: frameWelcome, data: data}, {from: 3, kind: frameWelcome, data: data}}
+	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, listOf(1, 2), nil)
+	for _, dirID := range []string{"former", testDirOf(1)} {
+		assert.False(t, m.g.started)
+		m.in.frames = []frame{welcomeFrame(t, 2, welcome{lineage: lineageOf(1, 2), DirID: dirID})}
+		m.step()
 	}
-	m.engine.step(&input{frames: answers("former")})
-	assert.False(t, m.g.started)
-	m.engine.step(&input{frames: answers("present")})
 	assert.True(t, m.g.started)
+}
+
+// Member 1 of {1, 2} follows member 2. In each case, it then gets a heartbeat of a later term, and the
+// news of its removal.
+func TestMemberBelievesOnlyItsCluster(t *testing.T) {
+	const own, other = 1, 2
+	ours, theirs := lineage{Founders: listOf(1, 2)}, lineage{Founders: listOf(2)}
+	for _, tt := range []struct {
+		name     string
+		from     uint64
+		cluster  clusterID
+		welcomes map[uint64]welcome
+		silence  int // ticks without the leader
+		follows  bool
+		removed  bool
+	}{
+		{name: "a member", from: 2, cluster: own, follows: true, removed: true},
+		{name: "a member's id in another cluster", from: 2, cluster: other},
+		{name: "a voter of an earlier version", from: 2, removed: true},
+		{name: "the same, with our founders", from: 2, welcomes: map[uint64]welcome{2: {lineage: ours}}, follows: true, removed: true},
+		{name: "a stranger", from: 9},
+		{name: "a stranger with the id", from: 9, cluster: own},
+		{name: "a stranger that names itself", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {lineage: ours, Members: listOf(1, 2, 9)}}},
+		{name: "a new member that a member names", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {lineage: ours, Members: listOf(1, 2, 9)}}, follows: true, removed: true},
+		{name: "named by another cluster", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {lineage: theirs, Members: listOf(1, 2, 9)}}},
+		{name: "the id, when all known members are gone", from: 9, cluster: own, silence: 5 * electionTicks, follows: true, removed: true},
+		{name: "no id, when all known members are gone", from: 9, silence: 5 * electionTicks, welcomes: map[uint64]welcome{9: {lineage: ours}}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
+			m.append(3)
+			for range tt.silence {
+				m.in.ticked = true
+				m.settle()
+			}
+			for _, id := range slices.Sorted(maps.Keys(tt.welcomes)) {
+				w := tt.welcomes[id]
+				w.Begun, w.DirID = true, testDirOf(1)
+				m.in.frames = append(m.in.frames, welcomeFrame(t, id, w))
+			}
+			m.in.frames = append(m.in.frames,
+				known(frame{from: tt.from, kind: frameMessage, message: &raftpb.Message{Type: raftpb.MsgHeartbeat, From: tt.from, To: 1, Term: 9}}, tt.cluster),
+				known(frame{from: tt.from, kind: frameRemoved}, tt.cluster))
+			m.step()
+			assert.Equal(t, tt.follows, m.g.rn.BasicStatus().Term == 9)
+			assert.Equal(t, tt.removed, m.g.isRemoved())
+		})
+	}
 }

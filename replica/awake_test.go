@@ -23,7 +23,10 @@ func TestTicksWhileCommandsAreRefused(t *testing.T) {
 	var hosts []*simulatedHost
 	var members []*simulatedMember
 	for id := range uint64(3) {
-		h, err := machines.NewHost(replicasim.HostOptions{ID: id + 1, FS: memfs.New(), Rests: true, Neighbour: &replicasim.Neighbour{First: 1}})
+		h, err := machines.NewHost(replicasim.HostOptions{
+			ID: id + 1, DirID: testDirOf(id + 1), FS: memfs.New(), Rests: true, Neighbour: &replicasim.Neighbour{First: 1},
+			Dial: func(address string) replicasim.Host { return hosts[address[len("a:")]-'1'] },
+		})
 		require.NoError(t, err)
 		m, err := h.Start(replicasim.MemberOptions{
 			Group: 1, Members: map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}, SnapshotBytes: 1 << 40, Random: rand.New(rand.NewPCG(id, 2)),
@@ -35,7 +38,7 @@ func TestTicksWhileCommandsAreRefused(t *testing.T) {
 		for range 12 {
 			for i, h := range hosts {
 				for _, f := range h.Step() {
-					require.NoError(t, hosts[f.To-1].Receive(uint64(i)+1, append([]byte(nil), f.Bytes...)))
+					require.NoError(t, hosts[f.To-1].Receive(f.Connection, append([]byte(nil), f.Bytes...)))
 				}
 				if h.BeginWrite() {
 					require.NoError(t, h.EndWrite(time.Millisecond))

@@ -244,31 +244,6 @@ func (g *group) caughtUp() (ids []uint64) {
 	return ids
 }
 
-// promote proposes to turn a new member that has caught up into a voter. The new members are those
-// in g.members.candidates.
-func (g *group) promote(caughtUp []uint64) {
-	for _, id := range caughtUp {
-		former, candidate := g.members.candidates[id]
-		if !candidate {
-			continue
-		}
-		change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode, NodeId: id}}}
-		if _, present := g.members.addresses[former]; present { // the member to replace may be gone already
-			change.Changes = append(change.Changes, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeId: former})
-		}
-		refused := g.judge(change)
-		if refused == accepted {
-			if err := g.rn.ProposeConfChange(change); err != nil {
-				refused = refusalOf(err)
-			}
-		}
-		if refused != accepted {
-			g.logger.Info("a member that has caught up is not made a voter yet", "id", id, "why", refused)
-		}
-		return // one change at a time
-	}
-}
-
 // prefer hands leadership over if another member should have it.
 func (g *group) prefer(caughtUp []uint64) {
 	if best := g.preferred(caughtUp); best != g.engine.self {
@@ -312,6 +287,12 @@ func (g *group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	}
 	g.setMembers(g.engine.memberships.share(next))
 	g.viewChanged()
+	if details, _ := readDetails(change.GetContext()); details.Named != nil { // g.members.after has checked the error
+		g.adopt(*details.Named)
+	}
+	if g.lead != raft.None {
+		g.askUnchecked()
+	}
 	g.wake() // the change may have removed this member, or added one that needs the log
 	return change, nil
 }

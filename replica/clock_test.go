@@ -36,7 +36,7 @@ func withRunningClock(t *testing.T, test func(t *testing.T, h *host, at func(tic
 	require.NoError(t, err)
 	defer log.Close()
 	synctest.Test(t, func(t *testing.T) {
-		h := newClockHost(newEngine(1), newEngine(1))
+		h := newClockHost(testEngine(), testEngine())
 		h.log = log
 		h.ctx, h.cancel = context.WithCancel(t.Context())
 		for _, w := range h.workers {
@@ -160,7 +160,7 @@ func TestTicksAfterAPause(t *testing.T) {
 
 // A slow task must be noticed after one tick, even if all groups rest.
 func TestWorkerWithTasksNeedsTicks(t *testing.T) {
-	h := newClockHost(newEngine(1))
+	h := newClockHost(testEngine())
 	require.EqualValues(t, aliveTicks, h.nextTick(0))
 	w := h.workers[0]
 	w.own.all = []*runner{{}}

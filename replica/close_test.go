@@ -111,7 +111,9 @@ func TestHostCloseWhileGroupsAreRemoved(t *testing.T) {
 // disk, even after Host.Remove.
 func TestSnapshotTransferEndsWithMember(t *testing.T) {
 	h, m := bulkyHost(t)
-	conn, size, err := h.hosts[1].Fetch(t.Context(), 1)
+	_, _, err := h.hosts[1].Fetch(t.Context(), 1, false)
+	require.ErrorContains(t, err, "no group 1 with member 2")
+	conn, size, err := h.hosts[1].Fetch(t.Context(), 1, true)
 	require.NoError(t, err)
 	defer conn.Close()
 	require.NoError(t, m.Close())

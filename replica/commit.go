@@ -87,6 +87,7 @@ func (g *group) commit(entries []*raftpb.Entry) error {
 	g.applyingIndex = entries[len(entries)-1].Index
 	g.noteReplay(entries)
 	g.compareMembers()
+	g.followAddress()
 	g.calls.held = false
 	g.calls.checkFence(g.applyingIndex)
 	t.save = g.saveSnapshot()

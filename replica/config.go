@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,19 +25,31 @@ type Config struct {
 	// necessary. No other process may use it.
 	Dir string
 
-	// Members are the addresses (host:port) of the first members of the cluster, by id. All first
-	// members need the same Members. A member that is added later names itself and at least one
-	// member that runs. As soon as Dir holds a log, the members come from the log, and Members only
-	// says where to listen.
+	// Members are the addresses (host:port) of the founders of the cluster, by id. All founders
+	// need the same Members, and the cluster begins when all of them run. As soon as Dir holds a log,
+	// the members come from the log, and Members only says where to listen.
 	Members map[uint64]string
+
+	// Join makes sure that this member never founds a cluster. With an empty Dir, it waits until a
+	// cluster adds it, or until founders name it in their Members. Its own Members must name only
+	// itself, or itself and members of that cluster. Set Join on each member that is added later, and
+	// on a lone founder once its cluster has grown: docs/membership.md.
+	Join bool
 
 	// Listen is the address to listen on. Default: the address of this member in Members.
 	Listen string
 
 	// TLS secures the connections between members, in both directions. It needs Certificates,
-	// RootCAs, ClientCAs, and ClientAuth set to tls.RequireAndVerifyClientCert. Without TLS,
-	// only loopback addresses are allowed, unless Plaintext is set.
+	// RootCAs, ClientCAs, and ClientAuth set to tls.RequireAndVerifyClientCert. To verify certificates
+	// yourself, as SPIFFE does, set tls.RequireAnyClientCert and VerifyPeerCertificate or
+	// VerifyConnection. The same rules hold for the results of GetConfigForClient. Without TLS, only
+	// loopback addresses are allowed, unless Plaintext is set.
 	TLS *tls.Config
+
+	// VerifyMember ties certificates to members. It is called for each connection, in both directions,
+	// with the certificate that TLS has accepted and the id of the member at the other end. An error
+	// refuses the connection. If it is nil, the holder of any accepted certificate may claim any id.
+	VerifyMember func(id uint64, certificate *x509.Certificate) error
 
 	// Plaintext allows connections without TLS on all addresses. Anyone who can reach these
 	// addresses can then read and change everything.
@@ -93,12 +106,14 @@ func (c Config) withDefaults() (Config, error) {
 		problem = fmt.Sprintf("SnapshotBytes: %d is negative", c.SnapshotBytes)
 	case c.SnapshotRate != 0 && c.SnapshotRate < minSnapshotRate:
 		problem = fmt.Sprintf("SnapshotRate: %d is less than %d", c.SnapshotRate, minSnapshotRate)
-	case c.TLS != nil && c.TLS.ClientAuth != tls.RequireAndVerifyClientCert:
-		problem = "TLS: without ClientAuth: tls.RequireAndVerifyClientCert, anybody could connect"
+	case c.TLS != nil && checkTLS(c.TLS) != "":
+		problem = "TLS: " + checkTLS(c.TLS)
+	case c.TLS == nil && c.VerifyMember != nil:
+		problem = "VerifyMember: it needs TLS"
 	default:
 		problem = c.checkMembers(c.Members)
 		if _, err := os.Stat(identityPath(c.Dir)); problem == "" && errors.Is(err, fs.ErrNotExist) {
-			problem = checkFounders(c.Members)
+			problem = checkFounders(c.Members, c.Join)
 		}
 		if listen := c.checkAddress(c.Listen); problem == "" && listen != "" {
 			problem = "Listen: " + listen
@@ -129,7 +144,7 @@ func (c *Config) checkMembers(members map[uint64]string) string {
 // checkFounders returns why no group can begin with these members, or "". Only a member without a
 // log needs this check. A member with a log reads the members from there, so an outdated Config
 // does no harm.
-func checkFounders(members map[uint64]string) string {
+func checkFounders(members map[uint64]string, join bool) string {
 	owner := map[string]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		address := members[id]
@@ -137,7 +152,7 @@ func checkFounders(members map[uint64]string) string {
 			return fmt.Sprintf("Members: members %d and %d have the same address, %s. If one replaces the other, name only the new one", other, id, address)
 		}
 		owner[address] = id
-		if len(members) > 1 && hasNoPort(address) {
+		if (len(members) > 1 || join) && hasNoPort(address) {
 			return fmt.Sprintf("Members: member %d: the others cannot reach it at %s: choose a port", id, address)
 		}
 	}

@@ -35,6 +35,7 @@ type engine struct {
 	now                      uint64 // in ticks
 	// priorities holds the Config.Priority of each host.
 	priorities map[uint64]int
+	remotes    remotes
 	dirty      []*group
 	// memberships lets groups with the same members share one copy of the list.
 	memberships memberships
@@ -139,6 +140,8 @@ type (
 	}
 	// hostsNamed: the engine has learned addresses of hosts.
 	hostsNamed struct{ addresses map[uint64]string }
+	// saveDirs: store the directory ids of these hosts, then call engine.dirsSaved.
+	saveDirs struct{ dirs map[uint64]string }
 	// fetchSnapshot: copy a snapshot file from a host, then call engine.fetched.
 	fetchSnapshot struct {
 		g    *group
@@ -158,6 +161,7 @@ type (
 
 func (viewChanged) isEffect()   {}
 func (hostsNamed) isEffect()    {}
+func (saveDirs) isEffect()      {}
 func (fetchSnapshot) isEffect() {}
 func (dropSnapshots) isEffect() {}
 func (groupEnded) isEffect()    {}
@@ -168,8 +172,16 @@ type view struct {
 	members *membership
 }
 
-func newEngine(self uint64) *engine {
-	return &engine{self: self, snapshots: snapshotTurns{most: mostSaving}, groups: map[uint64]*group{}, neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{}}
+// newEngine returns an engine for the host that `self` describes. dirs returns the durable directory
+// id of another host, or "".
+func newEngine(self remote, dirs func(host uint64) string) *engine {
+	e := &engine{
+		self: self.id, dirID: self.dirID, snapshots: snapshotTurns{most: mostSaving}, groups: map[uint64]*group{},
+		neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{},
+		remotes: remotes{dirs: dirs, features: map[uint64]features{}, dialed: map[uint64]*remote{}, callers: map[uint64]string{}},
+	}
+	e.greeted(&self)
+	return e
 }
 
 // step takes what has happened since the last call, and returns what to do.

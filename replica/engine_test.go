@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
@@ -41,6 +42,22 @@ func typed[R any, M Machine[[]byte, R]](machine M) anyMachine {
 	return &typedMachine[M, []byte, R]{machine: machine}
 }
 
+// testDirOf returns the directory id of a host in these tests.
+func testDirOf(host uint64) string { return fmt.Sprint("dir-", host) }
+
+func testRemote(host uint64) *remote {
+	return &remote{id: host, dirID: testDirOf(host), features: allFeatures}
+}
+
+// testEngine returns the engine of host 1, which knows the directories of all other hosts.
+func testEngine() *engine { return newEngine(*testRemote(1), testDirOf) }
+
+// known fills in what the connection of a known member adds to a frame.
+func known(f frame, cluster clusterID) frame {
+	f.remote, f.known, f.cluster = testRemote(f.from), true, cluster
+	return f
+}
+
 // engineMember is member 1 of {1, 2}. The test plays member 2, the disk and the clock.
 type engineMember struct {
 	t       *testing.T
@@ -63,26 +80,30 @@ func newEngineMember(t *testing.T, machine anyMachine, interval int64) *engineMe
 }
 
 // startEngineMember is like newEngineMember, but the member begins to take part only in the next
-// step. The parameters members and former are passed to engine.admit.
+// step. If founders is nil, the member needs an admission.
 func startEngineMember(
-	t *testing.T, machine anyMachine, interval int64, members, former map[uint64]string,
+	t *testing.T, machine anyMachine, interval int64, members, founders map[uint64]string,
 ) *engineMember {
 	log, err := raftlog.Open(t.TempDir(), raftlog.Options{Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = log.Close() })
-	m := &engineMember{t: t, log: log, engine: newEngine(1)}
+	m := &engineMember{t: t, log: log, engine: testEngine()}
 	logger := slog.New(slog.NewTextHandler(t.Output(), nil))
 	files, err := openSnapshotDir(raftlog.OS(), t.TempDir(), 0)
 	require.NoError(t, err)
 	m.g, err = openGroup(t.Context(), groupConfig{
-		self: 1, log: log.Group(0), interval: interval, random: rand.New(rand.NewPCG(1, 2)), logger: logger, coreLogger: logger,
+		self: 1, dirID: testDirOf(1), log: log.Group(0), interval: interval, random: rand.New(rand.NewPCG(1, 2)), logger: logger, coreLogger: logger,
 	}, files, machine)
 	require.NoError(t, err)
 	r := m.g.runner
 	r.event = m.event
 	r.report = func(a applied) { m.in.applied = append(m.in.applied, a) }
 	r.spawn = func(f func()) { m.slow = append(m.slow, f) }
-	m.event(func(e *engine) { e.admit(m.g, members, former) })
+	m.event(func(e *engine) {
+		if e.admit(m.g, entrance{members: members, former: founders}); founders != nil {
+			m.g.cluster = 1
+		}
+	})
 	return m
 }
 
@@ -92,6 +113,11 @@ func (m *engineMember) event(f func(*engine)) { m.in.events = append(m.in.events
 func (m *engineMember) step() {
 	in := m.in
 	m.in = input{}
+	for i, f := range in.frames {
+		if f.remote == nil {
+			in.frames[i] = known(f, m.g.cluster)
+		}
+	}
 	out := m.engine.step(&in)
 	m.batches = append(m.batches, out.batches...)
 	m.effects = append(m.effects, out.effects...)
@@ -358,13 +384,13 @@ func TestEndIsAnnouncedAfterLastAnswer(t *testing.T) {
 	m.step()
 	m.write()
 	sent := *m.engine.step(&m.in).frames.to(route{host: 2})
-	answer, announced := bytes.CutSuffix(sent, appendNumbers(nil, 0, frameWake, numbers{1}))
+	answer, announced := bytes.CutSuffix(sent, appendNumbers(nil, m.g.target(), frameWake, numbers{1}))
 	require.True(t, announced)
 	require.NotEmpty(t, answer)
 }
 
 func TestLeaderPreferenceSkipsReplacedMember(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	e.priorities[2] = 1
 	g := &group{engine: e, members: &membership{conf: &raftpb.ConfState{Voters: []uint64{1, 2}}}}
 	require.EqualValues(t, 2, g.preferred([]uint64{2}))
@@ -433,7 +459,7 @@ func TestLargeWritesOfManyGroupsAreSplit(t *testing.T) {
 }
 
 func TestSnapshotIntervalWithManyGroups(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	for _, tt := range []struct {
 		groups               int
 		workers              uint64
@@ -453,7 +479,7 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 // Even if snapshots are very slow, as with a low Config.SnapshotRate, only a few more than
 // mostSaving may run at once. Each running snapshot needs memory for a copy of a state.
 func TestSlowSnapshotsDoNotFillTheMemory(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	for range 1000 {
 		g := &group{engine: e, snapshots: snapshots{interval: 1, logged: 2}}
 		g.saveSnapshot()

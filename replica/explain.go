@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -50,13 +49,10 @@ func (g *group) explain(tick time.Duration) string {
 		return "this member has ended"
 	}
 	if !g.started {
-		why := "this new member waits for answers of a majority of the others"
+		why := "this new member waits for the others"
 		if a := g.joining; a != nil && a.why != "" {
 			why += ": " + a.why
 		}
-		return why
-	}
-	if why := g.outside(); why != "" {
 		return why
 	}
 	var reasons []string
@@ -86,20 +82,6 @@ func (g *group) explain(tick time.Duration) string {
 	return strings.Join(reasons, ", ")
 }
 
-// outside returns advice for the user if this member was never added to the cluster, or else "".
-func (g *group) outside() string {
-	if last, err := g.log.LastIndex(); err != nil || last > 0 || g.lead != raft.None {
-		return ""
-	}
-	why := fmt.Sprintf("this member has not been added to the cluster yet: call Add on one of its members, with the address %s", g.configured[g.engine.self])
-	if record, err := g.record(); err == nil && record != nil {
-		founders := maps.Clone(record.Founders)
-		maps.DeleteFunc(founders, func(_ uint64, address string) bool { return address == "" }) // omit the dummy founder that Recover adds
-		why += fmt.Sprintf(". The cluster began with members %v", slices.Sorted(maps.Keys(founders)))
-	}
-	return why
-}
-
 // moved returns advice if the cluster knows this member by another address than the one in its
 // Config, and otherwise "". The advice may be wrong, because one address can be written in several
 // ways.
@@ -111,14 +93,13 @@ func (g *group) moved() string {
 	return fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member", known, here)
 }
 
-// reportOutside logs now and then why this member cannot take part: it was never added to the
-// cluster, or its address has changed.
-func (g *group) reportOutside() {
+// reportMoved logs now and then that this member cannot take part, because its address has changed.
+func (g *group) reportMoved() {
 	e := g.engine
 	if e.now < max(e.nextLogAt, g.leadAt+logPauseTicks) {
 		return
 	}
-	if why := cmp.Or(g.outside(), g.moved()); why != "" {
+	if why := g.moved(); why != "" {
 		e.nextLogAt = e.now + logPauseTicks
 		g.logger.Warn("this member cannot take part yet", "why", why)
 	}

@@ -142,3 +142,5 @@ func (l *logText) String() string {
 	defer l.mu.Unlock()
 	return l.text.String()
 }
+
+func (l *logText) has(text string) bool { return strings.Contains(l.String(), text) }

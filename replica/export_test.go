@@ -38,14 +38,24 @@ func (h *Host) Refuse(group uint64) (write func() error) {
 	}
 }
 
-// Fetch asks the host for the newest snapshot of a group, as host 2 would. It returns the connection
-// on which the file arrives, and the size of the file.
-func (h *Host) Fetch(ctx context.Context, group uint64) (net.Conn, int64, error) {
+// Fetch asks the host for the newest snapshot of a group, as host 2 would. With asMember, that
+// host counts as a member. Fetch returns the connection on which the file arrives, and its size.
+func (h *Host) Fetch(ctx context.Context, group uint64, asMember bool) (net.Conn, int64, error) {
 	newest := make(chan *snapshotInfo, 1)
-	h.host.worker(group).event(func(e *engine) { newest <- e.groups[group].snapshots.newest() })
+	d := &dialer{greeter: &greeter{self: *testRemote(2), dirOf: func(uint64) string { return "" }}}
+	if err := h.host.identity.note(map[uint64]string{2: d.self.dirID}); err != nil {
+		return nil, 0, err
+	}
+	h.host.worker(group).event(func(e *engine) {
+		g := e.groups[group]
+		if d.cluster = g.cluster; asMember {
+			g.doubts().named.add(2)
+		}
+		newest <- g.snapshots.newest()
+	})
 	info := <-newest
 	request := greeting{Purpose: purposeSnapshot, Snapshot: &snapshotRequest{Group: group, Index: info.Index, Term: info.Term}}
-	conn, answer, err := (&dialer{self: 2, dirID: "x"}).dial(ctx, h.host.cfg.ID, h.host.cfg.Listen, request)
+	conn, answer, err := d.dial(ctx, h.host.cfg.ID, h.host.cfg.Listen, request)
 	if err != nil {
 		return nil, 0, err
 	}

@@ -44,8 +44,7 @@ func serveSnapshots(t *testing.T, files *snapshotDir, limit int) (address string
 	require.NoError(t, err)
 	sent = &atomic.Int64{}
 	server := &listener{
-		Listener: l, self: 1, logger: slog.New(slog.DiscardHandler),
-		note: func(uint64, string) (bool, error) { return true, nil },
+		Listener: l, greeter: &greeter{self: *testRemote(1), dirOf: testDirOf}, logger: slog.New(slog.DiscardHandler),
 		serve: func(conn net.Conn, g *greeting) error {
 			return files.serve(&brittleConn{conn, limit, sent}, g.Snapshot)
 		},
@@ -58,7 +57,7 @@ func serveSnapshots(t *testing.T, files *snapshotDir, limit int) (address string
 
 func newFetcher(t *testing.T, address string, wanted *snapshotInfo) *fetcher {
 	return &fetcher{
-		files: testDir(t), dialer: &dialer{self: 2, dirID: "x"}, logger: slog.New(slog.DiscardHandler), from: 1,
+		files: testDir(t), dialer: &dialer{greeter: &greeter{self: *testRemote(2), dirOf: testDirOf}}, logger: slog.New(slog.DiscardHandler), from: 1,
 		address: func(uint64) string { return address }, wanted: wanted,
 	}
 }

@@ -41,8 +41,7 @@ func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapsh
 	require.Equal(t, snapshot, status.Snapshot)
 	require.Len(t, status.Members, 1)
 	require.Equal(t, address, status.Members[0].Address)
-	record, err := m.member.group.record()
-	require.NoError(t, err)
+	record := m.member.group.record()
 	require.Equal(t, address, record.Founders[1])
 	require.Equal(t, expelled, record.Expelled)
 }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"log/slog"
 	"maps"
 	"slices"
@@ -37,6 +38,8 @@ type group struct {
 	membersCompared bool       // compareMembers has run, or is not needed
 	used            bool       // the group is in engine.used
 	resting         bool       // the group is idle, and gets no ticks (rest.go)
+	foundedAlone    bool       // this member has founded the group alone, since it was started
+	recovered       bool       // Recover has made this cluster, and followAddress has not run yet
 	joining         *admission // set while this new member waits to be admitted (admission.go)
 	// configured are the members that the user has named in Group.Members or Config.Members.
 	configured  map[uint64]string
@@ -85,13 +88,11 @@ type group struct {
 	spares      []uint64 // on a leader: the followers that may delay their syncs
 
 	members *membership
-	// sameCluster are members that this log does not name, but that have shown that they belong to
-	// this cluster (foreign.go).
-	sameCluster []uint64
-	// expelled are members that Recover has removed.
-	expelled []uint64
-	// foreignCandidates are members that are being added, but belong to another cluster.
-	foreignCandidates []uint64
+	// cluster is the id of the group, which all its frames carry (cluster.go).
+	cluster clusterID
+	doubted *doubts // see group.doubts
+	// owesApplied is the index in an unanswered frameAskApplied, or 0.
+	owesApplied uint64
 	// removedAt is 0 until another member confirms that this one was removed. Then it is the tick of
 	// the confirmation plus 1.
 	removedAt uint64
@@ -122,6 +123,9 @@ func (g *group) releaseMemory() {
 	g.calls.waiting = unlessEmpty(g.calls.waiting, nil)
 	g.calls.proposed = unlessEmpty(g.calls.proposed, nil)
 	g.deferred = unlessEmpty(g.deferred, nil)
+	if d := g.doubted; d != nil && len(d.checked)+len(d.named)+len(d.foreign)+len(d.expelled) == 0 {
+		g.doubted = nil
+	}
 }
 
 func unlessEmpty[S ~[]E, E any](s, other S) S {
@@ -195,7 +199,7 @@ func (g *group) process() error {
 		}
 		g.calls.propose(g.rn, g.engine.now)
 		g.reads.ask(g.rn)
-		if !g.rn.HasReady() {
+		if !g.rn.HasReady() && !g.campaignIfAlone() {
 			break
 		}
 		rd, err := g.rn.Ready()
@@ -236,6 +240,7 @@ func (g *group) process() error {
 	g.finishReads()
 	g.endSyncDelay()
 	g.askFence()
+	g.reportApplied()
 	g.saveWanted()
 	return nil
 }
@@ -265,9 +270,6 @@ func (g *group) setMembers(m *membership) {
 
 // viewChanged tells the host the new leader or the new members.
 func (g *group) viewChanged() {
-	// Watch the hosts of all members, not only the leader's host. This host connects to each host
-	// that it watches, and a host stores the directory id of every host that connects (identity.go).
-	// So all members learn this host's directory id.
 	for _, id := range slices.Sorted(maps.Keys(g.members.addresses)) { // always in the same order
 		g.engine.watch(id)
 	}
@@ -358,13 +360,13 @@ func (g *group) received(f *frame) {
 	case f.kind == frameIntroduction:
 		g.introduced(f)
 		return
-	case g.joining != nil && f.kind == frameWelcome:
+	case g.joining != nil:
+		g.receivedWhileJoining(f)
+		return
+	case f.kind == frameWelcome:
 		g.welcomed(f)
 		return
-	case g.joining != nil && f.kind == frameRemoved:
-		g.engine.remove(g, ErrRemoved)
-		return
-	case !g.started || g.foreign(f):
+	case !g.believes(f):
 		return
 	}
 	switch {
@@ -379,9 +381,11 @@ func (g *group) received(f *frame) {
 		return
 	}
 	g.heard.set(f.from, g.engine.now)
-	if _, spent := g.members.removed[f.from]; spent && f.kind != frameRemoved && g.votes() {
-		g.sendNumbers(f.from, frameRemoved, numbers{})
-	}
+	g.handle(f)
+}
+
+// handle handles a frame that this member believes.
+func (g *group) handle(f *frame) {
 	n := f.numbers
 	switch f.kind {
 	case frameMessage, frameSpare:
@@ -413,6 +417,10 @@ func (g *group) received(f *frame) {
 		g.askedToWake(f)
 	case frameRest:
 		g.askedToRest(f)
+	case frameAskApplied:
+		g.owesApplied = cmp.Or(g.owesApplied, n[0]) // a slow machine would never reach an index that moves on
+	case frameApplied:
+		g.promote(f.from)
 	case frameRemoved:
 		if g.removedAt == 0 {
 			g.logger.Warn("this member was removed from the cluster", "by", f.from)
@@ -467,7 +475,7 @@ func (g *group) tick() {
 	// periodic is true once every electionTicks ticks.
 	periodic := g.engine.now%electionTicks == 0
 	if g.joining != nil && periodic {
-		g.introduceAgain()
+		g.tickJoining()
 	}
 	if g.err != nil || !g.started {
 		return
@@ -494,15 +502,18 @@ func (g *group) tick() {
 		// This member may have been removed while it was down. The voters that it knows may be gone by
 		// now, and a former learner may be a voter. So it asks all members that it knows.
 		g.askIfRemoved()
-		g.reportOutside()
+		g.reportMoved()
 	}
 	if periodic {
-		g.askCandidates()
+		g.askUnchecked()
 	}
 	if periodic && g.leads {
 		caughtUp := g.caughtUp()
-		g.promote(caughtUp)
+		g.askCandidates(caughtUp)
 		g.prefer(caughtUp)
+	}
+	if periodic && g.needsID() {
+		g.askForID()
 	}
 	if periodic {
 		g.committedBefore = g.rn.BasicStatus().Commit

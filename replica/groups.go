@@ -33,6 +33,10 @@ type Group struct {
 	// same on each of these hosts. As soon as this host holds the log of the group, the members
 	// come from the log. Default: Config.Members of the host.
 	Members map[uint64]string
+
+	// Join is like Config.Join, for this group. Set it when a group moves to this host. If
+	// Config.Join is set, it counts for all groups.
+	Join bool
 }
 
 // NewHost opens the directory and the log of a host, and listens for connections. Use Start to run

@@ -212,9 +212,11 @@ func TestRemovalOfGroupThatNeverBegan(t *testing.T) {
 	h := newHosts(t, 4)
 	h.start(1, 1, 2, 3)
 	h.add(1, 1, 1)
-	h.startOn(4, replica.Group{ID: 1}) // it is admitted, but not added
-	h.startOn(4, replica.Group{ID: 2}) // this member is not admitted: no other host runs group 2
-	require.Eventually(t, func() bool { return h.hosts[4].Metrics().LogWrites > 0 }, 10*time.Second, time.Millisecond)
+	h.startOn(4, replica.Group{ID: 1}) // it gets answers, but is not added
+	h.startOn(4, replica.Group{ID: 2}) // it gets none: no other host runs group 2
+	require.EventuallyWithT(t, func(soon *assert.CollectT) {
+		assert.ErrorContains(soon, h.members[4][1].Read(within(t, 20*time.Millisecond), func(Counters) {}), "has not been added")
+	}, 10*time.Second, time.Millisecond)
 	for group, m := range h.members[4] {
 		require.NoError(t, m.Close())
 		require.NoError(t, h.hosts[4].Remove(group))

@@ -2,7 +2,7 @@ package replica
 
 import (
 	"context"
-	"crypto/tls"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -29,6 +29,7 @@ type host struct {
 	writer   *raftlog.Writer
 	workers  []*worker
 	listener *listener
+	greeter  *greeter
 	dialer   *dialer
 	running  sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
 	// maybeFull receives a signal when the log may be full.
@@ -44,14 +45,15 @@ type host struct {
 
 	placement *placement
 
-	mu      sync.Mutex // guards groups, closing, ended, endings, failure, and changes of peers
+	mu      sync.Mutex // guards groups, closing, ended, endings, warned, failure, and changes of peers
 	peers   atomic.Pointer[map[route]*peer]
 	groups  map[uint64]*member
-	closing bool             // no group can be started any more
-	counts  callCounts       // the calls of all groups
-	ended   groupCounts      // the summed counts of the groups that have ended
-	endings map[uint64]error // by group: why it has ended, or could not be started
-	pending sync.Map         // a *sync.Pool for each type of result: see pendingOf
+	closing bool                 // no group can be started any more
+	counts  callCounts           // the calls of all groups
+	ended   groupCounts          // the summed counts of the groups that have ended
+	endings map[uint64]error     // by group: why it has ended, or could not be started
+	warned  map[string]time.Time // when each warning was last logged: see host.warn
+	pending sync.Map             // a *sync.Pool for each type of result: see pendingOf
 	many    bool
 	load    ownLoad
 	// measured is the log's statistics at the time when the average write time was last updated. Only
@@ -76,7 +78,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	if err := makeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
-	if err := checkLog(cfg.Dir); err != nil {
+	if err := checkLog(raftlog.OS(), cfg.Dir); err != nil {
 		return nil, err
 	}
 	var h *host
@@ -89,7 +91,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	} else if err != nil {
 		return nil, explainLoss("member", err)
 	}
-	me, err := openIdentity(cfg.Dir, cfg.ID, len(log.Groups()) > 0)
+	me, err := openIdentity(raftlog.OS(), cfg.Dir, identityRecord{ID: cfg.ID, DirID: rand.Text()}, len(log.Groups()) > 0)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
@@ -101,23 +103,15 @@ func openHost(cfg Config, many bool) (*host, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("replica: %w", err), log.Close())
 	}
-	l = port{l}
-	if cfg.TLS != nil {
-		l = tls.NewListener(l, cfg.TLS)
-	}
 	h = &host{
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
-		identity: me, dialer: &dialer{self: cfg.ID, dirID: me.get().DirID, address: cfg.Members[cfg.ID], priority: cfg.Priority, tls: cfg.TLS},
+		identity: me, warned: map[string]time.Time{},
 	}
 	h.many, h.receiving = many, make(chan struct{}, mostReceived)
 	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.writing, h.sending = newPacer(h.ctx, cfg.SnapshotRate), newPacer(h.ctx, cfg.SnapshotRate)
-	h.peers.Store(&map[route]*peer{})
-	h.listener = &listener{
-		Listener: l, self: cfg.ID, logger: h.logger, deliver: h.deliver, heard: h.heard, note: me.note,
-		serve: h.serve, incoming: map[route]*incoming{},
-	}
+	h.connect(port{l})
 	workers := 1
 	if many {
 		workers = max(1, runtime.GOMAXPROCS(0)/2)
@@ -180,109 +174,10 @@ func (h *host) event(f func(*engine)) {
 	}
 }
 
-// send sends frames to another host. It drops them if the host's address is not known.
-func (h *host) send(to route, frames []byte) {
-	if p := (*h.peers.Load())[to]; p != nil {
-		p.send(frames)
-	}
-}
-
-// heard is called when another host has connected, which shows that it is up. If connections to
-// that host have failed, this host retries at once. If this host has no address for it yet, it uses
-// the address in the greeting.
-func (h *host) heard(g *greeting) {
-	h.event(func(e *engine) {
-		e.priorities[g.From] = g.Priority
-		e.reachable(g.From)
-	})
-	if h.address(g.From) == "" {
-		h.reach(map[uint64]string{g.From: g.Address})
-		return
-	}
-	for l := range lanes {
-		notify((*h.peers.Load())[route{host: g.From, lane: l}].heard)
-	}
-}
-
-// lost tells the engines that frames to a host may have been lost.
-func (h *host) lost(to uint64) { h.event(func(e *engine) { e.unreachable(to) }) }
-
-// refused tells the engines that another host refuses connections from this one. The other host has
-// stored a different directory id for this host.
-func (h *host) refused(by uint64, err error) { h.event(func(e *engine) { e.refused(by, err) }) }
-
-// reach stores the addresses of hosts, and starts goroutines that connect to the new ones.
-func (h *host) reach(addresses map[uint64]string) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closing {
-		return // start no goroutine: h.close may already have called h.running.Wait
-	}
-	peers := *h.peers.Load()
-	for id, address := range addresses {
-		sends := &atomic.Uint64{}
-		for l := range lanes {
-			r := route{host: id, lane: l}
-			if p := peers[r]; p != nil {
-				p.move(address)
-			} else if id != h.cfg.ID {
-				p := newPeer(r, address, h.dialer, h.logger, h.lost, h.refused)
-				p.sends = sends
-				peers = maps.Clone(peers) // others may be reading the old map
-				peers[r] = p
-				h.running.Go(func() { p.run(h.ctx) })
-			}
-		}
-	}
-	h.peers.Store(&peers)
-}
-
-// unknown returns a copy of addresses without the hosts whose address is known already. The known
-// address may be newer than the given one.
-func (h *host) unknown(addresses map[uint64]string) map[uint64]string {
-	unknown := maps.Clone(addresses)
-	maps.DeleteFunc(unknown, func(id uint64, _ string) bool { return h.address(id) != "" })
-	return unknown
-}
-
-func (h *host) address(id uint64) string {
-	if p := (*h.peers.Load())[route{host: id}]; p != nil {
-		return p.where()
-	}
-	return ""
-}
-
-// serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
-// member ends.
-func (h *host) serve(conn net.Conn, g *greeting) error {
-	h.mu.Lock()
-	m := h.groups[g.Snapshot.Group]
-	if m != nil {
-		m.runner.background.Add(1) // so that member.finish waits until the file is closed
-		defer m.runner.background.Done()
-	}
-	h.mu.Unlock()
-	if m == nil {
-		return writeGreeting(conn, greetingAnswer{Refused: fmt.Sprintf("no group %d", g.Snapshot.Group)})
-	}
-	served := make(chan struct{})
-	defer close(served)
-	m.runner.background.Go(func() {
-		select {
-		case <-m.ended:
-			_ = conn.Close()
-		case <-served:
-		}
-	})
-	return m.runner.files.serve(conn, g.Snapshot)
-}
-
 // perform begins what an effect of the engine asks for. It does not wait until that is done.
 func (h *host) perform(w *worker, e effect) {
 	switch e := e.(type) {
 	case viewChanged:
-		h.reach(h.unknown(e.view.members.removed))
-		h.reach(e.view.members.addresses)
 		h.mu.Lock()
 		if m := h.groups[e.g.id]; m != nil {
 			if m.view = e.view; m.changed != nil {
@@ -291,8 +186,9 @@ func (h *host) perform(w *worker, e effect) {
 			}
 		}
 		h.mu.Unlock()
-	case hostsNamed:
-		h.reach(e.addresses)
+	case hostsNamed: // worker.perform has passed the addresses on
+	case saveDirs:
+		h.running.Go(func() { h.saveDirs(w, e.dirs) })
 	case fetchSnapshot:
 		h.fetch(w, e)
 	case dropSnapshots:
@@ -327,7 +223,8 @@ func (h *host) fetch(w *worker, e fetchSnapshot) {
 	if former.cancel != nil {
 		former.cancel()
 	}
-	done := make(chan struct{})
+	done, d := make(chan struct{}), *h.dialer
+	d.cluster = e.g.cluster
 	e.g.runner.fetch = fetching{cancel: cancel, done: done}
 	e.g.runner.background.Go(func() {
 		defer close(done)
@@ -340,7 +237,7 @@ func (h *host) fetch(w *worker, e fetchSnapshot) {
 			defer func() { <-h.receiving }()
 		case <-ctx.Done():
 		}
-		f := fetcher{files: e.g.runner.files, dialer: h.dialer, logger: h.logger, from: e.from, address: h.address, wanted: e.info}
+		f := fetcher{files: e.g.runner.files, dialer: &d, logger: h.logger, from: e.from, address: h.address, wanted: e.info}
 		info, err := f.run(ctx)
 		w.event(func(en *engine) { en.fetched(e.g, e.info, info, err) })
 	})

@@ -1,16 +1,17 @@
 package replica
 
 import (
-	"crypto/rand"
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"maps"
-	"os"
 	"path/filepath"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raft/raft/raftlog"
 )
@@ -20,14 +21,16 @@ import (
 // committed entries.
 //
 // To detect the loss, each new directory gets a random id. The other members store the directory id
-// of each member, and refuse a member whose directory id has changed.
+// of each member, and refuse a member whose directory id has changed. A host stores an id only when
+// a group has found that the other host is its member, never because that host has connected.
 
 // identity is the file that says to which member a directory belongs.
 type identity struct {
+	fs   raftlog.FS
 	path string
 
-	mu     sync.Mutex
-	record identityRecord
+	mu     sync.Mutex // held while the file is changed
+	record atomic.Pointer[identityRecord]
 }
 
 // identityRecord is the content of the identity file, as JSON. Some fields were renamed, but their
@@ -41,23 +44,24 @@ type identityRecord struct {
 	DirIDs map[uint64]string `json:"Lives"`
 }
 
-// openIdentity reads the identity of a member. If the directory has none, openIdentity creates one
-// with a new directory id. But if the log was already used, a missing identity is an error.
-func openIdentity(dir string, id uint64, used bool) (*identity, error) {
-	i, err := readIdentity(dir)
+// openIdentity reads the identity of a member. If the directory has none, openIdentity stores the
+// given new one. But if the log was already used, a missing identity is an error.
+func openIdentity(files raftlog.FS, dir string, fresh identityRecord, used bool) (*identity, error) {
+	i, err := readIdentity(files, dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && used:
 		return nil, fmt.Errorf("%w: Dir: %s is gone, but the log of that member is there: if the file was only moved, move it back; otherwise replace the member", ErrConfig, identityPath(dir))
 	case errors.Is(err, fs.ErrNotExist):
-		i = &identity{path: identityPath(dir)}
-		return i, i.update(func(r *identityRecord) { *r = identityRecord{ID: id, DirID: rand.Text()} })
+		i = &identity{fs: files, path: identityPath(dir)}
+		i.record.Store(&fresh)
+		return i, i.update(func(*identityRecord) {})
 	case err != nil:
 		return nil, err
-	case i.record.ID != id:
-		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d", ErrConfig, dir, i.record.ID, id)
+	case i.get().ID != fresh.ID:
+		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d", ErrConfig, dir, i.get().ID, fresh.ID)
 	}
-	if spare, err := os.Stat(i.path + unfinishedSuffix); err != nil || spare.Size() < spareRoom {
-		keepRoom(i.path, spareRoom) // the reserved room may be missing after a crash or an upgrade
+	if spare, _ := readFile(files, i.path+unfinishedSuffix); len(spare) < spareRoom {
+		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
 	}
 	return i, nil
 }
@@ -67,94 +71,112 @@ func identityPath(dir string) string { return filepath.Join(dir, "identity.json"
 // checkLog returns an error if a member has run here, but its log is gone, for example because a
 // file system is not mounted. The identity file is created only after the log. So if that file
 // exists, the log must exist, too.
-func checkLog(dir string) error {
-	if _, err := os.Stat(identityPath(dir)); err != nil {
+func checkLog(files raftlog.FS, dir string) error {
+	if _, err := readFile(files, identityPath(dir)); err != nil {
 		return nil
 	}
 	log := filepath.Join(dir, "log")
-	files, err := os.ReadDir(log)
+	names, err := files.List(log)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	// Look for *.log files, not for any file: even a new file system contains lost+found.
-	if slices.ContainsFunc(files, func(f fs.DirEntry) bool { return filepath.Ext(f.Name()) == ".log" }) {
+	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" }) {
 		return nil
 	}
 	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone: mount its file system, or replace this member", ErrConfig, dir, log)
 }
 
 // readIdentity reads the identity file of a member. A missing file is an error.
-func readIdentity(dir string) (*identity, error) {
-	i := &identity{path: identityPath(dir)}
-	data, err := os.ReadFile(i.path)
+func readIdentity(files raftlog.FS, dir string) (*identity, error) {
+	i, record := &identity{fs: files, path: identityPath(dir)}, &identityRecord{}
+	data, err := readFile(files, i.path)
 	if err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
-	if err := json.Unmarshal(data, &i.record); err != nil {
-		return nil, fmt.Errorf("replica: %s: %w", i.path, err)
+	if err = json.Unmarshal(data, record); err == nil && record.DirID == "" {
+		err = errors.New("it has no directory id")
 	}
+	if err != nil {
+		return nil, fmt.Errorf("replica: %s is damaged, so this member must be replaced: %w", i.path, err)
+	}
+	i.record.Store(record)
 	return i, nil
 }
 
-// get returns the record. The maps in it are never changed.
-func (i *identity) get() identityRecord {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	return i.record
+func readFile(files raftlog.FS, path string) ([]byte, error) {
+	f, err := files.Open(path, false)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }
 
-// update changes the record durably. If a host uses the identity, the caller must hold the mutex.
+// get returns the durable record. The maps in it are never changed.
+func (i *identity) get() identityRecord { return *i.record.Load() }
+
+// dirOf returns the stored directory id of another host, or "".
+func (i *identity) dirOf(host uint64) string { return i.record.Load().DirIDs[host] }
+
+// update changes the record durably.
 func (i *identity) update(change func(*identityRecord)) error {
-	next := i.record
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	next := i.get()
 	next.DirIDs = map[uint64]string{}
-	maps.Copy(next.DirIDs, i.record.DirIDs)
+	maps.Copy(next.DirIDs, i.get().DirIDs)
 	change(&next)
 	data, err := json.MarshalIndent(next, "", "\t")
+	if err == nil {
+		err = i.write(data)
+	}
 	if err != nil {
 		return fmt.Errorf("replica: %s: %w", i.path, err)
 	}
-	if err := writeFile(i.path, data); err != nil {
-		return fmt.Errorf("replica: %w", err)
-	}
-	i.record = next
+	i.record.Store(&next)
 	return nil
 }
 
-// note reports whether another member still has the directory id that it had at its first
-// connection. If this is its first connection, note stores the id.
-func (i *identity) note(id uint64, dirID string) (same bool, err error) {
-	i.mu.Lock()
-	defer i.mu.Unlock()
-	if known := i.record.DirIDs[id]; known != "" {
-		return known == dirID, nil
-	}
-	return true, i.update(func(r *identityRecord) { r.DirIDs[id] = dirID })
+// note stores the directory ids of other hosts. An id that is stored already never changes.
+func (i *identity) note(dirs map[uint64]string) error {
+	return i.update(func(r *identityRecord) { r.DirIDs = merged(dirs, r.DirIDs) })
 }
 
-// writeFile replaces a file. After a crash, the file has either the old or the new content.
-func writeFile(path string, data []byte) error {
-	f, err := os.OpenFile(path+unfinishedSuffix, os.O_WRONLY|os.O_CREATE, 0o644)
+// write replaces the file. After a crash, it has either the old or the new content.
+func (i *identity) write(data []byte) error {
+	f, err := i.fs.Open(i.path+unfinishedSuffix, true)
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(data)
-	if err = errors.Join(err, f.Truncate(int64(len(data))), f.Sync(), f.Close()); err != nil {
+	reserved, err := f.Size()
+	if err == nil {
+		_, err = f.WriteAt(slices.Concat(data, bytes.Repeat([]byte(" "), max(0, int(reserved)-len(data)))), 0)
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
-	if err := os.Rename(f.Name(), path); err != nil {
+	if err := i.fs.Rename(i.path+unfinishedSuffix, i.path); err != nil {
 		return err
 	}
-	keepRoom(path, len(data))
-	return raftlog.OS().SyncDir(filepath.Dir(path))
+	i.keepRoom(len(data))
+	return i.fs.SyncDir(filepath.Dir(i.path))
 }
 
 // spareRoom is enough for the directory ids of about a hundred more members.
 const spareRoom = 4096
 
-// keepRoom reserves disk space for the next call of writeFile, by creating the temporary file in
+// keepRoom reserves disk space for the next call of write, by creating the temporary file in
 // advance. So even with a full disk, this member can store the directory id of a new member. If it
 // could not, it would have to refuse all new members, even the one that is to replace it.
-func keepRoom(path string, size int) {
-	// Ignore errors: without the reserved room, writeFile fails only if the disk is full.
-	_ = os.WriteFile(path+unfinishedSuffix, make([]byte, size+spareRoom), 0o644)
+func (i *identity) keepRoom(size int) {
+	// Ignore errors: without the reserved room, write fails only if the disk is full.
+	if f, err := i.fs.Open(i.path+unfinishedSuffix, true); err == nil {
+		_, _ = f.WriteAt(make([]byte, size+spareRoom), 0)
+		_ = f.Close()
+	}
 }

@@ -4,13 +4,10 @@ import (
 	"bufio"
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"sync"
 	"time"
-
-	"github.com/raft/raft/raftpb"
 )
 
 // receiveBuffer is the size of a connection's read buffer in bytes.
@@ -21,21 +18,28 @@ const maxReceived = 4096
 
 type listener struct {
 	net.Listener
-	self   uint64
-	logger *slog.Logger
+	greeter *greeter
+	verify  verifyMember
+	logger  *slog.Logger
 	// deliver is called with received frames. It must not use the slice after it returns.
 	deliver func([]frame)
 	// heard is called when another host has connected to send frames.
 	heard func(g *greeting)
-	// note is the method identity.note. At a host's first connection, it stores the host's directory
-	// id. At later connections, it reports whether the id is still the same.
-	note func(host uint64, dirID string) (same bool, err error)
+	// refused is called when a host that names a member is refused. mistaken is the result of greeter.answer.
+	refused func(g *greeting, why string, mistaken error)
 	// serve answers a connection that is not for frames.
 	serve func(conn net.Conn, g *greeting) error
 
 	mu sync.Mutex
-	// incoming holds the connection that delivers the frames of each route.
-	incoming map[route]*incoming
+	// incoming holds the connection that delivers the frames of each source.
+	incoming map[source]*incoming
+}
+
+// source is a lane from a directory. Hosts of two clusters may connect with the same id, and must not
+// close each other's connections.
+type source struct {
+	route
+	dirID string
 }
 
 // incoming is a connection that delivers frames. done is closed when it has delivered its last one.
@@ -84,23 +88,19 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	if err := readGreeting(conn, &g); err != nil {
 		return err
 	}
-	if refused := l.refuse(&g); refused != "" {
-		return errors.Join(errors.New(refused), writeGreeting(conn, greetingAnswer{Refused: refused}))
+	answer, mistaken := l.greeter.answer(&g)
+	if err := l.verify.check(conn, g.From); err != nil {
+		answer, mistaken = greetingAnswer{Version: protocolVersion, Refused: err.Error()}, nil
 	}
-	same, err := l.note(g.From, g.DirID)
-	if err != nil {
-		return err
-	}
-	if !same {
-		refused := fmt.Sprintf("member %d is known by the data of another directory", g.From)
-		return errors.Join(errors.New(refused), writeGreeting(conn, greetingAnswer{Refused: refused, OtherDir: true}))
+	if answer.Refused != "" {
+		l.refused(&g, answer.Refused, mistaken)
+		return errors.Join(errors.New(answer.Refused), writeGreeting(conn, answer))
 	}
 	if g.Purpose != purposeFrames {
 		return l.serve(conn, &g)
 	}
-	in := l.takeOver(route{host: g.From, lane: g.Lane}, conn)
-	defer close(in.done)
-	if err := writeGreeting(conn, greetingAnswer{}); err != nil {
+	defer l.takeOver(source{route: route{host: g.From, lane: g.Lane}, dirID: g.DirID}, conn)()
+	if err := writeGreeting(conn, answer); err != nil {
 		return err
 	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
@@ -112,47 +112,30 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	pings.Go(func() { ping(ctx, conn) })
 	defer pings.Wait()
 	defer cancel()
-	return l.receive(conn, g.From)
+	return l.receive(conn, l.greeter.sender(&g))
 }
 
-// refuse returns why this host does not accept a connection, or "" if it does.
-func (l *listener) refuse(g *greeting) string {
-	switch {
-	case g.Version != protocolVersion:
-		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, protocolVersion)
-	case g.To != l.self:
-		return fmt.Sprintf("it is for member %d, this is %d", g.To, l.self)
-	case g.From == l.self || g.From == 0:
-		return fmt.Sprintf("it is from member %d, this is %d", g.From, l.self)
-	case g.DirID == "":
-		return "it names no directory id"
-	}
-	switch g.Purpose {
-	case purposeFrames:
-		if g.Lane < lanes {
-			return ""
-		}
-	case purposeSnapshot:
-		if g.Snapshot != nil {
-			return ""
-		}
-	}
-	return fmt.Sprintf("malformed greeting for %q", g.Purpose)
-}
-
-// takeOver makes conn the connection for the frames of a route. It waits until the former
-// connection has delivered its last frame, so that frames of a lane never overtake each other.
-func (l *listener) takeOver(r route, conn net.Conn) *incoming {
+// takeOver makes conn the connection for the frames of a source. It waits until the former
+// connection has delivered its last frame, so that frames of a lane never overtake each other. Call
+// the result when conn has delivered its last frame.
+func (l *listener) takeOver(s source, conn net.Conn) (done func()) {
 	in := &incoming{conn: conn, done: make(chan struct{})}
 	l.mu.Lock()
-	former := l.incoming[r]
-	l.incoming[r] = in
+	former := l.incoming[s]
+	l.incoming[s] = in
 	l.mu.Unlock()
 	if former != nil {
 		_ = former.conn.Close()
 		<-former.done
 	}
-	return in
+	return func() {
+		close(in.done)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.incoming[s] == in {
+			delete(l.incoming, s)
+		}
+	}
 }
 
 // ping regularly writes to an incoming connection, to show the other host that the connection works.
@@ -177,21 +160,18 @@ func ping(ctx context.Context, conn net.Conn) {
 
 // receive delivers frames until the connection ends. It delivers frames together if they have
 // arrived together.
-func (l *listener) receive(conn net.Conn, from uint64) error {
-	r := bufio.NewReaderSize(conn, receiveBuffer)
+func (l *listener) receive(conn net.Conn, from *remote) error {
+	in := frameReader{r: bufio.NewReaderSize(conn, receiveBuffer), self: l.greeter.self.id, from: from, dirOf: l.greeter.dirOf}
 	var frames []frame
-	var ms messages
 	for {
-		f, err := readFrame(r, from, &ms)
+		f, err := in.next()
 		if err != nil {
 			return err
 		}
-		// m.From must be the connected host, except in a MsgTransferLeader, where it is the target.
-		if m := f.message; m != nil && (m.From != from && m.Type != raftpb.MsgTransferLeader || m.To != l.self) {
-			return fmt.Errorf("%w: a message from %d to %d", errFrame, m.From, m.To)
+		if f.kind != 0 {
+			frames = append(frames, f)
 		}
-		frames = append(frames, f)
-		if frameBuffered(r) && len(frames) < maxReceived {
+		if len(frames) == 0 || frameBuffered(in.r) && len(frames) < maxReceived {
 			continue
 		}
 		l.deliver(frames)

@@ -20,8 +20,8 @@ type ChangeOption int
 const Force ChangeOption = 1
 
 // Add adds a member. Its id must never have been used in this cluster. Start the new member before
-// or after this call. The Members in its Config must name it and at least one member that runs. The
-// new member first receives the state. When it has caught up, it becomes a voter, and Add returns.
+// or after this call, with an empty directory and Config.Join. It first receives the state. When its
+// state machine has caught up, it becomes a voter, and Add returns.
 //
 // The errors of Add and of the other methods that change the members are like those of Do. After
 // ErrUnknownOutcome, call Add again.
@@ -165,7 +165,7 @@ func (m *member) begun(id uint64, address string) bool {
 // catch up. If it finds no reason quickly, it returns "".
 func (m *member) obstacle(id uint64, address string) string {
 	if m.isForeignCandidate(id) {
-		return ", because it has begun a cluster of its own: " + foreignAdvice
+		return ", because it has begun a cluster of its own, or belongs to another one: " + foreignAdvice
 	}
 	conn, err := net.DialTimeout("tcp", address, explainTimeout)
 	var slow net.Error

@@ -46,6 +46,11 @@ func (s *memberships) share(m *membership) *membership {
 	return m
 }
 
+// isVoter reports whether a member votes, in either half of a joint configuration.
+func (m *membership) isVoter(id uint64) bool {
+	return slices.Contains(m.conf.GetVoters(), id) || slices.Contains(m.conf.GetVotersOutgoing(), id)
+}
+
 // adding reports whether a member is still becoming a voter: it is a learner that waits for its
 // promotion, or it is a new voter in a joint configuration.
 func (m *membership) adding(id uint64) bool {
@@ -65,6 +70,8 @@ type changeDetails struct {
 	Candidates map[uint64]uint64 `json:",omitempty"`
 	// Force: the leader accepts the change even if the cluster may lose its majority.
 	Force bool `json:",omitempty"`
+	// Named gives an id to a cluster that has none (cluster.go).
+	Named *lineage `json:",omitempty"`
 }
 
 // occupied reports whether the new member has the address of a member that it does not replace.

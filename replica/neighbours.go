@@ -115,7 +115,7 @@ func (e *engine) sayAlive() {
 	own, full := e.load.get(), oneIf(e.full != nil)*aliveFull
 	for _, n := range e.neighbours {
 		buf := e.out.frames.to(route{host: n.id})
-		*buf = appendNumbers(*buf, 0, frameAlive, numbers{own.leads, own.write, oneIf(n.shares)*aliveShares + full})
+		*buf = appendNumbers(*buf, target{}, frameAlive, numbers{own.leads, own.write, oneIf(n.shares)*aliveShares + full})
 	}
 }
 
@@ -173,7 +173,11 @@ func (e *engine) alive(f *frame) {
 	n := e.neighbour[f.from]
 	if needed := f.numbers[2]&aliveShares != 0; f.kind == frameAlive && (n != nil || needed) {
 		n = e.watch(f.from)
-		n.load, n.needed = load{leads: f.numbers[0], write: f.numbers[1]}, needed
+		n.needed = needed
+	}
+	if n != nil && f.kind == frameAlive && f.known {
+		e.greeted(f.remote)
+		n.load = load{leads: f.numbers[0], write: f.numbers[1]}
 		if full := f.numbers[2]&aliveFull != 0; full != n.full {
 			n.full = full
 			e.anyFull = slices.ContainsFunc(e.neighbours, func(n *neighbour) bool { return n.full })

@@ -11,7 +11,7 @@ import (
 )
 
 func TestHostWithoutGroupsIsSilent(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	e.watch(2)
 	said := func() (bytes int) {
 		for range aliveTicks {
@@ -52,7 +52,7 @@ func TestHostLoadCountsVerySlowDisk(t *testing.T) {
 }
 
 func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	n := e.watch(2)
 	for range silentAfter - 1 {
 		e.step(&input{ticked: true})
@@ -63,12 +63,12 @@ func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
 }
 
 func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	g := &group{engine: e, members: &membership{addresses: map[uint64]string{1: "a:1", 2: "a:2"}}}
 	e.groups[7], e.order = g, []*group{g}
 	alive := func(needed uint64) {
 		for range releaseTicks {
-			e.step(&input{ticked: true, frames: []frame{{from: 2, kind: frameAlive, numbers: numbers{0, 0, needed}}}})
+			e.step(&input{ticked: true, frames: []frame{known(frame{from: 2, kind: frameAlive, numbers: numbers{0, 0, needed}}, 0)}})
 		}
 	}
 	e.watch(2)
@@ -87,10 +87,10 @@ func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
 // A group must know whether a majority of its hosts has a full disk, even if the group rests and
 // sends no messages. For this purpose, each sign of life says whether its sender's disk is full.
 func TestDiskFullOnOtherHosts(t *testing.T) {
-	e := newEngine(1)
+	e := testEngine()
 	g := &group{engine: e, members: &membership{conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
 	alive := func(host, flags uint64) {
-		e.step(&input{frames: []frame{{from: host, kind: frameAlive, numbers: numbers{0, 0, flags}}}})
+		e.step(&input{frames: []frame{known(frame{from: host, kind: frameAlive, numbers: numbers{0, 0, flags}}, 0)}})
 	}
 	alive(2, aliveShares|aliveFull)
 	assert.False(t, g.majorityFull())

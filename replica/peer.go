@@ -3,11 +3,11 @@ package replica
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,18 +41,12 @@ type peer struct {
 	route  route
 	dialer *dialer
 	logger *slog.Logger
-	// lost is called when frames may have been lost.
-	lost func(host uint64)
-	// refused is called if the other host refuses connections, because it has stored a different
-	// directory id for this host.
-	refused func(host uint64, err error)
+	// event calls a method of all engines.
+	event func(func(*engine))
 
-	mu sync.Mutex
-	// addresses are up to maxAddresses addresses of the host. The next connection uses the first. The
-	// first may be outdated, because a group may have named an old address. So after a failure, the
-	// others are tried.
-	addresses []string
-	worked    string // the address of the last connection that succeeded
+	mu        sync.Mutex
+	addresses addresses
+	there     *remote // the host that has answered the last greeting
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
 	buf, spare []byte
 	socket     *socket // for direct writes to the connection, or nil
@@ -63,52 +57,74 @@ type peer struct {
 	// heard receives a signal when the other host has connected to this one. That shows that the
 	// other host is up again.
 	heard chan struct{}
+	// moved receives a signal when the connection may lead to the wrong host.
+	moved chan struct{}
 }
 
-func newPeer(r route, address string, d *dialer, logger *slog.Logger, lost func(uint64), refused func(uint64, error)) *peer {
+func newPeer(r route, d *dialer, logger *slog.Logger, event func(func(*engine))) *peer {
 	return &peer{
-		route: r, addresses: []string{address}, dialer: d, logger: logger.With("peer", r.host, "lane", r.lane), lost: lost, refused: refused,
-		wake: make(chan struct{}, 1), heard: make(chan struct{}, 1), sends: &atomic.Uint64{},
+		route: r, dialer: d, logger: logger.With("peer", r.host, "lane", r.lane), event: event,
+		wake: make(chan struct{}, 1), heard: make(chan struct{}, 1), moved: make(chan struct{}, 1), sends: &atomic.Uint64{},
 	}
 }
 
-func (p *peer) where() string {
+// where returns the address for the next connection, and whether it is from a greeting.
+func (p *peer) where() (address string, claimed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.addresses[0]
+	return p.addresses.list[0], p.addresses.claimed
 }
 
-// maxAddresses is enough for the two newest addresses of a host, plus the last one that worked.
-const maxAddresses = 3
-
-// move sets a new address. The next connection uses it.
-func (p *peer) move(address string) {
+// locate changes the addresses. If they have changed, and no directory id shows that the present
+// connection leads to the right host, the peer connects again.
+func (p *peer) locate(change func(*addresses) (changed bool)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.addresses = slices.Insert(slices.DeleteFunc(p.addresses, func(a string) bool { return a == address }), 0, address)
-	if len(p.addresses) > maxAddresses {
-		if p.addresses[maxAddresses] == p.worked {
-			p.addresses[maxAddresses-1] = p.worked
-		}
-		p.addresses = p.addresses[:maxAddresses]
+	if first := len(p.addresses.list) == 0; change(&p.addresses) && !first && p.dialer.dirOf(p.route.host) == "" {
+		notify(p.moved)
+		notify(p.heard)
 	}
 }
 
-func (p *peer) reached(address string) {
+// verify ends the connection if it leads to another directory than the one that was stored meanwhile.
+func (p *peer) verify() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.worked = address
-}
-
-// unreachable is called when a connection to an address has failed. The next attempt uses the next
-// address.
-func (p *peer) unreachable(address string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if address == p.addresses[0] {
-		p.addresses = append(p.addresses[1:], address)
+	if p.there != nil && p.there.isNot(p.dialer.dirOf(p.route.host)) {
+		notify(p.moved)
 	}
 }
+
+// connect connects to the host at its next address.
+func (p *peer) connect(ctx context.Context) (net.Conn, *remote, error) {
+	select {
+	case <-p.moved: // the next line gets the new address
+	default:
+	}
+	address, claimed := p.where()
+	conn, answer, err := p.dialer.dial(ctx, p.route.host, address, greeting{Purpose: purposeFrames, Lane: p.route.lane})
+	if answer != nil && answer.OtherDir {
+		p.event(func(e *engine) { e.refused(p.route.host, address, err) })
+	}
+	p.mu.Lock()
+	if err != nil {
+		p.addresses.failed(address)
+		p.mu.Unlock()
+		return nil, nil, fmt.Errorf("%s: %w", address, err)
+	}
+	there := p.dialer.answerer(p.route.host, answer)
+	p.addresses.worked, p.there = address, there
+	p.mu.Unlock()
+	p.logger.Debug("connected", "address", address)
+	p.verify()
+	if !claimed && p.route.lane == laneControl {
+		p.event(func(e *engine) { e.dialed(there) })
+	}
+	return conn, there, nil
+}
+
+// lost tells the engines that frames may have been lost.
+func (p *peer) lost() { p.event(func(e *engine) { e.unreachable(p.route.host) }) }
 
 // send sends the frames, or queues a copy of them.
 func (p *peer) send(frames []byte) {
@@ -128,7 +144,7 @@ func (p *peer) send(frames []byte) {
 	p.buf = append(p.buf, fitting...)
 	p.mu.Unlock()
 	if len(fitting) < len(frames) {
-		p.lost(p.route.host)
+		p.lost()
 	}
 	notify(p.wake)
 }
@@ -181,27 +197,22 @@ func (p *peer) run(ctx context.Context) {
 			return
 		case <-p.wake: // connect only when there is something to send
 		}
-		address := p.where()
-		conn, answer, err := p.dialer.dial(ctx, p.route.host, address, greeting{Purpose: purposeFrames, Lane: p.route.lane})
+		conn, there, err := p.connect(ctx)
 		if err == nil {
-			p.logger.Debug("connected", "address", address)
-			p.reached(address)
 			pause = minPause
-			if err = p.use(ctx, conn); errors.Is(err, errUnused) {
+			if err = p.use(ctx, conn, there.features); errors.Is(err, errUnused) {
 				continue // the connection was idle, so no frames were lost
 			}
-		} else {
-			p.unreachable(address)
 		}
 		if ctx.Err() != nil {
 			return
 		}
-		p.logger.Debug("no connection", "address", address, "err", err)
-		if answer != nil && answer.OtherDir {
-			p.refused(p.route.host, err)
-		}
+		p.logger.Debug("no connection", "err", err)
 		p.take() // drop the waiting frames: they would be too old for the next connection
-		p.lost(p.route.host)
+		p.lost()
+		if errors.Is(err, errMoved) {
+			notify(p.wake) // engine.dialed repeats the introductions
+		}
 		select {
 		case <-ctx.Done():
 		case <-p.heard:
@@ -212,7 +223,7 @@ func (p *peer) run(ctx context.Context) {
 }
 
 // use sends frames on conn until the connection or ctx ends.
-func (p *peer) use(ctx context.Context, conn net.Conn) error {
+func (p *peer) use(ctx context.Context, conn net.Conn, shared features) error {
 	closed := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go func() {
@@ -226,7 +237,12 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		_ = conn.Close()
 		<-closed
 	}()
-	p.connected(conn)
+	plain := !shared.has(featureClusterID)
+	if plain {
+		p.connected(nil) // no direct writes, because the frames must be rewritten
+	} else {
+		p.connected(conn)
+	}
 	notify(p.wake) // for frames that were queued before the connection was ready
 	unused := time.NewTicker(unusedAfter)
 	defer unused.Stop()
@@ -235,6 +251,8 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		select {
 		case <-closed:
 			return io.ErrUnexpectedEOF
+		case <-p.moved:
+			return errMoved
 		case <-unused.C:
 			if p.giveUp(sends) {
 				return errUnused
@@ -244,6 +262,9 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		case <-p.wake:
 		}
 		buf := p.take()
+		if plain {
+			buf = plainFrames(buf)
+		}
 		for rest := buf; len(rest) > 0; {
 			piece := rest[:min(len(rest), writePiece)]
 			if err := conn.SetWriteDeadline(time.Now().Add(silenceTimeout)); err != nil {
@@ -260,6 +281,8 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		p.sent(buf)
 	}
 }
+
+var errMoved = errors.New("replica: the host has another address")
 
 // errUnused is the reason for closing an idle connection: the two hosts no longer share a group.
 var errUnused = errors.New("replica: nothing was sent for a long time")

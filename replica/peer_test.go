@@ -26,9 +26,9 @@ func TestFrameOrder(t *testing.T) {
 	receiver, err := listener.Accept()
 	require.NoError(t, err)
 
-	p := newPeer(route{host: 2}, "", nil, slog.New(slog.DiscardHandler), func(uint64) { t.Error("frames were lost") }, nil)
+	p := newPeer(route{host: 2}, nil, slog.New(slog.DiscardHandler), func(func(*engine)) { t.Error("frames were lost") })
 	ended := make(chan error, 1)
-	go func() { ended <- p.use(t.Context(), conn) }()
+	go func() { ended <- p.use(t.Context(), conn, allFeatures) }()
 	var sent []byte
 	for i := range uint64(1 << 20) {
 		sent = binary.LittleEndian.AppendUint64(sent, i)
@@ -53,9 +53,9 @@ func TestFrameOrder(t *testing.T) {
 // commands that waited for a leader are sent at once, for example.
 func TestFrameQueueDropsOnlyExcessFrames(t *testing.T) {
 	lost := 0
-	p := newPeer(route{host: 2}, "", nil, slog.New(slog.DiscardHandler), func(uint64) { lost++ }, nil)
+	p := newPeer(route{host: 2}, nil, slog.New(slog.DiscardHandler), func(func(*engine)) { lost++ })
 	var frames []byte
-	one := appendData(nil, 1, frameWelcome, make([]byte, 1<<20))
+	one := appendData(nil, target{group: 1}, frameWelcome, make([]byte, 1<<20))
 	for len(frames) <= maxQueued {
 		frames = append(frames, one...)
 	}
@@ -67,12 +67,12 @@ func TestFrameQueueDropsOnlyExcessFrames(t *testing.T) {
 // Two hosts may cease to share groups. Then they need no connection.
 func TestUnusedConnectionIsClosed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPeer(route{host: 2}, "", nil, slog.New(slog.DiscardHandler), func(uint64) { t.Error("frames were lost") }, nil)
+		p := newPeer(route{host: 2}, nil, slog.New(slog.DiscardHandler), func(func(*engine)) { t.Error("frames were lost") })
 		conn, receiver := net.Pipe()
 		go func() { _, _ = io.Copy(io.Discard, receiver) }()
 		go ping(t.Context(), receiver)
 		began, ended := time.Now(), make(chan error, 1)
-		go func() { ended <- p.use(t.Context(), conn) }()
+		go func() { ended <- p.use(t.Context(), conn, allFeatures) }()
 		for range 10 {
 			time.Sleep(unusedAfter / 2)
 			p.sends.Add(1) // the other lane is used
@@ -86,13 +86,21 @@ func TestUnusedConnectionIsClosed(t *testing.T) {
 // A peer must keep trying the address at which it has reached a host, even if groups then name
 // several old addresses of that host.
 func TestHostAddressThatWorkedIsKept(t *testing.T) {
-	p := newPeer(route{host: 2}, "right:1", nil, slog.New(slog.DiscardHandler), nil, nil)
-	p.reached("right:1")
+	a := addresses{list: []string{"right:1"}, worked: "right:1"}
 	for _, address := range []string{"old:1", "old:2", "old:3", "old:4"} {
-		p.move(address)
+		a.name(address, true)
 	}
 	for _, want := range []string{"old:4", "old:3", "right:1", "old:4"} {
-		require.Equal(t, want, p.where())
-		p.unreachable(want)
+		require.Equal(t, want, a.list[0])
+		a.failed(want)
 	}
+}
+
+// Any host can claim an id in its greeting. Its address must never displace one from a Config or a log.
+func TestHostAddressFromGreetingCountsLeast(t *testing.T) {
+	var a addresses
+	require.True(t, a.claim("stranger:1"))
+	require.True(t, a.name("member:1", false))
+	require.False(t, a.claim("stranger:1"))
+	require.Equal(t, addresses{list: []string{"member:1"}}, a)
 }

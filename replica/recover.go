@@ -1,12 +1,12 @@
 package replica
 
 import (
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"net"
 	"path/filepath"
 	"slices"
 
@@ -30,8 +30,9 @@ type Recovery struct {
 }
 
 // Recover makes a new cluster from one member's directory. Use it when a majority of the members is
-// lost for good. The member must not be running. Choose the member whose Status had the highest
-// LastIndex. After Recover, open that member with the same Config, and add new members.
+// lost for good. The member must not be running. Choose the member with the newest log: see Inspect
+// and Status.CompareLog. After Recover, open that member, and add new members. It may have a new
+// address in its Config. The new cluster has a new id.
 //
 // Stop the other old members before you call Recover. If a majority of them still works, there will
 // be two clusters. The old members can never come back, because the recovered member refuses their
@@ -51,7 +52,7 @@ func Recover(dir string) (r *Recovery, err error) {
 }
 
 // RecoverGroups is like Recover, for some groups of a Host that is not running. Recover each group
-// only on the host whose Status had the highest LastIndex for it. After an error, repeat the call.
+// only on the host that has the newest log of that group. After an error, repeat the call.
 func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 	recovered := map[uint64]Recovery{}
 	err := withLog(dir, func(me *identity, log *raftlog.Log) error {
@@ -69,15 +70,15 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 
 // withLog calls f with the log of a host that is not running.
 func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
-	me, err := readIdentity(dir)
+	me, err := readIdentity(raftlog.OS(), dir)
 	if err != nil {
 		return err
 	}
-	if err := checkLog(dir); err != nil {
+	if err := checkLog(raftlog.OS(), dir); err != nil {
 		return err // raftlog.Open would create an empty log, and the member would forget how it has voted
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{Logger: quiet, OnDamage: func(*raftlog.Group) {}})
+	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{Logger: quiet, FileSize: logFileSize, OnDamage: func(*raftlog.Group) {}})
 	if err != nil {
 		return err
 	}
@@ -89,11 +90,11 @@ func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
 // removed members.
 func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*Recovery, error) {
 	id, group := me.get().ID, log.Group(number)
-	files, err := openSnapshotDir(raftlog.OS(), snapshotPath(filepath.Dir(me.path), number), number)
+	files, err := openSnapshotDir(me.fs, snapshotPath(filepath.Dir(me.path), number), number)
 	if err != nil {
 		return nil, err
 	}
-	members, err := lastMembership(files, group)
+	members, _, err := lastMembership(files, group)
 	if err != nil {
 		return nil, err
 	}
@@ -132,19 +133,12 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 			}
 		})
 	}
-	if err != nil || len(entries) == 0 {
-		return result, err
-	}
 	var b raftlog.Batch
-	if err := b.Save(group, nil, entries, next); err != nil {
-		return nil, err
+	if err == nil && len(entries) > 0 {
+		err = b.Save(group, nil, entries, next)
 	}
-	// All former members must be refused, but this log may not name them all. Members ignore an
-	// unknown member whose record names other founders (foreign.go). So add a founder with a random
-	// id to this record: then the record of no former member matches it.
-	note, err := json.Marshal(groupRecord{Founders: map[uint64]string{id: members.addresses[id], rand.Uint64(): ""}, Expelled: others})
 	if err == nil {
-		err = b.SetNote(group, note)
+		err = addRecovered(&b, group, me.get(), members.addresses[id], others)
 	}
 	if err != nil {
 		return nil, err
@@ -152,26 +146,74 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 	return result, log.Write(&b)
 }
 
+// addRecovered adds the record of a recovered cluster to a batch. The new id shuts out all former
+// members, even those that this log does not name. Earlier versions compare the founders instead, so
+// the record also names a founder that no other cluster has.
+func addRecovered(b *raftlog.Batch, log *raftlog.Group, me identityRecord, address string, expelled []uint64) error {
+	former, err := readRecord(log)
+	if err != nil {
+		return err
+	}
+	id := clusterID(max(1, rand.Uint64()))
+	r := &groupRecord{
+		lineage: lineage{Founders: map[uint64]string{me.ID: address, uint64(id): ""}, Cluster: id},
+		DirID:   me.DirID, Expelled: expelled, Recovered: true,
+	}
+	if former != nil {
+		r.Expelled = append(r.Expelled, former.Expelled...) // Recover may be repeated after an error
+	}
+	return r.addTo(b, log)
+}
+
+// followAddress puts the configured address of a recovered member into the log, while it is the only
+// voter. The directory may have moved to another machine, and new members get the address from the log.
+func (g *group) followAddress() {
+	if !g.recovered || !g.leads || g.applyingTerm < g.rn.BasicStatus().Term {
+		return
+	}
+	g.recovered = false
+	self := g.engine.self
+	address := g.configured[self]
+	if len(g.members.conf.GetVoters()) > 1 || address == g.members.addresses[self] || !isDialable(address) {
+		return
+	}
+	c, err := newChange(raftpb.ConfChangeUpdateNode, self, changeDetails{Addresses: map[uint64]string{self: address}})
+	if err != nil {
+		g.engine.remove(g, err)
+		return
+	}
+	c.slots = newLimit(1) // no caller waits
+	c.slots.wanted.Add(1)
+	g.calls.waiting = slices.Insert(g.calls.waiting, 0, c)
+	g.logger.Info("the recovered member has a new address", "address", address)
+}
+
+// isDialable reports whether an address names a host and a port, and not only where to listen.
+func isDialable(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
+}
+
 // lastMembership returns the members after the last entry of the log, even if it is not committed.
-func lastMembership(files *snapshotDir, log *raftlog.Group) (*membership, error) {
+// It also returns the index of the newest snapshot, or 0.
+func lastMembership(files *snapshotDir, log *raftlog.Group) (_ *membership, snapshot uint64, _ error) {
 	usable, err := usableSnapshots(slog.New(slog.DiscardHandler), files, log)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	members := &membership{}
-	first := uint64(1)
 	if len(usable) > 0 {
 		newest := usable[len(usable)-1]
-		members, first = newest.members, newest.Index+1
+		members, snapshot = newest.members, newest.Index
 	}
 	last, err := log.LastIndex()
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
-	for first <= last {
+	for first := snapshot + 1; first <= last; {
 		entries, err := log.Entries(first, last+1, steadyPiece)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		for _, e := range entries {
 			if e.Type == raftpb.EntryNormal {
@@ -179,7 +221,7 @@ func lastMembership(files *snapshotDir, log *raftlog.Group) (*membership, error)
 			}
 			cc, err := raftpb.DecodeConfChange(e)
 			if err != nil {
-				return nil, err
+				return nil, 0, err
 			}
 			if next, err := members.try(cc.AsV2()); err == nil { // a change that is not legal has no effect
 				members = next
@@ -187,7 +229,7 @@ func lastMembership(files *snapshotDir, log *raftlog.Group) (*membership, error)
 		}
 		first += uint64(len(entries))
 	}
-	return members, nil
+	return members, snapshot, nil
 }
 
 // try returns the membership after a change, or the reason why the change is not legal.

@@ -85,10 +85,16 @@ type cluster struct {
 }
 
 func newCluster(t *testing.T, n int, change ...func(*replica.Config)) *cluster {
-	c := &cluster{t: t, members: map[uint64]*counterMember{}, configs: configs(t, n, change...)}
+	c := planCluster(t, n, change...)
 	for id := range c.configs {
 		c.start(id)
 	}
+	return c
+}
+
+// planCluster is like newCluster, but starts no member.
+func planCluster(t *testing.T, n int, change ...func(*replica.Config)) *cluster {
+	c := &cluster{t: t, members: map[uint64]*counterMember{}, configs: configs(t, n, change...)}
 	t.Cleanup(func() {
 		for id := range c.members {
 			c.stop(id)
@@ -488,36 +494,6 @@ func TestLeaderHasHighestPriority(t *testing.T) {
 	leads(3)
 }
 
-func TestRecoverWithOneMember(t *testing.T) {
-	t.Parallel()
-	for _, interval := range []int64{0, 400} {
-		t.Run(fmt.Sprint(interval), func(t *testing.T) {
-			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes = interval })
-			ctx := within(t, 20*time.Second)
-			for i := range 50 {
-				c.add(uint64(i%3)+1, i+1)
-			}
-			last := c.members[2].Status().LastIndex
-			for id := range uint64(3) {
-				c.stop(id + 1)
-			}
-			r, err := replica.Recover(c.configs[2].Dir)
-			require.NoError(t, err)
-			assert.EqualValues(t, 2, r.ID)
-			assert.GreaterOrEqual(t, r.Kept, last)
-			assert.LessOrEqual(t, r.Committed, r.Kept)
-
-			c.start(2)
-			c.add(2, 51)
-			c.start(1) // member 2 refuses its connections
-			require.ErrorIs(t, c.members[1].Read(within(t, 300*time.Millisecond), func(Counters) {}), context.DeadlineExceeded)
-			address := c.join(4, func(cfg *replica.Config) { delete(cfg.Members, 1); delete(cfg.Members, 3) })
-			require.NoError(t, c.members[2].Add(ctx, 4, address))
-			c.add(4, 52)
-		})
-	}
-}
-
 // sleeper is a state machine whose commands take long on some members.
 type sleeper struct {
 	last
@@ -527,38 +503,6 @@ type sleeper struct {
 func (s *sleeper) Apply(command []byte) int {
 	time.Sleep(time.Duration(s.pause.Load()))
 	return s.last.Apply(command)
-}
-
-// A recovered member must refuse all former members, even those that its log does not name. Here
-// members 4 and 5 were added while it was down.
-func TestRecoverRefusesUnknownFormerMembers(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3)
-	ctx := within(t, time.Minute)
-	c.add(1, 1) // member 1 answers this command, so it has stored the command
-	c.stop(1)
-	for _, id := range []uint64{4, 5} {
-		require.NoError(t, c.members[2].Add(ctx, id, c.join(id)))
-	}
-	for _, id := range []uint64{3, 2, 4, 5, 4} { // each new leader raises the term
-		require.NoError(t, c.members[id].Lead(ctx, id))
-	}
-	for _, id := range []uint64{2, 3, 4, 5} {
-		c.stop(id)
-	}
-	_, err := replica.Recover(c.configs[1].Dir)
-	require.NoError(t, err)
-	c.start(1)
-	c.add(1, 2)
-	c.start(4)
-	c.start(5)
-	for want := 3; want < 8; want++ {
-		c.stop(1)
-		c.start(1)
-		_, err := c.members[4].Do(within(t, 300*time.Millisecond), Add{"visits", 100})
-		require.Error(t, err, "4 and 5 alone are no majority")
-		c.add(1, want)
-	}
 }
 
 // A slow command delays later commands, but not heartbeats.

@@ -77,10 +77,19 @@ func (g *group) campaignIfFirst(voters []uint64) {
 	}
 }
 
+// campaignIfAlone makes the only voter campaign without a timeout. It reports whether it has done so.
+func (g *group) campaignIfAlone() bool {
+	conf := g.members.conf
+	if g.lead != raft.None || len(conf.GetVoters()) != 1 || len(conf.GetVotersOutgoing()) > 0 || !g.votes() {
+		return false
+	}
+	return g.rn.BasicStatus().RaftState == raft.StateFollower && g.rn.Campaign() == nil // refused until all changes are applied
+}
+
 // restIfIdle lets the group rest if this member leads it and no member has anything to do.
 func (g *group) restIfIdle() {
 	e := g.engine
-	if !e.rests || !g.leads || g.err != nil || e.now <= g.busyAt || e.now < g.wroteAt+restAfter || !g.idle() {
+	if !e.rests || !g.leads || g.err != nil || e.now <= g.busyAt || e.now < g.wroteAt+restAfter || !g.idle() || g.needsID() {
 		return
 	}
 	s := g.rn.BasicStatus()
@@ -205,7 +214,7 @@ func (g *group) announceEnd() {
 		if g.writingMark != 0 {
 			// Answers wait for that write, and will look like signs of life. Repeat the frame after them.
 			buf := e.batch().answers.to(route{host: id})
-			*buf = appendNumbers(*buf, g.id, frameWake, numbers{1})
+			*buf = appendNumbers(*buf, g.target(), frameWake, numbers{1})
 		}
 	}
 }

@@ -6,7 +6,12 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
+func (g *group) target() target { return target{group: g.id, cluster: g.cluster} }
+
 func (g *group) send(m *raftpb.Message) error {
+	if _, added := g.members.candidates[m.To]; added && g.engine.dirOf(m.To) == "" {
+		return nil // the host at that address may belong to another cluster, and must not get the log
+	}
 	switch m.Type {
 	case raftpb.MsgSnap:
 		g.counts.sent++
@@ -37,7 +42,7 @@ func (g *group) encode(frames *framesByRoute, kind frameKind, m *raftpb.Message)
 	if len(*buf) > maxQueued {
 		return nil // too many frames wait already: peer.send will drop some, and report the loss
 	}
-	b, err := appendMessage(*buf, g.id, kind, m)
+	b, err := appendMessage(*buf, g.target(), kind, m)
 	if err != nil {
 		return fmt.Errorf("replica: encoding %v: %w", m.Type, err)
 	}
@@ -47,7 +52,7 @@ func (g *group) encode(frames *framesByRoute, kind frameKind, m *raftpb.Message)
 
 func (g *group) sendData(to uint64, kind frameKind, data []byte) {
 	buf := g.engine.out.frames.to(route{host: to})
-	*buf = appendData(*buf, g.id, kind, data)
+	*buf = appendData(*buf, g.target(), kind, data)
 }
 
 func (g *group) sendNumbers(to uint64, kind frameKind, n numbers) {
@@ -56,5 +61,5 @@ func (g *group) sendNumbers(to uint64, kind frameKind, n numbers) {
 		r.lane = laneBulk // a frameFence must not overtake the proposals that it checks
 	}
 	buf := g.engine.out.frames.to(r)
-	*buf = appendNumbers(*buf, g.id, kind, n)
+	*buf = appendNumbers(*buf, g.target(), kind, n)
 }

@@ -1,11 +1,10 @@
 package replica
 
 import (
+	"bufio"
 	"context"
-	"encoding/binary"
 	"errors"
 	"log/slog"
-	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -21,6 +20,13 @@ type simulatedHost struct {
 	fs        raftlog.FS
 	log       *raftlog.Log
 	placement *placement
+	identity  *identity
+	greeter   *greeter
+	version   replicasim.Version
+	dial      func(address string) replicasim.Host
+	peers     map[uint64]*simulatedPeer
+	reader    *bufio.Reader
+	saving    []func() // the effects saveDirs, which wait for the next tick
 	workers   []*simulatedWorker
 	load      ownLoad // shared by all workers
 	neighbour idleGroup
@@ -52,6 +58,9 @@ type simulatedBatch struct {
 
 // openSimulated is the simulated counterpart of openHost.
 func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMachine) (replicasim.Host, error) {
+	if err := checkLog(o.FS, "."); err != nil {
+		return nil, err
+	}
 	var h *simulatedHost
 	log, err := raftlog.Open("log", raftlog.Options{
 		FS: o.FS, ID: o.ID, Synchronous: true, FileSize: 64 << 10, CacheSize: 4 << 10, Logger: slog.New(slog.DiscardHandler),
@@ -62,7 +71,14 @@ func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMa
 	}
 	h = &simulatedHost{
 		create: create, fs: o.FS, log: log, neighbour: idleGroup{Neighbour: o.Neighbour, log: log},
-		members: map[*group]*simulatedMember{},
+		members: map[*group]*simulatedMember{}, version: o.Version, dial: o.Dial, peers: map[uint64]*simulatedPeer{},
+	}
+	if h.identity, err = openIdentity(o.FS, ".", identityRecord{ID: o.ID, DirID: o.DirID}, len(log.Groups()) > 0); err != nil {
+		return nil, err
+	}
+	h.greeter = &greeter{self: remote{id: o.ID, dirID: h.identity.get().DirID, priority: o.Priority, address: o.Address}, dirOf: h.identity.dirOf}
+	if o.Version != replicasim.Earlier {
+		h.greeter.self.features = allFeatures
 	}
 	if err := h.neighbour.check(); err != nil {
 		return nil, err
@@ -72,8 +88,7 @@ func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMa
 	}
 	workers := max(o.Workers, 1)
 	for i := range workers {
-		e := newEngine(o.ID)
-		maps.Copy(e.priorities, o.Priorities)
+		e := newEngine(h.greeter.self, h.identity.dirOf)
 		e.rests, e.many, e.load, e.workerIndex, e.workerCount = o.Rests, o.Many, &h.load, uint64(i), uint64(workers)
 		e.snapshots.most = 1 // one snapshot at a time, so that even the few simulated groups must queue
 		h.workers = append(h.workers, &simulatedWorker{engine: e})
@@ -111,9 +126,10 @@ func (h *simulatedHost) Start(o replicasim.MemberOptions) (_ replicasim.Member, 
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	m.group, err = openGroup(context.Background(), groupConfig{
-		self: w.engine.self, id: o.Group, log: h.log.Group(o.Group), interval: o.SnapshotBytes, random: o.Random, logger: quiet, coreLogger: quiet,
+		self: w.engine.self, dirID: w.engine.dirID, id: o.Group, log: h.log.Group(o.Group), interval: o.SnapshotBytes, random: o.Random, logger: quiet, coreLogger: quiet,
 	}, files, m.observed)
 	if err != nil {
+		machine.Close()
 		return nil, err
 	}
 	m.applied = m.group.applyingIndex
@@ -122,7 +138,8 @@ func (h *simulatedHost) Start(o replicasim.MemberOptions) (_ replicasim.Member, 
 	r.report = func(a applied) { w.in.applied = append(w.in.applied, a) }
 	r.spawn = func(f func()) { m.tidy = append(m.tidy, func() error { f(); return nil }) }
 	h.members[m.group] = m
-	w.event(func(e *engine) { e.admit(m.group, o.Members, nil) })
+	h.reach(o.Members, false)
+	w.event(func(e *engine) { e.admit(m.group, entrance{members: o.Members, join: o.Join}) })
 	return m, nil
 }
 
@@ -156,6 +173,10 @@ func (h *simulatedHost) event(f func(*engine)) {
 }
 
 func (h *simulatedHost) Tick() {
+	for _, save := range h.saving {
+		save()
+	}
+	h.saving = nil
 	for _, w := range h.workers {
 		w.in.ticked = true
 		for _, g := range w.engine.order {
@@ -193,34 +214,20 @@ func (h *simulatedHost) submit(w *simulatedWorker, b *batch) {
 	h.submitted++
 }
 
-func (h *simulatedHost) Receive(from uint64, b []byte) error {
-	var ms messages
-	for len(b) > 0 {
-		size, n := binary.Uvarint(b)
-		f, err := decodeFrame(b[n:n+int(size)], from, &ms)
-		if err != nil {
-			return err
-		}
-		for i, w := range h.workers {
-			if f.isFor(i, len(h.workers)) {
-				w.in.frames = append(w.in.frames, f)
-			}
-		}
-		b = b[n+int(size):]
-	}
-	return nil
-}
-
-func (h *simulatedHost) Lost(to uint64) { h.event(func(e *engine) { e.unreachable(to) }) }
-
 func (h *simulatedHost) Step() (sent []replicasim.Frames) {
 	for _, w := range h.workers {
 		in := w.in
 		w.in = input{}
 		out := w.engine.step(&in)
+		for _, e := range out.effects {
+			named(e, h.reach)
+		}
 		for _, f := range out.frames {
-			if len(f.buf) > 0 {
-				sent = append(sent, replicasim.Frames{To: f.route.host, Lane: int(f.route.lane), Bytes: f.buf})
+			if len(f.buf) == 0 {
+				continue
+			}
+			if frames, ok := h.send(f.route, f.buf); ok {
+				sent = append(sent, frames)
 			}
 		}
 		for _, b := range out.batches {
@@ -230,7 +237,7 @@ func (h *simulatedHost) Step() (sent []replicasim.Frames) {
 			h.members[t.g].submit(t)
 		}
 		for _, e := range out.effects {
-			h.perform(e)
+			h.perform(w, e)
 		}
 	}
 	h.calls = slices.DeleteFunc(h.calls, func(c *simulatedCall) bool { return !c.noteTag() })
@@ -238,8 +245,13 @@ func (h *simulatedHost) Step() (sent []replicasim.Frames) {
 }
 
 // perform does the same as host.perform.
-func (h *simulatedHost) perform(e effect) {
+func (h *simulatedHost) perform(w *simulatedWorker, e effect) {
 	switch e := e.(type) {
+	case saveDirs:
+		h.saving = append(h.saving, func() {
+			err := h.identity.note(e.dirs)
+			w.event(func(en *engine) { en.dirsSaved(e.dirs, err) })
+		})
 	case viewChanged:
 		h.members[e.g].view = e.view
 	case fetchSnapshot:

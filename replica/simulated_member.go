@@ -139,9 +139,9 @@ func (m *simulatedMember) Ended() error {
 }
 
 func (m *simulatedMember) View() replicasim.View {
-	v := replicasim.View{Lead: m.view.lead, Resting: m.group.resting}
+	v := replicasim.View{Lead: m.view.lead, Resting: m.group.resting, Begun: m.group.log.Note() != nil, Cluster: uint64(m.group.cluster)}
 	if s := m.view.members; s != nil {
-		v.Members, v.Removed, v.Voters = s.addresses, s.removed, s.conf.GetVoters()
+		v.Members, v.Removed, v.Voters, v.Outgoing = s.addresses, s.removed, s.conf.GetVoters(), s.conf.GetVotersOutgoing()
 	}
 	return v
 }
@@ -155,7 +155,12 @@ func (m *simulatedMember) Wanted() *replicasim.Snapshot {
 	return &replicasim.Snapshot{From: w.from, Index: w.info.Index, Term: w.info.Term, Handle: w.info}
 }
 
-func (m *simulatedMember) Snapshot(s *replicasim.Snapshot) ([]byte, error) {
+func (m *simulatedMember) Snapshot(s *replicasim.Snapshot, by replicasim.Member) ([]byte, error) {
+	other := by.(*simulatedMember)
+	g := other.host.greeter.greet(m.host.greeter.self.id, greeting{Cluster: other.group.cluster})
+	if !m.group.mayFetch(m.host.greeter.sender(g), g.Cluster) {
+		return nil, errRefused
+	}
 	files := m.group.runner.files
 	f, err := files.open(files.name(s.Index, s.Term))
 	if err != nil {

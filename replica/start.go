@@ -65,6 +65,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	} else if problem := h.cfg.checkMembers(members); problem != "" {
 		return nil, fmt.Errorf("%w: Group: %s", ErrConfig, problem)
 	}
+	how := entrance{members: members, join: h.cfg.Join || group.Join}
 	release, err := h.placement.claim(id)
 	if err != nil {
 		return nil, err
@@ -80,7 +81,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	}
 	if last, err := h.log.Group(id).LastIndex(); err != nil {
 		return nil, explainLoss("member", err)
-	} else if problem := checkFounders(members); last == 0 && problem != "" {
+	} else if problem := checkFounders(members, how.join); last == 0 && problem != "" {
 		return nil, fmt.Errorf("%w: group %d: %s", ErrConfig, id, problem)
 	}
 	files, err := openSnapshotDir(raftlog.OS(), snapshotPath(h.cfg.Dir, id), id)
@@ -94,7 +95,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 		applying = maxApplyingPerGroup
 	}
 	g, err := openGroup(ctx, groupConfig{
-		self: h.cfg.ID, id: id, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
+		self: h.cfg.ID, id: id, dirID: h.greeter.self.dirID, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
 		random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
 		logger: ofGroup(h.logger, id), coreLogger: ofGroup(h.cfg.Logger, id),
 	}, files, machine)
@@ -109,10 +110,9 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	r.event = func(f func(*engine)) { w.event(f) }
 	r.report = w.applied
 	m.runner = r
-	h.reach(h.unknown(members)) // use the configured addresses until the log provides addresses
-	var former map[uint64]string
+	h.reach(members, false) // use the configured addresses until the log provides addresses
 	if id == 0 {
-		former = h.identity.get().Founders
+		how.former = h.identity.get().Founders
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -122,12 +122,15 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	h.groups[id] = m
 	// Post the event while the mutex is held, so that it comes before any other event for this
 	// group.
-	w.event(func(e *engine) { e.admit(g, members, former) })
+	w.event(func(e *engine) { e.admit(g, how) })
 	return m, nil
 }
 
 // openGroup restores the state of the state machine, and makes the group that will run it.
 func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine anyMachine) (*group, error) {
+	if err := checkParts(cfg, files); err != nil {
+		return nil, err
+	}
 	usable, err := usableSnapshots(cfg.logger, files, cfg.log)
 	if err != nil {
 		return nil, err
@@ -145,6 +148,26 @@ func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine
 	return g, nil
 }
 
+// checkParts returns an error unless the identity file, the log and the snapshots belong together.
+func checkParts(cfg groupConfig, files *snapshotDir) error {
+	record, err := readRecord(cfg.log)
+	if err != nil {
+		return err
+	}
+	if record != nil && record.DirID != "" && record.DirID != cfg.dirID {
+		return fmt.Errorf("%w: Dir: the log and identity.json come from different directories: put the right ones together, or replace this member", ErrConfig)
+	}
+	last, err := cfg.log.LastIndex()
+	if err != nil || record != nil || last > 0 {
+		return err
+	}
+	names, err := files.list(snapshotSuffix)
+	if len(names) > 0 {
+		return fmt.Errorf("%w: Dir: %s holds snapshots, but their log is gone: put it back, or replace this member. To begin a new cluster, delete the whole directory", ErrConfig, files.path)
+	}
+	return err
+}
+
 // begin sets up the state from which the state machine continues. That is the machine's own state
 // on disk if it can be used, and otherwise the state of the newest snapshot.
 //
@@ -155,6 +178,13 @@ func (r *runner) begin(ctx context.Context, usable []*snapshotInfo, log *raftlog
 		applied, err := r.disk.Applied()
 		if err != nil {
 			return nil, fmt.Errorf("replica: reading the applied index of the machine: %w", err)
+		}
+		// The machine gets only entries that are durable, so no crash can put it ahead of the log.
+		if last, err := log.LastIndex(); err != nil {
+			return nil, err
+		} else if applied > last {
+			return nil, fmt.Errorf("%w: the machine has applied the log up to %d, but the log ends at %d, so they do not belong together: "+
+				"give a new member an empty machine; if this member has run before, put its directory back, or replace it", ErrConfig, applied, last)
 		}
 		reached := slices.DeleteFunc(slices.Clone(usable), func(info *snapshotInfo) bool { return info.Index > applied })
 		first, err := log.FirstIndex()
@@ -200,6 +230,7 @@ func (e *engine) begin(g *group, founders map[uint64]string) {
 
 type groupConfig struct {
 	self, id uint64
+	dirID    string
 	log      *raftlog.Group
 	// snapshots are the snapshots that fit the log. The state machine has the state of the newest
 	// one, or a later state.

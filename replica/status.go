@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/raft/raft"
@@ -12,6 +13,9 @@ type Status struct {
 	// ID is this member. Leader is the current leader, as far as this member knows, or 0. Term
 	// is the current term: each election has a higher one.
 	ID, Leader, Term uint64
+	// Cluster is the id of the cluster, or of the group on a Host. No other has the same id. It is
+	// empty until this member takes part, and in a cluster that has members of earlier versions.
+	Cluster string
 	// Members are all members by ascending id, or none before this member has heard of a cluster.
 	Members []MemberStatus
 	// The following fields are log indexes. 0 means none.
@@ -19,6 +23,15 @@ type Status struct {
 	Applied               uint64 // the last command that its state machine has applied
 	Snapshot              uint64 // the last command in its newest snapshot
 	FirstIndex, LastIndex uint64 // the ends of the stored log
+	// LastTerm is the term of the entry at LastIndex.
+	LastTerm uint64
+}
+
+// CompareLog returns a positive number if this member has a newer log than the other one, a negative
+// number if it has an older one, and 0 if both are equal. LastIndex alone does not tell: a deposed
+// leader may have many commands that were never answered. Use it to choose the member for Recover.
+func (s Status) CompareLog(other Status) int {
+	return cmp.Or(cmp.Compare(s.LastTerm, other.LastTerm), cmp.Compare(s.LastIndex, other.LastIndex))
 }
 
 // MemberStatus describes one member.
@@ -63,8 +76,9 @@ func (e *engine) status(g *group) Status {
 	core := g.rn.BasicStatus()
 	s := Status{
 		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applied),
-		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex,
+		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.cluster.String(),
 	}
+	s.LastTerm, _ = g.rn.Term(core.LastIndex)         // 0 if the log has failed, which ends the member
 	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet
 		s.FirstIndex = first
 	}
@@ -73,13 +87,18 @@ func (e *engine) status(g *group) Status {
 	}
 	progress := map[uint64]raft.PeerStatus{}
 	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
-	for id, address := range g.members.addresses {
-		p := progress[id]
-		s.Members = append(s.Members, MemberStatus{
-			ID: id, Address: address, Voter: slices.Contains(g.members.conf.Voters, id), Match: p.Match,
-			Active: id == e.self || g.hears(id),
-		})
+	s.Members = g.members.status()
+	for i := range s.Members {
+		m := &s.Members[i]
+		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
 	}
-	slices.SortFunc(s.Members, func(a, b MemberStatus) int { return cmp.Compare(a.ID, b.ID) })
 	return s
+}
+
+// status describes the members, by ascending id.
+func (m *membership) status() (all []MemberStatus) {
+	for _, id := range slices.Sorted(maps.Keys(m.addresses)) {
+		all = append(all, MemberStatus{ID: id, Address: m.addresses[id], Voter: slices.Contains(m.conf.GetVoters(), id)})
+	}
+	return all
 }

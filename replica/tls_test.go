@@ -6,6 +6,8 @@ import (
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
+	"log/slog"
 	"math/big"
 	"net"
 	"testing"
@@ -32,7 +34,7 @@ func newTLS(t *testing.T) *tls.Config {
 	pool := x509.NewCertPool()
 	pool.AddCert(cert)
 	return &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}},
+		Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key, Leaf: cert}},
 		RootCAs:      pool, ClientCAs: pool, ClientAuth: tls.RequireAndVerifyClientCert,
 	}
 }
@@ -62,22 +64,107 @@ func TestTLSBetweenMembers(t *testing.T) {
 	require.Error(t, c.members[3].Read(within(t, 500*time.Millisecond), func(Counters) {}))
 }
 
+// In each case, member 1 has the given configuration. A member of its own authority must get in, and
+// one of another authority must get neither in nor be dialed, although it trusts member 1.
+func TestTLSChecksEachConnection(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		change func(c *tls.Config)
+		unsafe bool
+	}{
+		"a pool":   {change: func(*tls.Config) {}},
+		"no names": {change: func(c *tls.Config) { c.InsecureSkipVerify = true }},
+		"a callback": {change: func(c *tls.Config) {
+			pool := c.RootCAs
+			c.RootCAs, c.ClientCAs, c.ClientAuth, c.InsecureSkipVerify = nil, nil, tls.RequireAnyClientCert, true
+			c.VerifyConnection = func(s tls.ConnectionState) error {
+				_, err := s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: pool})
+				return err
+			}
+		}},
+		"a configuration for each client": {change: func(c *tls.Config) {
+			each := c.Clone()
+			c.ClientAuth, c.GetConfigForClient = tls.NoClientCert, func(*tls.ClientHelloInfo) (*tls.Config, error) { return each, nil }
+		}},
+		"an unsafe one": {unsafe: true, change: func(c *tls.Config) {
+			each := &tls.Config{Certificates: c.Certificates}
+			c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return each, nil }
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			own, other := newTLS(t), newTLS(t)
+			var log logText
+			c := planCluster(t, 2, func(cfg *replica.Config) {
+				cfg.TLS, cfg.Logger = own.Clone(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			})
+			tt.change(c.configs[1].TLS)
+			c.reconfigure(2, func(cfg *replica.Config) { cfg.TLS.Certificates = other.Certificates })
+			c.start(1)
+			c.start(2)
+			c.waitsFor(1, "no answer from member 2")
+			c.waitsFor(2, "no answer from member 1")
+			require.False(t, log.has("msg=connected"))
+			require.Equal(t, tt.unsafe, log.has("GetConfigForClient is not safe"))
+			if !tt.unsafe {
+				c.stop(2)
+				c.configs[2].TLS.Certificates = own.Certificates
+				c.start(2)
+				c.add(1, 1)
+			}
+		})
+	}
+}
+
+// Member 2 has an accepted certificate, but not its own.
+func TestTLSTiesCertificatesToMembers(t *testing.T) {
+	t.Parallel()
+	secrets, pool := map[uint64]*tls.Config{1: newTLS(t), 2: newTLS(t), 3: newTLS(t)}, x509.NewCertPool()
+	var log logText
+	c := planCluster(t, 2, func(cfg *replica.Config) {
+		cfg.TLS, cfg.Logger = secrets[cfg.ID].Clone(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+		cfg.TLS.RootCAs, cfg.TLS.ClientCAs = pool, pool
+		cfg.VerifyMember = func(id uint64, certificate *x509.Certificate) error {
+			if !certificate.Equal(secrets[id].Certificates[0].Leaf) {
+				return errors.New("it is somebody else's")
+			}
+			return nil
+		}
+	})
+	for _, secret := range secrets {
+		pool.AddCert(secret.Certificates[0].Leaf)
+	}
+	c.configs[2].TLS.Certificates = secrets[3].Certificates
+	c.start(1)
+	c.start(2)
+	c.waitsFor(1, "no answer from member 2")
+	require.Eventually(t, func() bool { return log.has(`why="the certificate is not that of member 2: it is somebody else's"`) }, 20*time.Second, time.Millisecond)
+	require.False(t, log.has("msg=connected"))
+	c.stop(2)
+	c.configs[2].TLS.Certificates = secrets[2].Certificates
+	c.start(2)
+	c.add(1, 1)
+}
+
 func TestConfigIsValidated(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*replica.Config)
 		want   string
 	}{
-		"no id":               {func(c *replica.Config) { c.ID = 0 }, "ID: 0"},
-		"no directory":        {func(c *replica.Config) { c.Dir = "" }, "Dir"},
-		"not a member":        {func(c *replica.Config) { c.ID = 2 }, "member 2, which is this one, has no address"},
-		"no port":             {func(c *replica.Config) { c.Members = map[uint64]string{1: "localhost"} }, "missing port"},
-		"other hosts":         {func(c *replica.Config) { c.Members[2] = "192.0.2.1:7000" }, "no loopback address"},
-		"one address twice":   {func(c *replica.Config) { c.Members[1], c.Members[2] = "127.0.0.1:7", "127.0.0.1:7" }, "members 1 and 2 have the same address, 127.0.0.1:7"},
-		"port 0 of several":   {func(c *replica.Config) { c.Members[2] = "127.0.0.1:8" }, "member 1: the others cannot reach it at 127.0.0.1:0: choose a port"},
-		"all interfaces":      {func(c *replica.Config) { c.Listen = ":0" }, "no loopback address"},
-		"unverified clients":  {func(c *replica.Config) { c.TLS = &tls.Config{} }, "anybody could connect"},
-		"a negative interval": {func(c *replica.Config) { c.SnapshotBytes = -1 }, "negative"},
-		"a tiny tick":         {func(c *replica.Config) { c.Tick = 1 }, "less than a millisecond"},
+		"no id":                     {func(c *replica.Config) { c.ID = 0 }, "ID: 0"},
+		"no directory":              {func(c *replica.Config) { c.Dir = "" }, "Dir"},
+		"not a member":              {func(c *replica.Config) { c.ID = 2 }, "member 2, which is this one, has no address"},
+		"no port":                   {func(c *replica.Config) { c.Members = map[uint64]string{1: "localhost"} }, "missing port"},
+		"other hosts":               {func(c *replica.Config) { c.Members[2] = "192.0.2.1:7000" }, "no loopback address"},
+		"one address twice":         {func(c *replica.Config) { c.Members[1], c.Members[2] = "127.0.0.1:7", "127.0.0.1:7" }, "members 1 and 2 have the same address, 127.0.0.1:7"},
+		"port 0 of several":         {func(c *replica.Config) { c.Members[2] = "127.0.0.1:8" }, "member 1: the others cannot reach it at 127.0.0.1:0: choose a port"},
+		"all interfaces":            {func(c *replica.Config) { c.Listen = ":0" }, "no loopback address"},
+		"unverified clients":        {func(c *replica.Config) { c.TLS = &tls.Config{} }, "anybody could connect"},
+		"authorities of the system": {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert} }, "without ClientCAs"},
+		"any certificate":           {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} }, "anybody could connect"},
+		"VerifyMember without TLS":  {func(c *replica.Config) { c.VerifyMember = func(uint64, *x509.Certificate) error { return nil } }, "it needs TLS"},
+		"port 0 with Join":          {func(c *replica.Config) { c.Join = true }, "choose a port"},
+		"a negative interval":       {func(c *replica.Config) { c.SnapshotBytes = -1 }, "negative"},
+		"a tiny tick":               {func(c *replica.Config) { c.Tick = 1 }, "less than a millisecond"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			cfg := replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}}

@@ -38,9 +38,8 @@ type worker struct {
 }
 
 func newWorker(h *host) *worker {
-	w := &worker{host: h, engine: newEngine(h.cfg.ID), wake: make(chan struct{}, 1), own: &runners{}}
-	w.engine.priorities[h.cfg.ID], w.engine.rests = h.cfg.Priority, h.cfg.Quiesce
-	w.engine.many, w.engine.load, w.engine.dirID = h.many, &h.load, h.identity.get().DirID
+	w := &worker{host: h, engine: newEngine(h.greeter.self, h.identity.dirOf), wake: make(chan struct{}, 1), own: &runners{}}
+	w.engine.rests, w.engine.many, w.engine.load = h.cfg.Quiesce, h.many, &h.load
 	return w
 }
 
@@ -238,6 +237,9 @@ func reused[S ~[]E, E any](s S) S {
 // perform starts the work that the engine has decided on, and does not wait for it to end. Short
 // tasks are only added to w.own; worker.apply performs them afterwards.
 func (w *worker) perform(out *output) {
+	for _, effect := range out.effects {
+		named(effect, w.host.reach) // first, because the frames may need these addresses
+	}
 	for i := range out.frames {
 		if f := &out.frames[i]; len(f.buf) > 0 {
 			w.host.send(f.route, f.buf)

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/raft/raft/internal/replicasim"
@@ -44,12 +45,7 @@ type fleet struct {
 type fleetHost struct {
 	sim     replicasim.Host // nil if it is stopped
 	members []replicasim.Member
-	inbox   []fleetFrames
-}
-
-type fleetFrames struct {
-	from  uint64
-	bytes []byte
+	inbox   []replicasim.Frames
 }
 
 // fleetGroup is a group and the hosts of its members.
@@ -151,7 +147,8 @@ func newFleet(hosts int) (*fleet, error) {
 	f := &fleet{frames: make([]int, hosts)}
 	for i := range hosts {
 		sim, err := machines.NewHost(replicasim.HostOptions{
-			ID: uint64(i) + 1, FS: memfs.New(), Many: true, Rests: true, Neighbour: &replicasim.Neighbour{First: 1},
+			ID: uint64(i) + 1, DirID: fleetAddress(uint64(i) + 1), Address: fleetAddress(uint64(i) + 1), Dial: f.dial,
+			FS: memfs.New(), Many: true, Rests: true, Neighbour: &replicasim.Neighbour{First: 1},
 		})
 		if err != nil {
 			return nil, err
@@ -161,11 +158,18 @@ func newFleet(hosts int) (*fleet, error) {
 	return f, nil
 }
 
+func fleetAddress(host uint64) string { return strconv.FormatUint(host, 10) }
+
+func (f *fleet) dial(address string) replicasim.Host {
+	id, _ := strconv.Atoi(address) // made by fleetAddress
+	return f.hosts[id-1].sim
+}
+
 func (f *fleet) start(id uint64, on [3]uint64, random *rand.Rand) error {
 	g := fleetGroup{on: on}
 	addresses := map[uint64]string{}
 	for _, host := range on {
-		addresses[host] = fmt.Sprintf("host-%d:7000", host)
+		addresses[host] = fleetAddress(host)
 	}
 	for i, host := range on {
 		h := f.hosts[host-1]
@@ -206,7 +210,7 @@ func (f *fleet) tick(ctx context.Context) error {
 
 func (f *fleet) handle(id uint64, h *fleetHost) error {
 	for _, frames := range h.inbox {
-		if err := h.sim.Receive(frames.from, frames.bytes); err != nil {
+		if err := h.sim.Receive(frames.Connection, frames.Bytes); err != nil {
 			return err
 		}
 	}
@@ -214,7 +218,8 @@ func (f *fleet) handle(id uint64, h *fleetHost) error {
 	for _, frames := range h.sim.Step() {
 		f.frames[id-1]++
 		if to := f.hosts[frames.To-1]; to.sim != nil {
-			to.inbox = append(to.inbox, fleetFrames{from: id, bytes: slices.Clone(frames.Bytes)})
+			frames.Bytes = slices.Clone(frames.Bytes)
+			to.inbox = append(to.inbox, frames)
 		}
 	}
 	if h.sim.BeginWrite() {

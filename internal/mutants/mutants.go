@@ -58,6 +58,7 @@ const (
 	BoundProposals     = "bound proposals"
 	SingleCopy         = "answers of a single copy"
 	AppliedOnce        = "applied once"
+	OneHistory         = "one history"
 	Recovery           = "recovery"
 )
 
@@ -80,7 +81,7 @@ func (m Mutant) Replacements() []Replacement {
 
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
-	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica,
+	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity,
 		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 

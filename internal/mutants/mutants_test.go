@@ -30,7 +30,7 @@ var rules = []string{
 	mutants.StateMachineSafety, mutants.CommitOnlyGrows, mutants.TermOnlyGrows, mutants.LogMatching,
 	mutants.PreVotePurity, mutants.Liveness, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
-	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery,
+	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {
@@ -62,12 +62,12 @@ func TestMutantNumbers(t *testing.T) {
 			heldOut++
 			continue
 		}
-		rows[strings.TrimRight(m.Number, "ab")] = true
+		rows[strings.TrimRight(m.Number, "abcd")] = true
 	}
-	for row := 1; row <= 62; row++ {
+	for row := 1; row <= 70; row++ {
 		assert.True(t, rows[strconv.Itoa(row)], "row %d", row)
 	}
-	assert.Len(t, rows, 62)
+	assert.Len(t, rows, 70)
 	assert.GreaterOrEqual(t, heldOut, 25)
 }
 

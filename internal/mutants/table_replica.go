@@ -123,11 +123,11 @@ var tableReplica = []Mutant{
 		New:      "} else if periodic && g.lead == raft.None && g.err != nil {",
 	},
 	{
-		Number: "52", Name: "replaces-who-is-gone", File: "replica/changes.go",
+		Number: "52", Name: "replaces-who-is-gone", File: "replica/promotion.go",
 		Change:   "If a new member should replace one that was removed meanwhile, it never becomes a voter.",
 		Expected: rules(Recovery),
 		Old:      "if _, present := g.members.addresses[former]; present {",
-		New:      "if former != raft.None {",
+		New:      "if former != 0 {",
 	},
 	{
 		Number: "53", Name: "addresses-are-forgotten", File: "replica/members.go",

@@ -38,19 +38,38 @@ type Copy interface {
 // HostOptions configure a simulated host.
 type HostOptions struct {
 	ID uint64
+	// DirID is the directory id that the host gets if its disk is empty.
+	DirID string
+	// Address is where the host says that it listens.
+	Address string
+	// Dial returns the running host that this one reaches at an address, or nil.
+	Dial    func(address string) Host
+	Version Version
 	// FS is the host's file system. State machines that keep their state on disk do not use it.
 	FS raftlog.FS
 	// Many is set for a host of many groups (replica.NewHost), not of a single one (replica.Open).
 	Many bool
 	// Workers is the number of workers that share the groups; 0 means 1.
 	Workers int
-	// Priorities are the values of replica.Config.Priority for all hosts, by host id.
-	Priorities map[uint64]int
+	// Priority is replica.Config.Priority.
+	Priority int
 	// Rests: idle groups send no heartbeats, as with replica.Config.Quiesce.
 	Rests bool
 	// Neighbour is a group that does not run, but has entries in the host's log. nil means none.
 	Neighbour *Neighbour
 }
+
+// Version is the version of the protocol that a host speaks.
+type Version int
+
+const (
+	// Current is the version of this library.
+	Current Version = iota
+	// Earlier knows no features, and stores the directory id of each host that connects.
+	Earlier
+	// Later also sends frames of an unknown kind.
+	Later
+)
 
 // Neighbour is a group that only fills the log of a host, with the entries First to Last. All bytes
 // of entry i are byte(i).
@@ -69,8 +88,8 @@ type Host interface {
 	// Tick gives the host a tick. A single call also stands for all ticks that a suspended host
 	// has missed.
 	Tick()
-	// Receive gives the host frames from another host.
-	Receive(from uint64, frames []byte) error
+	// Receive gives the host frames that have arrived on a Frames.Connection.
+	Receive(connection any, frames []byte) error
 	// Lost tells the host that its frames to another host may be lost.
 	Lost(to uint64)
 	// Step lets all members handle their inputs. The returned frames are valid until the next Step.
@@ -89,6 +108,8 @@ type MemberOptions struct {
 	Group uint64
 	// Members are the addresses of the members that the group begins with, by id.
 	Members map[uint64]string
+	// Join is replica.Group.Join.
+	Join bool
 	// Dir is the directory for a state machine that keeps its state on disk. Synced is called
 	// when such a state machine has made its state durable.
 	Dir    string
@@ -131,10 +152,14 @@ type Member interface {
 
 	// Wanted returns the snapshot that this member wants to receive, or nil.
 	Wanted() *Snapshot
-	// Snapshot returns the content of a snapshot file of this member.
-	Snapshot(s *Snapshot) ([]byte, error)
+	// Snapshot returns the content of a snapshot file of this member, if the other member may have it.
+	Snapshot(s *Snapshot, by Member) ([]byte, error)
 	// Fetched gives the member the file of a wanted snapshot, or the error if the transfer failed.
 	Fetched(s *Snapshot, file []byte, err error)
+
+	// Disturb lets a stranger connect as the host `from`, and send a heartbeat, the news of a removal
+	// and an introduction. With withID, the last two carry the id of the cluster.
+	Disturb(from uint64, withID bool) error
 
 	// View returns what the member knows of the cluster.
 	View() View
@@ -160,9 +185,12 @@ const (
 
 // Frames are bytes for another host. Frames with the same Lane keep their order.
 type Frames struct {
-	To    uint64
-	Lane  int
-	Bytes []byte
+	To uint64
+	// Address is where the sender has connected to. Connection is for Host.Receive.
+	Address    string
+	Connection any
+	Lane       int
+	Bytes      []byte
 }
 
 // Tag identifies a proposal.
@@ -188,12 +216,16 @@ type Snapshot struct {
 
 // View is what a member knows of the cluster.
 type View struct {
-	Lead uint64
+	// Begun is set once the member has stored that it takes part. Cluster is the cluster's id, or 0.
+	Begun   bool
+	Cluster uint64
+	Lead    uint64
 	// Resting is set if the idle group sends no heartbeats: see replica.Config.Quiesce.
 	Resting bool
 	Members map[uint64]string
 	Removed map[uint64]string
-	Voters  []uint64
+	// Outgoing are the former voters in a joint configuration.
+	Voters, Outgoing []uint64
 }
 
 // Call is a call that may not have ended yet.

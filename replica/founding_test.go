@@ -1,0 +1,259 @@
+package replica_test
+
+import (
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// waitsFor checks that calls on a member fail, and that their errors soon give this reason.
+func (c *cluster) waitsFor(id uint64, reason string) {
+	c.t.Helper()
+	require.EventuallyWithT(c.t, func(soon *assert.CollectT) {
+		_, err := c.members[id].Do(within(c.t, 50*time.Millisecond), Add{"visits", 1})
+		assert.ErrorIs(c.t, err, replica.ErrNoEffect)
+		assert.ErrorContains(soon, err, reason)
+	}, 20*time.Second, time.Millisecond)
+}
+
+// reconfigure changes the Config of a member, for its next start.
+func (c *cluster) reconfigure(id uint64, change func(*replica.Config)) {
+	cfg := c.configs[id]
+	cfg.Members = maps.Clone(cfg.Members)
+	change(&cfg)
+	c.configs[id] = cfg
+}
+
+// wipe stops a member, and deletes its directory.
+func (c *cluster) wipe(id uint64) {
+	c.stop(id)
+	require.NoError(c.t, os.RemoveAll(c.configs[id].Dir))
+}
+
+func onlyItself(cfg *replica.Config) { cfg.Members = map[uint64]string{cfg.ID: cfg.Members[cfg.ID]} }
+
+func joins(cfg *replica.Config) { onlyItself(cfg); cfg.Join = true }
+
+func onlyFirstAlone(cfg *replica.Config) {
+	if cfg.ID == 1 {
+		onlyItself(cfg)
+	}
+}
+
+// requireOneID checks that all members have the same cluster id, and returns it.
+func (c *cluster) requireOneID() (id string) {
+	for _, m := range c.members {
+		require.NoError(c.t, m.Read(within(c.t, 30*time.Second), func(Counters) {}))
+		if id == "" {
+			id = m.Status().Cluster
+		}
+		require.Equal(c.t, id, m.Status().Cluster)
+	}
+	require.NotEmpty(c.t, id)
+	return id
+}
+
+func TestFoundingNeedsEveryFounder(t *testing.T) {
+	t.Parallel()
+	c := planCluster(t, 5)
+	for id := range uint64(4) {
+		c.start(id + 1)
+	}
+	c.waitsFor(1, "no answer from member 5 at "+c.configs[5].Members[5])
+	c.start(5)
+	c.add(1, 1)
+	assert.NotEqual(t, c.requireOneID(), newCluster(t, 5).requireOneID())
+}
+
+// Four new members are a majority of the five in their Members. The only real member is down at first.
+func TestFoundingIsLeftToNoJoiners(t *testing.T) {
+	t.Parallel()
+	c := planCluster(t, 5, onlyFirstAlone)
+	c.start(1)
+	c.add(1, 1)
+	c.stop(1)
+	for id := uint64(2); id <= 5; id++ {
+		c.start(id)
+	}
+	c.waitsFor(2, "no answer from member 1")
+	c.start(1)
+	c.waitsFor(2, "has not been added")
+	for id := uint64(2); id <= 5; id++ {
+		require.NoError(t, c.members[1].Add(within(t, 30*time.Second), id, c.configs[id].Members[id]))
+	}
+	c.add(5, 2)
+	c.requireOneID()
+}
+
+func TestFoundingAfterLeftoverDirectoryIsWiped(t *testing.T) {
+	t.Parallel()
+	c := planCluster(t, 3, onlyFirstAlone)
+	c.start(1)
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members = c.configs[2].Members })
+	for id := range c.configs {
+		c.start(id)
+	}
+	c.waitsFor(2, "The cluster began with members [1]")
+	c.waitsFor(3, "The cluster began with members [1]")
+	c.wipe(1)
+	c.start(1)
+	c.add(2, 1)
+	c.requireOneID()
+}
+
+// An old cluster has lost its member 1, and dials its address. Member 1 of a new cluster is there now.
+func TestFoundingAtAddressThatAnotherClusterDials(t *testing.T) {
+	t.Parallel()
+	old := newCluster(t, 3)
+	old.requireOneID()
+	old.stop(1)
+	var log logText
+	c := planCluster(t, 3, func(cfg *replica.Config) {
+		cfg.Members[1], cfg.Logger = old.configs[1].Members[1], slog.New(slog.NewTextHandler(&log, nil))
+	})
+	c.start(1)
+	require.Eventually(t, func() bool { return log.has("it is for another directory") }, 20*time.Second, time.Millisecond)
+	c.start(2)
+	c.start(3)
+	c.add(1, 1)
+	old.add(2, 1)
+	assert.NotEqual(t, old.requireOneID(), c.requireOneID())
+}
+
+func TestFoundingNamesMembersThatJoin(t *testing.T) {
+	t.Parallel()
+	c := planCluster(t, 3)
+	c.reconfigure(2, joins)
+	c.reconfigure(3, joins)
+	c.start(2)
+	c.start(3)
+	c.waitsFor(2, "has not been added")
+	c.start(1)
+	c.add(3, 1)
+	require.NoError(t, c.members[2].Add(within(t, 30*time.Second), 4, c.join(4, joins)))
+	c.add(4, 2)
+	c.requireOneID()
+}
+
+func TestGroupMovesToHostsThatJoin(t *testing.T) {
+	t.Parallel()
+	h := newHosts(t, 4)
+	h.start(7, 1)
+	h.add(1, 7, 1)
+	for id := uint64(2); id <= 4; id++ {
+		address := h.configs[id].Members[id]
+		h.startOn(id, replica.Group{ID: 7, Members: map[uint64]string{id: address}, Join: true})
+		require.NoError(t, h.members[1][7].Add(within(t, 30*time.Second), id, address))
+	}
+	h.add(4, 7, 2)
+}
+
+func TestLoneFounderThatHasLostItsDiskEnds(t *testing.T) {
+	t.Parallel()
+	for name, join := range map[string]bool{"the same Config": false, "with Join": true} {
+		t.Run(name, func(t *testing.T) {
+			c := newCluster(t, 1)
+			for _, id := range []uint64{2, 3} {
+				require.NoError(t, c.members[1].Add(within(t, 30*time.Second), id, c.join(id)))
+			}
+			c.add(2, 1)
+			c.wipe(1)
+			c.reconfigure(1, func(cfg *replica.Config) { cfg.Join = join })
+			c.start(1)
+			require.ErrorIs(t, c.ended(1), replica.ErrIdentity)
+			c.add(2, 2)
+			if join {
+				return
+			}
+			c.stop(2)
+			c.stop(3)
+			c.start(1)
+			require.ErrorIs(t, c.ended(1), replica.ErrIdentity, "it stays refused")
+			_, err := replica.Recover(c.configs[1].Dir)
+			require.NoError(t, err)
+			c.start(1)
+			c.add(1, 1)
+		})
+	}
+}
+
+// The logs of two clusters could have different commands with the same term and index, and Raft would
+// treat them as equal. Here both clusters began with a member 1, and the other one has the higher term.
+func TestMembershipRefusesMemberOfAnotherCluster(t *testing.T) {
+	t.Parallel()
+	c, other := newCluster(t, 1), newCluster(t, 1)
+	address := other.join(2)
+	require.NoError(t, other.members[1].Add(within(t, 30*time.Second), 2, address))
+	for _, id := range []uint64{2, 1, 2} {
+		require.NoError(t, other.members[id].Lead(within(t, 30*time.Second), id))
+	}
+	alone := c.join(3, onlyItself)
+	for id, address := range map[uint64]string{2: address, 3: alone} {
+		require.EventuallyWithT(t, func(soon *assert.CollectT) {
+			err := c.members[1].Add(within(t, 300*time.Millisecond), id, address)
+			assert.Error(t, err)
+			assert.ErrorContains(soon, err, "or belongs to another one: Remove it")
+		}, 20*time.Second, time.Millisecond)
+	}
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 4, c.join(4)), "the strangers keep no other member out")
+	c.add(4, 1)
+	c.add(3, 1)
+	other.add(2, 1)
+}
+
+// No tick passes in this test.
+func TestLoneMemberLeadsAtOnce(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Tick, cfg.SnapshotBytes = time.Hour, 100 })
+	for i := range 10 {
+		c.add(1, i+1)
+		c.stop(1)
+		c.start(1)
+	}
+}
+
+func TestSettingsThatDifferAreLogged(t *testing.T) {
+	var log logText
+	newCluster(t, 2, func(cfg *replica.Config) {
+		cfg.Tick, cfg.Quiesce, cfg.Logger = time.Duration(cfg.ID)*10*time.Millisecond, cfg.ID == 2, slog.New(slog.NewTextHandler(&log, nil))
+	})
+	require.Eventually(t, func() bool {
+		return log.has("tick=10ms peer_tick=20ms quiesce=false peer_quiesce=true") && log.has("tick=20ms peer_tick=10ms")
+	}, 20*time.Second, time.Millisecond)
+}
+
+func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(dir, other string) error
+		want   string
+	}{
+		"another identity": {func(dir, other string) error {
+			return os.Rename(filepath.Join(other, "identity.json"), filepath.Join(dir, "identity.json"))
+		}, "come from different directories"},
+		"only the snapshots": {func(dir, _ string) error {
+			_ = os.Remove(filepath.Join(dir, "identity.json"))
+			return os.RemoveAll(filepath.Join(dir, "log"))
+		}, "holds snapshots, but their log is gone"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1)
+			c.add(1, 1)
+			require.Eventually(t, func() bool { return c.members[1].Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
+			c.stop(1)
+			other.stop(1)
+			require.NoError(t, tt.change(c.configs[1].Dir, other.configs[1].Dir))
+			_, err := replica.Open(t.Context(), c.configs[1], Counters{})
+			require.ErrorIs(t, err, replica.ErrConfig)
+			assert.ErrorContains(t, err, tt.want)
+		})
+	}
+}

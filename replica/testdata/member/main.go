@@ -1,0 +1,83 @@
+// Member runs one member of a counter, for tests with several versions of the library. Its arguments
+// are an id, a directory, and the members as JSON. It answers each line of its input with one line.
+package main
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"log"
+	"os"
+	"reflect"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+type Counter struct{ N int }
+
+type Add struct{ By int }
+
+func (c *Counter) Apply(a Add) int { c.N += a.By; return c.N }
+
+func (c *Counter) Snapshot() (func(io.Writer) error, error) {
+	state := *c
+	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, nil
+}
+
+func (c *Counter) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(c) }
+
+func main() {
+	cfg := replica.Config{Dir: os.Args[2], Tick: 20 * time.Millisecond, SnapshotBytes: 500}
+	cfg.ID, _ = strconv.ParseUint(os.Args[1], 10, 64)
+	if err := json.Unmarshal([]byte(os.Args[3]), &cfg.Members); err != nil {
+		log.Fatal(err)
+	}
+	m, err := replica.Open(context.Background(), cfg, &Counter{})
+	if err != nil {
+		log.Fatal(err)
+	}
+	for lines := bufio.NewScanner(os.Stdin); lines.Scan(); {
+		result, err := perform(m, append(strings.Fields(lines.Text()), "0"))
+		if err != nil {
+			result = err
+		}
+		fmt.Println(result)
+	}
+	if err := m.Close(); err != nil {
+		log.Print(err)
+	}
+}
+
+func perform(m *replica.Member[*Counter, Add, int], words []string) (result any, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
+	defer cancel()
+	id, _ := strconv.ParseUint(words[1], 10, 64)
+	switch words[0] {
+	case "do":
+		return m.Do(ctx, Add{1})
+	case "read":
+		err = m.Read(ctx, func(c *Counter) { result = c.N })
+		return result, err
+	case "add":
+		return "ok", m.Add(ctx, id, words[2])
+	case "remove":
+		return "ok", m.Remove(ctx, id)
+	case "lead":
+		return "ok", m.Lead(ctx, id)
+	case "end":
+		select {
+		case <-m.Done():
+		case <-ctx.Done():
+		}
+		return "running", m.Err()
+	}
+	if cluster := reflect.ValueOf(m.Status()).FieldByName("Cluster"); cluster.IsValid() {
+		return cluster.String(), nil
+	}
+	return "", nil
+}

@@ -1,0 +1,200 @@
+package replica_test
+
+import (
+	"archive/zip"
+	"bufio"
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/race"
+)
+
+// earlierCommit is the last commit whose members have no cluster ids.
+const earlierCommit = "8806283"
+
+// buildMembers builds the program testdata/member with the library of earlierCommit, and with this one.
+func buildMembers(t *testing.T) (earlier, current string) {
+	dir := t.TempDir()
+	data, err := exec.Command("git", "-C", "..", "archive", "--format=zip", earlierCommit).Output()
+	if err != nil {
+		ci.Missing(t, "git does not have commit ", earlierCommit, ": ", err)
+	}
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	require.NoError(t, err)
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "source"), archive))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "source", "member"), os.DirFS(filepath.Join("testdata", "member"))))
+	earlier, current = filepath.Join(dir, "earlier.exe"), filepath.Join(dir, "current.exe")
+	for program, source := range map[string]string{earlier: filepath.Join(dir, "source", "member"), current: filepath.Join("testdata", "member")} {
+		build := exec.Command("go", "build", "-buildvcs=false", "-o", program, ".")
+		build.Dir, build.Env = source, append(os.Environ(), "GOWORK=off")
+		output, err := build.CombinedOutput()
+		require.NoError(t, err, "%s", output)
+	}
+	return earlier, current
+}
+
+// processes is a cluster of the program testdata/member.
+type processes struct {
+	t       *testing.T
+	dir     string
+	members map[uint64]string
+	running map[uint64]*process
+	count   int
+}
+
+type process struct {
+	cmd *exec.Cmd
+	in  io.WriteCloser
+	out *bufio.Scanner
+}
+
+func newProcesses(t *testing.T, programs ...string) *processes {
+	c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{}, running: map[uint64]*process{}}
+	for i := range programs {
+		c.members[uint64(i+1)] = freeAddress(t)
+	}
+	t.Cleanup(func() {
+		for id := range c.running {
+			c.stop(id)
+		}
+	})
+	for i, program := range programs {
+		c.start(uint64(i+1), program)
+	}
+	return c
+}
+
+func (c *processes) start(id uint64, program string) {
+	members, err := json.Marshal(c.members)
+	require.NoError(c.t, err)
+	cmd := exec.Command(program, fmt.Sprint(id), filepath.Join(c.dir, fmt.Sprint(id)), string(members))
+	cmd.Stderr = c.t.Output()
+	in, err := cmd.StdinPipe()
+	require.NoError(c.t, err)
+	out, err := cmd.StdoutPipe()
+	require.NoError(c.t, err)
+	require.NoError(c.t, cmd.Start())
+	c.running[id] = &process{cmd: cmd, in: in, out: bufio.NewScanner(out)}
+}
+
+func (c *processes) stop(id uint64) {
+	p := c.running[id]
+	delete(c.running, id)
+	require.NoError(c.t, p.in.Close())
+	require.NoError(c.t, p.cmd.Wait())
+}
+
+func (c *processes) ask(id uint64, request ...any) string {
+	p := c.running[id]
+	_, _ = fmt.Fprintln(p.in, request...) // if the process has ended, the answer is empty
+	p.out.Scan()
+	return p.out.Text()
+}
+
+// write sends a member so many commands that a member that is down needs a snapshot afterwards.
+func (c *processes) write(id uint64) {
+	c.t.Helper()
+	for range 80 {
+		c.count++
+		require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "do"))
+	}
+}
+
+// swap restarts a member with a program while another member writes. Then it leads for a while.
+func (c *processes) swap(id uint64, program string) {
+	c.t.Helper()
+	other := id%3 + 1
+	require.Equal(c.t, fmt.Sprint(c.count), c.ask(other, "read"))
+	c.stop(id)
+	c.write(other)
+	c.start(id, program)
+	c.write(other)
+	require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
+	require.Equal(c.t, "ok", c.ask(id, "lead", id))
+	c.write(other)
+}
+
+func (c *processes) add(by, id uint64, program string) {
+	c.t.Helper()
+	c.members[id] = freeAddress(c.t)
+	c.start(id, program)
+	require.Equal(c.t, "ok", c.ask(by, "add", id, c.members[id]))
+	require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
+}
+
+func (c *processes) remove(by, id uint64) {
+	c.t.Helper()
+	require.Equal(c.t, "ok", c.ask(by, "remove", id))
+	require.Contains(c.t, c.ask(id, "end"), "was removed")
+	c.stop(id)
+	delete(c.members, id)
+}
+
+func (c *processes) requireOneID() (id string) {
+	require.Eventually(c.t, func() bool {
+		ids := map[string]bool{}
+		for member := range c.running {
+			id = c.ask(member, "cluster")
+			ids[id] = true
+		}
+		return len(ids) == 1 && id != ""
+	}, 30*time.Second, 10*time.Millisecond)
+	return id
+}
+
+func TestUpgradeFromEarlierVersion(t *testing.T) {
+	race.Skip(t) // the members are other processes
+	t.Parallel()
+	earlier, current := buildMembers(t)
+	t.Run("one by one, and back", func(t *testing.T) {
+		c := newProcesses(t, earlier, earlier, earlier)
+		c.write(1)
+		c.swap(1, current)
+		c.swap(1, earlier)
+		c.swap(1, current)
+		c.swap(2, current)
+		require.Empty(t, c.ask(2, "cluster"), "member 3 could not keep an id")
+		c.swap(3, current)
+		id := c.requireOneID()
+		c.swap(1, earlier)
+		c.swap(1, current)
+		require.Equal(t, id, c.requireOneID())
+	})
+	t.Run("changes of the members meanwhile", func(t *testing.T) {
+		c := newProcesses(t, earlier, current, earlier)
+		c.write(1)
+		for leader, programs := range [][2]string{{current, earlier}, {earlier, current}} {
+			by, first := uint64(leader+1), uint64(4+2*leader)
+			require.Equal(t, "ok", c.ask(by, "lead", by))
+			c.add(by, first, programs[0])
+			c.add(by, first+1, programs[1])
+			c.remove(by, first)
+			c.remove(by, first+1)
+		}
+		c.swap(1, current)
+		c.swap(3, current)
+		c.requireOneID()
+	})
+	t.Run("a lone founder loses its disk", func(t *testing.T) {
+		c := newProcesses(t, earlier)
+		alone := map[uint64]string{1: c.members[1]}
+		c.write(1)
+		c.add(1, 2, earlier)
+		c.add(1, 3, earlier)
+		c.stop(1)
+		require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "1")))
+		c.members = alone
+		c.start(1, current)
+		require.Contains(t, c.ask(1, "end"), "by the data of another directory")
+	})
+}

@@ -1,0 +1,102 @@
+package replica
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+)
+
+// A host asks another one about a group with a frameIntroduction, and gets a frameWelcome. Any host
+// may ask, and the question changes nothing.
+
+// welcome is the answer to an introduction.
+type welcome struct {
+	Begun bool // the answering member takes part in the group
+	// If Begun is not set, Founders are the members in the sender's Config, and Cluster is the id
+	// that it proposes, or 0.
+	lineage
+	// Members are the current members, as far as the answering member knows.
+	Members map[uint64]string
+	// DirID is the directory id that the introduction named.
+	DirID string `json:"Life,omitempty"`
+
+	// The other fields need featureClusterID.
+
+	// Join: the answering member is new, and lets other members name it as a founder.
+	Join   bool     `json:",omitempty"`
+	Voters []uint64 `json:",omitempty"`
+	// Dirs are the stored directory ids of the founders and the members.
+	Dirs map[uint64]string `json:",omitempty"`
+	// Applied and Term identify the last entry that the answering member has applied.
+	Applied uint64 `json:",omitempty"`
+	Term    uint64 `json:",omitempty"`
+}
+
+// introduceTo sends an introduction with this host's directory id. The answer repeats that id.
+func (g *group) introduceTo(id uint64) { g.sendData(id, frameIntroduction, []byte(g.engine.dirID)) }
+
+// askBack sends an introduction in reaction to a frame, but only once a tick. Otherwise two members
+// that cannot agree would ask each other as fast as the network allows.
+func (g *group) askBack(id uint64) {
+	d, now := g.doubts(), g.engine.now
+	if d.askedAt != now {
+		d.asked, d.askedAt = nil, now
+	}
+	if id != g.engine.self && !d.asked.has(id) {
+		d.asked.add(id)
+		g.introduceTo(id)
+	}
+}
+
+// introduced answers the introduction of another host.
+func (g *group) introduced(f *frame) {
+	if g.tellRemoved(f) {
+		return
+	}
+	g.welcome(f.from, string(f.data))
+	if g.joining != nil {
+		g.receivedWhileJoining(f)
+	} else if !f.known && g.isMember(f.from) {
+		g.askBack(f.from)
+	}
+}
+
+// welcome describes this member to a host. dirID is the directory id of that host.
+func (g *group) welcome(to uint64, dirID string) {
+	w := welcome{lineage: lineage{Founders: g.configured, Cluster: g.cluster}, DirID: dirID}
+	if a := g.joining; a != nil {
+		w.Cluster, w.Join = a.proposal, a.join && a.newest() == nil
+	} else if record := g.record(); record != nil { // the others rely on Begun, so the record must be durable
+		conf := g.members.conf
+		w.Begun, w.Founders, w.Members = true, record.Founders, g.members.addresses
+		w.Voters, w.Applied, w.Term = slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), g.applyingIndex, g.applyingTerm
+	}
+	w.Dirs = map[uint64]string{}
+	for id := range merged(w.Founders, w.Members) {
+		if dir := g.engine.dirOf(id); dir != "" {
+			w.Dirs[id] = dir
+		}
+	}
+	data, err := json.Marshal(w)
+	if err != nil {
+		panic(fmt.Sprintf("replica: encoding %v: %v", w, err))
+	}
+	g.sendData(to, frameWelcome, data)
+}
+
+// readWelcome decodes a welcome. It returns nil for one that was meant for another directory: for
+// a former one of this host, or for a host of another cluster with the same id.
+func (g *group) readWelcome(f *frame) *welcome {
+	w := &welcome{}
+	if err := json.Unmarshal(f.data, w); err != nil {
+		g.logger.Debug("the answer to an introduction is malformed", "from", f.from, "err", err)
+		return nil
+	}
+	if w.DirID != g.engine.dirID {
+		return nil
+	}
+	if !f.remote.features.has(featureClusterID) {
+		return &welcome{Begun: w.Begun, lineage: lineage{Founders: w.Founders}, Members: w.Members}
+	}
+	return w
+}
