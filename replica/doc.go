@@ -38,5 +38,6 @@
 // # Data
 //
 // The log and the snapshots are below Config.Dir. Config.SnapshotBytes says how often a snapshot
-// is written. That happens in the background. docs/replica.md says how to operate a member.
+// is written. That happens in the background. docs/replica.md says how to operate a member,
+// and docs/membership.md how to found a cluster, and how to add and replace members.
 package replica

@@ -14,7 +14,7 @@
 // Add a fourth member, replace the first by a fifth, or remove one. Start the fifth like the
 // fourth:
 //
-//	go run ./examples/ledger -id 4 -members 1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003,4=127.0.0.1:7004
+//	go run ./examples/ledger -id 4 -join -members 4=127.0.0.1:7004
 //	curl -X PUT 'http://127.0.0.1:8001/members/4?address=127.0.0.1:7004'
 //	curl -X PUT 'http://127.0.0.1:8002/members/5?address=127.0.0.1:7005&replaces=1'
 //	curl -X DELETE http://127.0.0.1:8002/members/4
@@ -44,6 +44,7 @@ import (
 func main() {
 	id := flag.Uint64("id", 1, "the `number` of this member")
 	members := flag.String("members", "1=127.0.0.1:7001,2=127.0.0.1:7002,3=127.0.0.1:7003", "the `addresses` of all members")
+	join := flag.Bool("join", false, "wait to be added to a cluster, and never found one")
 	listen := flag.String("http", "", "the `address` for clients (default: port 8000 + id of this computer)")
 	dir := flag.String("dir", "ledger-data", "the `directory` for the data; each member has a subdirectory")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")
@@ -58,7 +59,7 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
-	cfg := replica.Config{ID: *id, Dir: filepath.Join(*dir, fmt.Sprint(*id)), Members: addresses, SnapshotBytes: *snapshot}
+	cfg := replica.Config{ID: *id, Dir: filepath.Join(*dir, fmt.Sprint(*id)), Members: addresses, Join: *join, SnapshotBytes: *snapshot}
 	if *disk {
 		var machine *DiskLedger
 		if machine, err = OpenDiskLedger(filepath.Join(cfg.Dir, "balances.json")); err == nil {

@@ -29,11 +29,13 @@ func newLedger(t *testing.T, dir string, options ...string) *processes.Cluster {
 	c = processes.New(t, func(id int) []string {
 		var members []string
 		for other := 1; other <= max(3, id); other++ {
-			members = append(members, fmt.Sprintf("%d=%s", other, address(c, other)))
+			if id <= 3 || other == id {
+				members = append(members, fmt.Sprintf("%d=%s", other, address(c, other)))
+			}
 		}
 		return append([]string{
 			"-id", fmt.Sprint(id), "-members", strings.Join(members, ","), "-http", fmt.Sprintf("127.0.0.1:%d", c.Port()+1000+id),
-			"-dir", dir, "-snapshot", "5000",
+			"-dir", dir, "-snapshot", "5000", fmt.Sprint("-join=", id > 3),
 		}, options...)
 	})
 	return c
