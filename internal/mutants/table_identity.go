@@ -7,7 +7,7 @@ var tableIdentity = []Mutant{
 		Change:   "A majority of the founders is enough to found. Members that are to be added found a second cluster.",
 		Expected: rules(OneHistory, StateMachineSafety, Recovery),
 		Old:      "\tcase len(dirs) < len(a.members):\n",
-		New:      "\tcase len(dirs) < len(a.members) && 2*(len(dirs)-1) >= len(a.members):\n\t\treturn verdict{admitted: &lineage{Founders: a.members, Cluster: newClusterID(a.members)}, dirs: dirs}\n\tcase len(dirs) < len(a.members):\n",
+		New:      "\tcase len(dirs) < len(a.members) && 2*(len(dirs)-1) >= len(a.members):\n\t\treturn verdict{admitted: &lineage{Founders: a.members}, dirs: dirs}\n\tcase len(dirs) < len(a.members):\n",
 	},
 	{
 		Number: "63b", Name: "lost-founder-takes-part", File: "replica/admission.go",
