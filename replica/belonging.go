@@ -60,9 +60,10 @@ func (g *group) believes(f *frame) bool {
 	if _, heard := g.heard.get(f.from); heard && sameID && f.known && !spent {
 		return true
 	}
-	g.tellRemoved(f)
-	if g.isForeign(f) {
-		g.reportForeign(f.from, "cluster", f.cluster.String(), "own", g.cluster.String())
+	if told := g.tellRemoved(f); g.isForeign(f) {
+		if !told {
+			g.reportForeign(f.from, "cluster", f.cluster.String(), "own", g.cluster.String())
+		}
 		return false
 	}
 	ours := sameID || g.doubts().checked.has(f.from)
@@ -173,6 +174,9 @@ func (g *group) welcomed(f *frame) {
 		for id := range w.Members {
 			d.named.add(id)
 		}
+		if len(g.members.addresses) == 0 {
+			e.out.effects = append(e.out.effects, hostsNamed{addresses: w.Members})
+		}
 		if g.adopt(w.lineage); g.err == nil {
 			g.lacksID(f.from, w.Term)
 		}
@@ -194,14 +198,18 @@ func (g *group) reportForeign(id uint64, details ...any) {
 }
 
 // foreignAdvice says what to do about a member that is being added, but belongs to another cluster.
-const foreignAdvice = "Remove it, and add one with a new id, an empty directory, and Config.Join"
+const foreignAdvice = "Remove it, and add one with a new id, an empty directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
 
 // askUnchecked introduces this member to each member whose directory it does not know, and to those
 // that are being added. So this host stores their directory ids, or learns of a foreign one.
 func (g *group) askUnchecked() {
 	for id := range g.members.addresses {
-		if g.isUnchecked(id) {
-			g.introduceTo(id)
+		if !g.isUnchecked(id) {
+			continue
+		}
+		g.introduceTo(id)
+		if dir := g.engine.dirOf(id); dir != "" {
+			g.welcome(id, dir) // a new member may have an outdated address of this one, and then cannot ask
 		}
 	}
 }

@@ -82,6 +82,9 @@ func (g *group) judge(change *raftpb.ConfChangeV2) refusal {
 		}
 		return accepted // the leader will check the change
 	}
+	if !g.addressCompared && len(g.members.addresses) == 1 {
+		return tryAgain // a new member must not get an address that followAddress is about to correct
+	}
 	details, err := readDetails(change.GetContext())
 	if err != nil {
 		return refusedIllegal

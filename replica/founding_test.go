@@ -257,3 +257,28 @@ func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
 		})
 	}
 }
+
+// A first program lets the system choose its port. To grow, it gets a fixed one.
+func TestLoneMemberGetsItsFirstPort(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Members[1] = "127.0.0.1:0" })
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members[1] = freeAddress(t) })
+	c.start(1)
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins)))
+	assert.Equal(t, c.configs[1].Members[1], c.members[2].Status().Members[0].Address)
+}
+
+func TestMembershipAddGoesOnAfterForgottenMove(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members[1] = freeAddress(t) })
+	c.start(1)
+	c.add(1, 2)
+	address := c.join(2, joins)
+	require.ErrorContains(t, c.members[1].Add(within(t, time.Second), 2, address), "if it has moved, call Move")
+	require.NoError(t, c.members[1].Move(within(t, 30*time.Second), 1, c.configs[1].Members[1]))
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, address))
+}

@@ -39,7 +39,8 @@ type group struct {
 	used            bool       // the group is in engine.used
 	resting         bool       // the group is idle, and gets no ticks (rest.go)
 	foundedAlone    bool       // this member has founded the group alone, since it was started
-	recovered       bool       // Recover has made this cluster, and followAddress has not run yet
+	recovered       bool       // Recover has made this cluster from this member
+	addressCompared bool       // followAddress has run
 	joining         *admission // set while this new member waits to be admitted (admission.go)
 	// configured are the members that the user has named in Group.Members or Config.Members.
 	configured  map[uint64]string

@@ -172,11 +172,24 @@ func (m *member) obstacle(id uint64, address string) string {
 	switch {
 	case err == nil:
 		_ = conn.Close() // this probe does no harm: the listener drops a connection without a greeting
-		return ""
+		return m.unheard(id)
 	case errors.As(err, &slow) && slow.Timeout():
 		return ""
 	}
 	return fmt.Sprintf(", because nothing answers there (%v)", err)
+}
+
+// unheard returns the end of an error message if something listens at the address of a new member,
+// but this host has never had an answer from that member.
+func (m *member) unheard(id uint64) string {
+	self := m.host.cfg.ID
+	if v, _ := m.now(); v.members.addresses[self] != m.host.cfg.Members[self] && isDialable(m.host.cfg.Members[self]) && !m.host.many {
+		return ", maybe because " + movedAdvice(v.members.addresses[self], m.host.cfg.Members[self])
+	}
+	if m.host.identity.dirOf(id) != "" {
+		return ""
+	}
+	return fmt.Sprintf(", because it does not answer (check that the process there has the id %d, runs this group, and has a certificate that the members accept)", id)
 }
 
 // usable returns an error if the id or the address is not valid for a member.

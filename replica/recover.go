@@ -6,7 +6,6 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
-	"net"
 	"path/filepath"
 	"slices"
 
@@ -56,6 +55,9 @@ func Recover(dir string) (r *Recovery, err error) {
 func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 	recovered := map[uint64]Recovery{}
 	err := withLog(dir, func(me *identity, log *raftlog.Log) error {
+		if i := slices.IndexFunc(groups, func(id uint64) bool { return !log.Has(id) }); i >= 0 {
+			return fmt.Errorf("%w: %s has no data of group %d", ErrConfig, dir, groups[i])
+		}
 		for _, id := range groups {
 			r, err := recoverGroup(me, log, id, false)
 			if err != nil {
@@ -107,7 +109,7 @@ func recoverGroup(me *identity, log *raftlog.Log, number uint64, alone bool) (*R
 		return nil, err
 	}
 	if hs == nil || members.addresses[id] == "" {
-		return nil, fmt.Errorf("replica: %s: the log has no configuration that contains member %d", me.path, id)
+		return nil, fmt.Errorf("replica: %s: member %d has never been added, or was removed: choose another directory", filepath.Dir(me.path), id)
 	}
 	result := &Recovery{ID: id, Kept: last, Committed: hs.Commit}
 	changes, err := expelOthers(id, members)
@@ -163,35 +165,6 @@ func addRecovered(b *raftlog.Batch, log *raftlog.Group, me identityRecord, addre
 		r.Expelled = append(r.Expelled, former.Expelled...) // Recover may be repeated after an error
 	}
 	return r.addTo(b, log)
-}
-
-// followAddress puts the configured address of a recovered member into the log, while it is the only
-// voter. The directory may have moved to another machine, and new members get the address from the log.
-func (g *group) followAddress() {
-	if !g.recovered || !g.leads || g.applyingTerm < g.rn.BasicStatus().Term {
-		return
-	}
-	g.recovered = false
-	self := g.engine.self
-	address := g.configured[self]
-	if len(g.members.conf.GetVoters()) > 1 || address == g.members.addresses[self] || !isDialable(address) {
-		return
-	}
-	c, err := newChange(raftpb.ConfChangeUpdateNode, self, changeDetails{Addresses: map[uint64]string{self: address}})
-	if err != nil {
-		g.engine.remove(g, err)
-		return
-	}
-	c.slots = newLimit(1) // no caller waits
-	c.slots.wanted.Add(1)
-	g.calls.waiting = slices.Insert(g.calls.waiting, 0, c)
-	g.logger.Info("the recovered member has a new address", "address", address)
-}
-
-// isDialable reports whether an address names a host and a port, and not only where to listen.
-func isDialable(address string) bool {
-	host, port, err := net.SplitHostPort(address)
-	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
 }
 
 // lastMembership returns the members after the last entry of the log, even if it is not committed.

@@ -1,0 +1,48 @@
+package replica
+
+import (
+	"fmt"
+	"net"
+	"slices"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// followAddress runs once, when this member first leads and knows all members. New members get its
+// address from the log. If it is the only voter, and that address is from before a recovery or has no
+// port, followAddress proposes the configured one. It only logs other differences, because an address
+// can be written in several ways.
+func (g *group) followAddress() {
+	if g.addressCompared || !g.leads || g.applyingTerm < g.rn.BasicStatus().Term {
+		return
+	}
+	g.addressCompared = true
+	self := g.engine.self
+	address, logged := g.configured[self], g.members.addresses[self]
+	switch {
+	case address == logged || !isDialable(address):
+		return
+	case len(g.members.conf.GetVoters()) > 1 || isDialable(logged) && !g.recovered:
+		g.logger.Warn("new members may not reach this one", "why", movedAdvice(logged, address))
+		return
+	}
+	c, err := newChange(raftpb.ConfChangeUpdateNode, self, changeDetails{Addresses: map[uint64]string{self: address}})
+	if err != nil {
+		g.engine.remove(g, err)
+		return
+	}
+	c.slots = newLimit(1) // no caller waits
+	c.slots.wanted.Add(1)
+	g.calls.waiting = slices.Insert(g.calls.waiting, 0, c)
+	g.logger.Info("this member has a new address", "address", address)
+}
+
+func movedAdvice(logged, configured string) string {
+	return fmt.Sprintf("the cluster knows this member at %s, and its Members name %s: if it has moved, call Move", logged, configured)
+}
+
+// isDialable reports whether an address names a host and a port, and not only where to listen.
+func isDialable(address string) bool {
+	host, port, err := net.SplitHostPort(address)
+	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
+}
