@@ -60,10 +60,13 @@ func (h *host) heard(g *greeting) {
 
 // refused is called when this host refuses a connection.
 func (h *host) refused(g *greeting, why string, mistaken error) {
-	h.warn("refusing a connection", "peer", g.From, "address", g.Address, "why", why)
+	text := "refusing a connection"
 	if mistaken != nil {
+		text = "another cluster has a member with this id and address. If this member has lost its disk, or has been recovered, " +
+			"two clusters may be answering commands: stop one of them"
 		h.event(func(e *engine) { e.mistaken(mistaken) })
 	}
+	h.warn(text, "peer", g.From, "address", g.Address, "why", why)
 }
 
 // A host logs the same warning once every warnPause, and at most mostWarnings different ones.

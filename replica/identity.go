@@ -58,7 +58,7 @@ func openIdentity(files raftlog.FS, dir string, fresh identityRecord, used bool)
 	case err != nil:
 		return nil, err
 	case i.get().ID != fresh.ID:
-		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d", ErrConfig, dir, i.get().ID, fresh.ID)
+		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs an empty directory", ErrConfig, dir, i.get().ID, fresh.ID)
 	}
 	if spare, _ := readFile(files, i.path+unfinishedSuffix); len(spare) < spareRoom {
 		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
@@ -98,7 +98,7 @@ func readIdentity(files raftlog.FS, dir string) (*identity, error) {
 		err = errors.New("it has no directory id")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("replica: %s is damaged, so this member must be replaced: %w", i.path, err)
+		return nil, fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", ErrConfig, i.path, err)
 	}
 	i.record.Store(record)
 	return i, nil

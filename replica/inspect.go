@@ -11,17 +11,18 @@ import (
 // has never taken part in a cluster.
 //
 // Each Status holds what is stored: it has no Leader and no Applied, and its Members include changes
-// that may not be committed. If the data of a group are damaged, Stopped says so. The error matches
-// raftlog.ErrLocked if the directory is in use.
+// that may not be committed. Stopped is empty, unless the data of that group are damaged. The error
+// matches raft.ErrDataLoss if the whole log is damaged, and raftlog.ErrLocked if the directory is in use.
 func Inspect(dir string) (all []GroupStatus, err error) {
 	err = withLog(dir, func(me *identity, log *raftlog.Log) error {
 		for _, id := range log.Groups() {
 			if !isPage(id) {
 				s, err := storedStatus(me, log.Group(id))
+				group := GroupStatus{Group: id, Status: s}
 				if err != nil {
-					s = Status{ID: s.ID}
+					group.Stopped, group.Status = err.Error(), Status{ID: s.ID}
 				}
-				all = append(all, GroupStatus{Group: id, Stopped: whyStopped(err), Status: s})
+				all = append(all, group)
 			}
 		}
 		return nil
