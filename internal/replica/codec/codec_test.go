@@ -114,21 +114,22 @@ func TestEncodeRefusesUndecodableCommands(t *testing.T) {
 		err  error
 		want string
 	}{
-		"deep raw JSON":     {try(of(brackets(10_000))), "exceeded max depth"},
-		"invalid raw JSON":  {try(of(json.RawMessage("{"))), "command.V cannot be encoded"},
-		"long list":         {try(chain(10_001)), "exceeded max depth"},
-		"huge number":       {try(of[any](json.Number("1e999"))), "no member could decode it"},
-		"interface":         {try(of(errors.New("no"))), "no member could decode it"},
-		"NaN in JSON":       {try(of(math.NaN())), "command.V cannot be encoded"},
-		"cycle":             {try(loop), "contains itself"},
-		"cycle in any":      {try(inside), "cycle"},
-		"cycle of messages": {try(circle), "contains itself"},
-		"deep message":      {try(nested(5000)), "no member could decode it"},
-		"text in a message": {try(wrapperspb.String("\xff")), "invalid UTF-8"},
-		"nil pointer":       {try[*faulty](nil), "panics"},
-		"marshal panics":    {try(faulty{Defect: "marshal panics"}), "panics: as asked"},
-		"unmarshal panics":  {try(faulty{Defect: "unmarshal panics"}), "panics: as asked"},
-		"unmarshal fails":   {try(faulty{Defect: "unmarshal fails"}), "decode it: as asked"},
+		"deep raw JSON":         {try(of(brackets(10_000))), "exceeded max depth"},
+		"nil raw JSON in a map": {try(map[string]json.RawMessage{"k": nil}), "would arrive as null"},
+		"invalid raw JSON":      {try(of(json.RawMessage("{"))), "command.V cannot be encoded"},
+		"long list":             {try(chain(10_001)), "exceeded max depth"},
+		"huge number":           {try(of[any](json.Number("1e999"))), "no member could decode it"},
+		"interface":             {try(of(errors.New("no"))), "no member could decode it"},
+		"NaN in JSON":           {try(of(math.NaN())), "command.V cannot be encoded"},
+		"cycle":                 {try(loop), "contains itself"},
+		"cycle in any":          {try(inside), "cycle"},
+		"cycle of messages":     {try(circle), "contains itself"},
+		"deep message":          {try(nested(5000)), "no member could decode it"},
+		"text in a message":     {try(wrapperspb.String("\xff")), "invalid UTF-8"},
+		"nil pointer":           {try[*faulty](nil), "panics"},
+		"marshal panics":        {try(faulty{Defect: "marshal panics"}), "panics: as asked"},
+		"unmarshal panics":      {try(faulty{Defect: "unmarshal panics"}), "panics: as asked"},
+		"unmarshal fails":       {try(faulty{Defect: "unmarshal fails"}), "decode it: as asked"},
 	} {
 		if assert.ErrorContains(t, tt.err, tt.want, name) {
 			assert.Less(t, len(tt.err.Error()), 400, name)

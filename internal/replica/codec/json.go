@@ -81,7 +81,12 @@ func (w *writer) value(v reflect.Value, l *layout) *fault {
 	switch l.form {
 	case formOpaque:
 		w.unsure = true
-		return w.delegate(v)
+		start := len(w.out)
+		bad := w.delegate(v)
+		if bad == nil && l.custom {
+			w.out = append(w.out[:start], markIgnored(w.out[start:], l)...)
+		}
+		return bad
 	case formScalar:
 		return w.scalar(v)
 	case formTime:
@@ -203,8 +208,11 @@ func (w *writer) time(v reflect.Value) *fault {
 
 func (w *writer) raw(v reflect.Value) *fault {
 	text := v.Bytes()
+	if text == nil {
+		return faultf("is nil, but would arrive as null: leave it out, or pass null")
+	}
 	if !json.Valid(text) {
-		return w.delegate(v) // writes null for nil, and explains the other cases
+		return w.delegate(v) // explains what is wrong
 	}
 	w.out = append(w.out, bytes.TrimSpace(text)...)
 	// The number of brackets limits the depth.

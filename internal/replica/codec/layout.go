@@ -19,6 +19,8 @@ type layout struct {
 	// custom is set if the zero value contains a value with its own encoding. Such a value is always
 	// written, because its Unmarshal method may do more than leave it zero.
 	custom bool
+	// effective is for markIgnored.
+	effective effective
 }
 
 type form uint8

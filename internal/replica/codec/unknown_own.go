@@ -13,13 +13,16 @@ import (
 // value is encoded again, and if the value decodes the same without it. So a method may still
 // accept the former name of a field.
 //
-// The sender cannot mark unused fields in such a value. Those that look like zero count as unused.
+// Fields that look like zero count as unused, and so do those that markIgnored has marked.
 func findIgnored(text []byte, typ reflect.Type) *fault {
 	kept := recode(text, typ)
 	if kept == nil || bytes.Equal(kept, text) {
 		return nil
 	}
-	s := ignoredSearch{typ: typ, sent: parse(text), kept: kept, known: map[string]bool{}}
+	s := ignoredSearch{typ: typ, sent: parse(text), kept: kept, known: map[string]bool{}, marked: map[string]bool{}}
+	for name, end := range names(text) {
+		s.marked[name] = s.marked[name] || text[end] == unusedMark
+	}
 	return s.value(s.sent, parse(kept))
 }
 
@@ -42,10 +45,11 @@ func parse(text []byte) (tree any) {
 }
 
 type ignoredSearch struct {
-	typ   reflect.Type
-	sent  any             // the tree of the whole text
-	kept  []byte          // the result of recode for the whole text
-	known map[string]bool // names that have an effect although the type does not write them
+	typ    reflect.Type
+	sent   any             // the tree of the whole text
+	kept   []byte          // the result of recode for the whole text
+	marked map[string]bool // names that the sender has marked as unused
+	known  map[string]bool // names that have an effect although the type does not write them
 }
 
 // value compares a part of the sent tree with the same part of the kept one.
@@ -72,7 +76,7 @@ func (s *ignoredSearch) object(sent, kept map[string]any) *fault {
 			if bad := s.value(sent[name], part); bad != nil {
 				return bad.inField(name)
 			}
-		} else if !looksZero(sent[name]) && !s.hasEffect(sent, name) {
+		} else if !s.marked[name] && !looksZero(sent[name]) && !s.hasEffect(sent, name) {
 			return unknownField().inField(name)
 		}
 	}

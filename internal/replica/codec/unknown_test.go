@@ -117,3 +117,26 @@ func TestLenientDecodeIgnoresUnknownFields(t *testing.T) {
 	require.NoError(t, err)
 	assert.Equal(t, Delete{"k"}, got)
 }
+
+// derived writes a derived field while writesDerived is set. Decoding ignores that field.
+type derived struct{ Key string }
+
+var writesDerived bool
+
+func (l derived) MarshalJSON() ([]byte, error) {
+	return json.Marshal(struct {
+		Key    string
+		Active bool `json:",omitempty"`
+	}{l.Key, writesDerived})
+}
+
+func TestDerivedFieldStopsNoMember(t *testing.T) {
+	for range 2 { // the second time, the sender knows which names have an effect
+		writesDerived = true
+		data := must(encode(derived{Key: `"a":`}))
+		writesDerived = false
+		got, err := decode[derived](data)
+		require.NoError(t, err)
+		assert.Equal(t, derived{Key: `"a":`}, got)
+	}
+}
