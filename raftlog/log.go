@@ -86,6 +86,9 @@ type Log struct {
 	stats stats
 }
 
+// ID returns the id of the log, which it got when it was created: see Options.ID.
+func (l *Log) ID() uint64 { return l.id }
+
 // Groups returns the numbers of all groups that have data, in ascending order.
 func (l *Log) Groups() []uint64 {
 	l.mu.Lock()

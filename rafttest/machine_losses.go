@@ -122,7 +122,7 @@ func (g *machineGroup) stranded() bool {
 	for _, m := range g.members {
 		if m.sim != nil && !m.alone() {
 			v := m.sim.View()
-			begun = begun || v.Begun
+			begun = begun || len(v.Voters) > 0
 			g.doomed = g.doomed || lacks(v.Voters) || lacks(v.Outgoing)
 		}
 	}

@@ -29,6 +29,8 @@ type admission struct {
 	running *lineage
 	// proposal is the id that this member would give to a new cluster, or 0.
 	proposal clusterID
+	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
+	key uint64
 	// why says what the new member waits for. It is empty until the others have had time to answer.
 	why string
 }
@@ -47,6 +49,7 @@ type verdict struct {
 	// dirs are the directory ids to store. members are the current members of a running cluster.
 	dirs, members map[uint64]string
 	proposal      clusterID
+	key           uint64
 	refusedBy     uint64 // a member that counts on a former directory of this one
 	why           string // what this member waits for
 }
@@ -100,13 +103,25 @@ func (a *admission) found() verdict {
 	case old:
 		return verdict{admitted: &lineage{Founders: a.members}, dirs: dirs}
 	}
-	proposal := foundedID(a.group, a.members, dirs)
-	for _, id := range slices.Sorted(maps.Keys(dirs)) {
-		if w := a.answers[id]; w != nil && !w.Join && w.Cluster != proposal {
-			return verdict{proposal: proposal, why: fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)}
+	return a.propose(dirs)
+}
+
+// propose admits this founder if all others propose the same id and key.
+func (a *admission) propose(dirs map[uint64]string) verdict {
+	v := verdict{proposal: foundedID(a.group, a.members, dirs), key: a.key}
+	for id := range dirs {
+		if w := a.answers[id]; w != nil && !w.Join {
+			v.key = max(v.key, w.Key)
 		}
 	}
-	return verdict{admitted: &lineage{Founders: a.members, Cluster: proposal}, dirs: dirs, proposal: proposal}
+	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+		if w := a.answers[id]; w != nil && !w.Join && (w.Cluster != v.proposal || w.Key != v.key) {
+			v.why = fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)
+			return v
+		}
+	}
+	v.admitted, v.dirs = &lineage{Founders: a.members, Cluster: v.proposal, Key: v.key}, dirs
+	return v
 }
 
 // agrees reports whether a new member is willing to be one of these founders.

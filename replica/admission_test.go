@@ -38,6 +38,7 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 	type answers = map[uint64]welcome
 	three, five, others := lineageOf(1, 2, 3), lineageOf(1, 2, 3, 4, 5), lineageOf(2, 3, 4)
 	withoutID := lineage{Founders: three.Founders}
+	keyed := lineage{Founders: three.Founders, Cluster: three.Cluster, Key: 7}
 	lost := lineage{Founders: three.Founders, Cluster: 99}
 	begun := func(l lineage, voters []uint64, learners []uint64, stored ...uint64) welcome {
 		return welcome{Begun: true, lineage: l, Voters: voters, Members: listOf(slices.Concat(voters, learners)...), Dirs: dirsOf(stored...)}
@@ -58,6 +59,8 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 		{name: "all propose the same id", members: three.Founders, answers: answers{2: {lineage: three}, 3: {lineage: three}}, admitted: &three},
 		{name: "all are new, but Join is set", members: three.Founders, join: true, answers: answers{2: {lineage: three}, 3: {lineage: three}}, why: "Join is set"},
 		{name: "one proposes nothing yet", members: three.Founders, answers: answers{2: {lineage: three}, 3: {lineage: withoutID}}, why: "member 3 has not heard"},
+		{name: "one has drawn a larger key", members: three.Founders, answers: answers{2: {lineage: keyed}, 3: {lineage: three}}, why: "member 3 has not heard"},
+		{name: "all propose that key", members: three.Founders, answers: answers{2: {lineage: keyed}, 3: {lineage: keyed}}, admitted: &keyed},
 		{name: "one has seen another directory", members: three.Founders, answers: answers{2: {lineage: lost}, 3: {lineage: three}}, why: "member 2 has not heard"},
 		{name: "a majority is not enough", members: five.Founders, answers: answers{2: {lineage: five}, 3: {lineage: five}, 4: {lineage: five}}, why: "no answer from member 5 at a:5"},
 		{name: "another list", members: three.Founders, answers: answers{2: {lineage: five}, 3: {lineage: three}}, why: "member 2 has other Members"},
@@ -118,9 +121,11 @@ func welcomeFrame(t *testing.T, from uint64, w welcome) frame {
 // answers can arrive late, after the host has lost its disk.
 func TestAdmissionIgnoresLateAnswers(t *testing.T) {
 	m := startEngineMember(t, typed[uint64](&sum{}), 1<<40, listOf(1, 2), nil)
+	l := lineageOf(1, 2)
+	l.Key = m.g.key
 	for _, dirID := range []string{"former", testDirOf(1)} {
 		assert.False(t, m.g.started)
-		m.in.frames = []frame{welcomeFrame(t, 2, welcome{lineage: lineageOf(1, 2), DirID: dirID})}
+		m.in.frames = []frame{welcomeFrame(t, 2, welcome{lineage: l, DirID: dirID})}
 		m.step()
 	}
 	assert.True(t, m.g.started)
@@ -129,7 +134,7 @@ func TestAdmissionIgnoresLateAnswers(t *testing.T) {
 // Member 1 of {1, 2} follows member 2. In each case, it then gets a heartbeat of a later term, and the
 // news of its removal.
 func TestMemberBelievesOnlyItsCluster(t *testing.T) {
-	const own, other = 1, 2
+	const own, other, key = 1, 2, 3
 	ours, theirs := lineage{Founders: listOf(1, 2)}, lineage{Founders: listOf(2)}
 	for _, tt := range []struct {
 		name     string
@@ -149,11 +154,12 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 		{name: "a stranger that names itself", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {lineage: ours, Members: listOf(1, 2, 9)}}},
 		{name: "a new member that a member names", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {lineage: ours, Members: listOf(1, 2, 9)}}, follows: true, removed: true},
 		{name: "named by another cluster", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {lineage: theirs, Members: listOf(1, 2, 9)}}},
-		{name: "the id, when all known members are gone", from: 9, cluster: own, silence: 5 * electionTicks, follows: true, removed: true},
-		{name: "no id, when all known members are gone", from: 9, silence: 5 * electionTicks, welcomes: map[uint64]welcome{9: {lineage: ours}}},
+		{name: "a new member with the key", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {lineage: lineage{Cluster: own, Key: key}, Members: listOf(9)}}, follows: true, removed: true},
+		{name: "a stranger, while there is no leader", from: 9, cluster: own, silence: 5 * electionTicks, welcomes: map[uint64]welcome{9: {lineage: lineage{Cluster: own}, Members: listOf(9)}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
+			m.g.key = key
 			m.append(3)
 			for range tt.silence {
 				m.in.ticked = true
@@ -171,5 +177,17 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 			assert.Equal(t, tt.follows, m.g.rn.BasicStatus().Term == 9)
 			assert.Equal(t, tt.removed, m.g.isRemoved())
 		})
+	}
+}
+
+func TestWelcomeHasKeyOnlyForMembers(t *testing.T) {
+	m := newEngineMember(t, typed[uint64](&sum{}), 1<<40)
+	for host, want := range map[uint64]uint64{2: m.g.key, 9: 0} {
+		out := m.engine.step(&input{frames: []frame{known(frame{from: host, kind: frameIntroduction}, 0)}})
+		f, err := readerOf(*out.frames.to(route{host: host}), "").next()
+		require.NoError(t, err)
+		var w welcome
+		require.NoError(t, json.Unmarshal(f.data, &w))
+		assert.Equal(t, want, w.Key)
 	}
 }

@@ -72,10 +72,14 @@ func (g *group) believes(f *frame) bool {
 		// A removed leader leads until it has applied its removal. Proposals get their refusal.
 		return ours && f.known && (f.from == g.lead || f.message.GetType() == raftpb.MsgProp)
 	case f.kind == frameRemoved:
-		// A voter that has removed this member sends it no welcome, so it may be unchecked.
-		return g.engine.proven(f) && (ours && g.isMember(f.from) || g.members.isVoter(f.from))
-	case !g.mayBeMember(f.from, f.cluster):
-		g.askAbout(f.from, sameID)
+		// A voter need not be checked: after a recovery, or in an earlier version, it sends no welcome.
+		if g.engine.proven(f) && (ours && g.isMember(f.from) || g.members.isVoter(f.from)) {
+			return true
+		}
+		g.askBack(f.from)
+		return false
+	case !g.isMember(f.from):
+		g.askAbout(f.from)
 		return false
 	case !ours:
 		g.askBack(f.from)
@@ -98,29 +102,29 @@ func (g *group) isForeign(f *frame) bool {
 func (g *group) isMember(id uint64) bool {
 	_, known := g.members.addresses[id]
 	_, heard := g.heard.get(id)
+	if len(g.members.addresses) == 0 { // the first entries are not applied yet
+		_, known = g.configured[id]
+	}
 	return known || heard || g.doubted != nil && g.doubted.named.has(id)
 }
 
-// mayBeMember is like isMember. But all members that this one knows may have been replaced while it
-// was down. So if it finds no leader, it also believes an unknown host that has the cluster's id.
-func (g *group) mayBeMember(id uint64, cluster clusterID) bool {
-	if g.isMember(id) {
-		return true
+// provesMember reports whether a welcome shows that its sender is a member. All members that this one
+// knows may have been replaced while it was down, so the key is enough. If this member has no key, it
+// must believe a host with the same founders, but only after it has had no leader for a while.
+func (g *group) provesMember(id uint64, w *welcome) bool {
+	if g.isMember(id) || g.cluster != 0 {
+		return g.isMember(id) || w.Key == g.key
 	}
 	last := g.leadAt
 	if g.lead != raft.None {
 		heard, _ := g.heard.get(g.lead)
 		last = max(last, heard)
 	}
-	stranded := len(g.members.addresses) == 0 || !g.leads && !g.resting && g.engine.now >= last+2*electionTicks
-	return stranded && (g.cluster == 0 || cluster == g.cluster)
+	return len(g.members.addresses) == 0 || !g.leads && !g.resting && g.engine.now >= last+2*electionTicks
 }
 
-// askAbout asks the known members whether an unknown host is a member.
-func (g *group) askAbout(unknown uint64, sameID bool) {
-	if sameID {
-		g.wake()
-	}
+// askAbout asks an unknown host for its key, and the known members whether that host is a member.
+func (g *group) askAbout(unknown uint64) {
 	g.askBack(unknown)
 	for id := range g.members.addresses {
 		g.askBack(id)
@@ -157,19 +161,21 @@ func (g *group) welcomed(f *frame) {
 		return
 	}
 	d, dir := g.doubts(), map[uint64]string{f.from: f.remote.dirID}
+	own := lineage{Founders: record.Founders, Cluster: g.cluster}
 	d.foreign.remove(f.from)
 	switch {
 	case !w.Begun:
 		// A voter without a log has lost it. Only a founder may be late, and an id names its directory.
-		if listed && (!g.members.isVoter(f.from) || g.cluster == 0 && record.Founders[f.from] != "") {
+		joins := w.Added != nil && w.Added.same(own) || !f.remote.features.has(featureClusterID)
+		if listed && (joins && !g.members.isVoter(f.from) || g.cluster == 0 && record.Founders[f.from] != "") {
 			e.storeDirs(g, f.from, dir)
 		}
-	case !w.same(lineage{Founders: record.Founders, Cluster: g.cluster}):
+	case !w.same(own):
 		if listed {
 			d.foreign.add(f.from)
 		}
 		g.reportForeign(f.from, "founders", slices.Sorted(maps.Keys(w.Founders)), "cluster", w.Cluster.String(), "own", g.cluster.String())
-	case g.mayBeMember(f.from, w.Cluster) && e.storeDirs(g, f.from, dir) && e.dirOf(f.from) == f.remote.dirID:
+	case g.provesMember(f.from, w) && e.storeDirs(g, f.from, dir) && e.dirOf(f.from) == f.remote.dirID:
 		d.checked.add(f.from)
 		for id := range w.Members {
 			d.named.add(id)
@@ -204,14 +210,23 @@ const foreignAdvice = "Remove it, and add one with a new id, an empty directory,
 // that are being added. So this host stores their directory ids, or learns of a foreign one.
 func (g *group) askUnchecked() {
 	for id := range g.members.addresses {
-		if !g.isUnchecked(id) {
-			continue
-		}
-		g.introduceTo(id)
-		if dir := g.engine.dirOf(id); dir != "" {
-			g.welcome(id, dir) // a new member may have an outdated address of this one, and then cannot ask
+		if g.isUnchecked(id) {
+			g.invite(id)
 		}
 	}
+}
+
+// invite introduces this member to another one. A new member may lack the address of this one, and then
+// could not ask for a welcome. So it gets one in advance, if its directory id is known.
+func (g *group) invite(id uint64) {
+	dir := g.engine.dirOf(id)
+	if there := g.engine.remotes.dialed[id]; dir == "" && there != nil {
+		dir = there.dirID
+	}
+	if _, added := g.members.candidates[id]; added && dir != "" {
+		g.welcome(id, dir)
+	}
+	g.introduceTo(id)
 }
 
 func (g *group) isUnchecked(id uint64) bool {

@@ -54,7 +54,12 @@ func foundedID(group uint64, founders, dirs map[uint64]string) clusterID {
 type lineage struct {
 	Founders map[uint64]string
 	Cluster  clusterID `json:",omitempty"`
+	// Key comes with the id. Any host may learn the id, but only members get the key. So it proves that
+	// a host is a member, even to one that has missed all changes since.
+	Key uint64 `json:",omitempty"`
 }
+
+func newKey(random uint64) uint64 { return max(1, random) }
 
 // same reports whether both describe one cluster. Without an id, only the founders can tell.
 func (l lineage) same(other lineage) bool {
@@ -67,8 +72,6 @@ func (l lineage) same(other lineage) bool {
 // groupRecord is stored in the log when a member begins to take part in its group.
 type groupRecord struct {
 	lineage
-	// DirID is the id of the directory to which the log belongs. Earlier versions leave it out.
-	DirID string `json:"Life,omitempty"`
 	// Expelled are the members that Recover has removed. Their logs may contradict this log.
 	Expelled []uint64 `json:",omitempty"`
 	// Recovered: Recover was called on this member's directory.
@@ -110,7 +113,7 @@ func (g *group) record() *groupRecord {
 // store adds a record to the next write. If that fails, it ends the member and returns false.
 func (g *group) store(r *groupRecord) bool {
 	b := g.engine.batch()
-	b.urgent, r.DirID = true, g.engine.dirID
+	b.urgent = true
 	err := r.addTo(&b.Batch, g.log)
 	if err != nil {
 		g.engine.remove(g, err)
@@ -121,10 +124,10 @@ func (g *group) store(r *groupRecord) bool {
 // adopt stores the id that this member's cluster has got after its founding.
 func (g *group) adopt(l lineage) {
 	r := g.record()
-	if g.cluster != 0 || l.Cluster == 0 || r == nil || !r.same(l) {
+	if g.cluster != 0 || l.Cluster == 0 || l.Key == 0 || r == nil || !r.same(l) {
 		return // the log may also hold the id from before a recovery
 	}
-	g.cluster, r.Cluster = l.Cluster, l.Cluster
+	g.cluster, g.key, r.lineage = l.Cluster, l.Key, l
 	if g.store(r) {
 		g.logger.Info("the cluster has got its id", "cluster", g.cluster.String())
 	}
@@ -170,7 +173,7 @@ func (g *group) lacksID(member, appliedTerm uint64) {
 			return
 		}
 	}
-	details := changeDetails{Named: &lineage{Founders: r.Founders, Cluster: newClusterID("named", g.id, e.dirID, term)}}
+	details := changeDetails{Named: &lineage{Founders: r.Founders, Cluster: newClusterID("named", g.id, e.dirID, term), Key: g.key}}
 	c, err := newChange(raftpb.ConfChangeUpdateNode, e.self, details)
 	if err == nil {
 		err = g.rn.ProposeConfChange(c.change)
@@ -193,15 +196,43 @@ func (r *groupRecord) refusal() error {
 	return fmt.Errorf("%w: it has founded a cluster alone, but %s. If that member is left over from another cluster, stop it, and call Recover on this directory", ErrIdentity, r.Refused)
 }
 
-// mistaken is called when another host has connected, and expects another directory at this address.
-// Any host can claim that. So it counts only for members that know no other member to ask.
+// A claim is the statement of another host that it expects another directory at this address. Either
+// this host has lost its disk, or the other one is left over from a former cluster.
+type claim struct {
+	why error
+	// first and last are the ticks since which and until which the claim was repeated.
+	first, last uint64
+}
+
+const (
+	// A claim is forgotten if it is not repeated for claimTicks ticks.
+	claimTicks = 20 * electionTicks
+	// A member that knows no other one, and waits to be added, ends after claims for graceTicks ticks.
+	graceTicks = 6 * electionTicks
+)
+
+// claim returns the current claim, or nil.
+func (e *engine) claim() *claim {
+	if c := e.remotes.claim; c != nil && e.now < c.last+claimTicks {
+		return c
+	}
+	return nil
+}
+
+// mistaken is called with each claim. Any host can make one, so it ends only members that have no other
+// member to ask.
 func (e *engine) mistaken(why error) {
+	if e.claim() == nil {
+		e.remotes.claim = &claim{first: e.now}
+	}
+	c := e.remotes.claim
+	c.why, c.last = why, e.now
 	for _, g := range slices.Clone(e.order) {
-		switch {
-		case g.joining != nil && len(g.joining.others) == 0:
-			e.remove(g, fmt.Errorf("%w: %w", ErrIdentity, why))
-		case g.foundedAlone && len(g.members.conf.GetVoters()) <= 1:
+		switch a := g.joining; {
+		case g.foundedAlone:
 			g.disown(why)
+		case a != nil && len(a.others) == 0 && e.now >= max(c.first, g.leadAt)+graceTicks:
+			e.remove(g, fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, and start this one again", ErrIdentity, why))
 		}
 	}
 }

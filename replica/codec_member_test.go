@@ -66,7 +66,7 @@ func (s *tally) Apply(struct{}) uint64 { s.n++; return s.n }
 
 // The commands in the archive lack strictSeq.
 func TestCommandOfEarlierFormatMayHaveDroppedField(t *testing.T) {
-	m, err := Open(t.Context(), frozen(t, "member"), &tally{})
+	m, err := Open(t.Context(), frozen(t, "format1", "member"), &tally{})
 	require.NoError(t, err)
 	defer m.Close()
 	got, err := m.Do(t.Context(), struct{}{})

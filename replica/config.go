@@ -33,7 +33,7 @@ type Config struct {
 	// Join makes sure that this member never founds a cluster. With an empty Dir, it waits until a
 	// cluster adds it, or until founders name it in their Members. Its own Members must name only
 	// itself, or itself and members of that cluster. Set Join on each member that is added later, and
-	// on a lone founder once its cluster has grown: docs/membership.md.
+	// on the founders once the members have changed: docs/membership.md.
 	Join bool
 
 	// Listen is the address to listen on. Default: the address of this member in Members.

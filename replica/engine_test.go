@@ -92,7 +92,7 @@ func startEngineMember(
 	files, err := openSnapshotDir(raftlog.OS(), t.TempDir(), 0)
 	require.NoError(t, err)
 	m.g, err = openGroup(t.Context(), groupConfig{
-		self: 1, dirID: testDirOf(1), log: log.Group(0), interval: interval, random: rand.New(rand.NewPCG(1, 2)), logger: logger, coreLogger: logger,
+		self: 1, log: log.Group(0), interval: interval, random: rand.New(rand.NewPCG(1, 2)), logger: logger, coreLogger: logger,
 	}, files, machine)
 	require.NoError(t, err)
 	r := m.g.runner

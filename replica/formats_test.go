@@ -17,13 +17,13 @@ type addend struct{ N uint64 }
 
 func (s *total) Apply(a addend) uint64 { s.n += a.N; return s.n }
 
-// frozen returns the Config for a copy of a directory in testdata/format1.zip. This package wrote
+// frozen returns the Config for a copy of a directory in an archive in testdata. This package wrote
 // these directories with SnapshotBytes 500. With that setting, a group with 50 commands has two
 // snapshots and a compacted log.
 //
-// Never regenerate the archive. For a new format, add another one.
-func frozen(t *testing.T, name string) Config {
-	archive, err := zip.OpenReader(filepath.Join("testdata", "format1.zip"))
+// Never regenerate an archive. For a new format, add another one.
+func frozen(t *testing.T, format, name string) Config {
+	archive, err := zip.OpenReader(filepath.Join("testdata", format+".zip"))
 	require.NoError(t, err)
 	defer archive.Close()
 	dir := t.TempDir()
@@ -49,13 +49,13 @@ func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapsh
 // A stored directory of a member must still open. Its group has added up the numbers 1 to 50. After
 // the first five, Recover expelled member 2, and member 1 went on alone.
 func TestFormatOfMemberOpens(t *testing.T) {
-	cfg := frozen(t, "member")
+	cfg := frozen(t, "format1", "member")
 	for restarts := range uint64(2) {
 		m, err := Open(t.Context(), cfg, &total{})
 		require.NoError(t, err)
 		requireStored(t, m, 1275+restarts, 44, "127.0.0.1:45565", 2)
 		require.Equal(t, identityRecord{
-			ID: 1, DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
+			ID: 1, LogID: m.host.log.ID(), DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
 		}, m.host.identity.get())
 		require.NoError(t, m.Close())
 	}
@@ -66,7 +66,7 @@ func TestFormatOfMemberOpens(t *testing.T) {
 //   - Group 2 was removed.
 //   - Group 3 has added up 3, 6 and 9, and has no snapshot.
 func TestFormatOfHostOpens(t *testing.T) {
-	cfg := frozen(t, "host")
+	cfg := frozen(t, "format1", "host")
 	for restarts := range uint64(2) {
 		h, err := NewHost(cfg)
 		require.NoError(t, err)
@@ -80,4 +80,15 @@ func TestFormatOfHostOpens(t *testing.T) {
 		}
 		require.NoError(t, h.Close())
 	}
+}
+
+// A directory with a cluster id and with marks in its log must still open. Its group has added up the
+// numbers 1 to 50.
+func TestFormatWithClusterIDOpens(t *testing.T) {
+	m, err := Open(t.Context(), frozen(t, "format2", "member"), &total{})
+	require.NoError(t, err)
+	requireStored(t, m, 1275, 42, "127.0.0.1:0")
+	require.Equal(t, "6225191030ae7ad0", m.Status().Cluster)
+	require.EqualValues(t, 7632902212640625285, m.member.group.record().Key)
+	require.NoError(t, m.Close())
 }

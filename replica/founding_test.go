@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"errors"
 	"log/slog"
 	"maps"
 	"os"
@@ -117,12 +118,9 @@ func TestFoundingAtAddressThatAnotherClusterDials(t *testing.T) {
 	old := newCluster(t, 3)
 	old.requireOneID()
 	old.stop(1)
-	var log logText
-	c := planCluster(t, 3, func(cfg *replica.Config) {
-		cfg.Members[1], cfg.Logger = old.configs[1].Members[1], slog.New(slog.NewTextHandler(&log, nil))
-	})
+	c := planCluster(t, 3, func(cfg *replica.Config) { cfg.Members[1] = old.configs[1].Members[1] })
 	c.start(1)
-	require.Eventually(t, func() bool { return log.has("it is for another directory") }, 20*time.Second, time.Millisecond)
+	c.waitsFor(1, "if this member has lost its disk, replace it, and start no other founders")
 	c.start(2)
 	c.start(3)
 	c.add(1, 1)
@@ -239,13 +237,16 @@ func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
 		"another identity": {func(dir, other string) error {
 			return os.Rename(filepath.Join(other, "identity.json"), filepath.Join(dir, "identity.json"))
 		}, "come from different directories"},
+		"an unused log": {func(dir, other string) error {
+			return errors.Join(os.RemoveAll(filepath.Join(dir, "log")), os.RemoveAll(filepath.Join(dir, "snapshots")), os.Rename(filepath.Join(other, "log"), filepath.Join(dir, "log")))
+		}, "come from different directories"},
 		"only the snapshots": {func(dir, _ string) error {
 			_ = os.Remove(filepath.Join(dir, "identity.json"))
 			return os.RemoveAll(filepath.Join(dir, "log"))
 		}, "holds snapshots, but their log is gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1)
+			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1, joins)
 			c.add(1, 1)
 			require.Eventually(t, func() bool { return c.members[1].Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
 			c.stop(1)
@@ -281,4 +282,95 @@ func TestMembershipAddGoesOnAfterForgottenMove(t *testing.T) {
 	require.ErrorContains(t, c.members[1].Add(within(t, time.Second), 2, address), "if it has moved, call Move")
 	require.NoError(t, c.members[1].Move(within(t, 30*time.Second), 1, c.configs[1].Members[1]))
 	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, address))
+}
+
+func (l *logText) await(t *testing.T, text string) {
+	t.Helper()
+	require.Eventually(t, func() bool { return l.has(text) }, 20*time.Second, time.Millisecond, text)
+}
+
+func (l *logText) collects(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(l, nil)) }
+
+// dialing returns the address of a member 1 that is gone, and a function that starts its member 2.
+func dialing(t *testing.T) (address string, start func()) {
+	old := newCluster(t, 2)
+	old.requireOneID()
+	old.stop(1)
+	old.stop(2)
+	return old.configs[1].Members[1], func() { old.start(2) }
+}
+
+func TestMembershipAddAtAddressThatAnotherClusterDials(t *testing.T) {
+	t.Parallel()
+	address, startOld := dialing(t)
+	c := planCluster(t, 2, slowTick, func(cfg *replica.Config) { cfg.Members[1] = address })
+	c.reconfigure(1, joins)
+	c.reconfigure(2, onlyItself)
+	c.start(1)
+	c.start(2)
+	startOld()
+	c.waitsFor(1, "knows member 1 by the data of another directory")
+	require.NoError(t, c.members[2].Add(within(t, 30*time.Second), 1, address))
+	c.add(1, 1)
+}
+
+func TestLoneFounderIsRefusedOnlyWhileItMayBeLost(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		before  func(h *hosts) // runs before the old cluster dials
+		refused bool
+	}{
+		"the group starts later": {func(*hosts) {}, true},
+		"the host knows the real member 2": {func(h *hosts) {
+			h.start(1, 1, 2)
+			h.add(1, 1, 1)
+		}, false},
+		"the group has had a second voter": {func(h *hosts) {
+			h.start(7, 1)
+			h.startOn(3, replica.Group{ID: 7, Members: map[uint64]string{3: h.configs[3].Members[3]}, Join: true})
+			require.NoError(h.t, h.members[1][7].Add(within(h.t, 30*time.Second), 3, h.configs[3].Members[3]))
+			require.NoError(h.t, h.members[1][7].Remove(within(h.t, 30*time.Second), 3))
+		}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var log logText
+			address, startOld := dialing(t)
+			h := newHosts(t, 3, log.collects, func(cfg *replica.Config) { cfg.Members[1] = address })
+			tt.before(h)
+			startOld()
+			log.await(t, "another directory")
+			if h.members[1][7] == nil {
+				h.start(7, 1)
+			}
+			_, err := h.members[1][7].Do(within(t, 30*time.Second), Add{"visits", 1})
+			if tt.refused {
+				require.ErrorIs(t, err, replica.ErrIdentity)
+			} else {
+				require.NoError(t, err)
+			}
+		})
+	}
+}
+
+// At the wrong address, a founder of another cluster waits for its fellows.
+func TestMembershipMoveCorrectsAddressOfStranger(t *testing.T) {
+	t.Parallel()
+	other := planCluster(t, 4, func(cfg *replica.Config) { delete(cfg.Members, 1) })
+	other.start(2)
+	c := newCluster(t, 1)
+	require.ErrorIs(t, c.members[1].Add(within(t, time.Second), 2, other.configs[2].Members[2]), replica.ErrUnknownOutcome)
+	address := c.join(2, joins)
+	require.NoError(t, c.members[1].Move(within(t, 30*time.Second), 2, address))
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, address))
+}
+
+// The greeting of member 1 names no address that works. The new member must get it from the log.
+func TestMembershipAddIfMembersOnlySayWhereToListen(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Listen, cfg.Members[1] = cfg.Members[1], "127.0.0.1:0" })
+	c.start(1)
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins, func(cfg *replica.Config) { cfg.Listen = "" })))
 }

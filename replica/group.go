@@ -38,8 +38,7 @@ type group struct {
 	membersCompared bool       // compareMembers has run, or is not needed
 	used            bool       // the group is in engine.used
 	resting         bool       // the group is idle, and gets no ticks (rest.go)
-	foundedAlone    bool       // this member has founded the group alone, since it was started
-	recovered       bool       // Recover has made this cluster from this member
+	foundedAlone    bool       // this member has founded the group alone since it was started, and is its only voter
 	addressCompared bool       // followAddress has run
 	joining         *admission // set while this new member waits to be admitted (admission.go)
 	// configured are the members that the user has named in Group.Members or Config.Members.
@@ -91,6 +90,7 @@ type group struct {
 	members *membership
 	// cluster is the id of the group, which all its frames carry (cluster.go).
 	cluster clusterID
+	key     uint64  // lineage.Key. While the group has no id, it is the key that this member proposes
 	doubted *doubts // see group.doubts
 	// owesApplied is the index in an unanswered frameAskApplied, or 0.
 	owesApplied uint64
@@ -267,6 +267,7 @@ func (g *group) leadChanged(s *raft.SoftState) {
 
 func (g *group) setMembers(m *membership) {
 	g.members, g.engine.regrouped = m, true
+	g.foundedAlone = g.foundedAlone && len(m.conf.GetVoters()) <= 1
 }
 
 // viewChanged tells the host the new leader or the new members.

@@ -183,6 +183,7 @@ func (h *greeter) answer(g *greeting) (a greetingAnswer, mistaken error) {
 	}
 	if stored := h.dirOf(g.From); stored != "" && stored != g.DirID {
 		a.Refused, a.OtherDir = fmt.Sprintf("member %d is known by the data of another directory", g.From), true
+		mistaken = nil // this host knows the real member with that id
 	}
 	if a.Refused == "" {
 		a.DirID = h.self.dirID

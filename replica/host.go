@@ -91,7 +91,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	} else if err != nil {
 		return nil, explainLoss("member", err)
 	}
-	me, err := openIdentity(raftlog.OS(), cfg.Dir, identityRecord{ID: cfg.ID, DirID: rand.Text()}, len(log.Groups()) > 0)
+	me, err := openIdentity(raftlog.OS(), cfg.Dir, identityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}

@@ -38,6 +38,8 @@ type identity struct {
 type identityRecord struct {
 	ID    uint64
 	DirID string `json:"Life"`
+	// LogID is the id of the log that belongs to this file. Earlier versions leave it out.
+	LogID uint64 `json:"Log,omitempty"`
 	// Founders are the first members of group 0. Earlier versions stored them here, not in the log.
 	Founders map[uint64]string `json:",omitempty"`
 	// DirIDs are the directory ids of the other members, as far as this one knows them.
@@ -46,10 +48,11 @@ type identityRecord struct {
 
 // openIdentity reads the identity of a member. If the directory has none, openIdentity stores the
 // given new one. But if the log was already used, a missing identity is an error.
-func openIdentity(files raftlog.FS, dir string, fresh identityRecord, used bool) (*identity, error) {
+func openIdentity(files raftlog.FS, dir string, fresh identityRecord, log *raftlog.Log) (*identity, error) {
+	fresh.LogID = log.ID()
 	i, err := readIdentity(files, dir)
 	switch {
-	case errors.Is(err, fs.ErrNotExist) && used:
+	case errors.Is(err, fs.ErrNotExist) && len(log.Groups()) > 0:
 		return nil, fmt.Errorf("%w: Dir: %s is gone, but the log of that member is there: if the file was only moved, move it back; otherwise replace the member", ErrConfig, identityPath(dir))
 	case errors.Is(err, fs.ErrNotExist):
 		i = &identity{fs: files, path: identityPath(dir)}
@@ -60,10 +63,24 @@ func openIdentity(files raftlog.FS, dir string, fresh identityRecord, used bool)
 	case i.get().ID != fresh.ID:
 		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs an empty directory", ErrConfig, dir, i.get().ID, fresh.ID)
 	}
+	if err := i.checkOwns(log); err != nil {
+		return nil, err
+	}
+	if i.get().LogID == 0 {
+		_ = i.update(func(r *identityRecord) { r.LogID = log.ID() }) // the disk may be full; the next start tries again
+	}
 	if spare, _ := readFile(files, i.path+unfinishedSuffix); len(spare) < spareRoom {
 		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
 	}
 	return i, nil
+}
+
+// checkOwns returns an error if the log comes from another directory.
+func (i *identity) checkOwns(log *raftlog.Log) error {
+	if own := i.get().LogID; own != 0 && own != log.ID() {
+		return fmt.Errorf("%w: Dir: the log and %s come from different directories: put the right ones together, or replace this member", ErrConfig, i.path)
+	}
+	return nil
 }
 
 func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -24,6 +25,7 @@ type entrance struct {
 func (e *engine) admit(g *group, how entrance) {
 	e.add(g)
 	g.configured = how.members
+	alone := len(how.members) == 1 && !how.join
 	record, err := readRecord(g.log)
 	switch {
 	case err != nil:
@@ -31,27 +33,29 @@ func (e *engine) admit(g *group, how entrance) {
 	case record != nil && record.Refused != "":
 		e.remove(g, record.refusal())
 	case record != nil:
-		g.cluster, g.recovered = record.Cluster, record.Recovered
+		g.cluster, g.key = record.Cluster, cmp.Or(record.Key, g.key)
 		if len(record.Expelled) > 0 {
 			g.doubts().expelled = record.Expelled
 		}
 		e.begin(g, record.Founders)
 	case how.former != nil:
 		g.takePart(lineage{Founders: how.former})
+	case alone && e.claim() != nil:
+		g.disown(e.claim().why)
 	default:
 		g.joining = &admission{
 			self: e.self, group: g.id, dirID: e.dirID, features: e.remotes.features[e.self],
-			members: how.members, join: how.join, answers: map[uint64]*answer{},
+			members: how.members, join: how.join, key: g.key, answers: map[uint64]*answer{},
 		}
 		g.joining.follow(nil)
-		g.foundedAlone = len(how.members) == 1 && !how.join
+		g.foundedAlone = alone
 		g.introduceAgain()
 	}
 }
 
 // takePart starts this member, and stores a groupRecord so that a restart needs no new admission.
 func (g *group) takePart(l lineage) {
-	g.joining, g.cluster = nil, l.Cluster
+	g.joining, g.cluster, g.key = nil, l.Cluster, cmp.Or(l.Key, g.key)
 	if g.store(&groupRecord{lineage: l}) {
 		g.engine.begin(g, l.Founders)
 	}
@@ -76,6 +80,9 @@ func (g *group) introduceAgain() {
 func (g *group) tickJoining() {
 	a, e := g.joining, g.engine
 	a.why = a.evaluate().why
+	if c := e.claim(); c != nil && a.newest() == nil {
+		a.why = fmt.Sprintf("%v: if this member has lost its disk, replace it, and start no other founders. Otherwise: %s", c.why, a.why)
+	}
 	if e.now >= max(e.nextLogAt, g.leadAt+2*electionTicks) && a.why != "" {
 		e.nextLogAt = e.now + logPauseTicks
 		g.logger.Warn("this member cannot take part yet", "why", a.why)
@@ -91,8 +98,8 @@ func (g *group) decide() {
 		e.remove(g, fmt.Errorf("%w: member %d counts on its votes", ErrIdentity, v.refusedBy))
 		return
 	}
-	if v.proposal != a.proposal {
-		a.proposal = v.proposal
+	if v.proposal != a.proposal || v.key > a.key {
+		a.proposal, a.key = v.proposal, max(a.key, v.key)
 		g.welcomeAll()
 	}
 	if len(v.members) > 0 {
@@ -136,7 +143,7 @@ func (g *group) receivedWhileJoining(f *frame) {
 			return
 		}
 		if w.Begun {
-			a.running = &w.lineage
+			a.running = &lineage{Founders: w.Founders, Cluster: w.Cluster}
 		}
 		a.answers[f.from] = &answer{welcome: *w, from: f.remote, at: e.now}
 		g.decide()

@@ -22,7 +22,7 @@ func (g *group) followAddress() {
 	switch {
 	case address == logged || !isDialable(address):
 		return
-	case len(g.members.conf.GetVoters()) > 1 || isDialable(logged) && !g.recovered:
+	case len(g.members.conf.GetVoters()) > 1 || isDialable(logged) && !g.record().recoveredAt(self, logged):
 		g.logger.Warn("new members may not reach this one", "why", movedAdvice(logged, address))
 		return
 	}
@@ -35,6 +35,11 @@ func (g *group) followAddress() {
 	c.slots.wanted.Add(1)
 	g.calls.waiting = slices.Insert(g.calls.waiting, 0, c)
 	g.logger.Info("this member has a new address", "address", address)
+}
+
+// recoveredAt reports whether Recover has made the cluster from this member, when it had this address.
+func (r *groupRecord) recoveredAt(member uint64, address string) bool {
+	return r != nil && r.Recovered && r.Founders[member] == address
 }
 
 func movedAdvice(logged, configured string) string {

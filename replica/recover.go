@@ -84,7 +84,10 @@ func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f(me, log), log.Close())
+	if err = me.checkOwns(log); err == nil {
+		err = f(me, log)
+	}
+	return errors.Join(err, log.Close())
 }
 
 // recoverGroup appends committed changes that remove all members but this one. `alone` means that no
@@ -158,8 +161,8 @@ func addRecovered(b *raftlog.Batch, log *raftlog.Group, me identityRecord, addre
 	}
 	id := clusterID(max(1, rand.Uint64()))
 	r := &groupRecord{
-		lineage: lineage{Founders: map[uint64]string{me.ID: address, uint64(id): ""}, Cluster: id},
-		DirID:   me.DirID, Expelled: expelled, Recovered: true,
+		lineage:  lineage{Founders: map[uint64]string{me.ID: address, uint64(id): ""}, Cluster: id, Key: newKey(rand.Uint64())},
+		Expelled: expelled, Recovered: true,
 	}
 	if former != nil {
 		r.Expelled = append(r.Expelled, former.Expelled...) // Recover may be repeated after an error

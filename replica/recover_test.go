@@ -61,6 +61,17 @@ func TestRecoverChoosesByTermAndTakesNewAddress(t *testing.T) {
 	c.add(4, 3)
 	assert.Equal(t, moved, c.members[4].Status().Members[0].Address)
 	assert.NotEqual(t, former, c.requireOneID())
+
+	// Only the address from before the recovery is corrected, not a later one.
+	require.NoError(t, c.members[2].Remove(ctx, 4))
+	require.ErrorIs(t, c.ended(4), replica.ErrRemoved)
+	public := freeAddress(t)
+	require.NoError(t, c.members[2].Move(ctx, 2, public))
+	c.stop(2)
+	c.start(2)
+	c.add(2, 4)
+	c.add(2, 5)
+	assert.Equal(t, public, c.members[2].Status().Members[0].Address)
 }
 
 func TestRecoverWithOneMember(t *testing.T) {

@@ -25,6 +25,7 @@ type remotes struct {
 	dialed map[uint64]*remote
 	// callers holds the addresses of the hosts that have connected while their directory ids were unknown.
 	callers map[uint64]string
+	claim   *claim // see engine.claim
 	// storing are the hosts whose directory ids are being stored. waiting holds the groups that need
 	// them, and the hosts with which each goes on afterwards.
 	storing idSet
@@ -137,7 +138,7 @@ func (e *engine) dialed(r *remote) {
 func (e *engine) reachable(host uint64) {
 	for _, g := range e.order {
 		if a := g.joining; a != nil && a.others[host] != "" || g.members.addresses[host] != "" && g.isUnchecked(host) {
-			g.introduceTo(host)
+			g.invite(host)
 		}
 	}
 }

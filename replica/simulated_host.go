@@ -73,7 +73,7 @@ func openSimulated(o replicasim.HostOptions, create func(dir string) simulatedMa
 		create: create, fs: o.FS, log: log, neighbour: idleGroup{Neighbour: o.Neighbour, log: log},
 		members: map[*group]*simulatedMember{}, version: o.Version, dial: o.Dial, peers: map[uint64]*simulatedPeer{},
 	}
-	if h.identity, err = openIdentity(o.FS, ".", identityRecord{ID: o.ID, DirID: o.DirID}, len(log.Groups()) > 0); err != nil {
+	if h.identity, err = openIdentity(o.FS, ".", identityRecord{ID: o.ID, DirID: o.DirID}, log); err != nil {
 		return nil, err
 	}
 	h.greeter = &greeter{self: remote{id: o.ID, dirID: h.identity.get().DirID, priority: o.Priority, address: o.Address}, dirOf: h.identity.dirOf}
@@ -126,7 +126,7 @@ func (h *simulatedHost) Start(o replicasim.MemberOptions) (_ replicasim.Member, 
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	m.group, err = openGroup(context.Background(), groupConfig{
-		self: w.engine.self, dirID: w.engine.dirID, id: o.Group, log: h.log.Group(o.Group), interval: o.SnapshotBytes, random: o.Random, logger: quiet, coreLogger: quiet,
+		self: w.engine.self, id: o.Group, log: h.log.Group(o.Group), interval: o.SnapshotBytes, random: o.Random, logger: quiet, coreLogger: quiet,
 	}, files, m.observed)
 	if err != nil {
 		machine.Close()

@@ -3,6 +3,7 @@ package replica
 import (
 	"bufio"
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -167,10 +168,14 @@ func (m *simulatedMember) Disturb(from uint64, withID bool) error {
 		return errors.New("a stranger may fetch its snapshots")
 	}
 	to := target{group: g.id}
-	frames, err := appendMessage(nil, to, frameMessage, &raftpb.Message{Type: raftpb.MsgHeartbeat, From: from, To: self, Term: 1 << 40, Commit: 1 << 40})
-	if withID {
+	var frames []byte
+	if withID && g.cluster != 0 {
 		to.cluster = g.cluster
+		w := welcome{Begun: true, lineage: lineage{Cluster: g.cluster}, Members: map[uint64]string{from: hello.Address}, DirID: g.engine.dirID}
+		data, _ := json.Marshal(w) // cannot fail
+		frames = appendData(frames, to, frameWelcome, data)
 	}
 	frames = appendData(appendNumbers(frames, to, frameRemoved, numbers{}), to, frameIntroduction, []byte(hello.DirID))
+	frames, err := appendMessage(frames, to, frameMessage, &raftpb.Message{Type: raftpb.MsgHeartbeat, From: from, To: self, Term: 1 << 40, Commit: 1 << 40})
 	return errors.Join(err, h.Receive(&simulatedLink{from: h.greeter.sender(hello)}, frames))
 }

@@ -95,7 +95,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 		applying = maxApplyingPerGroup
 	}
 	g, err := openGroup(ctx, groupConfig{
-		self: h.cfg.ID, id: id, dirID: h.greeter.self.dirID, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
+		self: h.cfg.ID, id: id, log: h.log.Group(id), interval: h.cfg.SnapshotBytes, applying: applying,
 		random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
 		logger: ofGroup(h.logger, id), coreLogger: ofGroup(h.cfg.Logger, id),
 	}, files, machine)
@@ -128,7 +128,7 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 
 // openGroup restores the state of the state machine, and makes the group that will run it.
 func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine anyMachine) (*group, error) {
-	if err := checkParts(cfg, files); err != nil {
+	if err := checkSnapshots(cfg, files); err != nil {
 		return nil, err
 	}
 	usable, err := usableSnapshots(cfg.logger, files, cfg.log)
@@ -148,14 +148,11 @@ func openGroup(ctx context.Context, cfg groupConfig, files *snapshotDir, machine
 	return g, nil
 }
 
-// checkParts returns an error unless the identity file, the log and the snapshots belong together.
-func checkParts(cfg groupConfig, files *snapshotDir) error {
+// checkSnapshots returns an error if there are snapshots without a log. A new log would take them for its own.
+func checkSnapshots(cfg groupConfig, files *snapshotDir) error {
 	record, err := readRecord(cfg.log)
 	if err != nil {
 		return err
-	}
-	if record != nil && record.DirID != "" && record.DirID != cfg.dirID {
-		return fmt.Errorf("%w: Dir: the log and identity.json come from different directories: put the right ones together, or replace this member", ErrConfig)
 	}
 	last, err := cfg.log.LastIndex()
 	if err != nil || record != nil || last > 0 {
@@ -230,7 +227,6 @@ func (e *engine) begin(g *group, founders map[uint64]string) {
 
 type groupConfig struct {
 	self, id uint64
-	dirID    string
 	log      *raftlog.Group
 	// snapshots are the snapshots that fit the log. The state machine has the state of the newest
 	// one, or a later state.
@@ -254,7 +250,7 @@ func newGroup(cfg groupConfig) (*group, error) {
 		g.members, g.applyingIndex, g.applyingTerm = newest.members, newest.Index, newest.Term
 	}
 	g.calls.self, g.calls.first = cfg.self, firstSeq(cfg.random.Uint64())
-	g.calls.fence.number = cfg.random.Uint64()
+	g.calls.fence.number, g.key = cfg.random.Uint64(), newKey(cfg.random.Uint64())
 	first, err := cfg.log.FirstIndex()
 	if err != nil {
 		return nil, err

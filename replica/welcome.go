@@ -12,8 +12,8 @@ import (
 // welcome is the answer to an introduction.
 type welcome struct {
 	Begun bool // the answering member takes part in the group
-	// If Begun is not set, Founders are the members in the sender's Config, and Cluster is the id
-	// that it proposes, or 0.
+	// If Begun is not set, Founders are the members in the sender's Config, and Cluster and Key are
+	// what it proposes, or 0. Key is set only for a receiver that is among Founders or Members.
 	lineage
 	// Members are the current members, as far as the answering member knows.
 	Members map[uint64]string
@@ -23,7 +23,9 @@ type welcome struct {
 	// The other fields need featureClusterID.
 
 	// Join: the answering member is new, and lets other members name it as a founder.
-	Join   bool     `json:",omitempty"`
+	Join bool `json:",omitempty"`
+	// Added is the cluster that has added the answering member, if it is new.
+	Added  *lineage `json:",omitempty"`
 	Voters []uint64 `json:",omitempty"`
 	// Dirs are the stored directory ids of the founders and the members.
 	Dirs map[uint64]string `json:",omitempty"`
@@ -50,13 +52,13 @@ func (g *group) askBack(id uint64) {
 
 // introduced answers the introduction of another host.
 func (g *group) introduced(f *frame) {
-	if g.tellRemoved(f) {
+	if g.tellRemoved(f) && g.doubts().expelled.has(f.from) {
 		return
 	}
 	g.welcome(f.from, string(f.data))
 	if g.joining != nil {
 		g.receivedWhileJoining(f)
-	} else if !f.known && g.isMember(f.from) {
+	} else if !f.known && g.members.addresses[f.from] != "" {
 		g.askBack(f.from)
 	}
 }
@@ -64,15 +66,26 @@ func (g *group) introduced(f *frame) {
 // welcome describes this member to a host. dirID is the directory id of that host.
 func (g *group) welcome(to uint64, dirID string) {
 	w := welcome{lineage: lineage{Founders: g.configured, Cluster: g.cluster}, DirID: dirID}
+	if g.cluster != 0 {
+		w.Key = g.key
+	}
 	if a := g.joining; a != nil {
-		w.Cluster, w.Join = a.proposal, a.join && a.newest() == nil
+		newest := a.newest()
+		w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil
+		if newest != nil && newest.Members[a.self] != "" {
+			w.Added = &lineage{Founders: newest.Founders, Cluster: newest.Cluster}
+		}
 	} else if record := g.record(); record != nil { // the others rely on Begun, so the record must be durable
 		conf := g.members.conf
 		w.Begun, w.Founders, w.Members = true, record.Founders, g.members.addresses
 		w.Voters, w.Applied, w.Term = slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), g.applyingIndex, g.applyingTerm
 	}
+	named := merged(w.Founders, w.Members)
+	if _, spent := g.members.removed[to]; spent || named[to] == "" {
+		w.Key = 0
+	}
 	w.Dirs = map[uint64]string{}
-	for id := range merged(w.Founders, w.Members) {
+	for id := range named {
 		if dir := g.engine.dirOf(id); dir != "" {
 			w.Dirs[id] = dir
 		}

@@ -62,7 +62,7 @@ func TestMutantNumbers(t *testing.T) {
 			heldOut++
 			continue
 		}
-		rows[strings.TrimRight(m.Number, "abcd")] = true
+		rows[strings.TrimRight(m.Number, "abcde")] = true
 	}
 	for row := 1; row <= 70; row++ {
 		assert.True(t, rows[strconv.Itoa(row)], "row %d", row)

@@ -39,8 +39,8 @@ var tableIdentity = []Mutant{
 		Number: "65a", Name: "stranger-removes-members", File: "replica/belonging.go",
 		Change:   "A member believes any host that says that it was removed.",
 		Expected: rules(Recovery),
-		Old:      `return g.engine.proven(f) && (ours && g.isMember(f.from) || g.members.isVoter(f.from))`,
-		New:      `return true`,
+		Old:      `if g.engine.proven(f) && (ours && g.isMember(f.from) || g.members.isVoter(f.from)) {`,
+		New:      `if true {`,
 	},
 	{
 		Number: "65b", Name: "added-member-is-not-checked", File: "replica/cluster.go",
@@ -67,6 +67,13 @@ var tableIdentity = []Mutant{
 		New:      `return ours && !spent`,
 	},
 	{
+		Number: "65e", Name: "id-counts-as-key", File: "replica/belonging.go",
+		Change:   "A stranger that has learned the id of the cluster counts as a member if it says so.",
+		Expected: rules(Recovery),
+		Old:      `return g.isMember(id) || w.Key == g.key`,
+		New:      `return true`,
+	},
+	{
 		Number: "66", Name: "joiner-founds", File: "replica/admission.go",
 		Change:   "A member with Join founds a cluster if its Members name only itself.",
 		Expected: rules(OneHistory, StateMachineSafety),
@@ -77,8 +84,9 @@ var tableIdentity = []Mutant{
 		Number: "67a", Name: "lost-lone-founder-goes-on", File: "replica/cluster.go",
 		Change:   "A lone founder that has lost its disk keeps its second cluster when the first one connects.",
 		Expected: rules(Recovery),
-		Old:      `case g.foundedAlone && len(`,
-		New:      `case false && len(`,
+		Old:      `case g.foundedAlone:`,
+		New:      `case false:`,
+		Also:     []Replacement{{"replica/joining.go", `case alone && e.claim() != nil:`, `case false:`}},
 	},
 	{
 		Number: "67b", Name: "refusal-is-forgotten", File: "replica/joining.go",

@@ -158,7 +158,7 @@ type Member interface {
 	Fetched(s *Snapshot, file []byte, err error)
 
 	// Disturb lets a stranger connect as the host `from`, and send a heartbeat, the news of a removal
-	// and an introduction. With withID, the last two carry the id of the cluster.
+	// and an introduction. With withID, it knows the id of the cluster, and also names itself as a member.
 	Disturb(from uint64, withID bool) error
 
 	// View returns what the member knows of the cluster.
