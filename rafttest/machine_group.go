@@ -116,7 +116,7 @@ func (g *machineGroup) atRest() bool {
 		return true
 	}
 	v := g.newest()
-	if v.Lead == 0 || len(v.Voters) != len(v.Members) {
+	if v.Lead == 0 || len(v.Voters) == 0 || len(v.Voters) != len(v.Members) {
 		return false
 	}
 	for _, m := range g.members {
