@@ -89,3 +89,29 @@ func TestMachineFinalCheckWaitsForTheStateMachines(t *testing.T) {
 11614 remove 1 2 204 group 3`
 	machine.Run(t)
 }
+
+// A member of another cluster was added by mistake, and refuses the connections of a new member. That
+// must not end the new member, even while the only member that answers has not applied its log yet.
+func TestMachineForeignLearnerEndsNoJoiner(t *testing.T) {
+	machine := testmachine.OnDisk
+	machine.Schedule = `seed 116256, 5 members, snapshots after 2759 bytes, 3 groups, idle groups rest, beside another cluster
+4351 do 2 85 1000000 group 3
+4373 foreign 2 6 2 group 3
+5200 joiners 2 3 4 group 3
+6095 stop 2 2 45 group 3
+6142 do 1 132 306 group 2
+6152 stop 2 2 348 group 3
+6186 joiners 5 6 2 group 2`
+	machine.Run(t)
+}
+
+// In a cluster without an id, a removed member must believe a voter that it knows only as a learner.
+func TestMachineRemovalIsToldByFormerLearner(t *testing.T) {
+	machine := testmachine.OnDisk
+	machine.Schedule = `seed 5158, 2 members, snapshots after 667 bytes, from an earlier version
+106 remove 3 3 312
+125 replace 2 4 1
+146 remove 2 2 23
+201 do 5 21 1000000`
+	machine.Run(t)
+}

@@ -237,10 +237,14 @@ func (a *admission) follow(members map[uint64]string) {
 // needs reports whether the host at an address is one that this member relies on. A member that is
 // only being added does not count: it may belong to another cluster.
 func (a *admission) needs(id uint64, address string) bool {
-	if w := a.newest(); w != nil && len(w.Voters) > 0 && !slices.Contains(w.Voters, id) {
-		return false
+	w, needed := a.newest(), a.members[id] != ""
+	switch {
+	case w != nil && len(w.Voters) > 0:
+		needed = slices.Contains(w.Voters, id)
+	case w != nil && !w.from.features.has(featureClusterID):
+		needed = needed || w.Members[id] != "" // an earlier version does not say who votes
 	}
-	return a.others[id] == address && (a.members[id] != "" || a.newest() != nil)
+	return needed && a.others[id] == address
 }
 
 // welcomes reports whether the answer of a host counts, although this member has not asked for it by
