@@ -124,6 +124,9 @@ func (g *machineGroup) stranded() bool {
 			v := m.sim.View()
 			begun = begun || len(v.Voters) > 0
 			g.doomed = g.doomed || lacks(v.Voters) || lacks(v.Outgoing)
+			// Without an id, a late founder needs a majority of the other founders.
+			late := m.founder && m.lost == nil && !v.Begun && !g.hasOtherID(0, false)
+			g.doomed = g.doomed || late && lacks(slices.DeleteFunc(slices.Clone(g.founders), func(id uint64) bool { return id == m.host.id }))
 		}
 	}
 	return g.doomed || !begun
