@@ -2,7 +2,9 @@ package main
 
 import (
 	"math/rand/v2"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 )
@@ -12,8 +14,11 @@ func TestHostsElectOtherLeaders(t *testing.T) {
 	assert.Equal(t, exitPass, status)
 	assert.Regexp(t, `^8 hosts, 100 groups of 3 members: a host has members of 37 groups and shares them with up to 6 other hosts
 a host with idle groups sends up to \d+ packets of messages a tick
-host 1 stopped, which led \d+ groups: all had another leader after [1-9][.\d]*s
+host 1 stopped, which led \d+ groups: all had another leader after \S+
 `, out)
+	took, err := time.ParseDuration(regexp.MustCompile(`after (\S+)`).FindStringSubmatch(out)[1])
+	assert.NoError(t, err)
+	assert.InDelta(t, 30, float64(took/(50*time.Millisecond)), 15, "Config.Quiesce promises 15 to 45 ticks")
 }
 
 func TestHostsRefusesInvalidFlags(t *testing.T) {
