@@ -115,3 +115,27 @@ func TestMachineRemovalIsToldByFormerLearner(t *testing.T) {
 201 do 5 21 1000000`
 	machine.Run(t)
 }
+
+// A new member must find its cluster in the end.
+func TestMachineNewMemberIsNotLedAstray(t *testing.T) {
+	for name, schedule := range map[string]string{
+		"a stranger claims the founder's id": `seed 319345, 2 members, snapshots after 3119 bytes
+40 stranger 2 1 398`,
+		"only a foreign learner answers for a while": `seed 302711, 1 members, snapshots after 201 bytes, beside another cluster
+173 foreign 1 2 74
+769 replace 1 3 1
+1321 power 3 9 490
+1425 replace 3 4 3
+1613 slow 1 4 2`,
+		"the leader shows no key": `seed 307572, 1 members, snapshots after 1005 bytes, idle groups rest, from an earlier version
+149 add 1 2 1
+165 upgrade 2 1 10
+1646 replace 1 4 1`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			machine := testmachine.InMemory
+			machine.Schedule = schedule
+			machine.Run(t)
+		})
+	}
+}

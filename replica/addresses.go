@@ -8,7 +8,7 @@ type addresses struct {
 	// an old address. So after a failure, the others are tried.
 	list   []string
 	worked string // the address of the last connection that succeeded
-	// claimed: the only address is from a greeting. Any host can claim any id there.
+	// claimed: the addresses are from greetings. Any host can claim any id there.
 	claimed bool
 }
 
@@ -21,7 +21,8 @@ func (a *addresses) claim(address string) (changed bool) {
 	if len(a.list) > 0 && (!a.claimed || a.list[0] == address) {
 		return false
 	}
-	*a = addresses{list: []string{address}, claimed: true}
+	others := slices.DeleteFunc(a.list, func(other string) bool { return other == address })
+	a.list, a.claimed = append([]string{address}, others[:min(len(others), maxAddresses-1)]...), true // the real host may have greeted before
 	return true
 }
 

@@ -112,6 +112,9 @@ func (g *group) isMember(id uint64) bool {
 // knows may have been replaced while it was down, so the key is enough. If this member has no key, it
 // must believe a host with the same founders, but only after it has had no leader for a while.
 func (g *group) provesMember(id uint64, w *welcome) bool {
+	if w.Cluster == 0 && g.rn.BasicStatus().LastIndex == 0 {
+		return true // a leader of an earlier version has no key, and this member has no log to lose
+	}
 	if g.isMember(id) || g.cluster != 0 {
 		return g.isMember(id) || w.Key == g.key
 	}

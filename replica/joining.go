@@ -142,6 +142,9 @@ func (g *group) receivedWhileJoining(f *frame) {
 		if w == nil || asked && !e.proven(f) || !asked && !a.welcomes(w) {
 			return
 		}
+		if w.Begun && a.members[f.from] == "" && a.running != nil && !a.running.same(w.lineage) {
+			return // the running cluster has added a member of another one
+		}
 		if w.Begun {
 			a.running = &lineage{Founders: w.Founders, Cluster: w.Cluster}
 		}
