@@ -253,5 +253,5 @@ func (a *admission) welcomes(w *welcome) bool {
 	if a.running != nil {
 		return w.Begun && a.running.same(w.lineage)
 	}
-	return w.Begun && a.join
+	return w.Begun && a.join && (w.Members[a.self] != "" || w.Founders[a.self] != "")
 }
