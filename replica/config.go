@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cmp"
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -10,9 +11,11 @@ import (
 	"log/slog"
 	"maps"
 	"net"
-	"os"
 	"slices"
 	"time"
+	"unicode/utf8"
+
+	"github.com/raft/raft/internal/replica/disk"
 )
 
 // Config configures a member. ID, Dir and Members are required.
@@ -38,6 +41,17 @@ type Config struct {
 
 	// Listen is the address to listen on. Default: the address of this member in Members.
 	Listen string
+
+	// Listener, if set, accepts the connections of the other members, in place of Listen. Use it to
+	// share a port, or on a network that package net does not know. The member closes it when it ends,
+	// or when Open fails. If it is closed before that, the member ends.
+	Listener net.Listener
+
+	// Dial, if set, connects to another member, until ctx ends. An address is then any string.
+	//
+	// The connections of Listener and Dial must support deadlines. TLS is added to them. With either
+	// field, set TLS, or Plaintext if the connections are secure already.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
 
 	// TLS secures the connections between members, in both directions. It needs Certificates,
 	// RootCAs, ClientCAs, and ClientAuth set to tls.RequireAndVerifyClientCert. To verify certificates
@@ -90,7 +104,9 @@ const minSnapshotRate = 1 << 20
 
 // withDefaults returns a copy with defaults for unset fields, or an error that matches ErrConfig.
 func (c Config) withDefaults() (Config, error) {
-	c.Listen = cmp.Or(c.Listen, c.Members[c.ID])
+	if c.Listener == nil {
+		c.Listen = cmp.Or(c.Listen, c.Members[c.ID])
+	}
 	c.Tick = cmp.Or(c.Tick, 50*time.Millisecond)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 8<<20)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
@@ -110,13 +126,19 @@ func (c Config) withDefaults() (Config, error) {
 		problem = "TLS: " + checkTLS(c.TLS)
 	case c.TLS == nil && c.VerifyMember != nil:
 		problem = "VerifyMember: it needs TLS"
+	case c.Listener != nil && c.Listen != "":
+		problem = "Listen: Listener is set, too: leave one of them out"
+	case (c.Listener != nil || c.Dial != nil) && c.TLS == nil && !c.Plaintext:
+		problem = "with Listener or Dial, set TLS, or Plaintext if only members can use these connections"
 	default:
 		problem = c.checkMembers(c.Members)
-		if _, err := os.Stat(identityPath(c.Dir)); problem == "" && errors.Is(err, fs.ErrNotExist) {
-			problem = checkFounders(c.Members, c.Join)
+		if _, err := disk.ReadFile(disk.Of(c.Dir), identityPath(c.Dir)); problem == "" && errors.Is(err, fs.ErrNotExist) {
+			problem = c.checkFounders(c.Members, c.Join)
 		}
-		if listen := c.checkAddress(c.Listen); problem == "" && listen != "" {
-			problem = "Listen: " + listen
+		if problem == "" && c.Listener == nil {
+			if listen := c.checkPort(c.Listen); listen != "" {
+				problem = "Listen: " + listen
+			}
 		}
 	}
 	if problem != "" {
@@ -144,7 +166,7 @@ func (c *Config) checkMembers(members map[uint64]string) string {
 // checkFounders returns why no group can begin with these members, or "". Only a member without a
 // log needs this check. A member with a log reads the members from there, so an outdated Config
 // does no harm.
-func checkFounders(members map[uint64]string, join bool) string {
+func (c *Config) checkFounders(members map[uint64]string, join bool) string {
 	owner := map[string]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		address := members[id]
@@ -152,7 +174,7 @@ func checkFounders(members map[uint64]string, join bool) string {
 			return fmt.Sprintf("Members: members %d and %d have the same address, %s. If one replaces the other, name only the new one", other, id, address)
 		}
 		owner[address] = id
-		if (len(members) > 1 || join) && hasNoPort(address) {
+		if (len(members) > 1 || join) && c.hasNoPort(address) {
 			return fmt.Sprintf("Members: member %d: the others cannot reach it at %s: choose a port", id, address)
 		}
 	}
@@ -161,7 +183,10 @@ func checkFounders(members map[uint64]string, join bool) string {
 
 // hasNoPort reports whether others cannot connect to an address, because its port is missing,
 // unknown, or 0. For port 0, the system chooses another port.
-func hasNoPort(address string) bool {
+func (c *Config) hasNoPort(address string) bool {
+	if c.Dial != nil {
+		return false
+	}
 	_, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return true
@@ -170,7 +195,30 @@ func hasNoPort(address string) bool {
 	return err != nil || number == 0
 }
 
+// isDialable reports whether an address names a host and a port, and not only where to listen.
+func (c *Config) isDialable(address string) bool {
+	if c.Dial != nil {
+		return address != ""
+	}
+	host, port, err := net.SplitHostPort(address)
+	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
+}
+
+// checkAddress returns what is wrong with the address of a member, or "".
 func (c *Config) checkAddress(address string) string {
+	switch {
+	case c.Dial == nil:
+		return c.checkPort(address)
+	case address == "":
+		return "the address is empty"
+	case !utf8.ValidString(address):
+		return fmt.Sprintf("the address %q is not valid UTF-8", address) // it would change in the log
+	}
+	return ""
+}
+
+// checkPort returns what is wrong with a TCP address, or "".
+func (c *Config) checkPort(address string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return err.Error()
@@ -182,4 +230,11 @@ func (c *Config) checkAddress(address string) string {
 		return ""
 	}
 	return fmt.Sprintf("%s is no loopback address: set TLS, or Plaintext if only trusted machines can reach it", address)
+}
+
+// closeListener is called if no host takes the listener over.
+func (c *Config) closeListener() {
+	if c.Listener != nil {
+		_ = c.Listener.Close() // the caller has a better error to return
+	}
 }

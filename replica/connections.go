@@ -18,7 +18,7 @@ func (h *host) connect(l net.Listener) {
 		self:     remote{id: cfg.ID, dirID: h.identity.get().DirID, features: allFeatures, priority: cfg.Priority, address: cfg.Members[cfg.ID]},
 		settings: settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, dirOf: h.identity.dirOf,
 	}
-	h.dialer = &dialer{greeter: h.greeter, tls: cfg.TLS, verify: cfg.VerifyMember}
+	h.dialer = &dialer{greeter: h.greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial}
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, func(problem string) {
 			h.warn("refusing a connection, because the result of GetConfigForClient is not safe", "why", problem)

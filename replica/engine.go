@@ -29,6 +29,8 @@ type engine struct {
 	neighbour map[uint64]*neighbour // the neighbours by id
 	// many is set on a Host, whose engines balance leadership with other hosts (balance.go).
 	many bool
+	// dialable reports whether other hosts can connect to an address.
+	dialable func(address string) bool
 	// The host has workerCount workers. workerIndex says which of them runs this engine.
 	workerIndex, workerCount uint64
 	load                     *ownLoad
@@ -177,7 +179,7 @@ type view struct {
 func newEngine(self remote, dirs func(host uint64) string) *engine {
 	e := &engine{
 		self: self.id, dirID: self.dirID, snapshots: snapshotTurns{most: mostSaving}, groups: map[uint64]*group{},
-		neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{},
+		neighbour: map[uint64]*neighbour{}, load: &ownLoad{}, priorities: map[uint64]int{}, dialable: func(string) bool { return true },
 		remotes: remotes{dirs: dirs, features: map[uint64]features{}, dialed: map[uint64]*remote{}, callers: map[uint64]string{}},
 	}
 	e.greeted(&self)

@@ -50,7 +50,7 @@ func serveSnapshots(t *testing.T, files *snapshotDir, limit int) (address string
 		},
 	}
 	var running sync.WaitGroup
-	running.Go(func() { server.run(t.Context()) })
+	running.Go(func() { server.run(t.Context(), func(error) {}) })
 	t.Cleanup(running.Wait) // the context has ended by then
 	return l.Addr().String(), sent
 }

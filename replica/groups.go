@@ -49,8 +49,13 @@ func NewHost(cfg Config) (*Host, error) {
 	return newHost(cfg, true)
 }
 
-func newHost(cfg Config, many bool) (*Host, error) {
-	cfg, err := cfg.withDefaults()
+func newHost(cfg Config, many bool) (_ *Host, err error) {
+	defer func() {
+		if err != nil {
+			cfg.closeListener()
+		}
+	}()
+	cfg, err = cfg.withDefaults()
 	if err != nil {
 		return nil, err
 	}

@@ -214,13 +214,23 @@ type dialer struct {
 	verify verifyMember
 	// cluster is the id of the group whose snapshots this dialer asks for.
 	cluster clusterID
+	// own is Config.Dial, or nil for TCP.
+	own func(ctx context.Context, address string) (net.Conn, error)
+}
+
+// connect opens a connection without TLS and greetings.
+func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) {
+	if d.own != nil {
+		return d.own(ctx, address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
 // dial connects, and exchanges greetings. After a refusal, it returns both the answer and an error.
 func (d *dialer) dial(ctx context.Context, to uint64, address string, g greeting) (net.Conn, *greetingAnswer, error) {
 	ctx, cancel := context.WithTimeout(ctx, greetTimeout)
 	defer cancel()
-	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := d.connect(ctx, address)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -238,11 +248,7 @@ func (d *dialer) dial(ctx context.Context, to uint64, address string, g greeting
 
 func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address string, g greeting) (*greetingAnswer, net.Conn, error) {
 	if d.tls != nil {
-		cfg, err := clientTLS(d.tls, address)
-		if err != nil {
-			return nil, nil, err
-		}
-		secured := tls.Client(conn, cfg)
+		secured := tls.Client(conn, clientTLS(d.tls, address))
 		if err := secured.HandshakeContext(ctx); err != nil {
 			return nil, nil, err
 		}

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"path/filepath"
 	"runtime"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -45,7 +45,7 @@ type host struct {
 
 	placement *placement
 
-	mu      sync.Mutex // guards groups, closing, ended, endings, warned, failure, and changes of peers
+	mu      sync.Mutex // guards groups, closing, ended, endings, warned, broken, failure, and changes of peers
 	peers   atomic.Pointer[map[route]*peer]
 	groups  map[uint64]*member
 	closing bool                 // no group can be started any more
@@ -59,6 +59,8 @@ type host struct {
 	// measured is the log's statistics at the time when the average write time was last updated. Only
 	// host.tick uses it.
 	measured raftlog.Stats
+	// broken says why no group can run any more, although the host is not closing.
+	broken error
 	// failure is the error of closing this host.
 	failure error
 }
@@ -75,31 +77,32 @@ const (
 // openHost opens the log, starts the workers, and listens. `many` is true for NewHost, and false for
 // Open. With `many`, the host can have several workers, and balances leadership with other hosts.
 func openHost(cfg Config, many bool) (*host, error) {
-	if err := makeDir(cfg.Dir); err != nil {
+	if err := disk.MakeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
-	if err := checkLog(raftlog.OS(), cfg.Dir); err != nil {
+	files := disk.Of(cfg.Dir)
+	if err := checkLog(files, cfg.Dir); err != nil {
 		return nil, err
 	}
 	var h *host
 	// Open the log first: its file lock also keeps other processes away from the identity file.
 	log, err := raftlog.Open(filepath.Join(cfg.Dir, "log"), raftlog.Options{
-		Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
+		FS: files, Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
 	})
 	if err != nil && many {
 		return nil, explainLoss("host", err)
 	} else if err != nil {
 		return nil, explainLoss("member", err)
 	}
-	me, err := openIdentity(raftlog.OS(), cfg.Dir, identityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
+	me, err := openIdentity(files, cfg.Dir, identityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	placed, err := openPlacement(log, raftlog.OS(), cfg.Dir)
+	placed, err := openPlacement(log, files, cfg.Dir)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
-	l, err := net.Listen("tcp", cfg.Listen)
+	l, err := listenOn(cfg.Listener, cfg.Listen)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("replica: %w", err), log.Close())
 	}
@@ -111,7 +114,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.writing, h.sending = newPacer(h.ctx, cfg.SnapshotRate), newPacer(h.ctx, cfg.SnapshotRate)
-	h.connect(port{l})
+	h.connect(l)
 	workers := 1
 	if many {
 		workers = max(1, runtime.GOMAXPROCS(0)/2)
@@ -122,7 +125,7 @@ func openHost(cfg Config, many bool) (*host, error) {
 		h.workers = append(h.workers, w)
 		h.running.Go(func() { w.run(h.ctx) })
 	}
-	h.running.Go(func() { h.listener.run(h.ctx) })
+	h.running.Go(func() { h.listener.run(h.ctx, h.fail) })
 	h.running.Go(h.tick)
 	h.running.Go(h.watchRoom)
 	return h, nil
@@ -241,6 +244,14 @@ func (h *host) fetch(w *worker, e fetchSnapshot) {
 		info, err := f.run(ctx)
 		w.event(func(en *engine) { en.fetched(e.g, e.info, info, err) })
 	})
+}
+
+// fail ends all groups, and lets no further ones start.
+func (h *host) fail(why error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.broken = why
+	h.event(func(e *engine) { e.removeAll(why) })
 }
 
 func (h *host) end() {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"path/filepath"
@@ -13,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -69,7 +69,7 @@ func openIdentity(files raftlog.FS, dir string, fresh identityRecord, log *raftl
 	if i.get().LogID == 0 {
 		_ = i.update(func(r *identityRecord) { r.LogID = log.ID() }) // the disk may be full; the next start tries again
 	}
-	if spare, _ := readFile(files, i.path+unfinishedSuffix); len(spare) < spareRoom {
+	if spare, _ := disk.ReadFile(files, i.path+unfinishedSuffix); len(spare) < spareRoom {
 		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
 	}
 	return i, nil
@@ -89,7 +89,7 @@ func identityPath(dir string) string { return filepath.Join(dir, "identity.json"
 // file system is not mounted. The identity file is created only after the log. So if that file
 // exists, the log must exist, too.
 func checkLog(files raftlog.FS, dir string) error {
-	if _, err := readFile(files, identityPath(dir)); err != nil {
+	if _, err := disk.ReadFile(files, identityPath(dir)); err != nil {
 		return nil
 	}
 	log := filepath.Join(dir, "log")
@@ -107,7 +107,7 @@ func checkLog(files raftlog.FS, dir string) error {
 // readIdentity reads the identity file of a member. A missing file is an error.
 func readIdentity(files raftlog.FS, dir string) (*identity, error) {
 	i, record := &identity{fs: files, path: identityPath(dir)}, &identityRecord{}
-	data, err := readFile(files, i.path)
+	data, err := disk.ReadFile(files, i.path)
 	if err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
@@ -119,19 +119,6 @@ func readIdentity(files raftlog.FS, dir string) (*identity, error) {
 	}
 	i.record.Store(record)
 	return i, nil
-}
-
-func readFile(files raftlog.FS, path string) ([]byte, error) {
-	f, err := files.Open(path, false)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	size, err := f.Size()
-	if err != nil {
-		return nil, err
-	}
-	return io.ReadAll(io.NewSectionReader(f, 0, size))
 }
 
 // get returns the durable record. The maps in it are never changed.

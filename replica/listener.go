@@ -4,8 +4,10 @@ import (
 	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net"
+	"os"
 	"sync"
 	"time"
 )
@@ -48,9 +50,21 @@ type incoming struct {
 	done chan struct{}
 }
 
+// listenOn returns the program's listener. If there is none, it listens on an address.
+func listenOn(given net.Listener, address string) (net.Listener, error) {
+	if given != nil {
+		return given, nil
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return port{l}, nil
+}
+
 // run accepts connections until ctx ends. It returns when the port is free again, and all accepted
-// connections are closed.
-func (l *listener) run(ctx context.Context) {
+// connections are closed. If the listener fails for good before that, run calls failed.
+func (l *listener) run(ctx context.Context, failed func(error)) {
 	var open sync.WaitGroup
 	defer open.Wait()
 	open.Go(func() { // Accept can fail before Close has released the port, so run waits for Close
@@ -59,25 +73,36 @@ func (l *listener) run(ctx context.Context) {
 	})
 	for {
 		conn, err := l.Accept()
-		if err != nil && ctx.Err() != nil {
+		switch {
+		case err == nil:
+			open.Go(func() {
+				stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+				defer stop()
+				err := l.handle(ctx, conn)
+				_ = conn.Close()
+				l.logger.Debug("a connection has ended", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
+			})
+		case ctx.Err() != nil:
 			return
-		}
-		if err != nil {
+		case !mayPass(err):
+			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
+			return
+		default:
 			l.logger.Warn("accepting a connection failed", "err", err)
 			select {
 			case <-ctx.Done():
 			case <-time.After(minPause):
 			}
-			continue
 		}
-		open.Go(func() {
-			stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
-			defer stop()
-			err := l.handle(ctx, conn)
-			_ = conn.Close()
-			l.logger.Debug("a connection has ended", "remote", conn.RemoteAddr().String(), "err", err)
-		})
 	}
+}
+
+// mayPass reports whether a later Accept may succeed, for example when descriptors are free again.
+// Each kind of listener has its own error for being closed, so only known errors count as passing.
+func mayPass(err error) bool {
+	var passing interface{ Temporary() bool }
+	var system *os.SyscallError
+	return !errors.Is(err, net.ErrClosed) && (errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary())
 }
 
 func (l *listener) handle(ctx context.Context, conn net.Conn) error {

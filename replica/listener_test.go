@@ -49,7 +49,7 @@ func TestListenerEndsAfterPortIsReleased(t *testing.T) {
 				}
 				ended := make(chan bool, 1)
 				go func() {
-					(&listener{Listener: port, logger: slog.New(slog.DiscardHandler)}).run(ctx)
+					(&listener{Listener: port, logger: slog.New(slog.DiscardHandler)}).run(ctx, func(error) {})
 					ended <- true
 				}()
 				synctest.Wait()

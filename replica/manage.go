@@ -167,13 +167,15 @@ func (m *member) obstacle(id uint64, address string) string {
 	if m.isForeignCandidate(id) {
 		return ", because it has begun a cluster of its own, or belongs to another one: " + foreignAdvice
 	}
-	conn, err := net.DialTimeout("tcp", address, explainTimeout)
+	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
+	defer cancel()
+	conn, err := m.host.dialer.connect(ctx, address)
 	var slow net.Error
 	switch {
 	case err == nil:
 		_ = conn.Close() // this probe does no harm: the listener drops a connection without a greeting
 		return m.unheard(id)
-	case errors.As(err, &slow) && slow.Timeout():
+	case ctx.Err() != nil || errors.As(err, &slow) && slow.Timeout():
 		return ""
 	}
 	return fmt.Sprintf(", because nothing answers there (%v)", err)
@@ -183,7 +185,7 @@ func (m *member) obstacle(id uint64, address string) string {
 // but this host has never had an answer from that member.
 func (m *member) unheard(id uint64) string {
 	self := m.host.cfg.ID
-	if v, _ := m.now(); v.members.addresses[self] != m.host.cfg.Members[self] && isDialable(m.host.cfg.Members[self]) && !m.host.many {
+	if v, _ := m.now(); v.members.addresses[self] != m.host.cfg.Members[self] && m.host.cfg.isDialable(m.host.cfg.Members[self]) && !m.host.many {
 		return ", maybe because " + movedAdvice(v.members.addresses[self], m.host.cfg.Members[self])
 	}
 	if m.host.identity.dirOf(id) != "" {
@@ -198,7 +200,7 @@ func (m *member) usable(id uint64, address string) error {
 	if id == 0 {
 		problem = "0 is the id of no member"
 	}
-	if problem == "" && hasNoPort(address) {
+	if problem == "" && m.host.cfg.hasNoPort(address) {
 		problem = fmt.Sprintf("the others cannot reach member %d at %s: choose a port", id, address)
 	}
 	if problem == "" {

@@ -2,7 +2,6 @@ package replica
 
 import (
 	"fmt"
-	"net"
 	"slices"
 
 	"github.com/raft/raft/raftpb"
@@ -20,9 +19,9 @@ func (g *group) followAddress() {
 	self := g.engine.self
 	address, logged := g.configured[self], g.members.addresses[self]
 	switch {
-	case address == logged || !isDialable(address):
+	case address == logged || !g.engine.dialable(address):
 		return
-	case len(g.members.conf.GetVoters()) > 1 || isDialable(logged) && !g.record().recoveredAt(self, logged):
+	case len(g.members.conf.GetVoters()) > 1 || g.engine.dialable(logged) && !g.record().recoveredAt(self, logged):
 		g.logger.Warn("new members may not reach this one", "why", movedAdvice(logged, address))
 		return
 	}
@@ -44,10 +43,4 @@ func (r *groupRecord) recoveredAt(member uint64, address string) bool {
 
 func movedAdvice(logged, configured string) string {
 	return fmt.Sprintf("the cluster knows this member at %s, and its Members name %s: if it has moved, call Move", logged, configured)
-}
-
-// isDialable reports whether an address names a host and a port, and not only where to listen.
-func isDialable(address string) bool {
-	host, port, err := net.SplitHostPort(address)
-	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
 }

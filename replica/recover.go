@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
@@ -72,15 +73,16 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 
 // withLog calls f with the log of a host that is not running.
 func withLog(dir string, f func(*identity, *raftlog.Log) error) error {
-	me, err := readIdentity(raftlog.OS(), dir)
+	files := disk.Of(dir)
+	me, err := readIdentity(files, dir)
 	if err != nil {
 		return err
 	}
-	if err := checkLog(raftlog.OS(), dir); err != nil {
+	if err := checkLog(files, dir); err != nil {
 		return err // raftlog.Open would create an empty log, and the member would forget how it has voted
 	}
 	quiet := slog.New(slog.DiscardHandler)
-	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{Logger: quiet, FileSize: logFileSize, OnDamage: func(*raftlog.Group) {}})
+	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{FS: files, Logger: quiet, FileSize: logFileSize, OnDamage: func(*raftlog.Group) {}})
 	if err != nil {
 		return err
 	}

@@ -41,6 +41,7 @@ type pending[R any] struct {
 // cannot be used.
 func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M) (*Member[M, C, R], error) {
 	if _, err := newCodec[C](); err != nil {
+		cfg.closeListener()
 		return nil, err
 	}
 	h, err := newHost(cfg, false)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -291,27 +290,4 @@ func (d *snapshotDir) keepOnly(keep []*snapshotInfo) error {
 		}
 	}
 	return nil // no sync is needed: if a crash brings a file back, it is removed later
-}
-
-// makeDir makes a directory and its missing parents, and makes them durable.
-func makeDir(path string) error {
-	if _, err := os.Stat(path); err == nil {
-		return nil
-	}
-	parent := filepath.Dir(path)
-	if parent != path {
-		if err := makeDir(parent); err != nil {
-			return err
-		}
-	}
-	err := os.Mkdir(path, 0o755)
-	made := err == nil
-	if !made && !errors.Is(err, fs.ErrExist) {
-		return err
-	}
-	if err = raftlog.OS().SyncDir(parent); err != nil && made {
-		// Otherwise the next call would find the directory, and take it for durable.
-		return errors.Join(err, os.Remove(path))
-	}
-	return err
 }

@@ -16,9 +16,10 @@ type socket struct {
 	sent   int
 }
 
-// socketOf returns the socket of a connection, or nil if the connection is encrypted.
+// socketOf returns the socket of a bare TCP connection, and otherwise nil. A wrapper must see all
+// bytes, even if it has the method SyscallConn from a connection that it embeds.
 func socketOf(conn net.Conn) *socket {
-	c, ok := conn.(syscall.Conn)
+	c, ok := conn.(*net.TCPConn)
 	if !ok {
 		return nil
 	}

@@ -81,10 +81,10 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	}
 	if last, err := h.log.Group(id).LastIndex(); err != nil {
 		return nil, explainLoss("member", err)
-	} else if problem := checkFounders(members, how.join); last == 0 && problem != "" {
+	} else if problem := h.cfg.checkFounders(members, how.join); last == 0 && problem != "" {
 		return nil, fmt.Errorf("%w: group %d: %s", ErrConfig, id, problem)
 	}
-	files, err := openSnapshotDir(raftlog.OS(), snapshotPath(h.cfg.Dir, id), id)
+	files, err := openSnapshotDir(h.identity.fs, snapshotPath(h.cfg.Dir, id), id)
 	if err != nil {
 		return nil, err
 	}
@@ -118,6 +118,8 @@ func (h *host) start(ctx context.Context, group Group, machine anyMachine) (m *m
 	defer h.mu.Unlock()
 	if h.closing {
 		return nil, closedError(id)
+	} else if h.broken != nil {
+		return nil, fmt.Errorf("group %d: %w; close the host and open it again", id, h.broken)
 	}
 	h.groups[id] = m
 	// Post the event while the mutex is held, so that it comes before any other event for this

@@ -62,15 +62,12 @@ func serverTLS(base *tls.Config, unsafe func(problem string)) *tls.Config {
 
 // clientTLS returns the configuration for a connection to an address. With InsecureSkipVerify and no
 // callback, only the name goes unchecked: the certificate must still come from the members' authority.
-func clientTLS(base *tls.Config, address string) (*tls.Config, error) {
+func clientTLS(base *tls.Config, address string) *tls.Config {
 	c := base.Clone()
 	c.ClientSessionCache = nil
 	if c.ServerName == "" {
-		host, _, err := net.SplitHostPort(address)
-		if err != nil {
-			return nil, err
-		}
-		c.ServerName = host
+		host, _, _ := net.SplitHostPort(address) // with Config.Dial, an address may have no port
+		c.ServerName = cmp.Or(host, address)
 	}
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {
@@ -82,7 +79,7 @@ func clientTLS(base *tls.Config, address string) (*tls.Config, error) {
 			return err
 		}
 	}
-	return c, nil
+	return c
 }
 
 // verifyMember is the type of Config.VerifyMember.

@@ -39,7 +39,7 @@ type worker struct {
 
 func newWorker(h *host) *worker {
 	w := &worker{host: h, engine: newEngine(h.greeter.self, h.identity.dirOf), wake: make(chan struct{}, 1), own: &runners{}}
-	w.engine.rests, w.engine.many, w.engine.load = h.cfg.Quiesce, h.many, &h.load
+	w.engine.rests, w.engine.many, w.engine.load, w.engine.dialable = h.cfg.Quiesce, h.many, &h.load, h.cfg.isDialable
 	return w
 }
 
@@ -113,8 +113,12 @@ func (w *worker) run(ctx context.Context) {
 	}
 }
 
-// worker.gather stops waiting when no new call has arrived for gatherPause.
-const gatherPause = 10 * time.Microsecond
+// worker.gather stops waiting when no new call has arrived for gatherPause. It also stops after
+// gatherYields attempts, which take longer than that: inside testing/synctest, the clock stands still.
+const (
+	gatherPause  = 10 * time.Microsecond
+	gatherYields = 200
+)
 
 // gather yields to callers that have just got an answer, so that the next step handles their next
 // calls together. Otherwise the first of these calls would be written alone, and the other calls
@@ -125,10 +129,10 @@ func (w *worker) gather() {
 	if calls == 0 {
 		return
 	}
-	for last := time.Now(); calls < w.answered && time.Since(last) < gatherPause; {
+	for last, yields := time.Now(), 0; calls < w.answered && time.Since(last) < gatherPause && yields < gatherYields; yields++ {
 		runtime.Gosched()
 		if n := w.waitingCalls(); n > calls {
-			calls, last = n, time.Now()
+			calls, last, yields = n, time.Now(), 0
 		}
 	}
 	w.answered = 0

@@ -1,0 +1,73 @@
+// Package disk finds the file system that holds a directory. That is the operating system's, unless a
+// test has mounted another one there. So tests run the code of package replica unchanged on disks in
+// memory, also the functions that get only the name of a directory.
+package disk
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+
+	"github.com/raft/raft/raftlog"
+)
+
+// mounts holds a raftlog.FS for each mounted directory.
+var mounts sync.Map
+
+// Mount puts a file system at a directory, in place of any former one. It gets whole paths, which
+// begin with dir. A member that runs already keeps the file system that it has.
+func Mount(dir string, files raftlog.FS) { mounts.Store(filepath.Clean(dir), files) }
+
+// Unmount undoes Mount.
+func Unmount(dir string) { mounts.Delete(filepath.Clean(dir)) }
+
+// Of returns the file system of a directory.
+func Of(dir string) raftlog.FS {
+	if files, mounted := mounts.Load(filepath.Clean(dir)); mounted {
+		return files.(raftlog.FS)
+	}
+	return raftlog.OS()
+}
+
+// MakeDir makes a directory and its missing parents, and makes them durable.
+func MakeDir(path string) error {
+	if files := Of(path); files != raftlog.OS() {
+		return files.MkdirAll(path)
+	}
+	if _, err := os.Stat(path); err == nil {
+		return nil
+	}
+	parent := filepath.Dir(path)
+	if parent != path {
+		if err := MakeDir(parent); err != nil {
+			return err
+		}
+	}
+	err := os.Mkdir(path, 0o755)
+	made := err == nil
+	if !made && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	if err = raftlog.OS().SyncDir(parent); err != nil && made {
+		// Otherwise the next call would find the directory, and take it for durable.
+		return errors.Join(err, os.Remove(path))
+	}
+	return err
+}
+
+// ReadFile returns the content of a file.
+func ReadFile(files raftlog.FS, path string) ([]byte, error) {
+	f, err := files.Open(path, false)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	size, err := f.Size()
+	if err != nil {
+		return nil, err
+	}
+	return io.ReadAll(io.NewSectionReader(f, 0, size))
+}
