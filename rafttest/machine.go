@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"os"
 	"strconv"
@@ -12,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/rafttest/internal/machine"
 	"github.com/raft/raft/replica"
 )
 
@@ -72,18 +71,18 @@ func (f *MachineFailure) Error() string {
 // The rules for a machine, in addition to StateMachineSafety, Linearizability and others.
 const (
 	// Deterministic: equal commands in equal states have equal results.
-	Deterministic Rule = "deterministic machine"
+	Deterministic Rule = machine.Deterministic
 	// SnapshotIsWhole: a machine that restores a snapshot continues like the machine that took it.
-	SnapshotIsWhole Rule = "snapshot is whole"
+	SnapshotIsWhole Rule = machine.SnapshotIsWhole
 	// SingleCopy: the cluster gives the same answers as a single copy of the machine.
-	SingleCopy Rule = "answers of a single copy"
+	SingleCopy Rule = machine.SingleCopy
 	// AppliedOnce: a command takes effect at most once, and not at all if its client got ErrNoEffect.
-	AppliedOnce Rule = "applied once"
+	AppliedOnce Rule = machine.AppliedOnce
 	// OneHistory: all members that take part in a group belong to the same cluster, and still have
 	// everything that they have stored.
-	OneHistory Rule = "one history"
+	OneHistory Rule = machine.OneHistory
 	// Recovers: members start again after crashes, and the cluster serves its clients.
-	Recovers Rule = "recovery"
+	Recovers Rule = machine.Recovers
 )
 
 const (
@@ -101,12 +100,10 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 		t.Fatal(err)
 	}
 	if m.Schedule != "" {
-		plan, err := parsePlan(m.Schedule)
-		if err != nil {
+		if f, err := test.Repeat(m.Schedule); err != nil {
 			t.Fatal(err)
-		}
-		if f := test.run(plan); f != nil {
-			t.Fatal(f)
+		} else if f != nil {
+			t.Fatal((*MachineFailure)(f))
 		}
 		return
 	}
@@ -117,26 +114,26 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 		}
 	}
 	for seed := range uint64(seeds) {
-		if f := test.simulate(seed + 1); f != nil {
+		if f := test.Simulate(seed + 1); f != nil {
 			ctx, cancel := context.WithTimeout(t.Context(), machineShrinkTime)
 			defer cancel()
-			f = test.shrink(ctx, f)
-			t.Fatalf("%v%s", f, f.goTest(t.Name()))
+			short := (*MachineFailure)(test.Shrink(ctx, f))
+			t.Fatalf("%v%s", short, short.goTest(t.Name()))
 		}
 	}
 }
 
 // Simulate performs the run of a seed. It returns nil if no rule was broken.
 func (m Machine[M, C, R]) Simulate(seed uint64) (*MachineFailure, error) {
-	return m.inDir(func(test *machineTest) *MachineFailure { return test.simulate(seed) })
+	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Simulate(seed) })
 }
 
 // Shrink searches for a shorter schedule that breaks the same rule, until ctx ends.
 func (m Machine[M, C, R]) Shrink(ctx context.Context, f *MachineFailure) (*MachineFailure, error) {
-	return m.inDir(func(test *machineTest) *MachineFailure { return test.shrink(ctx, f) })
+	return m.inDir(func(test *machine.Test) *machine.Broken { return test.Shrink(ctx, (*machine.Broken)(f)) })
 }
 
-func (m Machine[M, C, R]) inDir(use func(*machineTest) *MachineFailure) (*MachineFailure, error) {
+func (m Machine[M, C, R]) inDir(use func(*machine.Test) *machine.Broken) (*MachineFailure, error) {
 	dir, err := os.MkdirTemp("", "rafttest-")
 	if err != nil {
 		return nil, fmt.Errorf("rafttest: %w", err)
@@ -146,50 +143,22 @@ func (m Machine[M, C, R]) inDir(use func(*machineTest) *MachineFailure) (*Machin
 	if err != nil {
 		return nil, err
 	}
-	return use(test), nil
+	return (*MachineFailure)(use(test)), nil
 }
 
-// machineTest is a Machine without its type parameters.
-type machineTest struct {
-	machines replicasim.Machines
-	command  func(*rand.Rand) any
-	read     func(any) any // nil if Machine.Read is nil
-	// persistent: the machine keeps its state on disk, in a directory below dir.
-	persistent bool
-	// closes: the machine has a method Close.
-	closes bool
-	dir    string
-	dirs   int // directories created so far
-}
-
-func (m Machine[M, C, R]) test(dir string) (*machineTest, error) {
+func (m Machine[M, C, R]) test(dir string) (*machine.Test, error) {
 	if m.New == nil || m.Command == nil {
 		return nil, fmt.Errorf("rafttest: Machine needs New and Command")
 	}
-	machines, err := replica.Simulated[M, C, R](m.New)
+	test, err := machine.NewTest[M, C, R](m.New, dir)
 	if err != nil {
 		return nil, err
 	}
-	test := &machineTest{machines: machines, dir: dir, command: func(r *rand.Rand) any { return m.Command(r) }}
+	test.Command = func(r *rand.Rand) any { return m.Command(r) }
 	if m.Read != nil {
-		test.read = func(machine any) any { return m.Read(machine.(M)) }
+		test.Read = func(state any) any { return m.Read(state.(M)) }
 	}
-	var none M
-	_, test.persistent = any(none).(replica.Persistent)
-	_, test.closes = any(none).(io.Closer)
 	return test, nil
-}
-
-func (t *machineTest) commandNumber(seed, n uint64) any {
-	return t.command(rand.New(rand.NewPCG(seed, n)))
-}
-
-// simulate first tests the machine alone, and then performs the run of a seed.
-func (t *machineTest) simulate(seed uint64) *MachineFailure {
-	if f := t.checkAlone(seed); f != nil {
-		return f
-	}
-	return t.run(newPlan(seed))
 }
 
 // goTest returns a test that repeats the failure, or "" if the failure has no schedule.
@@ -207,17 +176,4 @@ func %sSeed%d(t *testing.T) {
 	machine.Schedule = `+"`%s`"+`
 	machine.Run(t)
 }`, name, name, f.Seed, strings.ToLower(name[4:5])+name[5:], f.Schedule)
-}
-
-func show(v any) string {
-	const most = 200
-	text := fmt.Sprintf("%+v", v)
-	switch v.(type) {
-	case string, []byte:
-		text = fmt.Sprintf("%q", v)
-	}
-	if len(text) > most {
-		text = text[:most] + "..."
-	}
-	return text
 }

@@ -107,20 +107,6 @@ func TestHostCloseWhileGroupsAreRemoved(t *testing.T) {
 	assert.Len(t, h.hosts[1].Groups(), refused)
 }
 
-// A member must stop sending its snapshot when it ends. The open file would keep its space on the
-// disk, even after Host.Remove.
-func TestSnapshotTransferEndsWithMember(t *testing.T) {
-	h, m := bulkyHost(t)
-	_, _, err := h.hosts[1].Fetch(t.Context(), 1, false)
-	require.ErrorContains(t, err, "no group 1 with member 2")
-	conn, size, err := h.hosts[1].Fetch(t.Context(), 1, true)
-	require.NoError(t, err)
-	defer conn.Close()
-	require.NoError(t, m.Close())
-	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
-	assert.Less(t, received, size)
-}
-
 // A closing member tells the others, so they do not count on it for another election timeout. A
 // leader might otherwise hand over to the closed member, or remove a member that the majority needs.
 func TestClosedMemberIsNotActive(t *testing.T) {

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	commands "github.com/raft/raft/internal/replica/codec"
+	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -49,12 +51,12 @@ func (halfCommand) MarshalBinary() ([]byte, error) { return nil, nil }
 
 // reencode encodes a command and decodes it again. It returns the encoded and the decoded command.
 func reencode[C any](t *testing.T, c C) (string, C) {
-	codec, err := newCodec[C]()
+	codec, err := commands.New[C]()
 	require.NoError(t, err)
-	b, err := codec.encode(6, c)
+	b, err := codec.Encode(6, c)
 	require.NoError(t, err)
 	require.Equal(t, make([]byte, 6), b[:6])
-	decoded, err := codec.decode(b[6:], true)
+	decoded, err := codec.Decode(b[6:], true)
 	require.NoError(t, err)
 	return string(b[6:]), decoded
 }
@@ -85,14 +87,14 @@ func TestCommandEncodingDependsOnType(t *testing.T) {
 }
 
 func TestCommandMustBeDecodable(t *testing.T) {
-	_, err := newCodec[any]()
+	err := checkCommands[any]()
 	assert.ErrorIs(t, err, ErrConfig)
-	_, err = newCodec[halfCommand]()
+	err = checkCommands[halfCommand]()
 	assert.ErrorIs(t, err, ErrConfig)
 }
 
 func TestCommandWithUnexportedFieldsIsRefused(t *testing.T) {
-	_, err := newCodec[struct {
+	err := checkCommands[struct {
 		Key string
 		by  int
 	}]()
@@ -101,7 +103,13 @@ func TestCommandWithUnexportedFieldsIsRefused(t *testing.T) {
 
 	type item struct{ price int }
 	_ = item{}.price
-	_, err = newCodec[struct{ Items map[string][]*item }]()
+	err = checkCommands[struct{ Items map[string][]*item }]()
 	require.ErrorIs(t, err, ErrConfig)
 	assert.ErrorContains(t, err, "the unexported field price of replica.item")
+}
+
+// checkCommands returns the error of Open for a machine with commands of this type.
+func checkCommands[C any]() error {
+	_, err := host.NewTyped[Machine[C, int], C, int](nil)
+	return err
 }

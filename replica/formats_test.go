@@ -2,13 +2,29 @@ package replica
 
 import (
 	"archive/zip"
+	"encoding/binary"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/raftlog"
 )
+
+// sum is the state of the machines in these tests.
+type sum struct{ n uint64 }
+
+func (s *sum) Snapshot() (func(io.Writer) error, error) {
+	n := s.n
+	return func(w io.Writer) error { return binary.Write(w, binary.LittleEndian, n) }, nil
+}
+
+func (s *sum) Restore(r io.Reader) error { return binary.Read(r, binary.LittleEndian, &s.n) }
 
 // total adds up its commands. The directories in testdata hold its commands and snapshots.
 type total struct{ sum }
@@ -32,7 +48,7 @@ func frozen(t *testing.T, format, name string) Config {
 }
 
 // requireStored checks the stored state of a group with one member, and adds 1 to its total.
-func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapshot uint64, address string, expelled ...uint64) {
+func requireStored(t *testing.T, m *Member[*total, addend, uint64], group, want, snapshot uint64, address string, expelled ...uint64) {
 	t.Helper()
 	got, err := m.Do(t.Context(), addend{1})
 	require.NoError(t, err)
@@ -41,7 +57,8 @@ func requireStored(t *testing.T, m *Member[*total, addend, uint64], want, snapsh
 	require.Equal(t, snapshot, status.Snapshot)
 	require.Len(t, status.Members, 1)
 	require.Equal(t, address, status.Members[0].Address)
-	record := m.member.group.record()
+	record, err := engine.ReadRecord(m.host.Log().Group(group))
+	require.NoError(t, err)
 	require.Equal(t, address, record.Founders[1])
 	require.Equal(t, expelled, record.Expelled)
 }
@@ -53,10 +70,12 @@ func TestFormatOfMemberOpens(t *testing.T) {
 	for restarts := range uint64(2) {
 		m, err := Open(t.Context(), cfg, &total{})
 		require.NoError(t, err)
-		requireStored(t, m, 1275+restarts, 44, "127.0.0.1:45565", 2)
-		require.Equal(t, identityRecord{
-			ID: 1, LogID: m.host.log.ID(), DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
-		}, m.host.identity.get())
+		requireStored(t, m, 0, 1275+restarts, 44, "127.0.0.1:45565", 2)
+		me, err := host.OpenIdentity(raftlog.OS(), cfg.Dir, host.IdentityRecord{ID: 1}, m.host.Log())
+		require.NoError(t, err)
+		require.Equal(t, host.IdentityRecord{
+			ID: 1, LogID: m.host.Log().ID(), DirID: "WYFEVWSGMOAWHNSRLRHKWCKYZX", DirIDs: map[uint64]string{2: "refused since a recovery"},
+		}, me.Get())
 		require.NoError(t, m.Close())
 	}
 }
@@ -76,7 +95,7 @@ func TestFormatOfHostOpens(t *testing.T) {
 		for id, want := range map[uint64]struct{ total, snapshot uint64 }{1: {1275, 42}, 3: {18, 0}} {
 			m, err := Start(t.Context(), h, Group{ID: id}, &total{})
 			require.NoError(t, err)
-			requireStored(t, m, want.total+restarts, want.snapshot, "127.0.0.1:0")
+			requireStored(t, m, id, want.total+restarts, want.snapshot, "127.0.0.1:0")
 		}
 		require.NoError(t, h.Close())
 	}
@@ -87,8 +106,10 @@ func TestFormatOfHostOpens(t *testing.T) {
 func TestFormatWithClusterIDOpens(t *testing.T) {
 	m, err := Open(t.Context(), frozen(t, "format2", "member"), &total{})
 	require.NoError(t, err)
-	requireStored(t, m, 1275, 42, "127.0.0.1:0")
+	requireStored(t, m, 0, 1275, 42, "127.0.0.1:0")
 	require.Equal(t, "6225191030ae7ad0", m.Status().Cluster)
-	require.EqualValues(t, 7632902212640625285, m.member.group.record().Key)
+	record, err := engine.ReadRecord(m.host.Log().Group(0))
+	require.NoError(t, err)
+	require.EqualValues(t, 7632902212640625285, record.Key)
 	require.NoError(t, m.Close())
 }

@@ -170,22 +170,6 @@ func TestGroupRestart(t *testing.T) {
 	}
 }
 
-func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
-	h := newHosts(t, 1)
-	h.start(1, 1)
-	h.add(1, 1, 1)
-	require.NoError(t, h.members[1][1].Close())
-	write := h.hosts[1].Refuse(1)
-	_, err := replica.Start(t.Context(), h.hosts[1], replica.Group{ID: 1}, Counters{})
-	require.ErrorIs(t, err, replica.ErrFull)
-	h.start(2, 1)
-	require.NoError(t, write())
-	h.start(1, 1)
-	h.add(1, 1, 2)
-	require.NoError(t, h.members[1][1].Close())
-	require.NoError(t, h.hosts[1].Remove(1))
-}
-
 // After a failure of the log, no group of the host can write. So all groups must end, including idle
 // groups on workers that have not seen a write fail.
 func TestHostEndsAllGroupsWhenLogFails(t *testing.T) {

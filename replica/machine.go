@@ -1,6 +1,10 @@
 package replica
 
-import "io"
+import (
+	"io"
+
+	"github.com/raft/raft/internal/replica/host"
+)
 
 // Machine is a state machine. C is the type of its commands, R the type of their results; Open
 // infers both from the methods. A Machine keeps its state in memory, unless it is also Persistent.
@@ -48,3 +52,9 @@ type Persistent interface {
 	// entries are removed from the log. Other methods may run at the same time.
 	Sync() error
 }
+
+// typed is the state machine of a member, and the encoding of its commands.
+type typed[M Machine[C, R], C, R any] struct{ host.Typed[M, C, R] }
+
+// Failed implements host.AnyMachine.
+func (*typed[M, C, R]) Failed(f host.Failure) error { return (*ApplyError)(&f) }

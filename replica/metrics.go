@@ -6,6 +6,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
 )
 
 // Metrics are numbers for monitoring. The counters begin at 0 when the member is started. The
@@ -31,11 +33,11 @@ type Metrics struct {
 
 type callCounts struct{ commands, reads, failed atomic.Uint64 }
 
-func (c *callCounts) count(kind callKind, err error) {
+func (c *callCounts) count(kind engine.CallKind, err error) {
 	switch {
 	case err != nil:
 		c.failed.Add(1)
-	case kind == callRead:
+	case kind == engine.CallRead:
 		c.reads.Add(1)
 	default:
 		c.commands.Add(1)
@@ -43,21 +45,19 @@ func (c *callCounts) count(kind callKind, err error) {
 }
 
 // counted adds a finished call to the metrics of this member and of its host.
-func (m *Member[M, C, R]) counted(kind callKind, err error) {
+func (m *Member[M, C, R]) counted(kind engine.CallKind, err error) {
 	m.counts.count(kind, err)
 	m.host.counts.count(kind, err)
 }
 
-type groupCounts struct{ elections, saved, sent, received uint64 }
-
 // Metrics returns the current metrics. After the member has ended, Metrics.Status holds only the ID.
 func (m *Member[M, C, R]) Metrics() Metrics {
-	status, counts := m.status()
-	log := m.host.log.Stats()
+	status, counts := m.member.Status()
+	log := m.host.Log().Stats()
 	return Metrics{
-		Status: status, Commands: m.counts.commands.Load(), Reads: m.counts.reads.Load(), Failed: m.counts.failed.Load(),
-		Elections: counts.elections, SnapshotsSaved: counts.saved, SnapshotsSent: counts.sent, SnapshotsReceived: counts.received,
-		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: m.host.log.Full() != nil,
+		Status: statusOf(status), Commands: m.counts.commands.Load(), Reads: m.counts.reads.Load(), Failed: m.counts.failed.Load(),
+		Elections: counts.Elections, SnapshotsSaved: counts.Saved, SnapshotsSent: counts.Sent, SnapshotsReceived: counts.Received,
+		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: m.host.Log().Full() != nil,
 	}
 }
 
@@ -104,4 +104,11 @@ func writePrometheus(w io.Writer, member uint64, metrics []metric) error {
 	}
 	_, err := io.WriteString(w, b.String())
 	return err
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
 }

@@ -2,10 +2,9 @@ package replica
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 
-	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/host"
 )
 
 // Status describes a member, and what it knows of the others.
@@ -51,54 +50,39 @@ type MemberStatus struct {
 
 // Status returns the current status. After this member has ended, only ID is set.
 func (m *Member[M, C, R]) Status() Status {
-	s, _ := m.status()
-	return s
+	s, _ := m.member.Status()
+	return statusOf(s)
 }
 
-func (m *Member[M, C, R]) status() (Status, groupCounts) {
-	var status Status
-	var counts groupCounts
-	answered, g := make(chan struct{}), m.member.group
-	if m.member.worker.event(func(e *engine) { status, counts = e.status(g), g.counts; close(answered) }) {
-		select {
-		case <-answered:
-			return status, counts
-		case <-m.done:
-		}
-	}
-	return Status{ID: m.host.cfg.ID}, groupCounts{}
+// GroupStatus describes one group on a host.
+type GroupStatus struct {
+	// Group is the number of the group.
+	Group uint64
+	// Stopped says why the group does not run on this host, although it has data here. It is empty
+	// if the group runs. If the group is stopped, its Status holds only the ID.
+	Stopped string
+	Status
 }
 
-func (e *engine) status(g *group) Status {
-	if g.err != nil {
-		return Status{ID: e.self}
-	}
-	core := g.rn.BasicStatus()
-	s := Status{
-		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applied),
-		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.cluster.String(),
-	}
-	s.LastTerm, _ = g.rn.Term(core.LastIndex)         // 0 if the log has failed, which ends the member
-	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet
-		s.FirstIndex = first
-	}
-	if newest := g.snapshots.newest(); newest != nil {
-		s.Snapshot = newest.Index
-	}
-	progress := map[uint64]raft.PeerStatus{}
-	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
-	s.Members = g.members.status()
-	for i := range s.Members {
-		m := &s.Members[i]
-		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
-	}
-	return s
+// Status returns the status of all groups that run or have data on this host, by ascending number.
+func (h *Host) Status() []GroupStatus {
+	return groupStatusOf(h.host.Status())
 }
 
-// status describes the members, by ascending id.
-func (m *membership) status() (all []MemberStatus) {
-	for _, id := range slices.Sorted(maps.Keys(m.addresses)) {
-		all = append(all, MemberStatus{ID: id, Address: m.addresses[id], Voter: slices.Contains(m.conf.GetVoters(), id)})
+func statusOf(s engine.Status) Status {
+	status := Status{
+		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm,
+	}
+	for _, m := range s.Members {
+		status.Members = append(status.Members, MemberStatus(m))
+	}
+	return status
+}
+
+func groupStatusOf(groups []host.GroupStatus) (all []GroupStatus) {
+	for _, g := range groups {
+		all = append(all, GroupStatus{Group: g.Group, Stopped: g.Stopped, Status: statusOf(g.Status)})
 	}
 	return all
 }

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/internal/simhost"
 	"github.com/raft/raft/raftlog/memfs"
-	"github.com/raft/raft/replica"
 )
 
 const hostsHelp = `raftsim hosts runs the code of package replica on many simulated hosts with many idle
@@ -43,15 +43,15 @@ type fleet struct {
 }
 
 type fleetHost struct {
-	sim     replicasim.Host // nil if it is stopped
-	members []replicasim.Member
-	inbox   []replicasim.Frames
+	sim     *simhost.Host // nil if it is stopped
+	members []*simhost.Member
+	inbox   []simhost.Frames
 }
 
 // fleetGroup is a group and the hosts of its members.
 type fleetGroup struct {
 	on      [3]uint64
-	members [3]replicasim.Member
+	members [3]*simhost.Member
 }
 
 // nothing is a state machine without state.
@@ -140,15 +140,15 @@ func place(random *rand.Rand, hosts, near int) (on [3]uint64) {
 }
 
 func newFleet(hosts int) (*fleet, error) {
-	machines, err := replica.Simulated[nothing, struct{}, struct{}](func(string) nothing { return nothing{} })
+	machines, err := replicasim.New[nothing, struct{}, struct{}](func(string) nothing { return nothing{} })
 	if err != nil {
 		return nil, err
 	}
 	f := &fleet{frames: make([]int, hosts)}
 	for i := range hosts {
-		sim, err := machines.NewHost(replicasim.HostOptions{
+		sim, err := simhost.Open(machines, simhost.Options{
 			ID: uint64(i) + 1, DirID: fleetAddress(uint64(i) + 1), Address: fleetAddress(uint64(i) + 1), Dial: f.dial,
-			FS: memfs.New(), Many: true, Rests: true, Neighbour: &replicasim.Neighbour{First: 1},
+			FS: memfs.New(), Many: true, Rests: true, Neighbour: &simhost.Neighbour{First: 1},
 		})
 		if err != nil {
 			return nil, err
@@ -160,7 +160,7 @@ func newFleet(hosts int) (*fleet, error) {
 
 func fleetAddress(host uint64) string { return strconv.FormatUint(host, 10) }
 
-func (f *fleet) dial(address string) replicasim.Host {
+func (f *fleet) dial(address string) *simhost.Host {
 	id, _ := strconv.Atoi(address) // made by fleetAddress
 	return f.hosts[id-1].sim
 }
@@ -173,7 +173,7 @@ func (f *fleet) start(id uint64, on [3]uint64, random *rand.Rand) error {
 	}
 	for i, host := range on {
 		h := f.hosts[host-1]
-		m, err := h.sim.Start(replicasim.MemberOptions{Group: id, Members: addresses, Random: rand.New(rand.NewPCG(random.Uint64(), id))})
+		m, err := h.sim.Start(simhost.MemberOptions{Group: id, Members: addresses, Random: rand.New(rand.NewPCG(random.Uint64(), id))})
 		if err != nil {
 			return err
 		}
@@ -228,8 +228,8 @@ func (f *fleet) handle(id uint64, h *fleetHost) error {
 		}
 	}
 	for _, m := range h.members {
-		if m.Jobs(replicasim.Apply) > 0 {
-			if err := m.Run(replicasim.Apply); err != nil {
+		if m.Jobs(simhost.Apply) > 0 {
+			if err := m.Run(simhost.Apply); err != nil {
 				return err
 			}
 		}

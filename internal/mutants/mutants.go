@@ -68,7 +68,7 @@ func (m Mutant) HeldOut() bool { return strings.HasPrefix(m.Number, "H") }
 // OfReplica reports whether the fault is in package replica or raftlog. Such a fault must be found
 // by the simulation that runs a state machine.
 func (m Mutant) OfReplica() bool {
-	return strings.HasPrefix(m.File, "replica/") || strings.HasPrefix(m.File, "raftlog/")
+	return strings.Contains(m.File, "replica/") || strings.HasPrefix(m.File, "raftlog/")
 }
 
 // Replacements returns all replacements.

@@ -1,0 +1,13 @@
+// Package replica has no code. The packages below it implement the public package replica, in layers.
+// Each imports only those further down in this list:
+//
+//	host       performs effects: workers, runners, the clock, the directory
+//	transport  connections, TLS, lanes
+//	snapshot   snapshot files, and their transfer
+//	engine     decides, without a clock, a file, a socket or a goroutine
+//	wire       frames, greetings, tags: bytes only
+//	codec      commands to bytes and back
+//	disk       the file system of a directory
+//
+// The tests here enforce that.
+package replica

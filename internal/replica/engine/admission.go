@@ -1,0 +1,259 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// A member without a log introduces itself to the other members, and stores nothing until their
+// answers decide one of these (docs/membership.md):
+//   - All founders are new, and propose the same id. They found the cluster.
+//   - A cluster runs, and its id shows that this very directory is among its founders.
+//   - A cluster has added this member, and a majority of the other voters has stored its directory id.
+//   - A cluster counts on this member's votes, but not on this directory. The member is refused.
+
+// admission holds the answers that a new member has received to its introduction.
+type admission struct {
+	self, group uint64
+	dirID       string
+	features    wire.Features     // of this host
+	members     map[uint64]string // as configured
+	join        bool              // this member never founds
+	// others are the members to ask: those in the Config, and those of the running cluster.
+	others  map[uint64]string
+	answers map[uint64]*answer
+	// running is the last running cluster that has answered, or nil.
+	running *Lineage
+	// proposal is the id that this member would give to a new cluster, or 0.
+	proposal wire.ClusterID
+	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
+	key uint64
+	// why says what the new member waits for. It is empty until the others have had time to answer.
+	why string
+}
+
+// answer is a welcome, its sender, and the tick of its arrival.
+type answer struct {
+	welcome
+	from *wire.Remote
+	at   uint64
+}
+
+// verdict is what follows from the answers so far.
+type verdict struct {
+	// admitted is the cluster in which this member takes part, once dirs are stored; or nil.
+	admitted *Lineage
+	// dirs are the directory ids to store. members are the current members of a running cluster.
+	dirs, members map[uint64]string
+	proposal      wire.ClusterID
+	key           uint64
+	refusedBy     uint64 // a member that counts on a former directory of this one
+	why           string // what this member waits for
+}
+
+func (a *admission) evaluate() verdict {
+	newest := a.newest()
+	if newest == nil {
+		return a.found()
+	}
+	v := a.enter(newest)
+	v.members = newest.Members
+	return v
+}
+
+// newest returns the answer of a running cluster that knows most, or nil. It prefers a cluster that
+// names this member.
+func (a *admission) newest() (best *answer) {
+	names := func(w *answer) uint64 { return oneIf(w.Members[a.self] != "") }
+	for _, id := range slices.Sorted(maps.Keys(a.answers)) {
+		if w := a.answers[id]; w.Begun && (best == nil || cmp.Or(cmp.Compare(names(w), names(best)), cmp.Compare(w.Applied, best.Applied)) > 0) {
+			best = w
+		}
+	}
+	return best
+}
+
+// found decides whether this member founds a cluster. Each founder first proposes the id that
+// follows from the directories that it has seen. So all agree on the id, even if a directory is
+// replaced meanwhile.
+func (a *admission) found() verdict {
+	if a.join && len(a.members) == 1 {
+		return verdict{why: a.notAdded()}
+	}
+	dirs, old := map[uint64]string{a.self: a.dirID}, !a.features.Has(wire.FeatureClusterID)
+	for _, id := range slices.Sorted(maps.Keys(a.members)) {
+		switch w := a.answers[id]; {
+		case w == nil:
+		case w.Join && a.running != nil:
+			return verdict{why: fmt.Sprintf("a cluster has answered before, and now member %d waits to join one: it may have lost its disk", id)}
+		case !w.agrees(a.members):
+			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v", id, w.Founders, a.members)}
+		default:
+			dirs[id], old = w.from.DirID, old || !w.from.Features.Has(wire.FeatureClusterID)
+		}
+	}
+	switch {
+	case len(dirs) < len(a.members):
+		return verdict{why: a.unanswered(a.members)}
+	case a.join:
+		return verdict{why: "Join is set, and no running cluster has answered. To found one, leave Join unset on at least one member"}
+	case old:
+		return verdict{admitted: &Lineage{Founders: a.members}, dirs: dirs}
+	}
+	return a.propose(dirs)
+}
+
+// propose admits this founder if all others propose the same id and key.
+func (a *admission) propose(dirs map[uint64]string) verdict {
+	v := verdict{proposal: foundedID(a.group, a.members, dirs), key: a.key}
+	for id := range dirs {
+		if w := a.answers[id]; w != nil && !w.Join {
+			v.key = max(v.key, w.Key)
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+		if w := a.answers[id]; w != nil && !w.Join && (w.Cluster != v.proposal || w.Key != v.key) {
+			v.why = fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)
+			return v
+		}
+	}
+	v.admitted, v.dirs = &Lineage{Founders: a.members, Cluster: v.proposal, Key: v.key}, dirs
+	return v
+}
+
+// agrees reports whether a new member is willing to be one of these founders.
+func (w *welcome) agrees(founders map[uint64]string) bool {
+	if !w.Join {
+		return maps.Equal(w.Founders, founders)
+	}
+	for id := range w.Founders {
+		if founders[id] == "" {
+			return false
+		}
+	}
+	return true
+}
+
+// enter decides whether this member takes part in the running cluster that w describes.
+func (a *admission) enter(w *answer) verdict {
+	founder := w.Founders[a.self] != ""
+	switch {
+	case founder && w.Cluster != 0:
+		return a.enterAsFounder(w)
+	case !founder && w.Members[a.self] == "":
+		return verdict{why: a.notAdded() + ". " + began(w.Founders)}
+	case !founder && slices.Contains(w.Voters, a.self):
+		return verdict{refusedBy: w.from.ID} // a member becomes a voter only after it has stored the log
+	}
+	// The founder of a cluster without an id cannot prove its directory, and is treated like an added member.
+	voters := maps.Clone(w.Members)
+	if len(voters) == 0 {
+		voters = maps.Clone(w.Founders) // the answering member has not applied the first entries yet
+	}
+	maps.DeleteFunc(voters, func(id uint64, _ string) bool {
+		return id == a.self || len(w.Voters) > 0 && !slices.Contains(w.Voters, id)
+	})
+	v, noted := verdict{dirs: map[uint64]string{}}, 0
+	maps.Copy(v.dirs, w.Dirs)
+	for id := range voters {
+		other := a.answers[id]
+		if other == nil || other.Begun && !other.same(w.Lineage) {
+			continue
+		}
+		if other.Begun || founder && other.agrees(w.Founders) {
+			v.dirs[id] = other.from.DirID
+		}
+		if other.hasStored(a.self, a.dirID) {
+			noted++
+		}
+	}
+	if 2*noted > len(voters) {
+		v.admitted = &w.Lineage
+	} else {
+		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the members have not reached this one at %s yet", w.Members[a.self]))
+	}
+	return v
+}
+
+// hasStored reports whether the answering host knows a member by this directory. Earlier versions
+// store the directory id of each host that connects.
+func (w *answer) hasStored(member uint64, dirID string) bool {
+	return w.Dirs[member] == dirID || !w.from.Features.Has(wire.FeatureClusterID)
+}
+
+// enterAsFounder admits this member if the cluster's id was made from its directory.
+func (a *admission) enterAsFounder(w *answer) verdict {
+	dirs := merged(w.Dirs, map[uint64]string{a.self: a.dirID})
+	switch foundedID(a.group, w.Founders, dirs) {
+	case w.Cluster:
+		return verdict{admitted: &w.Lineage, dirs: dirs}
+	case 0:
+		return verdict{why: fmt.Sprintf("member %d does not know the directories of all founders", w.from.ID)}
+	}
+	return verdict{refusedBy: w.from.ID}
+}
+
+// unanswered names the given members that have not answered. It returns "" if all have.
+func (a *admission) unanswered(members map[uint64]string) string {
+	var missing []string
+	for _, id := range slices.Sorted(maps.Keys(members)) {
+		if id != a.self && a.answers[id] == nil {
+			missing = append(missing, fmt.Sprintf("member %d at %s", id, members[id]))
+		}
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	why := "no answer from " + strings.Join(missing, ", ")
+	if len(a.answers) == 0 {
+		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", a.members[a.self])
+	}
+	return why
+}
+
+func (a *admission) notAdded() string {
+	return "this member has not been added to the cluster yet: call Add on one of its members, with the address " + a.members[a.self]
+}
+
+func began(founders map[uint64]string) string {
+	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(founders)), func(id uint64) bool { return founders[id] == "" }) // omit the dummy founder that Recover adds
+	return fmt.Sprintf("The cluster began with members %v", ids)
+}
+
+// follow makes this member ask the given members of a running cluster, beside those in its Config.
+// The cluster's addresses count only if the cluster has added this member.
+func (a *admission) follow(members map[uint64]string) {
+	if members[a.self] != "" {
+		a.others = merged(a.members, members)
+	} else {
+		a.others = merged(members, a.members)
+	}
+	delete(a.others, a.self)
+}
+
+// needs reports whether the host at an address is one that this member relies on. A member that is
+// only being added does not count: it may belong to another cluster.
+func (a *admission) needs(id uint64, address string) bool {
+	w, needed := a.newest(), a.members[id] != ""
+	switch {
+	case w != nil && len(w.Voters) > 0:
+		needed = slices.Contains(w.Voters, id)
+	case w != nil && !w.from.Features.Has(wire.FeatureClusterID):
+		needed = needed || w.Members[id] != "" // an earlier version does not say who votes
+	}
+	return needed && a.others[id] == address
+}
+
+// welcomes reports whether the answer of a host counts, although this member has not asked for it by
+// its address. The members that it knows may all have been replaced.
+func (a *admission) welcomes(w *welcome) bool {
+	if a.running != nil {
+		return w.Begun && a.running.same(w.Lineage)
+	}
+	return w.Begun && a.join && (w.Members[a.self] != "" || w.Founders[a.self] != "")
+}

@@ -1,0 +1,220 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// applying follows the committed entries until the state machine has applied them.
+type applying struct {
+	// index and term identify the last entry that was given to the state machine.
+	index, term uint64
+	// applied is the state machine's last applied index. Group.acknowledge passes it to AckApply, and
+	// then resets it to 0.
+	applied uint64
+	// owesApplied is the index in an unanswered FrameAskApplied, or 0.
+	owesApplied uint64
+	// deferred holds committed entries and received snapshots, in order, that wait until a write is
+	// durable.
+	deferred []deferred
+	replayed replay
+}
+
+// Handed returns the index of the last entry that was given to the state machine.
+func (g *Group) Handed() uint64 { return g.applying.index }
+
+// reached is called when the state machine has applied the log up to an index.
+func (a *applying) reached(index uint64) { a.applied = index }
+
+func (g *Group) acknowledgeApplied() error {
+	index := g.applying.applied
+	if index == 0 {
+		return nil
+	}
+	g.applying.applied = 0
+	g.snapshots.restored(index)
+	return g.rn.AckApply(index)
+}
+
+func (a *applying) releaseMemory() { a.deferred = unlessEmpty(a.deferred) }
+
+// deferred is work for the state machine that must wait until the write with this mark is durable.
+// All later work waits, too. There are two cases:
+//   - A change of the members waits until the commit index is durable. Otherwise this member could
+//     forget the change in a crash, and then need the vote of a removed member (docs/storage.md).
+//   - A received snapshot waits until it has replaced the log. Otherwise, after a crash, the
+//     machine's database could have the new state while the log is still the old one.
+type deferred struct {
+	mark     uint64
+	snapshot *SnapshotInfo
+	entries  []*raftpb.Entry
+}
+
+// waitsFor returns the mark of the write that must be durable before the Ready's committed entries
+// are applied, or 0 for none.
+func waitsFor(rd *raft.Ready) uint64 {
+	changes := slices.ContainsFunc(rd.CommittedEntries, func(e *raftpb.Entry) bool { return e.Type != raftpb.EntryNormal })
+	if changes {
+		return rd.Mark
+	}
+	return 0
+}
+
+// commitAfter gives committed entries to the state machine, as soon as the write with this mark is
+// durable and no earlier work is deferred.
+func (g *Group) commitAfter(mark uint64, entries []*raftpb.Entry) error {
+	if len(g.applying.deferred) == 0 && mark <= g.writes.durableMark {
+		return g.commit(entries)
+	}
+	g.applying.deferred = append(g.applying.deferred, deferred{mark: mark, entries: entries})
+	return nil
+}
+
+// deferSnapshot makes a received snapshot wait for the write with this mark. The snapshot includes the
+// entries that were deferred before.
+func (a *applying) deferSnapshot(mark uint64, info *SnapshotInfo) {
+	a.deferred = []deferred{{mark: mark, snapshot: info}}
+}
+
+// commitDeferred gives the state machine the deferred work whose write is durable.
+func (g *Group) commitDeferred() error {
+	for len(g.applying.deferred) > 0 && g.applying.deferred[0].mark <= g.writes.durableMark {
+		next := g.applying.deferred[0]
+		g.applying.deferred = slices.Delete(g.applying.deferred, 0, 1)
+		if next.snapshot != nil {
+			g.install(next.snapshot)
+		} else if err := g.commit(next.entries); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// commit gives committed entries to the state machine.
+func (g *Group) commit(entries []*raftpb.Entry) error {
+	t := Task{Group: g, Entries: entries}
+	for i, e := range entries {
+		if e.Term > g.applying.term {
+			g.applying.term = e.Term
+			g.calls.lost(g.calls.next(), e.Term)
+		}
+		g.snapshots.logGrew(len(e.Data))
+		var c *Call
+		if e.Type != raftpb.EntryNormal {
+			change, err := g.applyChange(e)
+			if err != nil {
+				for _, c := range t.Calls {
+					if c != nil {
+						c.Fail(err)
+					}
+				}
+				return err
+			}
+			c = g.calls.take(wire.ReadTag(change.GetContext()))
+		} else {
+			c = g.calls.take(wire.ReadTag(e.Data))
+		}
+		if c != nil {
+			if t.Calls == nil {
+				t.Calls = make([]*Call, len(entries))
+			}
+			t.Calls[i] = c
+		}
+	}
+	g.applying.index = entries[len(entries)-1].Index
+	g.noteReplay(entries)
+	g.compareMembers()
+	g.followAddress()
+	g.calls.retry()
+	g.calls.checkFence(g.applying.index)
+	t.Save = g.saveSnapshot()
+	g.engine.out.Tasks = append(g.engine.out.Tasks, t)
+	return nil
+}
+
+// applyChange makes a committed change of the members take effect.
+func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
+	cc, err := raftpb.DecodeConfChange(e)
+	if err != nil {
+		return nil, err
+	}
+	change := cc.AsV2()
+	conf, err := g.rn.ApplyConfChange(cc)
+	switch {
+	case errors.Is(err, raft.ErrConfChangeRefused):
+		g.logger.Warn("a change of the members has no effect", "index", e.Index, "err", err)
+		return change, nil
+	case err != nil:
+		return nil, err
+	}
+	next, err := g.members.after(change, conf)
+	if err != nil {
+		return nil, err
+	}
+	g.setMembers(g.engine.memberships.share(next))
+	g.viewChanged()
+	if details, _ := readDetails(change.GetContext()); details.Named != nil { // g.members.after has checked the error
+		g.adopt(*details.Named)
+	}
+	if g.leader.id != raft.None {
+		g.askUnchecked()
+	}
+	g.wake() // the change may have removed this member, or added one that needs the log
+	return change, nil
+}
+
+// install replaces the members and the state machine's state by those of a received snapshot.
+func (g *Group) install(info *SnapshotInfo) {
+	g.counts.Received++
+	g.applying.index, g.applying.term = info.Index, info.Term
+	g.calls.replaced(info.Term)
+	g.setMembers(info.Members)
+	g.viewChanged()
+	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Restore: info})
+	g.keepInstalled(info)
+}
+
+// askedFor handles a FrameAskApplied. The first index counts: a slow machine would never reach an index
+// that moves on.
+func (a *applying) askedFor(index uint64) { a.owesApplied = cmp.Or(a.owesApplied, index) }
+
+// reportApplied answers the leader's FrameAskApplied, once the state machine has got that far.
+func (g *Group) reportApplied() {
+	if g.applying.owesApplied == 0 || g.leader.id == 0 {
+		return
+	}
+	s := &g.snapshots
+	restores := s.fetching != nil || len(g.applying.deferred) > 0 || len(s.restoring) > 0
+	if !restores && g.rn.BasicStatus().Applied >= g.applying.owesApplied {
+		g.applying.owesApplied = 0
+		g.sendNumbers(g.leader.id, wire.FrameApplied, wire.Numbers{})
+	}
+}
+
+// replay counts how much of the log a restarted member has applied.
+type replay struct {
+	last  uint64 // the last log index when the member started
+	bytes int64  // the bytes applied since the progress was last logged
+}
+
+// A restarted member logs its progress after every replayLogBytes applied bytes.
+const replayLogBytes = 256 << 20
+
+func (g *Group) noteReplay(entries []*raftpb.Entry) {
+	r := &g.applying.replayed
+	if g.applying.index >= r.last {
+		return
+	}
+	for _, e := range entries {
+		r.bytes += int64(len(e.Data))
+	}
+	if r.bytes >= replayLogBytes {
+		r.bytes = 0
+		g.logger.Info("applying the log", "done", g.applying.index, "of", r.last)
+	}
+}

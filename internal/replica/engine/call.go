@@ -1,0 +1,159 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+	"sync/atomic"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// Call is a request of one caller: a command, a read or a change of the members. Each call is
+// finished exactly once, even if its caller has given up.
+type Call struct {
+	Kind CallKind
+	// Data is a tag that identifies the proposal, followed by the encoded command.
+	Data   []byte
+	change *raftpb.ConfChangeV2 // only for CallChange
+	// term and at are the term and the tick at which the call was proposed.
+	term uint64
+	at   uint64
+
+	state atomic.Int32 // a callState
+
+	// Result points to the variable for the state machine's result. err says why there is no result.
+	// After the signal on the channel done, result and err belong to the caller.
+	Result any
+	Err    error
+	Done   chan struct{}
+	// Slots limits the group's unfinished calls. This call holds one slot until it is finished.
+	// It is nil if no caller waits.
+	Slots interface{ Leave() }
+}
+
+// CallKind says what a call asks for.
+type CallKind uint8
+
+// The kinds of calls.
+const (
+	CallCommand CallKind = iota
+	CallRead
+	CallChange
+)
+
+// callState decides which error a caller gets if it gives up.
+type callState = int32
+
+const (
+	// callWaiting: the command was not proposed yet, or its former proposal is certainly lost.
+	callWaiting callState = iota
+	// callProposed: the command was proposed, and may take effect.
+	callProposed
+	// callAbandoned: the caller has given up. The command is not proposed again.
+	callAbandoned
+)
+
+// Reset prepares a finished call for its next use.
+func (c *Call) Reset() {
+	c.Err, c.Data = nil, nil
+	c.state.Store(callWaiting)
+}
+
+// Finish ends the call with this error, or with the result if err is nil.
+func (c *Call) Finish(err error) {
+	c.Err = err
+	if c.Slots != nil {
+		c.Slots.Leave()
+	}
+	c.Done <- struct{}{}
+}
+
+// Abandon is called when the caller gives up. The returned error wraps cause, and says whether the
+// command may still take effect. The engine may still finish the call afterwards.
+func (c *Call) Abandon(cause error) error {
+	if c.Kind == CallRead {
+		c.state.Store(callAbandoned)
+		return cause
+	}
+	if c.state.CompareAndSwap(callWaiting, callAbandoned) {
+		return NoEffect(cause)
+	}
+	c.state.CompareAndSwap(callProposed, callAbandoned)
+	return UnknownOutcome(cause)
+}
+
+// Fail finishes a call with an error. Except for a read, the error says whether the call may have
+// an effect.
+func (c *Call) Fail(cause error) {
+	if c.Kind == CallRead {
+		c.Finish(cause)
+		return
+	}
+	outcome := ErrNoEffect
+	if c.state.Load() != callWaiting {
+		outcome = ErrUnknownOutcome
+	}
+	c.Finish(&outcomeError{outcome: outcome, cause: cause})
+}
+
+// ErrAbandoned is the error of a call whose caller gave up before the call had an effect.
+var ErrAbandoned = errors.New("replica: the caller has given up")
+
+// If the caller has given up, dropAbandoned finishes the call and returns true.
+func (c *Call) dropAbandoned() bool {
+	abandoned := c.state.Load() == callAbandoned
+	if abandoned {
+		c.Finish(ErrAbandoned)
+	}
+	return abandoned
+}
+
+// queue holds calls until package raft accepts them.
+type queue struct {
+	waiting []*Call
+	// held is set when package raft could not accept a call yet. No call is tried again until the
+	// flag is cleared, for example by a tick or a new leader.
+	held bool
+}
+
+func (q *queue) add(c *Call) { q.waiting = append(q.waiting, c) }
+
+func (q *queue) addFirst(c *Call) { q.waiting = slices.Insert(q.waiting, 0, c) }
+
+// retry allows another attempt.
+func (q *queue) retry() { q.held = false }
+
+// tick allows another attempt, and drops calls whose callers have given up.
+func (q *queue) tick() {
+	q.held = false
+	q.waiting = slices.DeleteFunc(q.waiting, (*Call).dropAbandoned)
+}
+
+// again prepares a call for another proposal, after its former proposal was lost. If the caller has
+// given up, the call is finished instead, and the result is false.
+func (c *Call) again() bool {
+	if !c.state.CompareAndSwap(callProposed, callWaiting) {
+		c.Finish(ErrAbandoned)
+		return false
+	}
+	// The next proposal writes a new tag into c.data. Make a copy, because package raft may still
+	// use the old bytes.
+	c.Data = slices.Clone(c.Data)
+	if c.change != nil {
+		c.change = proto.CloneOf(c.change)
+	}
+	return true
+}
+
+// NewChange returns a call that changes one member.
+func NewChange(kind raftpb.ConfChangeType, id uint64, details ChangeDetails) (*Call, error) {
+	context, err := details.context()
+	if err != nil {
+		return nil, err
+	}
+	return &Call{Kind: CallChange, Done: make(chan struct{}, 1), change: &raftpb.ConfChangeV2{
+		Changes: []*raftpb.ConfChangeSingle{{Type: kind, NodeId: id}}, Context: context,
+	}}, nil
+}

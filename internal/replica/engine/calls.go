@@ -1,0 +1,273 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// calls are the commands and the membership changes for which callers of this group wait.
+//
+// Each call must take effect at most once. So a call is proposed again only if its former proposal
+// is certainly lost (docs/proposals.md).
+type calls struct {
+	self uint64
+	// judge applies this package's own checks to a change of the members, before it is proposed.
+	judge func(*raftpb.ConfChangeV2) refusal
+	queue
+	// proposed[i] is the call whose proposal has the number first+i. It is nil if that proposal was
+	// applied or lost.
+	proposed []*Call
+	first    uint64
+	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait
+	// in package raft, which sends no proposal until the term is durable. Proposals are always sent
+	// in order.
+	firstUnsent uint64
+	fence       fence
+}
+
+// fence detects proposals that were lost on their way to the leader. This member sends the leader a
+// FrameFence, which asks for the leader's last log index. A FrameFence never overtakes a proposal.
+// So each earlier proposal is either in the log up to that index, or lost. Once this member has
+// applied the log up to that index, it knows which ones are lost.
+type fence struct {
+	// number identifies the latest FrameFence. It starts at a random value, so that an answer from
+	// before a restart does not match.
+	number      uint64
+	askedAt     uint64 // the tick at which the FrameFence was sent
+	term        uint64 // the term of the leader that was asked
+	firstUnsent uint64 // the fence checks the proposals whose numbers are below firstUnsent
+	leaderLast  uint64 // the leader's answer: its last log index; 0 before the answer
+}
+
+// next returns the number of the next proposal. Each process starts at a random number, so numbers
+// do not repeat after a restart.
+func (q *calls) next() uint64 { return q.first + uint64(len(q.proposed)) }
+
+// propose proposes the waiting calls to rn. If rn cannot accept a call at the moment, this call
+// and the later ones go on waiting.
+func (q *calls) propose(rn *raft.RawNode, now uint64) {
+	if q.held || len(q.waiting) == 0 {
+		return
+	}
+	term := rn.BasicStatus().Term
+	n := 0
+	for _, c := range q.waiting {
+		if !c.state.CompareAndSwap(callWaiting, callProposed) {
+			c.Finish(ErrAbandoned)
+			n++
+			continue
+		}
+		c.term, c.at = term, now
+		err := q.proposeOne(rn, c)
+		if err == nil {
+			q.proposed = append(q.proposed, c)
+			n++
+			continue
+		}
+		c.state.CompareAndSwap(callProposed, callWaiting)
+		if refused := refusalOf(err); refused != tryAgain {
+			c.Fail(refused)
+			n++
+			continue
+		}
+		q.held = true
+		break
+	}
+	q.waiting = slices.Delete(q.waiting, 0, n)
+}
+
+func (q *calls) proposeOne(rn *raft.RawNode, c *Call) error {
+	t := wire.Tag{Origin: q.self, Seq: q.next()}
+	if c.Kind == CallChange {
+		if refused := q.judge(c.change); refused != accepted {
+			return refused
+		}
+		t.Put(c.change.Context)
+		return rn.ProposeConfChangeIn(c.term, c.change)
+	}
+	t.Put(c.Data)
+	return rn.ProposeIn(c.term, c.Data)
+}
+
+// take removes the call with this tag and returns it, or nil if there is none.
+func (q *calls) take(t wire.Tag) *Call {
+	i := t.Seq - q.first // if seq is smaller, this wraps around to a number beyond the end
+	if t.Origin != q.self || i >= uint64(len(q.proposed)) {
+		return nil
+	}
+	c := q.proposed[i]
+	q.proposed[i] = nil
+	q.trim()
+	return c
+}
+
+// trim removes nil elements from the front of q.proposed.
+func (q *calls) trim() {
+	n := 0
+	for n < len(q.proposed) && q.proposed[n] == nil {
+		n++
+	}
+	q.first += uint64(n)
+	if n == len(q.proposed) {
+		q.proposed = q.proposed[:0] // keep the array
+	} else {
+		q.proposed = q.proposed[n:]
+	}
+}
+
+// The method lost moves a call back to the queue if its proposal has a number below `end` and a
+// term below `before`. Use it only if these proposals can never take effect.
+func (q *calls) lost(end, before uint64) {
+	q.proposeAgain(end, func(term uint64) bool { return term < before })
+}
+
+// proposeAgain moves calls from q.proposed back to the queue. It moves a call if the number of its
+// proposal is below `end`, and the callback `lost` returns true for the proposal's term.
+func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
+	var again []*Call
+	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
+		if c := q.proposed[i]; c != nil && lost(c.term) {
+			q.proposed[i] = nil
+			if c.again() {
+				again = append(again, c)
+			}
+		}
+	}
+	q.trim()
+	q.waiting = slices.Insert(q.waiting, 0, again...)
+}
+
+// dropped handles the leader's refusal of the proposal with this number. Depending on the reason,
+// the call is proposed again later, or fails.
+func (q *calls) dropped(seq uint64, why error) {
+	c := q.take(wire.Tag{Origin: q.self, Seq: seq})
+	switch {
+	case c == nil || !c.again():
+	case why == tryAgain:
+		q.waiting, q.held = slices.Insert(q.waiting, 0, c), true
+	default:
+		c.Fail(why)
+	}
+}
+
+// errSnapshot is the reason for a call's unknown outcome after this member has received a snapshot.
+var errSnapshot = errors.New("this member lagged and received a snapshot, which may contain the effect")
+
+// replaced handles a received snapshot whose last entry has the given term. The snapshot may or may
+// not contain the effects of calls that were proposed in this term or earlier. So these calls fail
+// with an unknown outcome.
+func (q *calls) replaced(term uint64) {
+	for i, c := range q.proposed {
+		if c != nil && c.term <= term {
+			q.proposed[i] = nil
+			c.Fail(errSnapshot)
+		}
+	}
+	q.trim()
+}
+
+// refuse fails the calls that wait to be proposed.
+func (q *calls) refuse(cause error) {
+	for _, c := range q.waiting {
+		c.Fail(cause)
+	}
+	q.waiting = nil
+}
+
+func (q *calls) end(cause error) {
+	q.refuse(cause)
+	for _, c := range q.proposed {
+		if c != nil {
+			c.Fail(cause)
+		}
+	}
+	q.proposed = nil
+}
+
+// askFence reports whether it is time to ask the leader of this term for its last log index. If so,
+// it prepares q.fence, and the caller must send the FrameFence.
+func (q *calls) askFence(term, now uint64) bool {
+	f := &q.fence
+	if f.term == term && (f.leaderLast > 0 || now < f.askedAt+ElectionTicks) {
+		return false // this member has just asked, or checkFence has not used the answer yet
+	}
+	if q.firstUnsent <= q.first {
+		return false // the oldest call was not sent yet
+	}
+	*f = fence{number: f.number + 1, askedAt: now, term: term, firstUnsent: q.firstUnsent}
+	return true
+}
+
+// noteSent records that the proposal with this tag was sent to the leader.
+func (q *calls) noteSent(t wire.Tag) {
+	if t.Origin == q.self {
+		q.firstUnsent = t.Seq + 1
+	}
+}
+
+// fenced handles the leader's answer to a FrameFence.
+func (q *calls) fenced(term, number, last uint64) {
+	if f := &q.fence; f.number == number && f.term == term {
+		f.leaderLast = last
+	}
+}
+
+// checkFence proposes calls again if the fence shows that their proposals are lost. index is the
+// last entry that was given to the state machine. Once index has reached the leader's answer, each
+// proposal that the fence covers has either appeared in the log or is lost.
+func (q *calls) checkFence(index uint64) {
+	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
+		f.leaderLast = 0
+		// Do not repeat proposals of earlier terms. Even if this leader's log lacks one of them, the
+		// next leader may have it and commit it.
+		q.proposeAgain(f.firstUnsent, func(term uint64) bool { return term == f.term })
+	}
+}
+
+func (q *calls) oldest() *Call {
+	if len(q.proposed) == 0 {
+		return nil
+	}
+	return q.proposed[0]
+}
+
+// refuseCommands fails the commands that were not proposed yet.
+func (q *calls) refuseCommands(why error) {
+	q.waiting = slices.DeleteFunc(q.waiting, func(c *Call) bool {
+		refused := c.Kind == CallCommand
+		if refused {
+			c.Fail(why) // afterwards, c belongs to its caller
+		}
+		return refused
+	})
+}
+
+// askFence asks the leader for its last log index if a call has waited so long that its proposal
+// may be lost.
+func (g *Group) askFence() {
+	now := g.engine.now
+	c := g.calls.oldest()
+	if c == nil || now < c.at+ElectionTicks || g.leader.id == raft.None || g.leader.isSelf {
+		return
+	}
+	if term := g.rn.BasicStatus().Term; g.calls.askFence(term, now) {
+		g.sendNumbers(g.leader.id, wire.FrameFence, wire.Numbers{term, g.calls.fence.number})
+	}
+}
+
+func (q *calls) releaseMemory() {
+	q.waiting, q.proposed = unlessEmpty(q.waiting), unlessEmpty(q.proposed)
+}
+
+// Proposal returns the tag with which a call was proposed, if it still waits for that proposal.
+func (g *Group) Proposal(c *Call) (t wire.Tag, waits bool) {
+	if t = wire.ReadTag(c.Data); c.change != nil {
+		t = wire.ReadTag(c.change.GetContext())
+	}
+	i := t.Seq - g.calls.first
+	return t, i < uint64(len(g.calls.proposed)) && g.calls.proposed[i] == c
+}

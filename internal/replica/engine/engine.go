@@ -1,0 +1,261 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
+	"github.com/raft/raft/raftlog"
+)
+
+// Engine decides what the groups of one worker do. It uses no clock, socket or goroutine, and
+// writes nothing to disk. The method step takes what has happened, and returns what the worker must
+// do. Equal inputs in equal order give equal outputs.
+type Engine struct {
+	self   uint64 // the id of this host, and of its member in each group
+	dirID  string // the id of this host's directory
+	groups map[uint64]*Group
+	order  []*Group // all groups, sorted by number
+	awake  []awake  // the groups that get ticks, unsorted (rest_ticks.go)
+	// used are the groups that were awake since their spare memory was last released.
+	used       []*Group
+	rests      bool // Config.Quiesce: idle groups stop their ticks (rest.go)
+	neighbours []*neighbour
+	// regrouped is set when groups or their members change. forgetNeighbours then checks again which
+	// hosts share a group with this one.
+	regrouped bool
+	neighbour map[uint64]*neighbour // the neighbours by id
+	// many is set on a Host, whose engines balance leadership with other hosts (leader_balance.go).
+	many bool
+	// dialable reports whether other hosts can connect to an address.
+	dialable func(address string) bool
+	// The host has workerCount workers. workerIndex says which of them runs this engine.
+	workerIndex, workerCount uint64
+	load                     *Load
+	now                      uint64 // in ticks
+	// priorities holds the Config.Priority of each host.
+	priorities map[uint64]int
+	remotes    remotes
+	dirty      []*Group
+	receivers  []*Group // in Engine.deliver: the group of each frame, or nil
+	// memberships lets groups with the same members share one copy of the list.
+	memberships memberships
+	batches     sync.Pool // written batches, whose memory later writes use again
+	snapshots   snapshotTurns
+	full        error // why the log cannot grow, or nil
+	allowance   int   // while the log is full: the bytes of entries that are still accepted
+	anyFull     bool  // another host has a full disk
+	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
+	nextLogAt uint64
+	out       Output
+}
+
+// Config describes the host of an engine.
+type Config struct {
+	Self wire.Remote
+	// Dirs returns the durable directory id of another host, or "".
+	Dirs func(host uint64) string
+	// Dialable reports whether other hosts can connect to an address. If it is nil, they always can.
+	Dialable func(address string) bool
+	// Rests is Config.Quiesce. Many is set on a Host, whose engines balance leadership with other hosts.
+	Rests, Many bool
+	// The host has this many Workers. Worker says which of them runs the engine.
+	Worker, Workers uint64
+	// Load is shared by all engines of the host.
+	Load *Load
+	// MostSaving limits how many groups take a snapshot at the same time. 0 means the default.
+	MostSaving int
+}
+
+// New returns an engine without groups.
+func New(cfg Config) *Engine {
+	e := &Engine{
+		self: cfg.Self.ID, dirID: cfg.Self.DirID, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
+		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load,
+		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
+		groups:    map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
+		remotes: remotes{dirs: cfg.Dirs, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
+	}
+	if e.dialable == nil {
+		e.dialable = func(string) bool { return true }
+	}
+	e.greeted(&cfg.Self)
+	return e
+}
+
+// Step takes what has happened since the last call, and returns what to do.
+func (e *Engine) Step(in *Input) *Output {
+	e.out.reset()
+	for _, b := range in.Written {
+		e.written(b)
+	}
+	for _, a := range in.Applied {
+		a.Group.applying.reached(a.Index)
+		if a.Urgent {
+			e.touch(a.Group)
+		}
+	}
+	for _, event := range in.Events {
+		event(e)
+	}
+	e.deliver(in.Frames)
+	for i, c := range in.Calls {
+		if next := prefetch.Ahead(in.Calls, i); next != nil {
+			prefetch.Object(next.Group)
+		}
+		c.Group.begin(c.Call)
+		e.touch(c.Group)
+	}
+	if in.Ticked {
+		e.tick()
+	}
+	for i := 0; i < len(e.dirty); i++ {
+		if next := prefetch.Ahead(e.dirty, i); next != nil {
+			(*next).prefetchNode()
+		}
+		g := e.dirty[i]
+		g.dirty = false
+		g.settle()
+	}
+	e.dirty = reuse.Emptied(e.dirty)
+	return &e.out
+}
+
+// touch notes that a group may have something to do. The current step then calls g.settle.
+func (e *Engine) touch(g *Group) {
+	if !g.dirty {
+		g.dirty = true
+		e.dirty = append(e.dirty, g)
+	}
+}
+
+// written tells the groups of a batch that their records are durable, and sends the messages that
+// waited for that. It keeps the batch for reuse, unless the batch is large.
+func (e *Engine) written(b *Batch) {
+	for _, a := range b.acks {
+		if a.g.durable(a.mark); a.g.writes.waitsForDisk {
+			e.touch(a.g)
+		}
+	}
+	for _, f := range b.answers {
+		buf := e.out.Frames.to(f.Route)
+		*buf = append(*buf, f.Bytes...)
+	}
+	if b.Size() > reuse.MaxKept {
+		return
+	}
+	b.Reset()
+	b.Urgent = false
+	b.answers.reset()
+	b.acks = reuse.Emptied(b.acks)
+	e.batches.Put(b)
+}
+
+// When a batch has reached largeBatch bytes, further records go into a new batch. The log accepts
+// at most 1 GiB per batch, and many groups together could write more than that in one step.
+const largeBatch = 64 << 20
+
+// batch returns the batch for the next records of this step.
+func (e *Engine) batch() *Batch {
+	if n := len(e.out.Batches); n > 0 && e.out.Batches[n-1].Size() < largeBatch {
+		return e.out.Batches[n-1]
+	}
+	b, _ := e.batches.Get().(*Batch)
+	if b == nil {
+		b = &Batch{}
+	}
+	e.out.Batches = append(e.out.Batches, b)
+	return b
+}
+
+func (e *Engine) deliver(frames []wire.Frame) {
+	for i := range frames {
+		g := e.groups[frames[i].Group]
+		prefetch.Object(g)
+		e.receivers = append(e.receivers, g)
+	}
+	for i, g := range e.receivers {
+		if next := prefetch.Ahead(e.receivers, i); next != nil && *next != nil {
+			(*next).prefetchNode()
+		}
+		f := &frames[i]
+		if e.alive(f); g != nil && f.Kind != wire.FrameAlive {
+			g.received(f)
+			e.touch(g)
+		}
+	}
+	e.receivers = reuse.Emptied(e.receivers)
+}
+
+func (e *Engine) tick() {
+	e.now++
+	e.tickNeighbours()
+	if e.now%ReleaseTicks == 0 {
+		e.forgetNeighbours()
+		e.releaseMemory()
+	}
+	e.skipStuck()
+	for i := 0; i < len(e.awake); {
+		g := e.awake[i].g
+		if e.now >= e.awake[i].due || e.now%pausedTicks == 0 {
+			g.tick()
+			e.touch(g)
+		}
+		if i < len(e.awake) && e.awake[i].g == g { // if g has left e.awake, another group has taken index i
+			i++
+		}
+	}
+}
+
+func (e *Engine) add(g *Group) {
+	g.engine = e
+	e.groups[g.id], e.regrouped = g, true
+	i, _ := slices.BinarySearchFunc(e.order, g.id, func(g *Group, id uint64) int { return cmp.Compare(g.id, id) })
+	e.order = slices.Insert(e.order, i, g)
+	e.beginTicks(g)
+	g.viewChanged()
+	e.touch(g)
+}
+
+// Remove ends a group, and finishes its calls with err.
+func (e *Engine) Remove(g *Group, err error) {
+	if e.groups[g.id] != g {
+		return
+	}
+	e.regrouped = true
+	delete(e.groups, g.id)
+	e.order = slices.DeleteFunc(e.order, func(other *Group) bool { return other == g })
+	if !g.rest.resting {
+		e.unschedule(g)
+	}
+	g.announceEnd()
+	g.end(err)
+	e.out.Effects = append(e.out.Effects, GroupEnded{Group: g, Err: err})
+}
+
+// Damaged ends a group whose log has lost data.
+func (e *Engine) Damaged(log *raftlog.Group) {
+	if g := e.groups[log.ID()]; g != nil && g.log == log {
+		e.Remove(g, ExplainLoss("member", log.Err()))
+	}
+}
+
+// RemoveAll ends all groups, because the host is closing or the log has failed.
+func (e *Engine) RemoveAll(err error) {
+	e.load.Close()
+	all := e.order
+	e.order = nil // otherwise Engine.Remove would search all groups for each one
+	for _, g := range all {
+		e.Remove(g, err)
+	}
+}
+
+// Unreachable tells the groups that messages to a host may have been lost.
+func (e *Engine) Unreachable(host uint64) {
+	for _, g := range e.order {
+		g.rn.ReportUnreachable(host)
+	}
+}

@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raft/raft/raftlog"
+)
+
+// Package replica exports these errors, and says what they mean.
+var (
+	ErrNoEffect       = errors.New("replica: the command has no effect")
+	ErrUnknownOutcome = errors.New("replica: the outcome of the command is unknown")
+	ErrRemoved        = errors.New("replica: this member was removed from the cluster")
+	ErrIdentity       = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
+	ErrFull           = raftlog.ErrFull
+	ErrClosed         = errors.New("replica: closed")
+	ErrConfig         = errors.New("replica: invalid config")
+)
+
+// ErrSnapshotDamaged says that a snapshot file cannot be used.
+var ErrSnapshotDamaged = errors.New("replica: the snapshot is damaged")
+
+// If err says that data in the log are damaged, ExplainLoss adds advice on what to do. `who` is the
+// word for the owner of the data: "member" or "host".
+func ExplainLoss(who string, err error) error {
+	if !errors.Is(err, raftlog.ErrDamaged) {
+		return err
+	}
+	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w", who, err)
+}
+
+// outcomeError says whether a command may have had an effect, and why its result is missing.
+type outcomeError struct{ outcome, cause error }
+
+// NoEffect returns an error that matches ErrNoEffect and its cause.
+func NoEffect(cause error) error { return &outcomeError{outcome: ErrNoEffect, cause: cause} }
+
+// UnknownOutcome returns an error that matches ErrUnknownOutcome and its cause.
+func UnknownOutcome(cause error) error {
+	return &outcomeError{outcome: ErrUnknownOutcome, cause: cause}
+}
+
+func (e *outcomeError) Error() string { return fmt.Sprintf("%v: %v", e.outcome, e.cause) }
+
+func (e *outcomeError) Unwrap() []error { return []error{e.outcome, e.cause} }

@@ -1,0 +1,255 @@
+package engine
+
+import (
+	"log/slog"
+	"maps"
+	"slices"
+	"unsafe"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/raftlog"
+)
+
+// ElectionTicks is the shortest election timeout.
+const ElectionTicks = 10
+
+// Group is this host's member of one Raft group. It has no goroutine of its own: the engine calls
+// its methods.
+//
+// Each part owns its fields. Any file may read them, but only files whose names begin with the name
+// of the part may change them.
+type Group struct {
+	id      uint64
+	engine  *Engine
+	logger  *slog.Logger
+	rn      *raft.RawNode
+	log     *raftlog.Group
+	runner  Runner
+	members *Membership
+	dirty   bool  // the group is in Engine.dirty
+	err     error // why the group has ended
+
+	leader    leader    // who leads, and who should
+	heard     heard     // when the other members were last heard
+	rest      rest      // whether the group needs ticks
+	writes    writes    // what is on its way to the disk
+	spares    spares    // which followers may delay their syncs
+	notices   notices   // when followers learn of commits
+	calls     calls     // the commands and changes for which callers wait
+	reads     reads     // the reads for which callers wait
+	applying  applying  // what is on its way to the state machine
+	belonging belonging // the cluster of this member, and whom it believes
+	snapshots snapshots // the snapshot files, and their transfers
+	counts    Counts
+}
+
+// Runner performs the tasks of a group. The engine only keeps it for the host.
+type Runner interface {
+	// ReleaseMemory is called when the group has begun to rest.
+	ReleaseMemory()
+}
+
+// ID returns the number of the group.
+func (g *Group) ID() uint64 { return g.id }
+
+// Runner returns GroupConfig.Runner.
+func (g *Group) Runner() Runner { return g.runner }
+
+// Logger returns GroupConfig.Logger.
+func (g *Group) Logger() *slog.Logger { return g.logger }
+
+// releaseMemory releases what a resting group does not need.
+func (g *Group) releaseMemory() {
+	g.rn.ReleaseMemory()
+	g.log.ReleaseMemory()
+	g.runner.ReleaseMemory()
+	g.heard.releaseMemory()
+	g.writes.releaseMemory()
+	g.spares.releaseMemory()
+	g.calls.releaseMemory()
+	g.applying.releaseMemory()
+	g.belonging.releaseMemory()
+}
+
+// unlessEmpty returns nil in place of an empty slice, so that its array can be freed.
+func unlessEmpty[S ~[]E, E any](s S) S {
+	if len(s) == 0 {
+		return nil
+	}
+	return s
+}
+
+// prefetchNode prefetches the RawNode and the Raft state, which are adjacent in memory.
+func (g *Group) prefetchNode() { prefetch.Object((*[512]byte)(unsafe.Pointer(g.rn))) }
+
+func (g *Group) begin(c *Call) {
+	if g.err != nil {
+		c.Fail(g.err)
+		return
+	}
+	g.wakeAll()
+	switch {
+	case g.isRemoved():
+		c.Fail(ErrRemoved)
+	case c.Kind == CallRead:
+		g.reads.add(c)
+	default:
+		prefetch.Object(g.log) // Group.save will need it
+		g.calls.add(c)
+	}
+}
+
+// settle handles all pending Readys and calls. Then it decides when the group needs its next tick.
+func (g *Group) settle() {
+	if g.err != nil || !g.belonging.started {
+		return
+	}
+	if err := g.process(); err != nil {
+		g.engine.Remove(g, err)
+		return
+	}
+	g.noteWaitForDisk()
+	g.pauseTicks()
+}
+
+func (g *Group) process() error {
+	for {
+		if err := g.acknowledge(); err != nil {
+			return err
+		}
+		if err := g.commitDeferred(); err != nil {
+			return err
+		}
+		if why := g.refuseCommands(); why != nil {
+			g.calls.refuseCommands(why)
+		}
+		g.calls.propose(g.rn, g.engine.now)
+		g.reads.ask(g.rn)
+		if !g.rn.HasReady() && !g.campaignIfAlone() {
+			break
+		}
+		rd, err := g.rn.Ready()
+		if err != nil {
+			return err
+		}
+		if s := rd.SoftState; s != nil {
+			g.leadChanged(s)
+		}
+		mayOmit := g.notices.mayOmit(g.rn.BasicStatus().Commit)
+		for _, m := range rd.Messages {
+			if mayOmit && g.onlyCommits(m) {
+				g.notices.omitted(g.engine.now)
+				continue
+			}
+			if err := g.send(m); err != nil {
+				return err
+			}
+		}
+		if err := g.save(&rd); err != nil {
+			return err
+		}
+		if rd.Snapshot != nil {
+			info, err := g.receivedSnapshot(rd.Snapshot.GetMetadata())
+			if err != nil {
+				return err
+			}
+			g.applying.deferSnapshot(rd.Mark, info)
+		}
+		if len(rd.CommittedEntries) > 0 {
+			if err := g.commitAfter(waitsFor(&rd), rd.CommittedEntries); err != nil {
+				return err
+			}
+		}
+		g.reads.answer(rd.ReadStates)
+	}
+	g.finishReads()
+	g.endSyncDelay()
+	g.askFence()
+	g.reportApplied()
+	g.saveWanted()
+	return nil
+}
+
+func (g *Group) setMembers(m *Membership) {
+	g.members, g.engine.regrouped = m, true
+	g.belonging.membersChanged(m)
+}
+
+// viewChanged tells the host the new leader or the new members.
+func (g *Group) viewChanged() {
+	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) { // always in the same order
+		g.engine.watch(id)
+	}
+	g.engine.out.Effects = append(g.engine.out.Effects, ViewChanged{Group: g, View: g.View()})
+}
+
+// View returns the leader and the members.
+func (g *Group) View() View { return View{Lead: g.leader.id, Members: g.members} }
+
+// acknowledge tells package raft which ticks have passed, which writes are durable, and which
+// entries the state machine has applied.
+func (g *Group) acknowledge() error {
+	g.skipTicks(g.engine.now)
+	if err := g.acknowledgeWrites(); err != nil {
+		return err
+	}
+	return g.acknowledgeApplied()
+}
+
+func (g *Group) tick() {
+	// periodic is true once every ElectionTicks ticks.
+	periodic := g.engine.now%ElectionTicks == 0
+	if g.belonging.joining != nil && periodic {
+		g.tickJoining()
+	}
+	if g.err != nil || !g.belonging.started {
+		return
+	}
+	g.beginTick()
+	if err := g.acknowledge(); err != nil {
+		g.engine.Remove(g, err)
+		return
+	}
+	if g.restIfIdle(); g.rest.resting {
+		return // send no heartbeat after the rest has begun: it would wake the other members
+	}
+	if g.engine.now == g.rest.wokeAt+1 {
+		return // skip this tick: less than a whole one has passed since the group woke
+	}
+	g.rn.Tick()
+	g.calls.tick()
+	g.reads.tick()
+	g.watchSnapshots(periodic)
+	if g.isRemoved() {
+		g.leave(periodic)
+	} else if periodic && g.leader.id == raft.None {
+		// This member may have been removed while it was down. The voters that it knows may be gone by
+		// now, and a former learner may be a voter. So it asks all members that it knows.
+		g.askIfRemoved()
+		g.reportMoved()
+	}
+	if periodic {
+		g.askUnchecked()
+	}
+	if periodic && g.leader.isSelf {
+		caughtUp := g.caughtUp()
+		g.askCandidates(caughtUp)
+		g.prefer(caughtUp)
+	}
+	if periodic && g.needsID() {
+		g.askForID()
+	}
+	g.tickLeader(periodic)
+}
+
+// end finishes all calls with err.
+func (g *Group) end(err error) {
+	if g.leader.isSelf {
+		g.engine.load.lead(false)
+	}
+	g.err = err
+	g.endSaving()
+	g.calls.end(err)
+	g.reads.end(err)
+}

@@ -1,0 +1,117 @@
+package engine
+
+import (
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+func (g *Group) received(f *wire.Frame) {
+	switch {
+	case g.err != nil:
+		return
+	case f.Kind == wire.FrameIntroduction:
+		g.introduced(f)
+		return
+	case g.belonging.joining != nil:
+		g.receivedWhileJoining(f)
+		return
+	case f.Kind == wire.FrameWelcome:
+		g.welcomed(f)
+		return
+	case !g.believes(f):
+		return
+	}
+	switch {
+	case !wakes(f):
+	case f.From == g.leader.id:
+		g.wake()
+	default:
+		g.wakeAll()
+	}
+	if err := g.acknowledge(); err != nil {
+		g.engine.Remove(g, err)
+		return
+	}
+	g.heard.set(f.From, g.engine.now)
+	g.handle(f)
+}
+
+// handle handles a frame that this member believes.
+func (g *Group) handle(f *wire.Frame) {
+	n := f.Numbers
+	switch f.Kind {
+	case wire.FrameMessage, wire.FrameSpare:
+		g.step(f)
+	case wire.FrameFence:
+		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == n[0] {
+			g.sendNumbers(f.From, wire.FrameFenced, wire.Numbers{n[0], n[1], s.LastIndex})
+		}
+	case wire.FrameFenced:
+		g.calls.fenced(n[0], n[1], n[2])
+		g.calls.checkFence(g.applying.index)
+	case wire.FrameFetching:
+		g.snapshots.alive(f.From, g.engine.now)
+	case wire.FrameFetchFailed:
+		g.fetchFailed(f.From, n[0], n[1] != 0)
+	case wire.FrameDropped:
+		why := error(refusal(n[1]))
+		if why == refusedFull {
+			why = g.fullDisks()
+		}
+		g.calls.dropped(n[0], why)
+	case wire.FrameWake:
+		g.askedToWake(f)
+	case wire.FrameRest:
+		g.askedToRest(f)
+	case wire.FrameAskApplied:
+		g.applying.askedFor(n[0])
+	case wire.FrameApplied:
+		g.promote(f.From)
+	case wire.FrameRemoved:
+		g.toldRemoved(f.From)
+	}
+}
+
+// step gives a message to package raft. It drops the message if the disk has no room for its
+// entries. It holds a snapshot back until the snapshot's file has arrived.
+func (g *Group) step(f *wire.Frame) {
+	m := f.Message
+	switch {
+	case m.Type == raftpb.MsgSnap && !g.haveSnapshot(f):
+		return
+	case m.Type == raftpb.MsgApp && !g.storable(m):
+		return
+	case m.Type == raftpb.MsgProp:
+		g.forwarded(m)
+		return
+	case m.Type == raftpb.MsgTransferLeader && g.leader.isSelf && m.From != g.engine.self && !g.hears(m.From):
+		return // a transfer to a silent member (m.From) would block commands until it times out
+	}
+	if len(m.Entries) > 0 {
+		prefetch.Object(g.log) // Group.save will need it
+	}
+	g.noteSpare(f)
+	if err := g.rn.Step(m); err != nil {
+		g.logger.Debug("a message had no effect", "from", f.From, "type", m.Type, "err", err)
+	}
+}
+
+// forwarded proposes entries that a follower has forwarded. If this fails, it sends the reason to
+// the member that proposed them.
+func (g *Group) forwarded(m *raftpb.Message) {
+	err := g.judgeForwarded(m)
+	if err == nil {
+		err = g.rn.Step(m)
+	}
+	if err == nil {
+		g.notices.noteUrgent(g.rn.BasicStatus().LastIndex)
+		return
+	}
+	for _, e := range m.Entries {
+		if t := wire.TagOf(e); t.Origin != raft.None {
+			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err))})
+		}
+	}
+}

@@ -1,0 +1,66 @@
+package engine
+
+import (
+	"fmt"
+
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+func (g *Group) target() wire.Target { return wire.Target{Group: g.id, Cluster: g.belonging.cluster} }
+
+func (g *Group) send(m *raftpb.Message) error {
+	if _, added := g.members.Candidates[m.To]; added && g.engine.dirOf(m.To) == "" {
+		return nil // the host at that address may belong to another cluster, and must not get the log
+	}
+	switch m.Type {
+	case raftpb.MsgSnap:
+		g.counts.Sent++
+		g.snapshots.sent(m.To, m.Snapshot.GetMetadata().GetIndex(), g.engine.now)
+	case raftpb.MsgProp:
+		for _, e := range m.Entries {
+			g.calls.noteSent(wire.TagOf(e))
+		}
+	case raftpb.MsgReadIndexResp:
+		if err := g.tellReader(m); err != nil {
+			return err
+		}
+	}
+	kind := wire.FrameMessage
+	if g.isSpare(m) {
+		kind = wire.FrameSpare
+	}
+	return g.sendMessage(kind, m)
+}
+
+func (g *Group) sendMessage(kind wire.Kind, m *raftpb.Message) error {
+	return g.encode(&g.engine.out.Frames, kind, m)
+}
+
+// encode adds a message to the frames for its route.
+func (g *Group) encode(frames *framesByRoute, kind wire.Kind, m *raftpb.Message) error {
+	buf := frames.to(wire.Route{Host: m.To, Lane: wire.LaneOf(m)})
+	if len(*buf) > wire.MaxQueued {
+		return nil // too many frames wait already: peer.send will drop some, and report the loss
+	}
+	b, err := wire.AppendMessage(*buf, g.target(), kind, m)
+	if err != nil {
+		return fmt.Errorf("replica: encoding %v: %w", m.Type, err)
+	}
+	*buf = b
+	return nil
+}
+
+func (g *Group) sendData(to uint64, kind wire.Kind, data []byte) {
+	buf := g.engine.out.Frames.to(wire.Route{Host: to})
+	*buf = wire.AppendData(*buf, g.target(), kind, data)
+}
+
+func (g *Group) sendNumbers(to uint64, kind wire.Kind, n wire.Numbers) {
+	r := wire.Route{Host: to}
+	if kind == wire.FrameFence {
+		r.Lane = wire.LaneBulk // a FrameFence must not overtake the proposals that it checks
+	}
+	buf := g.engine.out.Frames.to(r)
+	*buf = wire.AppendNumbers(*buf, g.target(), kind, n)
+}

@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"log/slog"
+	"math/rand/v2"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
+)
+
+// GroupConfig describes a member of a group, as it is found on the disk.
+type GroupConfig struct {
+	Self, ID uint64
+	Log      *raftlog.Group
+	// Snapshots are the snapshots that fit the log. The state machine has the state of the newest
+	// one, or a later state.
+	Snapshots  []*SnapshotInfo
+	Interval   int64  // bytes of log between two snapshots
+	Persistent bool   // the state machine keeps its state on disk
+	StateAt    uint64 // the index of the last entry that the state on disk includes
+	// Applying limits the bytes of entries that are being applied. 0 means the default.
+	Applying uint64
+	Random   *rand.Rand
+	Runner   Runner
+	// Logger adds the member's id to each line. CoreLogger does not, because package raft adds the id.
+	Logger, CoreLogger *slog.Logger
+}
+
+// NewGroup makes a member. It does nothing until Engine.Admit is called.
+func NewGroup(cfg GroupConfig) (*Group, error) {
+	first, err := cfg.Log.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	last, err := cfg.Log.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	from := &SnapshotInfo{Members: &Membership{}}
+	if n := len(cfg.Snapshots); n > 0 {
+		from = cfg.Snapshots[n-1]
+	}
+	g := new(Group)
+	*g = Group{
+		id: cfg.ID, logger: cfg.Logger, log: cfg.Log, runner: cfg.Runner, members: from.Members,
+		calls:     calls{self: cfg.Self, judge: g.judge, first: wire.FirstSeq(cfg.Random.Uint64()), fence: fence{number: cfg.Random.Uint64()}},
+		belonging: belonging{key: newKey(cfg.Random.Uint64())},
+		applying:  applying{index: from.Index, term: from.Term, replayed: replay{last: last}},
+		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt, compacted: first - 1},
+	}
+	g.rn, err = raft.NewRawNode(&raft.Config{
+		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
+		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cfg.Applying, Rand: cfg.Random, Logger: cfg.CoreLogger,
+	})
+	return g, err
+}

@@ -1,0 +1,146 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Status has the fields of replica.Status, which describes them.
+type Status struct {
+	ID, Leader, Term                uint64
+	Cluster                         string
+	Members                         []MemberStatus
+	Committed, Applied, Snapshot    uint64
+	FirstIndex, LastIndex, LastTerm uint64
+}
+
+// MemberStatus has the fields of replica.MemberStatus.
+type MemberStatus struct {
+	ID      uint64
+	Address string
+	Voter   bool
+	Active  bool
+	Match   uint64
+}
+
+// Status describes a member. If it has ended, only the ID is set.
+func (e *Engine) Status(g *Group) Status {
+	if g.err != nil {
+		return Status{ID: e.self}
+	}
+	core := g.rn.BasicStatus()
+	s := Status{
+		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applying.applied),
+		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.belonging.cluster.String(),
+	}
+	s.LastTerm, _ = g.rn.Term(core.LastIndex)         // 0 if the log has failed, which ends the member
+	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet
+		s.FirstIndex = first
+	}
+	if newest := g.snapshots.newest(); newest != nil {
+		s.Snapshot = newest.Index
+	}
+	progress := map[uint64]raft.PeerStatus{}
+	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
+	s.Members = g.members.Status()
+	for i := range s.Members {
+		m := &s.Members[i]
+		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
+	}
+	return s
+}
+
+// Status describes the members, by ascending id.
+func (m *Membership) Status() (all []MemberStatus) {
+	for _, id := range slices.Sorted(maps.Keys(m.Addresses)) {
+		all = append(all, MemberStatus{ID: id, Address: m.Addresses[id], Voter: slices.Contains(m.Conf.GetVoters(), id)})
+	}
+	return all
+}
+
+// Summary is what a host needs to know of each of its groups. It is cheaper than a Status.
+type Summary struct {
+	Err               error // why the group has ended, or nil
+	Lead              uint64
+	Cluster           wire.ClusterID
+	Leads             bool
+	Resting, Degraded bool
+	Counts            Counts
+}
+
+// Summary describes the group.
+func (g *Group) Summary() Summary {
+	return Summary{
+		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.cluster, Leads: g.leader.isSelf,
+		Resting: g.rest.resting, Degraded: g.degraded(), Counts: g.counts,
+	}
+}
+
+// degraded reports whether a member of the group is on a silent host.
+func (g *Group) degraded() bool {
+	if g.engine == nil {
+		return false // Engine.Admit was not called yet
+	}
+	for id := range g.members.Addresses {
+		if n := g.engine.neighbour[id]; n != nil && n.silent {
+			return true
+		}
+	}
+	return false
+}
+
+// Counts counts won elections, and snapshots that were saved, sent and received.
+type Counts struct{ Elections, Saved, Sent, Received uint64 }
+
+// Add adds the counts of another group.
+func (c *Counts) Add(other Counts) {
+	c.Elections += other.Elections
+	c.Saved += other.Saved
+	c.Sent += other.Sent
+	c.Received += other.Received
+}
+
+// Explain returns what prevents this member from answering calls, or "" if it knows of nothing.
+func (g *Group) Explain(tick time.Duration) string {
+	if g.err != nil {
+		return "this member has ended"
+	}
+	if !g.belonging.started {
+		why := "this new member waits for the others"
+		if a := g.belonging.joining; a != nil && a.why != "" {
+			why += ": " + a.why
+		}
+		return why
+	}
+	var reasons []string
+	since := func(at uint64) time.Duration { return time.Duration(g.engine.now-at) * tick }
+	if g.leader.id == raft.None {
+		reasons = append(reasons, fmt.Sprintf("no leader for %v", since(g.leader.since)))
+	}
+	// A follower hears only from the leader. So it cannot know whether the other followers are
+	// running.
+	if silent := g.silent(); len(silent) > 0 && (g.leader.isSelf || g.leader.id == raft.None) {
+		reasons = append(reasons, fmt.Sprintf("members %v are not heard", silent))
+	}
+	if why := g.moved(); why != "" {
+		reasons = append(reasons, why)
+	}
+	if g.engine.full != nil {
+		reasons = append(reasons, g.engine.full.Error())
+	} else if g.majorityFull() {
+		reasons = append(reasons, g.fullDisks().Error())
+	}
+	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
+		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
+	}
+	if len(reasons) == 0 && !g.leader.isSelf {
+		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))
+	}
+	return strings.Join(reasons, ", ")
+}

@@ -1,0 +1,181 @@
+package engine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+// refusal is the reason why a leader refuses a proposal. Members send refusals to each other as
+// numbers, so the meaning of a number must not change.
+type refusal uint64
+
+// The refusals.
+const (
+	accepted refusal = iota
+	// tryAgain: the leader may accept the proposal later.
+	tryAgain
+	refusedIllegal
+	refusedMajority
+	RefusedSpent
+	RefusedKnown
+	RefusedUnknown
+	// refusedSender: the member that made the proposal was removed.
+	refusedSender
+	// refusedFull: too few members have room on their disks for commands.
+	refusedFull
+	// refusedAddress: another member has the address of the new one.
+	refusedAddress
+	// refusedLast: no voter would be left.
+	refusedLast
+)
+
+func (r refusal) Error() string {
+	switch r {
+	case refusedMajority:
+		return "after this change, the leader would not hear from a majority of the voters"
+	case RefusedSpent:
+		return "the member with this id was removed, and ids are never used again"
+	case RefusedKnown:
+		return "there is a member with this id; Move changes its address"
+	case RefusedUnknown:
+		return "there is no such member"
+	case tryAgain:
+		return "the leader may accept this change later"
+	case refusedSender:
+		return ErrRemoved.Error()
+	case refusedFull:
+		return ErrFull.Error()
+	case refusedLast:
+		return "this is the last voter of the cluster; to give the cluster up, close this member and delete its directory"
+	case refusedAddress:
+		return "another member has this address; Replace puts the new member in its place"
+	default:
+		return "the members do not allow this change"
+	}
+}
+
+// Is makes errors.Is(refusedSender, ErrRemoved) true.
+func (r refusal) Is(target error) bool { return r == refusedSender && target == ErrRemoved }
+
+// refusalOf returns the refusal that describes err, or tryAgain if none does.
+func refusalOf(err error) refusal {
+	var refused refusal
+	var change *raft.ConfChangeError
+	switch {
+	case errors.As(err, &refused):
+		return refused
+	case errors.As(err, &change) && change.PendingIndex == 0:
+		return refusedIllegal
+	}
+	return tryAgain
+}
+
+// judge decides whether this leader accepts a change of the members. It refuses a change whose ids
+// or addresses do not fit the present members. It also refuses a change that could cost the
+// cluster its majority, unless the change is forced.
+func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
+	if !g.leader.isSelf {
+		if g.rn.BasicStatus().RaftState == raft.StateLeader {
+			return tryAgain // a new leader does not know yet which members are running
+		}
+		return accepted // the leader will check the change
+	}
+	if !g.belonging.addressCompared && len(g.members.Addresses) == 1 {
+		return tryAgain // a new member must not get an address that followAddress is about to correct
+	}
+	details, err := readDetails(change.GetContext())
+	if err != nil {
+		return refusedIllegal
+	}
+	voters := slices.Clone(g.members.Conf.GetVoters())
+	for _, c := range change.GetChanges() {
+		_, known := g.members.Addresses[c.NodeId]
+		_, spent := g.members.Removed[c.NodeId]
+		switch c.Type {
+		case raftpb.ConfChangeAddNode:
+			voters = append(voters, c.NodeId)
+		case raftpb.ConfChangeRemoveNode:
+			voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.NodeId })
+		}
+		switch {
+		case spent:
+			return RefusedSpent
+		case known && c.Type == raftpb.ConfChangeAddLearnerNode:
+			return RefusedKnown
+		case c.Type == raftpb.ConfChangeAddLearnerNode && g.members.occupied(c.NodeId, &details):
+			return refusedAddress
+		case !known && c.Type != raftpb.ConfChangeAddLearnerNode:
+			return RefusedUnknown
+		}
+	}
+	if len(voters) == 0 {
+		return refusedLast
+	}
+	silent := 0
+	for _, id := range voters {
+		// When a group wakes, Group.wake records all members on running hosts as heard, even members
+		// that have stopped. So g.hears is not enough: the member must also have sent something since
+		// the group woke.
+		at, _ := g.heard.get(id)
+		if id != g.engine.self && (!g.hears(id) || g.rest.wokeAt > 0 && at <= g.rest.wokeAt) {
+			silent++
+		}
+	}
+	switch {
+	case details.Force:
+		return accepted
+	case 2*silent < len(voters):
+		if g.resignsFirst(voters) {
+			return tryAgain // this leader is handing over, and the next one will accept the change
+		}
+		return accepted
+	case g.engine.now < max(g.leader.selfSince, g.rest.wokeAt)+ElectionTicks:
+		return tryAgain // this leader was just elected or just woke, and may not have heard from all members yet
+	}
+	return refusedMajority
+}
+
+// resignsFirst begins a handover if a change would remove this leader. The handover spares the
+// group an election timeout. `voters` are the voters after the change.
+//
+// The result is false if a handover is not needed, is not possible, or was tried recently. In these
+// cases, this leader accepts the change itself.
+func (g *Group) resignsFirst(voters []uint64) bool {
+	e := g.engine
+	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+2*ElectionTicks
+	if tried || slices.Contains(voters, e.self) || !e.Resign(g) {
+		return false
+	}
+	g.leader.resignedAt = e.now
+	return true
+}
+
+// judgeForwarded returns why this leader refuses a forwarded proposal, or nil. The leader refuses
+// all proposals of removed members. It refuses commands if disks are full. For a change of the
+// members, g.judge decides.
+func (g *Group) judgeForwarded(m *raftpb.Message) error {
+	if _, spent := g.members.Removed[m.From]; spent {
+		return refusedSender
+	}
+	for _, e := range m.Entries {
+		if e.Type == raftpb.EntryNormal {
+			if g.majorityFull() {
+				return refusedFull
+			} else if g.engine.full != nil {
+				return tryAgain // this leader hands over soon, because its disk is full
+			}
+			continue
+		}
+		cc, err := raftpb.DecodeConfChange(e)
+		if err != nil {
+			return refusedIllegal
+		}
+		if refused := g.judge(cc.AsV2()); refused != accepted {
+			return refused
+		}
+	}
+	return nil
+}

@@ -1,0 +1,62 @@
+package engine
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// A new leader must check a change before the change gets into the log. This includes the moment
+// when package raft has already made the member the leader, but g.leader.isSelf is still false.
+func TestMembershipChangeIsCheckedByNewLeader(t *testing.T) {
+	m := startEngineMember(t, map[uint64]string{1: "a:1"}, nil)
+	change, err := NewChange(raftpb.ConfChangeAddLearnerNode, 1, Candidate(1, "a:1", 0))
+	require.NoError(t, err)
+	var judged []refusal
+	for range 20 {
+		m.write()
+		m.event(func(*Engine) {
+			require.NoError(t, m.g.acknowledge()) // makes the member lead, while m.g.leader.isSelf is still false
+			judged = append(judged, m.g.judge(change.change))
+		})
+		m.in.Ticked = true
+		m.step()
+	}
+	require.True(t, m.g.leader.isSelf)
+	assert.Contains(t, judged, tryAgain)
+	assert.Equal(t, RefusedKnown, m.g.judge(change.change))
+}
+
+func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
+	m := startEngineMember(t, map[uint64]string{1: "a:1"}, nil)
+	for range 20 {
+		m.in.Ticked = true
+		m.step()
+		m.write()
+	}
+	require.True(t, m.g.leader.isSelf)
+	const add = raftpb.ConfChangeAddLearnerNode
+	for name, tt := range map[string]struct {
+		kind    raftpb.ConfChangeType
+		id      uint64
+		details ChangeDetails
+		want    refusal
+	}{
+		"add a member":                   {add, 2, Candidate(2, "a:2", 0), accepted},
+		"add a known one":                {add, 1, Candidate(1, "a:2", 0), RefusedKnown},
+		"add one at the same address":    {add, 2, Candidate(2, "a:1", 0), refusedAddress},
+		"replace one at its address":     {add, 2, Candidate(2, "a:1", 1), accepted},
+		"remove an unknown one":          {raftpb.ConfChangeRemoveNode, 2, ChangeDetails{}, RefusedUnknown},
+		"remove the last voter":          {raftpb.ConfChangeRemoveNode, 1, ChangeDetails{}, refusedLast},
+		"remove the last voter by force": {raftpb.ConfChangeRemoveNode, 1, ChangeDetails{Force: true}, refusedLast},
+	} {
+		t.Run(name, func(t *testing.T) {
+			change, err := NewChange(tt.kind, tt.id, tt.details)
+			require.NoError(t, err)
+			assert.Equal(t, tt.want, m.g.judge(change.change))
+		})
+	}
+}

@@ -1,0 +1,177 @@
+package engine
+
+import (
+	"encoding/json"
+	"fmt"
+	"maps"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/raft/raft/internal/confchange"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// Membership describes the members of a group, as they are after a certain entry of its log. It is
+// never changed.
+type Membership struct {
+	Conf *raftpb.ConfState
+	// Addresses holds the address of each member. removed holds those of former members, whose ids
+	// cannot be used again.
+	Addresses, Removed map[uint64]string
+	// Candidates are the members that become voters when they have caught up. The value is the id
+	// of the member that each of them replaces, or 0.
+	Candidates map[uint64]uint64
+}
+
+func (m *Membership) equal(other *Membership) bool {
+	return maps.Equal(m.Addresses, other.Addresses) && maps.Equal(m.Removed, other.Removed) &&
+		maps.Equal(m.Candidates, other.Candidates) && proto.Equal(m.Conf, other.Conf)
+}
+
+// memberships caches recent membership values, so that groups with equal members can share one.
+type memberships struct {
+	newest [16]*Membership
+	next   int
+}
+
+// share returns a cached membership that is equal to m. If there is none, it caches and returns m.
+func (s *memberships) share(m *Membership) *Membership {
+	for _, known := range s.newest {
+		if known != nil && known.equal(m) {
+			return known
+		}
+	}
+	s.newest[s.next] = m
+	s.next = (s.next + 1) % len(s.newest)
+	return m
+}
+
+// isVoter reports whether a member votes, in either half of a joint configuration.
+func (m *Membership) isVoter(id uint64) bool {
+	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
+}
+
+// Adding reports whether a member is still becoming a voter: it is a learner that waits for its
+// promotion, or it is a new voter in a joint configuration.
+func (m *Membership) Adding(id uint64) bool {
+	_, candidate := m.Candidates[id]
+	former := m.Conf.GetVotersOutgoing()
+	return candidate || len(former) > 0 && slices.Contains(m.Conf.GetVoters(), id) && !slices.Contains(former, id)
+}
+
+// ChangeDetails is what this package adds to a change of the members, such as addresses. Package
+// raft does not use it. The details are stored as JSON in ConfChangeV2.Context, after the tag of
+// the proposal.
+type ChangeDetails struct {
+	// Addresses are the addresses of new members, and of members that move.
+	Addresses map[uint64]string `json:",omitempty"`
+	// Candidates are new members that are to become voters. The value is the id of the member that
+	// each of them replaces, or 0.
+	Candidates map[uint64]uint64 `json:",omitempty"`
+	// Force: the leader accepts the change even if the cluster may lose its majority.
+	Force bool `json:",omitempty"`
+	// Named gives an id to a cluster that has none (belonging_cluster.go).
+	Named *Lineage `json:",omitempty"`
+}
+
+// occupied reports whether the new member has the address of a member that it does not replace.
+func (m *Membership) occupied(id uint64, details *ChangeDetails) bool {
+	for other, address := range m.Addresses {
+		if address == details.Addresses[id] && other != details.Candidates[id] {
+			return true
+		}
+	}
+	return false
+}
+
+// context returns the Context field of a ConfChangeV2: room for the tag, then the encoded details.
+func (d *ChangeDetails) context() ([]byte, error) {
+	data, err := json.Marshal(d)
+	if err != nil {
+		return nil, fmt.Errorf("replica: encoding a change of the members: %w", err)
+	}
+	return append(make([]byte, wire.TagSize), data...), nil
+}
+
+// readDetails decodes the details in the context of a change. If there are none, the result is
+// empty.
+func readDetails(context []byte) (d ChangeDetails, err error) {
+	if len(context) <= wire.TagSize {
+		return d, nil
+	}
+	if err := json.Unmarshal(context[wire.TagSize:], &d); err != nil {
+		return d, fmt.Errorf("replica: decoding a change of the members: %w", err)
+	}
+	return d, nil
+}
+
+// after returns the membership that results from a change. conf is the new configuration, which
+// package raft has computed from the same change.
+func (m *Membership) after(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) (*Membership, error) {
+	details, err := readDetails(change.GetContext())
+	if err != nil {
+		return nil, err
+	}
+	next := &Membership{
+		Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed,
+		Candidates: merged(m.Candidates, details.Candidates),
+	}
+	maps.DeleteFunc(next.Candidates, func(id, _ uint64) bool { return !slices.Contains(conf.Learners, id) })
+	present := slices.Concat(conf.Voters, conf.Learners, conf.VotersOutgoing, conf.LearnersNext)
+	for id, address := range next.Addresses {
+		if !slices.Contains(present, id) {
+			delete(next.Addresses, id)
+			next.Removed = merged(next.Removed, map[uint64]string{id: address})
+		}
+	}
+	return next, nil
+}
+
+// merged returns a new map with the content of both, or nil if both are empty. If a key is in both,
+// the value comes from b.
+func merged[V any](a, b map[uint64]V) map[uint64]V {
+	if len(a)+len(b) == 0 {
+		return nil
+	}
+	m := make(map[uint64]V, max(len(a), len(b)))
+	maps.Copy(m, a)
+	maps.Copy(m, b)
+	return m
+}
+
+// replaces reports whether a candidate is about to replace the member with this id.
+func (m *Membership) replaces(id uint64) bool {
+	for _, former := range m.Candidates {
+		if former == id {
+			return true
+		}
+	}
+	return false
+}
+
+// Candidate returns the ChangeDetails for adding a learner that becomes a voter when it has caught
+// up. If `former` is not 0, the new voter replaces the member with that id.
+func Candidate(id uint64, address string, former uint64) ChangeDetails {
+	return ChangeDetails{Addresses: map[uint64]string{id: address}, Candidates: map[uint64]uint64{id: former}}
+}
+
+func oneIf(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}
+
+// Try returns the membership after a change, or the reason why the change is not legal.
+func (m *Membership) Try(change *raftpb.ConfChangeV2) (*Membership, error) {
+	conf, err := confchange.FromConfState(m.Conf)
+	if err != nil {
+		return nil, err
+	}
+	if conf, err = conf.Next(change); err != nil {
+		return nil, err
+	}
+	return m.after(change, conf.ConfState())
+}

@@ -1,0 +1,204 @@
+package engine
+
+import (
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Hosts that share groups watch each other. Each host sends the others a FrameAlive every
+// AliveTicks ticks, which also says how busy the host is.
+
+// These flags are the bits of the third number in a FrameAlive.
+const (
+	aliveShares = 1 << iota // the sender shares a group with the receiver
+	aliveFull               // the sender's disk is full
+)
+
+const (
+	// AliveTicks is the number of ticks between two signs of life.
+	AliveTicks = 5
+	// A host counts as silent if nothing has arrived from it for silentAfter ticks.
+	silentAfter = 2 * ElectionTicks
+)
+
+// neighbour is another host that shares groups with this one.
+type neighbour struct {
+	id uint64
+	// heard is the tick at which the last frame from the neighbour arrived.
+	heard  uint64
+	silent bool
+	load   load
+	shares bool // this host knows a group that has members on both hosts
+	needed bool // the neighbour knows a shared group, so it needs signs of life from this host
+	full   bool // the disk of the neighbour is full
+}
+
+// load says how busy a host is: how many groups it leads, and the microseconds per log write.
+type load struct{ leads, write uint64 }
+
+// A host that is closing reports this value as its time per write. Its disk then looks so slow that
+// other hosts hand no groups over to it.
+const closing = math.MaxUint64
+
+// Load is the load of this host. All its engines share it.
+type Load struct {
+	leads, write atomic.Int64
+	closing      atomic.Bool
+}
+
+// minMeasured is the smallest number of writes from which their average time is computed.
+const minMeasured = 20
+
+// Measured updates the average time of a log write. The host calls it once per tick, with the number
+// and total time of the writes since the last call that returned true.
+//
+// If these are too few writes for a new average, measured returns false, and lowers the old average
+// a little. Without that decay, a host that was slow and is now idle would count as slow for ever.
+func (l *Load) Measured(writes uint64, took time.Duration) bool {
+	if writes < minMeasured {
+		l.write.Store(l.write.Load() * 127 / 128)
+		return false
+	}
+	l.write.Store(took.Microseconds() / int64(writes))
+	return true
+}
+
+// A disk counts as slow if a single write takes at least hangingWrite. Shorter delays of single
+// writes are common.
+const hangingWrite = time.Second
+
+// Waits is called with the time that the current write has taken so far. From hangingWrite on, that
+// time is reported as the time per write. So a hanging disk counts as slow before the write ends.
+func (l *Load) Waits(d time.Duration) {
+	if d >= hangingWrite {
+		l.write.Store(max(l.write.Load(), d.Microseconds()))
+	}
+}
+
+func (l *Load) get() load {
+	own := load{leads: uint64(l.leads.Load()), write: uint64(l.write.Load())}
+	if l.closing.Load() {
+		own.write = closing
+	}
+	return own
+}
+
+// Close is called when the host begins to close. Other hosts then hand no groups over to it.
+func (l *Load) Close() { l.closing.Store(true) }
+
+// lead adds 1 to the number of groups that this host leads, or subtracts 1 if `leads` is false.
+func (l *Load) lead(leads bool) {
+	if leads {
+		l.leads.Add(1)
+	} else {
+		l.leads.Add(-1)
+	}
+}
+
+// watch returns the neighbour with this id, and adds it if it is not known yet. It returns nil for
+// this host itself.
+func (e *Engine) watch(id uint64) *neighbour {
+	n := e.neighbour[id]
+	if n == nil && id != e.self {
+		n = &neighbour{id: id, heard: e.now, shares: true}
+		e.neighbour[id], e.neighbours = n, append(e.neighbours, n)
+		e.regrouped = true
+	}
+	return n
+}
+
+// sayAlive sends a sign of life to all neighbours. An engine without groups sends none. Its groups
+// may have ended because the log has failed, and the other hosts learn of that from the silence.
+func (e *Engine) sayAlive() {
+	if len(e.groups) == 0 {
+		return
+	}
+	own, full := e.load.get(), oneIf(e.full != nil)*aliveFull
+	for _, n := range e.neighbours {
+		buf := e.out.Frames.to(wire.Route{Host: n.id})
+		*buf = wire.AppendNumbers(*buf, wire.Target{}, wire.FrameAlive, wire.Numbers{own.leads, own.write, oneIf(n.shares)*aliveShares + full})
+	}
+}
+
+// forgetNeighbours forgets hosts that share no group with this one. If such a host still claims to
+// share a group, it is forgotten only when it falls silent.
+func (e *Engine) forgetNeighbours() {
+	if e.regrouped {
+		e.regrouped = false
+		shared := map[uint64]bool{}
+		for _, g := range e.order {
+			for id := range g.members.Addresses {
+				shared[id] = true
+			}
+		}
+		for _, n := range e.neighbours {
+			n.shares = shared[n.id]
+		}
+	}
+	e.neighbours = slices.DeleteFunc(e.neighbours, func(n *neighbour) bool {
+		gone := !n.shares && (!n.needed || n.silent)
+		if gone {
+			delete(e.neighbour, n.id)
+		}
+		return gone
+	})
+}
+
+// tickNeighbours sends signs of life, notices hosts that have fallen silent, and hands groups over
+// to hosts that lead fewer.
+func (e *Engine) tickNeighbours() {
+	due := e.now%AliveTicks == 0
+	if due {
+		e.sayAlive()
+	}
+	for _, host := range e.neighbours {
+		if silent := e.now >= host.heard+silentAfter; silent && !host.silent {
+			host.silent = true
+			e.silenced(host.id)
+		}
+	}
+	if due && e.many && e.now/AliveTicks%e.workerCount == e.workerIndex {
+		e.balance(e.load.get())
+	}
+}
+
+func (e *Engine) closes(id uint64) bool {
+	n := e.neighbour[id]
+	return n != nil && n.load.write == closing
+}
+
+// alive notes that the host that sent a frame is running. A FrameAlive also says how busy that host
+// is, and whether its disk is full. If that host was silent until now, its members may have missed
+// entries. So alive wakes each resting leader here whose group has a member on that host.
+func (e *Engine) alive(f *wire.Frame) {
+	n := e.neighbour[f.From]
+	if needed := f.Numbers[2]&aliveShares != 0; f.Kind == wire.FrameAlive && (n != nil || needed) {
+		n = e.watch(f.From)
+		n.needed = needed
+	}
+	if n != nil && f.Kind == wire.FrameAlive && f.Known {
+		e.greeted(f.Remote)
+		n.load = load{leads: f.Numbers[0], write: f.Numbers[1]}
+		if full := f.Numbers[2]&aliveFull != 0; full != n.full {
+			n.full = full
+			e.anyFull = slices.ContainsFunc(e.neighbours, func(n *neighbour) bool { return n.full })
+		}
+	}
+	if n == nil {
+		return
+	}
+	n.heard = e.now
+	if !n.silent {
+		return
+	}
+	n.silent = false
+	for _, g := range e.order {
+		if _, member := g.members.Addresses[n.id]; member && g.rest.resting && g.leader.isSelf {
+			g.wake()
+		}
+	}
+}

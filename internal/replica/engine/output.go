@@ -1,0 +1,129 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
+)
+
+// Output is what the worker must do. It is valid until the next step.
+type Output struct {
+	// Frames holds the encoded frames for each route, in the order to send them.
+	Frames framesByRoute
+	// Batches must be made durable, in this order.
+	Batches []*Batch
+	// Tasks are for the state machines of the groups. Each machine gets its tasks in this order.
+	Tasks []Task
+	// Effects are other, rare things to do.
+	Effects []Effect
+}
+
+func (o *Output) reset() {
+	o.Frames.reset()
+	o.Batches, o.Tasks, o.Effects = reuse.Emptied(o.Batches), reuse.Emptied(o.Tasks), reuse.Emptied(o.Effects)
+}
+
+type framesByRoute []RouteFrames
+
+// RouteFrames are the encoded frames for one route.
+type RouteFrames struct {
+	Route wire.Route
+	Bytes []byte
+}
+
+// to returns the buffer for the frames that are to be sent on a route.
+func (f *framesByRoute) to(r wire.Route) *[]byte {
+	i, found := slices.BinarySearchFunc(*f, r, func(f RouteFrames, r wire.Route) int { return wire.CompareRoutes(f.Route, r) })
+	if !found {
+		*f = slices.Insert(*f, i, RouteFrames{Route: r})
+	}
+	return &(*f)[i].Bytes
+}
+
+func (f framesByRoute) reset() {
+	for i := range f {
+		f[i].Bytes = reuse.Slice(f[i].Bytes)
+	}
+}
+
+// Batch holds records of several groups that are written together.
+type Batch struct {
+	raftlog.Batch
+	acks []ack
+	// answers are sent when the batch is durable. They tell leaders what this host has stored.
+	answers framesByRoute
+	// Done is called when the write of the batch has ended. The function stays set when the batch is
+	// reused, which saves an allocation.
+	Done func(error)
+	// Refused: the log had no room for the batch.
+	Refused bool
+	// Urgent: the batch must be written at once.
+	Urgent bool
+}
+
+// ack says what a batch holds for one group: when the batch is durable, so are the group's writes up
+// to this mark (raft.Ready.Mark).
+type ack struct {
+	g    *Group
+	mark uint64
+}
+
+// Task is work for the state machine of a group, in this order: apply the entries, answer the
+// reads, take a snapshot. If the field restore is set, the task only restores that snapshot.
+type Task struct {
+	Group   *Group
+	Entries []*raftpb.Entry
+	// Calls[i] is the call that waits for entries[i], or nil. calls is empty or as long as entries.
+	Calls   []*Call
+	Reads   []*Call
+	Save    *SnapshotInfo
+	Restore *SnapshotInfo
+}
+
+// An effect is something rare that the host must do for the engine. The types are below.
+type Effect interface{ isEffect() }
+
+type (
+	// ViewChanged: the group has a new leader or new members.
+	ViewChanged struct {
+		Group *Group
+		View  View
+	}
+	// HostsNamed: the engine has learned addresses of hosts.
+	HostsNamed struct{ Addresses map[uint64]string }
+	// SaveDirs: store the directory ids of these hosts, then call Engine.DirsSaved.
+	SaveDirs struct{ Dirs map[uint64]string }
+	// FetchSnapshot: copy a snapshot file from a host, then call Engine.Fetched.
+	FetchSnapshot struct {
+		Group   *Group
+		Cluster wire.ClusterID
+		From    uint64
+		Info    *SnapshotInfo
+	}
+	// DropSnapshots: delete the old snapshot files of the group, except those in keep.
+	DropSnapshots struct {
+		Group *Group
+		Keep  []*SnapshotInfo
+	}
+	// GroupEnded: the engine has forgotten the group.
+	GroupEnded struct {
+		Group *Group
+		Err   error
+	}
+)
+
+func (ViewChanged) isEffect()   {}
+func (HostsNamed) isEffect()    {}
+func (SaveDirs) isEffect()      {}
+func (FetchSnapshot) isEffect() {}
+func (DropSnapshots) isEffect() {}
+func (GroupEnded) isEffect()    {}
+
+// View is the leader and the members of a group. Callers can wait until it changes.
+type View struct {
+	Lead    uint64
+	Members *Membership
+}

@@ -1,0 +1,89 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/raft/raft"
+)
+
+// reads are the linearizable reads of a group's callers (docs/reads.md). Reads that wait at the same
+// time share one ReadIndex request.
+type reads struct {
+	queue
+	asked []readRound // rounds that wait for the leader's answer, by ascending id
+	due   []readRound // answered rounds that wait for the state machine to reach their index
+}
+
+// readRound is one ReadIndex request, and the reads that share it.
+type readRound struct {
+	// id identifies the request, and index is the leader's answer.
+	id, index uint64
+	calls     []*Call
+}
+
+// ask asks the leader for its commit index, once for all waiting reads.
+func (r *reads) ask(rn *raft.RawNode) {
+	if r.held || len(r.waiting) == 0 {
+		return
+	}
+	id, err := rn.ReadIndex()
+	if err != nil {
+		r.held = true
+		return
+	}
+	r.asked = append(r.asked, readRound{id: id, calls: r.waiting})
+	r.waiting = nil
+}
+
+// answer handles the leader's answers to ReadIndex requests. If a request has failed, its reads are
+// queued for another one.
+func (r *reads) answer(states []raft.ReadState) {
+	for _, s := range states {
+		i := slices.IndexFunc(r.asked, func(round readRound) bool { return round.id == s.ID })
+		if i < 0 {
+			continue
+		}
+		round := r.asked[i]
+		r.asked = slices.Delete(r.asked, i, i+1)
+		if s.Err != nil {
+			r.waiting, r.held = append(r.waiting, round.calls...), true
+			continue
+		}
+		round.index = s.Index
+		r.due = append(r.due, round)
+	}
+}
+
+// pending reports whether reads wait for the leader or for the state machine.
+func (r *reads) pending() bool { return len(r.asked)+len(r.due) > 0 }
+
+// ready removes and returns the reads that need only the entries up to this index.
+func (r *reads) ready(index uint64) (calls []*Call) {
+	r.due = slices.DeleteFunc(r.due, func(round readRound) bool {
+		if round.index > index {
+			return false
+		}
+		calls = append(calls, round.calls...)
+		return true
+	})
+	return calls
+}
+
+func (r *reads) end(cause error) {
+	for _, round := range append(append(r.asked, r.due...), readRound{calls: r.waiting}) {
+		for _, c := range round.calls {
+			c.Fail(cause)
+		}
+	}
+	*r = reads{}
+}
+
+// finishReads lets reads run if the state machine was given all entries that they need.
+func (g *Group) finishReads() {
+	if len(g.reads.due) == 0 {
+		return
+	}
+	if calls := g.reads.ready(g.applying.index); len(calls) > 0 {
+		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Reads: calls})
+	}
+}

@@ -1,0 +1,246 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// A group that has nothing to do can rest: its members get no ticks and send no heartbeats, so
+// that it costs no processor time. The leader lets its group rest when all members have the whole
+// log. Anything that happens in the group wakes it.
+//
+// Meanwhile the hosts watch each other (neighbours.go). When a host falls silent, the groups that
+// it leads wake and elect other leaders. When the host is back, the groups with a member there
+// wake, so that this member gets the entries that it has missed.
+//
+// Timeouts do not run while a group rests. This is safe, because elections and reads rely on
+// majorities and not on clocks (Config.LeaseReads of package raft is not used here).
+
+const (
+	// A leader lets its group rest after restAfter ticks without new entries, if the group was also
+	// idle during the last tick. Heartbeats may pause during these ticks (rest_ticks.go). restAfter must
+	// be less than ElectionTicks, or the followers would campaign during that pause.
+	restAfter = 8
+	// Spare memory is released every ReleaseTicks ticks.
+	ReleaseTicks = 64
+	// After a leader's host falls silent, the member that is to lead next waits successionTicks
+	// before it campaigns. The other members refuse to vote until they notice the silence, too.
+	successionTicks = 2
+)
+
+// rest says whether a group gets ticks, and when it had work.
+type rest struct {
+	resting     bool   // the group is idle, and gets no ticks
+	used        bool   // the group is in Engine.used
+	awakeIndex  int    // the group's index in Engine.awake
+	busyAt      uint64 // the tick at which the group last had something to do
+	wokeAt      uint64 // the tick at which the group last woke from its rest
+	waitsSince  uint64 // the tick since which the group waits for a disk or for other members, or 0
+	raftTick    uint64 // the last tick that package raft has counted
+	oldAcksUpTo uint64 // an acknowledgement up to this index is too old to prove that its sender is alive
+}
+
+// silenced handles a host that has fallen silent. The groups that the silent host leads elect other
+// leaders. If a resting leader on this host has lost its majority, it wakes, so that check-quorum
+// makes it step down.
+func (e *Engine) silenced(host uint64) {
+	for _, g := range e.order {
+		if g.rest.resting && g.leader.isSelf && g.majoritySilent() {
+			g.wake()
+		}
+		// Ask package raft: g.leader.id is out of date if this step brought a message from a new leader.
+		if g.rn.BasicStatus().Lead != host {
+			continue
+		}
+		g.wake()
+		_ = g.rn.ForgetLeader() // ignore an error here: Group.settle gets it, too, and ends the group
+		e.touch(g)
+		heirs := slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool { return id == host })
+		g.campaignIfFirst(heirs)
+	}
+}
+
+// majoritySilent reports whether so many voters are on silent hosts that the others are no quorum.
+func (g *Group) majoritySilent() bool {
+	for _, voters := range [...][]uint64{g.members.Conf.GetVoters(), g.members.Conf.GetVotersOutgoing()} {
+		silent := 0
+		for _, id := range voters {
+			if n := g.engine.neighbour[id]; n != nil && n.silent {
+				silent++
+			}
+		}
+		if silent > 0 && 2*silent >= len(voters) {
+			return true
+		}
+	}
+	return false
+}
+
+// restIfIdle lets the group rest if this member leads it and no member has anything to do.
+func (g *Group) restIfIdle() {
+	e := g.engine
+	if !e.rests || !g.leader.isSelf || g.err != nil || e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter || !g.idle() || g.needsID() {
+		return
+	}
+	s := g.rn.BasicStatus()
+	if s.RaftState != raft.StateLeader {
+		return // this leader has stepped down during this step, and g.leader.isSelf is not updated yet
+	}
+	complete, last := true, s.LastIndex
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		complete = complete && (p.ID == e.self || p.Match == last && g.seemsAlive(p, last) || e.watch(p.ID).silent)
+	})
+	if !complete || g.majoritySilent() || g.preferred(g.caughtUp()) != e.self {
+		return
+	}
+	term, err := g.rn.Term(last)
+	if err != nil {
+		return // the next tick tries again
+	}
+	g.rest.oldAcksUpTo = last
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		if p.ID != e.self {
+			g.askToRest(p, term, last)
+		}
+	})
+	g.beginRest()
+}
+
+// seemsAlive reports whether a member seems to run. A group must not rest if one of its members has
+// stopped while that member's host still runs. A resting leader watches only hosts, so it would not
+// notice that the member is gone.
+func (g *Group) seemsAlive(p raft.PeerStatus, last uint64) bool {
+	at, ever := g.heard.get(p.ID)
+	return ever && at > g.rest.busyAt || p.RecentActive && last > g.rest.oldAcksUpTo
+}
+
+// askToRest tells a follower that everything up to the last entry is committed, and asks it to rest.
+func (g *Group) askToRest(p raft.PeerStatus, lastTerm, last uint64) {
+	err := g.sendCommitted(wire.FrameRest, p, lastTerm, last)
+	if err == nil { // an error does no harm: the follower stays awake, campaigns, and so wakes this leader
+		g.engine.watch(p.ID)
+	}
+}
+
+// idle reports whether this member has nothing to do and nothing to wait for, except that its state
+// machine may still apply commands.
+func (g *Group) idle() bool {
+	s := g.rn.BasicStatus()
+	return s.Commit == s.LastIndex && s.Durable == s.LastIndex && g.writes.writingMark == 0 && g.waitsForNothing()
+}
+
+func (g *Group) waitsForNothing() bool {
+	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 &&
+		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
+		len(g.members.Candidates) == 0 && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
+}
+
+// askedToRest handles a FrameRest. This member rests if it has the same log as the leader.
+// Otherwise it wakes the leader, to get the missing entries.
+func (g *Group) askedToRest(f *wire.Frame) {
+	g.step(f)
+	s, m := g.rn.BasicStatus(), f.Message
+	if g.engine.rests && s.Lead == f.From && s.Term == m.Term && s.LastIndex == m.Index && g.idle() {
+		g.engine.watch(f.From)
+		g.beginRest()
+		return
+	}
+	g.sendNumbers(f.From, wire.FrameWake, wire.Numbers{})
+}
+
+// askedToWake handles a FrameWake. The sender may have stopped, so its earlier acknowledgements do not
+// prove that it is alive. If it says that it has ended, it no longer counts as heard.
+func (g *Group) askedToWake(f *wire.Frame) {
+	g.rest.oldAcksUpTo = g.rn.BasicStatus().LastIndex
+	if f.Numbers[0] != 0 {
+		g.heard.forget(f.From)
+	}
+}
+
+func (g *Group) beginRest() {
+	if !g.rest.resting {
+		g.rest.resting = true
+		g.engine.unschedule(g)
+	}
+}
+
+// releaseMemory releases the spare memory of this engine and of its resting groups.
+func (e *Engine) releaseMemory() {
+	e.used = slices.DeleteFunc(e.used, func(g *Group) bool {
+		if g.err != nil || !g.rest.resting {
+			return g.err != nil
+		}
+		g.rest.used = false
+		if err := g.acknowledge(); err != nil {
+			e.Remove(g, err)
+			return true
+		}
+		g.releaseMemory()
+		return true
+	})
+	if len(e.used) == 0 {
+		e.used = nil
+	}
+}
+
+// announceEnd tells the other members that this member ends, so that they no longer count on it.
+// Resting members would never notice the end: they watch only hosts, and this host goes on sending
+// signs of life. If the whole host is closing, announceEnd does nothing: the other hosts will notice
+// its silence.
+func (g *Group) announceEnd() {
+	e := g.engine
+	if !g.belonging.started || g.isRemoved() || e.load.closing.Load() {
+		return
+	}
+	for id := range g.members.Addresses {
+		if id == e.self {
+			continue
+		}
+		g.sendNumbers(id, wire.FrameWake, wire.Numbers{1})
+		if g.writes.writingMark != 0 {
+			// Answers wait for that write, and will look like signs of life. Repeat the frame after them.
+			buf := e.batch().answers.to(wire.Route{Host: id})
+			*buf = wire.AppendNumbers(*buf, g.target(), wire.FrameWake, wire.Numbers{1})
+		}
+	}
+}
+
+// wakeAll wakes this member and the leader, whose heartbeats then wake the other members.
+func (g *Group) wakeAll() {
+	if g.rest.resting && !g.leader.isSelf && g.leader.id != raft.None {
+		g.sendNumbers(g.leader.id, wire.FrameWake, wire.Numbers{})
+	}
+	g.wake()
+}
+
+// wake is called when this member has something to do. A resting member then gets ticks again.
+func (g *Group) wake() {
+	g.rest.busyAt = g.engine.now
+	if !g.rest.resting {
+		return
+	}
+	g.rest.resting, g.rest.wokeAt = false, g.engine.now
+	g.engine.schedule(g)
+	for _, n := range g.engine.neighbours {
+		if _, member := g.members.Addresses[n.id]; member && !n.silent {
+			g.heard.set(n.id, g.engine.now)
+		}
+	}
+}
+
+// wakes reports whether a frame shows that its group has something to do.
+func wakes(f *wire.Frame) bool {
+	switch {
+	case f.Kind == wire.FrameRest:
+		return false
+	case f.Kind != wire.FrameMessage:
+		return true
+	case f.Message.Type == raftpb.MsgApp:
+		return len(f.Message.Entries) > 0 // an empty MsgApp only repeats the commit index, and may arrive after the rest has begun
+	default: // the answer to the last heartbeat may arrive when the leader already rests
+		return f.Message.Type != raftpb.MsgHeartbeatResp
+	}
+}

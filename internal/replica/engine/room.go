@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// When a host's log cannot grow, the host refuses new commands. It reserves some room for commands
+// that were accepted before. Elections, reads, changes of the members and compactions go on.
+//
+// The host also tells the other hosts that its disk is full. Leadership then moves to hosts with
+// room, and leaders refuse commands that no majority could store.
+
+// fullAllowance is the number of bytes of entries that a host still accepts when its disk
+// is full: for commands that were accepted before, and for the first entry of a new leader.
+const fullAllowance = 256 << 10
+
+// SetFull records why the log cannot grow, or nil if it can. When the log is full, all groups free
+// disk space.
+func (e *Engine) SetFull(why error) {
+	e.full, e.allowance = why, fullAllowance
+	e.sayAlive()
+	for _, g := range slices.Clone(e.order) { // a copy, because a group may end, which changes e.order
+		if why != nil {
+			g.freeLog()
+		}
+		e.touch(g)
+	}
+}
+
+// freeLog frees disk space. A restart needs only the newest snapshot and the log after it, so
+// freeLog deletes older snapshots and entries. It also begins a new snapshot, so that more of the
+// log can be deleted.
+func (g *Group) freeLog() {
+	if !g.belonging.started {
+		return
+	}
+	g.compact()
+	s := &g.snapshots
+	// Take no snapshot at the same index as the newest one. The new file would replace the old file,
+	// which a follower may be fetching.
+	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.applying.index) && !g.mustQueue() {
+		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
+	}
+}
+
+// isFull reports whether a member's disk is full, as far as this member knows.
+func (g *Group) isFull(id uint64) bool {
+	if id == g.engine.self {
+		return g.engine.full != nil
+	}
+	n := g.engine.neighbour[id]
+	return n != nil && n.full
+}
+
+// refuseCommands returns the reason why commands are refused, or nil if they are accepted.
+func (g *Group) refuseCommands() error {
+	if g.engine.full != nil {
+		return g.engine.full
+	}
+	if g.leader.isSelf && g.majorityFull() {
+		return g.fullDisks()
+	}
+	return nil
+}
+
+// fullDisks returns an error that names the members with a full disk.
+func (g *Group) fullDisks() error {
+	ids := slices.Sorted(maps.Keys(g.members.Addresses))
+	return fmt.Errorf("%w on members %v", ErrFull, slices.DeleteFunc(ids, func(id uint64) bool { return !g.isFull(id) }))
+}
+
+// majorityFull reports whether so many disks are full that no majority could store a command.
+func (g *Group) majorityFull() bool {
+	if !g.engine.anyFull && g.engine.full == nil {
+		return false
+	}
+	voters := g.members.Conf.GetVoters()
+	full := 0
+	for _, id := range voters {
+		if g.isFull(id) {
+			full++
+		}
+	}
+	return 2*full >= len(voters) && full > 0
+}
+
+// storable reports whether this host accepts the entries of a message. While the log is full, the
+// entries must fit into Engine.allowance, which then shrinks by their size.
+func (g *Group) storable(m *raftpb.Message) bool {
+	if g.engine.full == nil {
+		return true
+	}
+	size := 0
+	for _, e := range m.Entries {
+		size += len(e.Data)
+	}
+	if size > g.engine.allowance {
+		return false
+	}
+	g.engine.allowance -= size
+	return true
+}

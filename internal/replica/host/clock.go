@@ -1,0 +1,81 @@
+package host
+
+import (
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// A host counts ticks from its start. Before each step, a worker compares that count with the ticks
+// that it has handled. The host's timer only makes sure that a worker without input takes a step, too.
+//
+// If all groups rest, waking up for each tick would be most of the host's work. So the timer then
+// fires only every AliveTicks ticks, when signs of life are due.
+
+// now returns the number of ticks since the host has started.
+func (h *Host) now() uint64 { return uint64(time.Since(h.started) / h.cfg.Tick) }
+
+// tick wakes the workers when they need ticks, until the host ends.
+func (h *Host) tick() {
+	timer := time.NewTimer(h.cfg.Tick)
+	defer timer.Stop()
+	for last := uint64(0); ; {
+		timer.Reset(time.Duration(h.nextTick(last))*h.cfg.Tick - time.Since(h.started))
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-h.needsTicks:
+			continue
+		case <-timer.C:
+		}
+		now := h.now()
+		for range min(now-last, engine.AliveTicks) {
+			h.measureLoad()
+		}
+		if now/engine.ReleaseTicks > last/engine.ReleaseTicks {
+			h.releaseMemory()
+		}
+		last = now
+		for _, w := range h.workers {
+			w.watch(h.ctx)
+			notify.Send(w.wake)
+		}
+	}
+}
+
+// nextTick returns the tick at which the timer must fire, if it last fired at tick `last`.
+func (h *Host) nextTick(last uint64) uint64 {
+	if slices.ContainsFunc(h.workers, func(w *worker) bool { return !w.idle.Load() }) {
+		return last + 1
+	}
+	return (last/engine.AliveTicks + 1) * engine.AliveTicks
+}
+
+func (h *Host) measureLoad() {
+	now := h.log.Stats()
+	if h.load.Measured(now.Writes-h.measured.Writes, now.Time-h.measured.Time) {
+		h.measured = now
+	}
+	h.load.Waits(now.Waiting)
+}
+
+// catchUp is called before each step, and gives the engine the ticks that have passed.
+func (w *worker) catchUp(in *engine.Input) {
+	if now := w.host.now(); now != w.ticks {
+		w.engine.CatchUp(in, now-w.ticks, w.perform)
+		w.ticks = now
+	}
+}
+
+// noteIdle is called after each step. A worker with tasks is not idle, because worker.watch needs
+// the timer to notice a slow task.
+func (w *worker) noteIdle() {
+	if idle := w.engine.Idle() && len(w.own.all) == 0; idle != w.idle.Load() {
+		w.idle.Store(idle)
+		if !idle {
+			notify.Send(w.host.needsTicks)
+		}
+	}
+}

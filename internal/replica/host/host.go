@@ -1,0 +1,281 @@
+package host
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"net"
+	"path/filepath"
+	"runtime"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/transport"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
+)
+
+// Host owns what its groups share: the workers, the log, and the connections to other hosts.
+type Host struct {
+	cfg    Config
+	logger *slog.Logger
+	ctx    context.Context // ends when the host does
+	cancel context.CancelFunc
+
+	identity  *Identity
+	log       *raftlog.Log
+	writer    *raftlog.Writer
+	workers   []*worker
+	transport *transport.Transport
+	greeter   *wire.Greeter
+	running   sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
+	// maybeFull receives a signal when the log may be full.
+	maybeFull chan struct{}
+	// started is the time of tick 0.
+	started time.Time
+	// needsTicks receives a signal when a worker is no longer idle.
+	needsTicks chan struct{}
+	// writing and sending limit how fast the snapshots of all groups together are written and sent.
+	writing, sending *snapshot.Pacer
+	// receiving is a semaphore that limits the snapshots being received.
+	receiving chan struct{}
+
+	placement *Placement
+
+	mu      sync.Mutex // guards groups, closing, ended, endings, broken and failure
+	groups  map[uint64]*Member
+	closing bool             // no group can be started any more
+	ended   engine.Counts    // the summed counts of the groups that have ended
+	endings map[uint64]error // by group: why it has ended, or could not be started
+	many    bool
+	load    engine.Load
+	// measured is the log's statistics at the time when the average write time was last updated. Only
+	// Host.tick uses it.
+	measured raftlog.Stats
+	// broken says why no group can run any more, although the host is not closing.
+	broken error
+	// failure is the error of closing this host.
+	failure error
+}
+
+const (
+	// logFileSize is smaller than the usual number of bytes between two snapshots. So a compaction
+	// usually frees whole files, which the log can reuse instead of creating new ones.
+	logFileSize = 4 << 20
+	// logCacheSize is enough for followers that keep up. Entries for lagging followers are read from
+	// the log's files.
+	logCacheSize = 8 << 20
+)
+
+// Open opens the log, starts the workers, and listens. `many` is true for replica.NewHost, and
+// false for replica.Open. With `many`, the host can have several workers, and balances leadership with other hosts.
+func Open(cfg Config, many bool) (h *Host, err error) {
+	defer func() {
+		if err != nil {
+			cfg.CloseListener()
+		}
+	}()
+	if cfg, err = cfg.withDefaults(); err != nil {
+		return nil, err
+	}
+	if err := disk.MakeDir(cfg.Dir); err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	files := disk.Of(cfg.Dir)
+	if err := CheckLog(files, cfg.Dir); err != nil {
+		return nil, err
+	}
+	// Open the log first: its file lock also keeps other processes away from the identity file.
+	log, err := raftlog.Open(filepath.Join(cfg.Dir, "log"), raftlog.Options{
+		FS: files, Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
+	})
+	if err != nil && many {
+		return nil, engine.ExplainLoss("host", err)
+	} else if err != nil {
+		return nil, engine.ExplainLoss("member", err)
+	}
+	me, err := OpenIdentity(files, cfg.Dir, IdentityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	placed, err := OpenPlacement(log, files, cfg.Dir)
+	if err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
+	l, err := transport.Listen(cfg.Listener, cfg.Listen)
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("replica: %w", err), log.Close())
+	}
+	h = &Host{
+		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*Member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
+		identity: me,
+	}
+	h.many, h.receiving = many, make(chan struct{}, mostReceived)
+	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
+	h.ctx, h.cancel = context.WithCancel(context.Background())
+	h.writing, h.sending = snapshot.NewPacer(h.ctx, cfg.SnapshotRate), snapshot.NewPacer(h.ctx, cfg.SnapshotRate)
+	h.connect(l)
+	workers := 1
+	if many {
+		workers = max(1, runtime.GOMAXPROCS(0)/2)
+	}
+	for i := range workers {
+		w := newWorker(h, i, workers)
+		h.workers = append(h.workers, w)
+		h.running.Go(func() { w.run(h.ctx) })
+	}
+	h.running.Go(h.transport.Run)
+	h.running.Go(h.tick)
+	h.running.Go(h.watchRoom)
+	return h, nil
+}
+
+func (h *Host) worker(group uint64) *worker { return h.workers[WorkerOf(group, len(h.workers))] }
+
+// WorkerOf returns the index of the worker that runs a group.
+func WorkerOf(group uint64, workers int) int { return int(group % uint64(workers)) }
+
+// damaged ends the member of a group whose log has lost data.
+func (h *Host) damaged(log *raftlog.Group) {
+	h.worker(log.ID()).event(func(e *engine.Engine) { e.Damaged(log) })
+}
+
+// releaseMemory releases unused buffers of the log and the peers. Each engine releases its own.
+func (h *Host) releaseMemory() {
+	h.log.ReleaseMemory()
+	h.transport.ReleaseMemory()
+}
+
+func (h *Host) event(f func(*engine.Engine)) {
+	for _, w := range h.workers {
+		w.event(f)
+	}
+}
+
+// perform begins what an effect of the engine asks for. It does not wait until that is done.
+func (h *Host) perform(w *worker, e engine.Effect) {
+	switch e := e.(type) {
+	case engine.ViewChanged:
+		h.mu.Lock()
+		if m := h.groups[e.Group.ID()]; m != nil {
+			if m.view = e.View; m.changed != nil {
+				close(m.changed)
+				m.changed = nil
+			}
+		}
+		h.mu.Unlock()
+	case engine.HostsNamed: // worker.perform has passed the addresses on
+	case engine.SaveDirs:
+		h.running.Go(func() { h.saveDirs(w, e.Dirs) })
+	case engine.FetchSnapshot:
+		h.fetch(w, e)
+	case engine.DropSnapshots:
+		r := RunnerOf(e.Group)
+		r.background.Go(func() {
+			if err := r.files.KeepOnly(e.Keep); err != nil {
+				h.logger.Warn("removing old snapshots failed", "err", err)
+			}
+		})
+	case engine.GroupEnded:
+		h.mu.Lock()
+		m := h.groups[e.Group.ID()]
+		delete(h.groups, e.Group.ID())
+		h.noteEnd(e.Group, e.Err)
+		h.mu.Unlock()
+		m.err = e.Err
+		close(m.ended)
+		h.running.Go(m.finish)
+	default:
+		panic(fmt.Sprintf("replica: effect of type %T", e))
+	}
+}
+
+// mostReceived limits the snapshots that a host receives at the same time. A host that was down for
+// long may need thousands, and each transfer needs memory for its buffers on both sides.
+const mostReceived = 64
+
+// fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
+// fetch stops it.
+func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
+	ctx, cancel := context.WithCancel(h.ctx)
+	r := RunnerOf(e.Group)
+	former := r.fetch
+	if former.cancel != nil {
+		former.cancel()
+	}
+	done := make(chan struct{})
+	r.fetch = fetching{cancel: cancel, done: done}
+	r.background.Go(func() {
+		defer close(done)
+		defer cancel()
+		if former.done != nil {
+			<-former.done // the former transfer may have the same file open
+		}
+		select {
+		case h.receiving <- struct{}{}:
+			defer func() { <-h.receiving }()
+		case <-ctx.Done():
+		}
+		dial := func(ctx context.Context, req *wire.SnapshotRequest) (net.Conn, *wire.Answer, error) {
+			return h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
+		}
+		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
+		w.event(func(en *engine.Engine) { en.Fetched(e.Group, e.Info, info, err) })
+	})
+}
+
+// fail ends all groups, and lets no further ones start.
+func (h *Host) fail(why error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.broken = why
+	h.event(func(e *engine.Engine) { e.RemoveAll(why) })
+}
+
+// ID returns the id of the host.
+func (h *Host) ID() uint64 { return h.cfg.ID }
+
+// Log returns the log of all groups.
+func (h *Host) Log() *raftlog.Log { return h.log }
+
+// End ends all groups without a handover, and releases the directory and the port. Call it once.
+func (h *Host) End() {
+	err := h.close(engine.ErrClosed)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.failure = err
+}
+
+// Err returns the error of End, or nil.
+func (h *Host) Err() error {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.failure
+}
+
+// close ends all groups with err, and closes the log. It returns when no goroutine of the host runs
+// any more, and no call of Start or Remove.
+func (h *Host) close(err error) error {
+	h.mu.Lock()
+	h.closing = true
+	h.load.Close()
+	groups := maps.Clone(h.groups)
+	h.mu.Unlock()
+	h.event(func(e *engine.Engine) { e.RemoveAll(err) })
+	for _, m := range groups {
+		<-m.ended
+	}
+	h.cancel()
+	h.running.Wait()
+	h.writer.Close()
+	for _, m := range groups {
+		m.runner.wait()
+	}
+	return h.log.Close()
+}

@@ -1,0 +1,126 @@
+package host
+
+import (
+	"io"
+	"log/slog"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// openAlone opens a host that is the only member of its groups.
+func openAlone(t *testing.T) *Host {
+	h, err := Open(Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)}, true)
+	require.NoError(t, err)
+	t.Cleanup(h.End)
+	return h
+}
+
+// startAndCount starts a group, and applies a command. It returns the member and the command's result.
+func startAndCount(t *testing.T, h *Host, group uint64) (m *Member, count uint64) {
+	m, err := h.Start(t.Context(), Group{ID: group}, typed(&sum{}))
+	require.NoError(t, err)
+	c := &engine.Call{Data: make([]byte, wire.TagSize), Result: &count, Done: make(chan struct{}, 1)}
+	require.NoError(t, m.Do(t.Context(), c))
+	require.NoError(t, c.Err)
+	return m, count
+}
+
+func stop(m *Member) {
+	m.Stop()
+	<-m.Done()
+}
+
+func TestSnapshotTransfersTakeTurns(t *testing.T) {
+	h := openAlone(t)
+	m, _ := startAndCount(t, h, 1)
+	for range mostReceived {
+		h.receiving <- struct{}{}
+	}
+	m.worker.event(func(*engine.Engine) {
+		h.fetch(m.worker, engine.FetchSnapshot{Group: m.group, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
+	})
+	begun := func() bool {
+		files, err := m.runner.files.List(snapshot.PartialSuffix)
+		return assert.NoError(t, err) && len(files) > 0
+	}
+	require.Never(t, begun, 50*time.Millisecond, 5*time.Millisecond)
+	<-h.receiving
+	require.Eventually(t, begun, 10*time.Second, time.Millisecond)
+}
+
+func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
+	h := openAlone(t)
+	m, _ := startAndCount(t, h, 1)
+	stop(m)
+	b, g, refused := &engine.Batch{}, h.log.Group(1), &h.worker(1).refused
+	require.NoError(t, b.SetNote(g, g.Note()))
+	refused.Take(b, engine.ErrFull)
+	_, err := h.Start(t.Context(), Group{ID: 1}, typed(&sum{}))
+	require.ErrorIs(t, err, engine.ErrFull)
+	startAndCount(t, h, 2)
+
+	require.NoError(t, h.log.Write(&b.Batch))
+	refused.Written(b)
+	m, count := startAndCount(t, h, 1)
+	require.EqualValues(t, 2, count)
+	stop(m)
+	require.NoError(t, h.Remove(1))
+}
+
+// bulky is a sum whose snapshot does not fit into the buffers of a connection.
+type bulky struct{ sum }
+
+func (*bulky) Snapshot() (func(io.Writer) error, error) {
+	return func(w io.Writer) error {
+		_, err := w.Write(make([]byte, 32<<20))
+		return err
+	}, nil
+}
+
+// A member must stop sending its snapshot when it ends. The open file would keep its space on the
+// disk, even after Host.Remove.
+func TestSnapshotTransferEndsWithMember(t *testing.T) {
+	addresses, listeners, hosts := map[uint64]string{}, map[uint64]net.Listener{}, map[uint64]*Host{}
+	for id := uint64(1); id <= 3; id++ {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		addresses[id], listeners[id] = l.Addr().String(), l
+	}
+	for id, l := range listeners {
+		h, err := Open(Config{ID: id, Dir: t.TempDir(), Members: addresses, Listener: l, Plaintext: true, SnapshotBytes: 1, Logger: slog.New(slog.DiscardHandler)}, true)
+		require.NoError(t, err)
+		defer h.End()
+		hosts[id] = h
+		h.transport.Reach(addresses, true)
+	}
+	group := Group{ID: 1, Members: map[uint64]string{1: addresses[1], 2: addresses[2]}}
+	m, err := hosts[1].Start(t.Context(), group, typed(&bulky{}))
+	require.NoError(t, err)
+	_, err = hosts[2].Start(t.Context(), group, typed(&sum{}))
+	require.NoError(t, err)
+	var s engine.Status
+	require.Eventually(t, func() bool { s, _ = m.Status(); return s.Snapshot > 0 && s.Leader != 0 }, time.Minute, time.Millisecond)
+	log := hosts[1].log.Group(1)
+	term, err := log.Term(s.Snapshot)
+	require.NoError(t, err)
+	record, err := engine.ReadRecord(log)
+	require.NoError(t, err)
+	request := &wire.SnapshotRequest{Group: 1, Index: s.Snapshot, Term: term}
+
+	_, _, err = hosts[3].transport.DialSnapshot(t.Context(), 1, record.Cluster, request)
+	require.ErrorContains(t, err, "no group 1 with member 3")
+	conn, answer, err := hosts[2].transport.DialSnapshot(t.Context(), 1, record.Cluster, request)
+	require.NoError(t, err)
+	defer conn.Close()
+	stop(m)
+	received, _ := io.Copy(io.Discard, conn) // the connection may end with a reset
+	assert.Less(t, received, answer.Snapshot.Size)
+}

@@ -1,0 +1,195 @@
+package host
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
+)
+
+// A member that has lost its directory must not begin again under its old id. It has forgotten its
+// votes and the entries that it acknowledged, so it could help to elect a leader that lacks
+// committed entries.
+//
+// To detect the loss, each new directory gets a random id. The other members store the directory id
+// of each member, and refuse a member whose directory id has changed. A host stores an id only when
+// a group has found that the other host is its member, never because that host has connected.
+
+// Identity is the file that says to which member a directory belongs.
+type Identity struct {
+	fs   raftlog.FS
+	path string
+
+	mu     sync.Mutex // held while the file is changed
+	record atomic.Pointer[IdentityRecord]
+}
+
+// IdentityRecord is the content of the identity file, as JSON. Some fields were renamed, but their
+// JSON keys were not.
+type IdentityRecord struct {
+	ID    uint64
+	DirID string `json:"Life"`
+	// LogID is the id of the log that belongs to this file. Earlier versions leave it out.
+	LogID uint64 `json:"Log,omitempty"`
+	// Founders are the first members of group 0. Earlier versions stored them here, not in the log.
+	Founders map[uint64]string `json:",omitempty"`
+	// DirIDs are the directory ids of the other members, as far as this one knows them.
+	DirIDs map[uint64]string `json:"Lives"`
+}
+
+// OpenIdentity reads the identity of a member. If the directory has none, OpenIdentity stores the
+// given new one. But if the log was already used, a missing identity is an error.
+func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftlog.Log) (*Identity, error) {
+	fresh.LogID = log.ID()
+	i, err := readIdentity(files, dir)
+	switch {
+	case errors.Is(err, fs.ErrNotExist) && len(log.Groups()) > 0:
+		return nil, fmt.Errorf("%w: Dir: %s is gone, but the log of that member is there: if the file was only moved, move it back; otherwise replace the member", engine.ErrConfig, identityPath(dir))
+	case errors.Is(err, fs.ErrNotExist):
+		i = &Identity{fs: files, path: identityPath(dir)}
+		i.record.Store(&fresh)
+		return i, i.update(func(*IdentityRecord) {})
+	case err != nil:
+		return nil, err
+	case i.Get().ID != fresh.ID:
+		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs an empty directory", engine.ErrConfig, dir, i.Get().ID, fresh.ID)
+	}
+	if err := i.checkOwns(log); err != nil {
+		return nil, err
+	}
+	if i.Get().LogID == 0 {
+		_ = i.update(func(r *IdentityRecord) { r.LogID = log.ID() }) // the disk may be full; the next start tries again
+	}
+	if spare, _ := disk.ReadFile(files, i.path+spareSuffix); len(spare) < spareRoom {
+		i.keepRoom(spareRoom) // the reserved room may be missing after a crash or an upgrade
+	}
+	return i, nil
+}
+
+// checkOwns returns an error if the log comes from another directory.
+func (i *Identity) checkOwns(log *raftlog.Log) error {
+	if own := i.Get().LogID; own != 0 && own != log.ID() {
+		return fmt.Errorf("%w: Dir: the log and %s come from different directories: put the right ones together, or replace this member", engine.ErrConfig, i.path)
+	}
+	return nil
+}
+
+func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }
+
+// CheckLog returns an error if a member has run here, but its log is gone, for example because a
+// file system is not mounted. The identity file is created only after the log. So if that file
+// exists, the log must exist, too.
+func CheckLog(files raftlog.FS, dir string) error {
+	if _, err := disk.ReadFile(files, identityPath(dir)); err != nil {
+		return nil
+	}
+	log := filepath.Join(dir, "log")
+	names, err := files.List(log)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	// Look for *.log files, not for any file: even a new file system contains lost+found.
+	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" }) {
+		return nil
+	}
+	return fmt.Errorf("%w: Dir: a member has run in %s, but its log in %s is gone: mount its file system, or replace this member", engine.ErrConfig, dir, log)
+}
+
+// readIdentity reads the identity file of a member. A missing file is an error.
+func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
+	i, record := &Identity{fs: files, path: identityPath(dir)}, &IdentityRecord{}
+	data, err := disk.ReadFile(files, i.path)
+	if err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	if err = json.Unmarshal(data, record); err == nil && record.DirID == "" {
+		err = errors.New("it has no directory id")
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", engine.ErrConfig, i.path, err)
+	}
+	i.record.Store(record)
+	return i, nil
+}
+
+// Get returns the durable record. The maps in it are never changed.
+func (i *Identity) Get() IdentityRecord { return *i.record.Load() }
+
+// DirOf returns the stored directory id of another host, or "".
+func (i *Identity) DirOf(host uint64) string { return i.record.Load().DirIDs[host] }
+
+// update changes the record durably.
+func (i *Identity) update(change func(*IdentityRecord)) error {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	next := i.Get()
+	next.DirIDs = map[uint64]string{}
+	maps.Copy(next.DirIDs, i.Get().DirIDs)
+	change(&next)
+	data, err := json.MarshalIndent(next, "", "\t")
+	if err == nil {
+		err = i.write(data)
+	}
+	if err != nil {
+		return fmt.Errorf("replica: %s: %w", i.path, err)
+	}
+	i.record.Store(&next)
+	return nil
+}
+
+// Note stores the directory ids of other hosts. An id that is stored already never changes.
+func (i *Identity) Note(dirs map[uint64]string) error {
+	return i.update(func(r *IdentityRecord) {
+		for host, dir := range dirs {
+			r.DirIDs[host] = cmp.Or(r.DirIDs[host], dir)
+		}
+	})
+}
+
+// write replaces the file. After a crash, it has either the old or the new content.
+func (i *Identity) write(data []byte) error {
+	f, err := i.fs.Open(i.path+spareSuffix, true)
+	if err != nil {
+		return err
+	}
+	reserved, err := f.Size()
+	if err == nil {
+		_, err = f.WriteAt(slices.Concat(data, bytes.Repeat([]byte(" "), max(0, int(reserved)-len(data)))), 0)
+	}
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return err
+	}
+	if err := i.fs.Rename(i.path+spareSuffix, i.path); err != nil {
+		return err
+	}
+	i.keepRoom(len(data))
+	return i.fs.SyncDir(filepath.Dir(i.path))
+}
+
+// The next content of the identity file is written to a file whose name ends in spareSuffix.
+const spareSuffix = ".tmp"
+
+// spareRoom is enough for the directory ids of about a hundred more members.
+const spareRoom = 4096
+
+// keepRoom reserves disk space for the next call of write, by creating the temporary file in
+// advance. So even with a full disk, this member can store the directory id of a new member. If it
+// could not, it would have to refuse all new members, even the one that is to replace it.
+func (i *Identity) keepRoom(size int) {
+	// Ignore errors: without the reserved room, write fails only if the disk is full.
+	if f, err := i.fs.Open(i.path+spareSuffix, true); err == nil {
+		_, _ = f.WriteAt(make([]byte, size+spareRoom), 0)
+		_ = f.Close()
+	}
+}

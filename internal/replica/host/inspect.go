@@ -1,0 +1,58 @@
+package host
+
+import (
+	"path/filepath"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/raftlog"
+)
+
+// Inspect implements replica.Inspect.
+func Inspect(dir string) (all []GroupStatus, err error) {
+	err = withLog(dir, func(me *Identity, log *raftlog.Log) error {
+		for _, id := range log.Groups() {
+			if !IsPage(id) {
+				s, err := storedStatus(me, log.Group(id))
+				group := GroupStatus{Group: id, Status: s}
+				if err != nil {
+					group.Stopped, group.Status = err.Error(), engine.Status{ID: s.ID}
+				}
+				all = append(all, group)
+			}
+		}
+		return nil
+	})
+	return all, err
+}
+
+func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
+	s := engine.Status{ID: me.Get().ID}
+	hs, _, err := log.InitialState()
+	if err != nil {
+		return s, err
+	}
+	s.Term, s.Committed = hs.GetTerm(), hs.GetCommit()
+	if s.FirstIndex, err = log.FirstIndex(); err != nil {
+		return s, err
+	}
+	if s.LastIndex, err = log.LastIndex(); err != nil {
+		return s, err
+	}
+	if s.LastTerm, err = log.Term(s.LastIndex); err != nil {
+		return s, err
+	}
+	record, err := engine.ReadRecord(log)
+	if err != nil {
+		return s, err
+	}
+	if record != nil {
+		s.Cluster = record.Cluster.String()
+	}
+	files := snapshot.DirAt(me.fs, snapshot.Path(filepath.Dir(me.path), log.ID()), log.ID())
+	members, snapshot, err := lastMembership(files, log)
+	if err == nil {
+		s.Members, s.Snapshot, s.Committed = members.Status(), snapshot, max(s.Committed, snapshot)
+	}
+	return s, err
+}

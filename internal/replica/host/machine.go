@@ -1,0 +1,165 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime/debug"
+
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/codec"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Machine is replica.Machine.
+type Machine[C, R any] interface {
+	// Apply executes a command.
+	Apply(C) R
+	// Snapshot returns a function that writes the current state.
+	Snapshot() (func(io.Writer) error, error)
+	// Restore replaces the whole state.
+	Restore(io.Reader) error
+}
+
+// Persistent is replica.Persistent.
+type Persistent interface {
+	// Applied returns the index of the last Commit on disk.
+	Applied() (uint64, error)
+	// Commit stores what was applied, with the index.
+	Commit(index uint64) error
+	// Sync makes the commits durable.
+	Sync() error
+}
+
+// Failure has the fields of replica.ApplyError, which describes them.
+type Failure struct {
+	Index   uint64
+	Command []byte
+	Reason  any
+	Stack   []byte
+}
+
+// AnyMachine is a Machine without its type parameters.
+type AnyMachine interface {
+	// Apply executes an encoded command. It stores the command's result in the variable that
+	// result points to, unless result is nil. If strict is set, an unknown field is an error.
+	Apply(command []byte, strict bool, result any) error
+	// Snapshot returns a function that writes the current state.
+	Snapshot() (func(io.Writer) error, error)
+	// Restore replaces the whole state.
+	Restore(io.Reader) error
+	// Persistent returns the state machine as a Persistent, or nil if its state is in memory.
+	Persistent() Persistent
+	// Prefetch begins to load the memory that apply will need.
+	Prefetch()
+	// Failed returns the error with which the member ends if a command cannot be applied.
+	Failed(Failure) error
+}
+
+// Typed turns a Machine into an AnyMachine.
+type Typed[M Machine[C, R], C, R any] struct {
+	Machine M
+	codec   codec.Codec[C]
+}
+
+// NewTyped chooses the encoding by the type of the commands. Its error matches ErrConfig.
+func NewTyped[M Machine[C, R], C, R any](machine M) (Typed[M, C, R], error) {
+	c, err := codec.New[C]()
+	if err != nil {
+		err = fmt.Errorf("%w: %w", engine.ErrConfig, err)
+	}
+	return Typed[M, C, R]{Machine: machine, codec: c}, err
+}
+
+// Encode returns room for a tag, followed by the encoded command. It fails if the command would not
+// arrive as it was given.
+func (t *Typed[M, C, R]) Encode(command C) ([]byte, error) {
+	return t.codec.Encode(wire.TagSize, command)
+}
+
+// Failed returns a plain error. Package replica replaces this method.
+func (t *Typed[M, C, R]) Failed(f Failure) error {
+	return fmt.Errorf("applying command %.200q at index %d: %v", f.Command, f.Index, f.Reason)
+}
+
+// Apply implements AnyMachine.
+func (t *Typed[M, C, R]) Apply(command []byte, strict bool, result any) error {
+	c, err := t.codec.Decode(command, strict)
+	if err != nil {
+		return fmt.Errorf("replica: decoding a command: %w", err)
+	}
+	r := t.Machine.Apply(c)
+	if p, ok := result.(*R); ok {
+		*p = r
+	}
+	return nil
+}
+
+// Snapshot implements AnyMachine.
+func (t *Typed[M, C, R]) Snapshot() (func(io.Writer) error, error) {
+	return t.Machine.Snapshot()
+}
+
+// Prefetch implements AnyMachine.
+func (t *Typed[M, C, R]) Prefetch() { prefetch.Object(t) }
+
+// Restore implements AnyMachine.
+func (t *Typed[M, C, R]) Restore(r io.Reader) error { return t.Machine.Restore(r) }
+
+// Persistent implements AnyMachine.
+func (t *Typed[M, C, R]) Persistent() Persistent {
+	p, _ := any(t.Machine).(Persistent)
+	return p
+}
+
+// restoreSnapshot replaces the state machine's state by that of a snapshot.
+func restoreSnapshot(ctx context.Context, files *snapshot.Dir, info *engine.SnapshotInfo, machine AnyMachine) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("replica: restoring the snapshot at %d panicked: %v\n%s", info.Index, reason, debug.Stack())
+		}
+	}()
+	disk := machine.Persistent()
+	if disk == nil {
+		return files.Restore(ctx, info, machine.Restore)
+	}
+	if err := disk.Commit(0); err != nil {
+		return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
+	}
+	if err := files.Restore(ctx, info, machine.Restore); err != nil {
+		return err
+	}
+	if err := disk.Commit(info.Index); err != nil {
+		return fmt.Errorf("replica: committing the snapshot at %d: %w", info.Index, err)
+	}
+	return nil
+}
+
+// syncMachine calls Sync. It returns a panic as an error, so that the other groups go on.
+func syncMachine(disk Persistent) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("replica: Sync panicked: %v", reason)
+		}
+	}()
+	return disk.Sync()
+}
+
+var errNoSnapshot = errors.New("replica: Snapshot returned no function")
+
+// TakeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
+func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("replica: Snapshot panicked: %v", reason)
+		}
+	}()
+	write, err = m.Snapshot()
+	if err == nil && write == nil {
+		err = errNoSnapshot
+	}
+	return write, err
+}

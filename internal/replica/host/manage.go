@@ -1,0 +1,220 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftpb"
+)
+
+// Add implements replica.Member.Add.
+func (m *Member) Add(ctx context.Context, id uint64, address string, force bool) error {
+	return m.add(ctx, id, address, 0, force)
+}
+
+// Replace implements replica.Member.Replace.
+func (m *Member) Replace(ctx context.Context, former, id uint64, address string, force bool) error {
+	// If an earlier call has succeeded, only the new member is left.
+	known := func() bool { return m.has(former) || m.has(id) }
+	if !known() {
+		// This member may not know the latest changes yet.
+		err := m.catchUp(ctx)
+		if err == nil && !known() {
+			err = engine.RefusedUnknown
+		}
+		if err != nil {
+			return engine.NoEffect(err)
+		}
+	}
+	return m.add(ctx, id, address, former, force)
+}
+
+// Remove implements replica.Member.Remove.
+func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
+	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, engine.ChangeDetails{}, force)
+	if id == m.host.cfg.ID && errors.Is(err, engine.ErrRemoved) {
+		return nil // ErrRemoved means that this member is removed, as requested
+	}
+	return err
+}
+
+// Move implements replica.Member.Move.
+func (m *Member) Move(ctx context.Context, id uint64, address string) error {
+	if err := m.usable(id, address); err != nil {
+		return err
+	}
+	details := engine.ChangeDetails{Addresses: map[uint64]string{id: address}}
+	return m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false)
+}
+
+// Lead implements replica.Member.Lead.
+func (m *Member) Lead(ctx context.Context, id uint64) error {
+	for {
+		view, changed := m.now()
+		if view.Lead == id {
+			return nil
+		}
+		if _, known := view.Members.Addresses[id]; !known && len(view.Members.Addresses) > 0 {
+			return fmt.Errorf("replica: member %d cannot lead: %w", id, engine.RefusedUnknown)
+		}
+		g := m.group
+		m.worker.event(func(e *engine.Engine) { e.Transfer(g, id) })
+		select {
+		case <-changed:
+		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
+		case <-ctx.Done():
+			return fmt.Errorf("replica: member %d does not lead: %w", id, ctx.Err())
+		case <-m.done:
+			return m.err
+		}
+	}
+}
+
+func (m *Member) has(id uint64) bool {
+	v, _ := m.now()
+	_, known := v.Members.Addresses[id]
+	return known
+}
+
+// add adds a member and waits until it is a voter. If `former` is not 0, the new member replaces
+// the member with that id. add works even if an earlier call has already added the new member.
+func (m *Member) add(ctx context.Context, id uint64, address string, former uint64, force bool) error {
+	if err := m.usable(id, address); err != nil {
+		return err
+	}
+	if former == id {
+		return engine.NoEffect(errors.New("a member cannot replace itself: the new one needs another id"))
+	}
+	if !m.begun(id, address) {
+		err := m.change(ctx, raftpb.ConfChangeAddLearnerNode, id, engine.Candidate(id, address, former), force)
+		// Another call may have added the new member, and this host may not know that yet.
+		if err != nil && (!errors.Is(err, engine.RefusedKnown) || m.catchUp(ctx) != nil || !m.begun(id, address)) {
+			return err
+		}
+	}
+	for {
+		v, changed := m.now()
+		if slices.Contains(v.Members.Conf.GetVoters(), id) && !v.Members.Adding(id) {
+			if _, left := v.Members.Addresses[former]; !left {
+				return nil
+			}
+			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, engine.ChangeDetails{}, force)
+		}
+		if _, spent := v.Members.Removed[id]; spent {
+			return engine.NoEffect(engine.RefusedSpent)
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id, address), ctx.Err()))
+		case <-m.ended:
+			return engine.UnknownOutcome(m.err)
+		}
+	}
+}
+
+// begun reports whether the member with this id and address is a voter, or is becoming one.
+func (m *Member) begun(id uint64, address string) bool {
+	v, _ := m.now()
+	return v.Members.Addresses[id] == address && (v.Members.Adding(id) || slices.Contains(v.Members.Conf.GetVoters(), id))
+}
+
+// obstacle returns the end of an error message: ", because" and the reason why a new member cannot
+// catch up. If it finds no reason quickly, it returns "".
+func (m *Member) obstacle(id uint64, address string) string {
+	if m.isForeignCandidate(id) {
+		return ", because it has begun a cluster of its own, or belongs to another one: " + engine.ForeignAdvice
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
+	defer cancel()
+	err := m.host.transport.Probe(ctx, address)
+	var slow net.Error
+	switch {
+	case err == nil:
+		return m.unheard(id)
+	case ctx.Err() != nil || errors.As(err, &slow) && slow.Timeout():
+		return ""
+	}
+	return fmt.Sprintf(", because nothing answers there (%v)", err)
+}
+
+// unheard returns the end of an error message if something listens at the address of a new member,
+// but this host has never had an answer from that member.
+func (m *Member) unheard(id uint64) string {
+	self := m.host.cfg.ID
+	if v, _ := m.now(); v.Members.Addresses[self] != m.host.cfg.Members[self] && m.host.cfg.isDialable(m.host.cfg.Members[self]) && !m.host.many {
+		return ", maybe because " + engine.MovedAdvice(v.Members.Addresses[self], m.host.cfg.Members[self])
+	}
+	if m.host.identity.DirOf(id) != "" {
+		return ""
+	}
+	return fmt.Sprintf(", because it does not answer (check that the process there has the id %d, runs this group, and has a certificate that the members accept)", id)
+}
+
+// usable returns an error if the id or the address is not valid for a member.
+func (m *Member) usable(id uint64, address string) error {
+	problem := m.host.cfg.checkAddress(address)
+	if id == 0 {
+		problem = "0 is the id of no member"
+	}
+	if problem == "" && m.host.cfg.hasNoPort(address) {
+		problem = fmt.Sprintf("the others cannot reach member %d at %s: choose a port", id, address)
+	}
+	if problem == "" {
+		return nil
+	}
+	return engine.NoEffect(errors.New(problem))
+}
+
+// change proposes a change of one member, and waits until it is applied.
+func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details engine.ChangeDetails, force bool) error {
+	details.Force = force
+	c, err := engine.NewChange(kind, id, details)
+	if err != nil {
+		return engine.NoEffect(err)
+	}
+	if err := m.Do(ctx, c); err != nil {
+		return err
+	}
+	return c.Err
+}
+
+// isForeignCandidate reports whether a member that is being added is known to belong to another cluster.
+func (m *Member) isForeignCandidate(id uint64) bool {
+	answer := make(chan bool, 1)
+	if !m.worker.event(func(*engine.Engine) { answer <- m.group.IsForeign(id) }) {
+		return false
+	}
+	select {
+	case is := <-answer:
+		return is
+	case <-time.After(explainTimeout):
+		return false
+	}
+}
+
+// catchUp waits until this member has applied all earlier changes of the members.
+func (m *Member) catchUp(ctx context.Context) error {
+	read := &engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}
+	if err := m.Do(ctx, read); err != nil {
+		return err
+	}
+	if read.Err != nil {
+		return read.Err
+	}
+	// The read has ended, but m.view may still lack the latest change. The worker updates m.view
+	// before it handles the next event, so post an event and wait for it.
+	updated := make(chan struct{})
+	m.worker.event(func(*engine.Engine) { close(updated) })
+	select {
+	case <-updated:
+		return nil
+	case <-m.ended:
+		return m.err
+	}
+}

@@ -1,0 +1,197 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
+)
+
+// MaxCalls limits how many calls of a group run at the same time. Further calls must wait.
+const MaxCalls = 8192
+
+// Member is a group, and what its host needs to run it.
+type Member struct {
+	host   *Host
+	group  *engine.Group
+	worker *worker
+	runner *Runner
+	// slots limits the number of calls that run at the same time.
+	slots *Limit
+	// The mutex of the host guards view and changed.
+	view    engine.View   // the current leader and members
+	changed chan struct{} // closed when the view changes; nil if no caller waits
+	ended   chan struct{} // closed when the group has ended
+	done    chan struct{} // closed when the group's goroutines and its last write have ended, too
+	err     error         // why the group has ended
+	// release lets the group be started again.
+	release func()
+}
+
+// finish waits until all work of an ended group is done, and all reads of its state machine have
+// returned.
+func (m *Member) finish() {
+	if fetch := m.runner.fetch; fetch.cancel != nil {
+		fetch.cancel()
+	}
+	m.runner.wait()
+	m.runner.failReads(m.err)
+	written := make(chan struct{})
+	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })
+	<-written
+	m.release()
+	close(m.done)
+}
+
+// waitError says that the context of a call has ended, and why the call took so long.
+type waitError struct {
+	cause error // the error of the context
+	why   string
+}
+
+func (e *waitError) Error() string {
+	if e.why == "" {
+		return e.cause.Error()
+	}
+	return fmt.Sprintf("%v: %s", e.cause, e.why)
+}
+
+func (e *waitError) Unwrap() error { return e.cause }
+
+// explainTimeout limits the time to find out why a call took so long, after its context has ended.
+const explainTimeout = 20 * time.Millisecond
+
+// explain returns why calls take long, as far as this member knows.
+func (m *Member) explain() string {
+	answer := make(chan string, 1)
+	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(m.host.cfg.Tick) })
+	if !asked {
+		return "this member has ended"
+	}
+	select {
+	case why := <-answer:
+		return why
+	case <-time.After(explainTimeout):
+		return "this member is busy"
+	}
+}
+
+// Do gives a call to the engine, and waits until the call has ended. If this method returns an
+// error, the engine may still be using the call.
+func (m *Member) Do(ctx context.Context, c *engine.Call) error {
+	c.Slots = m.slots
+	if !m.slots.Enter(ctx, m.ended) {
+		if err := ctx.Err(); err != nil {
+			return c.Abandon(&waitError{cause: err, why: fmt.Sprintf("%d calls are under way: %s", MaxCalls, m.explain())})
+		}
+		return c.Abandon(m.err)
+	}
+	if !m.worker.call(m.group, c) {
+		m.slots.Leave()
+		return c.Abandon(m.err)
+	}
+	select {
+	case <-c.Done:
+		return nil
+	case <-ctx.Done():
+	}
+	cause := &waitError{cause: ctx.Err()}
+	err := c.Abandon(cause)
+	select {
+	case <-c.Done:
+		if c.Err != engine.ErrAbandoned {
+			return nil // the call has ended in the meantime
+		}
+	default:
+	}
+	cause.why = m.explain()
+	return err
+}
+
+// now returns the current view, and a channel that is closed when the view changes.
+func (m *Member) now() (engine.View, <-chan struct{}) {
+	m.host.mu.Lock()
+	defer m.host.mu.Unlock()
+	if m.changed == nil {
+		m.changed = make(chan struct{})
+	}
+	return m.view, m.changed
+}
+
+// See calls f, unless the state machine has failed or the member has ended. No command is applied
+// while f runs.
+func (m *Member) See(f func()) error {
+	r := m.runner
+	r.stateMu.RLock()
+	defer r.stateMu.RUnlock()
+	if r.readErr != nil {
+		return r.readErr
+	}
+	f()
+	return nil
+}
+
+// Status returns the status and the counts. After the member has ended, only the ID is set.
+func (m *Member) Status() (engine.Status, engine.Counts) {
+	var status engine.Status
+	var counts engine.Counts
+	answered := make(chan struct{})
+	if m.worker.event(func(e *engine.Engine) { status, counts = e.Status(m.group), m.group.Summary().Counts; close(answered) }) {
+		select {
+		case <-answered:
+			return status, counts
+		case <-m.done:
+		}
+	}
+	return engine.Status{ID: m.host.cfg.ID}, engine.Counts{}
+}
+
+// Stop begins to end the member. A leader first hands over.
+func (m *Member) Stop() {
+	m.resign()
+	m.worker.event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+}
+
+// If this member leads, resign hands leadership over. It waits for the new leader, but not longer
+// than an election timeout.
+func (m *Member) resign() {
+	started := make(chan bool, 1)
+	g := m.group
+	if !m.worker.event(func(e *engine.Engine) { started <- e.Resign(g) }) {
+		return
+	}
+	timeout := time.After(engine.ElectionTicks * m.host.cfg.Tick)
+	select {
+	case transferring := <-started:
+		if !transferring {
+			return
+		}
+	case <-m.done:
+		return
+	}
+	for {
+		view, changed := m.now()
+		if view.Lead != m.host.cfg.ID && view.Lead != raft.None {
+			return
+		}
+		select {
+		case <-changed:
+		case <-timeout:
+			return
+		case <-m.done:
+			return
+		}
+	}
+}
+
+// Ended returns a channel that is closed when the group has ended.
+func (m *Member) Ended() <-chan struct{} { return m.ended }
+
+// Done returns a channel that is closed when all work of the ended group is done, too.
+func (m *Member) Done() <-chan struct{} { return m.done }
+
+// Err returns why the group has ended. Call it only after Ended is closed.
+func (m *Member) Err() error { return m.err }

@@ -1,0 +1,159 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"sync"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/raftlog"
+)
+
+// Placement says which groups run on a host, and which can never run there again.
+type Placement struct {
+	log *raftlog.Log
+	fs  raftlog.FS
+	dir string // Config.Dir
+
+	mu sync.Mutex
+	// claimed are the groups that run here, and those that are being started or removed.
+	claimed map[uint64]bool
+	removed *removedGroups
+	// removing is held while the data of a group are removed. It guards the next field.
+	removing sync.Mutex
+	removal  *raftlog.Batch // the records of the last removal; nil once they are durable
+}
+
+// OpenPlacement reads which groups were removed. It deletes any of their snapshots that a crash has
+// left behind.
+func OpenPlacement(log *raftlog.Log, fs raftlog.FS, dir string) (*Placement, error) {
+	removed, err := readRemoved(log)
+	if err != nil {
+		return nil, err
+	}
+	p := &Placement{log: log, fs: fs, dir: dir, claimed: map[uint64]bool{}, removed: removed}
+	return p, p.finishRemoving()
+}
+
+// Claim reserves a group: until release is called, no other call can start or remove it.
+func (p *Placement) Claim(group uint64) (release func(), err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case IsPage(group):
+		return nil, fmt.Errorf("%w: Group: %d is no number for a group: the largest is %d", engine.ErrConfig, group, uint64(firstPageID-1))
+	case p.removed.all.has(group):
+		return nil, fmt.Errorf("group %d was removed from this host, and cannot run here again: %w", group, engine.ErrRemoved)
+	case p.claimed[group]:
+		return nil, fmt.Errorf("%w: group %d is running on this host; close its member first", engine.ErrConfig, group)
+	}
+	p.claimed[group] = true
+	return func() {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		delete(p.claimed, group)
+	}, nil
+}
+
+// CheckSettled returns an error if a claimed group cannot be started or removed now. That is so if
+// the log has failed, or if writes from the group's last run still wait for room on the disk.
+// `refused` holds the batches of the group's worker that wait for room.
+func (p *Placement) CheckSettled(group uint64, refused *RefusedBatches) error {
+	if err := p.log.Err(); err != nil {
+		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
+	}
+	// Log.Settled blocks until the current write ends, so skip it if no refused batch is waiting.
+	if refused.none() || p.log.Settled(p.log.Group(group)) {
+		return nil
+	}
+	return fmt.Errorf("group %d: %w: its last writes wait for room; free some, and try again", group, engine.ErrFull)
+}
+
+// CheckKnown returns an error if this group may have been removed from this host. That is so if the
+// list of removed groups is damaged, and the group has no data here.
+func (p *Placement) CheckKnown(group uint64) error {
+	if p.removed.lost == nil || p.log.Has(group) {
+		return nil
+	}
+	return fmt.Errorf("replica: this host can take no new groups, because it lost the list of those that were removed: choose another host for group %d: %w", group, p.removed.lost)
+}
+
+// Remove deletes the data of a claimed group, and records that the group must not run here again.
+// It also drops the group's writes from the batches that wait for room on the disk. The callback
+// `write` must make a batch durable. After an error, call remove again.
+func (p *Placement) Remove(group uint64, refused *RefusedBatches, write func(*raftlog.Batch) error) error {
+	p.removing.Lock()
+	defer p.removing.Unlock()
+	if err := p.writeRemoval(write); err != nil {
+		return err
+	}
+	if !p.removed.all.has(group) || p.log.Has(group) { // after damage to the log, a removed group's data can reappear
+		err := p.CheckSettled(group, refused)
+		if err != nil && (!errors.Is(err, engine.ErrFull) || !refused.drop(p.log, p.log.Group(group))) {
+			return err
+		}
+		p.mu.Lock()
+		page, note, err := p.removed.add(group)
+		p.mu.Unlock()
+		if err != nil {
+			return err
+		}
+		b := &raftlog.Batch{}
+		if err := b.SetNote(p.log.Group(page), note); err != nil {
+			return err
+		}
+		b.Remove(p.log.Group(group))
+		p.removal = b
+		if err := p.writeRemoval(write); err != nil {
+			return err
+		}
+	}
+	return p.removeSnapshots(group)
+}
+
+// writeRemoval writes the last removal, unless it is durable already.
+func (p *Placement) writeRemoval(write func(*raftlog.Batch) error) error {
+	if p.removal == nil {
+		return nil
+	}
+	err := write(p.removal)
+	if err == nil {
+		p.removal = nil
+	}
+	return err
+}
+
+func (p *Placement) removeSnapshots(group uint64) error {
+	dir := snapshot.Path(p.dir, group)
+	names, err := p.fs.List(dir)
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = p.fs.Remove(filepath.Join(dir, names[i]))
+	}
+	if err == nil {
+		err = p.fs.Remove(dir)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("replica: removing the snapshots of group %d: %w", group, err)
+	}
+	return nil
+}
+
+// finishRemoving deletes the snapshots of removed groups, in case a crash interrupted a removal.
+func (p *Placement) finishRemoving() error {
+	names, err := p.fs.List(filepath.Join(p.dir, "snapshots"))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("replica: %w", err)
+	}
+	for _, name := range names {
+		if group, err := strconv.ParseUint(name, 10, 64); err == nil && p.removed.all.has(group) {
+			if err := p.removeSnapshots(group); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}

@@ -1,0 +1,177 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"maps"
+	"math/rand/v2"
+	"path/filepath"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
+)
+
+// Recovery has the fields of replica.Recovery, which describes them.
+type Recovery struct{ ID, Kept, Committed uint64 }
+
+// Recover implements replica.Recover.
+func Recover(dir string) (r *Recovery, err error) {
+	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
+		if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
+			// Other groups may need the connections that Recover would refuse.
+			return fmt.Errorf("%w: %s holds groups of a Host: use RecoverGroups", engine.ErrConfig, dir)
+		}
+		r, err = recoverGroup(me, log, 0, true)
+		return err
+	})
+	return r, err
+}
+
+// RecoverGroups implements replica.RecoverGroups.
+func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
+	recovered := map[uint64]Recovery{}
+	err := withLog(dir, func(me *Identity, log *raftlog.Log) error {
+		if i := slices.IndexFunc(groups, func(id uint64) bool { return !log.Has(id) }); i >= 0 {
+			return fmt.Errorf("%w: %s has no data of group %d", engine.ErrConfig, dir, groups[i])
+		}
+		for _, id := range groups {
+			r, err := recoverGroup(me, log, id, false)
+			if err != nil {
+				return fmt.Errorf("group %d: %w", id, err)
+			}
+			recovered[id] = *r
+		}
+		return nil
+	})
+	return recovered, err
+}
+
+// withLog calls f with the log of a host that is not running.
+func withLog(dir string, f func(*Identity, *raftlog.Log) error) error {
+	files := disk.Of(dir)
+	me, err := readIdentity(files, dir)
+	if err != nil {
+		return err
+	}
+	if err := CheckLog(files, dir); err != nil {
+		return err // raftlog.Open would create an empty log, and the member would forget how it has voted
+	}
+	quiet := slog.New(slog.DiscardHandler)
+	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{FS: files, Logger: quiet, FileSize: logFileSize, OnDamage: func(*raftlog.Group) {}})
+	if err != nil {
+		return err
+	}
+	if err = me.checkOwns(log); err == nil {
+		err = f(me, log)
+	}
+	return errors.Join(err, log.Close())
+}
+
+// recoverGroup appends committed changes that remove all members but this one. `alone` means that no
+// other group uses the directory. In that case, this host will also refuse all connections from the
+// removed members.
+func recoverGroup(me *Identity, log *raftlog.Log, number uint64, alone bool) (*Recovery, error) {
+	id, group := me.Get().ID, log.Group(number)
+	files, err := snapshot.OpenDir(me.fs, snapshot.Path(filepath.Dir(me.path), number), number)
+	if err != nil {
+		return nil, err
+	}
+	members, _, err := lastMembership(files, group)
+	if err != nil {
+		return nil, err
+	}
+	hs, _, err := group.InitialState()
+	if err != nil {
+		return nil, err
+	}
+	last, err := group.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	if hs == nil || members.Addresses[id] == "" {
+		return nil, fmt.Errorf("replica: %s: member %d has never been added, or was removed: choose another directory", filepath.Dir(me.path), id)
+	}
+	result := &Recovery{ID: id, Kept: last, Committed: hs.Commit}
+	changes, err := engine.ExpelOthers(id, members)
+	if err != nil {
+		return nil, err
+	}
+	next := &raftpb.HardState{Term: hs.Term + 1, Commit: last + uint64(len(changes)), Incarnation: hs.Incarnation}
+	var entries []*raftpb.Entry
+	for i, change := range changes {
+		data, err := proto.Marshal(change)
+		if err != nil {
+			return nil, err
+		}
+		entries = append(entries, &raftpb.Entry{Type: change.EntryType(), Term: next.Term, Index: last + 1 + uint64(i), Data: data})
+	}
+	others := slices.DeleteFunc(slices.Sorted(maps.Keys(members.Addresses)), func(other uint64) bool { return other == id })
+	// Refuse connections from the other members first, and only then remove them in the log. In this
+	// order, they never get an answer from the recovered member.
+	if alone {
+		err = me.update(func(r *IdentityRecord) {
+			for _, other := range others {
+				r.DirIDs[other] = "refused since a recovery"
+			}
+		})
+	}
+	var b raftlog.Batch
+	if err == nil && len(entries) > 0 {
+		err = b.Save(group, nil, entries, next)
+	}
+	if err == nil {
+		err = engine.AddRecovered(&b, group, id, members.Addresses[id], others, rand.Uint64)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return result, log.Write(&b)
+}
+
+// readPiece limits the bytes of entries that lastMembership holds at a time.
+const readPiece = 8 << 20
+
+// lastMembership returns the members after the last entry of the log, even if it is not committed.
+// It also returns the index of the newest snapshot, or 0.
+func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *engine.Membership, snapshot uint64, _ error) {
+	usable, err := files.Usable(slog.New(slog.DiscardHandler), log)
+	if err != nil {
+		return nil, 0, err
+	}
+	members := &engine.Membership{}
+	if len(usable) > 0 {
+		newest := usable[len(usable)-1]
+		members, snapshot = newest.Members, newest.Index
+	}
+	last, err := log.LastIndex()
+	if err != nil {
+		return nil, 0, err
+	}
+	for first := snapshot + 1; first <= last; {
+		entries, err := log.Entries(first, last+1, readPiece)
+		if err != nil {
+			return nil, 0, err
+		}
+		for _, e := range entries {
+			if e.Type == raftpb.EntryNormal {
+				continue
+			}
+			cc, err := raftpb.DecodeConfChange(e)
+			if err != nil {
+				return nil, 0, err
+			}
+			if next, err := members.Try(cc.AsV2()); err == nil { // a change that is not legal has no effect
+				members = next
+			}
+		}
+		first += uint64(len(entries))
+	}
+	return members, snapshot, nil
+}

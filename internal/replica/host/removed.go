@@ -1,0 +1,110 @@
+package host
+
+import (
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/raft/raft/raftlog"
+)
+
+// removedGroups are the groups that were removed from a host. The list is stored in the log, in
+// pieces called pages. A removal writes only the newest page, however long the list is.
+type removedGroups struct {
+	all ranges
+	// page is the newest page. It is stored as the raftlog note of a dummy group, number pageID.
+	page   ranges
+	pageID uint64
+	// lost is the error from a damaged page, or nil. If it is set, the list lacks the groups of that
+	// page.
+	lost error
+}
+
+const (
+	// The group numbers from firstPageID to lastPageID are reserved for the pages of the list of
+	// removed groups. Each page uses one number, counting down from lastPageID.
+	firstPageID = lastPageID - 1<<32 + 1
+	lastPageID  = math.MaxUint64
+	// pageRanges is the largest number of ranges in a page.
+	pageRanges = 256
+)
+
+// IsPage reports whether a number in the log belongs to the list of removed groups, and not to a group.
+func IsPage(group uint64) bool { return group >= firstPageID }
+
+func readRemoved(log *raftlog.Log) (*removedGroups, error) {
+	r := &removedGroups{pageID: lastPageID}
+	for _, id := range slices.Backward(log.Groups()) {
+		if !IsPage(id) {
+			break
+		}
+		if err := log.Group(id).Err(); err != nil {
+			r.page, r.pageID, r.lost = nil, id-1, err // this page is damaged, so begin a new one
+			continue
+		}
+		r.page, r.pageID = nil, id
+		if err := json.Unmarshal(log.Group(id).Note(), &r.page); err != nil {
+			return nil, fmt.Errorf("replica: the removed groups: %w", err)
+		}
+		r.all = append(r.all, r.page...)
+	}
+	r.all.sort()
+	return r, nil
+}
+
+// add adds a removed group to the list. It returns the page that has changed, encoded. The caller
+// must store it as the note of group pageID.
+func (r *removedGroups) add(group uint64) (pageID uint64, note []byte, err error) {
+	r.all = r.all.with(group)
+	if r.page = r.page.with(group); len(r.page) > pageRanges {
+		r.page, r.pageID = ranges{{group, group}}, r.pageID-1
+	}
+	note, err = json.Marshal(r.page)
+	return r.pageID, note, err
+}
+
+// ranges is an ordered set of numbers. For example, the element {3, 5} stands for 3, 4 and 5.
+type ranges [][2]uint64
+
+func (r ranges) has(n uint64) bool {
+	i, found := r.search(n)
+	return found || i > 0 && r[i-1][1] >= n
+}
+
+// search finds the first element that begins at n or later, and reports whether it begins at n.
+func (r ranges) search(n uint64) (int, bool) {
+	return slices.BinarySearchFunc(r, n, func(row [2]uint64, n uint64) int { return cmp.Compare(row[0], n) })
+}
+
+// with adds n to r, and returns the result. r must not be used afterwards.
+func (r ranges) with(n uint64) ranges {
+	if r.has(n) {
+		return r
+	}
+	i, _ := r.search(n)
+	row := [2]uint64{n, n}
+	from, to := i, i
+	if i > 0 && r[i-1][1]+1 == n {
+		from, row[0] = i-1, r[i-1][0]
+	}
+	if i < len(r) && r[i][0] == n+1 {
+		to, row[1] = i+1, r[i][1]
+	}
+	return slices.Replace(r, from, to, row)
+}
+
+// sort brings ranges into order, and combines those without a gap between them.
+func (r *ranges) sort() {
+	slices.SortFunc(*r, func(a, b [2]uint64) int { return cmp.Compare(a[0], b[0]) })
+	sorted := (*r)[:0]
+	for _, row := range *r {
+		if n := len(sorted); n > 0 && sorted[n-1][1]+1 >= row[0] {
+			sorted[n-1][1] = max(sorted[n-1][1], row[1])
+		} else {
+			sorted = append(sorted, row)
+		}
+	}
+	*r = sorted
+}

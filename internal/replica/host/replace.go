@@ -1,0 +1,72 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// replacedTogether limits how many groups get their new members at the same time.
+const replacedTogether = 64
+
+// Replace implements replica.Host.Replace.
+func (h *Host) Replace(ctx context.Context, former, id uint64, address string, force bool) error {
+	members, stopped, err := h.toChange()
+	if err != nil {
+		return err
+	}
+	var running sync.WaitGroup
+	failures := make([]error, len(members))
+	free := make(chan struct{}, replacedTogether)
+	for i, m := range members {
+		free <- struct{}{}
+		running.Go(func() {
+			defer func() { <-free }()
+			if err := m.replaceIfMember(ctx, former, id, address, force); err != nil {
+				failures[i] = fmt.Errorf("group %d: %w", m.group.ID(), err)
+			}
+		})
+	}
+	running.Wait()
+	failures = append(slices.DeleteFunc(failures, func(err error) bool { return err == nil }), stopped...)
+	if len(failures) > 0 {
+		return fmt.Errorf("replica: host %d was not replaced in %d of %d groups: %w",
+			former, len(failures), len(members)+len(stopped), failures[0])
+	}
+	return nil
+}
+
+// toChange returns the members that run on this host. For each other group that may still count on
+// this host, `stopped` has an error that says why the group does not run.
+func (h *Host) toChange() (members []*Member, stopped []error, err error) {
+	groups := h.Groups()
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closing {
+		return nil, nil, engine.ErrClosed
+	}
+	for _, id := range groups {
+		if m, why := h.groups[id], h.endings[id]; m != nil {
+			members = append(members, m)
+		} else if !errors.Is(why, engine.ErrRemoved) {
+			stopped = append(stopped, fmt.Errorf("group %d does not run on this host (%s); start it, or remove its data", id, whyStopped(why)))
+		}
+	}
+	return members, stopped, nil
+}
+
+// replaceIfMember adds member `id` in place of member `former`. It does nothing if `former` is not in the
+// group.
+func (m *Member) replaceIfMember(ctx context.Context, former, id uint64, address string, force bool) error {
+	if err := m.catchUp(ctx); err != nil {
+		return err
+	}
+	if !m.has(former) {
+		return nil
+	}
+	return m.add(ctx, id, address, former, force)
+}

@@ -1,0 +1,344 @@
+package host
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"runtime/debug"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// Runner performs the tasks of a group in order. If they take little time, the worker calls
+// Runner.Run directly. Otherwise the worker starts a goroutine for them, which ends when no tasks
+// are left.
+type Runner struct {
+	mu      sync.Mutex
+	tasks   []engine.Task
+	running bool
+	// slow counts down the runs that must still get a goroutine of their own: see slowRuns.
+	slow int
+
+	machine   AnyMachine
+	disk      Persistent // the state machine if it keeps its state on disk, or else nil
+	diskIndex uint64     // the last entry that the state on disk included when this member started
+	// report tells the engine which entries were applied.
+	report func(engine.Applied)
+	// Only the goroutine that performs tasks changes these two fields.
+	err        error // why the state machine cannot be used any more
+	unreported int   // the bytes applied since the last urgent report
+
+	// stateMu is write-locked while the state machine changes, and read-locked while callers read
+	// it.
+	stateMu sync.RWMutex
+	// readErr is the error that reads return once the state machine has failed or the member has
+	// ended. stateMu guards it.
+	readErr error
+
+	files *snapshot.Dir
+	// event calls a method of the engine.
+	event func(func(*engine.Engine))
+	// idle receives a signal when running becomes false.
+	idle sync.Cond
+	// spawn runs a slow function. Outside simulations, it is background.Go.
+	spawn      func(func())
+	background sync.WaitGroup
+	// fetch is the latest transfer of a snapshot to this member. While the group runs, only the
+	// worker may use this field.
+	fetch fetching
+}
+
+// RunnerHooks connect a runner with its engine.
+type RunnerHooks struct {
+	// Event calls a method of the engine.
+	Event func(func(*engine.Engine))
+	// Report tells the engine which entries were applied.
+	Report func(engine.Applied)
+	// Spawn runs a slow function. If it is nil, each gets a goroutine.
+	Spawn func(func())
+}
+
+// Connect must be called before the first task.
+func (r *Runner) Connect(hooks RunnerHooks) {
+	if r.event, r.report = hooks.Event, hooks.Report; hooks.Spawn != nil {
+		r.spawn = hooks.Spawn
+	}
+}
+
+// Files returns the snapshot files of the group.
+func (r *Runner) Files() *snapshot.Dir { return r.files }
+
+// DiskIndex returns the last entry that the machine's state on disk included when this member started.
+func (r *Runner) DiskIndex() uint64 { return r.diskIndex }
+
+// fetching is the transfer of a snapshot to this member. done is closed when it has ended.
+type fetching struct {
+	cancel func()
+	done   chan struct{}
+}
+
+func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
+	r := &Runner{machine: machine, disk: machine.Persistent(), files: files}
+	r.idle.L = &r.mu
+	r.spawn = r.background.Go
+	return r
+}
+
+// RunnerOf returns the runner of a group that OpenGroup has made.
+func RunnerOf(g *engine.Group) *Runner { return g.Runner().(*Runner) }
+
+// Submit adds a task. mustRun means that no goroutine is performing tasks, so the caller must call
+// r.run. quick means that r.run will probably end soon, and needs no goroutine of its own.
+func (r *Runner) Submit(t engine.Task) (mustRun, quick bool) {
+	r.mu.Lock()
+	if !r.running && r.err == nil && onlyReads(&t) {
+		r.mu.Unlock() // all earlier tasks are done
+		finishAll(t.Reads)
+		return false, false
+	}
+	defer r.mu.Unlock()
+	r.tasks = append(r.tasks, t)
+	if r.running {
+		return false, false
+	}
+	r.running = true
+	if r.slow > 0 {
+		r.slow--
+		return true, false
+	}
+	return true, r.disk == nil && t.Save == nil && t.Restore == nil
+}
+
+const (
+	// quickRun is the longest time that a worker should spend on the tasks of a group.
+	quickRun = time.Millisecond
+	// After one run of a group's tasks has taken longer than quickRun, the next slowRuns runs each
+	// get a goroutine of their own.
+	slowRuns = 100
+)
+
+// took records how long a worker has spent on tasks of the group. If d exceeds quickRun, the
+// group's next tasks run on a goroutine of their own.
+func (r *Runner) took(d time.Duration) {
+	if d > quickRun {
+		r.mu.Lock()
+		r.slow = slowRuns
+		r.mu.Unlock()
+	}
+}
+
+func onlyReads(t *engine.Task) bool { return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil }
+
+// answersOf returns the number of calls that the task finishes.
+func answersOf(t *engine.Task) int {
+	n := len(t.Reads)
+	for _, c := range t.Calls {
+		if c != nil {
+			n++
+		}
+	}
+	return n
+}
+
+func finishAll(calls []*engine.Call) {
+	for _, c := range calls {
+		c.Finish(nil)
+	}
+}
+
+// Run performs tasks until none is left.
+func (r *Runner) Run() {
+	var tasks []engine.Task
+	for {
+		r.mu.Lock()
+		tasks, r.tasks = r.tasks, tasks[:0]
+		if len(tasks) == 0 {
+			r.running = false
+			r.idle.Broadcast()
+			r.mu.Unlock()
+			return
+		}
+		r.mu.Unlock()
+		for i := range tasks {
+			r.do(&tasks[i])
+		}
+		clear(tasks)
+	}
+}
+
+// ReleaseMemory implements engine.Runner.
+func (r *Runner) ReleaseMemory() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if len(r.tasks) == 0 {
+		r.tasks = nil
+	}
+}
+
+// failReads waits until all running reads of the state have ended. Later reads return this error.
+func (r *Runner) failReads(why error) {
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	r.readErr = why
+}
+
+func (r *Runner) wait() {
+	r.mu.Lock()
+	for r.running {
+		r.idle.Wait()
+	}
+	r.mu.Unlock()
+	r.background.Wait()
+}
+
+func (r *Runner) do(t *engine.Task) {
+	if r.err == nil {
+		r.err = r.try(t)
+		if r.err != nil {
+			g, err := t.Group, r.err
+			r.event(func(e *engine.Engine) { e.Remove(g, err) })
+		}
+	}
+	if r.err != nil {
+		for _, calls := range [][]*engine.Call{t.Calls, t.Reads} {
+			for _, c := range calls {
+				if c != nil {
+					c.Fail(r.err)
+				}
+			}
+		}
+	}
+}
+
+func (r *Runner) try(t *engine.Task) error {
+	if t.Restore != nil {
+		if err := r.restore(t.Restore); err != nil {
+			return err
+		}
+		r.report(engine.Applied{Group: t.Group, Index: t.Restore.Index, Urgent: true})
+	}
+	if len(t.Entries) > 0 {
+		if err := r.applyAll(t); err != nil {
+			return err
+		}
+		r.reportApplied(t)
+	}
+	finishAll(t.Reads)
+	t.Reads = nil
+	if t.Save != nil {
+		r.save(t.Group, t.Save)
+	}
+	return nil
+}
+
+// The runner sends the engine an urgent report after every reportEvery applied bytes. Each entry
+// counts as its data plus entryOverhead bytes.
+const (
+	reportEvery   = 64 << 10
+	entryOverhead = 96
+)
+
+func (r *Runner) reportApplied(t *engine.Task) {
+	urgent := false
+	for _, e := range t.Entries {
+		r.unreported += len(e.Data) + entryOverhead
+		urgent = urgent || e.Type != raftpb.EntryNormal // no further change of the members is accepted until this one is reported
+	}
+	if urgent = urgent || r.unreported >= reportEvery; urgent {
+		r.unreported = 0
+	}
+	r.report(engine.Applied{Group: t.Group, Index: t.Entries[len(t.Entries)-1].Index, Urgent: urgent})
+}
+
+// applyAll applies the entries and finishes their calls. After an error, the task still holds the
+// calls that were not finished.
+func (r *Runner) applyAll(t *engine.Task) (err error) {
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	var e *raftpb.Entry
+	applied := 0
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: reason, Stack: debug.Stack()})
+		}
+		r.readErr = err
+		if r.disk == nil || err == nil {
+			// Finish all calls together, after the last Apply. Then the callers' next calls arrive
+			// together, and share a write.
+			for i := range applied {
+				finishCall(t, i)
+			}
+		}
+	}()
+	for i := range t.Entries {
+		e = t.Entries[i]
+		var result any
+		if t.Calls != nil && t.Calls[i] != nil {
+			result = t.Calls[i].Result
+		}
+		if e.Type == raftpb.EntryNormal && len(e.Data) >= wire.TagSize && e.Index > r.diskIndex {
+			if err := r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data).Strict(), result); err != nil {
+				return r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: err})
+			}
+		}
+		applied++
+	}
+	if r.disk == nil || e.Index <= r.diskIndex {
+		return nil
+	}
+	if err := r.disk.Commit(e.Index); err != nil {
+		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, err)
+	}
+	return nil
+}
+
+// finishCall finishes the call that waits for entry i, if there is one.
+func finishCall(t *engine.Task, i int) {
+	if t.Calls != nil && t.Calls[i] != nil {
+		t.Calls[i].Finish(nil)
+		t.Calls[i] = nil
+	}
+}
+
+func (r *Runner) restore(info *engine.SnapshotInfo) error {
+	r.stateMu.Lock()
+	defer r.stateMu.Unlock()
+	r.diskIndex = 0
+	r.readErr = restoreSnapshot(context.Background(), r.files, info, r.machine)
+	return r.readErr
+}
+
+// save takes a snapshot, and writes it in the background while more commands are applied. If the
+// machine keeps its state on disk, the snapshot may omit the state. So save first syncs such a
+// machine.
+func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
+	write := func(io.Writer) error { return nil }
+	if !info.Stateless {
+		var err error
+		r.stateMu.RLock()
+		write, err = TakeSnapshot(r.machine)
+		r.stateMu.RUnlock()
+		if err != nil {
+			r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
+			return
+		}
+	}
+	r.spawn(func() {
+		saved, err := info, error(nil)
+		if r.disk != nil {
+			err = syncMachine(r.disk)
+		}
+		if err == nil {
+			saved, err = r.files.Save(info, write)
+		}
+		if err != nil {
+			saved = info
+		}
+		r.event(func(e *engine.Engine) { e.Saved(g, saved, err) })
+	})
+}

@@ -1,0 +1,147 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// GroupStatus has the fields of replica.GroupStatus, which describes them.
+type GroupStatus struct {
+	Group   uint64
+	Stopped string
+	Status  engine.Status
+}
+
+// Status returns the status of all groups that run or have data on this host, by ascending number.
+func (h *Host) Status() []GroupStatus {
+	all, _ := ask(h, func(e *engine.Engine, g *engine.Group) GroupStatus {
+		if err := g.Summary().Err; err != nil {
+			return GroupStatus{Group: g.ID(), Stopped: whyStopped(err), Status: e.Status(g)}
+		}
+		return GroupStatus{Group: g.ID(), Status: e.Status(g)}
+	})
+	asked := map[uint64]bool{}
+	for _, s := range all {
+		asked[s.Group] = true
+	}
+	groups := h.Groups()
+	h.mu.Lock()
+	for _, id := range groups {
+		if !asked[id] {
+			all = append(all, GroupStatus{Group: id, Stopped: whyStopped(h.endings[id]), Status: engine.Status{ID: h.cfg.ID}})
+		}
+	}
+	h.mu.Unlock()
+	slices.SortFunc(all, func(a, b GroupStatus) int { return cmp.Compare(a.Group, b.Group) })
+	return all
+}
+
+// whyStopped describes why a group does not run, given the error that has ended it or kept it from
+// starting. If there is no such error, the group was not started.
+func whyStopped(err error) string {
+	switch {
+	case err == nil:
+		return "not started"
+	case errors.Is(err, engine.ErrClosed):
+		return "closed"
+	default:
+		return err.Error()
+	}
+}
+
+// noteFailure stores why a group could not be started.
+func (h *Host) noteFailure(group uint64, err error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.endings[group] = err
+}
+
+// noteEnd adds the counts of an ended group to the host's sums. It also stores and logs why the
+// group has ended. The mutex of the host must be held.
+func (h *Host) noteEnd(g *engine.Group, err error) {
+	h.ended.Add(g.Summary().Counts)
+	h.endings[g.ID()] = err
+	level := slog.LevelError
+	switch {
+	case errors.Is(err, engine.ErrClosed):
+		return
+	case errors.Is(err, engine.ErrRemoved):
+		level = slog.LevelInfo
+	}
+	g.Logger().Log(h.ctx, level, "the member has ended", "err", err)
+}
+
+// askedTogether limits the groups that the function ask visits in one event, so that the worker can
+// do its other work in between.
+const askedTogether = 100
+
+// ask calls f for each group that runs on the host, on the goroutine of the group's worker. It
+// returns the answers, and the counts of groups that have ended.
+func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, ended engine.Counts) {
+	h.mu.Lock()
+	members := slices.Collect(maps.Values(h.groups))
+	ended = h.ended
+	h.mu.Unlock()
+	byWorker := map[*worker][]*engine.Group{}
+	for _, m := range members {
+		byWorker[m.worker] = append(byWorker[m.worker], m.group)
+	}
+	for w, groups := range byWorker {
+		for some := range slices.Chunk(groups, askedTogether) {
+			answer := make(chan []T, 1)
+			w.event(func(e *engine.Engine) {
+				var piece []T
+				for _, g := range some {
+					piece = append(piece, f(e, g))
+				}
+				answer <- piece
+			})
+			select {
+			case piece := <-answer:
+				answers = append(answers, piece...)
+			case <-h.ctx.Done():
+				return answers, ended
+			}
+		}
+	}
+	return answers, ended
+}
+
+// Totals counts the groups of a host. replica.HostMetrics describes the fields.
+type Totals struct {
+	Running, Stopped, Leading, Leaderless, Degraded, Resting int
+	// Counts include the groups that have ended.
+	Counts engine.Counts
+}
+
+// Totals returns the current totals.
+func (h *Host) Totals() (t Totals) {
+	var groups []engine.Summary
+	groups, t.Counts = ask(h, func(_ *engine.Engine, g *engine.Group) engine.Summary { return g.Summary() })
+	for _, g := range groups {
+		if t.Counts.Add(g.Counts); g.Err != nil {
+			continue
+		}
+		t.Running++
+		if g.Degraded {
+			t.Degraded++
+		}
+		if g.Resting {
+			t.Resting++
+		}
+		switch g.Lead {
+		case h.cfg.ID:
+			t.Leading++
+		case raft.None:
+			t.Leaderless++
+		}
+	}
+	t.Stopped = max(0, len(h.Groups())-t.Running)
+	return t
+}

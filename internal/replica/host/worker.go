@@ -1,0 +1,285 @@
+package host
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
+)
+
+// worker runs an engine. It passes events to the engine, and does what the engine decides.
+type worker struct {
+	host   *Host
+	engine *engine.Engine
+
+	mu     sync.Mutex
+	in     engine.Input
+	closed bool
+	wake   chan struct{}
+
+	// These fields let worker.watch notice that a call of worker.apply takes too long.
+	applying atomic.Uint64 // the number of the call in progress, or 0
+	runs     atomic.Uint64 // the number of calls so far
+	seen     uint64        // the value of w.applying at the last tick
+	// own lists the runners whose tasks the worker performs on its own goroutine.
+	own *runners
+	// answered is the number of callers that recently got an answer. Many of them call again at
+	// once, so worker.gather waits for up to this many calls.
+	answered int
+
+	idle  atomic.Bool // this worker does not need each tick on time (clock.go)
+	ticks uint64      // the value of Host.now at the last step
+
+	refused RefusedBatches
+}
+
+// newWorker returns the worker with this index, among all those of the host.
+func newWorker(h *Host, index, all int) *worker {
+	e := engine.New(engine.Config{
+		Self: h.greeter.Self, Dirs: h.identity.DirOf, Dialable: h.cfg.isDialable, Rests: h.cfg.Quiesce, Many: h.many,
+		Worker: uint64(index), Workers: uint64(all), Load: &h.load,
+	})
+	return &worker{host: h, engine: e, wake: make(chan struct{}, 1), own: &runners{}}
+}
+
+// post adds something to the engine's next input and wakes the worker. If the worker has ended,
+// it adds nothing and returns false.
+func (w *worker) post(add func(*engine.Input)) bool {
+	w.mu.Lock()
+	if w.closed {
+		w.mu.Unlock()
+		return false
+	}
+	add(&w.in)
+	w.mu.Unlock()
+	notify.Send(w.wake)
+	return true
+}
+
+func (w *worker) call(g *engine.Group, c *engine.Call) bool {
+	w.mu.Lock()
+	if w.closed {
+		w.mu.Unlock()
+		return false
+	}
+	w.in.Calls = append(w.in.Calls, engine.GroupCall{Group: g, Call: c})
+	w.mu.Unlock()
+	notify.Send(w.wake)
+	return true
+}
+
+// applied tells the engine what a state machine has applied. Only an urgent report wakes the
+// worker. Other reports wait until the engine's next step.
+func (w *worker) applied(a engine.Applied) {
+	w.mu.Lock()
+	if !w.closed {
+		w.in.Applied = append(w.in.Applied, a)
+	}
+	w.mu.Unlock()
+	if a.Urgent {
+		notify.Send(w.wake)
+	}
+}
+
+// event posts a function that calls a method of the engine. Like post, it returns false if the worker
+// has ended.
+func (w *worker) event(f func(*engine.Engine)) bool {
+	return w.post(func(in *engine.Input) { in.Events = append(in.Events, f) })
+}
+
+// run passes inputs to the engine until ctx ends, or until worker.watch has moved this loop to
+// another goroutine. Cancel ctx only after all groups have ended.
+func (w *worker) run(ctx context.Context) {
+	var in engine.Input
+	for {
+		select {
+		case <-w.wake:
+		case <-ctx.Done():
+			w.end()
+			return
+		}
+		w.gather()
+		w.mu.Lock()
+		in, w.in = w.in, in
+		w.mu.Unlock()
+		w.catchUp(&in)
+		w.perform(w.engine.Step(&in))
+		in.Reset()
+		w.noteIdle()
+		if len(w.own.all) > 0 && !w.apply() {
+			return
+		}
+	}
+}
+
+// worker.gather stops waiting when no new call has arrived for gatherPause. It also stops after
+// gatherYields attempts, which take longer than that: inside testing/synctest, the clock stands still.
+const (
+	gatherPause  = 10 * time.Microsecond
+	gatherYields = 200
+)
+
+// gather yields to callers that have just got an answer, so that the next step handles their next
+// calls together. Otherwise the first of these calls would be written alone, and the other calls
+// would have to wait until that write is durable.
+func (w *worker) gather() {
+	runtime.Gosched()
+	calls := w.waitingCalls()
+	if calls == 0 {
+		return
+	}
+	for last, yields := time.Now(), 0; calls < w.answered && time.Since(last) < gatherPause && yields < gatherYields; yields++ {
+		runtime.Gosched()
+		if n := w.waitingCalls(); n > calls {
+			calls, last, yields = n, time.Now(), 0
+		}
+	}
+	w.answered = 0
+}
+
+func (w *worker) waitingCalls() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return len(w.in.Calls)
+}
+
+// runners is a list of runners that have tasks. Several goroutines may call take at the same time.
+type runners struct {
+	all   []*Runner
+	taken atomic.Int64
+}
+
+func (rs *runners) take() *Runner {
+	if i := rs.taken.Add(1) - 1; i < int64(len(rs.all)) {
+		return rs.all[i]
+	}
+	return nil
+}
+
+// start starts a goroutine for each runner that was not taken.
+func (rs *runners) start() {
+	for r := rs.take(); r != nil; r = rs.take() {
+		go r.Run()
+	}
+}
+
+// apply performs the short tasks in w.own on this goroutine, which is faster than starting new
+// goroutines. If the tasks take too long, worker.watch moves the worker's loop to a new goroutine.
+// Then apply returns false, and this goroutine must not use the worker any more.
+func (w *worker) apply() (mine bool) {
+	run, own := w.runs.Add(1), w.own
+	w.applying.Store(run)
+	start := time.Now()
+	for at := start; at.Sub(start) < quickRun; {
+		r := own.take()
+		if r == nil {
+			break
+		}
+		r.Run()
+		now := time.Now()
+		r.took(now.Sub(at))
+		at = now
+	}
+	own.start()
+	mine = w.applying.CompareAndSwap(run, 0)
+	if mine {
+		own.all = reuse.Emptied(own.all)
+		own.taken.Store(0)
+	}
+	return mine
+}
+
+// watch is called at every tick. If one call of worker.apply has lasted since the previous tick, a
+// new goroutine takes over the loop. So a slow command delays neither heartbeats nor other groups.
+func (w *worker) watch(ctx context.Context) {
+	run := w.applying.Load()
+	if run != 0 && run == w.seen && w.applying.CompareAndSwap(run, 0) {
+		w.own.start()
+		w.own = &runners{}
+		w.host.running.Go(func() { w.run(ctx) })
+	}
+	w.seen = run
+}
+
+// end refuses all further input, and fails the calls that the engine has not got yet.
+func (w *worker) end() {
+	w.mu.Lock()
+	w.closed = true
+	w.mu.Unlock()
+	for _, c := range w.in.Calls {
+		c.Call.Fail(engine.ErrClosed)
+	}
+}
+
+// perform starts the work that the engine has decided on, and does not wait for it to end. Short
+// tasks are only added to w.own; worker.apply performs them afterwards.
+func (w *worker) perform(out *engine.Output) {
+	for _, effect := range out.Effects {
+		NamedAddresses(effect, w.host.transport.Reach) // first, because the frames may need these addresses
+	}
+	for i := range out.Frames {
+		if f := &out.Frames[i]; len(f.Bytes) > 0 {
+			w.host.transport.Send(f.Route, f.Bytes)
+		}
+	}
+	for _, b := range out.Batches {
+		if b.Done == nil {
+			b.Done = func(err error) { w.written(b, err) }
+		}
+		if b.Urgent {
+			w.host.writer.Submit(&b.Batch, b.Done)
+		} else {
+			w.host.writer.SubmitLater(&b.Batch, b.Done)
+		}
+	}
+	for i, t := range out.Tasks {
+		if next := prefetch.Ahead(out.Tasks, i); next != nil {
+			prefetch.Object(RunnerOf(next.Group))
+		}
+		w.answered += answersOf(&t)
+		r := RunnerOf(t.Group)
+		r.machine.Prefetch()
+		switch mustRun, quick := r.Submit(t); {
+		case !mustRun:
+		case quick:
+			w.own.all = append(w.own.all, r)
+		default:
+			go r.Run()
+		}
+	}
+	for _, effect := range out.Effects {
+		w.host.perform(w, effect)
+	}
+}
+
+// written is called when the write of a batch has ended. What follows depends on err:
+//   - nil: the engine learns that the batch is durable.
+//   - A full disk: the batch waits in w.refused, and is written later.
+//   - Any other error: the log accepts no more writes, so all groups end.
+func (w *worker) written(b *engine.Batch, err error) {
+	if err != nil {
+		if !w.refused.Take(b, err) {
+			w.host.event(func(e *engine.Engine) { e.RemoveAll(err) })
+		}
+		notify.Send(w.host.maybeFull) // only after refused.take, so that Host.watchRoom finds the batch
+		return
+	}
+	if w.host.log.Full() != nil {
+		notify.Send(w.host.maybeFull)
+	}
+	w.refused.Written(b)
+	w.post(func(in *engine.Input) { in.Written = append(in.Written, b) })
+}
+
+// IsFor reports whether a worker gets this frame. Each worker gets the frames for its groups, and
+// all signs of life.
+func IsFor(f *wire.Frame, worker, workers int) bool {
+	return WorkerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive
+}

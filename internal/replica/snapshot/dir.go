@@ -1,0 +1,343 @@
+package snapshot
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
+)
+
+// Dir holds a group's snapshot files. Only complete, durable files have their final names.
+type Dir struct {
+	fs    raftlog.FS
+	path  string
+	group uint64
+	mu    sync.Mutex // held while files are renamed or removed, and when the directory is made
+	made  bool       // the directory exists and is durable
+	// writing and sending limit how fast snapshots are written and sent. nil means no limit.
+	writing, sending *Pacer
+	ended            <-chan struct{} // closed when the member ends, to stop writes and waiting transfers
+}
+
+// The ends of file names.
+const (
+	// Complete files end in Suffix.
+	Suffix = ".snap"
+	// The name of a file ends in unfinishedSuffix while the file is being written, and in PartialSuffix
+	// while it is being received. After a broken connection, the transfer continues the partial file.
+	unfinishedSuffix = ".tmp"
+	PartialSuffix    = ".part"
+)
+
+// Path returns the directory for the snapshots of a group, below Config.Dir.
+func Path(dir string, group uint64) string {
+	return filepath.Join(dir, "snapshots", strconv.FormatUint(group, 10))
+}
+
+// DirAt returns a directory without touching it. Use it only to read.
+func DirAt(fs raftlog.FS, path string, group uint64) *Dir {
+	return &Dir{fs: fs, path: path, group: group}
+}
+
+// Pace limits how fast snapshots are written and sent. Both stop when `ended` is closed.
+func (d *Dir) Pace(writing, sending *Pacer, ended <-chan struct{}) {
+	d.writing, d.sending, d.ended = writing, sending, ended
+}
+
+// Path returns the name of the directory.
+func (d *Dir) Path() string { return d.path }
+
+// OpenDir opens a directory, if it exists, and removes files that a crash left unfinished.
+// It makes the names of the complete files durable: an earlier process may have failed to.
+func OpenDir(fs raftlog.FS, path string, group uint64) (*Dir, error) {
+	d := DirAt(fs, path, group)
+	names, err := d.List("")
+	if err != nil {
+		return nil, err
+	}
+	complete := false
+	for _, name := range names {
+		complete = complete || strings.HasSuffix(name, Suffix)
+		if !strings.HasSuffix(name, unfinishedSuffix) {
+			continue
+		}
+		if err := fs.Remove(name); err != nil {
+			return nil, fmt.Errorf("replica: %w", err)
+		}
+	}
+	if complete {
+		if err := fs.SyncDir(path); err != nil {
+			return nil, fmt.Errorf("replica: %w", err)
+		}
+	}
+	return d, nil
+}
+
+// List returns the names of the files with this suffix, the oldest snapshot first.
+func (d *Dir) List(suffix string) (names []string, err error) {
+	all, err := d.fs.List(d.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	for _, name := range all {
+		if strings.HasSuffix(name, suffix) {
+			names = append(names, filepath.Join(d.path, name))
+		}
+	}
+	slices.Sort(names)
+	return names, nil
+}
+
+// Make creates the directory when it is first needed. Most groups of a large host never need it.
+func (d *Dir) Make() error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.made {
+		return nil
+	}
+	parent := filepath.Dir(d.path)
+	if err := errors.Join(d.fs.MkdirAll(d.path), d.fs.SyncDir(parent), d.fs.SyncDir(filepath.Dir(parent))); err != nil {
+		return fmt.Errorf("replica: %w", err)
+	}
+	d.made = true
+	return nil
+}
+
+// Name returns the path of the complete file of a snapshot.
+func (d *Dir) Name(index, term uint64) string {
+	return filepath.Join(d.path, fmt.Sprintf("%016x-%016x", index, term)+Suffix)
+}
+
+// Save writes a snapshot. It returns a copy of info, with the field size set to the file's size.
+func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (saved *engine.SnapshotInfo, err error) {
+	header, err := newSnapshotHeader(d.group, info, rand.Text())
+	if err != nil {
+		return nil, err
+	}
+	if err := d.Make(); err != nil {
+		return nil, err
+	}
+	name := d.Name(info.Index, info.Term)
+	unfinished := name + unfinishedSuffix
+	f, err := d.fs.Open(unfinished, true)
+	if err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, f.Close(), d.fs.Remove(unfinished))
+		}
+	}()
+	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, header)
+	if err != nil {
+		return nil, err
+	}
+	if err := callWrite(write, w); err != nil {
+		return nil, err
+	}
+	if err := w.finish(); err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	if err := f.Sync(); err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	if err := d.publish(unfinished, name); err != nil {
+		return nil, err
+	}
+	if err := f.Close(); err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	result := *info
+	result.Size = w.size
+	return &result, nil
+}
+
+// callWrite calls the function that Snapshot has returned. It returns a panic as an error.
+func callWrite(write func(io.Writer) error, w io.Writer) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("replica: writing a snapshot panicked: %v", reason)
+		}
+	}()
+	if err := write(w); err != nil {
+		return fmt.Errorf("replica: writing a snapshot: %w", err)
+	}
+	return nil
+}
+
+// publish gives a durable file its final name.
+func (d *Dir) publish(from, to string) error {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	err := d.fs.Rename(from, to)
+	if err == nil {
+		err = d.fs.SyncDir(d.path)
+	}
+	if err != nil {
+		return fmt.Errorf("replica: %w", err)
+	}
+	return nil
+}
+
+// steadyWriter syncs a file piece by piece: one large sync would delay the log on the same disk.
+type steadyWriter struct {
+	w     io.Writer
+	sync  func() error
+	dirty int
+}
+
+const steadyPiece = 8 << 20
+
+func (w *steadyWriter) Write(p []byte) (int, error) {
+	n, err := w.w.Write(p)
+	if w.dirty += n; err == nil && w.dirty >= steadyPiece {
+		w.dirty = 0
+		err = w.sync()
+	}
+	return n, err
+}
+
+// File is an open snapshot file. Reading starts at its first byte.
+type File struct {
+	*io.SectionReader
+	io.Closer
+}
+
+// Open opens a file for reading.
+func (d *Dir) Open(name string) (*File, error) {
+	f, err := d.fs.Open(name, false)
+	if err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	size, err := f.Size()
+	if err != nil {
+		return nil, errors.Join(fmt.Errorf("replica: %w", err), f.Close())
+	}
+	return &File{SectionReader: io.NewSectionReader(f, 0, size), Closer: f}, nil
+}
+
+// Restore gives the content of a snapshot to the state machine.
+func (d *Dir) Restore(ctx context.Context, info *engine.SnapshotInfo, restore func(io.Reader) error) error {
+	name := d.Name(info.Index, info.Term)
+	f, err := d.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := newSnapshotReader(&contextReader{Reader: f, ctx: ctx})
+	if err != nil {
+		return fmt.Errorf("replica: %s: %w", name, err)
+	}
+	if err := restore(r); err != nil {
+		return fmt.Errorf("replica: restoring the snapshot at %d: %w", info.Index, err)
+	}
+	// Also check the part that the state machine did not read.
+	if _, err := io.Copy(io.Discard, r); err != nil {
+		return fmt.Errorf("replica: %s: %w", name, err)
+	}
+	return nil
+}
+
+// contextReader reads until ctx ends.
+type contextReader struct {
+	io.Reader
+	ctx context.Context
+}
+
+func (r *contextReader) Read(b []byte) (int, error) {
+	if err := r.ctx.Err(); err != nil {
+		return 0, err
+	}
+	return r.Reader.Read(b)
+}
+
+// check reads a whole file to find damage, and returns a description of the snapshot.
+func (d *Dir) check(name string) (*engine.SnapshotInfo, error) {
+	f, err := d.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	r, err := newSnapshotReader(f)
+	if err == nil {
+		_, err = io.Copy(io.Discard, r)
+	}
+	if err == nil && r.header.Group != d.group {
+		err = fmt.Errorf("%w: it belongs to group %d", engine.ErrSnapshotDamaged, r.header.Group)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return r.header.info(f.Size())
+}
+
+// KeepOnly removes old snapshot files, except those listed in `keep`. It does not remove files that
+// are newer than all listed ones: they were written after the list was made.
+func (d *Dir) KeepOnly(keep []*engine.SnapshotInfo) error {
+	if len(keep) == 0 {
+		return nil
+	}
+	wanted := make([]string, len(keep))
+	for i, info := range keep {
+		wanted[i] = d.Name(info.Index, info.Term)
+	}
+	newest := wanted[len(wanted)-1]
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	all, err := d.List("")
+	if err != nil {
+		return err
+	}
+	for _, name := range all {
+		unfinished := strings.HasSuffix(name, unfinishedSuffix)
+		if unfinished || name >= newest || slices.Contains(wanted, name) {
+			continue
+		}
+		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return fmt.Errorf("replica: %w", err)
+		}
+	}
+	return nil // no sync is needed: if a crash brings a file back, it is removed later
+}
+
+// Usable returns the intact snapshots that fit the log, the oldest first. It returns an
+// error if there is no such snapshot and the log no longer begins at index 1.
+func (d *Dir) Usable(logger *slog.Logger, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
+	names, err := d.List(Suffix)
+	if err != nil {
+		return nil, err
+	}
+	var usable []*engine.SnapshotInfo
+	for _, name := range slices.Backward(names) {
+		info, err := d.check(name)
+		if err != nil {
+			logger.Error("a snapshot cannot be used", "err", err)
+			continue
+		}
+		// Skip a snapshot that was never installed: then the log has no entry with the snapshot's index
+		// and term.
+		if term, err := log.Term(info.Index); err == nil && term == info.Term {
+			usable = append(usable, info)
+		}
+	}
+	slices.Reverse(usable)
+	first, err := log.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	if len(usable) == 0 && first > 1 {
+		return nil, fmt.Errorf("replica: %s: %w: the log begins at %d, and no snapshot covers the entries before that", d.path, engine.ErrSnapshotDamaged, first)
+	}
+	return usable, nil
+}

@@ -1,0 +1,70 @@
+package transport
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+type dialer struct {
+	*wire.Greeter
+	tls    *tls.Config // nil for none
+	verify verifyMember
+	// own is Config.Dial, or nil for TCP.
+	own func(ctx context.Context, address string) (net.Conn, error)
+}
+
+// connect opens a connection without TLS and greetings.
+func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) {
+	if d.own != nil {
+		return d.own(ctx, address)
+	}
+	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+}
+
+// dial connects, and exchanges greetings. After a refusal, it returns both the answer and an error.
+func (d *dialer) dial(ctx context.Context, to uint64, address string, g wire.Greeting) (net.Conn, *wire.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, wire.GreetTimeout)
+	defer cancel()
+	conn, err := d.connect(ctx, address)
+	if err != nil {
+		return nil, nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	answer, secured, err := d.exchange(ctx, conn, to, address, g)
+	if !stop() && err == nil {
+		err = context.Cause(ctx)
+	}
+	if err != nil {
+		_ = conn.Close() // ignore an error of Close: err is more useful
+		return nil, answer, err
+	}
+	return secured, answer, nil
+}
+
+func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address string, g wire.Greeting) (*wire.Answer, net.Conn, error) {
+	if d.tls != nil {
+		secured := tls.Client(conn, clientTLS(d.tls, address))
+		if err := secured.HandshakeContext(ctx); err != nil {
+			return nil, nil, err
+		}
+		conn = secured
+	}
+	if err := d.verify.check(conn, to); err != nil {
+		return nil, nil, err
+	}
+	if err := wire.WriteGreeting(conn, d.Greet(to, g)); err != nil {
+		return nil, nil, err
+	}
+	answer := &wire.Answer{}
+	if err := wire.ReadGreeting(conn, answer); err != nil {
+		return nil, nil, err
+	}
+	if answer.Refused != "" {
+		return answer, nil, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, to, address, answer.Refused)
+	}
+	return answer, conn, nil
+}

@@ -1,0 +1,209 @@
+package transport
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"os"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// receiveBuffer is the size of a connection's read buffer in bytes.
+const receiveBuffer = 256 << 10
+
+// maxReceived is the largest number of frames that are delivered together.
+const maxReceived = 4096
+
+type listener struct {
+	net.Listener
+	greeter *wire.Greeter
+	verify  verifyMember
+	logger  *slog.Logger
+	// deliver is called with received frames. It must not use the slice after it returns.
+	deliver func([]wire.Frame)
+	// heard is called when another host has connected to send frames.
+	heard func(g *wire.Greeting)
+	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
+	refused func(g *wire.Greeting, why string, mistaken error)
+	// serve answers a connection that is not for frames.
+	serve func(conn net.Conn, g *wire.Greeting) error
+
+	mu sync.Mutex
+	// incoming holds the connection that delivers the frames of each source.
+	incoming map[source]*incoming
+}
+
+// source is a lane from a directory. Hosts of two clusters may connect with the same id, and must not
+// close each other's connections.
+type source struct {
+	wire.Route
+	dirID string
+}
+
+// incoming is a connection that delivers frames. done is closed when it has delivered its last one.
+type incoming struct {
+	conn net.Conn
+	done chan struct{}
+}
+
+// Listen returns the program's listener. If there is none, it listens on an address.
+func Listen(given net.Listener, address string) (net.Listener, error) {
+	if given != nil {
+		return given, nil
+	}
+	l, err := net.Listen("tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	return port{l}, nil
+}
+
+// run accepts connections until ctx ends. It returns when the port is free again, and all accepted
+// connections are closed. If the listener fails for good before that, run calls failed.
+func (l *listener) run(ctx context.Context, failed func(error)) {
+	var open sync.WaitGroup
+	defer open.Wait()
+	open.Go(func() { // Accept can fail before Close has released the port, so run waits for Close
+		<-ctx.Done()
+		_ = l.Close()
+	})
+	for {
+		conn, err := l.Accept()
+		switch {
+		case err == nil:
+			open.Go(func() {
+				stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+				defer stop()
+				err := l.handle(ctx, conn)
+				_ = conn.Close()
+				l.logger.Debug("a connection has ended", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
+			})
+		case ctx.Err() != nil:
+			return
+		case !mayPass(err):
+			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
+			return
+		default:
+			l.logger.Warn("accepting a connection failed", "err", err)
+			select {
+			case <-ctx.Done():
+			case <-time.After(minPause):
+			}
+		}
+	}
+}
+
+// mayPass reports whether a later Accept may succeed, for example when descriptors are free again.
+// Each kind of listener has its own error for being closed, so only known errors count as passing.
+func mayPass(err error) bool {
+	var passing interface{ Temporary() bool }
+	var system *os.SyscallError
+	return !errors.Is(err, net.ErrClosed) && (errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary())
+}
+
+func (l *listener) handle(ctx context.Context, conn net.Conn) error {
+	if err := conn.SetDeadline(time.Now().Add(wire.GreetTimeout)); err != nil {
+		return err
+	}
+	var g wire.Greeting
+	if err := wire.ReadGreeting(conn, &g); err != nil {
+		return err
+	}
+	answer, mistaken := l.greeter.Answer(&g)
+	if err := l.verify.check(conn, g.From); err != nil {
+		answer, mistaken = wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()}, nil
+	}
+	if answer.Refused != "" {
+		l.refused(&g, answer.Refused, mistaken)
+		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
+	}
+	if g.Purpose != wire.PurposeFrames {
+		return l.serve(conn, &g)
+	}
+	defer l.takeOver(source{Route: wire.Route{Host: g.From, Lane: g.Lane}, dirID: g.DirID}, conn)()
+	if err := wire.WriteGreeting(conn, answer); err != nil {
+		return err
+	}
+	if err := conn.SetDeadline(time.Time{}); err != nil {
+		return err
+	}
+	l.heard(&g)
+	var pings sync.WaitGroup
+	ctx, cancel := context.WithCancel(ctx)
+	pings.Go(func() { ping(ctx, conn) })
+	defer pings.Wait()
+	defer cancel()
+	return l.receive(conn, l.greeter.Sender(&g))
+}
+
+// takeOver makes conn the connection for the frames of a source. It waits until the former
+// connection has delivered its last frame, so that frames of a lane never overtake each other. Call
+// the result when conn has delivered its last frame.
+func (l *listener) takeOver(s source, conn net.Conn) (done func()) {
+	in := &incoming{conn: conn, done: make(chan struct{})}
+	l.mu.Lock()
+	former := l.incoming[s]
+	l.incoming[s] = in
+	l.mu.Unlock()
+	if former != nil {
+		_ = former.conn.Close()
+		<-former.done
+	}
+	return func() {
+		close(in.done)
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		if l.incoming[s] == in {
+			delete(l.incoming, s)
+		}
+	}
+}
+
+// ping regularly writes to an incoming connection, to show the other host that the connection works.
+func ping(ctx context.Context, conn net.Conn) {
+	ticker := time.NewTicker(wire.PingInterval)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-ticker.C:
+			if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
+				return
+			}
+			if _, err := conn.Write([]byte{0}); err != nil {
+				_ = conn.Close()
+				return
+			}
+		}
+	}
+}
+
+// receive delivers frames until the connection ends. It delivers frames together if they have
+// arrived together.
+func (l *listener) receive(conn net.Conn, from *wire.Remote) error {
+	buffered := bufio.NewReaderSize(conn, receiveBuffer)
+	in := wire.NewReader(buffered, l.greeter.Self.ID, from, l.greeter.DirOf)
+	var frames []wire.Frame
+	for {
+		f, err := in.Next()
+		if err != nil {
+			return err
+		}
+		if f.Kind != 0 {
+			frames = append(frames, f)
+		}
+		if len(frames) == 0 || wire.FrameBuffered(buffered) && len(frames) < maxReceived {
+			continue
+		}
+		l.deliver(frames)
+		clear(frames)
+		frames = frames[:0]
+	}
+}

@@ -1,0 +1,303 @@
+package transport
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
+)
+
+const (
+	// The pause after a failed connection begins at minPause, and doubles each time up to maxPause.
+	minPause = 20 * time.Millisecond
+	maxPause = time.Second
+	// A connection is closed if nothing was sent to its host for unusedAfter. That never happens
+	// between hosts that share a group, because they send each other a FrameAlive more often.
+	unusedAfter = time.Minute
+	// writePiece limits the bytes of one write to a connection. So each write ends before its
+	// deadline, even on a slow network.
+	writePiece = 256 << 10
+	// A worker itself sends at most maxDirect bytes at a time. The peer's goroutine sends larger
+	// amounts.
+	maxDirect = 256 << 10
+)
+
+// peer sends the frames of one lane to another host. If no older frames wait, peer.send can write
+// new ones directly. Otherwise the peer's goroutine writes all waiting frames together.
+type peer struct {
+	route  wire.Route
+	dialer *dialer
+	logger *slog.Logger
+	events *Events
+
+	mu        sync.Mutex
+	addresses Addresses
+	there     *wire.Remote // the host that has answered the last greeting
+	// buf holds the frames that wait. spare is an empty buffer for later frames.
+	buf, spare []byte
+	socket     *socket // for direct writes to the connection, or nil
+	sending    bool    // the peer's goroutine is writing frames
+	// sends counts the calls of peer.send. The peers of all lanes to one host share it.
+	sends *atomic.Uint64
+	wake  chan struct{}
+	// heard receives a signal when the other host has connected to this one. That shows that the
+	// other host is up again.
+	heard chan struct{}
+	// moved receives a signal when the connection may lead to the wrong host.
+	moved chan struct{}
+}
+
+func newPeer(r wire.Route, d *dialer, logger *slog.Logger, events *Events) *peer {
+	return &peer{
+		route: r, dialer: d, logger: logger.With("peer", r.Host, "lane", r.Lane), events: events,
+		wake: make(chan struct{}, 1), heard: make(chan struct{}, 1), moved: make(chan struct{}, 1), sends: &atomic.Uint64{},
+	}
+}
+
+// where returns the address for the next connection, and whether it is from a greeting.
+func (p *peer) where() (address string, claimed bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.addresses.Next()
+}
+
+// locate changes the addresses. If they have changed, and no directory id shows that the present
+// connection leads to the right host, the peer connects again.
+func (p *peer) locate(change func(*Addresses) (changed bool)) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if first := len(p.addresses.list) == 0; change(&p.addresses) && !first && p.dialer.DirOf(p.route.Host) == "" {
+		notify.Send(p.moved)
+		notify.Send(p.heard)
+	}
+}
+
+// verify ends the connection if it leads to another directory than the one that was stored meanwhile.
+func (p *peer) verify() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.there != nil && p.there.IsNot(p.dialer.DirOf(p.route.Host)) {
+		notify.Send(p.moved)
+	}
+}
+
+// connect connects to the host at its next address.
+func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
+	select {
+	case <-p.moved: // the next line gets the new address
+	default:
+	}
+	address, claimed := p.where()
+	conn, answer, err := p.dialer.dial(ctx, p.route.Host, address, wire.Greeting{Purpose: wire.PurposeFrames, Lane: p.route.Lane})
+	if answer != nil && answer.OtherDir {
+		p.events.Refused(p.route.Host, address, err)
+	}
+	p.mu.Lock()
+	if err != nil {
+		p.addresses.Failed(address)
+		p.mu.Unlock()
+		return nil, nil, fmt.Errorf("%s: %w", address, err)
+	}
+	there := p.dialer.Answerer(p.route.Host, answer)
+	p.addresses.Worked(address)
+	p.there = there
+	p.mu.Unlock()
+	p.logger.Debug("connected", "address", address)
+	p.verify()
+	if !claimed && p.route.Lane == wire.LaneControl {
+		p.events.Dialed(there)
+	}
+	return conn, there, nil
+}
+
+// lost tells the engines that frames may have been lost.
+func (p *peer) lost() { p.events.Lost(p.route.Host) }
+
+// send sends the frames, or queues a copy of them.
+func (p *peer) send(frames []byte) {
+	p.mu.Lock()
+	p.sends.Add(1)
+	if p.socket != nil && !p.sending && len(p.buf) == 0 && len(frames) <= maxDirect {
+		frames = p.socket.send(frames)
+	}
+	if len(frames) == 0 {
+		p.mu.Unlock()
+		return
+	}
+	fitting := frames
+	if room := wire.MaxQueued - len(p.buf); len(frames) > room {
+		fitting = wire.WholeFrames(frames, room)
+	}
+	p.buf = append(p.buf, fitting...)
+	p.mu.Unlock()
+	if len(fitting) < len(frames) {
+		p.lost()
+	}
+	notify.Send(p.wake)
+}
+
+func (p *peer) take() []byte {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	buf := p.buf
+	p.buf, p.spare = p.spare, nil
+	p.sending = len(buf) > 0
+	return buf
+}
+
+// connected sets the connection for direct writes by peer.send. nil means none.
+func (p *peer) connected(conn net.Conn) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.socket, p.sending = socketOf(conn), false
+}
+
+// sent is called when the peer's goroutine has written all of buf. The peer reuses buf for later
+// frames.
+func (p *peer) sent(buf []byte) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.spare, p.sending = reuse.Slice(buf), false
+}
+
+func (p *peer) releaseMemory() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.spare = nil; len(p.buf) == 0 {
+		p.buf = nil
+	}
+}
+
+// run connects to the host and sends frames, until ctx ends.
+func (p *peer) run(ctx context.Context) {
+	pause := minPause
+	for ctx.Err() == nil {
+		select {
+		case <-ctx.Done():
+			return
+		case <-p.wake: // connect only when there is something to send
+		}
+		conn, there, err := p.connect(ctx)
+		if err == nil {
+			pause = minPause
+			if err = p.use(ctx, conn, there.Features); errors.Is(err, errUnused) {
+				continue // the connection was idle, so no frames were lost
+			}
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		p.logger.Debug("no connection", "err", err)
+		p.take() // drop the waiting frames: they would be too old for the next connection
+		p.lost()
+		if errors.Is(err, errMoved) {
+			notify.Send(p.wake) // Engine.Dialed repeats the introductions
+		}
+		select {
+		case <-ctx.Done():
+		case <-p.heard:
+		case <-time.After(pause/2 + rand.N(pause/2)):
+		}
+		pause = min(2*pause, maxPause)
+	}
+}
+
+// use sends frames on conn until the connection or ctx ends.
+func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) error {
+	closed := make(chan struct{})
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	go func() {
+		defer close(closed)
+		listen(conn)
+		_ = conn.Close()
+	}()
+	defer func() {
+		p.connected(nil)
+		stop()
+		_ = conn.Close()
+		<-closed
+	}()
+	plain := !shared.Has(wire.FeatureClusterID)
+	if plain {
+		p.connected(nil) // no direct writes, because the frames must be rewritten
+	} else {
+		p.connected(conn)
+	}
+	notify.Send(p.wake) // for frames that were queued before the connection was ready
+	unused := time.NewTicker(unusedAfter)
+	defer unused.Stop()
+	sends := p.sends.Load()
+	for {
+		select {
+		case <-closed:
+			return io.ErrUnexpectedEOF
+		case <-p.moved:
+			return errMoved
+		case <-unused.C:
+			if p.giveUp(sends) {
+				return errUnused
+			}
+			sends = p.sends.Load()
+			continue
+		case <-p.wake:
+		}
+		buf := p.take()
+		if plain {
+			buf = wire.PlainFrames(buf)
+		}
+		for rest := buf; len(rest) > 0; {
+			piece := rest[:min(len(rest), writePiece)]
+			if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
+				return err
+			}
+			if _, err := conn.Write(piece); err != nil {
+				return err
+			}
+			rest = rest[len(piece):]
+		}
+		if err := conn.SetWriteDeadline(time.Time{}); err != nil { // clear the deadline, or later direct writes would fail
+			return err
+		}
+		p.sent(buf)
+	}
+}
+
+var errMoved = errors.New("replica: the host has another address")
+
+// errUnused is the reason for closing an idle connection: the two hosts no longer share a group.
+var errUnused = errors.New("replica: nothing was sent for a long time")
+
+// giveUp reports whether the connection is unused: p.sends still has the given value, and no frames
+// wait. If so, giveUp also disables direct writes, so that later frames wait for a new connection.
+func (p *peer) giveUp(sends uint64) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.sends.Load() != sends || len(p.buf) > 0 {
+		return false
+	}
+	p.socket = nil
+	return true
+}
+
+// listen returns when the receiver has been silent for too long, or has closed the connection.
+func listen(conn net.Conn) {
+	pings := make([]byte, 64)
+	for {
+		if err := conn.SetReadDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
+			return
+		}
+		if _, err := conn.Read(pings); err != nil {
+			return
+		}
+	}
+}

@@ -1,0 +1,105 @@
+package transport
+
+import (
+	"cmp"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// CheckTLS returns why connections with this configuration would let strangers in, or "".
+func CheckTLS(c *tls.Config) string {
+	if c.GetConfigForClient == nil {
+		if problem := checkClientAuth(c); problem != "" {
+			return problem
+		}
+	}
+	if c.InsecureSkipVerify && !verifiesByCallback(c) && c.RootCAs == nil && c.ClientCAs == nil {
+		return "with InsecureSkipVerify, anybody could pose as a member: set RootCAs, or VerifyPeerCertificate"
+	}
+	return ""
+}
+
+func verifiesByCallback(c *tls.Config) bool {
+	return c.VerifyPeerCertificate != nil || c.VerifyConnection != nil
+}
+
+// checkClientAuth returns why a server with this configuration would accept strangers, or "".
+func checkClientAuth(c *tls.Config) string {
+	switch {
+	case c.ClientAuth == tls.RequireAnyClientCert && verifiesByCallback(c):
+	case c.ClientAuth != tls.RequireAndVerifyClientCert:
+		return "without ClientAuth: tls.RequireAndVerifyClientCert, or tls.RequireAnyClientCert with VerifyPeerCertificate, anybody could connect"
+	case c.ClientCAs == nil && !verifiesByCallback(c):
+		return "without ClientCAs, anybody with a certificate of a public authority could connect: set it to the authority of the members"
+	}
+	return ""
+}
+
+// serverTLS returns the configuration for incoming connections. It checks the configuration that
+// each of them really gets, and calls `unsafe` with the reason if it refuses one.
+func serverTLS(base *tls.Config, unsafe func(problem string)) *tls.Config {
+	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		c := base
+		if base.GetConfigForClient != nil {
+			chosen, err := base.GetConfigForClient(hello)
+			if err != nil {
+				return nil, err
+			}
+			c = cmp.Or(chosen, base)
+		}
+		if problem := checkClientAuth(c); problem != "" {
+			unsafe(problem)
+			return nil, fmt.Errorf("%w: TLS: %s", engine.ErrConfig, problem)
+		}
+		c = c.Clone()
+		c.SessionTicketsDisabled = true // a resumed session skips VerifyPeerCertificate
+		return c, nil
+	}}
+}
+
+// clientTLS returns the configuration for a connection to an address. With InsecureSkipVerify and no
+// callback, only the name goes unchecked: the certificate must still come from the members' authority.
+func clientTLS(base *tls.Config, address string) *tls.Config {
+	c := base.Clone()
+	c.ClientSessionCache = nil
+	if c.ServerName == "" {
+		host, _, _ := net.SplitHostPort(address) // with Config.Dial, an address may have no port
+		c.ServerName = cmp.Or(host, address)
+	}
+	if c.InsecureSkipVerify && !verifiesByCallback(c) {
+		c.VerifyConnection = func(s tls.ConnectionState) error {
+			o := x509.VerifyOptions{Roots: cmp.Or(c.RootCAs, c.ClientCAs), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}
+			for _, cert := range s.PeerCertificates[1:] {
+				o.Intermediates.AddCert(cert)
+			}
+			_, err := s.PeerCertificates[0].Verify(o)
+			return err
+		}
+	}
+	return c
+}
+
+// verifyMember is the type of Config.VerifyMember.
+type verifyMember func(id uint64, certificate *x509.Certificate) error
+
+// check returns an error unless the other end of a connection may act as this member.
+func (v verifyMember) check(conn net.Conn, id uint64) (err error) {
+	if v == nil {
+		return nil
+	}
+	err = errors.New("there is none")
+	if secured, ok := conn.(*tls.Conn); ok {
+		if certificates := secured.ConnectionState().PeerCertificates; len(certificates) > 0 {
+			err = v(id, certificates[0])
+		}
+	}
+	if err != nil {
+		return fmt.Errorf("the certificate is not that of member %d: %w", id, err)
+	}
+	return nil
+}

@@ -1,0 +1,223 @@
+package wire
+
+import (
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// A frame is a message from one host to another, usually for one group. On the wire, it consists of:
+//   - the length of the rest (a varint);
+//   - the kind, and the number of the group (a varint);
+//   - the id of the cluster (8 bytes, little-endian), if the kind has the bit withCluster;
+//   - a Raft message, numbers or other data, depending on the kind.
+//
+// Later versions may add kinds and numbers. This version skips them.
+type Frame struct {
+	From   uint64
+	Remote *Remote // the sender, as its greeting describes it
+	Target
+	Kind Kind
+	// Known: the sender has the directory id that this host has stored for it.
+	Known bool
+	// Message is set for FrameMessage, FrameSpare and FrameRest, but only if the sender is known.
+	Message *raftpb.Message
+	Numbers Numbers // for kinds that have neither a message nor data
+	Data    []byte  // for FrameIntroduction and FrameWelcome
+}
+
+// Target says which group a frame is for. cluster is 0 if the sender has no id for the group.
+type Target struct {
+	Group   uint64
+	Cluster ClusterID
+}
+
+// A lane is one of the two connections on which a host sends frames to another host. With a single
+// connection, heartbeats would wait behind large commands, and a follower could time out and
+// campaign. Frames arrive in order only within a lane.
+type lane uint8
+
+const (
+	// LaneControl is for small messages that may overtake those of the other lane.
+	LaneControl lane = iota
+	// LaneBulk is for commands, and for a FrameFence, which must not overtake them.
+	LaneBulk
+	// Lanes is the number of lanes.
+	Lanes
+)
+
+// Route is one lane to a host or from a host.
+type Route struct {
+	Host uint64
+	Lane lane
+}
+
+// CompareRoutes orders routes by host and lane.
+func CompareRoutes(a, b Route) int {
+	return cmp.Or(cmp.Compare(a.Host, b.Host), cmp.Compare(a.Lane, b.Lane))
+}
+
+// LaneOf returns the lane for a message.
+func LaneOf(m *raftpb.Message) lane {
+	if m.Type == raftpb.MsgApp || m.Type == raftpb.MsgProp {
+		return LaneBulk
+	}
+	return LaneControl
+}
+
+// Numbers are the content of a frame that holds neither a message nor data. Unused ones are 0.
+type Numbers [3]uint64
+
+// Kind is the kind of a frame. During an upgrade, hosts of several versions send each other
+// frames, so the meaning of a number must not change.
+type Kind byte
+
+const (
+	// FrameMessage holds a Raft message.
+	FrameMessage Kind = iota + 1
+	// FrameFence asks the leader for its last log index. Numbers: the term, an id of the request.
+	FrameFence
+	// FrameFenced answers a FrameFence. Numbers: the term, the id of the request, the last index.
+	FrameFenced
+	// FrameFetching: the sender is still receiving a snapshot. Numbers: the snapshot's index.
+	FrameFetching
+	// FrameFetchFailed: the sender could not receive a snapshot. Numbers: the snapshot's index, and
+	// 1 if the file is damaged or missing.
+	FrameFetchFailed
+	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal.
+	FrameDropped
+	// FrameRemoved: the receiver was removed from the cluster.
+	FrameRemoved
+	_ // reserved: earlier versions send this kind when their disk is full or has room again
+	// FrameIntroduction asks for a FrameWelcome. A new member sends it to be admitted
+	// (admission.go in package engine). Other members send it to check a host. The data are
+	// the directory id of the sender's host.
+	FrameIntroduction
+	// FrameWelcome answers a FrameIntroduction. The data are a welcome, as JSON.
+	FrameWelcome
+	// FrameAlive is a sign of life of a host, and belongs to no group. Numbers: how many groups the
+	// host leads, its microseconds per log write, and the bits aliveShares and aliveFull.
+	FrameAlive
+	// FrameRest asks the receiver to rest. Its MsgApp says that the whole log is committed.
+	FrameRest
+	// FrameWake asks a resting member to wake: the sender has work, lacks entries, or has ended.
+	// Numbers: 1 if the sender has ended.
+	FrameWake
+	// FrameSpare is a FrameMessage whose entries may be synced later: see spares.go.
+	FrameSpare
+	// FrameAskApplied asks a new member for a FrameApplied (leader_promotion.go). Numbers: a log index.
+	FrameAskApplied
+	// FrameApplied: the sender's state machine has applied the log up to the index that was asked for.
+	FrameApplied
+	// LastFrameKind is the last kind that this version knows.
+	LastFrameKind = FrameApplied
+
+	withCluster = 0x80
+)
+
+func (k Kind) hasMessage() bool { return k == FrameMessage || k == FrameSpare || k == FrameRest }
+
+const (
+	// MaxCommand limits the bytes of an encoded command.
+	MaxCommand = 16 << 20
+	// MaxQueued limits the bytes that wait to be sent to a host. Frames that do not fit are
+	// dropped. If they still matter, Raft sends them again.
+	MaxQueued = 64 << 20
+	// maxFrame is the largest frame in bytes that a host accepts. A message holds one large command,
+	// or entries of at most 1 MiB together.
+	maxFrame = MaxCommand + 64<<10
+	// maxSmallFrame limits frames without a Raft message. A welcome with a thousand members fits.
+	maxSmallFrame = 256 << 10
+	// maxEntries limits the entries of a message, which need far more memory than bytes on the wire.
+	// With its term and index, an entry has at least 4 bytes.
+	maxEntries = 1 << 20 / 4
+	// maxFrameHead is the largest size of kind, group number and cluster id.
+	maxFrameHead = 1 + binary.MaxVarintLen64 + 8
+)
+
+var (
+	errFrame = errors.New("replica: malformed frame")
+	// ErrOtherDir: this host has stored another directory id for the sender.
+	ErrOtherDir = errors.New("replica: the sender's id belongs to another directory")
+)
+
+// appendHead begins a frame whose content has the given size.
+func appendHead(b []byte, to Target, kind Kind, content int) []byte {
+	if to.Cluster == 0 {
+		b = binary.AppendUvarint(b, uint64(1+uvarintLen(to.Group)+content))
+		return binary.AppendUvarint(append(b, byte(kind)), to.Group)
+	}
+	b = binary.AppendUvarint(b, uint64(1+uvarintLen(to.Group)+8+content))
+	b = binary.AppendUvarint(append(b, byte(kind)|withCluster), to.Group)
+	return binary.LittleEndian.AppendUint64(b, uint64(to.Cluster))
+}
+
+// AppendMessage appends a frame with a Raft message.
+func AppendMessage(b []byte, to Target, kind Kind, m *raftpb.Message) ([]byte, error) {
+	return raftpb.AppendMessage(appendHead(b, to, kind, raftpb.MessageSize(m)), m)
+}
+
+// AppendNumbers appends a frame with numbers.
+func AppendNumbers(b []byte, to Target, kind Kind, n Numbers) []byte {
+	b = appendHead(b, to, kind, uvarintLen(n[0])+uvarintLen(n[1])+uvarintLen(n[2]))
+	for _, v := range n {
+		b = binary.AppendUvarint(b, v)
+	}
+	return b
+}
+
+// AppendData appends a frame with other data.
+func AppendData(b []byte, to Target, kind Kind, data []byte) []byte {
+	return append(appendHead(b, to, kind, len(data)), data...)
+}
+
+// PlainFrames rewrites frames in place for a host without features, which would close the connection
+// at a cluster id or at a later kind.
+func PlainFrames(b []byte) []byte {
+	plain := b[:0]
+	for len(b) > 0 {
+		size, n := binary.Uvarint(b)
+		var f Frame
+		content, _ := f.decodeHead(b[n : n+int(size)]) // this host has encoded the frame
+		if b = b[n+int(size):]; f.Kind != 0 && f.Kind <= FrameSpare {
+			plain = AppendData(plain, Target{Group: f.Group}, f.Kind, content)
+		}
+	}
+	return plain
+}
+
+func uvarintLen(v uint64) int {
+	n := 1
+	for ; v >= 0x80; v >>= 7 {
+		n++
+	}
+	return n
+}
+
+// WholeFrames cuts b to at most `size` bytes, without splitting a frame.
+func WholeFrames(b []byte, size int) []byte {
+	end := 0
+	for end < len(b) {
+		length, n := binary.Uvarint(b[end:])
+		next := end + n + int(length)
+		if next > size {
+			break
+		}
+		end = next
+	}
+	return b[:end]
+}
+
+// ClusterID is the id of a cluster. It is 0 in a cluster that an earlier version has founded, until
+// all its members are upgraded.
+type ClusterID uint64
+
+func (c ClusterID) String() string {
+	if c == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%016x", uint64(c))
+}

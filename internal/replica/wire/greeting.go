@@ -1,0 +1,243 @@
+package wire
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+)
+
+// Each connection begins with a greeting from the host that connects, and an answer from the other
+// host. Both are sent as a length (4 bytes, little-endian), followed by JSON. The bytes after that
+// depend on the purpose of the connection.
+
+// The version and the limits of the protocol.
+const (
+	ProtocolVersion = 1
+	maxGreeting     = 64 << 10
+	// GreetTimeout limits the time until a greeting is answered. This includes the TLS handshake.
+	GreetTimeout = 5 * time.Second
+	// The receiving end of a connection for frames sends a ping every PingInterval. A host closes a
+	// connection after SilenceTimeout without a ping, or without progress.
+	PingInterval   = time.Second
+	SilenceTimeout = 5 * PingInterval
+)
+
+// Features is a set of abilities that were added to version 1 of the protocol. A host uses a feature
+// with another host only if both name it in their greetings. Unknown names are ignored.
+type Features uint8
+
+const (
+	// FeatureClusterID: frames carry the id of their cluster, and a welcome has all its fields.
+	FeatureClusterID Features = 1 << iota
+	// FeatureApplied: the host answers a FrameAskApplied.
+	FeatureApplied
+
+	// AllFeatures are those of this version.
+	AllFeatures = FeatureClusterID | FeatureApplied
+)
+
+// featureNames are the names of the features, in the order of their bits.
+var featureNames = []string{"cluster-id", "applied"}
+
+// Has reports whether f includes a feature.
+func (f Features) Has(other Features) bool { return f&other != 0 }
+
+// Names returns the features as a greeting names them.
+func (f Features) Names() (names []string) {
+	for bit, name := range featureNames {
+		if f.Has(1 << bit) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// shared returns those of the features that have one of these names.
+func (f Features) shared(names []string) (both Features) {
+	for bit, name := range featureNames {
+		if slices.Contains(names, name) {
+			both |= 1 << bit
+		}
+	}
+	return f & both
+}
+
+// Settings are the fields of a Config that must be the same on all hosts.
+type Settings struct {
+	Tick    time.Duration
+	Quiesce bool
+}
+
+type purpose string
+
+const (
+	// PurposeFrames: the host that connects sends the frames of one lane.
+	PurposeFrames purpose = "frames"
+	// PurposeSnapshot: the host that connects receives a snapshot file.
+	PurposeSnapshot purpose = "snapshot"
+)
+
+// Greeting is the first message of the host that connects.
+type Greeting struct {
+	Version  int
+	Purpose  purpose
+	From, To uint64
+	// DirID is the directory id of the sender. Address is where others can connect to the sender.
+	DirID   string `json:"Life"`
+	Address string
+	// ToDirID is the directory id that the sender has stored for the receiver, if any.
+	ToDirID  string    `json:"ToLife,omitempty"`
+	Features []string  `json:",omitempty"`
+	Settings *Settings `json:",omitempty"`
+	// Priority is Config.Priority.
+	Priority int `json:",omitempty"`
+	// Lane is set for PurposeFrames. Snapshot and Cluster are set for PurposeSnapshot.
+	Lane     lane             `json:",omitempty"`
+	Snapshot *SnapshotRequest `json:",omitempty"`
+	Cluster  ClusterID        `json:",omitempty"`
+}
+
+// Answer is the answer to a greeting. A host that refuses a connection answers, and then
+// closes the connection.
+type Answer struct {
+	// Version, Features and DirID describe the answering host. Earlier versions leave them out.
+	Version  int      `json:",omitempty"`
+	Features []string `json:",omitempty"`
+	DirID    string   `json:"Life,omitempty"`
+
+	Refused string `json:",omitempty"`
+	// OtherDir: the connection is refused, because the answering host has stored a different
+	// directory id for the connecting host.
+	OtherDir bool `json:"OtherLife,omitempty"`
+	// Snapshot is set for PurposeSnapshot.
+	Snapshot *SnapshotOffer `json:",omitempty"`
+}
+
+// ErrRefused: the other host has answered a greeting with a refusal.
+var ErrRefused = errors.New("replica: connection refused by member")
+
+// WriteGreeting writes a Greeting or an Answer.
+func WriteGreeting(w io.Writer, v any) error {
+	data, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("replica: encoding a greeting: %w", err)
+	}
+	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(data))), data...))
+	return err
+}
+
+// ReadGreeting reads a Greeting or an Answer into v.
+func ReadGreeting(r io.Reader, v any) error {
+	var head [4]byte
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	size := binary.LittleEndian.Uint32(head[:])
+	if size > maxGreeting {
+		return fmt.Errorf("replica: a greeting has %d bytes, more than %d", size, maxGreeting)
+	}
+	data, err := io.ReadAll(io.LimitReader(r, int64(size)))
+	switch {
+	case err != nil:
+		return err
+	case len(data) < int(size):
+		return io.ErrUnexpectedEOF
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return fmt.Errorf("replica: decoding a greeting: %w", err)
+	}
+	return nil
+}
+
+// Greeter makes the greetings of a host, and judges those of others.
+type Greeter struct {
+	Self     Remote
+	Settings Settings
+	// DirOf returns the stored directory id of a host, or "".
+	DirOf func(host uint64) string
+}
+
+// Greet fills in the fields of a greeting that describe both hosts.
+func (h *Greeter) Greet(to uint64, g Greeting) *Greeting {
+	g.Version, g.From, g.To, g.DirID, g.Address, g.Priority = ProtocolVersion, h.Self.ID, to, h.Self.DirID, h.Self.Address, h.Self.Priority
+	g.ToDirID, g.Features, g.Settings = h.DirOf(to), h.Self.Features.Names(), &h.Settings
+	return &g
+}
+
+// Sender describes the host that has sent a greeting.
+func (h *Greeter) Sender(g *Greeting) *Remote {
+	return &Remote{ID: g.From, DirID: g.DirID, Features: h.Self.Features.shared(g.Features), Priority: g.Priority, Address: g.Address}
+}
+
+// Answerer describes the host that has answered a greeting.
+func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
+	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features)}
+}
+
+// Answer accepts or refuses a connection. If the other host expects another directory here, mistaken
+// says so.
+func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
+	a = Answer{Version: ProtocolVersion, Features: h.Self.Features.Names(), Refused: h.refuse(g)}
+	if a.Refused != "" {
+		return a, nil
+	}
+	if g.ToDirID != "" && g.ToDirID != h.Self.DirID {
+		mistaken = fmt.Errorf("member %d at %s knows member %d by the data of another directory", g.From, g.Address, g.To)
+		a.Refused = "it is for another directory than the one at this address"
+	}
+	if stored := h.DirOf(g.From); stored != "" && stored != g.DirID {
+		a.Refused, a.OtherDir = fmt.Sprintf("member %d is known by the data of another directory", g.From), true
+		mistaken = nil // this host knows the real member with that id
+	}
+	if a.Refused == "" {
+		a.DirID = h.Self.DirID
+	}
+	return a, mistaken
+}
+
+// refuse returns why a greeting is not valid on this host, or "".
+func (h *Greeter) refuse(g *Greeting) string {
+	switch {
+	case g.Version != ProtocolVersion:
+		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, ProtocolVersion)
+	case g.To != h.Self.ID:
+		return fmt.Sprintf("it is for member %d, this is %d", g.To, h.Self.ID)
+	case g.From == h.Self.ID || g.From == 0:
+		return fmt.Sprintf("it is from member %d, this is %d", g.From, h.Self.ID)
+	case g.DirID == "":
+		return "it names no directory id"
+	case g.Purpose == PurposeFrames && g.Lane < Lanes, g.Purpose == PurposeSnapshot && g.Snapshot != nil:
+		return ""
+	}
+	return fmt.Sprintf("malformed greeting for %q", g.Purpose)
+}
+
+// Remote describes the host at the other end of a connection. It is never changed.
+type Remote struct {
+	ID uint64
+	// DirID is empty if a host of an earlier version has answered a greeting.
+	DirID    string
+	Features Features // those that both hosts know
+	Priority int
+	Address  string // where its greeting says that it listens
+}
+
+// IsNot reports whether the host is known to have another directory than this stored one.
+func (r *Remote) IsNot(dirID string) bool { return r.DirID != "" && dirID != "" && r.DirID != dirID }
+
+// SnapshotRequest asks for a snapshot file.
+type SnapshotRequest struct {
+	Group, Index, Term uint64
+	// The receiver already has the first Offset bytes of a file. Source identifies that file: it is
+	// the Source in the file's header.
+	Source string
+	Offset int64
+}
+
+// SnapshotOffer says which bytes follow: from Offset to the end of a file of Size bytes. If the
+// receiver has a part of another file, Offset is 0, and the transfer starts from the beginning.
+type SnapshotOffer struct{ Offset, Size int64 }

@@ -1,0 +1,124 @@
+package simhost
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// Tag identifies a proposal.
+type Tag struct{ Origin, Number uint64 }
+
+// Call is a call that may not have ended yet.
+type Call struct {
+	call   *engine.Call
+	member *Member
+	asked  time.Duration
+	over   bool
+	tags   []Tag
+	// refused is the error if the call failed before it reached the engine.
+	refused error
+}
+
+func (m *Member) begin(c *engine.Call, err error) *Call {
+	if err != nil {
+		return &Call{refused: err}
+	}
+	c.Slots = m.slots
+	m.slots.Enter(context.Background(), nil)
+	m.worker.in.Calls = append(m.worker.in.Calls, engine.GroupCall{Group: m.group, Call: c})
+	s := &Call{call: c, member: m}
+	m.host.calls = append(m.host.calls, s)
+	return s
+}
+
+// Do begins a call like replica.Member.Do.
+func (m *Member) Do(command any) (*Call, error) {
+	data, err := m.host.machines.Encode(command)
+	if err != nil {
+		return nil, err
+	}
+	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...), Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
+}
+
+// Read begins a call like replica.Member.Read. When the call is done, the state machine may be
+// read.
+func (m *Member) Read(now time.Duration) *Call {
+	s := m.begin(&engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}, nil)
+	s.asked = now
+	return s
+}
+
+// ReadStale reports whether replica.Member.ReadStale would return at once.
+func (m *Member) ReadStale(now, maxAge time.Duration) bool {
+	return m.err == nil && m.fresh.Within(now, maxAge)
+}
+
+// Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
+func (m *Member) Add(id uint64, address string, former uint64) *Call {
+	return m.begin(engine.NewChange(raftpb.ConfChangeAddLearnerNode, id, engine.Candidate(id, address, former)))
+}
+
+// Remove begins to remove a member.
+func (m *Member) Remove(id uint64) *Call {
+	return m.begin(engine.NewChange(raftpb.ConfChangeRemoveNode, id, engine.ChangeDetails{}))
+}
+
+// Move begins to change the address of a member.
+func (m *Member) Move(id uint64, address string) *Call {
+	return m.begin(engine.NewChange(raftpb.ConfChangeUpdateNode, id, engine.ChangeDetails{Addresses: map[uint64]string{id: address}}))
+}
+
+// Lead asks the leader to hand leadership to a member.
+func (m *Member) Lead(id uint64) {
+	m.worker.event(func(e *engine.Engine) { e.Transfer(m.group, id) })
+}
+
+// noteTag records the tag with which the call was proposed. It returns false if the call has ended.
+func (c *Call) noteTag() bool {
+	// Record the tag only if package raft accepted the proposal. After a refusal, the next proposal
+	// gets the same tag.
+	if t, accepted := c.member.group.Proposal(c.call); accepted && !slices.Contains(c.tags, tagFor(t)) {
+		c.tags = append(c.tags, tagFor(t))
+	}
+	return !c.over
+}
+
+// Tags returns the tags of all proposals that were made for this call.
+func (c *Call) Tags() []Tag { return c.tags }
+
+// Done reports whether the call has ended. If so, it also returns its result or error.
+func (c *Call) Done() (done bool, result any, err error) {
+	if c.refused != nil {
+		return true, nil, c.refused
+	}
+	if !c.over {
+		select {
+		case <-c.call.Done:
+			c.over = true
+		default:
+			return false, nil, nil
+		}
+	}
+	if c.call.Err != nil || c.call.Kind == engine.CallChange {
+		return true, nil, c.call.Err
+	}
+	if c.call.Kind == engine.CallRead {
+		c.member.fresh.Note(c.asked)
+		return true, nil, nil
+	}
+	return true, c.member.machine.Value(c.call.Result), nil
+}
+
+// GiveUp returns the error that a caller gets if it stops waiting. cause is the reason, such as
+// context.Canceled.
+func (c *Call) GiveUp(cause error) error {
+	if c.refused != nil {
+		return c.refused
+	}
+	return c.call.Abandon(cause)
+}

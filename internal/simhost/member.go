@@ -1,0 +1,316 @@
+package simhost
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftpb"
+)
+
+// MemberOptions are the settings of a simulated member.
+type MemberOptions struct {
+	Group uint64
+	// Members are the addresses of the members that the group begins with, by id.
+	Members map[uint64]string
+	// Join is replica.Group.Join.
+	Join bool
+	// Dir is the directory for a state machine that keeps its state on disk. Synced is called
+	// when such a state machine has made its state durable.
+	Dir    string
+	Synced func()
+	// SnapshotBytes: the member takes a snapshot after this many bytes of commands.
+	SnapshotBytes int64
+	Random        *rand.Rand
+}
+
+// Kind is a kind of background work of a member. The simulator decides when such a job is done.
+type Kind int
+
+const (
+	// Apply lets the state machine handle everything that it was given so far.
+	Apply Kind = iota
+	// Tidy writes a snapshot, or removes old ones.
+	Tidy
+	// Kinds is the number of kinds.
+	Kinds
+)
+
+// Entry is a log entry that the state machine was given.
+type Entry struct {
+	Index, Term uint64
+	Tag         Tag
+	// IsCommand is set if the entry has a command for the state machine. Command is its encoding.
+	IsCommand bool
+	Command   []byte
+	// Ran is set if the state machine has executed the command. Result is its result.
+	Ran    bool
+	Result any
+}
+
+// Snapshot identifies a snapshot file of the member From.
+type Snapshot struct {
+	From, Index, Term uint64
+	Handle            any
+}
+
+// View is what a member knows of the cluster.
+type View struct {
+	// Begun is set once the member has stored that it takes part. Cluster is the cluster's id, or 0.
+	Begun   bool
+	Cluster uint64
+	Lead    uint64
+	// Resting is set if the idle group sends no heartbeats: see replica.Config.Quiesce.
+	Resting bool
+	Members map[uint64]string
+	Removed map[uint64]string
+	// Outgoing are the former voters in a joint configuration.
+	Voters, Outgoing []uint64
+}
+
+// Member is a member of one group on a Host.
+type Member struct {
+	machine  replicasim.Copy
+	runner   *host.Runner
+	log      *raftlog.Group
+	host     *Host
+	worker   *worker
+	group    *engine.Group
+	observed *observedMachine
+	fresh    host.Freshness
+	slots    *host.Limit
+
+	mustRun bool         // the runner has tasks
+	given   []givenEntry // the entries in the runner's tasks
+	tidy    []func() error
+
+	handed  []Entry
+	applied uint64
+	wanted  *engine.FetchSnapshot
+	view    engine.View
+	// resigning counts down the ticks for which a stopping member waits for another member to lead.
+	resigning int
+	err       error  // why the group has ended, or nil
+	lastWrite int    // the number of the last batch that was submitted before the group ended
+	release   func() // lets the group be started again
+}
+
+type givenEntry struct {
+	*raftpb.Entry
+	result any
+}
+
+// submit gives a task to the runner. Each command in the task gets a variable for its result.
+func (m *Member) submit(t engine.Task) {
+	if t.Calls == nil && len(t.Entries) > 0 {
+		t.Calls = make([]*engine.Call, len(t.Entries))
+	}
+	for i, e := range t.Entries {
+		if t.Calls[i] == nil {
+			t.Calls[i] = &engine.Call{Result: m.machine.NewResult(), Done: make(chan struct{}, 1), Slots: m.slots}
+			m.slots.Enter(context.Background(), nil)
+		}
+		m.given = append(m.given, givenEntry{Entry: e, result: t.Calls[i].Result})
+	}
+	mustRun, _ := m.runner.Submit(t)
+	m.mustRun = mustRun || m.mustRun
+}
+
+// Jobs returns the number of waiting jobs of this kind.
+func (m *Member) Jobs(k Kind) int {
+	switch {
+	case k == Tidy:
+		return len(m.tidy)
+	case m.mustRun:
+		return 1
+	}
+	return 0
+}
+
+// Run does the first waiting job of this kind. For some kinds, it does all waiting jobs
+// together.
+func (m *Member) Run(k Kind) error {
+	if k == Tidy {
+		job := m.tidy[0]
+		m.tidy = m.tidy[1:]
+		return job()
+	}
+	m.mustRun = false
+	m.runner.Run()
+	m.noteHanded()
+	return nil
+}
+
+// noteHanded records the entries that the state machine was given. For each command, it records
+// whether the machine has executed it, and the result.
+func (m *Member) noteHanded() {
+	ran := m.observed.ran
+	for _, e := range m.given {
+		entry := Entry{Index: e.Index, Term: e.Term, Tag: tagFor(wire.TagOf(e.Entry))}
+		if e.Type == raftpb.EntryNormal && len(e.Data) >= wire.TagSize {
+			entry.IsCommand, entry.Command = true, e.Data[wire.TagSize:]
+		}
+		if len(ran) > 0 && ran[0] == e.result && entry.IsCommand {
+			entry.Ran, entry.Result, ran = true, m.machine.Value(e.result), ran[1:]
+		}
+		m.handed = append(m.handed, entry)
+	}
+	m.given, m.observed.ran = m.given[:0], m.observed.ran[:0]
+	m.applied = m.group.Handed()
+}
+
+func tagFor(t wire.Tag) Tag { return Tag{Origin: t.Origin, Number: t.Seq} }
+
+// Handed returns the entries that the state machine was given since the last call.
+func (m *Member) Handed() []Entry {
+	handed := m.handed
+	m.handed = nil
+	return handed
+}
+
+// Applied returns the last index that the state machine has applied.
+func (m *Member) Applied() uint64 { return max(m.applied, m.runner.DiskIndex()) }
+
+// Stop ends the member, like replica.Member.Close. The host goes on.
+func (m *Member) Stop() {
+	m.worker.event(func(e *engine.Engine) {
+		if !e.Resign(m.group) {
+			e.Remove(m.group, engine.ErrClosed)
+			return
+		}
+		m.resigning, m.host.stopping = engine.ElectionTicks, append(m.host.stopping, m)
+	})
+}
+
+// tickStopping ends a stopping member as soon as another member leads, or after an election timeout. It
+// reports whether it has done so.
+func (m *Member) tickStopping() bool {
+	m.resigning--
+	if lead := m.view.Lead; m.resigning > 0 && (lead == m.host.greeter.Self.ID || lead == raft.None) {
+		return false
+	}
+	m.worker.event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+	return true
+}
+
+// Machine returns the user's state machine, without any wrapper.
+func (m *Member) Machine() any { return m.machine.Machine() }
+
+// Close closes the state machine. It does not change the disk.
+func (m *Member) Close() { m.machine.Close() }
+
+// Ended returns the reason why the member has ended, or nil while any part of it still runs.
+func (m *Member) Ended() error {
+	if m.err == nil || m.mustRun || len(m.tidy) > 0 || m.lastWrite > m.host.attempted {
+		return nil
+	}
+	m.release()
+	return m.err
+}
+
+// View returns what the member knows of the cluster.
+func (m *Member) View() View {
+	now := m.group.Summary()
+	v := View{Lead: m.view.Lead, Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	if s := m.view.Members; s != nil {
+		v.Members, v.Removed, v.Voters, v.Outgoing = s.Addresses, s.Removed, s.Conf.GetVoters(), s.Conf.GetVotersOutgoing()
+	}
+	return v
+}
+
+// Wanted returns the snapshot that this member wants to receive, or nil.
+func (m *Member) Wanted() *Snapshot {
+	w := m.wanted
+	m.wanted = nil
+	if w == nil {
+		return nil
+	}
+	return &Snapshot{From: w.From, Index: w.Info.Index, Term: w.Info.Term, Handle: w.Info}
+}
+
+// Snapshot returns the content of a snapshot file of this member, if the other member may have it.
+func (m *Member) Snapshot(s *Snapshot, other *Member) ([]byte, error) {
+	g := other.host.greeter.Greet(m.host.greeter.Self.ID, wire.Greeting{Cluster: other.group.Summary().Cluster})
+	if !m.group.MayFetch(m.host.greeter.Sender(g), g.Cluster) {
+		return nil, wire.ErrRefused
+	}
+	files := m.runner.Files()
+	f, err := files.Open(files.Name(s.Index, s.Term))
+	if err != nil {
+		return nil, err
+	}
+	data, err := io.ReadAll(f)
+	return data, errors.Join(err, f.Close())
+}
+
+// Fetched gives the member the file of a wanted snapshot, or the error if the transfer failed.
+func (m *Member) Fetched(s *Snapshot, data []byte, err error) {
+	wanted := s.Handle.(*engine.SnapshotInfo)
+	var info *engine.SnapshotInfo
+	if err == nil {
+		info, err = m.receive(wanted, data)
+	}
+	m.worker.event(func(e *engine.Engine) { e.Fetched(m.group, wanted, info, err) })
+}
+
+func (m *Member) receive(wanted *engine.SnapshotInfo, data []byte) (*engine.SnapshotInfo, error) {
+	files := m.runner.Files()
+	if err := files.Make(); err != nil {
+		return nil, err
+	}
+	partial := files.Name(wanted.Index, wanted.Term) + snapshot.PartialSuffix
+	f, err := m.host.fs.Open(partial, true)
+	if err != nil {
+		return nil, err
+	}
+	_, err = f.WriteAt(data, 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
+		return nil, err
+	}
+	return files.Accept(partial, wanted)
+}
+
+// observedMachine records which commands the state machine has executed. It tells them apart by the
+// pointers to their results.
+type observedMachine struct {
+	host.AnyMachine
+	ran []any
+	// synced is called after each Sync of a state machine that keeps its state on disk.
+	synced func()
+}
+
+func (m *observedMachine) Persistent() host.Persistent {
+	if disk := m.AnyMachine.Persistent(); disk != nil {
+		return observedDisk{Persistent: disk, synced: m.synced}
+	}
+	return nil
+}
+
+type observedDisk struct {
+	host.Persistent
+	synced func()
+}
+
+func (d observedDisk) Sync() error {
+	err := d.Persistent.Sync()
+	if err == nil {
+		d.synced()
+	}
+	return err
+}
+
+func (m *observedMachine) Apply(command []byte, strict bool, result any) error {
+	err := m.AnyMachine.Apply(command, strict, result)
+	if err == nil {
+		m.ran = append(m.ran, result)
+	}
+	return err
+}

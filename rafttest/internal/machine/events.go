@@ -1,0 +1,122 @@
+package machine
+
+import "time"
+
+func (r *machineRun) performEvent(e machineEvent) {
+	h, other := r.host(e.member), r.host(e.other)
+	if h == nil || h.sim == nil {
+		return
+	}
+	h.active = true
+	switch e.what {
+	case eventKill:
+		r.crash(h, false, e.length)
+	case eventPower:
+		h.powerIn = int(e.other)
+	case eventStall:
+		h.stalledUntil = r.now + e.length
+	case eventSlow:
+		h.slowUntil = r.now + e.length
+	case eventLag:
+		h.lagUntil = r.now + e.length
+	case eventFull:
+		h.fs.Capacity, h.fullUntil = 1, r.now+e.length
+	case eventFill:
+		if err := h.sim.Fill(e.length); err != nil && !h.off {
+			r.fail(Recovers, "the log of host %d: %v", h.id, err)
+		}
+	case eventWipe:
+		r.wipe(h, e.length)
+	case eventDamage:
+		r.damage(h, e.other, e.length)
+	case eventUpgrade:
+		r.upgrade(h, e.length)
+	case eventCut:
+		r.cut[[2]uint64{min(h.id, e.other), max(h.id, e.other)}] = r.now + e.length
+		fallthrough
+	case eventBreak:
+		if other != nil && other != h {
+			r.breakConnections(h, other)
+		}
+	default:
+		g := r.inSlot(e.group)
+		if g == nil {
+			return
+		}
+		if m := g.member(h.id); m != nil && m.sim != nil && m.lost == nil {
+			r.performIn(m, e)
+		}
+	}
+}
+
+// performIn performs an event that concerns one group.
+func (r *machineRun) performIn(m *machineMember, e machineEvent) {
+	switch e.what {
+	case eventLead:
+		m.sim.Lead(e.other)
+	case eventJoiners:
+		r.startJoiners(m.group, e.other, e.length)
+	case eventStranger:
+		r.disturb(m, e.other, e.length%2 == 0)
+	case eventStop:
+		m.startAt = r.now + e.length
+		m.stop()
+	case eventRenew:
+		m.group.over = true
+		for _, m := range m.group.members {
+			if m.startAt = 0; m.sim != nil {
+				m.stop()
+			}
+		}
+		r.begin(e.group, e.other)
+	default:
+		r.ask(m, e)
+	}
+}
+
+func (r *machineRun) ask(m *machineMember, e machineEvent) {
+	g := m.group
+	c := &machineClient{member: m, what: e.what, knownIndex: g.truth.highest, giveUp: r.now + noTimeout}
+	address := r.address(e.other, r.now)
+	if other := g.member(e.other); other != nil && other.foreign && e.what != eventDo && e.what != eventRemove {
+		address = r.beside.address(e.other, 1)
+	}
+	switch e.what {
+	case eventDo:
+		c.command, c.giveUp = r.commandNumber(r.plan.seed, e.other), r.now+e.length
+		call, err := m.sim.Do(c.command)
+		if err != nil {
+			r.fail(Deterministic, "the command %s cannot be encoded: %v", show(c.command), err)
+			return
+		}
+		c.call = call
+	case eventRead:
+		c.call = m.sim.Read(time.Duration(r.now) * stepLength)
+	case eventStale:
+		now, age := time.Duration(r.now)*stepLength, time.Duration(e.length)*stepLength
+		if m.sim.ReadStale(now, age) {
+			g.truth.checkRead(m, g.truth.highestAt(r.now-e.length), "a stale read")
+		}
+		return
+	case eventAdd:
+		r.join(g, e.other, false)
+		c.call = m.sim.Add(e.other, address, 0)
+	case eventReplace:
+		if _, known := m.sim.View().Members[uint64(e.length)]; !known {
+			return // Member.Replace refuses to replace an unknown member
+		}
+		r.join(g, e.other, false)
+		c.call = m.sim.Add(e.other, address, uint64(e.length))
+	case eventForeign:
+		if r.beside == nil || g.member(e.other) != nil {
+			return
+		}
+		r.join(g, e.other, false).foreign = true
+		c.call = m.sim.Add(e.other, r.beside.address(e.other, 1), 0)
+	case eventRemove:
+		c.call = m.sim.Remove(e.other)
+	case eventMove:
+		c.call = m.sim.Move(e.other, address)
+	}
+	g.truth.clients = append(g.truth.clients, c)
+}

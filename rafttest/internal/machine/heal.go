@@ -1,0 +1,161 @@
+package machine
+
+import (
+	"slices"
+
+	"github.com/raft/raft/internal/simhost"
+)
+
+// healSteps is the largest number of steps that waitUntil waits for the cluster.
+const healSteps = 6000
+
+// heal ends all faults. It then checks that all members apply the same entries, and that each
+// member can serve a client.
+func (r *machineRun) heal() {
+	clear(r.cut)
+	for _, h := range r.hosts {
+		h.stalledUntil, h.slowUntil, h.lagUntil, h.fullUntil, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1
+		for _, m := range h.members {
+			m.startAt, m.hangsUntil = 0, 0
+		}
+		if h.version == simhost.Earlier {
+			r.upgrade(h, 0)
+		}
+	}
+	r.mend()
+	r.waitUntil(r.atRest, "come to rest after all faults")
+	for _, g := range r.running() {
+		for _, m := range g.members {
+			if r.failure == nil && g.has(m) {
+				r.serve(m)
+				r.performEvent(machineEvent{what: eventRead, group: g.slot, member: m.host.id})
+			}
+		}
+	}
+	r.waitUntil(r.atRest, "serve a client on each member after all faults")
+	r.waitUntil(r.named, "get an id")
+	r.waitUntil(r.atRest, "apply the entry with its id")
+	if r.plan.rests {
+		r.checkResting()
+	}
+	for _, g := range r.groups {
+		if r.failure == nil {
+			g.truth.checkEnd()
+		}
+	}
+	if r.plan.beside {
+		r.checkOtherCluster()
+	}
+}
+
+// serve sends a member a command that is not in the plan.
+func (r *machineRun) serve(m *machineMember) {
+	r.served++
+	r.performEvent(machineEvent{what: eventDo, group: m.group.slot, member: m.host.id, other: lastCommand + r.served, length: noTimeout})
+}
+
+// Commands that are not in the plan have numbers above lastCommand.
+const lastCommand = 1000
+
+// checkResting tests groups that rest, which means that they are idle and send no heartbeats. After
+// each of these steps, the groups must rest again:
+//   - The groups are woken one by one.
+//   - The host of a leader stops. The other hosts must notice this, and elect new leaders.
+//   - One of the other hosts restarts.
+//   - The stopped host starts again, and must catch up.
+func (r *machineRun) checkResting() {
+	groups := r.running()
+	each := func(are func(simhost.View) bool) func() bool {
+		return func() bool {
+			return !slices.ContainsFunc(groups, func(g *machineGroup) bool { return !g.all(are) })
+		}
+	}
+	resting := each(func(v simhost.View) bool { return v.Resting })
+	r.waitUntil(resting, "rest")
+	for _, g := range groups {
+		if r.failure == nil {
+			r.wake(g)
+		}
+		r.waitUntil(r.atRest, "serve a client of a group that rests")
+	}
+	r.waitUntil(resting, "rest again")
+	if r.failure != nil {
+		return
+	}
+	i := slices.IndexFunc(groups, func(g *machineGroup) bool { return len(g.newest().Voters) >= 3 })
+	if i < 0 {
+		// A group may rest before its state machines have applied the last entries.
+		r.waitUntil(r.atRest, "apply the last entries")
+		return
+	}
+	silent := groups[i].newest().Lead
+	// The leader's host is about to stop. Skip the groups that need this host for a majority.
+	groups = slices.DeleteFunc(groups, func(g *machineGroup) bool {
+		voters := g.newest().Voters
+		return len(voters) < 3 && slices.Contains(voters, silent)
+	})
+	r.crash(r.host(silent), false, noTimeout)
+	r.waitUntil(each(func(v simhost.View) bool { return v.Lead != 0 && v.Lead != silent }), "replace a leader whose host is down")
+	r.waitUntil(resting, "rest without a host that is down")
+	if r.failure == nil {
+		r.crash(r.host(groups[0].newest().Lead), false, 0)
+		r.step()
+	}
+	r.waitUntil(resting, "rest after a restart, without a host that is down")
+	r.host(silent).startAt = r.now
+	r.waitUntil(r.atRest, "take the former leader back")
+	r.waitUntil(resting, "rest with the former leader")
+	if r.failure == nil && len(groups[0].newest().Voters) > 1 {
+		r.checkStepDown(groups[0])
+	}
+	r.waitUntil(r.atRest, "apply the last entries when all hosts are back")
+}
+
+// checkStepDown stops all hosts except the leader's, while g rests. The leader must then step down.
+func (r *machineRun) checkStepDown(g *machineGroup) {
+	leader := g.member(g.newest().Lead)
+	for _, h := range r.hosts {
+		if h != leader.host {
+			r.crash(h, false, noTimeout)
+		}
+	}
+	r.waitUntil(func() bool { return leader.sim.View().Lead == 0 }, "depose a resting leader that has no majority")
+	for _, h := range r.hosts {
+		h.startAt = r.now
+	}
+}
+
+// wake sends a command to a resting group, and drops the first messages that the command causes.
+// The group must wake up anyway.
+func (r *machineRun) wake(g *machineGroup) {
+	voters := g.newest().Voters
+	m := g.member(voters[r.plan.noise(g.id, 8)%uint64(len(voters))])
+	r.serve(m)
+	r.step()
+	for _, other := range r.hosts {
+		r.breakConnections(m.host, other)
+	}
+}
+
+func (r *machineRun) waitUntil(done func() bool, to string) {
+	for end := r.now + healSteps; r.failure == nil && !done(); {
+		if r.step(); r.now == end {
+			r.fail(Recovers, "the cluster does not %s%s", to, r.describe())
+		}
+	}
+}
+
+func (r *machineRun) atRest() bool {
+	return !slices.ContainsFunc(r.groups, func(g *machineGroup) bool { return !g.atRest() })
+}
+
+// describe returns the states of the groups for the message of a failure. If there are several
+// groups, it omits those for which atRest is true.
+func (r *machineRun) describe() (text string) {
+	for _, g := range r.groups {
+		if !g.atRest() || len(r.groups) == 1 {
+			text += ": " + g.describe()
+		}
+	}
+	return text
+}

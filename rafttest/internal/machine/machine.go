@@ -1,0 +1,95 @@
+// Package machine is the simulator behind rafttest.Machine. It runs a state machine on simulated hosts
+// (package simhost) in virtual time, with the faults of a plan, and checks every answer against a single
+// copy of the machine. A run depends only on its plan, which follows from a seed.
+package machine
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+
+	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/replica"
+)
+
+// Broken has the fields of rafttest.MachineFailure, which describes them.
+type Broken struct {
+	Rule     cluster.Rule
+	Detail   string
+	Seed     uint64
+	Schedule string
+	Events   int
+}
+
+// Package rafttest exports these rules, and says what they mean.
+const (
+	Deterministic   cluster.Rule = "deterministic machine"
+	SnapshotIsWhole cluster.Rule = "snapshot is whole"
+	SingleCopy      cluster.Rule = "answers of a single copy"
+	AppliedOnce     cluster.Rule = "applied once"
+	OneHistory      cluster.Rule = "one history"
+	Recovers        cluster.Rule = "recovery"
+)
+
+// Test is a rafttest.Machine without its type parameters.
+type Test struct {
+	Command func(*rand.Rand) any
+	Read    func(any) any // nil if Machine.Read is nil
+
+	machines replicasim.Machines
+	// persistent: the machine keeps its state on disk, in a directory below dir.
+	persistent bool
+	// closes: the machine has a method Close.
+	closes bool
+	dir    string
+	dirs   int // directories created so far
+}
+
+// NewTest returns a test of the machines that `create` makes. Machines on disk get directories below
+// dir. The caller must set Command.
+func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir string) (*Test, error) {
+	machines, err := replicasim.New[M, C, R](create)
+	if err != nil {
+		return nil, err
+	}
+	t := &Test{machines: machines, dir: dir}
+	var none M
+	_, t.persistent = any(none).(replica.Persistent)
+	_, t.closes = any(none).(io.Closer)
+	return t, nil
+}
+
+// Simulate first tests the machine alone, and then performs the run of a seed.
+func (t *Test) Simulate(seed uint64) *Broken {
+	if f := t.checkAlone(seed); f != nil {
+		return f
+	}
+	return t.run(newPlan(seed))
+}
+
+// Repeat performs the run of a Broken.Schedule.
+func (t *Test) Repeat(schedule string) (*Broken, error) {
+	plan, err := parsePlan(schedule)
+	if err != nil {
+		return nil, err
+	}
+	return t.run(plan), nil
+}
+
+func (t *Test) commandNumber(seed, n uint64) any {
+	return t.Command(rand.New(rand.NewPCG(seed, n)))
+}
+
+func show(v any) string {
+	const most = 200
+	text := fmt.Sprintf("%+v", v)
+	switch v.(type) {
+	case string, []byte:
+		text = fmt.Sprintf("%q", v)
+	}
+	if len(text) > most {
+		text = text[:most] + "..."
+	}
+	return text
+}

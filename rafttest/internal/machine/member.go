@@ -1,0 +1,227 @@
+package machine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"os"
+
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/replica"
+)
+
+type machineMember struct {
+	host    *machineHost
+	group   *machineGroup
+	founder bool
+	sim     *simhost.Member // nil if it does not run
+	startAt int
+	// stopped: the member was told to stop, and has not ended yet.
+	stopped bool
+	// gone is set when the group has removed the member. removed is set when the host has deleted
+	// the member's data.
+	gone, removed bool
+	// with are the hosts that were started together with this one, to be added.
+	with    []uint64
+	members map[uint64]string // as configured at the last start
+	// lost is set if the member's host has lost its disk. foreign: this member does not exist, but
+	// its id was added with the address of a host of the other cluster.
+	lost    *loss
+	foreign bool
+	// begun: the member has stored that it takes part, in this cluster. applied is the highest index that its machine
+	// has reached. The machine does nothing before the step hangsUntil.
+	begun      bool
+	cluster    uint64
+	applied    uint64
+	hangsUntil int
+	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
+	// made when the machine's state was last durable.
+	dir, synced string
+	due         [simhost.Kinds]int
+	fetch       *simhost.Snapshot
+	fetchDue    int
+}
+
+func (m *machineMember) String() string {
+	if m.host.single {
+		return fmt.Sprintf("member %d", m.host.id)
+	}
+	return fmt.Sprintf("member %d of group %d", m.host.id, m.group.id)
+}
+
+// tend starts a member, runs its jobs, or removes its data, depending on the member's state.
+func (r *machineRun) tend(m *machineMember) error {
+	switch {
+	case m.sim != nil:
+		r.fetchSnapshot(m)
+		return r.runJobs(m)
+	case m.removed || m.absent() || r.now < m.startAt:
+		return nil
+	}
+	m.host.active = true
+	var err error
+	if m.gone || m.group.over {
+		if err = m.host.sim.Remove(m.group.id); err == nil {
+			m.removed = true
+		}
+	} else {
+		m.sim, err = m.host.sim.Start(r.options(m))
+		if m.lost != nil {
+			err = r.startedAfterLoss(m, err)
+		}
+	}
+	if errors.Is(err, replica.ErrFull) {
+		m.startAt = r.now + 20
+		return nil
+	}
+	if err != nil {
+		return fmt.Errorf("%v: %w", m, err)
+	}
+	return nil
+}
+
+func (r *machineRun) options(m *machineMember) simhost.MemberOptions {
+	m.due, m.fetch = [simhost.Kinds]int{}, nil
+	members, join := r.configured(m)
+	m.members = members
+	return simhost.MemberOptions{
+		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
+		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
+		Synced: func() { // the state is durable now; a power failure may lose later changes
+			if !r.closes {
+				m.synced = r.copyDir(m.dir)
+			}
+		},
+	}
+}
+
+// configured returns how a member starts. A founder lists all founders, or waits to be named by them.
+// A member that is added later lists itself and the current members, or only itself.
+func (r *machineRun) configured(m *machineMember) (members map[uint64]string, join bool) {
+	g, id := m.group, m.host.id
+	noise := r.plan.noise(id, g.id, 11) % 6
+	switch {
+	case m.alone():
+	case m.founder && len(g.founders) == 1:
+		join = m.lost != nil && m.lost.begun
+	case m.founder:
+		join = noise == 0 && id != g.founders[0] && !r.plan.earlier
+	default:
+		join = noise < 3 && m.with == nil || r.plan.has(eventWipe, eventDamage)
+	}
+	members = map[uint64]string{}
+	if !join || noise > 1 || r.beside != nil && r.beside.reused == id {
+		if !m.founder {
+			maps.Copy(members, g.newest().Members)
+			maps.DeleteFunc(members, func(id uint64, _ string) bool { return g.member(id).foreign })
+		}
+		if len(members) == 0 {
+			for _, founder := range g.founders {
+				members[founder] = r.address(founder, 1)
+			}
+		}
+	}
+	for _, other := range append([]uint64{id}, m.with...) {
+		members[other] = cmp.Or(members[other], r.address(other, 1))
+	}
+	return members, join || !m.founder && len(members) == 1
+}
+
+func (t *Test) copyDir(from string) string {
+	dir := t.newDir()
+	if from != "" {
+		if err := os.CopyFS(dir, os.DirFS(from)); err != nil {
+			panic(fmt.Sprintf("rafttest: %v", err)) // the test cannot go on without a disk
+		}
+	}
+	return dir
+}
+
+// checkEnded fails the run if a member has ended, although it was neither removed nor told to stop.
+func (r *machineRun) checkEnded(m *machineMember) {
+	err := m.sim.Ended()
+	if err == nil {
+		return
+	}
+	switch {
+	case errors.Is(err, replica.ErrRemoved):
+		m.gone = true
+	case errors.Is(err, replica.ErrIdentity) && m.lost != nil:
+		r.refused(m)
+	case !errors.Is(err, replica.ErrClosed) || !m.stopped:
+		r.fail(Recovers, "%v has ended: %v", m, err)
+	}
+	m.group.truth.ended(m, nil)
+	m.close()
+}
+
+// stop ends a member, but not its host.
+func (m *machineMember) stop() {
+	m.stopped = true
+	m.sim.Stop()
+}
+
+func (m *machineMember) close() {
+	if m.alone() && m.lost.refusals == 0 {
+		m.lost.givenUp = true // only the run in which it has founded can be refused
+	}
+	m.sim.Close()
+	m.sim, m.stopped = nil, false
+}
+
+// runJobs performs the member's jobs that are due, such as applying entries or writing snapshots.
+func (r *machineRun) runJobs(m *machineMember) error {
+	for kind := range simhost.Kinds {
+		if m.sim.Jobs(kind) == 0 || kind == simhost.Apply && r.now < m.hangsUntil {
+			continue
+		}
+		if m.due[kind] == 0 {
+			m.due[kind] = r.now + r.jobDelay(m, kind)
+		}
+		if r.now < m.due[kind] {
+			continue
+		}
+		m.due[kind], m.host.active = 0, true
+		if err := m.sim.Run(kind); err != nil || m.host.off {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *machineRun) jobDelay(m *machineMember, kind simhost.Kind) int {
+	noise := int(r.plan.noise(uint64(r.now), m.host.id, uint64(kind)+1, m.group.id) % 1000)
+	switch {
+	case kind == simhost.Tidy:
+		return noise % 40
+	case r.now < m.host.slowUntil:
+		return noise % 100
+	case noise > 20:
+		return 0
+	default:
+		return noise % 4
+	}
+}
+
+var errBroken = errors.New("the connection broke")
+
+func (r *machineRun) fetchSnapshot(m *machineMember) {
+	if wanted := m.sim.Wanted(); wanted != nil {
+		m.fetch, m.fetchDue = wanted, r.now+3+int(r.plan.noise(uint64(r.now), m.host.id, 4, m.group.id)%60)
+	}
+	if m.fetch == nil || r.now < m.fetchDue {
+		return
+	}
+	wanted := m.fetch
+	m.fetch, m.host.active = nil, true
+	from := m.group.member(wanted.From)
+	if from == nil || from.sim == nil || r.isCut(wanted.From, m.host.id) || r.plan.noise(uint64(r.now), m.host.id, 5)%4 == 0 {
+		m.sim.Fetched(wanted, nil, errBroken)
+		return
+	}
+	m.group.fetched = true
+	data, err := from.sim.Snapshot(wanted, m.sim)
+	m.sim.Fetched(wanted, data, err)
+}

@@ -1,0 +1,108 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/raft/raft/internal/simhost"
+)
+
+// address returns an address of a host. All ports lead to the same host.
+func (r *machineRun) address(host uint64, port int) string {
+	return fmt.Sprintf("%s-%d:%d", r.name, host, port)
+}
+
+// reach returns the running host that h reaches at an address, or nil.
+func (r *machineRun) reach(h *machineHost, address string) *machineHost {
+	name, rest, _ := strings.Cut(address, "-")
+	number, _, _ := strings.Cut(rest, ":")
+	id, _ := strconv.ParseUint(number, 10, 64) // 0 for the address of a stranger
+	site := r
+	if name != r.name {
+		site = r.beside
+	}
+	if site != nil && site.reused == id {
+		site = site.beside
+	}
+	if site == nil || site == r && r.isCut(h.id, id) {
+		return nil
+	}
+	if to := site.host(id); to != nil && to.sim != nil && !to.off {
+		return to
+	}
+	return nil
+}
+
+// A machineLink holds the frames on their way from one host to another, in two lanes. Each lane keeps
+// the order of its frames.
+type machineLink struct {
+	from  *machineHost
+	lanes [2][]delivery
+}
+
+type delivery struct {
+	due int
+	simhost.Frames
+}
+
+func (h *machineHost) linkFrom(from *machineHost) *machineLink {
+	for _, link := range h.incoming {
+		if link.from == from {
+			return link
+		}
+	}
+	h.incoming = append(h.incoming, &machineLink{from: from})
+	return h.incoming[len(h.incoming)-1]
+}
+
+// breakConnections drops all frames on their way between two hosts. It tells the hosts that frames
+// may be lost.
+func (r *machineRun) breakConnections(a, b *machineHost) {
+	for _, pair := range [][2]*machineHost{{a, b}, {b, a}} {
+		pair[0].linkFrom(pair[1]).lanes = [2][]delivery{}
+		if pair[0].sim != nil && a != b {
+			pair[0].sim.Lost(pair[1].id)
+			pair[0].active = true
+		}
+	}
+}
+
+func (r *machineRun) isCut(a, b uint64) bool {
+	return r.now < r.cut[[2]uint64{min(a, b), max(a, b)}]
+}
+
+func (r *machineRun) send(h *machineHost, frames []simhost.Frames) {
+	for _, f := range frames {
+		to := r.reach(h, f.Address)
+		if to == nil {
+			continue // the host has lost its power while it answered a greeting
+		}
+		lane := &to.linkFrom(h).lanes[f.Lane]
+		due := to.run.now + 1 + int(r.plan.noise(uint64(r.now), h.id, f.To)%3)
+		if r.now < h.lagUntil {
+			due += int(r.plan.noise(uint64(r.now), h.id, f.To, 1) % 100)
+		}
+		if n := len(*lane); n > 0 {
+			due = max(due, (*lane)[n-1].due)
+		}
+		f.Bytes = slices.Clone(f.Bytes)
+		*lane = append(*lane, delivery{due: due, Frames: f})
+	}
+}
+
+func (r *machineRun) deliver(h *machineHost) error {
+	for _, link := range h.incoming {
+		for i := range link.lanes {
+			lane := &link.lanes[i]
+			for len(*lane) > 0 && (*lane)[0].due <= r.now {
+				if err := h.sim.Receive((*lane)[0].Connection, (*lane)[0].Bytes); err != nil {
+					return err
+				}
+				*lane, h.active = (*lane)[1:], true
+			}
+		}
+	}
+	return nil
+}

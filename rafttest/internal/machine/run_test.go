@@ -1,0 +1,53 @@
+package machine
+
+import (
+	"encoding/json"
+	"io"
+	"math/rand/v2"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/race"
+)
+
+type sum struct{ Total int }
+
+func (s *sum) Apply(n int) int { s.Total += n; return s.Total }
+
+func (s *sum) Snapshot() (func(io.Writer) error, error) {
+	state := *s
+	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, nil
+}
+
+func (s *sum) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(s) }
+
+func TestMachineRunDependsOnlyOnItsSchedule(t *testing.T) {
+	race.Skip(t)
+	test, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
+	require.NoError(t, err)
+	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
+	manyGroups := 0
+	for seed := range uint64(30) {
+		plan := newPlan(seed)
+		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
+		require.NoError(t, err)
+		require.Equal(t, plan, again)
+		first, second := test.newRun(plan), test.newRun(again)
+		require.Nil(t, first.perform())
+		require.Nil(t, second.perform())
+		assert.Equal(t, first.now, second.now)
+		require.Len(t, second.groups, len(first.groups))
+		for i, g := range first.groups {
+			assert.Equal(t, len(g.truth.entries), len(second.groups[i].truth.entries))
+			for n, e := range g.truth.entries {
+				require.Equal(t, e.Entry, second.groups[i].truth.entries[n].Entry)
+			}
+		}
+		if plan.groups > 1 {
+			manyGroups++
+		}
+	}
+	assert.Greater(t, manyGroups, 5)
+}

@@ -1,0 +1,273 @@
+package machine
+
+import (
+	"bytes"
+	"errors"
+	"reflect"
+
+	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/replica"
+)
+
+// machineTruth holds the log that the members of a group have applied, and a single copy of the
+// machine that executes the same log. The answer to a command is right if:
+//   - the single copy gives the same answer, and
+//   - in the log, the command follows every entry whose effect any client saw before the command was
+//     sent. Linearizability requires this order.
+type machineTruth struct {
+	r       *machineRun
+	group   *machineGroup
+	entries []trueEntry // the entry at index i is entries[i-1]
+	model   replicasim.Copy
+	places  map[simhost.Tag]uint64
+	clients []*machineClient
+	// highest is the highest log index whose effect any client has seen, in the answer to a command
+	// or a read. highestByStep lists the value of highest at the beginning of each step.
+	highest       uint64
+	highestByStep []uint64
+	// reader is a second copy of the machine, which stateAt uses to compute earlier states. It has
+	// executed the log up to readerIndex.
+	reader      replicasim.Copy
+	readerIndex uint64
+}
+
+type trueEntry struct {
+	simhost.Entry
+	// The field by is the member that applied the entry first.
+	by *machineMember
+}
+
+// machineClient is a client that has sent one request to a member, and waits for the answer.
+type machineClient struct {
+	member  *machineMember
+	what    string
+	command any
+	call    *simhost.Call
+	// knownIndex is the highest log index whose effect any client had seen when this request was
+	// sent.
+	knownIndex uint64
+	giveUp     int
+	over       bool
+	err        error
+}
+
+func (c *machineClient) describe() string {
+	if c.what == eventDo {
+		return "the command " + show(c.command)
+	}
+	return "the request to " + c.what
+}
+
+func (t *machineTruth) begin(r *machineRun, g *machineGroup) error {
+	t.r, t.group, t.places = r, g, map[simhost.Tag]uint64{}
+	copies, err := r.copies(1)
+	if err == nil {
+		t.model = copies[0]
+	}
+	return err
+}
+
+func (t *machineTruth) last() uint64 { return uint64(len(t.entries)) }
+
+func (t *machineTruth) close() {
+	t.model.Close()
+	if t.reader != nil {
+		t.reader.Close()
+	}
+}
+
+// highestAt returns the value of t.highest at the beginning of a step.
+func (t *machineTruth) highestAt(step int) uint64 {
+	i := len(t.highestByStep) - 1 - (t.r.now - step) // count from the end, because the group may have begun later than the run
+	if i < 0 {
+		return 0
+	}
+	return t.highestByStep[i]
+}
+
+// observe checks the entries that m has applied, and the answers that m has given to clients.
+func (t *machineTruth) observe(m *machineMember) {
+	for _, e := range m.sim.Handed() {
+		if !m.alone() {
+			t.applied(m, e)
+		}
+	}
+	for _, c := range t.clients {
+		if c.member != m || c.over {
+			continue
+		}
+		if done, result, err := c.call.Done(); done {
+			c.over, c.err = true, err
+			t.answered(c, result)
+		} else if t.r.now >= c.giveUp {
+			c.over, c.err = true, c.call.GiveUp(errGaveUp)
+		}
+	}
+}
+
+var errGaveUp = errors.New("the client gave up")
+
+// ended completes all unanswered requests to m with the error err. If err is nil, m must have
+// answered all requests; otherwise the run fails.
+func (t *machineTruth) ended(m *machineMember, err error) {
+	for _, c := range t.clients {
+		if c.member != m || c.over {
+			continue
+		}
+		if err == nil {
+			t.r.fail(AppliedOnce, "%v has ended without an answer to %s", m, c.describe())
+		}
+		c.over, c.err = true, err
+	}
+}
+
+// applied checks an entry that m has applied. The entry must be the same on all members, and its
+// result must equal the result on the single copy of the machine.
+func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
+	switch {
+	case e.Index > t.last()+1:
+		t.r.fail(cluster.StateMachineSafety, "%v has applied the entry at %d, but no member has applied the one at %d", m, e.Index, t.last()+1)
+		return
+	case e.Index == t.last()+1:
+		t.append(m, e)
+	}
+	known := &t.entries[e.Index-1]
+	if e.Term != known.Term || e.Tag != known.Tag || !bytes.Equal(e.Command, known.Command) {
+		t.r.fail(cluster.StateMachineSafety, "%v and %v have applied different entries at %d: %s of term %d and %s of term %d",
+			known.by, m, e.Index, show(known.Command), known.Term, show(e.Command), e.Term)
+		return
+	}
+	if e.IsCommand && !e.Ran && !t.r.persistent {
+		t.r.fail(AppliedOnce, "%v has not executed %s, the entry at %d", m, show(e.Command), e.Index)
+	}
+	if e.Ran && !reflect.DeepEqual(e.Result, known.Result) {
+		t.r.fail(SingleCopy, "on %v, the command %s at %d has the result %s; a single copy of the machine answers %s",
+			m, show(e.Command), e.Index, show(e.Result), show(known.Result))
+	}
+}
+
+// append adds the next entry to the log, and executes it on the single copy.
+func (t *machineTruth) append(m *machineMember, e simhost.Entry) {
+	known := trueEntry{Entry: e, by: m}
+	known.Command = bytes.Clone(e.Command)
+	if e.IsCommand {
+		known.Result = t.r.apply(t.model, known.Command)
+	}
+	t.entries = append(t.entries, known)
+	if e.Tag.Origin != 0 {
+		t.places[e.Tag] = e.Index
+	}
+}
+
+// place returns the log index of a client's command, or 0. The run fails if the log has the command
+// twice.
+func (t *machineTruth) place(c *machineClient) (index uint64) {
+	for _, tag := range c.call.Tags() {
+		at := t.places[tag]
+		if index > 0 && at > 0 {
+			t.r.fail(AppliedOnce, "%s on %v was applied twice, at %d and %d", c.describe(), c.member, index, at)
+		}
+		index = max(index, at)
+	}
+	return index
+}
+
+func (t *machineTruth) answered(c *machineClient, result any) {
+	if c.err != nil {
+		return // errors are checked later, by checkEnd
+	}
+	if c.what == eventRead {
+		t.checkRead(c.member, c.knownIndex, "a read")
+		return
+	}
+	index := t.place(c)
+	switch {
+	case index == 0:
+		t.r.fail(AppliedOnce, "%s on %v was answered with %s, but no member has applied it", c.describe(), c.member, show(result))
+		return
+	case index <= c.knownIndex:
+		t.r.fail(cluster.Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.knownIndex)
+	}
+	if known := t.entries[index-1]; c.what == eventDo && !reflect.DeepEqual(result, known.Result) {
+		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the machine answers %s",
+			c.member, c.describe(), index, show(result), show(known.Result))
+	}
+	t.highest = max(t.highest, index)
+}
+
+// checkRead checks a read on a member. The member must have applied the log at least up to
+// minIndex. The read must show the same state as a single copy of the machine.
+func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string) {
+	at := m.sim.Applied()
+	if at < minIndex {
+		t.r.fail(cluster.Linearizability, "%s on %v sees the log up to %d, although a client already knew the effect of the entry at %d", what, m, at, minIndex)
+		return
+	}
+	if what == "a read" {
+		t.highest = max(t.highest, at)
+	}
+	if t.r.Read == nil {
+		return
+	}
+	want, err := t.stateAt(at)
+	if err != nil {
+		t.r.fail(Recovers, "%v", err)
+		return
+	}
+	if have := t.r.see(m.sim.Machine()); !reflect.DeepEqual(want, have) {
+		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want))
+	}
+}
+
+// stateAt returns the state of a single copy of the machine that has applied the log up to the
+// given index.
+func (t *machineTruth) stateAt(index uint64) (any, error) {
+	if t.reader == nil || t.readerIndex > index {
+		if t.reader != nil {
+			t.reader.Close()
+		}
+		copies, err := t.r.copies(1)
+		if err != nil {
+			return nil, err
+		}
+		t.reader, t.readerIndex = copies[0], 0
+	}
+	for ; t.readerIndex < index; t.readerIndex++ {
+		if e := &t.entries[t.readerIndex]; e.IsCommand {
+			t.r.apply(t.reader, e.Command)
+		}
+	}
+	return t.r.see(t.reader.Machine()), nil
+}
+
+// checkEnd checks the members' final states, and the errors that clients got. Each running member
+// must have applied the whole log.
+func (t *machineTruth) checkEnd() {
+	if t.last() < t.highest {
+		t.r.fail(cluster.LeaderCompleteness, "the log ends at %d, although a client knows the effect of the entry at %d", t.last(), t.highest)
+	}
+	for _, m := range t.group.members {
+		if m.sim != nil && t.group.has(m) && !t.group.stranded() && m.lost == nil {
+			t.checkRead(m, t.last(), "a read at the end")
+		}
+	}
+	lossless := t.r.plan.lossless() && !t.group.fetched
+	for _, c := range t.clients {
+		if c.what == eventRead {
+			continue
+		}
+		index := t.place(c)
+		switch {
+		case c.err == nil || !c.over:
+		case lossless && !errors.Is(c.err, errGaveUp):
+			t.r.fail(AppliedOnce, "%s on %v has no result, although no member was down, removed, or needed a snapshot: %v", c.describe(), c.member, c.err)
+		case errors.Is(c.err, replica.ErrNoEffect) && index > 0:
+			t.r.fail(AppliedOnce, "%s on %v was applied at %d, although its client got the error: %v", c.describe(), c.member, index, c.err)
+		case errors.Is(c.err, replica.ErrNoEffect) || errors.Is(c.err, replica.ErrUnknownOutcome):
+		default:
+			t.r.fail(AppliedOnce, "%s on %v returned an error that is neither ErrNoEffect nor ErrUnknownOutcome: %v", c.describe(), c.member, c.err)
+		}
+	}
+}
