@@ -18,14 +18,24 @@ import (
 	"github.com/raft/raft/rafttest"
 )
 
-// kill is the result of testing a copy of the library into which a fault was built on purpose.
-type kill struct {
+// brokenCopy describes a copy of the library into which a fault was built on purpose.
+type brokenCopy struct {
 	Number   string   `json:"number"`
 	Name     string   `json:"name"`
+	File     string   `json:"file,omitempty"`
 	Change   string   `json:"change"`
 	Expected []string `json:"expected"`
 	// HeldOut means that the checks were written without knowledge of this fault.
 	HeldOut bool `json:"held_out,omitempty"`
+}
+
+func describeCopy(m mutants.Mutant) brokenCopy {
+	return brokenCopy{Number: m.Number, Name: m.Name, File: m.File, Change: m.Change, Expected: m.Expected, HeldOut: m.HeldOut()}
+}
+
+// kill is the result of testing a broken copy.
+type kill struct {
+	brokenCopy
 	// By is the subcommand that found the fault, run or explore. It is empty if neither did.
 	By     string `json:"by,omitempty"`
 	Rule   string `json:"rule,omitempty"`
@@ -73,7 +83,7 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 			return table, nil
 		}
 		show.show(0, fmt.Sprintf("%d/%d %s %s ...", i+1, len(f.chosen), m.Number, m.Name))
-		k := kill{Number: m.Number, Name: m.Name, Change: m.Change, Expected: m.Expected, HeldOut: m.HeldOut()}
+		k := kill{brokenCopy: describeCopy(m)}
 		if err := f.judge(ctx, m, &k); err != nil && ctx.Err() == nil {
 			k.Problem = err.Error()
 		}
@@ -87,7 +97,7 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 		return table, nil
 	}
 	std.complainf("now the library as it is, %d seeds\n", f.control)
-	table.Control = &kill{Name: "control", Change: "Nothing."}
+	table.Control = &kill{brokenCopy: brokenCopy{Name: "control", Change: "Nothing."}}
 	return table, f.inCopy(ctx, mutants.Mutant{Name: "control"}, func(binary, dir string) error {
 		return f.simulate(ctx, binary, dir, table.Control, "-seeds", fmt.Sprintf("1-%d", f.control))
 	})

@@ -10,7 +10,34 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/internal/mutants"
 )
+
+// copyList describes broken copies that were not run.
+type copyList []brokenCopy
+
+func describeAll(chosen []mutants.Mutant) (list copyList) {
+	for _, m := range chosen {
+		list = append(list, describeCopy(m))
+	}
+	return list
+}
+
+func (l copyList) writeMarkdown(w io.Writer) error {
+	out := bufio.NewWriter(w)
+	fmt.Fprintln(out, "| # | change | expected | file |")
+	fmt.Fprintln(out, "|---|---|---|---|")
+	for _, c := range l {
+		fmt.Fprintf(out, "| %s | %s |\n", c.cells(), c.File)
+	}
+	return out.Flush()
+}
+
+// cells returns the first three cells of a row: number, change and expected rules.
+func (c brokenCopy) cells() string {
+	return fmt.Sprintf("%s | %s | %s", c.Number, escape(c.Name+": "+c.Change), escape(strings.Join(c.Expected, " or ")))
+}
 
 // killTable holds the results for all broken copies of the library.
 type killTable struct {
@@ -80,8 +107,7 @@ func (k *kill) row() string {
 			shortest = fmt.Sprintf("%d (%s, %s)", e.Actions, e.Model, e.Rule)
 		}
 	}
-	return fmt.Sprintf("| %s | %s | %s | %s | %d | %.1f | %s | %s |", k.Number, escape(k.Name+": "+k.Change),
-		escape(strings.Join(k.Expected, " or ")), escape(k.verdict()), k.Runs, k.Seconds, shrunk, shortest)
+	return fmt.Sprintf("| %s | %s | %d | %.1f | %s | %s |", k.cells(), escape(k.verdict()), k.Runs, k.Seconds, shrunk, shortest)
 }
 
 // verdict returns the rule that the fault broke, or says that none was broken.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -21,10 +22,12 @@ checker notices survives. Last comes the library as it is: nothing may be notice
   raftsim mutants                     the table
   raftsim mutants -only 4,8,9         some rows, by number or name
   raftsim mutants -others             copies that checkers were not tuned by
+  raftsim mutants -all -list          what each copy breaks, without running any
 
   -only LIST     these only
   -others        the copies that are held out, instead of the table
   -all           both
+  -list          only describe the copies
   -for D         how long each is simulated                                      (60s)
   -explore D     how long each is explored that is of the table or was not noticed,
                  0 for not at all                                                (60s)
@@ -35,11 +38,12 @@ checker notices survives. Last comes the library as it is: nothing may be notice
   -out FILE      write the table there, too
   -json          the result as JSON, for programs
 
-It needs the source tree and the go tool, and leaves the tree as it is.
+A run needs the source tree and the go tool, and leaves the tree as it is.
 `
 
 type mutantFlags struct {
 	chosen   []mutants.Mutant
+	list     bool
 	limit    time.Duration
 	explored time.Duration
 	shrink   time.Duration
@@ -60,6 +64,7 @@ func parseMutants(args []string, std streams) (*mutantFlags, error) {
 	set.StringVar(&only, "only", "", "")
 	set.BoolVar(&others, "others", false, "")
 	set.BoolVar(&all, "all", false, "")
+	set.BoolVar(&f.list, "list", false, "")
 	durationVar(set, &f.limit, "for", time.Minute)
 	durationVar(set, &f.shrink, "shrink", time.Minute)
 	durationVar(set, &f.explored, "explore", time.Minute)
@@ -80,6 +85,9 @@ func parseMutants(args []string, std streams) (*mutantFlags, error) {
 	var err error
 	if f.chosen, err = chooseMutants(only, others, all); err != nil {
 		return nil, err
+	}
+	if f.list {
+		return f, nil
 	}
 	if f.root == "" {
 		f.root, err = findRoot()
@@ -111,7 +119,7 @@ func chooseMutants(only string, others, all bool) ([]mutants.Mutant, error) {
 	for name := range strings.SplitSeq(only, ",") {
 		found := matching(strings.TrimSpace(name))
 		if len(found) == 0 {
-			return nil, fmt.Errorf("there is no broken copy %q; internal/mutants lists numbers and names", name)
+			return nil, fmt.Errorf("there is no broken copy %q; raftsim mutants -all -list shows numbers and names", name)
 		}
 		chosen = append(chosen, found...)
 	}
@@ -169,6 +177,9 @@ func mutantsCommand(ctx context.Context, args []string, std streams) (int, error
 	if err != nil {
 		return 0, err
 	}
+	if f.list {
+		return exitPass, f.write(describeAll(f.chosen), std)
+	}
 	table, err := f.killAll(ctx, std)
 	if err != nil {
 		return 0, err
@@ -182,7 +193,8 @@ func mutantsCommand(ctx context.Context, args []string, std streams) (int, error
 	return exitPass, nil
 }
 
-func (f *mutantFlags) write(table *killTable, std streams) error {
+// write prints the list of the broken copies, or the results of their run.
+func (f *mutantFlags) write(table interface{ writeMarkdown(io.Writer) error }, std streams) error {
 	if f.out != "" {
 		var text strings.Builder
 		if err := table.writeMarkdown(&text); err != nil {

@@ -57,11 +57,11 @@ func TestMutantsTable(t *testing.T) {
 	table := &killTable{
 		Command: "go run ./cmd/raftsim mutants -all", Machine: "a machine", Limit: 60, ExploreLimit: 60, Parallel: 2,
 		Kills: []kill{
-			{Number: "1", Name: "one", Change: "It | breaks.", Expected: []string{"log matching", "liveness"}, By: "run", Rule: "log matching",
-				Runs: 7, Seconds: 1.25, Actions: 900, Shrunk: 12,
+			{brokenCopy: brokenCopy{Number: "1", Name: "one", Change: "It | breaks.", Expected: []string{"log matching", "liveness"}},
+				By: "run", Rule: "log matching", Runs: 7, Seconds: 1.25, Actions: 900, Shrunk: 12,
 				Explored: &explored{Model: "election", Rule: "log matching", Actions: 9}},
-			{Number: "2", Name: "two", Change: "It breaks too.", Expected: []string{"liveness"}, Runs: 900, Seconds: 60},
-			{Number: "H1", Name: "three", Change: "It breaks as well.", Expected: []string{"liveness"}, HeldOut: true,
+			{brokenCopy: brokenCopy{Number: "2", Name: "two", Change: "It breaks too.", Expected: []string{"liveness"}}, Runs: 900, Seconds: 60},
+			{brokenCopy: brokenCopy{Number: "H1", Name: "three", Change: "It breaks as well.", Expected: []string{"liveness"}, HeldOut: true},
 				By: "explore", Rule: "calm", Runs: 90, Seconds: 60,
 				Explored: &explored{Model: "election", Rule: "calm", Actions: 30}},
 		},
@@ -94,6 +94,21 @@ The library as it is, 10000 seeds in 400 s: no rule was broken.
 | H1 | three: It breaks as well. | liveness | calm (explorer) | 90 | 60.0 |  | 30 (election) |
 `, text.String())
 	assert.Equal(t, 1, table.survivors())
+}
+
+func TestMutantsAreListedWithoutSource(t *testing.T) {
+	t.Chdir(t.TempDir())
+	status, stdout, stderr := program(t, "mutants", "-all", "-list")
+	require.Equal(t, exitPass, status, stderr)
+	assert.Equal(t, 2+len(mutants.All()), strings.Count(stdout, "\n"))
+	m, _ := mutants.ByName("13b")
+	assert.Contains(t, stdout, "\n| 13b | pre-vote-casts-vote: "+m.Change+" | pre-vote purity or election safety | "+m.File+" |\n")
+
+	status, stdout, stderr = program(t, "mutants", "-only", "13b", "-list", "-json")
+	require.Equal(t, exitPass, status, stderr)
+	var list copyList
+	require.NoError(t, json.Unmarshal([]byte(stdout), &list))
+	assert.Equal(t, copyList{describeCopy(m)}, list)
 }
 
 func TestMutantsKillOnlyBrokenCopy(t *testing.T) {
