@@ -341,8 +341,10 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 	for document, programs := range map[string][][]string{
 		"README.md":                      {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
 		filepath.Join("docs", "core.md"): {loop},
-		filepath.Join("docs", "simulation.md"): {
+		filepath.Join("docs", "replica", "testing.md"): {
 			function(t, filepath.Join("examples", "counters", "simulation_test.go"), "TestCounters"),
+		},
+		filepath.Join("docs", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
 		},
 	} {
