@@ -93,4 +93,24 @@
 // In a new cluster, call StartNode, or NewRawNode and Bootstrap, on every member, with the same
 // peers. To restart a member, or to join an existing cluster, call RestartNode, or NewRawNode
 // alone. A member that lost its disk must come back under a new id.
+//
+// # Files
+//
+// For those who change this package; ARCHITECTURE.md follows a write through them.
+//
+//	rawnode.go, bootstrap.go  the synchronous API; how the log of a new cluster begins
+//	node*.go                  a goroutine and queues around a RawNode; no protocol
+//	ready.go                  makes the next Ready, and takes the caller's acknowledgements
+//	outbox.go                 holds messages back until their promises are durable
+//	raft.go                   the state, the roles, and Step: the term gate, then a switch per role
+//	election.go               ticks, campaigns, votes, pre-vote, check-quorum
+//	replication.go            the leader: appends, snapshots, heartbeats, acknowledgements, commit
+//	follower.go               the follower's side of the same messages
+//	membership.go             configuration changes
+//	readonly.go, transfer.go  linearizable reads and leases; leadership transfer
+//	log*.go                   the log as one view over storage and memory
+//	arena.go                  allocates messages and entries in slabs, which are never reused
+//	validate.go               refuses messages of peers that break the protocol
+//	invariants.go             checks of the state, which tests run after every step
+//	clone.go, encode*.go      copy and encode a member, so that a search can branch and compare states
 package raft

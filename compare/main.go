@@ -3,6 +3,10 @@
 // library is.
 //
 //	go run ./compare -only core,node -rounds 7
+//
+// Below internal, package inmem measures consensus alone, durable writes to disk, and store the
+// key-value store and etcd. Package measure runs the rounds, and makes the tables and the plot. Package
+// mixed tests clusters of this library and etcd's raft together.
 package main
 
 import (

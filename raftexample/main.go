@@ -1,6 +1,23 @@
 // Command raftexample is a replicated, linearizable key-value store over HTTP. Without arguments,
 // it runs three members in one process. With --id and --cluster, it runs one member of a cluster
 // on several machines. See raftexample help.
+//
+// The store is the example for the core with rafthttp and raftlog. The commands are in this package, the
+// rest in the packages below it:
+//
+//	member    runs a whole member, made of the next four packages
+//	httpapi   answers requests, and serves the page for the browser
+//	kvstore   is the state machine
+//	raftnode  runs the loop around a raft.Node
+//	storage   stores the log (by raftlog) and the state machine (by Pebble)
+//	client    sends requests to a cluster
+//	api       defines the requests and answers, for client and httpapi
+//	certs     makes and checks certificates
+//	textfile  reads text files as editors save them
+//	metrics   serves metrics for Prometheus
+//	logqueue  writes log lines without making the caller wait
+//	version   names the version of the program
+//	chaos     tests a cluster of real processes with faults
 package main
 
 import (

@@ -30,4 +30,10 @@
 //
 // After a failed write or sync, the log writes nothing more, and every later write returns the same
 // error. Close the log, and open it again.
+//
+// # Files
+//
+// frame.go, record.go and entries.go define the format, which docs/raftlog.md describes. recover.go
+// reads the log's files at start, room.go makes and recycles them, move.go empties old ones, and mark.go
+// notices missing and shortened ones.
 package raftlog

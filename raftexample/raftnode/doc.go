@@ -25,4 +25,6 @@
 // proposal is lost. The member then proposes the command again: see [raft.RawNode.ProposeIn].
 //
 // Any failure in one of the goroutines stops the member permanently: see Node.Err.
+//
+// majority.go and membership.go decide which changes of the members are refused.
 package raftnode

@@ -60,4 +60,9 @@
 //
 // In versions 1 and 2 of the format, the log was in the database. Open moves it: see
 // upgrade.go. After that, earlier versions of this program refuse the directory.
+//
+// # Files
+//
+// log.go and save.go store the log and the hard state, state.go the state machine, and codec.go
+// encodes its records. upgrade.go and records.go read the data of earlier versions.
 package storage

@@ -38,4 +38,7 @@
 //
 // A raft.Node cannot be recorded: unlike a RawNode, it may return a Ready that was made before
 // the last calls. Call the methods of a record.Node in your own loop instead.
+//
+// In the source, node.go records the calls, tap.go records what the core reads, and format.go defines
+// the format. reader.go, replay.go and recorded.go read recordings.
 package record

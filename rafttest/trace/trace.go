@@ -1,6 +1,8 @@
 // Package trace describes the run of a cluster, event by event. A trace can be written as text, as
 // a page for a browser, or as JSON: see WriteText, WriteHTML and WriteJSON. The simulator and the
 // explorer of package rafttest make traces, and so does package record.
+//
+// The source of the page is in the directory page.
 package trace
 
 import (

@@ -2,6 +2,16 @@
 // them. Only actions change a cluster, so the same setup and the same actions always give the same
 // run. After each action, the cluster checks the rules of Raft. Package sim chooses the actions at
 // random, package explore tries all possible actions, and package schedule repeats recorded ones.
+//
+// action.go defines the actions. cluster.go performs them, with start.go, clock.go, network.go,
+// disk.go, requests.go and ready.go. The checks (checks*.go) compare the member that an action has
+// changed with the history of the whole run (truth.go, history.go). They skip the other members, so
+// that a check does not get slower as the run gets longer. rules.go lists the rules, recovery.go checks
+// that the cluster recovers after faults, and emptied.go decides which member may return with an empty
+// disk.
+//
+// To show a run, a caller repeats it while tracer.go records its events. So runs that pass pay nothing
+// for traces.
 package cluster
 
 import (

@@ -1,5 +1,8 @@
 // Package explore visits all states that a small cluster can reach, and checks the rules of Raft in
 // each of them.
+//
+// moves.go lists the possible actions, apply.go and step.go perform one, and search.go visits the
+// states, breadth first. models.go has the models.
 package explore
 
 import (

@@ -1,5 +1,8 @@
 // Package schedule stores a run of a simulated cluster as a list of actions. It replays the list,
 // and searches for a shorter list that breaks the same rule.
+//
+// replay.go repeats a schedule, and ending.go checks that the cluster recovers afterwards. text.go
+// reads and writes schedules, and shrink*.go shorten them.
 package schedule
 
 import (

@@ -1,4 +1,8 @@
 // Package sim runs a simulated cluster with random actions and faults, in virtual time.
+//
+// draw.go draws the cluster and the rates of faults, faults.go makes the faults happen, and heal.go
+// ends them. network.go, hosts.go, clients.go and operator.go play the surroundings of the members.
+// pulse.go reports progress, so that a caller can stop a run that hangs.
 package sim
 
 import (
