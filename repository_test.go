@@ -475,14 +475,15 @@ func requirements(t *testing.T, name string) (paths []string) {
 }
 
 func TestDocsDependencies(t *testing.T) {
-	_, list, found := strings.Cut(documents(t)["ARCHITECTURE.md"], "\n## Dependencies\n")
+	page := filepath.Join("docs", "developing.md")
+	_, list, found := strings.Cut(documents(t)[page], "\n## Dependencies\n")
 	require.True(t, found)
 	list, _, _ = strings.Cut(list, "\n## ")
 	for _, mod := range []string{"go.mod", "raftexample/go.mod", "compare/go.mod", "tools/go.mod"} {
-		_, section, found := strings.Cut(list, "]("+mod+")")
+		_, section, found := strings.Cut(list, "](../"+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
 		listed := regexp.MustCompile(`\w+(\.\w+)+/[\w./-]+`).FindAllString(section, -1)
-		assert.ElementsMatch(t, requirements(t, filepath.FromSlash(mod)), listed, "ARCHITECTURE.md, section of %s", mod)
+		assert.ElementsMatch(t, requirements(t, filepath.FromSlash(mod)), listed, "%s, section of %s", page, mod)
 	}
 }
