@@ -1,0 +1,216 @@
+// Package memnet is a network in memory whose connections behave like those of TCP: bytes arrive in
+// order or not at all, writers wait for slow readers, and a partition holds data back until it ends.
+// All waiting is on timers and condition variables, so the package works inside testing/synctest.
+package memnet
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"sync"
+	"time"
+)
+
+var (
+	errRefused = errors.New("connection refused")
+	errReset   = errors.New("connection reset by peer")
+	errKilled  = errors.New("the process was killed")
+)
+
+// Net is a network of servers, which have numbers. The zero Net is ready for use.
+type Net struct {
+	mu        sync.Mutex // guards the Net and all its processes, listeners and connections
+	listeners map[string]*Process
+	conns     map[*Conn]struct{} // the ends that are open
+	// islands are sets of servers. A server in a set reaches only the other servers in that set.
+	islands [][]uint64
+	// dials are the calls of Dial that wait for a partition to end.
+	dials map[*sync.Cond]struct{}
+}
+
+// Isolate separates some servers from all others, until Heal is called.
+func (n *Net) Isolate(servers ...uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.islands = append(n.islands, slices.Clone(servers))
+}
+
+// Heal ends all partitions. The data that they have held back arrive.
+func (n *Net) Heal() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.islands = nil
+	n.wakeAll()
+}
+
+func (n *Net) wakeAll() {
+	for c := range n.conns {
+		c.changed.Broadcast()
+	}
+	for dial := range n.dials {
+		dial.Broadcast()
+	}
+}
+
+// Linked reports whether no partition separates two servers.
+func (n *Net) Linked(a, b uint64) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.linked(a, b)
+}
+
+func (n *Net) linked(a, b uint64) bool {
+	return !slices.ContainsFunc(n.islands, func(s []uint64) bool { return slices.Contains(s, a) != slices.Contains(s, b) })
+}
+
+// Process is one run of a program on a server. It is also the program's net.Listener.
+type Process struct {
+	net     *Net
+	server  uint64
+	address string
+	backlog []*Conn
+	changed sync.Cond
+	closed  bool // the listener is closed
+	killed  bool
+}
+
+// Spawn returns a new process on a server. If the server has lost power before, the other ends of
+// its former connections now learn that these are gone.
+func (n *Net) Spawn(server uint64) *Process {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.conns == nil {
+		n.listeners, n.conns, n.dials = map[string]*Process{}, map[*Conn]struct{}{}, map[*sync.Cond]struct{}{}
+	}
+	for c := range n.conns {
+		if c.peer.owner.server == server && c.peer.vanished {
+			c.peer.vanished = false
+			c.peer.finish()
+		}
+	}
+	p := &Process{net: n, server: server}
+	p.changed.L = &n.mu
+	return p
+}
+
+// Listen lets the process accept connections at an address, which can be any string.
+func (p *Process) Listen(address string) error {
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	if other := p.net.listeners[address]; other != nil && !other.closed {
+		return fmt.Errorf("member %d listens at %s already", other.server, address)
+	}
+	p.address, p.net.listeners[address] = address, p
+	return nil
+}
+
+// Accept implements net.Listener.
+func (p *Process) Accept() (net.Conn, error) {
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	for len(p.backlog) == 0 && !p.closed {
+		p.changed.Wait()
+	}
+	switch {
+	case p.killed:
+		return nil, errKilled
+	case p.closed:
+		return nil, net.ErrClosed
+	}
+	c := p.backlog[0]
+	p.backlog = p.backlog[1:]
+	return c, nil
+}
+
+// Addr implements net.Listener.
+func (p *Process) Addr() net.Addr { return addr(p.address) }
+
+// Close implements net.Listener. Accepted connections stay open.
+func (p *Process) Close() error {
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	p.closeListener()
+	return nil
+}
+
+func (p *Process) closeListener() {
+	for _, c := range p.backlog {
+		c.close()
+	}
+	p.closed, p.backlog = true, nil
+	p.changed.Broadcast()
+}
+
+// Kill closes the listener and the connections, and lets the process make no new ones. If silently is
+// set, the server has lost power: the other ends notice nothing until its next process is spawned.
+func (p *Process) Kill(silently bool) {
+	p.net.mu.Lock()
+	defer p.net.mu.Unlock()
+	p.killed = true
+	for c := range p.net.conns {
+		if c.owner == p {
+			c.vanished = silently
+			c.close()
+		}
+	}
+	p.closeListener()
+	p.net.wakeAll()
+}
+
+// Dial connects to an address. The result is a *Conn. Across a partition, Dial waits until the
+// partition or ctx ends.
+func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
+	n := p.net
+	waiting := sync.NewCond(&n.mu)
+	defer context.AfterFunc(ctx, func() { wake(waiting) })()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.dials[waiting] = struct{}{}
+	defer delete(n.dials, waiting)
+	for {
+		var err error
+		switch to := n.listeners[address]; {
+		case p.killed:
+			err = errKilled
+		case ctx.Err() != nil:
+			err = ctx.Err()
+		case to != nil && !n.linked(p.server, to.server):
+			waiting.Wait()
+			continue
+		case to == nil || to.closed:
+			err = errRefused
+		default:
+			here, there := n.newConn(p), n.newConn(to)
+			here.peer, there.peer = there, here
+			to.backlog = append(to.backlog, there)
+			to.changed.Broadcast()
+			return here, nil
+		}
+		return nil, &net.OpError{Op: "dial", Net: "memory", Addr: addr(address), Err: err}
+	}
+}
+
+// wake wakes the waiters of c. It takes the lock, so that it cannot slip in between a waiter's check
+// and its Wait.
+func wake(c *sync.Cond) {
+	c.L.Lock()
+	defer c.L.Unlock()
+	c.Broadcast()
+}
+
+// waitUntil waits for c, but not beyond the earliest of the times that are not zero.
+func waitUntil(c *sync.Cond, times ...time.Time) {
+	if times = slices.DeleteFunc(times, time.Time.IsZero); len(times) > 0 {
+		defer time.AfterFunc(time.Until(slices.MinFunc(times, time.Time.Compare)), func() { wake(c) }).Stop()
+	}
+	c.Wait()
+}
+
+// addr implements net.Addr.
+type addr string
+
+func (addr) Network() string { return "memory" }
+
+func (a addr) String() string { return string(a) }
