@@ -1,0 +1,286 @@
+package rafttest
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"path/filepath"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/rafttest/internal/memnet"
+	"github.com/raft/raft/replica"
+)
+
+// Network is a set of servers in memory, one for each member id. Each server has a disk, and runs
+// one process at a time: a replica.Member, or a replica.Host with its groups. Most tests use a
+// Network through Cluster. Use it directly for hosts with many groups.
+//
+// A Network works inside testing/synctest, if it is made there, and outside. All processes end with
+// the test. Methods may be called from any goroutine, but only one at a time may start or end the
+// process of a server. A mistake, such as an unknown id, fails the test with t.Fatalf.
+type Network struct {
+	t         testing.TB
+	founders  uint64
+	configure []func(*replica.Config)
+	root      string // no such directory exists: the disks are mounted below it
+	began     time.Time
+	net       memnet.Net
+
+	mu      sync.Mutex // guards servers and their fields
+	servers map[uint64]*server
+}
+
+type server struct {
+	disk    *memfs.FS
+	process *process // nil if none runs
+}
+
+// process is a running program, with its ways to the network and the disk.
+type process struct {
+	program io.Closer
+	net     *memnet.Process
+	fence   *fence
+}
+
+// networks counts the calls of NewNetwork, so that parallel tests get different directories.
+var networks atomic.Uint64
+
+// NewNetwork returns a network on which nothing runs yet. The members with the ids 1 to founders
+// found a cluster. Each member with a higher id waits until it is added.
+//
+// The functions in configure adjust the Config before each start of a process. It comes with ID, Dir,
+// Members, Join, Listener, Dial, Plaintext and a Logger that writes to the test's log. The process
+// listens at its own address in the adjusted Members. They may wrap Listener and Dial, but must not
+// change ID or Dir.
+func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) *Network {
+	t.Helper()
+	if founders < 0 {
+		t.Fatalf("rafttest: a cluster cannot have %d founders", founders)
+	}
+	n := &Network{
+		t: t, founders: uint64(founders), configure: configure, began: time.Now(), servers: map[uint64]*server{},
+		root: filepath.FromSlash(fmt.Sprintf("/rafttest-in-memory/%d", networks.Add(1))),
+	}
+	for id := range n.founders {
+		n.server(id + 1)
+	}
+	t.Cleanup(n.close)
+	return n
+}
+
+func (n *Network) close() {
+	n.mu.Lock()
+	ids := slices.Sorted(maps.Keys(n.servers))
+	n.mu.Unlock()
+	for _, id := range ids {
+		n.kill(id, true)
+		disk.Unmount(n.Dir(id))
+	}
+}
+
+// server returns the server of a member, and creates it if necessary.
+func (n *Network) server(id uint64) *server {
+	n.t.Helper()
+	if id == 0 {
+		n.t.Fatalf("rafttest: 0 is the id of no member")
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.servers[id] == nil {
+		n.servers[id] = &server{disk: memfs.New()}
+		disk.Mount(n.Dir(id), n.servers[id].disk)
+	}
+	return n.servers[id]
+}
+
+// mustKnow fails the test if a member is no founder, and was never used.
+func (n *Network) mustKnow(id uint64) {
+	n.t.Helper()
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if n.servers[id] == nil {
+		n.t.Fatalf("rafttest: there is no member %d, only %v", id, slices.Sorted(maps.Keys(n.servers)))
+	}
+}
+
+// Address returns the address of a member, for Member.Add and Group.Members.
+func (n *Network) Address(id uint64) string { return fmt.Sprintf("member-%d", id) }
+
+// Dir returns the Config.Dir of a member. It exists only on the member's Disk. While the member does
+// not run, replica.Inspect, Recover and RecoverGroups accept it.
+func (n *Network) Dir(id uint64) string { return filepath.Join(n.root, n.Address(id)) }
+
+// Disk returns the disk of a member, for tests that fill or damage it. The names of its files begin
+// with Dir. Set its fields only while the member does not run. Wipe replaces the disk.
+func (n *Network) Disk(id uint64) *memfs.FS {
+	n.t.Helper()
+	s := n.server(id)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return s.disk
+}
+
+// Run starts a process on the server of a member, and returns the error of open. The function open
+// passes the Config to replica.Open or replica.NewHost, and returns the result. Stop, Kill, Crash and
+// the end of the test close that result. The functions in configure apply after those of NewNetwork.
+func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), configure ...func(*replica.Config)) error {
+	n.t.Helper()
+	s := n.server(id)
+	if n.Running(id) {
+		n.t.Fatalf("rafttest: member %d is running already: stop or crash it before you start it again", id)
+	}
+	n.kill(id, false) // a member that has ended by itself still has its process
+	p := &process{net: n.net.Spawn(id), fence: &fence{}}
+	cfg := n.config(id, p)
+	for _, adjust := range slices.Concat(n.configure, configure) {
+		adjust(&cfg)
+	}
+	if cfg.ID != id || cfg.Dir != n.Dir(id) {
+		n.t.Fatalf("rafttest: the ID or Dir in the Config of member %d was changed", id)
+	}
+	err := p.net.Listen(cfg.Members[id])
+	if err == nil {
+		// The program keeps the file system that is mounted when it starts.
+		files := n.Disk(id)
+		disk.Mount(cfg.Dir, fencedFS{fence: p.fence, files: files})
+		defer disk.Mount(cfg.Dir, files)
+		p.program, err = open(cfg)
+	}
+	if err != nil {
+		p.net.Kill(false)
+		return err
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s.process = p
+	return nil
+}
+
+func (n *Network) config(id uint64, p *process) replica.Config {
+	members := map[uint64]string{id: n.Address(id)}
+	for founder := uint64(1); founder <= n.founders && id <= n.founders; founder++ {
+		members[founder] = n.Address(founder)
+	}
+	sinceStart := func(groups []string, a slog.Attr) slog.Attr {
+		if a.Key == slog.TimeKey && len(groups) == 0 && a.Value.Kind() == slog.KindTime {
+			a.Value = slog.DurationValue(a.Value.Time().Sub(n.began).Round(time.Millisecond))
+		}
+		return a
+	}
+	log := slog.NewTextHandler(fencedWriter{fence: p.fence, w: n.t.Output()}, &slog.HandlerOptions{ReplaceAttr: sinceStart})
+	return replica.Config{
+		ID: id, Dir: n.Dir(id), Members: members, Join: id > n.founders,
+		Listener: p.net, Dial: p.net.Dial, Plaintext: true, Logger: slog.New(log),
+	}
+}
+
+// StartHost starts a replica.Host on the server of a member, or fails the test. Start its groups
+// with replica.Start.
+func (n *Network) StartHost(id uint64, configure ...func(*replica.Config)) (host *replica.Host) {
+	n.t.Helper()
+	err := n.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {
+		host, err = replica.NewHost(cfg)
+		return host, err
+	}, configure...)
+	if err != nil {
+		n.t.Fatalf("rafttest: starting host %d: %v", id, err)
+	}
+	return host
+}
+
+// Running reports whether a process was started for this id, and has not ended.
+func (n *Network) Running(id uint64) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	s := n.servers[id]
+	if s == nil || s.process == nil {
+		return false
+	}
+	if member, ok := s.process.program.(interface{ Done() <-chan struct{} }); ok {
+		select {
+		case <-member.Done():
+			return false
+		default:
+		}
+	}
+	return true
+}
+
+// take removes the process of a server, and returns it. The result is nil if there is none.
+func (n *Network) take(id uint64) (p *process) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	p, n.servers[id].process = n.servers[id].process, nil
+	return p
+}
+
+// Stop closes a member or host, and returns the error of its Close. A leader first hands over.
+func (n *Network) Stop(id uint64) error {
+	n.t.Helper()
+	n.mustKnow(id)
+	p := n.take(id)
+	if p == nil {
+		n.t.Fatalf("rafttest: member %d cannot be stopped, because it is not running", id)
+	}
+	defer p.net.Kill(false)
+	return p.program.Close()
+}
+
+// Kill ends the process of a member, if one runs, like the signal SIGKILL. A leader does not hand
+// over. The others see its connections close. Its disk keeps all data, also those that were not synced.
+func (n *Network) Kill(id uint64) {
+	n.t.Helper()
+	n.mustKnow(id)
+	n.kill(id, false)
+}
+
+// Crash cuts the power of a member's server. A leader does not hand over, its connections fall
+// silent, and its disk loses all data that were not synced. Calls of the member end with errors.
+func (n *Network) Crash(id uint64) {
+	n.t.Helper()
+	n.mustKnow(id)
+	n.kill(id, true)
+	n.Disk(id).PowerFailure(nil, 0)
+}
+
+// kill cuts a process off from the network and the disk, and then lets its goroutines end.
+func (n *Network) kill(id uint64, silently bool) {
+	p := n.take(id)
+	if p == nil {
+		return
+	}
+	p.fence.close(func() { p.net.Kill(silently) })
+	_ = p.program.Close() // it fails, because the disk is gone
+	n.Disk(id).Kill()
+}
+
+// Wipe crashes a member, and replaces its disk by an empty one. The cluster does not take the member
+// back under the same id: start one with a new id, and call Member.Replace.
+func (n *Network) Wipe(id uint64) {
+	n.t.Helper()
+	n.Crash(id)
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.servers[id].disk = memfs.New()
+	disk.Mount(n.Dir(id), n.servers[id].disk)
+}
+
+// CutOff separates some members from all others, until Heal is called. They still reach each other.
+// As with a pulled cable, connections do not fail at once: they fall silent.
+func (n *Network) CutOff(ids ...uint64) {
+	n.t.Helper()
+	for _, id := range ids {
+		n.mustKnow(id)
+	}
+	n.net.Isolate(ids...)
+}
+
+// Heal undoes all calls of CutOff.
+func (n *Network) Heal() { n.net.Heal() }
