@@ -3,7 +3,6 @@ package memfs
 import (
 	"io"
 	"io/fs"
-	"slices"
 	"syscall"
 )
 
@@ -35,7 +34,7 @@ func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	n := copy(b, f.node.content[min(offset, int64(len(f.node.content))):])
+	n := f.node.content.get(offset, b)
 	if n < len(b) {
 		return n, io.EOF
 	}
@@ -50,10 +49,10 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	done, fault := f.fs.begin(Write, f.name)
-	if grown := offset + int64(len(b)) - int64(len(f.node.content)); f.fs.Capacity > 0 && grown > 0 {
+	if grown := offset + int64(len(b)) - f.node.content.size; f.fs.Capacity > 0 && grown > 0 {
 		used := grown
 		for _, n := range f.fs.names {
-			used += int64(len(n.content))
+			used += n.content.size
 		}
 		if used > f.fs.Capacity {
 			done, fault = false, syscall.ENOSPC
@@ -65,8 +64,8 @@ func (f *file) WriteAt(b []byte, offset int64) (int, error) {
 	if !done {
 		b = b[:len(b)/2]
 	}
-	f.node.content = put(f.node.content, offset, b)
-	f.node.writes = append(f.node.writes, write{offset: offset, data: slices.Clone(b)})
+	f.node.content.put(offset, b)
+	f.node.writes = append(f.node.writes, write{offset: offset, data: keep(b)})
 	if fault != nil {
 		return len(b), f.error("write", fault)
 	}
@@ -88,7 +87,7 @@ func (f *file) Sync() error {
 		return f.error("sync", err)
 	}
 	for _, w := range f.node.writes {
-		f.node.durable = put(f.node.durable, w.offset, w.data)
+		f.node.durable.put(w.offset, w.data)
 	}
 	f.node.writes = nil
 	return nil
@@ -98,7 +97,7 @@ func (f *file) Sync() error {
 func (f *file) Size() (int64, error) {
 	unlock, err := f.use("stat")
 	defer unlock()
-	return int64(len(f.node.content)), err
+	return f.node.content.size, err
 }
 
 // Close implements io.Closer.

@@ -70,8 +70,8 @@ const (
 
 // node holds the content of a file. The file's name is stored elsewhere, because it can change.
 type node struct {
-	content []byte
-	durable []byte
+	content content
+	durable content
 	writes  []write // the writes since the last sync
 }
 
@@ -137,12 +137,12 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 			for len(w.data) > 0 {
 				size := min(int64(len(w.data)), sector-w.offset%sector)
 				if left() {
-					n.durable = put(n.durable, w.offset, w.data[:size])
+					n.durable.put(w.offset, w.data[:size])
 				}
 				w.offset, w.data = w.offset+size, w.data[size:]
 			}
 		}
-		n.writes, n.content = nil, slices.Clone(n.durable)
+		n.writes, n.content = nil, n.durable.clone()
 		s.names[name] = n
 	}
 }
@@ -165,7 +165,7 @@ func (s *FS) Clone() *FS {
 	copies := map[*node]*node{nil: nil}
 	clone := func(n *node) *node {
 		if _, ok := copies[n]; !ok {
-			copies[n] = &node{content: slices.Clone(n.content), durable: slices.Clone(n.durable), writes: slices.Clone(n.writes)}
+			copies[n] = &node{content: n.content.clone(), durable: n.durable.clone(), writes: slices.Clone(n.writes)}
 		}
 		return copies[n]
 	}
@@ -188,9 +188,9 @@ func (s *FS) Flip(name string, offset int64, bits byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.names[filepath.Clean(name)]
-	n.content[offset] ^= bits
-	if offset < int64(len(n.durable)) {
-		n.durable[offset] ^= bits
+	n.content.flip(offset, bits)
+	if offset < n.durable.size {
+		n.durable.flip(offset, bits)
 	}
 }
 
@@ -200,11 +200,11 @@ func (s *FS) Truncate(name string, size int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n := s.names[filepath.Clean(name)]
-	cut := func(b []byte, offset int64) []byte { return b[:min(int64(len(b)), max(0, size-offset))] }
-	n.content, n.durable = cut(n.content, 0), cut(n.durable, 0)
+	n.content.cut(size)
+	n.durable.cut(size)
 	// No unsynced write may bring the lost part back.
 	for i, w := range n.writes {
-		n.writes[i].data = cut(w.data, w.offset)
+		n.writes[i].data = w.data[:min(int64(len(w.data)), max(0, size-w.offset))]
 	}
 	n.writes = slices.DeleteFunc(n.writes, func(w write) bool { return len(w.data) == 0 })
 }
@@ -217,14 +217,6 @@ func (c change) apply(names map[string]*node) {
 			names[name] = n
 		}
 	}
-}
-
-func put(content []byte, offset int64, data []byte) []byte {
-	if end := offset + int64(len(data)); end > int64(len(content)) {
-		content = append(content, make([]byte, end-int64(len(content)))...)
-	}
-	copy(content[offset:], data)
-	return content
 }
 
 // change performs an operation that changes the names of files.
