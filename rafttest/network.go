@@ -94,10 +94,16 @@ func (n *Network) server(id uint64) *server {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.servers[id] == nil {
-		n.servers[id] = &server{disk: memfs.New()}
-		disk.Mount(n.Dir(id), n.servers[id].disk)
+		n.servers[id] = &server{disk: n.newDisk(id)}
 	}
 	return n.servers[id]
+}
+
+func (n *Network) newDisk(id uint64) *memfs.FS {
+	files := memfs.New()
+	files.SeparateDirs = true
+	disk.Mount(n.Dir(id), files)
+	return files
 }
 
 // mustKnow fails the test if a member is no founder, and was never used.
@@ -268,8 +274,7 @@ func (n *Network) Wipe(id uint64) {
 	n.Crash(id)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.servers[id].disk = memfs.New()
-	disk.Mount(n.Dir(id), n.servers[id].disk)
+	n.servers[id].disk = n.newDisk(id)
 }
 
 // CutOff separates some members from all others, until Heal is called. They still reach each other.

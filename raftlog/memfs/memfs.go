@@ -31,6 +31,9 @@ type FS struct {
 	Fault func(op Op) error
 	// Capacity is the number of bytes that all files together may have. 0 means no limit.
 	Capacity int64
+	// SeparateDirs makes SyncDir cover only the files directly in its directory, as on a real disk.
+	// Otherwise it makes the names in all directories durable.
+	SeparateDirs bool
 
 	mu    sync.Mutex
 	ops   int
@@ -161,7 +164,7 @@ func (s *FS) Clone() *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := New()
-	c.Capacity = s.Capacity
+	c.Capacity, c.SeparateDirs = s.Capacity, s.SeparateDirs
 	copies := map[*node]*node{nil: nil}
 	clone := func(n *node) *node {
 		if _, ok := copies[n]; !ok {
@@ -217,6 +220,16 @@ func (c change) apply(names map[string]*node) {
 			names[name] = n
 		}
 	}
+}
+
+// isIn reports whether the change concerns a file directly in dir.
+func (c change) isIn(dir string) bool {
+	for name := range c {
+		if filepath.Dir(name) == filepath.Clean(dir) {
+			return true
+		}
+	}
+	return false
 }
 
 // change performs an operation that changes the names of files.
@@ -298,7 +311,15 @@ func (s *FS) SyncDir(dir string) error {
 	if _, err := s.begin(SyncDir, dir); err != nil {
 		return &fs.PathError{Op: "sync", Path: dir, Err: err}
 	}
-	s.changes, s.durable = nil, maps.Clone(s.names)
+	var left []change
+	for _, c := range s.changes {
+		if s.SeparateDirs && !c.isIn(dir) {
+			left = append(left, c)
+		} else {
+			c.apply(s.durable)
+		}
+	}
+	s.changes = left
 	return nil
 }
 
