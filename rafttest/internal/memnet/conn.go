@@ -75,10 +75,14 @@ func (c *Conn) nextArrival() time.Time {
 	if len(c.incoming) == 0 || !c.linked() {
 		return time.Time{}
 	}
-	if first := c.incoming[0].arrives; first.After(c.heldUntil) {
-		return first
+	return later(c.incoming[0].arrives, c.heldUntil)
+}
+
+func later(a, b time.Time) time.Time {
+	if a.After(b) {
+		return a
 	}
-	return c.heldUntil
+	return b
 }
 
 func hasPassed(t time.Time) bool { return !t.IsZero() && !t.After(time.Now()) }
@@ -124,7 +128,7 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		// The peer's close is known here as soon as its end of the stream has arrived.
 		var endArrives time.Time
 		if c.peer.closed && !c.peer.vanished && c.linked() {
-			endArrives = slices.MaxFunc([]time.Time{c.incoming[len(c.incoming)-1].arrives, c.heldUntil}, time.Time.Compare)
+			endArrives = later(c.incoming[len(c.incoming)-1].arrives, c.heldUntil)
 		}
 		room := window - c.peer.queued
 		switch {
@@ -213,8 +217,10 @@ func (c *Conn) IsOpen() bool { return c.set(func() {}) == nil }
 // Delay makes everything that is sent to this end from now on take d to arrive.
 func (c *Conn) Delay(d time.Duration) { _ = c.set(func() { c.delay = d }) }
 
-// Hold lets nothing arrive at this end for d. It replaces an earlier Hold.
-func (c *Conn) Hold(d time.Duration) { _ = c.set(func() { c.heldUntil = time.Now().Add(d) }) }
+// Hold lets nothing arrive at this end for d. It does not shorten an earlier Hold.
+func (c *Conn) Hold(d time.Duration) {
+	_ = c.set(func() { c.heldUntil = later(c.heldUntil, time.Now().Add(d)) })
+}
 
 // Break makes Read and Write fail at this end. The peer notices nothing until this end is closed.
 func (c *Conn) Break() { _ = c.set(func() { c.broken = true }) }
