@@ -1,0 +1,168 @@
+package clusterfaults
+
+import (
+	"context"
+	"time"
+
+	"github.com/raft/raft/raftlog/memfs"
+)
+
+// faults are equally likely. Each gets a random server.
+var faults = []func(*run, *server){
+	(*run).cutOff, (*run).breakConnections, (*run).halfOpen, (*run).deliverLate, (*run).delay, (*run).oneWay,
+	(*run).pause, (*run).lull, (*run).handOver,
+	(*run).crash, (*run).crashAll, (*run).restart,
+	(*run).cutPower, (*run).failDisk,
+	(*run).spoilTransfer, (*run).cutPowerInTransfer, (*run).cutPowerInTransfer, (*run).failDiskInTransfer,
+}
+
+func (r *run) cutOff(s *server) {
+	r.notef("member %d is cut off", s.id)
+	r.net.CutOff(s.id)
+	r.healAt = time.Now().Add(r.between(200, 2000))
+}
+
+func (r *run) breakConnections(s *server) {
+	r.notef("the connections from member %d break", s.id)
+	for _, c := range r.wires.from(s.id) {
+		pick(r.random, c, c.Peer()).Break()
+	}
+}
+
+// halfOpen lets a connection lose everything from now on, without an error at either end.
+func (r *run) halfOpen(s *server) {
+	if conns := r.wires.from(s.id); len(conns) > 0 {
+		c := pick(r.random, conns...)
+		r.notef("a connection from member %d to %d falls silent for ever", s.id, c.Peer().Server())
+		c.Hold(forever)
+		c.Peer().Hold(forever)
+	}
+}
+
+// deliverLate holds frames back, and breaks their connections at the sender. So the frames arrive
+// after those of the next connections.
+func (r *run) deliverLate(s *server) {
+	late, conns := r.between(700, 2500), r.wires.from(s.id)
+	r.notef("the connections from member %d break, and deliver their last frames in %v", s.id, late)
+	for _, c := range conns {
+		c.Peer().Hold(late)
+	}
+	time.Sleep(r.between(100, 300))
+	for _, c := range conns {
+		c.Break()
+	}
+}
+
+func (r *run) delay(s *server) {
+	delay, d := r.between(30, 400), r.between(500, 3000)
+	r.notef("bytes to member %d take %v, for %v", s.id, delay, d)
+	r.wires.update(slowLink{to: s.id, delay: delay, until: time.Now().Add(d)})
+}
+
+func (r *run) oneWay(s *server) {
+	to, d := pick(r.random, r.servers...).id, r.between(300, 2000)
+	if to == s.id {
+		r.notef("no bytes from member %d arrive for %v", s.id, d)
+		to = 0
+	} else {
+		r.notef("no bytes from member %d to %d arrive for %v", s.id, to, d)
+	}
+	r.wires.update(slowLink{from: s.id, to: to, until: time.Now().Add(d)})
+}
+
+// pause freezes the connections of a member, and its worker at its next change of role.
+func (r *run) pause(s *server) {
+	d := r.between(200, 2000)
+	r.notef("member %d pauses for %v", s.id, d)
+	r.wires.update(slowLink{from: s.id, until: time.Now().Add(d)}, slowLink{to: s.id, until: time.Now().Add(d)})
+	s.locked(func() { s.stall = d })
+}
+
+// lull lets groups rest, if Quiesce is set.
+func (r *run) lull(s *server) {
+	if r.Quiesce {
+		d := r.between(1000, 3000)
+		r.notef("the clients pause for %v", d)
+		s.locked(func() { r.idleUntil = time.Now().Add(d) })
+	}
+}
+
+func (r *run) handOver(s *server) {
+	if m := s.member(r.random.IntN(len(r.histories))); m != nil {
+		r.notef("member %d asks to lead", s.id)
+		r.background.Go(func() {
+			ctx, cancel := context.WithTimeout(r.ctx, time.Second)
+			defer cancel()
+			_ = m.Lead(ctx, s.id) // other faults may prevent it
+		})
+	}
+}
+
+func (r *run) crash(s *server) {
+	r.notef("member %d loses power", s.id)
+	s.losePower(r.between(0, 1500))
+}
+
+func (r *run) crashAll(s *server) {
+	s.arm(trap{later: r.random.IntN(10), err: memfs.ErrPower, everywhere: true})
+}
+
+func (r *run) restart(s *server) {
+	if pick(r.random, true, false) || !r.net.Running(s.id) {
+		r.notef("member %d is killed", s.id)
+		s.kill(r.between(0, 500))
+		return
+	}
+	r.notef("member %d is stopped", s.id)
+	err := r.net.Stop(s.id)
+	var hurt bool
+	if s.locked(func() { hurt = s.hurt }); err != nil && !hurt {
+		r.failf("member %d has failed by itself: Close: %v", s.id, err)
+	}
+	s.ended(r.between(0, 500))
+}
+
+// cutPower cuts the power while a file is written, or soon after.
+func (r *run) cutPower(s *server) {
+	s.arm(trap{name: pick(r.random, ".log", ".snap.tmp", ".snap.tmp", ".spare", ".new"), later: r.random.IntN(16), err: memfs.ErrPower})
+}
+
+// failDisk makes an operation fail, most often a sync. Its data stay in the cache, and a power
+// failure some time later shows whether the member has relied on them.
+func (r *run) failDisk(s *server) {
+	t := pick(r.random,
+		trap{kind: memfs.Sync, name: ".log"}, trap{kind: memfs.Sync, name: ".log"}, trap{kind: memfs.Sync, name: ".snap.tmp"},
+		trap{kind: memfs.Sync, name: pick(r.random, "database", ".spare")}, trap{kind: memfs.SyncDir}, trap{later: r.random.IntN(30)})
+	t.err, t.then = errDisk, &trap{later: r.random.IntN(80), err: memfs.ErrPower}
+	s.arm(t)
+}
+
+// lag keeps a member down until it will probably need a snapshot.
+func (r *run) lag(s *server) {
+	r.notef("member %d is killed, and falls behind", s.id)
+	s.kill(r.between(800, 1600))
+}
+
+func (r *run) spoilTransfer(s *server) {
+	fault := pick(r.random, transferBreaks, transferBreaks, transferHangs, transferFlips)
+	r.notef("most transfers of snapshots to member %d will %s", s.id, fault)
+	r.wires.spoilTransfers(s.id, fault)
+	r.lag(s)
+}
+
+// cutPowerInTransfer cuts the power while a snapshot arrives, right after that, or inside Restore.
+func (r *run) cutPowerInTransfer(s *server) {
+	t := pick(r.random, trap{name: ".part", later: r.random.IntN(8)}, trap{kind: memfs.Rename, name: ".part", later: r.random.IntN(16)})
+	if r.Persistent && r.random.IntN(3) == 0 {
+		t = trap{kind: opRestore, later: r.random.IntN(4)}
+	}
+	t.err = memfs.ErrPower
+	s.arm(t)
+	r.lag(s)
+}
+
+func (r *run) failDiskInTransfer(s *server) {
+	then := &trap{kind: memfs.Rename, name: ".part", later: 4 + r.random.IntN(10), err: memfs.ErrPower}
+	s.arm(trap{kind: pick(r.random, memfs.Sync, memfs.Sync, memfs.Write, memfs.Rename), name: ".part", later: r.random.IntN(3) / 2, err: errDisk, then: then})
+	r.lag(s)
+}
