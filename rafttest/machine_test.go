@@ -139,3 +139,26 @@ func TestMachineNewMemberIsNotLedAstray(t *testing.T) {
 		})
 	}
 }
+
+// The voters that a lagging member knows may still be a majority, while those of the newest
+// configuration are not. Then the cluster cannot go on, and the run must not demand it.
+func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
+	for _, schedule := range []string{`seed 406526, 3 members, snapshots after 3146 bytes
+100 remove 2 2 8
+105 cut 1 3 285
+179 wipe 1 6 29
+273 lead 2 3 31`, `seed 411864, 3 members, snapshots after 1984 bytes
+1093 power 3 5 424
+1126 remove 2 2 113
+1242 kill 1 4 225
+1535 wipe 1 5 5`, `seed 412377, 1 members, snapshots after 882 bytes
+185 replace 1 2 1
+252 replace 2 3 2
+287 kill 1 2 15
+404 damage 3 1 5
+498 read 1 3 8`} {
+		machine := testmachine.InMemory
+		machine.Schedule = schedule
+		machine.Run(t)
+	}
+}

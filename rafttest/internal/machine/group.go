@@ -20,6 +20,9 @@ type machineGroup struct {
 	fetched  bool // a member has received a snapshot
 	// doomed: a member has seen a configuration in which the lost members leave no majority.
 	doomed bool
+	// left is the view of the member that had applied most when it ended. leftAt is that index.
+	left   simhost.View
+	leftAt uint64
 	// over: the whole group is being removed.
 	over bool
 }

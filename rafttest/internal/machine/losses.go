@@ -118,18 +118,19 @@ func (g *machineGroup) stranded() bool {
 		lost := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool { return g.member(id).lost == nil })
 		return len(lost) > 0 && 2*len(lost) >= len(voters)
 	}
-	begun := false
+	begun, overtaken := false, false
 	for _, m := range g.members {
 		if m.sim != nil && !m.alone() {
 			v := m.sim.View()
-			begun = begun || len(v.Voters) > 0
+			begun, overtaken = begun || len(v.Voters) > 0, overtaken || m.sim.Applied() >= g.leftAt
 			g.doomed = g.doomed || lacks(v.Voters) || lacks(v.Outgoing)
 			// Without an id, a late founder needs a majority of the other founders.
 			late := m.founder && m.lost == nil && !v.Begun && !g.hasOtherID(0, false)
 			g.doomed = g.doomed || late && lacks(slices.DeleteFunc(slices.Clone(g.founders), func(id uint64) bool { return id == m.host.id }))
 		}
 	}
-	return g.doomed || !begun
+	// The last change of the members may be known only to those that are lost or removed.
+	return g.doomed || !begun || !overtaken && lacks(g.left.Voters)
 }
 
 // mend does the work of an operator after the faults have ended. It waits until second clusters have
