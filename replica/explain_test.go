@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -124,23 +122,3 @@ func TestLogNamesMembersThatAreNotInTheCluster(t *testing.T) {
 	require.NoError(t, c.members[1].Add(within(t, 20*time.Second), 2, address))
 	c.add(2, 2)
 }
-
-// logText is a log that a test reads while it is written.
-type logText struct {
-	mu   sync.Mutex
-	text strings.Builder
-}
-
-func (l *logText) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.Write(p)
-}
-
-func (l *logText) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.text.String()
-}
-
-func (l *logText) has(text string) bool { return strings.Contains(l.String(), text) }

@@ -1,11 +1,7 @@
 package replica_test
 
 import (
-	"errors"
 	"log/slog"
-	"maps"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -15,51 +11,10 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// waitsFor checks that calls on a member fail, and that their errors soon give this reason.
-func (c *cluster) waitsFor(id uint64, reason string) {
-	c.t.Helper()
-	require.EventuallyWithT(c.t, func(soon *assert.CollectT) {
-		_, err := c.members[id].Do(within(c.t, 50*time.Millisecond), Add{"visits", 1})
-		assert.ErrorIs(c.t, err, replica.ErrNoEffect)
-		assert.ErrorContains(soon, err, reason)
-	}, 20*time.Second, time.Millisecond)
-}
-
-// reconfigure changes the Config of a member, for its next start.
-func (c *cluster) reconfigure(id uint64, change func(*replica.Config)) {
-	cfg := c.configs[id]
-	cfg.Members = maps.Clone(cfg.Members)
-	change(&cfg)
-	c.configs[id] = cfg
-}
-
-// wipe stops a member, and deletes its directory.
-func (c *cluster) wipe(id uint64) {
-	c.stop(id)
-	require.NoError(c.t, os.RemoveAll(c.configs[id].Dir))
-}
-
-func onlyItself(cfg *replica.Config) { cfg.Members = map[uint64]string{cfg.ID: cfg.Members[cfg.ID]} }
-
-func joins(cfg *replica.Config) { onlyItself(cfg); cfg.Join = true }
-
 func onlyFirstAlone(cfg *replica.Config) {
 	if cfg.ID == 1 {
 		onlyItself(cfg)
 	}
-}
-
-// requireOneID checks that all members have the same cluster id, and returns it.
-func (c *cluster) requireOneID() (id string) {
-	for _, m := range c.members {
-		require.NoError(c.t, m.Read(within(c.t, 30*time.Second), func(Counters) {}))
-		if id == "" {
-			id = m.Status().Cluster
-		}
-		require.Equal(c.t, id, m.Status().Cluster)
-	}
-	require.NotEmpty(c.t, id)
-	return id
 }
 
 func TestFoundingNeedsEveryFounder(t *testing.T) {
@@ -229,47 +184,6 @@ func TestSettingsThatDifferAreLogged(t *testing.T) {
 	}, 20*time.Second, time.Millisecond)
 }
 
-func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
-	for name, tt := range map[string]struct {
-		change func(dir, other string) error
-		want   string
-	}{
-		"another identity": {func(dir, other string) error {
-			return os.Rename(filepath.Join(other, "identity.json"), filepath.Join(dir, "identity.json"))
-		}, "come from different directories"},
-		"an unused log": {func(dir, other string) error {
-			return errors.Join(os.RemoveAll(filepath.Join(dir, "log")), os.RemoveAll(filepath.Join(dir, "snapshots")), os.Rename(filepath.Join(other, "log"), filepath.Join(dir, "log")))
-		}, "come from different directories"},
-		"only the snapshots": {func(dir, _ string) error {
-			_ = os.Remove(filepath.Join(dir, "identity.json"))
-			return os.RemoveAll(filepath.Join(dir, "log"))
-		}, "holds snapshots, but their log is gone"},
-	} {
-		t.Run(name, func(t *testing.T) {
-			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1, joins)
-			c.add(1, 1)
-			require.Eventually(t, func() bool { return c.members[1].Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
-			c.stop(1)
-			other.stop(1)
-			require.NoError(t, tt.change(c.configs[1].Dir, other.configs[1].Dir))
-			_, err := replica.Open(t.Context(), c.configs[1], Counters{})
-			require.ErrorIs(t, err, replica.ErrConfig)
-			assert.ErrorContains(t, err, tt.want)
-		})
-	}
-}
-
-// A first program lets the system choose its port. To grow, it gets a fixed one.
-func TestLoneMemberGetsItsFirstPort(t *testing.T) {
-	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Members[1] = "127.0.0.1:0" })
-	c.add(1, 1)
-	c.stop(1)
-	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members[1] = freeAddress(t) })
-	c.start(1)
-	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins)))
-	assert.Equal(t, c.configs[1].Members[1], c.members[2].Status().Members[0].Address)
-}
-
 func TestMembershipAddGoesOnAfterForgottenMove(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1)
@@ -283,13 +197,6 @@ func TestMembershipAddGoesOnAfterForgottenMove(t *testing.T) {
 	require.NoError(t, c.members[1].Move(within(t, 30*time.Second), 1, c.configs[1].Members[1]))
 	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, address))
 }
-
-func (l *logText) await(t *testing.T, text string) {
-	t.Helper()
-	require.Eventually(t, func() bool { return l.has(text) }, 20*time.Second, time.Millisecond, text)
-}
-
-func (l *logText) collects(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(l, nil)) }
 
 // dialing returns the address of a member 1 that is gone, and a function that starts its member 2.
 func dialing(t *testing.T) (address string, start func()) {
@@ -362,15 +269,4 @@ func TestMembershipMoveCorrectsAddressOfStranger(t *testing.T) {
 	address := c.join(2, joins)
 	require.NoError(t, c.members[1].Move(within(t, 30*time.Second), 2, address))
 	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, address))
-}
-
-// The greeting of member 1 names no address that works. The new member must get it from the log.
-func TestMembershipAddIfMembersOnlySayWhereToListen(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 1)
-	c.add(1, 1)
-	c.stop(1)
-	c.reconfigure(1, func(cfg *replica.Config) { cfg.Listen, cfg.Members[1] = cfg.Members[1], "127.0.0.1:0" })
-	c.start(1)
-	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins, func(cfg *replica.Config) { cfg.Listen = "" })))
 }

@@ -1,0 +1,98 @@
+package replica_test
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+func TestConfigIsValidated(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*replica.Config)
+		want   string
+	}{
+		"no id":                     {func(c *replica.Config) { c.ID = 0 }, "ID: 0"},
+		"no directory":              {func(c *replica.Config) { c.Dir = "" }, "Dir"},
+		"not a member":              {func(c *replica.Config) { c.ID = 2 }, "member 2, which is this one, has no address"},
+		"no port":                   {func(c *replica.Config) { c.Members = map[uint64]string{1: "localhost"} }, "missing port"},
+		"other hosts":               {func(c *replica.Config) { c.Members[2] = "192.0.2.1:7000" }, "no loopback address"},
+		"one address twice":         {func(c *replica.Config) { c.Members[1], c.Members[2] = "127.0.0.1:7", "127.0.0.1:7" }, "members 1 and 2 have the same address, 127.0.0.1:7"},
+		"port 0 of several":         {func(c *replica.Config) { c.Members[2] = "127.0.0.1:8" }, "member 1: the others cannot reach it at 127.0.0.1:0: choose a port"},
+		"all interfaces":            {func(c *replica.Config) { c.Listen = ":0" }, "no loopback address"},
+		"unverified clients":        {func(c *replica.Config) { c.TLS = &tls.Config{} }, "anybody could connect"},
+		"authorities of the system": {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAndVerifyClientCert} }, "without ClientCAs"},
+		"any certificate":           {func(c *replica.Config) { c.TLS = &tls.Config{ClientAuth: tls.RequireAnyClientCert} }, "anybody could connect"},
+		"VerifyMember without TLS":  {func(c *replica.Config) { c.VerifyMember = func(uint64, *x509.Certificate) error { return nil } }, "it needs TLS"},
+		"port 0 with Join":          {func(c *replica.Config) { c.Join = true }, "choose a port"},
+		"a negative interval":       {func(c *replica.Config) { c.SnapshotBytes = -1 }, "negative"},
+		"a tiny tick":               {func(c *replica.Config) { c.Tick = 1 }, "less than a millisecond"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			cfg := replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: "127.0.0.1:0"}}
+			tt.change(&cfg)
+			_, err := replica.Open(t.Context(), cfg, Counters{})
+			require.ErrorIs(t, err, replica.ErrConfig)
+			assert.ErrorContains(t, err, tt.want)
+		})
+	}
+}
+
+// After a restart, a member must accept a Config.Members that would be invalid for a new cluster.
+// Such a list does no harm, because the member reads the membership from its log.
+func TestConfigMembersAreUncheckedAfterRestart(t *testing.T) {
+	c := newCluster(t, 1)
+	c.add(1, 1)
+	c.stop(1)
+	cfg := c.configs[1]
+	cfg.Members = map[uint64]string{1: cfg.Members[1], 2: cfg.Members[1], 3: "127.0.0.1:0"}
+	c.configs[1] = cfg
+	c.start(1)
+	c.add(1, 2)
+}
+
+func TestMembershipNeedsUsableAddresses(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	ctx := within(t, 10*time.Second)
+	for address, want := range map[string]string{"nonsense": "missing port", "": "missing port", "127.0.0.1": "missing port", "127.0.0.1:70000": "invalid port", "127.0.0.1:0": "choose a port"} {
+		for name, err := range map[string]error{
+			"Add": c.members[1].Add(ctx, 2, address), "Replace": c.members[1].Replace(ctx, 1, 2, address), "Move": c.members[1].Move(ctx, 1, address),
+		} {
+			require.ErrorIs(t, err, replica.ErrNoEffect, name)
+			require.ErrorContains(t, err, want, name)
+		}
+	}
+	require.ErrorContains(t, c.members[1].Add(ctx, 0, "127.0.0.1:1"), "0 is the id of no member")
+	require.ErrorContains(t, c.members[1].Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
+	require.ErrorContains(t, c.members[1].Add(ctx, 2, c.configs[1].Members[1]), "another member has this address; Replace puts the new member in its place")
+	require.ErrorContains(t, c.members[1].Remove(ctx, 1), "this is the last voter of the cluster")
+	require.ErrorContains(t, c.members[1].Add(within(t, 3*time.Second), 2, freeAddress(t)), "nothing answers there")
+}
+
+// A first program lets the system choose its port. To grow, it gets a fixed one.
+func TestLoneMemberGetsItsFirstPort(t *testing.T) {
+	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Members[1] = "127.0.0.1:0" })
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members[1] = freeAddress(t) })
+	c.start(1)
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins)))
+	assert.Equal(t, c.configs[1].Members[1], c.members[2].Status().Members[0].Address)
+}
+
+// The greeting of member 1 names no address that works. The new member must get it from the log.
+func TestMembershipAddIfMembersOnlySayWhereToListen(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1)
+	c.add(1, 1)
+	c.stop(1)
+	c.reconfigure(1, func(cfg *replica.Config) { cfg.Listen, cfg.Members[1] = cfg.Members[1], "127.0.0.1:0" })
+	c.start(1)
+	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins, func(cfg *replica.Config) { cfg.Listen = "" })))
+}

@@ -1,0 +1,98 @@
+package replica_test
+
+import (
+	"errors"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+func TestMemberWithoutItsLogIsRefused(t *testing.T) {
+	c := newCluster(t, 1)
+	c.stop(1)
+	log := filepath.Join(c.configs[1].Dir, "log")
+	require.NoError(t, os.RemoveAll(log))
+	for range 2 {
+		_, err := replica.Recover(c.configs[1].Dir) // must not make a new log
+		require.ErrorContains(t, err, "is gone")
+		_, err = replica.Open(t.Context(), c.configs[1], Counters{})
+		require.ErrorIs(t, err, replica.ErrConfig)
+		require.ErrorContains(t, err, "is gone")
+		require.NoError(t, os.MkdirAll(filepath.Join(log, "lost+found"), 0o755)) // a new file system
+	}
+}
+
+func TestMemberWithoutItsIdentityIsRefused(t *testing.T) {
+	c := newCluster(t, 1)
+	c.add(1, 1)
+	c.stop(1)
+	require.NoError(t, os.Remove(filepath.Join(c.configs[1].Dir, "identity.json")))
+	_, err := replica.Open(t.Context(), c.configs[1], Counters{})
+	require.ErrorIs(t, err, replica.ErrConfig)
+	require.ErrorContains(t, err, "move it back")
+}
+
+func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(dir, other string) error
+		want   string
+	}{
+		"another identity": {func(dir, other string) error {
+			return os.Rename(filepath.Join(other, "identity.json"), filepath.Join(dir, "identity.json"))
+		}, "come from different directories"},
+		"an unused log": {func(dir, other string) error {
+			return errors.Join(os.RemoveAll(filepath.Join(dir, "log")), os.RemoveAll(filepath.Join(dir, "snapshots")), os.Rename(filepath.Join(other, "log"), filepath.Join(dir, "log")))
+		}, "come from different directories"},
+		"only the snapshots": {func(dir, _ string) error {
+			_ = os.Remove(filepath.Join(dir, "identity.json"))
+			return os.RemoveAll(filepath.Join(dir, "log"))
+		}, "holds snapshots, but their log is gone"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1, joins)
+			c.add(1, 1)
+			require.Eventually(t, func() bool { return c.members[1].Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
+			c.stop(1)
+			other.stop(1)
+			require.NoError(t, tt.change(c.configs[1].Dir, other.configs[1].Dir))
+			_, err := replica.Open(t.Context(), c.configs[1], Counters{})
+			require.ErrorIs(t, err, replica.ErrConfig)
+			assert.ErrorContains(t, err, tt.want)
+		})
+	}
+}
+
+// If several members start at once in the same new directory, only one of them may run. That member
+// must be able to open the directory again later.
+func TestConfigDirIsUsedByOneMember(t *testing.T) {
+	for range 5 {
+		dir := t.TempDir()
+		opened := make(chan *counterMember, 4)
+		for id := range uint64(cap(opened)) {
+			cfg := replica.Config{ID: id + 1, Dir: dir, Members: map[uint64]string{id + 1: "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)}
+			go func() {
+				m, _ := replica.Open(t.Context(), cfg, Counters{}) // nil if another member runs there
+				opened <- m
+			}()
+		}
+		var running *counterMember
+		for range cap(opened) {
+			if m := <-opened; m != nil {
+				require.Nil(t, running)
+				running = m
+			}
+		}
+		id := running.Status().ID
+		require.NoError(t, running.Close())
+		m, err := replica.Open(t.Context(), replica.Config{ID: id, Dir: dir, Members: map[uint64]string{id: "127.0.0.1:0"}}, Counters{})
+		require.NoError(t, err)
+		require.NoError(t, m.Close())
+	}
+}
