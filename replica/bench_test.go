@@ -75,8 +75,9 @@ func BenchmarkDo(b *testing.B) {
 func openThree[M replica.Machine[C, R], C, R any](t testing.TB, machine func() M) map[uint64]*replica.Member[M, C, R] {
 	members := map[uint64]*replica.Member[M, C, R]{}
 	usual := func(cfg *replica.Config) { cfg.Tick, cfg.Logger = 0, slog.New(slog.DiscardHandler) }
-	for id, cfg := range configs(t, 3, usual) {
-		m, err := replica.Open(t.Context(), cfg, machine())
+	s := newRealServers(t, 3)
+	for id := uint64(1); id <= 3; id++ {
+		m, err := replica.Open(t.Context(), s.config(id, usual), machine())
 		require.NoError(t, err)
 		t.Cleanup(func() { require.NoError(t, m.Close()) })
 		members[id] = m

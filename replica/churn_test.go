@@ -3,7 +3,6 @@ package replica_test
 import (
 	"errors"
 	"io/fs"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"runtime"
@@ -26,7 +25,7 @@ type usage struct {
 	bytes            int
 }
 
-func (h *hosts) usage() (u usage) {
+func (s *realServers) usage() (u usage) {
 	for range 3 {
 		runtime.GC() // a sync.Pool is empty only after two collections
 	}
@@ -36,19 +35,17 @@ func (h *hosts) usage() (u usage) {
 	if open, err := os.ReadDir("/proc/self/fd"); err == nil {
 		u.open = len(open)
 	}
-	for _, cfg := range h.configs {
-		require.NoError(h.t, filepath.WalkDir(cfg.Dir, func(_ string, d fs.DirEntry, err error) error {
-			if err != nil {
-				return err
-			}
-			info, err := d.Info()
-			if errors.Is(err, fs.ErrNotExist) {
-				return nil // the log has just renamed or removed the file
-			}
-			u.files, u.bytes = u.files+1, u.bytes+int(info.Size())
+	require.NoError(s.t, filepath.WalkDir(s.dir, func(_ string, d fs.DirEntry, err error) error {
+		if err != nil {
 			return err
-		}))
-	}
+		}
+		info, err := d.Info()
+		if errors.Is(err, fs.ErrNotExist) {
+			return nil // the log has just renamed or removed the file
+		}
+		u.files, u.bytes = u.files+1, u.bytes+int(info.Size())
+		return err
+	}))
 	return u
 }
 
@@ -63,11 +60,18 @@ func TestGroupRemovalDeletesAllData(t *testing.T) {
 		groups, err = strconv.ParseUint(many, 10, 64)
 		require.NoError(t, err)
 	}
-	h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Logger, cfg.Quiesce = slog.New(slog.DiscardHandler), true })
+	s := newRealServers(t, 3)
+	open := func(id uint64) *replica.Host {
+		host, err := replica.NewHost(s.config(id, rests))
+		require.NoError(t, err)
+		t.Cleanup(func() { assert.NoError(t, host.Close()) })
+		return host
+	}
+	hosts := map[uint64]*replica.Host{1: open(1), 2: open(2), 3: open(3)}
 	var before, after usage
 	for part := range uint64(20) {
-		h.churn(part*groups/20+1, (part+1)*groups/20)
-		after = h.usage()
+		churn(t, hosts, part*groups/20+1, (part+1)*groups/20)
+		after = s.usage()
 		t.Logf("%d groups: %+v", (part+1)*groups/20, after)
 		if part == 1 {
 			before = after
@@ -78,55 +82,55 @@ func TestGroupRemovalDeletesAllData(t *testing.T) {
 			break
 		}
 		time.Sleep(time.Second)
-		after = h.usage()
+		after = s.usage()
 		t.Logf("idle: %+v", after)
 	}
 	assert.LessOrEqual(t, after.heap, before.heap+4<<20)
 	assert.LessOrEqual(t, after.goroutines, before.goroutines+6)
 	assert.LessOrEqual(t, after.open, before.open+6)
 	assert.LessOrEqual(t, after.files, before.files+9, "each log may have made other spare files")
-	for id, host := range h.hosts {
+	for id, host := range hosts {
 		require.Empty(t, host.Groups())
 		// A crash can leave the snapshots of a removed group. The next start must delete them.
-		left := filepath.Join(h.configs[id].Dir, "snapshots", "7")
+		left := filepath.Join(s.dirOf(id), "snapshots", "7")
 		require.NoError(t, os.MkdirAll(left, 0o755))
-		h.close(id)
-		h.open(id)
+		require.NoError(t, host.Close())
+		open(id)
 		assert.NoDirExists(t, left)
 	}
 }
 
 // churn starts groups, 500 at a time, uses them, and removes them.
-func (h *hosts) churn(first, last uint64) {
+func churn(t *testing.T, hosts map[uint64]*replica.Host, first, last uint64) {
 	var running sync.WaitGroup
 	free := make(chan struct{}, 500)
 	for group := first; group <= last; group++ {
 		free <- struct{}{}
 		running.Go(func() {
-			h.useOnce(group)
+			useOnce(t, hosts, group)
 			<-free
 		})
 	}
 	running.Wait()
 }
 
-func (h *hosts) useOnce(group uint64) {
+func useOnce(t *testing.T, hosts map[uint64]*replica.Host, group uint64) {
 	members := map[uint64]*counterMember{}
-	for id, host := range h.hosts {
-		m, err := replica.Start(h.t.Context(), host, replica.Group{ID: group}, Counters{})
-		if !assert.NoError(h.t, err) {
+	for id, host := range hosts {
+		m, err := replica.Start(t.Context(), host, replica.Group{ID: group}, Counters{})
+		if !assert.NoError(t, err) {
 			return
 		}
 		members[id] = m
 	}
-	visits, err := members[1].Do(h.t.Context(), Add{"visits", 1})
-	assert.NoError(h.t, err)
-	assert.Equal(h.t, 1, visits)
+	visits, err := members[1].Do(t.Context(), Add{"visits", 1})
+	assert.NoError(t, err)
+	assert.Equal(t, 1, visits)
 	var running sync.WaitGroup
 	for id, m := range members {
 		running.Go(func() {
-			assert.NoError(h.t, m.Close())
-			assert.NoError(h.t, h.hosts[id].Remove(group))
+			assert.NoError(t, m.Close())
+			assert.NoError(t, hosts[id].Remove(group))
 		})
 	}
 	running.Wait()

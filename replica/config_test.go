@@ -46,53 +46,58 @@ func TestConfigIsValidated(t *testing.T) {
 // After a restart, a member must accept a Config.Members that would be invalid for a new cluster.
 // Such a list does no harm, because the member reads the membership from its log.
 func TestConfigMembersAreUncheckedAfterRestart(t *testing.T) {
-	c := newCluster(t, 1)
-	c.add(1, 1)
-	c.stop(1)
-	cfg := c.configs[1]
-	cfg.Members = map[uint64]string{1: cfg.Members[1], 2: cfg.Members[1], 3: "127.0.0.1:0"}
-	c.configs[1] = cfg
-	c.start(1)
-	c.add(1, 2)
+	s := newRealServers(t, 1)
+	m := s.start(1)
+	add(t, m, 1)
+	require.NoError(t, m.Close())
+	m = s.start(1, func(cfg *replica.Config) { cfg.Members[2], cfg.Members[3] = cfg.Members[1], "127.0.0.1:0" })
+	add(t, m, 2)
 }
 
 func TestMembershipNeedsUsableAddresses(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
+	s := newRealServers(t, 1)
+	m := s.start(1)
 	ctx := within(t, 10*time.Second)
 	for address, want := range map[string]string{"nonsense": "missing port", "": "missing port", "127.0.0.1": "missing port", "127.0.0.1:70000": "invalid port", "127.0.0.1:0": "choose a port"} {
 		for name, err := range map[string]error{
-			"Add": c.members[1].Add(ctx, 2, address), "Replace": c.members[1].Replace(ctx, 1, 2, address), "Move": c.members[1].Move(ctx, 1, address),
+			"Add": m.Add(ctx, 2, address), "Replace": m.Replace(ctx, 1, 2, address), "Move": m.Move(ctx, 1, address),
 		} {
 			require.ErrorIs(t, err, replica.ErrNoEffect, name)
 			require.ErrorContains(t, err, want, name)
 		}
 	}
-	require.ErrorContains(t, c.members[1].Add(ctx, 0, "127.0.0.1:1"), "0 is the id of no member")
-	require.ErrorContains(t, c.members[1].Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
-	require.ErrorContains(t, c.members[1].Add(ctx, 2, c.configs[1].Members[1]), "another member has this address; Replace puts the new member in its place")
-	require.ErrorContains(t, c.members[1].Remove(ctx, 1), "this is the last voter of the cluster")
-	require.ErrorContains(t, c.members[1].Add(within(t, 3*time.Second), 2, freeAddress(t)), "nothing answers there")
+	require.ErrorContains(t, m.Add(ctx, 0, "127.0.0.1:1"), "0 is the id of no member")
+	require.ErrorContains(t, m.Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
+	require.ErrorContains(t, m.Add(ctx, 2, s.address(1)), "another member has this address; Replace puts the new member in its place")
+	require.ErrorContains(t, m.Remove(ctx, 1), "this is the last voter of the cluster")
+	require.ErrorContains(t, m.Add(within(t, 3*time.Second), 2, freeAddress(t)), "nothing answers there")
+}
+
+// opensPort lets a member open the port at its address itself.
+func opensPort(address string) func(*replica.Config) {
+	return func(cfg *replica.Config) { cfg.Listener, cfg.Plaintext, cfg.Members[cfg.ID] = nil, false, address }
 }
 
 // A first program lets the system choose its port. To grow, it gets a fixed one.
 func TestLoneMemberGetsItsFirstPort(t *testing.T) {
-	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Members[1] = "127.0.0.1:0" })
-	c.add(1, 1)
-	c.stop(1)
-	c.reconfigure(1, func(cfg *replica.Config) { cfg.Members[1] = freeAddress(t) })
-	c.start(1)
-	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins)))
-	assert.Equal(t, c.configs[1].Members[1], c.members[2].Status().Members[0].Address)
+	s := newRealServers(t, 1)
+	m := s.start(1, opensPort("127.0.0.1:0"))
+	add(t, m, 1)
+	require.NoError(t, m.Close())
+	m, joiner := s.start(1), s.start(2, joins)
+	require.NoError(t, m.Add(within(t, 30*time.Second), 2, s.address(2)))
+	assert.Equal(t, s.address(1), joiner.Status().Members[0].Address)
 }
 
 // The greeting of member 1 names no address that works. The new member must get it from the log.
 func TestMembershipAddIfMembersOnlySayWhereToListen(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 1)
-	c.add(1, 1)
-	c.stop(1)
-	c.reconfigure(1, func(cfg *replica.Config) { cfg.Listen, cfg.Members[1] = cfg.Members[1], "127.0.0.1:0" })
-	c.start(1)
-	require.NoError(t, c.members[1].Add(within(t, 30*time.Second), 2, c.join(2, joins, func(cfg *replica.Config) { cfg.Listen = "" })))
+	s, address := newRealServers(t, 1), freeAddress(t)
+	m := s.start(1, opensPort(address))
+	add(t, m, 1)
+	require.NoError(t, m.Close())
+	m = s.start(1, opensPort("127.0.0.1:0"), func(cfg *replica.Config) { cfg.Listen = address })
+	s.start(2, joins)
+	require.NoError(t, m.Add(within(t, 30*time.Second), 2, s.address(2)))
 }

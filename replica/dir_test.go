@@ -15,14 +15,14 @@ import (
 )
 
 func TestMemberWithoutItsLogIsRefused(t *testing.T) {
-	c := newCluster(t, 1)
-	c.stop(1)
-	log := filepath.Join(c.configs[1].Dir, "log")
+	s := newRealServers(t, 1)
+	require.NoError(t, s.start(1).Close())
+	log := filepath.Join(s.dirOf(1), "log")
 	require.NoError(t, os.RemoveAll(log))
 	for range 2 {
-		_, err := replica.Recover(c.configs[1].Dir) // must not make a new log
+		_, err := replica.Recover(s.dirOf(1)) // must not make a new log
 		require.ErrorContains(t, err, "is gone")
-		_, err = replica.Open(t.Context(), c.configs[1], Counters{})
+		_, err = replica.Open(t.Context(), s.config(1), Counters{})
 		require.ErrorIs(t, err, replica.ErrConfig)
 		require.ErrorContains(t, err, "is gone")
 		require.NoError(t, os.MkdirAll(filepath.Join(log, "lost+found"), 0o755)) // a new file system
@@ -30,11 +30,12 @@ func TestMemberWithoutItsLogIsRefused(t *testing.T) {
 }
 
 func TestMemberWithoutItsIdentityIsRefused(t *testing.T) {
-	c := newCluster(t, 1)
-	c.add(1, 1)
-	c.stop(1)
-	require.NoError(t, os.Remove(filepath.Join(c.configs[1].Dir, "identity.json")))
-	_, err := replica.Open(t.Context(), c.configs[1], Counters{})
+	s := newRealServers(t, 1)
+	m := s.start(1)
+	add(t, m, 1)
+	require.NoError(t, m.Close())
+	require.NoError(t, os.Remove(filepath.Join(s.dirOf(1), "identity.json")))
+	_, err := replica.Open(t.Context(), s.config(1), Counters{})
 	require.ErrorIs(t, err, replica.ErrConfig)
 	require.ErrorContains(t, err, "move it back")
 }
@@ -56,13 +57,14 @@ func TestPartsOfOtherDirectoriesAreRefused(t *testing.T) {
 		}, "holds snapshots, but their log is gone"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			c, other := newCluster(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 }), newCluster(t, 1, joins)
-			c.add(1, 1)
-			require.Eventually(t, func() bool { return c.members[1].Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
-			c.stop(1)
-			other.stop(1)
-			require.NoError(t, tt.change(c.configs[1].Dir, other.configs[1].Dir))
-			_, err := replica.Open(t.Context(), c.configs[1], Counters{})
+			s, other := newRealServers(t, 1), newRealServers(t, 1)
+			m := s.start(1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1 })
+			add(t, m, 1)
+			require.Eventually(t, func() bool { return m.Status().Snapshot > 0 }, 20*time.Second, time.Millisecond)
+			require.NoError(t, m.Close())
+			require.NoError(t, other.start(1, joins).Close())
+			require.NoError(t, tt.change(s.dirOf(1), other.dirOf(1)))
+			_, err := replica.Open(t.Context(), s.config(1), Counters{})
 			require.ErrorIs(t, err, replica.ErrConfig)
 			assert.ErrorContains(t, err, tt.want)
 		})

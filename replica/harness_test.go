@@ -3,16 +3,12 @@ package replica_test
 import (
 	"context"
 	"encoding/json"
-	"fmt"
 	"io"
 	"log/slog"
 	"maps"
-	"math/rand/v2"
-	"net"
 	"os"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -55,6 +51,17 @@ func within(t *testing.T, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	t.Cleanup(cancel)
 	return ctx
+}
+
+// tick is the Config.Tick of most tests.
+const tick = 10 * time.Millisecond
+
+// add adds 1 to the counter through a member, and checks the result.
+func add(t *testing.T, m *counterMember, want int) {
+	t.Helper()
+	got, err := m.Do(within(t, 30*time.Second), Add{"visits", 1})
+	require.NoError(t, err)
+	require.Equal(t, want, got)
 }
 
 // configs returns the Configs of members 1 to n.
@@ -286,23 +293,3 @@ func (l *logText) await(t *testing.T, text string) {
 }
 
 func (l *logText) collects(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(l, nil)) }
-
-var lastPort atomic.Uint32
-
-func init() { lastPort.Store(rand.Uint32N(1 << 31)) }
-
-// freeAddress returns an unused loopback address, a different one each time. The port stays free
-// while a member restarts: outgoing connections get higher ports, and the tests of other packages
-// use ports below 24,000.
-func freeAddress(t testing.TB) string {
-	for range 8000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 24_000+lastPort.Add(1)%8000))
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		return l.Addr().String()
-	}
-	t.Fatal("no port is free")
-	return ""
-}

@@ -13,9 +13,12 @@ import (
 	"github.com/raft/raft/replica"
 )
 
+// rests lets idle groups rest. It is used with many groups, so it also turns the log off.
+func rests(cfg *replica.Config) { cfg.Quiesce, cfg.Logger = true, slog.New(slog.DiscardHandler) }
+
 // restingHosts starts three hosts whose idle groups rest, and n groups that all of them share.
 func restingHosts(t *testing.T, n uint64, change ...func(*replica.Config)) *hosts {
-	h := newHosts(t, 3, append(change, func(cfg *replica.Config) { cfg.Quiesce, cfg.Logger = true, slog.New(slog.DiscardHandler) })...)
+	h := newHosts(t, 3, append(change, rests)...)
 	h.startEach(n, 1, 2, 3)
 	return h
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )
 
@@ -47,15 +48,17 @@ func onSmallDisk(t *testing.T, size int) string {
 }
 
 // fill fills the disk that holds dir. It returns a function that frees the space.
-func fill(t *testing.T, dir string) (free func()) {
-	f, err := os.Create(filepath.Join(dir, "ballast"))
+func fill(t *testing.T, files raftlog.FS, dir string) (free func()) {
+	name := filepath.Join(dir, "ballast")
+	f, err := files.Open(name, true)
 	require.NoError(t, err)
-	for err == nil {
-		_, err = f.Write(make([]byte, 4096))
+	block := make([]byte, 4096)
+	for offset := int64(0); err == nil; offset += int64(len(block)) {
+		_, err = f.WriteAt(block, offset)
 	}
 	require.ErrorIs(t, err, syscall.ENOSPC)
 	require.NoError(t, f.Close())
-	return func() { require.NoError(t, os.Remove(f.Name())) }
+	return func() { require.NoError(t, files.Remove(name)) }
 }
 
 // clusterOnFullDisk starts three members, with member 1 as the leader. The listed members share a
@@ -75,7 +78,7 @@ func clusterOnFullDisk(t *testing.T, size int, full ...uint64) (c *cluster, free
 	_, err := c.members[1].Do(ctx, largeAdd(0))
 	require.NoError(t, err)
 	require.NoError(t, c.members[1].Lead(ctx, 1))
-	return c, fill(t, dir)
+	return c, fill(t, raftlog.OS(), dir)
 }
 
 // resume frees the disk, and waits until a member accepts commands again.
@@ -95,15 +98,20 @@ func largeAdd(i int) Add { return Add{Key: fmt.Sprint(i, strings.Repeat("x", 10_
 // When there is room again, commands are accepted.
 func TestDiskFullOnAllHosts(t *testing.T) {
 	t.Parallel()
-	c, free := clusterOnFullDisk(t, 64, 1, 2, 3)
-	if c == nil {
+	dir := onSmallDisk(t, 64)
+	if dir == "" {
 		return
 	}
-	ctx := within(t, time.Minute)
-	var err error
+	s := newRealServers(t, 3)
+	s.dir = dir
+	members, ctx := s.startFounders(slowTick), within(t, time.Minute)
+	_, err := members[1].Do(ctx, largeAdd(0))
+	require.NoError(t, err)
+	require.NoError(t, members[1].Lead(ctx, 1))
+	free := fill(t, raftlog.OS(), dir)
 	written := 0
 	for ; err == nil; written++ {
-		_, err = c.members[uint64(written%3)+1].Do(ctx, largeAdd(written))
+		_, err = members[uint64(written%3)+1].Do(ctx, largeAdd(written))
 	}
 	written--
 	require.ErrorIs(t, err, replica.ErrNoEffect)
@@ -111,7 +119,7 @@ func TestDiskFullOnAllHosts(t *testing.T) {
 	t.Logf("after %d commands: %v", written, err)
 
 	check := func() {
-		for id, m := range c.members {
+		for id, m := range members {
 			require.Eventually(t, func() bool { _, err = m.Do(ctx, Add{"refused", 1}); return err != nil }, 10*time.Second, time.Millisecond)
 			require.ErrorIs(t, err, replica.ErrNoEffect)
 			require.ErrorIs(t, err, replica.ErrFull)
@@ -121,17 +129,15 @@ func TestDiskFullOnAllHosts(t *testing.T) {
 		}
 	}
 	check()
-	for id := range c.members {
-		require.NoError(t, c.members[1].Lead(ctx, id), "elections still succeed")
+	for id := range members {
+		require.NoError(t, members[1].Lead(ctx, id), "elections still succeed")
 	}
-	for id := range c.configs {
-		c.stop(id)
+	for _, m := range members {
+		require.NoError(t, m.Close())
 	}
-	for id := range c.configs {
-		c.start(id)
-	}
+	members = s.startFounders(slowTick)
 	check()
-	resume(t, free, c.members[2])
+	resume(t, free, members[2])
 }
 
 // No command is lost or applied twice if the disk fills up under load. Here clients write so fast
@@ -210,7 +216,7 @@ func TestGroupRemovalFromFullDisk(t *testing.T) {
 		h.start(group, 1)
 		h.add(1, group, 1)
 	}
-	free := fill(t, dir)
+	free := fill(t, raftlog.OS(), dir)
 	ctx := within(t, 2*time.Second)
 	var clients sync.WaitGroup
 	for client := range 64 {
