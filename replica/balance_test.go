@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"runtime"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -22,81 +23,79 @@ func (h *hosts) leaders() map[uint64]int {
 }
 
 func TestLeaderBalance(t *testing.T) {
-	t.Parallel()
-	h := restingHosts(t, 30)
-	even := func() bool {
-		n := h.leaders()
-		return n[0] == 0 && n[1] >= 9 && n[2] >= 9 && n[3] >= 9
-	}
-	require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
-	h.close(3)
-	require.Eventually(t, func() bool { n := h.leaders(); return n[0]+n[3] == 0 && n[1] >= 14 && n[2] >= 14 }, 20*time.Second, 20*time.Millisecond)
-	h.open(3)
-	h.startEach(30, 3)
-	require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		h := restingHosts(t, 30)
+		even := func() bool {
+			n := h.leaders()
+			return n[0] == 0 && n[1] >= 9 && n[2] >= 9 && n[3] >= 9
+		}
+		require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
+		h.close(3)
+		require.Eventually(t, func() bool { n := h.leaders(); return n[0]+n[3] == 0 && n[1] >= 14 && n[2] >= 14 }, 20*time.Second, 20*time.Millisecond)
+		h.open(3)
+		h.startEach(30, 3)
+		require.Eventually(t, even, 20*time.Second, 20*time.Millisecond)
+	})
 }
 
 // Hosts must balance leadership even if the host that leads the fewest groups cannot take over any.
 // Here host 4 leads the fewest, and has no member in groups 1 to 12.
 func TestLeaderBalanceWithoutCommonGroups(t *testing.T) {
-	h := newHosts(t, 4)
-	h.start(100, 1, 3, 4)
-	h.add(4, 100, 1)
-	require.NoError(t, h.members[4][100].Close())
-	h.startEach(12, 1, 2, 3)
-	h.addEach(12, 1, 1)
-	h.close(2)
-	h.open(2)
-	h.startEach(12, 2)
-	require.Eventually(t, func() bool { return h.hosts[2].Metrics().Leading >= 3 }, 5*time.Second, 10*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, 4)
+		h.start(100, 1, 3, 4)
+		h.add(4, 100, 1)
+		require.NoError(t, h.members[4][100].Close())
+		h.startEach(12, 1, 2, 3)
+		h.addEach(12, 1, 1)
+		h.close(2)
+		h.open(2)
+		h.startEach(12, 2)
+		require.Eventually(t, func() bool { return h.hosts[2].Metrics().Leading >= 3 }, 5*time.Second, 10*time.Millisecond)
+	})
 }
 
 func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
-	t.Parallel()
-	for priority, want := range []int{4, 12} {
-		h := newHosts(t, 3, func(cfg *replica.Config) {
-			if cfg.ID == 3 {
-				cfg.Priority = priority
-			}
-		})
-		h.startEach(12, 1, 2, 3)
-		require.Eventually(t, func() bool { return h.leaders()[0] == 0 && h.hosts[3].Metrics().Leading >= want }, 20*time.Second, 10*time.Millisecond)
-		h.hosts[3].Resign()
-		require.Eventually(t, func() bool { return h.hosts[3].Metrics().Leading == 0 }, 20*time.Second, 10*time.Millisecond)
-		// On a busy machine, host 3 may still win an election. Wait until it has not led for a second.
-		resigned := time.Now()
-		require.Eventually(t, func() bool {
-			if h.hosts[3].Metrics().Leading > 0 {
-				resigned = time.Now()
-			}
-			return time.Since(resigned) > time.Second
-		}, 20*time.Second, 10*time.Millisecond, "priority %d", priority)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		for priority, want := range []int{4, 12} {
+			h := newHosts(t, 3, func(cfg *replica.Config) {
+				if cfg.ID == 3 {
+					cfg.Priority = priority
+				}
+			})
+			h.startEach(12, 1, 2, 3)
+			require.Eventually(t, func() bool { return h.leaders()[0] == 0 && h.hosts[3].Metrics().Leading >= want }, 20*time.Second, 10*time.Millisecond)
+			h.hosts[3].Resign()
+			require.Eventually(t, func() bool { return h.hosts[3].Metrics().Leading == 0 }, 20*time.Second, 10*time.Millisecond)
+			require.Never(t, func() bool { return h.hosts[3].Metrics().Leading > 0 }, time.Second, time.Millisecond, "priority %d", priority)
+		}
+	})
 }
 
 // A host must not hand over more groups than the balance needs, even if it has several workers. The
 // risk is that each worker sees the same imbalance, and corrects all of it.
 func TestLeaderBalanceMovesNoMoreThanNeeded(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
-	h := newHosts(t, 3)
-	h.startEach(48, 1, 2, 3)
-	elections := func() uint64 {
-		return h.hosts[1].Metrics().Elections + h.hosts[2].Metrics().Elections + h.hosts[3].Metrics().Elections
-	}
-	require.Eventually(t, func() bool { return h.leaders()[0] == 0 }, 20*time.Second, 20*time.Millisecond)
-	h.close(3)
-	h.open(3)
-	before := elections()
-	h.startEach(48, 3)
-	require.Eventually(t, func() bool { return h.leaders()[3] >= 14 }, 20*time.Second, 20*time.Millisecond)
-	time.Sleep(time.Second)
-	assert.Less(t, elections(), before+200, "16 are necessary; a busy machine causes others")
+	synctest.Test(t, func(t *testing.T) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
+		h := newHosts(t, 3)
+		h.startEach(48, 1, 2, 3)
+		elections := func() uint64 {
+			return h.hosts[1].Metrics().Elections + h.hosts[2].Metrics().Elections + h.hosts[3].Metrics().Elections
+		}
+		require.Eventually(t, func() bool { return h.leaders()[0] == 0 }, 20*time.Second, 20*time.Millisecond)
+		h.close(3)
+		h.open(3)
+		before := elections()
+		h.startEach(48, 3)
+		require.Eventually(t, func() bool { return h.leaders()[3] >= 14 }, 20*time.Second, 20*time.Millisecond)
+		time.Sleep(time.Second)
+		assert.Less(t, elections(), before+200, "16 are necessary; a busy machine causes others")
+	})
 }
 
 func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
-	t.Parallel()
 	for _, rests := range []bool{false, true} {
-		t.Run(fmt.Sprintf("Quiesce=%v", rests), func(t *testing.T) {
+		runInBubble(t, fmt.Sprintf("Quiesce=%v", rests), func(t *testing.T) {
 			h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce = rests })
 			h.startEach(12, 1, 2, 3)
 			h.addEach(12, 1, 1)

@@ -5,8 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -17,31 +17,33 @@ import (
 
 // If the context of a call ends, the error says what the call was waiting for.
 func TestCallTimeoutNamesReason(t *testing.T) {
-	c := newCluster(t, 3)
-	c.add(1, 1)
-	c.stop(2)
-	c.stop(3)
-	reason := func(want string, call func(context.Context) error) {
-		require.EventuallyWithT(t, func(soon *assert.CollectT) {
-			ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
-			defer cancel()
-			err := call(ctx)
-			assert.ErrorIs(t, err, context.DeadlineExceeded)
-			assert.Regexp(soon, want, err)
-		}, 20*time.Second, time.Millisecond)
-	}
-	want := `context deadline exceeded: no leader for \d+\S*s, members \[2 3\] are not heard$`
-	reason("^replica: the command has no effect: "+want, func(ctx context.Context) error {
-		_, err := c.members[1].Do(ctx, Add{"visits", 1})
-		assert.True(t, errors.Is(err, replica.ErrNoEffect) || errors.Is(err, replica.ErrUnknownOutcome), "%v", err)
-		return err
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		c.stop(2)
+		c.stop(3)
+		reason := func(want string, call func(context.Context) error) {
+			require.EventuallyWithT(t, func(soon *assert.CollectT) {
+				ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+				defer cancel()
+				err := call(ctx)
+				assert.ErrorIs(t, err, context.DeadlineExceeded)
+				assert.Regexp(soon, want, err)
+			}, 20*time.Second, time.Millisecond)
+		}
+		want := `context deadline exceeded: no leader for \d+\S*s, members \[2 3\] are not heard$`
+		reason("^replica: the command has no effect: "+want, func(ctx context.Context) error {
+			_, err := c.Member(1).Do(ctx, Add{"visits", 1})
+			assert.True(t, errors.Is(err, replica.ErrNoEffect) || errors.Is(err, replica.ErrUnknownOutcome), "%v", err)
+			return err
+		})
+		reason("^"+want, func(ctx context.Context) error { return c.Member(1).Read(ctx, func(Counters) {}) })
 	})
-	reason("^"+want, func(ctx context.Context) error { return c.members[1].Read(ctx, func(Counters) {}) })
 }
 
 // If new members are not admitted, the error of a call says why.
 func TestCallTimeoutNamesMissingMembers(t *testing.T) {
-	fails := func(m *counterMember, want string) {
+	fails := func(t *testing.T, m *counterMember, want string) {
 		require.EventuallyWithT(t, func(t *assert.CollectT) {
 			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
 			defer cancel()
@@ -49,28 +51,27 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 			assert.ErrorContains(t, err, want)
 		}, 20*time.Second, time.Millisecond)
 	}
-	t.Run("other Members", func(t *testing.T) {
+	runInBubble(t, "other Members", func(t *testing.T) {
 		c := newCluster(t, 2, func(cfg *replica.Config) {
 			if cfg.ID == 2 {
-				cfg.Members = maps.Clone(cfg.Members)
-				cfg.Members[3] = freeAddress(t)
+				cfg.Members[3] = nowhere
 			}
 		})
-		fails(c.members[1], "member 2 has other Members in its Config")
-		fails(c.members[2], "member 1 has other Members in its Config")
+		fails(t, c.Member(1), "member 2 has other Members in its Config")
+		fails(t, c.Member(2), "member 1 has other Members in its Config")
 	})
-	t.Run("not added", func(t *testing.T) {
+	runInBubble(t, "not added", func(t *testing.T) {
 		c := newCluster(t, 1)
 		c.add(1, 1)
 		c.join(2)
-		fails(c.members[2], "this member has not been added to the cluster yet")
+		fails(t, c.Member(2), "this member has not been added to the cluster yet")
 	})
-	t.Run("added with a wrong address", func(t *testing.T) {
+	runInBubble(t, "added with a wrong address", func(t *testing.T) {
 		c := newCluster(t, 1)
-		require.Error(t, c.members[1].Add(within(t, 500*time.Millisecond), 2, freeAddress(t)))
+		require.Error(t, c.Member(1).Add(within(t, 500*time.Millisecond), 2, nowhere))
 		address := c.join(2)
-		fails(c.members[2], "added with another address than "+address+": correct it with Move")
-		require.NoError(t, c.members[1].Move(within(t, 20*time.Second), 2, address))
+		fails(t, c.Member(2), "added with another address than "+address+": correct it with Move")
+		require.NoError(t, c.Member(1).Move(within(t, 20*time.Second), 2, address))
 		c.add(2, 1)
 	})
 }
@@ -78,47 +79,45 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 // If a member is started at a new address without Move, the errors of its calls must say that the
 // other members still use its old address.
 func TestCallTimeoutNamesMove(t *testing.T) {
-	var log logText
-	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	c.add(2, 1)
-	c.stop(2)
-	moved := c.configs[2]
-	moved.Members = maps.Clone(moved.Members)
-	moved.Members[2] = freeAddress(t)
-	c.configs[2] = moved
-	c.start(2)
-	want := fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member",
-		c.configs[1].Members[2], moved.Members[2])
-	require.EventuallyWithT(t, func(t *assert.CollectT) {
-		ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
-		defer cancel()
-		assert.ErrorContains(t, c.members[2].Read(ctx, func(Counters) {}), want)
-		assert.Contains(t, log.String(), want)
-	}, 20*time.Second, 10*time.Millisecond)
-	require.NoError(t, c.members[1].Move(within(t, 20*time.Second), 2, moved.Members[2]))
-	c.add(2, 2)
+	synctest.Test(t, func(t *testing.T) {
+		var log logText
+		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		c.add(2, 1)
+		c.stop(2)
+		const moved = "moved"
+		c.Start(2, at(moved))
+		want := fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member",
+			c.Address(2), moved)
+		require.EventuallyWithT(t, func(t *assert.CollectT) {
+			ctx, cancel := context.WithTimeout(context.Background(), 20*time.Millisecond)
+			defer cancel()
+			assert.ErrorContains(t, c.Member(2).Read(ctx, func(Counters) {}), want)
+			assert.Contains(t, log.String(), want)
+		}, 20*time.Second, 10*time.Millisecond)
+		require.NoError(t, c.Member(1).Move(within(t, 20*time.Second), 2, moved))
+		c.add(2, 2)
+	})
 }
 
 // If a Config names a member that is not in the cluster, the log messages must say what to do. Here
 // member 2 starts without being added, and logs that Add is needed. Then member 1 restarts with a
 // Config that names member 2. That does not add member 2, and member 1 logs the mismatch.
 func TestLogNamesMembersThatAreNotInTheCluster(t *testing.T) {
-	var log logText
-	c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
-	c.add(1, 1)
-	logs := func(want string) {
-		t.Helper()
-		require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Regexp(t, want, log.String()) }, 20*time.Second, 10*time.Millisecond)
-	}
-	address := c.join(2)
-	logs(`cannot take part yet" member=2 why="this member has not been added .* call Add .* with the address ` + address + `\. The cluster began with members \[1\]"`)
-	assert.NotContains(t, log.String(), "names members that the cluster does not have")
-	c.stop(1)
-	alone := c.configs[1]
-	alone.Members = c.configs[2].Members
-	c.configs[1] = alone
-	c.start(1)
-	logs(`names members that the cluster does not have.* member=1 unknown=\[2\] members=\[1\]`)
-	require.NoError(t, c.members[1].Add(within(t, 20*time.Second), 2, address))
-	c.add(2, 2)
+	synctest.Test(t, func(t *testing.T) {
+		var log logText
+		c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		c.add(1, 1)
+		logs := func(want string) {
+			t.Helper()
+			require.EventuallyWithT(t, func(t *assert.CollectT) { assert.Regexp(t, want, log.String()) }, 20*time.Second, 10*time.Millisecond)
+		}
+		address := c.join(2)
+		logs(`cannot take part yet" member=2 why="this member has not been added .* call Add .* with the address ` + address + `\. The cluster began with members \[1\]"`)
+		assert.NotContains(t, log.String(), "names members that the cluster does not have")
+		c.stop(1)
+		c.Start(1, func(cfg *replica.Config) { cfg.Members[2] = address })
+		logs(`names members that the cluster does not have.* member=1 unknown=\[2\] members=\[1\]`)
+		require.NoError(t, c.Member(1).Add(within(t, 20*time.Second), 2, address))
+		c.add(2, 2)
+	})
 }

@@ -6,15 +6,17 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -64,122 +66,113 @@ func add(t *testing.T, m *counterMember, want int) {
 	require.Equal(t, want, got)
 }
 
-// configs returns the Configs of members 1 to n.
-func configs(t testing.TB, n int, change ...func(*replica.Config)) map[uint64]replica.Config {
-	addresses, configs := map[uint64]string{}, map[uint64]replica.Config{}
-	for id := uint64(1); id <= uint64(n); id++ {
-		addresses[id] = freeAddress(t)
+// ended waits until a member has ended by itself, and returns why.
+func ended(t *testing.T, m *counterMember) error {
+	t.Helper()
+	select {
+	case <-m.Done():
+	case <-time.After(20 * time.Second):
+		require.FailNow(t, "the member still runs")
 	}
-	for id := range addresses {
-		cfg := replica.Config{
-			ID: id, Dir: t.TempDir(), Members: addresses, Tick: 10 * time.Millisecond,
-			Logger: slog.New(slog.NewTextHandler(t.Output(), &slog.HandlerOptions{Level: slog.LevelDebug})),
-		}
-		for _, f := range change {
-			f(&cfg)
-		}
-		configs[id] = cfg
-	}
-	return configs
+	return m.Err()
 }
 
-// slowTick is for tests that an unplanned election would disturb. With the tick of the other tests,
-// a pause of 100 ms on a busy machine causes one.
-func slowTick(cfg *replica.Config) { cfg.Tick = 100 * time.Millisecond }
+// runInBubble runs a subtest on the clock of synctest.
+func runInBubble(t *testing.T, name string, test func(t *testing.T)) {
+	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
+}
 
-// cluster holds the members in this process, by id.
+// nowhere is an address at which no member listens.
+const nowhere = "nowhere"
+
+// at moves a member to another address.
+func at(address string) func(*replica.Config) {
+	return func(cfg *replica.Config) { cfg.Members[cfg.ID] = address }
+}
+
+func newCounters(string) Counters { return Counters{} }
+
+// cluster is a rafttest.Cluster of Counters with assertions.
 type cluster struct {
-	t       *testing.T
-	members map[uint64]*counterMember
-	configs map[uint64]replica.Config
+	*rafttest.Cluster[Counters, Add, int]
+	t *testing.T
+	// running holds the members that must not have failed when the test ends.
+	running map[uint64]bool
 }
 
-func newCluster(t *testing.T, n int, change ...func(*replica.Config)) *cluster {
-	c := planCluster(t, n, change...)
-	for id := range c.configs {
-		c.start(id)
+func newCluster(t *testing.T, n int, configure ...func(*replica.Config)) *cluster {
+	c := planCluster(t, n, configure...)
+	for id := range uint64(n) {
+		c.Start(id + 1)
 	}
 	return c
 }
 
-// planCluster is like newCluster, but starts no member.
-func planCluster(t *testing.T, n int, change ...func(*replica.Config)) *cluster {
-	c := &cluster{t: t, members: map[uint64]*counterMember{}, configs: configs(t, n, change...)}
+// planCluster is like newCluster, but starts no member. Each Config names the founders and the
+// member itself. Unlike in rafttest, later members do not set Join, unless the test uses joins.
+func planCluster(t *testing.T, n int, configure ...func(*replica.Config)) *cluster {
+	c := &cluster{t: t, running: map[uint64]bool{}}
+	c.Cluster = rafttest.NewCluster(t, 0, newCounters, slices.Insert(configure, 0, func(cfg *replica.Config) {
+		cfg.Tick, cfg.Join = tick, false
+		for id := range uint64(n) {
+			cfg.Members[id+1] = c.Address(id + 1)
+		}
+		c.running[cfg.ID] = true
+	})...)
 	t.Cleanup(func() {
-		for id := range c.members {
+		for id := range c.running {
 			c.stop(id)
 		}
 	})
 	return c
 }
 
-// join starts a member that is not a founder of the cluster.
-func (c *cluster) join(id uint64, change ...func(*replica.Config)) (address string) {
-	cfg := c.configs[1]
-	cfg.ID, cfg.Dir, cfg.Members = id, c.t.TempDir(), maps.Clone(cfg.Members)
-	cfg.Members[id] = freeAddress(c.t)
-	for _, f := range change {
-		f(&cfg)
-	}
-	c.configs[id] = cfg
-	c.start(id)
-	return cfg.Members[id]
-}
-
-func (c *cluster) start(id uint64) {
-	m, err := replica.Open(c.t.Context(), c.configs[id], Counters{})
-	require.NoError(c.t, err)
-	c.members[id] = m
+// join starts a member that is no founder, and returns its address.
+func (c *cluster) join(id uint64, configure ...func(*replica.Config)) (address string) {
+	c.Start(id, configure...)
+	return c.Address(id)
 }
 
 func (c *cluster) stop(id uint64) {
-	assert.NoError(c.t, c.members[id].Close())
-	delete(c.members, id)
+	c.t.Helper()
+	assert.NoError(c.t, c.Stop(id))
+	delete(c.running, id)
 }
 
 // ended waits until a member has ended by itself, and returns why.
 func (c *cluster) ended(id uint64) error {
-	m := c.members[id]
-	<-m.Done()
-	delete(c.members, id)
-	return m.Err()
+	c.t.Helper()
+	delete(c.running, id)
+	return ended(c.t, c.Member(id))
 }
 
-// add adds 1 to the counter through a member.
 func (c *cluster) add(id uint64, want int) {
 	c.t.Helper()
-	got, err := c.members[id].Do(within(c.t, 30*time.Second), Add{"visits", 1})
-	require.NoError(c.t, err)
-	require.Equal(c.t, want, got)
+	add(c.t, c.Member(id), want)
+}
+
+// addAndSettle is like add, but then waits for the snapshots that the command has caused. In memory,
+// hundreds of commands can pass before the goroutine that writes a snapshot gets its turn.
+func (c *cluster) addAndSettle(id uint64, want int) {
+	c.t.Helper()
+	c.add(id, want)
+	synctest.Wait()
 }
 
 // waitsFor checks that calls on a member fail, and that their errors soon give this reason.
 func (c *cluster) waitsFor(id uint64, reason string) {
 	c.t.Helper()
 	require.EventuallyWithT(c.t, func(soon *assert.CollectT) {
-		_, err := c.members[id].Do(within(c.t, 50*time.Millisecond), Add{"visits", 1})
+		_, err := c.Member(id).Do(within(c.t, 50*time.Millisecond), Add{"visits", 1})
 		assert.ErrorIs(c.t, err, replica.ErrNoEffect)
 		assert.ErrorContains(soon, err, reason)
 	}, 20*time.Second, time.Millisecond)
 }
 
-// reconfigure changes the Config of a member, for its next start.
-func (c *cluster) reconfigure(id uint64, change func(*replica.Config)) {
-	cfg := c.configs[id]
-	cfg.Members = maps.Clone(cfg.Members)
-	change(&cfg)
-	c.configs[id] = cfg
-}
-
-// wipe stops a member, and deletes its directory.
-func (c *cluster) wipe(id uint64) {
-	c.stop(id)
-	require.NoError(c.t, os.RemoveAll(c.configs[id].Dir))
-}
-
 // requireOneID checks that all members have the same cluster id, and returns it.
 func (c *cluster) requireOneID() (id string) {
-	for _, m := range c.members {
+	for member := range c.running {
+		m := c.Member(member)
 		require.NoError(c.t, m.Read(within(c.t, 30*time.Second), func(Counters) {}))
 		if id == "" {
 			id = m.Status().Cluster
@@ -194,43 +187,43 @@ func onlyItself(cfg *replica.Config) { cfg.Members = map[uint64]string{cfg.ID: c
 
 func joins(cfg *replica.Config) { onlyItself(cfg); cfg.Join = true }
 
-// hosts are the hosts of this process, by id, with the counters that run on them.
+// hosts runs groups of Counters on the hosts of a rafttest.Network.
 type hosts struct {
+	*rafttest.Network
 	t       *testing.T
 	hosts   map[uint64]*replica.Host
-	configs map[uint64]replica.Config
 	members map[uint64]map[uint64]*counterMember // by host and group
 }
 
-func newHosts(t *testing.T, n int, change ...func(*replica.Config)) *hosts {
+func newHosts(t *testing.T, n int, configure ...func(*replica.Config)) *hosts {
 	h := &hosts{t: t, hosts: map[uint64]*replica.Host{}, members: map[uint64]map[uint64]*counterMember{}}
-	h.configs = configs(t, n, change...)
-	for id := range h.configs {
-		h.open(id)
+	h.Network = rafttest.NewNetwork(t, n, slices.Insert(configure, 0, func(cfg *replica.Config) { cfg.Tick = tick })...)
+	for id := range uint64(n) {
+		h.open(id + 1)
 	}
 	t.Cleanup(func() {
 		for id := range h.hosts {
-			h.close(id)
+			if h.Running(id) {
+				h.close(id)
+			}
 		}
 	})
 	return h
 }
 
-func (h *hosts) open(id uint64) {
-	host, err := replica.NewHost(h.configs[id])
-	require.NoError(h.t, err)
-	h.hosts[id], h.members[id] = host, map[uint64]*counterMember{}
+func (h *hosts) open(id uint64, configure ...func(*replica.Config)) {
+	h.hosts[id], h.members[id] = h.StartHost(id, configure...), map[uint64]*counterMember{}
 }
 
 func (h *hosts) close(id uint64) {
-	assert.NoError(h.t, h.hosts[id].Close())
+	assert.NoError(h.t, h.Stop(id))
 	delete(h.hosts, id)
 }
 
 func (h *hosts) start(group uint64, members ...uint64) {
 	addresses := map[uint64]string{}
 	for _, id := range members {
-		addresses[id] = h.configs[id].Members[id]
+		addresses[id] = h.Address(id)
 	}
 	for _, id := range members {
 		if h.hosts[id] != nil {
@@ -259,12 +252,9 @@ func (h *hosts) addEach(n, host uint64, want int) {
 	}
 }
 
-// add adds 1 to the counter of a group through a host, and checks the result.
 func (h *hosts) add(host, group uint64, want int) {
 	h.t.Helper()
-	got, err := h.members[host][group].Do(within(h.t, 20*time.Second), Add{"visits", 1})
-	require.NoError(h.t, err)
-	require.Equal(h.t, want, got)
+	add(h.t, h.members[host][group], want)
 }
 
 // logText is a log that a test reads while it is written.

@@ -3,58 +3,65 @@ package replica_test
 import (
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
 func TestLeaderTransfer(t *testing.T) {
-	c := newCluster(t, 3)
-	ctx := within(t, 10*time.Second)
-	for i := range 6 {
-		c.add(1, i+1)
-		id := uint64(i%3) + 1
-		require.NoError(t, c.members[uint64(i/3)+1].Lead(ctx, id))
-		require.Equal(t, id, c.members[uint64(i/3)+1].Status().Leader)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		ctx := within(t, 10*time.Second)
+		for i := range 6 {
+			c.add(1, i+1)
+			id := uint64(i%3) + 1
+			require.NoError(t, c.Member(uint64(i/3)+1).Lead(ctx, id))
+			require.Equal(t, id, c.Member(uint64(i/3)+1).Status().Leader)
+		}
+	})
 }
 
 // A leader that is closed hands over, so that no member must wait for an election timeout.
 func TestLeaderHandsOverWhenClosed(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Tick = 200 * time.Millisecond })
-	c.add(1, 1)
-	require.NoError(t, c.members[1].Lead(within(t, 30*time.Second), 1))
-	c.stop(1)
-	start := time.Now()
-	c.add(2, 2)
-	assert.Less(t, time.Since(start), time.Second, "an election timeout takes at least two seconds")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		require.NoError(t, c.Member(1).Lead(within(t, 30*time.Second), 1))
+		start := time.Now()
+		c.stop(1)
+		c.add(2, 2)
+		assert.Less(t, time.Since(start), 5*tick, "an election timeout takes at least 10 ticks")
+	})
 }
 
 func TestLeaderHandsOverBeforeItsRemoval(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, slowTick)
-	ctx := within(t, 30*time.Second)
-	require.NoError(t, c.members[2].Lead(ctx, 1))
-	require.NoError(t, c.members[2].Remove(ctx, 1))
-	assert.Contains(t, []uint64{2, 3}, c.members[2].Status().Leader, "not the removed one, and without an election")
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		ctx := within(t, 30*time.Second)
+		require.NoError(t, c.Member(2).Lead(ctx, 1))
+		require.NoError(t, c.Member(2).Remove(ctx, 1))
+		assert.Contains(t, []uint64{2, 3}, c.Member(2).Status().Leader, "not the removed one, and without an election")
+	})
 }
 
 func TestLeaderHasHighestPriority(t *testing.T) {
-	t.Parallel()
-	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Priority = int(cfg.ID) })
-	c.add(1, 1)
-	leads := func(id uint64) {
-		require.Eventually(t, func() bool { return c.members[1].Status().Leader == id }, 10*time.Second, time.Millisecond)
-	}
-	leads(3)
-	c.stop(3)
-	leads(2)
-	c.start(3)
-	leads(3)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Priority = int(cfg.ID) })
+		c.add(1, 1)
+		leads := func(id uint64) {
+			require.Eventually(t, func() bool { return c.Member(1).Status().Leader == id }, 10*time.Second, time.Millisecond)
+		}
+		leads(3)
+		c.stop(3)
+		leads(2)
+		c.Start(3)
+		leads(3)
+	})
 }
 
 // sleeper is a state machine whose commands take long on some members.
@@ -70,34 +77,35 @@ func (s *sleeper) Apply(command []byte) int {
 
 // A slow command delays later commands, but not heartbeats.
 func TestSlowCommandsCauseNoElection(t *testing.T) {
-	t.Parallel()
-	members := openThree(t, func() *sleeper { return &sleeper{} })
-	ctx := within(t, 30*time.Second)
-	_, err := members[1].Do(ctx, nil)
-	require.NoError(t, err)
-	before := members[1].Status()
-	leader := members[before.Leader]
-	require.NoError(t, leader.Read(ctx, func(m *sleeper) { m.pause.Store(int64(3 * time.Second)) }))
-	for range 2 {
-		_, err = leader.Do(ctx, nil)
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 3, func(string) *sleeper { return &sleeper{} })
+		ctx := within(t, 30*time.Second)
+		_, err := c.Member(1).Do(ctx, nil)
 		require.NoError(t, err)
-	}
-	assert.Equal(t, before.Term, members[1].Status().Term)
+		before := c.Member(1).Status()
+		leader := c.Member(before.Leader)
+		require.NoError(t, leader.Read(ctx, func(m *sleeper) { m.pause.Store(int64(3 * time.Second)) }))
+		for range 2 {
+			_, err = leader.Do(ctx, nil)
+			require.NoError(t, err)
+		}
+		assert.Equal(t, before.Term, c.Member(1).Status().Term)
+	})
 }
 
 // Lead must work even if a new leader has not heard from the target yet.
 func TestLeadSoonAfterAnElection(t *testing.T) {
-	t.Parallel()
-	const tick = 100 * time.Millisecond
-	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Tick = tick })
-	_, err := c.members[1].Do(t.Context(), Add{"leaders", 1})
-	require.NoError(t, err)
-	for range 2 {
-		time.Sleep(11 * tick)
-		leader := c.members[1].Status().Leader
-		require.NoError(t, c.members[leader].Lead(t.Context(), leader%3+1))
-		start := time.Now()
-		require.NoError(t, c.members[leader].Lead(t.Context(), (leader+1)%3+1))
-		require.Less(t, time.Since(start), 7*tick)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		_, err := c.Member(1).Do(t.Context(), Add{"leaders", 1})
+		require.NoError(t, err)
+		for range 2 {
+			time.Sleep(11 * tick)
+			leader := c.Member(1).Status().Leader
+			require.NoError(t, c.Member(leader).Lead(t.Context(), leader%3+1))
+			start := time.Now()
+			require.NoError(t, c.Member(leader).Lead(t.Context(), (leader+1)%3+1))
+			require.Less(t, time.Since(start), 7*tick)
+		}
+	})
 }

@@ -2,31 +2,34 @@ package replica_test
 
 import (
 	"context"
-	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/replica"
+	"github.com/raft/raft/rafttest"
 )
 
 func TestReadStale(t *testing.T) {
-	c := newCluster(t, 3)
-	read := func(maxAge time.Duration) (n int, err error) {
-		err = c.members[3].ReadStale(within(t, 200*time.Millisecond), maxAge, func(c Counters) { n = c["visits"] })
-		return n, err
-	}
-	c.add(1, 1)
-	require.NoError(t, c.members[3].Read(within(t, 10*time.Second), func(Counters) {}))
-	c.stop(1)
-	c.stop(2)
-	n, err := read(time.Hour)
-	require.NoError(t, err, "a stale read needs no majority")
-	assert.Equal(t, 1, n)
-	_, err = read(time.Nanosecond)
-	require.ErrorIs(t, err, context.DeadlineExceeded)
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		read := func(maxAge time.Duration) (n int, err error) {
+			err = c.Member(3).ReadStale(within(t, 200*time.Millisecond), maxAge, func(c Counters) { n = c["visits"] })
+			return n, err
+		}
+		c.add(1, 1)
+		require.NoError(t, c.Member(3).Read(within(t, 10*time.Second), func(Counters) {}))
+		c.stop(1)
+		c.stop(2)
+		n, err := read(time.Hour)
+		require.NoError(t, err, "a stale read needs no majority")
+		assert.Equal(t, 1, n)
+		time.Sleep(time.Millisecond)
+		_, err = read(time.Nanosecond)
+		require.ErrorIs(t, err, context.DeadlineExceeded)
+	})
 }
 
 // halved is a state machine that panics in the middle of a command.
@@ -44,11 +47,10 @@ func (h *halved) Apply([]byte) int {
 }
 
 // If a command panics halfway, a read that has waited for it must not see the half-changed state.
+// The read waits on a mutex, so the test cannot use the clock of synctest.
 func TestReadAfterPanic(t *testing.T) {
 	h := &halved{halfway: make(chan struct{}), proceed: make(chan struct{})}
-	m, err := replica.Open(t.Context(), configs(t, 1)[1], h)
-	require.NoError(t, err)
-	defer m.Close()
+	m := rafttest.NewCluster(t, 1, func(string) *halved { return h }).Member(1)
 	ctx := within(t, 10*time.Second)
 	require.NoError(t, m.Read(ctx, func(*halved) {}))
 	go m.Do(ctx, nil)
@@ -64,10 +66,11 @@ func TestReadAfterPanic(t *testing.T) {
 }
 
 // The user may close the state machine as soon as the member has ended. So a member must not end
-// while a read uses the machine, and must allow no read after it has ended.
+// while a read uses the machine, and must allow no read after it has ended. The member
+// waits on a mutex, so the test cannot use the clock of synctest.
 func TestReadEndsBeforeMember(t *testing.T) {
 	c := newCluster(t, 1)
-	m := c.members[1]
+	m := c.Member(1)
 	reading, proceed, read := make(chan struct{}), make(chan struct{}), false
 	go func() {
 		_ = m.Read(t.Context(), func(Counters) { close(reading); <-proceed; read = true })
@@ -88,24 +91,19 @@ func TestReadEndsBeforeMember(t *testing.T) {
 // A read on a follower must not wait for the next heartbeat. The risk is that the read needs the
 // latest commit index, and the leader may skip messages that only announce that index.
 func TestReadOnFollowerNeedsNoHeartbeat(t *testing.T) {
-	t.Parallel()
-	const tick = 300 * time.Millisecond
-	c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Tick = tick })
-	_, err := c.members[1].Do(t.Context(), Add{"reads", 1})
-	require.NoError(t, err)
-	leader := c.members[1].Status().Leader
-	var took []time.Duration
-	for range 10 {
-		for id, m := range c.members {
-			want, err := c.members[leader].Do(t.Context(), Add{"reads", 1})
-			require.NoError(t, err)
-			start := time.Now()
-			require.NoError(t, m.Read(t.Context(), func(c Counters) { assert.Equal(t, want, c["reads"]) }))
-			if id != leader {
-				took = append(took, time.Since(start))
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		_, err := c.Member(1).Do(t.Context(), Add{"reads", 1})
+		require.NoError(t, err)
+		leader := c.Member(1).Status().Leader
+		for range 10 {
+			for id := range c.running {
+				want, err := c.Member(leader).Do(t.Context(), Add{"reads", 1})
+				require.NoError(t, err)
+				start := time.Now()
+				require.NoError(t, c.Member(id).Read(t.Context(), func(c Counters) { assert.Equal(t, want, c["reads"]) }))
+				require.Zero(t, time.Since(start), "member %d", id)
 			}
 		}
-	}
-	slices.Sort(took)
-	require.Less(t, took[len(took)*3/4], tick/3, "%v", took)
+	})
 }

@@ -153,8 +153,7 @@ func TestRealSocketsAndDirectories(t *testing.T) {
 
 			members[4] = s.start(4, configure, joins)
 			require.NoError(t, members[2].Replace(ctx, 1, 4, s.address(4)))
-			<-members[1].Done()
-			require.ErrorIs(t, members[1].Err(), replica.ErrRemoved)
+			require.ErrorIs(t, ended(t, members[1]), replica.ErrRemoved)
 			require.NoError(t, members[2].Close())
 			add(t, members[4], visits+2)
 		})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -23,60 +24,69 @@ func restingHosts(t *testing.T, n uint64, change ...func(*replica.Config)) *host
 	return h
 }
 
+// awake returns how many groups of a host do not rest.
+func (h *hosts) awake(id uint64) int {
+	m := h.hosts[id].Metrics()
+	return m.Running - m.Resting
+}
+
 // untilResting waits until all groups on these hosts rest.
 func (h *hosts) untilResting(ids ...uint64) {
 	h.t.Helper()
 	for _, id := range ids {
-		require.Eventually(h.t, func() bool { return h.hosts[id].Awake() == 0 }, 20*time.Second, 5*time.Millisecond)
+		require.Eventually(h.t, func() bool { return h.awake(id) == 0 }, 20*time.Second, 5*time.Millisecond)
 	}
 }
 
 func TestRestingGroupAnswersOnEveryMember(t *testing.T) {
-	h := restingHosts(t, 3)
-	for i := range 4 {
-		h.addEach(3, uint64(i)%3+1, i+1)
-		h.untilResting(1, 2, 3)
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := restingHosts(t, 3)
+		for i := range 4 {
+			h.addEach(3, uint64(i)%3+1, i+1)
+			h.untilResting(1, 2, 3)
+		}
+	})
 }
 
 // The leader of a resting group must refuse a change that would cost the group its majority. Here
 // member 2 is closed, but its host still runs. Removing member 3 would leave two voters, of which
 // only one runs.
 func TestRestingGroupKeepsItsMajority(t *testing.T) {
-	t.Parallel()
-	h := restingHosts(t, 2, slowTick)
-	h.addEach(2, 1, 1)
-	require.NoError(t, h.members[1][1].Lead(t.Context(), 1))
-	h.untilResting(1, 2, 3)
-	require.NoError(t, h.members[2][1].Close())
-	err := h.members[1][1].Remove(t.Context(), 3)
-	require.ErrorIs(t, err, replica.ErrNoEffect)
-	require.ErrorContains(t, err, "would not hear from a majority")
+	synctest.Test(t, func(t *testing.T) {
+		h := restingHosts(t, 2)
+		h.addEach(2, 1, 1)
+		require.NoError(t, h.members[1][1].Lead(t.Context(), 1))
+		h.untilResting(1, 2, 3)
+		require.NoError(t, h.members[2][1].Close())
+		err := h.members[1][1].Remove(t.Context(), 3)
+		require.ErrorIs(t, err, replica.ErrNoEffect)
+		require.ErrorContains(t, err, "would not hear from a majority")
+	})
 }
 
 func TestRestingGroupThatHasEndedIsNotWoken(t *testing.T) {
-	h := restingHosts(t, 1)
-	h.add(1, 1, 1)
-	h.untilResting(1, 2, 3)
-	for _, id := range []uint64{1, 2, 3} {
-		require.NoError(t, h.members[id][1].Close())
-		_, err := h.members[id][1].Do(t.Context(), Add{"visits", 1})
-		require.ErrorIs(t, err, replica.ErrClosed)
-		assert.Zero(t, h.hosts[id].Awake())
-	}
+	synctest.Test(t, func(t *testing.T) {
+		h := restingHosts(t, 1)
+		h.add(1, 1, 1)
+		h.untilResting(1, 2, 3)
+		for _, id := range []uint64{1, 2, 3} {
+			require.NoError(t, h.members[id][1].Close())
+			_, err := h.members[id][1].Do(t.Context(), Add{"visits", 1})
+			require.ErrorIs(t, err, replica.ErrClosed)
+			assert.Zero(t, h.awake(id))
+		}
+	})
 }
 
 // A resting leader must step down when it has lost its majority, or the metrics would show a healthy
 // group. It sends no heartbeats, so it cannot detect the loss from missing answers.
 func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
-	t.Parallel()
 	for name, stop := range map[string]func(h *hosts, id uint64) error{
-		"hosts fail":    func(h *hosts, id uint64) error { return h.hosts[id].Kill() },
+		"hosts fail":    func(h *hosts, id uint64) error { h.Kill(id); return nil },
 		"members close": func(h *hosts, id uint64) error { return h.members[id][1].Close() },
 	} {
 		for _, rested := range []bool{true, false} {
-			t.Run(fmt.Sprintf("%s, rested=%v", name, rested), func(t *testing.T) {
-				t.Parallel()
+			runInBubble(t, fmt.Sprintf("%s, rested=%v", name, rested), func(t *testing.T) {
 				h := restingHosts(t, 1)
 				h.add(1, 1, 1)
 				require.NoError(t, h.members[1][1].Lead(within(t, 20*time.Second), 1))
@@ -92,24 +102,25 @@ func TestRestingLeaderWithoutMajorityStepsDown(t *testing.T) {
 }
 
 func TestRestingGroupsElectLeadersWhenHostFails(t *testing.T) {
-	t.Parallel()
-	h := restingHosts(t, 30)
-	h.addEach(30, 1, 1)
-	h.untilResting(1, 2, 3)
-	require.NoError(t, h.hosts[3].Kill())
-	for _, id := range []uint64{1, 2} {
-		for _, m := range h.members[id] {
-			require.Eventually(t, func() bool { l := m.Status().Leader; return l == 1 || l == 2 }, 10*time.Second, 5*time.Millisecond)
+	synctest.Test(t, func(t *testing.T) {
+		h := restingHosts(t, 30)
+		h.addEach(30, 1, 1)
+		h.untilResting(1, 2, 3)
+		h.Kill(3)
+		for _, id := range []uint64{1, 2} {
+			for _, m := range h.members[id] {
+				require.Eventually(t, func() bool { l := m.Status().Leader; return l == 1 || l == 2 }, 10*time.Second, 5*time.Millisecond)
+			}
 		}
-	}
-	// A group also rests while a host is down. When the host is back, it gets the missed entries.
-	h.addEach(30, 1, 2)
-	h.untilResting(1, 2)
-	h.open(3)
-	h.startEach(30, 3)
-	for _, m := range h.members[3] {
-		require.Eventually(t, func() bool { s := m.Status(); return s.Applied > 0 && s.Leader != 0 }, 10*time.Second, 5*time.Millisecond)
-	}
-	h.untilResting(1, 2, 3)
-	h.addEach(30, 3, 3)
+		// A group also rests while a host is down. When the host is back, it gets the missed entries.
+		h.addEach(30, 1, 2)
+		h.untilResting(1, 2)
+		h.open(3)
+		h.startEach(30, 3)
+		for _, m := range h.members[3] {
+			require.Eventually(t, func() bool { s := m.Status(); return s.Applied > 0 && s.Leader != 0 }, 10*time.Second, 5*time.Millisecond)
+		}
+		h.untilResting(1, 2, 3)
+		h.addEach(30, 3, 3)
+	})
 }

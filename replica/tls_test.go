@@ -11,6 +11,7 @@ import (
 	"math/big"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -19,12 +20,14 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// newTLS returns a configuration for 127.0.0.1 with a self-signed certificate.
+// newTLS returns a configuration with a self-signed certificate. It is valid for 127.0.0.1, and for
+// members 1 to 3 of a rafttest.Network.
 func newTLS(t *testing.T) *tls.Config {
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	require.NoError(t, err)
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), NotAfter: time.Now().Add(time.Hour), IsCA: true, BasicConstraintsValid: true,
+		DNSNames:    []string{"member-1", "member-2", "member-3"},
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature | x509.KeyUsageCertSign,
 	}
 	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
@@ -40,34 +43,32 @@ func newTLS(t *testing.T) *tls.Config {
 }
 
 func TestTLSBetweenMembers(t *testing.T) {
-	t.Parallel()
-	secret := newTLS(t)
-	c := newCluster(t, 3, func(cfg *replica.Config) {
-		cfg.TLS, cfg.SnapshotBytes = secret, 400
-	})
-	for i := range 50 {
-		c.add(1, i+1)
-		if i == 0 {
-			c.stop(3)
+	synctest.Test(t, func(t *testing.T) {
+		secret := newTLS(t)
+		c := newCluster(t, 3, func(cfg *replica.Config) {
+			cfg.TLS, cfg.Plaintext, cfg.SnapshotBytes = secret, false, 400
+		})
+		for i := range 50 {
+			c.addAndSettle(1, i+1)
+			if i == 0 {
+				c.stop(3)
+			}
 		}
-	}
-	c.start(3) // member 3 needs a snapshot
-	ctx := within(t, 20*time.Second)
-	require.NoError(t, c.members[3].Read(ctx, func(c Counters) { assert.Equal(t, 50, c["visits"]) }))
+		c.Start(3) // member 3 needs a snapshot
+		ctx := within(t, 20*time.Second)
+		require.NoError(t, c.Member(3).Read(ctx, func(c Counters) { assert.Equal(t, 50, c["visits"]) }))
+		assert.NotZero(t, c.Member(3).Metrics().SnapshotsReceived)
 
-	// A member with another certificate cannot connect.
-	c.stop(3)
-	cfg := c.configs[3]
-	cfg.TLS = newTLS(t)
-	c.configs[3] = cfg
-	c.start(3)
-	require.Error(t, c.members[3].Read(within(t, 500*time.Millisecond), func(Counters) {}))
+		// A member with another certificate cannot connect.
+		c.stop(3)
+		c.Start(3, func(cfg *replica.Config) { cfg.TLS = newTLS(t) })
+		require.Error(t, c.Member(3).Read(within(t, 500*time.Millisecond), func(Counters) {}))
+	})
 }
 
 // In each case, member 1 has the given configuration. A member of its own authority must get in, and
 // one of another authority must get neither in nor be dialed, although it trusts member 1.
 func TestTLSChecksEachConnection(t *testing.T) {
-	t.Parallel()
 	for name, tt := range map[string]struct {
 		change func(c *tls.Config)
 		unsafe bool
@@ -91,24 +92,22 @@ func TestTLSChecksEachConnection(t *testing.T) {
 			c.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) { return each, nil }
 		}},
 	} {
-		t.Run(name, func(t *testing.T) {
+		runInBubble(t, name, func(t *testing.T) {
 			own, other := newTLS(t), newTLS(t)
 			var log logText
 			c := planCluster(t, 2, func(cfg *replica.Config) {
-				cfg.TLS, cfg.Logger = own.Clone(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+				cfg.TLS, cfg.Plaintext = own.Clone(), false
+				cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
 			})
-			tt.change(c.configs[1].TLS)
-			c.reconfigure(2, func(cfg *replica.Config) { cfg.TLS.Certificates = other.Certificates })
-			c.start(1)
-			c.start(2)
+			c.Start(1, func(cfg *replica.Config) { tt.change(cfg.TLS) })
+			c.Start(2, func(cfg *replica.Config) { cfg.TLS.Certificates = other.Certificates })
 			c.waitsFor(1, "no answer from member 2")
 			c.waitsFor(2, "no answer from member 1")
 			require.False(t, log.has("msg=connected"))
 			require.Equal(t, tt.unsafe, log.has("GetConfigForClient is not safe"))
 			if !tt.unsafe {
 				c.stop(2)
-				c.configs[2].TLS.Certificates = own.Certificates
-				c.start(2)
+				c.Start(2)
 				c.add(1, 1)
 			}
 		})
@@ -117,30 +116,30 @@ func TestTLSChecksEachConnection(t *testing.T) {
 
 // Member 2 has an accepted certificate, but not its own.
 func TestTLSTiesCertificatesToMembers(t *testing.T) {
-	t.Parallel()
-	secrets, pool := map[uint64]*tls.Config{1: newTLS(t), 2: newTLS(t), 3: newTLS(t)}, x509.NewCertPool()
-	var log logText
-	c := planCluster(t, 2, func(cfg *replica.Config) {
-		cfg.TLS, cfg.Logger = secrets[cfg.ID].Clone(), slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
-		cfg.TLS.RootCAs, cfg.TLS.ClientCAs = pool, pool
-		cfg.VerifyMember = func(id uint64, certificate *x509.Certificate) error {
-			if !certificate.Equal(secrets[id].Certificates[0].Leaf) {
-				return errors.New("it is somebody else's")
+	synctest.Test(t, func(t *testing.T) {
+		secrets, pool := map[uint64]*tls.Config{1: newTLS(t), 2: newTLS(t), 3: newTLS(t)}, x509.NewCertPool()
+		var log logText
+		c := planCluster(t, 2, func(cfg *replica.Config) {
+			cfg.TLS, cfg.Plaintext = secrets[cfg.ID].Clone(), false
+			cfg.Logger = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelDebug}))
+			cfg.TLS.RootCAs, cfg.TLS.ClientCAs = pool, pool
+			cfg.VerifyMember = func(id uint64, certificate *x509.Certificate) error {
+				if !certificate.Equal(secrets[id].Certificates[0].Leaf) {
+					return errors.New("it is somebody else's")
+				}
+				return nil
 			}
-			return nil
+		})
+		for _, secret := range secrets {
+			pool.AddCert(secret.Certificates[0].Leaf)
 		}
+		c.Start(1)
+		c.Start(2, func(cfg *replica.Config) { cfg.TLS.Certificates = secrets[3].Certificates })
+		c.waitsFor(1, "no answer from member 2")
+		require.Eventually(t, func() bool { return log.has(`why="the certificate is not that of member 2: it is somebody else's"`) }, 20*time.Second, time.Millisecond)
+		require.False(t, log.has("msg=connected"))
+		c.stop(2)
+		c.Start(2)
+		c.add(1, 1)
 	})
-	for _, secret := range secrets {
-		pool.AddCert(secret.Certificates[0].Leaf)
-	}
-	c.configs[2].TLS.Certificates = secrets[3].Certificates
-	c.start(1)
-	c.start(2)
-	c.waitsFor(1, "no answer from member 2")
-	require.Eventually(t, func() bool { return log.has(`why="the certificate is not that of member 2: it is somebody else's"`) }, 20*time.Second, time.Millisecond)
-	require.False(t, log.has("msg=connected"))
-	c.stop(2)
-	c.configs[2].TLS.Certificates = secrets[2].Certificates
-	c.start(2)
-	c.add(1, 1)
 }

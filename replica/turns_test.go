@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -45,23 +46,25 @@ func (c copied) Snapshot() (func(io.Writer) error, error) {
 // At most 16 groups of a worker may take a snapshot at the same time. Here all groups get equally
 // many commands, so all their snapshots are due at once.
 func TestSnapshotsOfManyGroupsTakeTurns(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
-	host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]
-	var taken copies
-	var writing sync.WaitGroup
-	for id := range uint64(200) {
-		m, err := replica.Start(t.Context(), host, replica.Group{ID: id}, copied{&last{}, &taken})
-		require.NoError(t, err)
-		writing.Go(func() {
-			_, err := m.Do(within(t, 20*time.Second), make([]byte, 2000))
-			assert.NoError(t, err)
-		})
-	}
-	writing.Wait()
-	require.Eventually(t, func() bool {
-		return !slices.ContainsFunc(host.Status(), func(s replica.GroupStatus) bool { return s.Snapshot == 0 })
-	}, 20*time.Second, 10*time.Millisecond)
-	assert.LessOrEqual(t, taken.most, 16)
+	synctest.Test(t, func(t *testing.T) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
+		host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]
+		var taken copies
+		var writing sync.WaitGroup
+		for id := range uint64(200) {
+			m, err := replica.Start(t.Context(), host, replica.Group{ID: id}, copied{&last{}, &taken})
+			require.NoError(t, err)
+			writing.Go(func() {
+				_, err := m.Do(within(t, 20*time.Second), make([]byte, 2000))
+				assert.NoError(t, err)
+			})
+		}
+		writing.Wait()
+		require.Eventually(t, func() bool {
+			return !slices.ContainsFunc(host.Status(), func(s replica.GroupStatus) bool { return s.Snapshot == 0 })
+		}, 20*time.Second, 10*time.Millisecond)
+		assert.LessOrEqual(t, taken.most, 16)
+	})
 }
 
 // hanging is a state machine whose snapshots end only after the gate is open.
@@ -77,22 +80,24 @@ func (h hanging) Snapshot() (func(io.Writer) error, error) {
 // Snapshots that never end must not keep other groups from taking theirs. Here the snapshots of the
 // first 16 groups never end, and only 16 groups may take a snapshot at the same time.
 func TestSnapshotsThatHangDoNotStopOthers(t *testing.T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
-	host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]
-	gate := make(chan struct{})
-	t.Cleanup(func() { close(gate) })
-	for id := range uint64(20) {
-		m := hanging{&last{}, gate}
-		if id >= 16 {
-			m.gate = make(chan struct{})
-			close(m.gate)
+	synctest.Test(t, func(t *testing.T) {
+		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // then a host has one worker
+		host := newHosts(t, 1, func(cfg *replica.Config) { cfg.SnapshotBytes = 1000 }).hosts[1]
+		gate := make(chan struct{})
+		t.Cleanup(func() { close(gate) })
+		for id := range uint64(20) {
+			m := hanging{&last{}, gate}
+			if id >= 16 {
+				m.gate = make(chan struct{})
+				close(m.gate)
+			}
+			member, err := replica.Start(t.Context(), host, replica.Group{ID: id}, m)
+			require.NoError(t, err)
+			_, err = member.Do(within(t, 20*time.Second), make([]byte, 2000))
+			require.NoError(t, err)
 		}
-		member, err := replica.Start(t.Context(), host, replica.Group{ID: id}, m)
-		require.NoError(t, err)
-		_, err = member.Do(within(t, 20*time.Second), make([]byte, 2000))
-		require.NoError(t, err)
-	}
-	require.Eventually(t, func() bool {
-		return !slices.ContainsFunc(host.Status(), func(s replica.GroupStatus) bool { return s.Group >= 16 && s.Snapshot == 0 })
-	}, 30*time.Second, 10*time.Millisecond)
+		require.Eventually(t, func() bool {
+			return !slices.ContainsFunc(host.Status(), func(s replica.GroupStatus) bool { return s.Group >= 16 && s.Snapshot == 0 })
+		}, 30*time.Second, 10*time.Millisecond)
+	})
 }
