@@ -89,7 +89,7 @@ func TestLeaderBalanceMovesNoMoreThanNeeded(t *testing.T) {
 		h.startEach(48, 3)
 		require.Eventually(t, func() bool { return h.leaders()[3] >= 14 }, 20*time.Second, 20*time.Millisecond)
 		time.Sleep(time.Second)
-		assert.Less(t, elections(), before+200, "16 are necessary; a busy machine causes others")
+		assert.Less(t, elections(), before+32, "16 are necessary")
 	})
 }
 

@@ -35,7 +35,7 @@ func TestLeaderHandsOverWhenClosed(t *testing.T) {
 		start := time.Now()
 		c.stop(1)
 		c.add(2, 2)
-		assert.Less(t, time.Since(start), 5*tick, "an election timeout takes at least 10 ticks")
+		assert.Less(t, time.Since(start), tick, "an election timeout takes at least 10 ticks")
 	})
 }
 
@@ -105,7 +105,7 @@ func TestLeadSoonAfterAnElection(t *testing.T) {
 			require.NoError(t, c.Member(leader).Lead(t.Context(), leader%3+1))
 			start := time.Now()
 			require.NoError(t, c.Member(leader).Lead(t.Context(), (leader+1)%3+1))
-			require.Less(t, time.Since(start), 7*tick)
+			require.Less(t, time.Since(start), tick)
 		}
 	})
 }
