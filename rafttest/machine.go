@@ -11,6 +11,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raft/raft/rafttest/internal/contract"
 	"github.com/raft/raft/rafttest/internal/machine"
 	"github.com/raft/raft/replica"
 )
@@ -30,6 +31,23 @@ import (
 //			Read:    func(c Counters) any { return c["visits"] },
 //		}.Run(t)
 //	}
+//
+// Before each cluster, copies of the machine are compared in their results, reads, snapshots and
+// fields. A failure names the mistake, such as the clock or the order of a map in Apply, a read that
+// changes the state, a field that is missing from the snapshot, or a write to the disk before Commit.
+//
+// Machine cannot find:
+//   - a crash inside Commit, such as between two files, or a Sync that does not sync;
+//   - data races, and mistakes in commands that Command does not return or reads that Read does not make;
+//   - a missing field that no result or read shows, if it looks like a cache, is inside a type of
+//     another module, or belongs to a machine with goroutines or timers of its own;
+//   - a comparison of the clock with a time before the year 2000.
+//
+// Run sets the clocks of two copies to the years 2000 and 2201, in bubbles of package
+// testing/synctest. It does not if t is no *testing.T, if the machines share a channel or database,
+// or if they have goroutines or timers and no Close that ends them. Then, and in Simulate, the clock
+// is found only if the present time shows in a result or snapshot. A machine that gives channels to
+// a global goroutine cannot run in a bubble: call Run(struct{ testing.TB }{t}).
 type Machine[M replica.Machine[C, R], C, R any] struct {
 	// New creates a machine. A replica.Persistent machine keeps its state in dir, which is empty or
 	// has the state from before a crash. If the machine has a method Close, this method is called
@@ -48,6 +66,11 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 
 	// Schedule, if set, makes Run repeat one run. Copy the value from the message of a failure.
 	Schedule string
+
+	// Local names the fields of the machine in which members may differ, such as caches and metrics.
+	// A name such as "hits" or "usage.hits" matches at any depth. Set it if a failure asks for it.
+	// Results and reads are compared in any case.
+	Local []string
 }
 
 // MachineFailure describes a broken rule. The cause is a bug in the state
@@ -113,6 +136,9 @@ func (m Machine[M, C, R]) Run(t testing.TB) {
 			t.Fatalf("rafttest: RAFTTEST_SEEDS: %v", err)
 		}
 	}
+	if f := test.Begin(t); f != nil {
+		t.Fatal((*MachineFailure)(f))
+	}
 	for seed := range uint64(seeds) {
 		if f := test.Simulate(seed + 1); f != nil {
 			ctx, cancel := context.WithTimeout(t.Context(), machineShrinkTime)
@@ -151,6 +177,10 @@ func (m Machine[M, C, R]) test(dir string) (*machine.Test, error) {
 		return nil, fmt.Errorf("rafttest: Machine needs New and Command")
 	}
 	test, err := machine.NewTest[M, C, R](m.New, dir)
+	if err != nil {
+		return nil, err
+	}
+	test.Alone, err = contract.Subject[M, C, R]{New: m.New, Command: m.Command, Read: m.Read, Local: m.Local}.Tester(dir)
 	if err != nil {
 		return nil, err
 	}

@@ -7,6 +7,8 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +85,7 @@ func TestMachineFailureNamesBrokenContract(t *testing.T) {
 		says    string
 	}{
 		{"a correct machine", counters{}, "", ""},
-		{"the time", counters{apply: func(*counters, add) string { return time.Now().String() }}, rafttest.Deterministic, "different answers in two copies"},
+		{"the time", counters{apply: func(*counters, add) string { return time.Now().String() }}, rafttest.Deterministic, "Apply reads the clock"},
 		{"the order of a map", counters{apply: func(c *counters, _ add) string {
 			for key := range c.values {
 				return key
@@ -118,13 +120,31 @@ func TestMachineFailureNamesBrokenContract(t *testing.T) {
 	}
 }
 
-// forgetful is a machine on disk that reports an applied index that is one too low. So the last
-// command is applied again after a restart.
+// forgetful is a machine on disk that reports the number of its commands as the applied index. In a
+// cluster, the log also has other entries. So the last commands are applied again after a restart.
 type forgetful struct{ *testmachine.Disk }
 
-func (f forgetful) Applied() (uint64, error) {
-	applied, err := f.Disk.Applied()
-	return applied - min(applied, 1), err
+func (f forgetful) Applied() (uint64, error) { return uint64(len(f.Notes)), nil }
+
+// expiring answers whether the clock has passed the time in a command.
+type expiring struct{ testmachine.Memory }
+
+func (*expiring) Apply(until int64) bool { return time.Now().Unix() > until }
+
+func TestMachineRunGivesCopiesDifferentClocks(t *testing.T) {
+	if os.Getenv("RAFTTEST_EXPIRING") != "" {
+		rafttest.Machine[*expiring, int64, bool]{
+			New:     func(string) *expiring { return &expiring{} },
+			Command: func(r *rand.Rand) int64 { return 1e9 + r.Int64N(100) },
+		}.Run(t)
+		return
+	}
+	// The false clocks need a real *testing.T, whose failure only another process can observe.
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$")
+	cmd.Env = append(os.Environ(), "RAFTTEST_EXPIRING=1")
+	out, err := cmd.CombinedOutput()
+	require.Error(t, err)
+	assert.Contains(t, string(out), "Apply reads the clock")
 }
 
 func TestMachineFailureShrinksToATestThatRepeatsIt(t *testing.T) {

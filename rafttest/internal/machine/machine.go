@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"testing"
 
 	"github.com/raft/raft/internal/replicasim"
 	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/contract"
 	"github.com/raft/raft/replica"
 )
 
@@ -36,6 +38,8 @@ const (
 type Test struct {
 	Command func(*rand.Rand) any
 	Read    func(any) any // nil if Machine.Read is nil
+	// Alone checks the machine without a cluster.
+	Alone *contract.Tester
 
 	machines replicasim.Machines
 	// persistent: the machine keeps its state on disk, in a directory below dir.
@@ -47,7 +51,7 @@ type Test struct {
 }
 
 // NewTest returns a test of the machines that `create` makes. Machines on disk get directories below
-// dir. The caller must set Command.
+// dir. The caller must set Command, and for Begin and Simulate also Alone.
 func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir string) (*Test, error) {
 	machines, err := replicasim.New[M, C, R](create)
 	if err != nil {
@@ -60,9 +64,21 @@ func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir s
 	return t, nil
 }
 
+// Begin performs the checks that come once before all seeds.
+func (t *Test) Begin(tb testing.TB) *Broken { return brokenAlone(t.Alone.Begin(tb)) }
+
+// brokenAlone returns the failure for a mistake that was found without a cluster, or nil for nil.
+func brokenAlone(v *contract.Violation) *Broken {
+	if v == nil {
+		return nil
+	}
+	rules := [...]cluster.Rule{contract.OfApply: Deterministic, contract.OfSnapshot: SnapshotIsWhole, contract.OfDisk: Recovers}
+	return &Broken{Rule: rules[v.Topic], Seed: v.Seed, Detail: v.Detail}
+}
+
 // Simulate first tests the machine alone, and then performs the run of a seed.
 func (t *Test) Simulate(seed uint64) *Broken {
-	if f := t.checkAlone(seed); f != nil {
+	if f := brokenAlone(t.Alone.Seed(seed)); f != nil {
 		return f
 	}
 	return t.run(newPlan(seed))

@@ -1,0 +1,258 @@
+// Package contract checks a state machine against the rules of replica.Machine and
+// replica.Persistent, without a cluster, and names the mistake that it finds.
+//
+// Each check is an experiment: it runs a list of commands on a few copies of the machine, which
+// differ in one respect only. So a difference between the copies points to one cause.
+//
+// Different results or reads prove a mistake. Different snapshots or fields do not: a snapshot may
+// follow the order of a map, and a field may be a cache. Such a difference counts only if it recurs
+// in every repetition (compare.go), and if no harmless reason explains it (lost.go).
+package contract
+
+import (
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/raft/raft/internal/replica/codec"
+	"github.com/raft/raft/replica"
+)
+
+// Subject describes the machine under test. Its fields are those of rafttest.Machine.
+type Subject[M replica.Machine[C, R], C, R any] struct {
+	New     func(dir string) M
+	Command func(*rand.Rand) C
+	Read    func(M) any // may be nil
+	Local   []string
+}
+
+// Tester checks one machine. Only one goroutine may use it at a time.
+type Tester struct {
+	create func(dir string) machine
+	draw   func(*rand.Rand) (any, []byte, error)
+	apply  func(m machine, data []byte) (any, error)
+	read   func(machine) any // may be nil
+	local  []string
+
+	typ                reflect.Type
+	persistent, closes bool
+	dir                string
+
+	habits *habits // nil before the first check
+	// large is set once a snapshot is so large that the experiments take fewer of them.
+	large bool
+	// excused remembers, for a field that Restore does not set, whether that is harmless.
+	excused map[string]bool
+	// begun: Begin was called. It has checked the seeds from 1 to passed.
+	begun  bool
+	passed uint64
+}
+
+// Tester returns a Tester that keeps the files of the machines below dir.
+func (s Subject[M, C, R]) Tester(dir string) (*Tester, error) {
+	commands, err := codec.New[C]()
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", replica.ErrConfig, err)
+	}
+	t := &Tester{local: s.Local, typ: reflect.TypeFor[M](), dir: dir, excused: map[string]bool{}}
+	t.persistent = t.typ.Implements(reflect.TypeFor[replica.Persistent]())
+	t.closes = t.typ.Implements(reflect.TypeFor[io.Closer]())
+	t.create = func(dir string) machine { return s.New(dir) }
+	t.draw = func(r *rand.Rand) (any, []byte, error) {
+		c := s.Command(r)
+		data, err := commands.Encode(0, c)
+		return c, data, err
+	}
+	t.apply = func(m machine, data []byte) (any, error) {
+		c, err := commands.Decode(data, true)
+		if err != nil {
+			return nil, err
+		}
+		return m.(M).Apply(c), nil
+	}
+	if s.Read != nil {
+		t.read = func(m machine) any { return s.Read(m.(M)) }
+	}
+	return t, nil
+}
+
+const (
+	scriptLength = 24
+	// Begin checks firstSeeds seeds. For a slow machine, each of its two parts ends after firstTime.
+	firstSeeds = 20
+	firstTime  = time.Second
+	// Copies on disk or with a large state are slow. After fullSeeds, a seed gives them one experiment.
+	fullSeeds = 3
+	// shrinkTime limits the search for the cause, and that for a shorter script.
+	shrinkTime = 2 * time.Second
+)
+
+// Begin performs the checks that are worth doing once, before any cluster runs: it gives copies of
+// the machine different clocks, and checks the first seeds. It returns nil if it finds no mistake.
+func (t *Tester) Begin(tb testing.TB) *Violation {
+	t.begun = true
+	if v := t.checkClocks(tb); v != nil {
+		return v
+	}
+	for start := time.Now(); t.passed < firstSeeds && time.Since(start) < firstTime; t.passed++ {
+		if v := t.Seed(t.passed + 1); v != nil {
+			return v
+		}
+	}
+	return nil
+}
+
+// Seed performs the experiments with the commands of a seed. It returns nil if it finds no mistake.
+func (t *Tester) Seed(seed uint64) *Violation {
+	if 0 < seed && seed <= t.passed {
+		return nil
+	}
+	s, v := t.prepare(seed)
+	if v != nil {
+		return v
+	}
+	experiments := t.experiments()
+	for i, e := range experiments {
+		if (t.persistent || t.large) && seed > fullSeeds && uint64(i) != seed%uint64(len(experiments)) {
+			continue
+		}
+		if f := e.find(s); f != nil {
+			return t.diagnose(experiments[:i], e, s, f)
+		}
+	}
+	if seed == 1 && !t.begun {
+		return t.checkRealClock(s)
+	}
+	return nil
+}
+
+// experiments returns the experiments. Each one assumes that the machine passes those before it.
+func (t *Tester) experiments() []experiment {
+	list := []experiment{{run: t.twins}}
+	if t.persistent {
+		list = append(list, experiment{run: t.commitEach})
+	}
+	if t.read != nil {
+		list = append(list, experiment{run: t.readOne, needsNoCommand: true})
+	}
+	list = append(list, experiment{run: t.roundTrip}, experiment{run: t.writeLate}, experiment{run: t.restoreOverState})
+	if t.persistent {
+		list = append(list, experiment{run: t.crashAfterSync}, experiment{run: t.crashAfterCommit}, experiment{run: t.crashAfterApply})
+	}
+	return list
+}
+
+// command is a command as the client gives it, and as the log holds it.
+type command struct {
+	value any
+	data  []byte
+}
+
+// script is the input of an experiment. A snapshot or Sync comes after the first cut commands.
+type script struct {
+	seed     uint64
+	commands []command
+	cut      int
+}
+
+func (s script) without(from, to int) script {
+	s.commands = slices.Delete(slices.Clone(s.commands), from, to)
+	s.cut -= max(0, min(to, s.cut)-from)
+	return s
+}
+
+// prepare returns the script of a seed. Its first call also studies the machine's habits.
+func (t *Tester) prepare(seed uint64) (script, *Violation) {
+	s := script{seed: seed, cut: rand.New(rand.NewPCG(seed, 0)).IntN(scriptLength)}
+	f := guard(func() {
+		s.commands = t.commands(seed, scriptLength)
+		if t.habits == nil {
+			t.study(s)
+		}
+	})
+	if f != nil && (t.habits == nil || s.commands == nil) {
+		return s, f.violation(s)
+	}
+	return s, nil // an experiment meets the same failure, and shortens its script
+}
+
+func (t *Tester) commands(seed uint64, n int) []command {
+	list := make([]command, n)
+	for i := range list {
+		value, data, err := t.draw(rand.New(rand.NewPCG(seed, uint64(i)+1)))
+		if err != nil {
+			stop(commandChanges, 0, "the command %s cannot be encoded: %v", show(value), err)
+		}
+		list[i] = command{value: value, data: data}
+	}
+	return list
+}
+
+// experiment compares copies of the machine.
+type experiment struct {
+	// run returns the differences between snapshots or fields. It calls stop if it has a proof.
+	run func(script) []finding
+	// needsNoCommand: the mistake may show without any command. Otherwise, a field that differs
+	// without any command, such as a time in the header of a snapshot, is ignored.
+	needsNoCommand bool
+}
+
+// find returns the mistake that a script shows, or nil.
+func (e experiment) find(s script) (found *finding) {
+	proof := guard(func() {
+		list := steady(func() []finding { return e.run(s) })
+		if len(list) > 0 && !e.needsNoCommand {
+			list = except(list, e.run(script{seed: s.seed}))
+		}
+		if len(list) > 0 {
+			found = &list[0]
+		}
+	})
+	if proof != nil {
+		return proof
+	}
+	return found
+}
+
+// diagnose returns the violation behind a finding of e. An earlier experiment may have passed by
+// luck, although its mistake is the cause. So these get more tries first, with other cuts.
+func (t *Tester) diagnose(earlier []experiment, e experiment, s script, f *finding) *Violation {
+	deadline := time.Now().Add(shrinkTime)
+	stride := 1
+	if t.persistent {
+		stride = scriptLength / 3
+	}
+	for _, other := range earlier {
+		for try := (script{seed: s.seed, commands: s.commands}); try.cut <= len(s.commands) && time.Now().Before(deadline); try.cut += stride {
+			if g := other.find(try); g != nil {
+				return other.shrink(try, g)
+			}
+		}
+	}
+	return e.shrink(s, f)
+}
+
+// shrink removes commands as long as the experiment finds the same mistake.
+func (e experiment) shrink(s script, f *finding) *Violation {
+	deadline := time.Now().Add(shrinkTime)
+	for _, size := range []int{12, 6, 3, 1, 1} {
+		for i := len(s.commands) - size; i >= 0 && time.Now().Before(deadline); i -= size {
+			fewer := s.without(i, i+size)
+			tries := 1
+			if f.cause == chance {
+				tries = 16
+			}
+			for range tries {
+				if g := e.find(fewer); g != nil && g.cause == f.cause && (g.field == "" || f.field != "") {
+					s, f = fewer, g
+					break
+				}
+			}
+		}
+	}
+	return f.violation(s)
+}

@@ -1,0 +1,153 @@
+package contract
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/gob"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// plan says in which methods a depot writes its goods and its index.
+type plan struct {
+	goodsIn, indexIn string
+	// alsoIn is one more method that writes both.
+	alsoIn     string
+	dropsMarks bool
+}
+
+// depot is a shop on disk.
+type depot struct {
+	*plainShop
+	plan
+	dir   string
+	index uint64
+}
+
+func (p plan) open(dir string) *depot {
+	marks := quietly(func(s *plainShop, o order) { s.Marks[o.Item]++ })
+	d := &depot{plainShop: marks.open(encodings["gob"]), plan: p, dir: dir}
+	if data, err := os.ReadFile(filepath.Join(dir, "goods")); err == nil {
+		must(gob.NewDecoder(bytes.NewReader(data)).Decode(&d.goods))
+	}
+	if data, err := os.ReadFile(filepath.Join(dir, "index")); err == nil {
+		d.index = binary.BigEndian.Uint64(data)
+	}
+	return d
+}
+
+func (d *depot) store(method string) {
+	if d.goodsIn == method || d.alsoIn == method {
+		g := d.goods
+		if d.dropsMarks {
+			g.Marks = nil
+		}
+		var b bytes.Buffer
+		must(gob.NewEncoder(&b).Encode(g))
+		d.write("goods", b.Bytes())
+	}
+	if d.indexIn == method || d.alsoIn == method {
+		d.write("index", binary.BigEndian.AppendUint64(nil, d.index))
+	}
+}
+
+// write does not truncate the file, which some file systems answer with a slow sync. The readers
+// ignore what follows the data.
+func (d *depot) write(name string, data []byte) {
+	f, err := os.OpenFile(filepath.Join(d.dir, name), os.O_CREATE|os.O_WRONLY, 0o600)
+	must(err)
+	_, err = f.Write(data)
+	must(cmp.Or(err, f.Close()))
+}
+
+func (d *depot) Apply(o order) string {
+	defer d.store("Apply")
+	return d.plainShop.Apply(o)
+}
+
+func (d *depot) Applied() (uint64, error) { return d.index, nil }
+
+func (d *depot) Commit(index uint64) error { d.index = index; d.store("Commit"); return nil }
+
+func (d *depot) Sync() error { d.store("Sync"); return nil }
+
+// lockedDepot holds a lock file, and cannot be closed inside a transaction.
+type lockedDepot struct {
+	*depot
+	lock *os.File
+	open bool
+}
+
+func (p plan) openLocked(dir string) *lockedDepot {
+	lock, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_EXCL, 0o600)
+	must(err)
+	return &lockedDepot{depot: p.open(dir), lock: lock}
+}
+
+func (d *lockedDepot) Apply(o order) string { d.open = true; return d.depot.Apply(o) }
+
+func (d *lockedDepot) Commit(index uint64) error { d.open = false; return d.depot.Commit(index) }
+
+func (d *lockedDepot) Close() error {
+	if d.open {
+		panic("closed inside a transaction")
+	}
+	d.store("Close")
+	must(d.lock.Close())
+	return os.Remove(d.lock.Name())
+}
+
+func TestCrashesOfPersistentMachines(t *testing.T) {
+	for name, tt := range map[string]struct {
+		plan plan
+		want cause
+	}{
+		"both in Commit":                 {plan: plan{goodsIn: "Commit", indexIn: "Commit"}},
+		"both in Sync":                   {plan: plan{goodsIn: "Sync", indexIn: "Sync"}},
+		"the goods in Apply":             {plan{goodsIn: "Apply", alsoIn: "Commit"}, applyStores},
+		"the index in Sync":              {plan{goodsIn: "Commit", indexIn: "Sync"}, indexApart},
+		"the goods in Sync":              {plan{goodsIn: "Sync", indexIn: "Commit"}, indexApart},
+		"the index in Sync and in Close": {plan{goodsIn: "Commit", indexIn: "Sync", alsoIn: "Close"}, indexApart},
+		"the index only in Close":        {plan{goodsIn: "Commit", indexIn: "Close"}, appliedWrong},
+		"a field that is not stored":     {plan{goodsIn: "Commit", indexIn: "Commit", dropsMarks: true}, commitLoses},
+	} {
+		check := func(t *testing.T, v *Violation) {
+			if tt.want == (cause{}) {
+				assert.Nil(t, v)
+			} else {
+				assertCause(t, v, tt.want, "crash")
+			}
+		}
+		t.Run(name, func(t *testing.T) {
+			check(t, trySeed(t, Subject[*depot, order, string]{New: tt.plan.open, Command: randomOrder}))
+		})
+		t.Run(name+" with Close", func(t *testing.T) {
+			check(t, trySeed(t, Subject[*lockedDepot, order, string]{New: tt.plan.openLocked, Command: randomOrder}))
+		})
+	}
+}
+
+// blindDepot answers with the index of its last Commit.
+type blindDepot struct{ *depot }
+
+func (d blindDepot) Apply(o order) string { return fmt.Sprint(d.depot.Apply(o), d.index) }
+
+func TestResultsThatDependOnCommit(t *testing.T) {
+	open := func(dir string) blindDepot { return blindDepot{plan{alsoIn: "Commit"}.open(dir)} }
+	assertCause(t, trySeed(t, Subject[blindDepot, order, string]{New: open, Command: randomOrder}), batchesMatter, "together")
+}
+
+// trySeed checks only one seed, because files are slow.
+func trySeed[M replica.Machine[order, string]](t *testing.T, s Subject[M, order, string]) *Violation {
+	tester, err := s.Tester(t.TempDir())
+	require.NoError(t, err)
+	return tester.Seed(1)
+}

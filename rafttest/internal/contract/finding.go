@@ -1,0 +1,124 @@
+package contract
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Violation is a mistake in a machine.
+type Violation struct {
+	Topic Topic
+	Seed  uint64
+	// Detail names the cause and the remedy, and then gives an example.
+	Detail string
+}
+
+// Topic is the part of the contract that a Violation breaks.
+type Topic int
+
+// The topics.
+const (
+	OfApply    Topic = iota // commands, Apply and reads
+	OfSnapshot              // Snapshot and Restore
+	OfDisk                  // New and the methods of replica.Persistent
+)
+
+// cause is a kind of mistake.
+type cause struct {
+	topic    Topic
+	sentence string
+}
+
+var (
+	commandChanges = cause{OfApply, "A command does not arrive as it was given: use types and values that its encoding keeps"}
+	applyPanics    = cause{OfApply, "Apply panics, which stops every member: to refuse a command, return a result that says so"}
+	readPanics     = cause{OfApply, "Read panics: it must work in every state, also before the first command and after Restore"}
+	clock          = cause{OfApply, "Apply reads the clock, which differs between members and when the log is replayed: " +
+		"let the caller put the time into the command"}
+	chance = cause{OfApply, "The machine depends on the order of a map or on chance: " +
+		"sort the keys before you range over a map, and let the caller put random numbers into the command"}
+	commandWritten = cause{OfApply, "Apply changes the bytes of a command, which belong to the log: copy them before you change or keep them"}
+	resultShared   = cause{OfApply, "A result shares memory with the state, so later commands change it while its caller uses it: return a copy"}
+	readWrites     = cause{OfApply, "A read changes the state, but only on the member that serves it: make that change in Apply, or not at all"}
+
+	snapshotFails = cause{OfSnapshot, "A snapshot cannot be taken or restored: Restore must accept all that Snapshot writes, in every state"}
+	fieldMissing  = cause{OfSnapshot, "A field is missing from the snapshot: write it in Snapshot and set it in Restore " +
+		"(json and gob leave out unexported fields)"}
+	typeChanges  = cause{OfSnapshot, "A value changes its type on its way through the snapshot's encoding: give it a concrete type instead of any"}
+	stateAltered = cause{OfSnapshot, "A part of the state does not come back from the snapshot as it was: " +
+		"Snapshot must write all of it, and Restore must read it without loss"}
+	snapshotShared = cause{OfSnapshot, "The snapshot shares memory with the live state, which Apply changes while the snapshot is written: " +
+		"copy maps, slices and all that pointers refer to before Snapshot returns"}
+	restoreMerges = cause{OfSnapshot, "Restore keeps a part of the old state: clear all of it first, or decode into a new value " +
+		"(json and gob add to what is there)"}
+
+	diskFails     = cause{OfDisk, "The machine cannot be opened or stored: New, Applied, Commit and Sync must work, also after a crash"}
+	appliedWrong  = cause{OfDisk, "Applied does not return the index of the last Commit: store that index in Commit, and read it from the disk"}
+	batchesMatter = cause{OfDisk, "The results depend on when Commit is called, which differs between members: " +
+		"Apply must see the changes of all earlier commands, also before their Commit"}
+	commitLoses = cause{OfDisk, "Commit does not store the whole state, or New does not load it: keep on disk all that Apply changes"}
+	indexApart  = cause{OfDisk, "The index is stored apart from the state, or one of them only in Sync, so a restart repeats or skips commands: " +
+		"write both in Commit, in one transaction"}
+	applyStores = cause{OfDisk, "Apply writes to the disk, so a crash before Commit makes its command run twice: " +
+		"keep the changes in memory or in an open transaction until Commit"}
+)
+
+// finding is a difference between copies of the machine, with its cause.
+type finding struct {
+	cause cause
+	// at is the number of commands before the example.
+	at      int
+	example string
+	// field is set if only a snapshot or a field differs. name is its entry for Subject.Local.
+	field, name string
+}
+
+// stop ends an experiment that has proved a mistake.
+func stop(c cause, at int, format string, args ...any) {
+	panic(&finding{cause: c, at: at, example: fmt.Sprintf(format, args...)})
+}
+
+// guard calls f, and returns the finding with which f has stopped, or nil.
+func guard(f func()) (proof *finding) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			var ours bool
+			if proof, ours = reason.(*finding); !ours {
+				panic(reason)
+			}
+		}
+	}()
+	f()
+	return nil
+}
+
+func (f *finding) violation(s script) *Violation {
+	var list []string
+	for _, c := range s.commands[:min(f.at, len(s.commands))] {
+		list = append(list, show(c.value))
+	}
+	detail := f.cause.sentence + ".\nFor example, " + f.example
+	if len(list) > 0 {
+		detail += ".\nThat is after " + strings.Join(list, ", ")
+	}
+	if f.field != "" {
+		detail += fmt.Sprintf(".\nIf members may differ in this, as in a cache or a metric, add %q to Local in rafttest.Machine", f.name)
+	}
+	return &Violation{Topic: f.cause.topic, Seed: s.seed, Detail: detail + "."}
+}
+
+func show(v any) string {
+	switch v.(type) {
+	case string, []byte:
+		return shorten(fmt.Sprintf("%q", v))
+	}
+	return shorten(fmt.Sprintf("%+v", v))
+}
+
+func shorten(text string) string {
+	const most = 200
+	if len(text) > most {
+		return strings.ToValidUTF8(text[:most], "") + "..."
+	}
+	return text
+}

@@ -1,0 +1,166 @@
+package contract
+
+import (
+	"context"
+	"io"
+	"os"
+	"reflect"
+	"runtime/metrics"
+	"runtime/pprof"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"time"
+)
+
+// habits are the facts about a machine that decide which checks are safe.
+type habits struct {
+	// name is the name of the machine's type. home begins the paths of the packages that belong to it.
+	name, home string
+	// shared are the addresses that two new machines both refer to, such as that of a logger.
+	shared map[uintptr]bool
+	// omitted are the fields with the tag `json:"-"` that were seen so far.
+	omitted map[string]bool
+	// background: goroutines or timers of the machine run between its calls, and may use its fields.
+	background bool
+	// startsInNew: New starts goroutines. outlivesClose: some goroutines never end.
+	startsInNew, outlivesClose bool
+	// usesService: the machines share a channel or handle, which other goroutines may serve.
+	usesService bool
+}
+
+// study finds out the habits of the machine, by using it once in every way.
+func (t *Tester) study(s script) {
+	h := &habits{shared: map[uintptr]bool{}, omitted: map[string]bool{}}
+	watch := watchGoroutines()
+	var a, b *instance
+	watch.during(func() {
+		a = t.start()
+		a.orClose(func() { b = t.start() })
+	})
+	t.habits = h
+	defer func() {
+		a.close()
+		b.close()
+		h.outlivesClose = h.background && (!t.closes && watch.remain(0) || watch.remain(100*time.Millisecond))
+	}()
+	typ := reflect.TypeOf(a.machine)
+	for typ.Kind() == reflect.Pointer {
+		typ = typ.Elem()
+	}
+	h.name, _, _ = strings.Cut(typ.Name(), "[")
+	h.home = homeOf(typ.PkgPath())
+	h.startsInNew = watch.remain(0)
+	if h.background = h.startsInNew || h.hasTimer(typ, map[reflect.Type]bool{}); !h.background {
+		h.findShared(addressable(reflect.ValueOf(a.machine)), addressable(reflect.ValueOf(b.machine)), 0)
+	}
+	watch.during(func() {
+		a.applyAll(s.commands)
+		a.read()
+		taken := a.snapshot()
+		t.large = len(taken.data) > largeSnapshot
+		b.restore(taken)
+	})
+	h.background = h.background || watch.remain(10*time.Millisecond)
+}
+
+// homeOf guesses the module of a package.
+func homeOf(pkg string) string {
+	parts := strings.Split(strings.TrimSuffix(pkg, "_test"), "/")
+	switch {
+	case !strings.Contains(parts[0], "."):
+		return parts[0]
+	case strings.HasPrefix(parts[0], "git") || parts[0] == "bitbucket.org":
+		return strings.Join(parts[:min(3, len(parts))], "/") // host, owner and repository
+	}
+	return strings.Join(parts[:min(2, len(parts))], "/")
+}
+
+func (h *habits) owns(pkg string) bool { return homeOf(pkg) == h.home }
+
+// hasTimer reports whether a type holds a timer, whose function may run at any time.
+func (h *habits) hasTimer(typ reflect.Type, seen map[reflect.Type]bool) bool {
+	if seen[typ] || typ == reflect.TypeFor[time.Timer]() {
+		return !seen[typ]
+	}
+	seen[typ] = true
+	switch typ.Kind() {
+	case reflect.Pointer, reflect.Slice, reflect.Array, reflect.Map:
+		return h.hasTimer(typ.Elem(), seen)
+	case reflect.Struct:
+		for f := range typ.Fields() {
+			if (f.IsExported() || h.owns(f.PkgPath)) && h.hasTimer(f.Type, seen) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// findShared compares addressable values of two new machines.
+func (h *habits) findShared(a, b reflect.Value, depth int) {
+	switch kind := a.Kind(); {
+	case depth > maxDepth/4:
+	case kind == reflect.Struct:
+		for i := range a.NumField() {
+			if f := a.Type().Field(i); f.IsExported() || h.owns(f.PkgPath) {
+				h.findShared(fieldOf(a, i), fieldOf(b, i), depth+1)
+			}
+		}
+	case kind == reflect.Interface:
+		if !a.IsNil() && !b.IsNil() && a.Elem().Type() == b.Elem().Type() {
+			h.findShared(addressable(a.Elem()), addressable(b.Elem()), depth)
+		}
+	case kind != reflect.Pointer && kind != reflect.Map && kind != reflect.Chan || a.IsNil() || b.IsNil():
+	case a.Pointer() == b.Pointer():
+		h.shared[a.Pointer()] = true
+		_, closer := a.Interface().(io.Closer)
+		_, file := a.Interface().(*os.File)
+		h.usesService = h.usesService || kind == reflect.Chan || closer && !file
+	case kind == reflect.Pointer:
+		h.findShared(a.Elem(), b.Elem(), depth)
+	}
+}
+
+// isShared reports whether v refers to memory that belongs to no single machine. h may be nil.
+func (h *habits) isShared(v reflect.Value) bool {
+	return h != nil && (v.Kind() == reflect.Pointer || v.Kind() == reflect.Map) && h.shared[v.Pointer()]
+}
+
+// goroutineWatch finds the goroutines that some calls have started, even while other tests run. It
+// gives them a label of the profiler, which new goroutines inherit.
+type goroutineWatch struct {
+	label   string
+	created uint64
+}
+
+var watches atomic.Uint64
+
+func watchGoroutines() goroutineWatch {
+	return goroutineWatch{label: "machine " + strconv.FormatUint(watches.Add(1), 10), created: goroutinesCreated()}
+}
+
+func goroutinesCreated() uint64 {
+	sample := []metrics.Sample{{Name: "/sched/goroutines-created:goroutines"}}
+	metrics.Read(sample)
+	return sample[0].Value.Uint64()
+}
+
+func (w goroutineWatch) during(f func()) {
+	pprof.Do(context.Background(), pprof.Labels("rafttest", w.label), func(context.Context) { f() })
+}
+
+// remain reports whether any of the goroutines still runs after the given time.
+func (w goroutineWatch) remain(patience time.Duration) bool {
+	if goroutinesCreated() == w.created {
+		return false // the profile is much slower
+	}
+	for pause := 100 * time.Microsecond; ; pause *= 2 {
+		var profile strings.Builder
+		must(pprof.Lookup("goroutine").WriteTo(&profile, 1))
+		if found := strings.Contains(profile.String(), strconv.Quote(w.label)); !found || pause > patience/2 {
+			return found
+		}
+		time.Sleep(pause)
+	}
+}

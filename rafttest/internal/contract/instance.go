@@ -1,0 +1,207 @@
+package contract
+
+import (
+	"bytes"
+	"fmt"
+	"io"
+	"os"
+	"reflect"
+
+	"github.com/raft/raft/replica"
+)
+
+// machine is a replica.Machine without its type parameters.
+type machine interface {
+	Snapshot() (func(io.Writer) error, error)
+	Restore(io.Reader) error
+}
+
+// instance is one copy of the machine. It is used as package replica would use it. Its methods
+// stop the experiment if the machine fails or panics.
+type instance struct {
+	t       *Tester
+	machine machine
+	dir     string // "" for a machine in memory
+	applied int    // the number of commands in the state, and the index for Commit
+	// pending: commands were applied since the last Commit. A Commit is slow, so it waits until
+	// another method is called.
+	pending bool
+	closed  bool
+}
+
+// largeSnapshot is the size in bytes above which a snapshot is large.
+const largeSnapshot = 64 << 10
+
+// start returns a copy that has applied the given commands.
+func (t *Tester) start(commands ...command) *instance {
+	c := t.open(t.newDir())
+	return c.orClose(func() { c.applyAll(commands) })
+}
+
+// startFrom returns a copy that has restored a snapshot.
+func (t *Tester) startFrom(s snapshot) *instance {
+	c := t.start()
+	return c.orClose(func() { c.restore(s) })
+}
+
+func (t *Tester) newDir() string {
+	if !t.persistent {
+		return ""
+	}
+	dir, err := os.MkdirTemp(t.dir, "alone-")
+	must(err)
+	return dir
+}
+
+func (t *Tester) open(dir string) *instance {
+	c := &instance{t: t, dir: dir}
+	c.call(diskFails, "New", func() error { c.machine = t.create(dir); return nil })
+	return c
+}
+
+// must panics if the files of the test itself fail. The test cannot go on without a disk.
+func must(err error) {
+	if err != nil {
+		panic(fmt.Sprintf("rafttest: %v", err))
+	}
+}
+
+// orClose calls f, and closes the copy if f stops the experiment.
+func (c *instance) orClose(f func()) *instance {
+	if proof := guard(f); proof != nil {
+		c.close()
+		panic(proof)
+	}
+	return c
+}
+
+func (c *instance) close() {
+	guard(c.flush) // Close may wait for an open transaction
+	if closer, ok := c.machine.(io.Closer); ok && !c.closed {
+		c.closed = true
+		_ = closer.Close() // no experiment relies on it
+	}
+}
+
+// call runs code of the machine.
+func (c *instance) call(blame cause, name string, f func() error) {
+	if err := recovered(f); err != nil {
+		stop(blame, c.applied, "%s fails: %v", name, err)
+	}
+}
+
+func recovered(f func() error) (err error) {
+	defer func() {
+		if reason := recover(); reason != nil {
+			err = fmt.Errorf("%v", reason)
+		}
+	}()
+	return f()
+}
+
+// execute calls Apply. data are the bytes of cmd, which Apply may keep.
+func (c *instance) execute(cmd command, data []byte) (result any) {
+	if err := recovered(func() (err error) { result, err = c.t.apply(c.machine, data); return err }); err != nil {
+		stop(applyPanics, c.applied, "the command %s has no result: %v", show(cmd.value), err)
+	}
+	c.applied++
+	c.pending = true
+	return result
+}
+
+// flush commits the pending commands.
+func (c *instance) flush() {
+	if c.pending {
+		c.commit(c.applied)
+	}
+}
+
+func (c *instance) commit(index int) {
+	c.pending = false
+	if c.t.persistent {
+		c.call(diskFails, "Commit", func() error { return c.disk().Commit(uint64(index)) })
+	}
+}
+
+func (c *instance) disk() replica.Persistent { return c.machine.(replica.Persistent) }
+
+func (c *instance) apply(cmd command) any { return c.execute(cmd, bytes.Clone(cmd.data)) }
+
+func (c *instance) applyAll(commands []command) {
+	for _, cmd := range commands {
+		c.apply(cmd)
+	}
+	c.flush()
+}
+
+// read returns what a client reads, or nil if there is no Read.
+func (c *instance) read() (value any) {
+	c.flush()
+	if c.t.read != nil {
+		c.call(readPanics, "Read", func() error { value = c.t.read(c.machine); return nil })
+	}
+	return value
+}
+
+// snapshot is a written snapshot of the state after a number of commands.
+type snapshot struct {
+	data    []byte
+	applied int
+}
+
+// beginSnapshot calls Snapshot. Its result writes the snapshot.
+func (c *instance) beginSnapshot() func() snapshot {
+	c.flush()
+	var write func(io.Writer) error
+	c.call(snapshotFails, "Snapshot", func() (err error) { write, err = c.machine.Snapshot(); return err })
+	applied := c.applied
+	return func() snapshot {
+		var file bytes.Buffer
+		c.call(snapshotFails, "writing the snapshot", func() error { return write(&file) })
+		return snapshot{data: file.Bytes(), applied: applied}
+	}
+}
+
+func (c *instance) snapshot() snapshot { return c.beginSnapshot()() }
+
+func (c *instance) restore(s snapshot) {
+	c.flush()
+	c.commit(0)
+	c.applied = s.applied
+	c.call(snapshotFails, "Restore", func() error { return c.machine.Restore(bytes.NewReader(s.data)) })
+	c.commit(max(s.applied, 1))
+}
+
+// behavesLike applies commands to both copies, and describes the first read or result in which c
+// differs from model. It returns "" if there is none.
+func (c *instance) behavesLike(model *instance, commands []command) (example string) {
+	reads := func(when string) bool {
+		want, have := model.read(), c.read()
+		if !reflect.DeepEqual(want, have) {
+			example = fmt.Sprintf("%sreads %s instead of %s", when, show(have), show(want))
+		}
+		return example == ""
+	}
+	if !reads("") {
+		return example
+	}
+	for i, cmd := range commands {
+		want := model.apply(cmd)
+		var have any
+		if proof := guard(func() { have = c.apply(cmd) }); proof != nil {
+			return fmt.Sprintf("fails %s: %s", later(i+1), proof.example)
+		}
+		if !reflect.DeepEqual(want, have) {
+			return fmt.Sprintf("answers %s with %s instead of %s, %s", show(cmd.value), show(have), show(want), later(i+1))
+		}
+	}
+	reads(later(len(commands)) + " ")
+	return example
+}
+
+func later(commands int) string {
+	if commands == 1 {
+		return "1 command later"
+	}
+	return fmt.Sprintf("%d commands later", commands)
+}

@@ -1,0 +1,155 @@
+package contract
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+var mistakes = []struct {
+	name string
+	try  trial
+	want cause
+	says string
+}{
+	{"the day in the state", quietly(func(s *plainShop, o order) { s.Marks[o.Item] = int64(time.Now().YearDay()) }).try, clock, "Marks["},
+	{"nanoseconds in the state", quietly(func(s *plainShop, o order) { s.Marks[o.Item] = time.Now().UnixNano() }).try, clock, "Marks["},
+	{"a deadline of the caller against the clock", plain{onApply: func(_ *plainShop, o order) string {
+		return fmt.Sprint(time.Now().After(o.At))
+	}}.try, clock, "2201"},
+	{"a random number in the state", quietly(func(s *plainShop, o order) { s.Marks[o.Item] = rand.Int64N(100) }).try, chance, "Marks["},
+	{"the first key of a map", quietly(func(s *plainShop, _ order) {
+		for item := range s.Stock {
+			s.Marks[item]++
+			return
+		}
+	}).try, chance, "Marks["},
+	{"a panic", quietly(func(*plainShop, order) { panic("sold out") }).try, applyPanics, "sold out"},
+	{"a read that creates a key", plain{onRead: func(s *plainShop) { s.Stock["a"] += 0 }}.try, readWrites, `Stock["a"] is 0`},
+	{"a read that counts in the state", plain{onRead: func(s *plainShop) { s.Marks["a"]++ }}.try, readWrites, "Marks["},
+	{"a missing field that results show", hooks[int]{onApply: func(s *shop[int], _ order) string {
+		s.extra++
+		return fmt.Sprint(s.extra)
+	}}.try, fieldMissing, "shop.extra is unset instead of 1, and it answers"},
+	{"a missing number", quietly(func(s *shop[struct{ sold int }], o order) { s.extra.sold += o.Count }).try, fieldMissing, "shop.extra.sold"},
+	{"a missing list", quietly(func(s *shop[[]order], o order) { s.extra = append(s.extra, o) }).try, fieldMissing, "shop.extra[0]"},
+	{"a missing time", quietly(func(s *shop[time.Time], o order) { s.extra = o.At }).try, fieldMissing, "shop.extra"},
+	{"a missing flag", quietly(func(s *shop[bool], o order) { s.extra = s.extra || o.Count == 4 }).try, fieldMissing, "shop.extra"},
+	{"a missing set", hooks[map[string]bool]{
+		onNew:   func(s *shop[map[string]bool]) { s.extra = map[string]bool{} },
+		onApply: func(s *shop[map[string]bool], o order) string { s.extra[o.Item] = true; return "" },
+	}.try, fieldMissing, `shop.extra["`},
+	{"a snapshot without one key", plain{onSnapshot: func(_ *plainShop, g *goods) {
+		if len(g.Stock) > 1 {
+			delete(g.Stock, "a")
+		}
+	}}.try, stateAltered, `Stock["a"]`},
+	{"a shared map", plain{onSnapshot: func(s *plainShop, g *goods) { g.Stock = s.Stock }}.try, snapshotShared, "Stock["},
+	{"a shared map that no result shows", plain{
+		onApply:    func(s *plainShop, o order) string { s.Marks[o.Item]++; return "" },
+		onSnapshot: func(s *plainShop, g *goods) { g.Marks = s.Marks },
+	}.try, snapshotShared, "Marks["},
+	{"a Restore that keeps a map", plain{onRestore: func(s *plainShop, old goods) { s.Stock = old.Stock }}.try, restoreMerges, "Stock["},
+	{"a Restore that keeps a map that no result shows", plain{
+		onApply:   func(s *plainShop, o order) string { s.Marks[o.Item]++; return "" },
+		onRestore: func(s *plainShop, old goods) { s.Marks = old.Marks },
+	}.try, restoreMerges, "Marks["},
+	{"a Restore that keeps what New has put in", plain{
+		onNew:     func(s *plainShop) { s.Stock["a"] = 7 },
+		onRestore: func(s *plainShop, old goods) { s.Stock = old.Stock },
+	}.try, restoreMerges, "Stock["},
+}
+
+func TestMistakesAreNamedInEveryEncoding(t *testing.T) {
+	for _, tt := range mistakes {
+		for name, format := range encodings {
+			t.Run(tt.name+"/"+name, func(t *testing.T) { assertCause(t, tt.try(t, format), tt.want, tt.says) })
+		}
+	}
+}
+
+func TestTypeThatChangesInTheSnapshot(t *testing.T) {
+	labels := quietly(func(s *plainShop, o order) { s.Label = o.Count })
+	assertCause(t, labels.try(t, encodings["json"]), typeChanges, "the type of shop.goods.Label is float64 instead of int")
+	assert.Nil(t, labels.try(t, encodings["gob"]))
+}
+
+func TestLocalExcusesAField(t *testing.T) {
+	counts := quietly(func(s *shop[struct{ served int }], _ order) { s.extra.served++ })
+	assertCause(t, counts.try(t, encodings["json"]), fieldMissing, `add "extra" to Local`)
+	for _, name := range []string{"extra", "served", "extra.served"} {
+		assert.Nil(t, counts.try(t, encodings["json"], name), name)
+	}
+	stamps := quietly(func(s *plainShop, o order) { s.Marks[o.Item] = time.Now().UnixNano() })
+	for name, format := range encodings {
+		assert.Nil(t, stamps.try(t, format, "Marks"), name)
+	}
+	shown := hooks[int]{onApply: func(s *shop[int], _ order) string { s.extra++; return fmt.Sprint(s.extra) }}
+	assertCause(t, shown.try(t, encodings["json"], "extra"), fieldMissing, "answers")
+}
+
+func TestClockIsFoundWithoutABubble(t *testing.T) {
+	stamps := quietly(func(s *plainShop, o order) { s.Marks[o.Item] = time.Now().Unix() })
+	tester, err := Subject[*plainShop, order, string]{
+		New: func(string) *plainShop { return stamps.open(encodings["gob"]) }, Command: randomOrder,
+	}.Tester(t.TempDir())
+	require.NoError(t, err)
+	assertCause(t, tester.Seed(1), clock, "Marks[")
+}
+
+// stack is a machine whose Apply a test provides.
+type stack[C, R any] struct {
+	Items []int
+	apply func(*stack[C, R], C) R
+}
+
+func (l *stack[C, R]) Apply(c C) R { return l.apply(l, c) }
+
+func (l *stack[C, R]) Snapshot() (func(io.Writer) error, error) {
+	items := slices.Clone(l.Items)
+	return func(w io.Writer) error { return json.NewEncoder(w).Encode(items) }, nil
+}
+
+func (l *stack[C, R]) Restore(r io.Reader) error {
+	l.Items = nil
+	return json.NewDecoder(r).Decode(&l.Items)
+}
+
+func tryStack[C, R any](t *testing.T, draw func(*rand.Rand) C, apply func(*stack[C, R], C) R) *Violation {
+	return begin(t, Subject[*stack[C, R], C, R]{
+		New: func(string) *stack[C, R] { return &stack[C, R]{Items: []int{0}, apply: apply} }, Command: draw,
+	})
+}
+
+func TestMemoryOfCommandsAndResults(t *testing.T) {
+	digit := func(r *rand.Rand) []byte { return []byte{'1' + byte(r.IntN(9))} }
+	assertCause(t, tryStack(t, digit, func(_ *stack[[]byte, int], c []byte) int {
+		c[0] -= '0'
+		return int(c[0])
+	}), commandWritten, "the log holds")
+	assertCause(t, tryStack(t, digit, func(l *stack[[]byte, []int], c []byte) []int {
+		l.Items[0] += int(c[0])
+		return l.Items
+	}), resultShared, "result[0]")
+	assert.Nil(t, tryStack(t, digit, func(l *stack[[]byte, []int], c []byte) []int {
+		l.Items = append(l.Items, int(c[0]))
+		return l.Items // no command changes these elements
+	}))
+}
+
+func TestCommandThatChangesOnItsWay(t *testing.T) {
+	type boxed = map[string]any
+	draw := func(r *rand.Rand) boxed { return boxed{"n": 1 + r.IntN(9)} }
+	assertCause(t, tryStack(t, draw, func(l *stack[boxed, int], c boxed) int {
+		n, _ := c["n"].(int)
+		l.Items[0] += n
+		return 0
+	}), commandChanges, "would arrive as float64")
+}
