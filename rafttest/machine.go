@@ -55,6 +55,9 @@ type Machine[M replica.Machine[C, R], C, R any] struct {
 	New func(dir string) M
 
 	// Command returns a random command for a client to send. The command must depend only on r.
+	//
+	// A command that Member.Do would refuse fails the test, with one exception: if only the type of a
+	// value in an `any` changes, and the machine treats both types alike, Run just logs the refusal.
 	Command func(r *rand.Rand) C
 
 	// Read returns what a client reads. The result must be a copy, which later commands do not
@@ -184,7 +187,7 @@ func (m Machine[M, C, R]) test(dir string) (*machine.Test, error) {
 	if err != nil {
 		return nil, err
 	}
-	test.Command = func(r *rand.Rand) any { return m.Command(r) }
+	test.Command = test.Alone.Command
 	if m.Read != nil {
 		test.Read = func(state any) any { return m.Read(state.(M)) }
 	}

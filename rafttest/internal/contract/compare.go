@@ -45,6 +45,9 @@ func differences(want, have state) (list []difference) {
 	return list
 }
 
+// changesType reports whether an `any` holds values of two different types.
+func (d difference) changesType() bool { return d.isType && d.want != "" && d.have != "" }
+
 func (d difference) String() string {
 	return fmt.Sprintf("%s is %s instead of %s", d.path, shorten(cmp.Or(d.have, "unset")), shorten(cmp.Or(d.want, "unset")))
 }

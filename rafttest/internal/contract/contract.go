@@ -33,10 +33,12 @@ type Subject[M replica.Machine[C, R], C, R any] struct {
 // Tester checks one machine. Only one goroutine may use it at a time.
 type Tester struct {
 	create func(dir string) machine
-	draw   func(*rand.Rand) (any, []byte, error)
+	draw   func(*rand.Rand) (command, error)
 	apply  func(m machine, data []byte) (any, error)
-	read   func(machine) any // may be nil
-	local  []string
+	// applyValue applies a command that was not encoded.
+	applyValue func(m machine, value any) any
+	read       func(machine) any // may be nil
+	local      []string
 
 	typ                reflect.Type
 	persistent, closes bool
@@ -47,6 +49,8 @@ type Tester struct {
 	large bool
 	// excused remembers, for a field that Restore does not set, whether that is harmless.
 	excused map[string]bool
+	// refusal is the error of Member.Do for the last command that retype has replaced, or nil.
+	refusal error
 	// begun: Begin was called. It has checked the seeds from 1 to passed.
 	begun  bool
 	passed uint64
@@ -62,11 +66,18 @@ func (s Subject[M, C, R]) Tester(dir string) (*Tester, error) {
 	t.persistent = t.typ.Implements(reflect.TypeFor[replica.Persistent]())
 	t.closes = t.typ.Implements(reflect.TypeFor[io.Closer]())
 	t.create = func(dir string) machine { return s.New(dir) }
-	t.draw = func(r *rand.Rand) (any, []byte, error) {
+	t.draw = func(r *rand.Rand) (command, error) {
 		c := s.Command(r)
 		data, err := commands.Encode(0, c)
-		return c, data, err
+		if err != nil {
+			if arrived, data, ok := retype(commands, c); ok {
+				t.refusal = err
+				return command{value: arrived, data: data, given: c, refusal: err}, nil
+			}
+		}
+		return command{value: c, data: data}, err
 	}
+	t.applyValue = func(m machine, value any) any { return m.(M).Apply(value.(C)) }
 	t.apply = func(m machine, data []byte) (any, error) {
 		c, err := commands.Decode(data, true)
 		if err != nil {
@@ -103,6 +114,9 @@ func (t *Tester) Begin(tb testing.TB) *Violation {
 			return v
 		}
 	}
+	if t.refusal != nil {
+		tb.Logf("rafttest: Member.Do would refuse commands of this test: %v. The test uses them as they would arrive.", t.refusal)
+	}
 	return nil
 }
 
@@ -133,6 +147,9 @@ func (t *Tester) Seed(seed uint64) *Violation {
 // experiments returns the experiments. Each one assumes that the machine passes those before it.
 func (t *Tester) experiments() []experiment {
 	list := []experiment{{run: t.twins}}
+	if t.refusal != nil {
+		list = append(list, experiment{run: t.asGiven})
+	}
 	if t.persistent {
 		list = append(list, experiment{run: t.commitEach})
 	}
@@ -150,6 +167,9 @@ func (t *Tester) experiments() []experiment {
 type command struct {
 	value any
 	data  []byte
+	// If Member.Do refuses the command that was given, value is that command as it would arrive.
+	given   any
+	refusal error
 }
 
 // script is the input of an experiment. A snapshot or Sync comes after the first cut commands.
@@ -183,11 +203,10 @@ func (t *Tester) prepare(seed uint64) (script, *Violation) {
 func (t *Tester) commands(seed uint64, n int) []command {
 	list := make([]command, n)
 	for i := range list {
-		value, data, err := t.draw(rand.New(rand.NewPCG(seed, uint64(i)+1)))
-		if err != nil {
-			stop(commandChanges, 0, "the command %s cannot be encoded: %v", show(value), err)
+		var err error
+		if list[i], err = t.draw(rand.New(rand.NewPCG(seed, uint64(i)+1))); err != nil {
+			stop(commandChanges, 0, "the command %s cannot be encoded: %v", show(list[i].value), err)
 		}
-		list[i] = command{value: value, data: data}
 	}
 	return list
 }

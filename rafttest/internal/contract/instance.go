@@ -100,8 +100,12 @@ func recovered(f func() error) (err error) {
 }
 
 // execute calls Apply. data are the bytes of cmd, which Apply may keep.
-func (c *instance) execute(cmd command, data []byte) (result any) {
-	if err := recovered(func() (err error) { result, err = c.t.apply(c.machine, data); return err }); err != nil {
+func (c *instance) execute(cmd command, data []byte) any {
+	return c.executeWith(cmd, func() (any, error) { return c.t.apply(c.machine, data) })
+}
+
+func (c *instance) executeWith(cmd command, apply func() (any, error)) (result any) {
+	if err := recovered(func() (err error) { result, err = apply(); return err }); err != nil {
 		stop(applyPanics, c.applied, "the command %s has no result: %v", show(cmd.value), err)
 	}
 	c.applied++

@@ -44,13 +44,13 @@ func (g goods) clone() goods {
 	return g
 }
 
-// encoding writes and reads goods. Reading adds to what is there.
-type encoding struct {
+// fileFormat writes and reads goods. Reading adds to what is there.
+type fileFormat struct {
 	write func(io.Writer, goods) error
 	read  func(io.Reader, *goods) error
 }
 
-var encodings = map[string]encoding{
+var encodings = map[string]fileFormat{
 	"json": {
 		func(w io.Writer, g goods) error { return json.NewEncoder(w).Encode(g) },
 		func(r io.Reader, g *goods) error { return json.NewDecoder(r).Decode(g) },
@@ -98,7 +98,7 @@ type shop[X any] struct {
 	goods
 	extra X
 	hooks[X]
-	format encoding
+	format fileFormat
 }
 
 type hooks[X any] struct {
@@ -109,7 +109,7 @@ type hooks[X any] struct {
 	onRestore  func(s *shop[X], old goods)
 }
 
-func (h hooks[X]) open(format encoding) *shop[X] {
+func (h hooks[X]) open(format fileFormat) *shop[X] {
 	s := &shop[X]{goods: newGoods(), hooks: h, format: format}
 	if h.onNew != nil {
 		h.onNew(s)
@@ -163,9 +163,9 @@ func (s *shop[X]) stockOfA() any {
 func (s *shop[X]) items() []string { return slices.Sorted(maps.Keys(s.Stock)) }
 
 // trial checks a machine with an encoding.
-type trial func(t *testing.T, format encoding, local ...string) *Violation
+type trial func(t *testing.T, format fileFormat, local ...string) *Violation
 
-func (h hooks[X]) try(t *testing.T, format encoding, local ...string) *Violation {
+func (h hooks[X]) try(t *testing.T, format fileFormat, local ...string) *Violation {
 	return begin(t, Subject[*shop[X], order, string]{
 		New: func(string) *shop[X] { return h.open(format) }, Command: randomOrder, Read: (*shop[X]).stockOfA, Local: local,
 	})

@@ -152,4 +152,10 @@ func TestCommandThatChangesOnItsWay(t *testing.T) {
 		l.Items[0] += n
 		return 0
 	}), commandChanges, "would arrive as float64")
+	assert.Nil(t, tryStack(t, draw, func(_ *stack[boxed, string], c boxed) string { return fmt.Sprint(c["n"]) }))
+
+	ignore := func(*stack[boxed, int], boxed) int { return 0 }
+	for _, value := range []any{"\xff", int64(1<<60 + 1)} {
+		assertCause(t, tryStack(t, func(*rand.Rand) boxed { return boxed{"n": value} }, ignore), commandChanges, "cannot be encoded")
+	}
 }

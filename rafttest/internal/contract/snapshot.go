@@ -43,7 +43,7 @@ func (t *Tester) losses(trip journey, s script) (found []finding) {
 		if t.isLocal(d.field) || t.looksLocal(d.field) || showsNow(d.want) {
 			continue
 		}
-		if d.isType && d.want != "" && d.have != "" {
+		if d.changesType() {
 			d.path = "the type of " + d.path
 			return []finding{d.finding(typeChanges, s.cut, where)}
 		}
@@ -69,7 +69,7 @@ func (t *Tester) explain(trip journey, s script, losses []finding, example strin
 		cause cause
 		fits  func(difference) bool
 	}{
-		{typeChanges, func(d difference) bool { return d.isType && d.want != "" && d.have != "" }},
+		{typeChanges, difference.changesType},
 		{restoreMerges, func(d difference) bool {
 			return d.listed && d.want == "" && trip.blank[d.path].text == d.have
 		}},
