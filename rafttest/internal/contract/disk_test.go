@@ -127,9 +127,11 @@ func TestCrashesOfPersistentMachines(t *testing.T) {
 			}
 		}
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			check(t, trySeed(t, Subject[*depot, order, string]{New: tt.plan.open, Command: randomOrder}))
 		})
 		t.Run(name+" with Close", func(t *testing.T) {
+			t.Parallel()
 			check(t, trySeed(t, Subject[*lockedDepot, order, string]{New: tt.plan.openLocked, Command: randomOrder}))
 		})
 	}
