@@ -7,13 +7,16 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 )
 
-// faults are equally likely. Each gets a random server.
-var faults = []func(*run, *server){
-	(*run).cutOff, (*run).breakConnections, (*run).halfOpen, (*run).deliverLate, (*run).delay, (*run).oneWay,
+// fault makes a fault on a random server, or arms a trap there.
+type fault func(*run, *server)
+
+// faults are equally likely.
+var faults = []fault{
+	(*run).cutOff, (*run).breakConnections, (*run).halfOpen, (*run).blackHole, (*run).deliverLate, (*run).delay, (*run).oneWay,
 	(*run).pause, (*run).lull, (*run).handOver,
 	(*run).crash, (*run).crashAll, (*run).restart,
-	(*run).cutPower, (*run).failDisk,
-	(*run).spoilTransfer, (*run).cutPowerInTransfer, (*run).cutPowerInTransfer, (*run).failDiskInTransfer,
+	(*run).cutPower, (*run).failDisk, (*run).failSnapshots,
+	(*run).spoilTransfer, (*run).spoilTransfer, (*run).cutPowerInTransfer, (*run).cutPowerInTransfer, (*run).failDiskInTransfer,
 }
 
 func (r *run) cutOff(s *server) {
@@ -29,14 +32,20 @@ func (r *run) breakConnections(s *server) {
 	}
 }
 
-// halfOpen lets a connection lose everything from now on, without an error at either end.
 func (r *run) halfOpen(s *server) {
 	if conns := r.wires.from(s.id); len(conns) > 0 {
 		c := pick(r.random, conns...)
 		r.notef("a connection from member %d to %d falls silent for ever", s.id, c.Peer().Server())
-		c.Hold(forever)
-		c.Peer().Hold(forever)
+		silence(c)
 	}
+}
+
+// blackHole breaks the connections of a member. Its new ones fall silent before their greeting.
+func (r *run) blackHole(s *server) {
+	r.breakConnections(s)
+	d := r.between(100, 400)
+	r.notef("for %v, new connections from member %d fall silent for ever", d, s.id)
+	r.wires.swallow(s.id, d)
 }
 
 // deliverLate holds frames back, and breaks their connections at the sender. So the frames arrive
@@ -132,8 +141,20 @@ func (r *run) cutPower(s *server) {
 func (r *run) failDisk(s *server) {
 	t := pick(r.random,
 		trap{kind: memfs.Sync, name: ".log"}, trap{kind: memfs.Sync, name: ".log"}, trap{kind: memfs.Sync, name: ".snap.tmp"},
-		trap{kind: memfs.Sync, name: pick(r.random, "database", ".spare")}, trap{kind: memfs.SyncDir}, trap{later: r.random.IntN(30)})
+		trap{kind: memfs.Sync, name: pick(r.random, "identity.json", ".spare")}, trap{kind: memfs.SyncDir}, trap{later: r.random.IntN(30)})
 	t.err, t.then = errDisk, &trap{later: r.random.IntN(80), err: memfs.ErrPower}
+	s.arm(t)
+}
+
+// failSnapshots makes the syncs for several snapshots in a row fail. Then it cuts the power.
+func (r *run) failSnapshots(s *server) {
+	name, t := ".snap.tmp", trap{later: r.random.IntN(30), err: memfs.ErrPower}
+	if r.Persistent {
+		name = "database"
+	}
+	for range 3 * len(r.histories) {
+		t = trap{kind: memfs.Sync, name: name, err: errDisk, then: new(t)}
+	}
 	s.arm(t)
 }
 
@@ -144,7 +165,7 @@ func (r *run) lag(s *server) {
 }
 
 func (r *run) spoilTransfer(s *server) {
-	fault := pick(r.random, transferBreaks, transferBreaks, transferHangs, transferFlips)
+	fault := pick(r.random, transferBreaks, transferHangs, transferFlips)
 	r.notef("most transfers of snapshots to member %d will %s", s.id, fault)
 	r.wires.spoilTransfers(s.id, fault)
 	r.lag(s)

@@ -157,7 +157,7 @@ func (l *storedList) Restore(r io.Reader) error {
 		return err
 	}
 	index := l.database.newest().index
-	if index != 0 && strictRestore {
+	if index != 0 {
 		l.failf("Restore is called without Commit(0): after a crash, Applied would return %d for a half restored state", index)
 	}
 	for _, part := range [][]uint64{nil, l.ids[:len(l.ids)/2], l.ids} {
@@ -167,5 +167,3 @@ func (l *storedList) Restore(r io.Reader) error {
 	}
 	return nil
 }
-
-const strictRestore = true

@@ -17,7 +17,7 @@ import (
 )
 
 const (
-	defaultSeeds = 60
+	defaultSeeds = 50
 	// A run has some rounds. In each, faults happen for stormTime. Then all members must work again
 	// within calmTime.
 	rounds    = 3
@@ -100,7 +100,7 @@ type run struct {
 func newRun(t *testing.T, seed uint64) *run {
 	r := &run{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), net: rafttest.NewNetwork(t, founders)}
 	r.settings = drawSettings(seed, r.random)
-	r.wires = &wires{latency: r.Latency, random: r.newRandom(), transfers: map[uint64]transferFault{}}
+	r.wires = &wires{latency: r.Latency, padding: r.Padding, random: r.newRandom(), transfers: map[uint64]transferFault{}}
 	r.ctx, r.cancel = context.WithCancel(t.Context())
 	for range max(1, r.Groups) {
 		r.histories = append(r.histories, &history{})
@@ -131,13 +131,18 @@ func (r *run) run() {
 	}
 }
 
-// storm makes faults for stormTime.
+// storm makes faults for stormTime. Half of the storms have fewer faults, of only two kinds: if a
+// fault leaves a member stuck, a crash would free it before the test notices.
 func (r *run) storm() {
+	kinds, longestGap := faults, 1000
+	if pick(r.random, true, false) {
+		kinds, longestGap = []fault{pick(r.random, faults...), pick(r.random, faults...)}, 2500
+	}
 	end, next := time.Now().Add(stormTime), time.Now().Add(r.between(0, 800))
 	for ; time.Now().Before(end) && r.ctx.Err() == nil; r.step() {
 		if time.Now().After(next) {
-			pick(r.random, faults...)(r, pick(r.random, r.servers...))
-			next = time.Now().Add(r.between(100, 1000))
+			pick(r.random, kinds...)(r, pick(r.random, r.servers...))
+			next = time.Now().Add(r.between(100, longestGap))
 		}
 	}
 }

@@ -14,12 +14,16 @@ import (
 // wires knows all connections, and makes their faults.
 type wires struct {
 	latency time.Duration
+	padding int // of each snapshot
 
 	mu     sync.Mutex
 	random *rand.Rand
 	// dialed holds the end of each open connection that has dialed. That end sends the frames.
 	dialed []*memnet.Conn
 	links  []slowLink
+	// New connections from the server `swallowed` fall silent for ever, until swallowUntil.
+	swallowed    uint64
+	swallowUntil time.Time
 	// transfers holds the fault of the snapshot transfers to each member.
 	transfers map[uint64]transferFault
 }
@@ -53,8 +57,11 @@ func (w *wires) dialer(dial dialFunc) dialFunc {
 		defer w.mu.Unlock()
 		w.dialed = append(w.dialed, c.Conn)
 		w.shape(c.Conn)
+		if c.Server() == w.swallowed && time.Now().Before(w.swallowUntil) {
+			silence(c.Conn)
+		}
 		if w.random.IntN(3) > 0 {
-			c.fault, c.left = w.transfers[c.Server()], greetingBytes+w.random.IntN(pick(w.random, 2<<10, 150<<10))
+			c.fault, c.left = w.transfers[c.Server()], greetingBytes+w.random.IntN(pick(w.random, 500, w.padding+500))
 		}
 		return c, nil
 	}
@@ -96,6 +103,18 @@ func (w *wires) from(server uint64) []*memnet.Conn {
 	defer w.mu.Unlock()
 	w.dialed = slices.DeleteFunc(w.dialed, func(c *memnet.Conn) bool { return !c.IsOpen() })
 	return slices.DeleteFunc(slices.Clone(w.dialed), func(c *memnet.Conn) bool { return c.Server() != server })
+}
+
+// silence lets a connection lose everything from now on, without an error at either end.
+func silence(c *memnet.Conn) {
+	c.Hold(forever)
+	c.Peer().Hold(forever)
+}
+
+func (w *wires) swallow(server uint64, d time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.swallowed, w.swallowUntil = server, time.Now().Add(d)
 }
 
 func (w *wires) spoilTransfers(to uint64, fault transferFault) {
