@@ -28,7 +28,7 @@ const (
 )
 
 func TestFaults(t *testing.T) {
-	seeds := race.Fewer(defaultSeeds)
+	seeds := max(5, race.Fewer(defaultSeeds)) // the fifth seed is the first with Hosts
 	if text := os.Getenv("RAFTTEST_SEEDS"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 64); err != nil {
