@@ -14,7 +14,8 @@
 //	}
 //
 // If you use package replica, test your state machine with Machine, which runs the code of that
-// package. The rest of this page is for users of the core alone.
+// package. Cluster gives the tests of your program real members, on a network and disks in memory.
+// The rest of this page is for users of the core alone.
 //
 // Options.NewStateMachine creates your state machine. Options.Workload says what clients do
 // with it, and which answers are right. Without a Workload, clients send commands such as
