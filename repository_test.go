@@ -343,6 +343,7 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		filepath.Join("docs", "core.md"): {loop},
 		filepath.Join("docs", "replica", "testing.md"): {
 			function(t, filepath.Join("examples", "counters", "simulation_test.go"), "TestCounters"),
+			function(t, filepath.Join("examples", "counters", "cluster_test.go"), "TestCountersSurviveFaults"),
 		},
 		filepath.Join("docs", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
