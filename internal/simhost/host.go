@@ -131,7 +131,8 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	for i := range workers {
 		e := engine.New(engine.Config{
 			Self: h.greeter.Self, Dirs: h.identity.DirOf, Rests: o.Rests, Many: o.Many, Worker: uint64(i), Workers: uint64(workers), Load: &h.load,
-			MostSaving: 1, // one snapshot at a time, so that even the few simulated groups must queue
+			MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
+			LeastRetained: 1, // so that the few simulated commands reach the limit
 		})
 		h.workers = append(h.workers, &worker{engine: e})
 	}

@@ -104,6 +104,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 			g.calls.lost(g.calls.next(), e.Term)
 		}
 		g.snapshots.logGrew(len(e.Data))
+		g.retention.grow(len(e.Data))
 		var c *Call
 		if e.Type != raftpb.EntryNormal {
 			change, err := g.applyChange(e)

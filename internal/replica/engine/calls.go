@@ -22,12 +22,20 @@ type calls struct {
 	// applied or lost.
 	proposed []*Call
 	first    uint64
+	// bytes is the size of the commands in proposed.
+	bytes int
 	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait
 	// in package raft, which sends no proposal until the term is durable. Proposals are always sent
 	// in order.
 	firstUnsent uint64
 	fence       fence
 }
+
+// mostProposed limits the bytes of a member's proposals that are not committed yet. Further calls wait
+// here. Otherwise a burst would overflow the leader's queues, and refused commands would cross the
+// network again and again. A follower also slows down when it falls behind, because it learns of its
+// commits later.
+const mostProposed = 16 << 20
 
 // fence detects proposals that were lost on their way to the leader. This member sends the leader a
 // FrameFence, which asks for the leader's last log index. A FrameFence never overtakes a proposal.
@@ -56,6 +64,9 @@ func (q *calls) propose(rn *raft.RawNode, now uint64) {
 	term := rn.BasicStatus().Term
 	n := 0
 	for _, c := range q.waiting {
+		if q.bytes >= mostProposed {
+			break
+		}
 		if !c.state.CompareAndSwap(callWaiting, callProposed) {
 			c.Finish(ErrAbandoned)
 			n++
@@ -64,7 +75,7 @@ func (q *calls) propose(rn *raft.RawNode, now uint64) {
 		c.term, c.at = term, now
 		err := q.proposeOne(rn, c)
 		if err == nil {
-			q.proposed = append(q.proposed, c)
+			q.proposed, q.bytes = append(q.proposed, c), q.bytes+len(c.Data)
 			n++
 			continue
 		}
@@ -99,9 +110,17 @@ func (q *calls) take(t wire.Tag) *Call {
 	if t.Origin != q.self || i >= uint64(len(q.proposed)) {
 		return nil
 	}
-	c := q.proposed[i]
-	q.proposed[i] = nil
+	c := q.forget(int(i))
 	q.trim()
+	return c
+}
+
+// forget takes element i out of q.proposed, and returns it. It may be nil.
+func (q *calls) forget(i int) *Call {
+	c := q.proposed[i]
+	if c != nil {
+		q.proposed[i], q.bytes = nil, q.bytes-len(c.Data)
+	}
 	return c
 }
 
@@ -131,7 +150,7 @@ func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
 	var again []*Call
 	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
 		if c := q.proposed[i]; c != nil && lost(c.term) {
-			q.proposed[i] = nil
+			q.forget(int(i))
 			if c.again() {
 				again = append(again, c)
 			}
@@ -163,7 +182,7 @@ var errSnapshot = errors.New("this member lagged and received a snapshot, which 
 func (q *calls) replaced(term uint64) {
 	for i, c := range q.proposed {
 		if c != nil && c.term <= term {
-			q.proposed[i] = nil
+			q.forget(i)
 			c.Fail(errSnapshot)
 		}
 	}

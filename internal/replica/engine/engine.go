@@ -42,12 +42,13 @@ type Engine struct {
 	dirty      []*Group
 	receivers  []*Group // in Engine.deliver: the group of each frame, or nil
 	// memberships lets groups with the same members share one copy of the list.
-	memberships memberships
-	batches     sync.Pool // written batches, whose memory later writes use again
-	snapshots   snapshotTurns
-	full        error // why the log cannot grow, or nil
-	allowance   int   // while the log is full: the bytes of entries that are still accepted
-	anyFull     bool  // another host has a full disk
+	memberships   memberships
+	batches       sync.Pool // written batches, whose memory later writes use again
+	snapshots     snapshotTurns
+	leastRetained int64 // Config.LeastRetained
+	full          error // why the log cannot grow, or nil
+	allowance     int   // while the log is full: the bytes of entries that are still accepted
+	anyFull       bool  // another host has a full disk
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       Output
@@ -68,13 +69,15 @@ type Config struct {
 	Load *Load
 	// MostSaving limits how many groups take a snapshot at the same time. 0 means the default.
 	MostSaving int
+	// LeastRetained is the least limit for the log that a leader keeps for a follower. 0 means the default.
+	LeastRetained int64
 }
 
 // New returns an engine without groups.
 func New(cfg Config) *Engine {
 	e := &Engine{
 		self: cfg.Self.ID, dirID: cfg.Self.DirID, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
-		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load,
+		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
 		groups:    map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
 		remotes: remotes{dirs: cfg.Dirs, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},

@@ -21,6 +21,9 @@ var (
 // ErrSnapshotDamaged says that a snapshot file cannot be used.
 var ErrSnapshotDamaged = errors.New("replica: the snapshot is damaged")
 
+// ErrSnapshotNotStored says that the own disk has failed to take a received snapshot.
+var ErrSnapshotNotStored = errors.New("replica: storing a received snapshot")
+
 // If err says that data in the log are damaged, ExplainLoss adds advice on what to do. `who` is the
 // word for the owner of the data: "member" or "host".
 func ExplainLoss(who string, err error) error {

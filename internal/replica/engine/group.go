@@ -41,6 +41,7 @@ type Group struct {
 	applying  applying  // what is on its way to the state machine
 	belonging belonging // the cluster of this member, and whom it believes
 	snapshots snapshots // the snapshot files, and their transfers
+	retention retention // how much log is kept
 	counts    Counts
 }
 
@@ -241,6 +242,9 @@ func (g *Group) tick() {
 		g.askForID()
 	}
 	g.tickLeader(periodic)
+	if periodic && g.retention.holds && g.err == nil {
+		g.compact()
+	}
 }
 
 // end finishes all calls with err.

@@ -27,6 +27,9 @@ type GroupConfig struct {
 	Logger, CoreLogger *slog.Logger
 }
 
+// mostUncommitted is enough for the proposals of seven members, each with the largest commands.
+const mostUncommitted = 7 * (mostProposed + wire.MaxCommand)
+
 // NewGroup makes a member. It does nothing until Engine.Admit is called.
 func NewGroup(cfg GroupConfig) (*Group, error) {
 	first, err := cfg.Log.FirstIndex()
@@ -47,11 +50,13 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		calls:     calls{self: cfg.Self, judge: g.judge, first: wire.FirstSeq(cfg.Random.Uint64()), fence: fence{number: cfg.Random.Uint64()}},
 		belonging: belonging{key: newKey(cfg.Random.Uint64())},
 		applying:  applying{index: from.Index, term: from.Term, replayed: replay{last: last}},
-		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt, compacted: first - 1},
+		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt},
+		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
-		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cfg.Applying, Rand: cfg.Random, Logger: cfg.CoreLogger,
+		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cfg.Applying,
+		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})
 	return g, err
 }

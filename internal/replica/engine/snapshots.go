@@ -14,6 +14,8 @@ type SnapshotInfo struct {
 	Size int64
 	// Stateless: the file holds only the members, because the state machine has the state on disk.
 	Stateless bool
+	// at is retention.total at Index, if this member has taken the snapshot since its start.
+	at int64
 }
 
 // keptSnapshots is the number of snapshot files that a group keeps. The log reaches back to the
@@ -29,8 +31,6 @@ type snapshots struct {
 	refused  []uint64
 	interval int64 // Config.SnapshotBytes
 	logged   int64 // the bytes of log since the last snapshot
-	// compacted is the index up to which the log was removed, or will be by a pending batch.
-	compacted uint64
 	// restoring are the files that the state machine must still read, the oldest first.
 	restoring []*SnapshotInfo
 	saving    bool // a snapshot is being written
@@ -38,12 +38,12 @@ type snapshots struct {
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
 	wanted     bool // a lagging member needs a snapshot that does hold the state
-	// failures counts the consecutive failures to write a snapshot that holds the state. The next
-	// attempt waits until the tick retryAt.
+	// failures counts the consecutive failures to store a snapshot that holds the state, an own or a
+	// received one. The next attempt waits until the tick retryAt.
 	failures int
 	retryAt  uint64
 	// stateAt is the last index that the machine's state on disk included when this member started.
-	// It may exceed Group.applying.index: after a restart, applyingIndex at first rises only to the
+	// It may exceed Group.applying.index: after a restart, that at first rises only to the
 	// stored commit index, and the machine may have applied more than that.
 	stateAt   uint64
 	fetching  *SnapshotInfo // the snapshot whose file is being received, or nil
@@ -93,7 +93,7 @@ func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
 	s.logged = 0
 	g.setSaving()
-	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, Stateless: s.persistent}
+	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, Stateless: s.persistent, at: g.retention.total}
 }
 
 // saveWanted takes a snapshot that holds the state, for a member that lags.
@@ -112,14 +112,14 @@ func (g *Group) saveWanted() {
 	}
 	s.wanted = false
 	g.setSaving()
-	info := &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members}
+	info := &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: info})
 }
 
 // maxRetryShift limits how often the pause after a failed snapshot doubles: up to 640 ticks.
 const maxRetryShift = 6
 
-// tried is called after each attempt to write a snapshot that holds the state. Each failure doubles
+// tried is called after each attempt to store a snapshot that holds the state. Each failure doubles
 // the pause before the next attempt. The reason: if the snapshot is too large for the disk, each
 // attempt fills the disk for a while.
 func (s *snapshots) tried(now uint64, err error) {
@@ -156,37 +156,37 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	default:
 		g.snapshots.kept = append(g.snapshots.kept, info)
 	}
+	g.retention.saved(info)
 	g.compact()
 }
 
-// compact deletes unneeded snapshot files. Then it compacts the log up to the oldest one left.
+// keeps returns how many snapshot files a member keeps for itself.
+func keeps(diskFull bool) int {
+	if diskFull {
+		return 1
+	}
+	return keptSnapshots
+}
+
+// restartsFrom returns the index after which this member needs its log for a restart.
+func (s *snapshots) restartsFrom(diskFull bool) uint64 {
+	if i := len(s.kept) - keeps(diskFull); i >= 0 {
+		return s.kept[i].Index
+	}
+	return 0
+}
+
+// compact deletes the log and the snapshot files that are not needed any more.
 func (g *Group) compact() {
-	s := &g.snapshots
-	needed := func(info *SnapshotInfo) bool {
-		return slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
-	}
-	keep := keptSnapshots
-	if g.engine.full != nil {
-		keep = 1
-	}
-	spare := len(s.kept) - keep
-	kept := s.kept[:0:0]
-	for i, info := range s.kept {
-		if i >= spare || needed(info) {
-			kept = append(kept, info)
-		}
-	}
-	s.kept = kept
-	g.dropSnapshots()
-	if len(kept) < keep {
+	if g.cutLog(); g.err != nil {
 		return
 	}
-	if kept[0].Index > s.compacted {
-		s.compacted = kept[0].Index
-		if err := g.engine.batch().Compact(g.log, s.compacted); err != nil {
-			g.engine.Remove(g, err)
-		}
-	}
+	s := &g.snapshots
+	oldest := s.restartsFrom(g.engine.full != nil)
+	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {
+		return info.Index < oldest && !slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
+	})
+	g.dropSnapshots()
 }
 
 // dropSnapshots deletes all files except those in snapshots.kept and snapshots.restoring.

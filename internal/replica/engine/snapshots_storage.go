@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"errors"
-
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
@@ -36,9 +34,9 @@ func (s *groupStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, err
 // Snapshot implements raft.Storage. It only describes the snapshot: the receiver fetches the file.
 func (s *groupStorage) Snapshot() (*raftpb.Snapshot, error) {
 	newest := s.group.snapshots.newestWhole()
-	if first, err := s.FirstIndex(); err != nil || newest == nil || newest.Index+1 < first {
+	if newest == nil || newest.Index < s.group.retention.begin.index {
 		s.group.snapshots.wanted = true
-		return nil, errors.Join(err, raft.ErrSnapshotTemporarilyUnavailable)
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	return &raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		ConfState: newest.Members.Conf, Index: newest.Index, Term: newest.Term,

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -45,8 +46,14 @@ func (g *Group) fetchFailed(receiver, index uint64, refused bool) {
 		g.logger.Error("the receiver of a snapshot reports that it is damaged or missing", "index", index, "receiver", receiver)
 		g.snapshots.refused = append(g.snapshots.refused, index)
 	}
-	if g.snapshots.endTransfer(receiver) {
-		g.rn.ReportSnapshot(receiver, raft.SnapshotFailure)
+	g.abortTransfer(receiver)
+}
+
+// abortTransfer gives up the transfer to a follower, if there is one. Package raft then offers the
+// newest snapshot again.
+func (g *Group) abortTransfer(to uint64) {
+	if g.snapshots.endTransfer(to) {
+		g.rn.ReportSnapshot(to, raft.SnapshotFailure)
 	}
 }
 
@@ -61,16 +68,23 @@ func (g *Group) haveSnapshot(f *wire.Frame) bool {
 		return true // the snapshot is outdated, so package raft can answer without the file
 	case g.find(meta) != nil:
 		return true
-	case g.engine.full != nil:
-		return false // there is no room for the file
-	case g.snapshots.fetching != nil && f.Message.Term <= g.snapshots.announced.Message.Term:
-		return false // a snapshot offered in this term or a later one is already being received
+	case g.engine.full != nil || g.engine.now < g.snapshots.retryAt:
+		return false // there is no room for the file, or there was none a moment ago
+	case g.snapshots.fetching != nil && !supersedes(f.Message, g.snapshots.announced.Message):
+		return false
 	}
 	g.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
 	kept := *f
 	g.snapshots.announced, g.snapshots.fetching = &kept, &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
 	g.engine.out.Effects = append(g.engine.out.Effects, FetchSnapshot{Group: g, Cluster: g.belonging.cluster, From: f.From, Info: g.snapshots.fetching})
 	return false
+}
+
+// supersedes reports whether an offer replaces an earlier one. A leader offers a newer snapshot only
+// after it has given up the transfer, and the log after the older one may be gone.
+func supersedes(offer, earlier *raftpb.Message) bool {
+	index := func(m *raftpb.Message) uint64 { return m.Snapshot.GetMetadata().GetIndex() }
+	return cmp.Or(cmp.Compare(offer.Term, earlier.Term), cmp.Compare(index(offer), index(earlier))) > 0
 }
 
 // find returns the received file for the snapshot that meta describes, or nil.
@@ -90,6 +104,9 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 	f := g.snapshots.announced
 	g.snapshots.fetching, g.snapshots.announced = nil, nil
 	e.touch(g)
+	if err == nil || errors.Is(err, ErrSnapshotNotStored) {
+		g.snapshots.tried(e.now, err)
+	}
 	if err != nil {
 		g.logger.Warn("receiving a snapshot failed", "index", wanted.Index, "from", f.From, "err", err)
 		refused := oneIf(errors.Is(err, ErrSnapshotDamaged) || errors.Is(err, wire.ErrRefused))
@@ -106,7 +123,7 @@ func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, 
 	if info == nil {
 		return nil, fmt.Errorf("replica: the core installs the snapshot at %d, which was not received", meta.GetIndex())
 	}
-	g.snapshots.compacted = info.Index // from this batch on, the log begins after the snapshot
+	g.retention.replaced(info) // from this batch on, the log begins after the snapshot
 	return info, nil
 }
 
@@ -141,8 +158,7 @@ func (g *Group) watchSnapshots(periodic bool) {
 		case !pending[f.to]:
 			g.snapshots.endTransfer(f.to)
 		case now >= f.heard+fetchTicks:
-			g.snapshots.endTransfer(f.to)
-			g.rn.ReportSnapshot(f.to, raft.SnapshotFailure)
+			g.abortTransfer(f.to)
 		}
 	}
 }
