@@ -1,7 +1,6 @@
 package host
 
 import (
-	"fmt"
 	"net"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -69,42 +68,5 @@ func NamedAddresses(e engine.Effect, reach func(addresses map[uint64]string, cur
 		reach(e.View.Members.Addresses, true)
 	case engine.HostsNamed:
 		reach(e.Addresses, true)
-	}
-}
-
-// serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
-// member ends.
-func (h *Host) serve(conn net.Conn, g *wire.Greeting) error {
-	h.mu.Lock()
-	m := h.groups[g.Snapshot.Group]
-	if m != nil {
-		m.runner.background.Add(1) // so that Member.finish waits until the file is closed
-		defer m.runner.background.Done()
-	}
-	h.mu.Unlock()
-	if m == nil || !m.mayFetch(h.greeter.Sender(g), g.Cluster) {
-		return wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no group %d with member %d", g.Snapshot.Group, g.From)})
-	}
-	served := make(chan struct{})
-	defer close(served)
-	m.runner.background.Go(func() {
-		select {
-		case <-m.ended:
-			_ = conn.Close()
-		case <-served:
-		}
-	})
-	return m.runner.files.Serve(conn, g.Snapshot)
-}
-
-// mayFetch asks the engine whether a host may receive a snapshot of this group.
-func (m *Member) mayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
-	answer := make(chan bool, 1)
-	m.worker.event(func(*engine.Engine) { answer <- m.group.MayFetch(from, cluster) })
-	select {
-	case may := <-answer:
-		return may
-	case <-m.ended:
-		return false
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
-	"net"
 	"path/filepath"
 	"runtime"
 	"sync"
@@ -45,6 +44,7 @@ type Host struct {
 	writing, sending *snapshot.Pacer
 	// receiving is a semaphore that limits the snapshots being received.
 	receiving chan struct{}
+	fetches   fetches
 
 	placement *Placement
 
@@ -194,40 +194,6 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 	default:
 		panic(fmt.Sprintf("replica: effect of type %T", e))
 	}
-}
-
-// mostReceived limits the snapshots that a host receives at the same time. A host that was down for
-// long may need thousands, and each transfer needs memory for its buffers on both sides.
-const mostReceived = 64
-
-// fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
-// fetch stops it.
-func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
-	ctx, cancel := context.WithCancel(h.ctx)
-	r := RunnerOf(e.Group)
-	former := r.fetch
-	if former.cancel != nil {
-		former.cancel()
-	}
-	done := make(chan struct{})
-	r.fetch = fetching{cancel: cancel, done: done}
-	r.background.Go(func() {
-		defer close(done)
-		defer cancel()
-		if former.done != nil {
-			<-former.done // the former transfer may have the same file open
-		}
-		select {
-		case h.receiving <- struct{}{}:
-			defer func() { <-h.receiving }()
-		case <-ctx.Done():
-		}
-		dial := func(ctx context.Context, req *wire.SnapshotRequest) (net.Conn, *wire.Answer, error) {
-			return h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
-		}
-		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
-		w.event(func(en *engine.Engine) { en.Fetched(e.Group, e.Info, info, err) })
-	})
 }
 
 // fail ends all groups, and lets no further ones start.

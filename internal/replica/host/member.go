@@ -2,6 +2,7 @@ package host
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -38,6 +39,9 @@ func (m *Member) finish() {
 		fetch.cancel()
 	}
 	m.runner.wait()
+	if errors.Is(m.err, engine.ErrRemoved) {
+		_ = m.runner.files.RemoveParts() // if this fails, they go with the rest of the group's data
+	}
 	m.runner.failReads(m.err)
 	written := make(chan struct{})
 	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })

@@ -142,18 +142,27 @@ func (p *Placement) removeSnapshots(group uint64) error {
 	return nil
 }
 
-// finishRemoving deletes the snapshots of removed groups, in case a crash interrupted a removal.
-func (p *Placement) finishRemoving() error {
+// withSnapshots returns the groups that have a directory for snapshots.
+func (p *Placement) withSnapshots() (groups []uint64, err error) {
 	names, err := p.fs.List(filepath.Join(p.dir, "snapshots"))
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return fmt.Errorf("replica: %w", err)
+		return nil, fmt.Errorf("replica: %w", err)
 	}
 	for _, name := range names {
-		if group, err := strconv.ParseUint(name, 10, 64); err == nil && p.removed.all.has(group) {
-			if err := p.removeSnapshots(group); err != nil {
-				return err
-			}
+		if group, err := strconv.ParseUint(name, 10, 64); err == nil {
+			groups = append(groups, group)
 		}
 	}
-	return nil
+	return groups, nil
+}
+
+// finishRemoving deletes the snapshots of removed groups, in case a crash interrupted a removal.
+func (p *Placement) finishRemoving() error {
+	groups, err := p.withSnapshots()
+	for _, group := range groups {
+		if err == nil && p.removed.all.has(group) {
+			err = p.removeSnapshots(group)
+		}
+	}
+	return err
 }

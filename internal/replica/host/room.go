@@ -32,6 +32,7 @@ func (h *Host) watchRoom() {
 		}
 		h.logger.Error("commands are refused", "err", why)
 		h.event(func(e *engine.Engine) { e.SetFull(why) })
+		h.dropParts()
 		for n := 1; h.log.Full() != nil; n++ {
 			select {
 			case <-h.ctx.Done():

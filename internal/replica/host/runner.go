@@ -76,12 +76,6 @@ func (r *Runner) Files() *snapshot.Dir { return r.files }
 // DiskIndex returns the last entry that the machine's state on disk included when this member started.
 func (r *Runner) DiskIndex() uint64 { return r.diskIndex }
 
-// fetching is the transfer of a snapshot to this member. done is closed when it has ended.
-type fetching struct {
-	cancel func()
-	done   chan struct{}
-}
-
 func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
 	r := &Runner{machine: machine, disk: machine.Persistent(), files: files}
 	r.idle.L = &r.mu

@@ -45,7 +45,7 @@ func Path(dir string, group uint64) string {
 	return filepath.Join(dir, "snapshots", strconv.FormatUint(group, 10))
 }
 
-// DirAt returns a directory without touching it. Use it only to read.
+// DirAt returns a directory without touching it. Write no snapshots to it.
 func DirAt(fs raftlog.FS, path string, group uint64) *Dir {
 	return &Dir{fs: fs, path: path, group: group}
 }
@@ -114,6 +114,25 @@ func (d *Dir) Make() error {
 	return nil
 }
 
+// create opens a file for writing, and makes it if it is missing. It also makes the directory again if
+// that was deleted under the running member, whose next snapshot then mends the loss.
+func (d *Dir) create(name string) (raftlog.File, error) {
+	for again := false; ; again = true {
+		if err := d.Make(); err != nil {
+			return nil, err
+		}
+		f, err := d.fs.Open(name, true)
+		if err == nil {
+			return f, nil
+		} else if again || !errors.Is(err, fs.ErrNotExist) {
+			return nil, fmt.Errorf("replica: %w", err)
+		}
+		d.mu.Lock()
+		d.made = false
+		d.mu.Unlock()
+	}
+}
+
 // Name returns the path of the complete file of a snapshot.
 func (d *Dir) Name(index, term uint64) string {
 	return filepath.Join(d.path, fmt.Sprintf("%016x-%016x", index, term)+Suffix)
@@ -125,14 +144,11 @@ func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (save
 	if err != nil {
 		return nil, err
 	}
-	if err := d.Make(); err != nil {
-		return nil, err
-	}
 	name := d.Name(info.Index, info.Term)
 	unfinished := name + unfinishedSuffix
-	f, err := d.fs.Open(unfinished, true)
+	f, err := d.create(unfinished)
 	if err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
+		return nil, err
 	}
 	defer func() {
 		if err != nil {

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"math"
 	"net"
@@ -90,14 +91,15 @@ type fetcher struct {
 // where it stopped. It also uses the bytes that an earlier run has received. If the disk fails, run
 // deletes the file and gives up.
 func (f *fetcher) run(ctx context.Context) (*engine.SnapshotInfo, error) {
-	if err := f.files.Make(); err != nil {
-		return nil, err
-	}
 	partial := &partialFile{fs: f.files.fs, name: f.files.Name(f.wanted.Index, f.wanted.Term) + PartialSuffix}
-	if err := partial.open(); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
+	err := f.files.removeParts(partial.name) // the leader has moved on, so they can never be completed
+	if err == nil {
+		partial.file, err = f.files.create(partial.name)
 	}
-	err := partial.resume(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err)
+	}
+	err = partial.resume(ctx)
 	if err == nil {
 		err = f.receive(ctx, partial)
 	}
@@ -194,6 +196,22 @@ func (f *fetcher) try(ctx context.Context, partial *partialFile) (got int64, err
 	return got, nil
 }
 
+// RemoveParts deletes the files whose transfer was not completed.
+func (d *Dir) RemoveParts() error { return d.removeParts("") }
+
+func (d *Dir) removeParts(except string) error {
+	names, err := d.List(PartialSuffix)
+	for _, name := range names {
+		if name == except {
+			continue
+		}
+		if failed := d.fs.Remove(name); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
 // partialFile is a snapshot file that is being received.
 //
 // Linux reports a failed sync only once. It keeps the data in its cache, but never writes them. So
@@ -263,5 +281,5 @@ func (p *partialFile) close() error {
 	if p.err == nil {
 		return nil
 	}
-	return fmt.Errorf("replica: storing a received snapshot: %w", errors.Join(p.err, p.fs.Remove(p.name)))
+	return fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, errors.Join(p.err, p.fs.Remove(p.name)))
 }

@@ -1,0 +1,131 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// mostReceived limits the snapshots that a host receives at the same time. A host that was down for
+// long may need thousands, and each transfer needs memory for its buffers on both sides.
+const mostReceived = 64
+
+// fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
+// fetch stops it.
+func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
+	ctx, cancel := context.WithCancel(h.fetches.context(h.ctx))
+	r := RunnerOf(e.Group)
+	former := r.fetch
+	if former.cancel != nil {
+		former.cancel()
+	}
+	done := make(chan struct{})
+	r.fetch = fetching{cancel: cancel, done: done}
+	r.background.Go(func() {
+		defer close(done)
+		defer cancel()
+		if former.done != nil {
+			<-former.done // the former transfer may have the same file open
+		}
+		select {
+		case h.receiving <- struct{}{}:
+			defer func() { <-h.receiving }()
+		case <-ctx.Done():
+		}
+		dial := func(ctx context.Context, req *wire.SnapshotRequest) (net.Conn, *wire.Answer, error) {
+			return h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
+		}
+		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
+		if err != nil && errors.Is(context.Cause(ctx), engine.ErrFull) {
+			err = fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, errors.Join(engine.ErrFull, r.files.RemoveParts()))
+		}
+		w.event(func(en *engine.Engine) { en.Fetched(e.Group, e.Info, info, err) })
+	})
+}
+
+// fetches lets a host stop all transfers to its members at once.
+type fetches struct {
+	mu     sync.Mutex
+	ctx    context.Context // nil until the next transfer begins
+	cancel context.CancelCauseFunc
+}
+
+func (f *fetches) context(host context.Context) context.Context {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ctx == nil {
+		f.ctx, f.cancel = context.WithCancelCause(host)
+	}
+	return f.ctx
+}
+
+func (f *fetches) stop(why error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.ctx != nil {
+		f.cancel(why)
+		f.ctx = nil
+	}
+}
+
+// dropParts is called when the log has no room. It stops all transfers, and deletes the parts that have
+// arrived, also for groups that do not run. They can be fetched again, but the log must go on.
+func (h *Host) dropParts() {
+	h.fetches.stop(engine.ErrFull)
+	groups, err := h.placement.withSnapshots()
+	for _, id := range groups {
+		err = errors.Join(err, snapshot.DirAt(h.identity.fs, snapshot.Path(h.cfg.Dir, id), id).RemoveParts())
+	}
+	if err != nil {
+		h.logger.Debug("parts of snapshots are left", "err", err) // a transfer that has one open deletes it when it stops
+	}
+}
+
+// fetching is the transfer of a snapshot to this member. done is closed when it has ended.
+type fetching struct {
+	cancel func()
+	done   chan struct{}
+}
+
+// serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
+// member ends.
+func (h *Host) serve(conn net.Conn, g *wire.Greeting) error {
+	h.mu.Lock()
+	m := h.groups[g.Snapshot.Group]
+	if m != nil {
+		m.runner.background.Add(1) // so that Member.finish waits until the file is closed
+		defer m.runner.background.Done()
+	}
+	h.mu.Unlock()
+	if m == nil || !m.mayFetch(h.greeter.Sender(g), g.Cluster) {
+		return wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no group %d with member %d", g.Snapshot.Group, g.From)})
+	}
+	served := make(chan struct{})
+	defer close(served)
+	m.runner.background.Go(func() {
+		select {
+		case <-m.ended:
+			_ = conn.Close()
+		case <-served:
+		}
+	})
+	return m.runner.files.Serve(conn, g.Snapshot)
+}
+
+// mayFetch asks the engine whether a host may receive a snapshot of this group.
+func (m *Member) mayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
+	answer := make(chan bool, 1)
+	m.worker.event(func(*engine.Engine) { answer <- m.group.MayFetch(from, cluster) })
+	select {
+	case may := <-answer:
+		return may
+	case <-m.ended:
+		return false
+	}
+}
