@@ -108,7 +108,7 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 // this member. No command is applied while f runs.
 func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 	defer func() { m.counted(engine.CallRead, err) }()
-	asked := time.Since(m.opened)
+	asked := host.Since(m.opened)
 	p := m.pending.Get().(*pending[R])
 	p.call.Kind = engine.CallRead
 	if err := m.member.Do(ctx, &p.call); err != nil {
@@ -120,14 +120,15 @@ func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 		return err
 	}
 	m.fresh.Note(asked)
-	return m.see(f)
+	return m.see(ctx, f)
 }
 
 // ReadStale is like Read, but the state may be older, by up to maxAge: it includes every command
 // that was answered more than maxAge ago. If this member's state is new enough, ReadStale sends no
-// messages, and waits only if the state machine is being changed at that moment.
+// messages, and waits only if the state machine is being changed at that moment, until ctx ends. Time
+// during which the computer was suspended counts towards the age.
 func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f func(M)) error {
-	if !m.fresh.Within(time.Since(m.opened), maxAge) {
+	if !m.fresh.Within(host.Since(m.opened), maxAge) {
 		return m.Read(ctx, f)
 	}
 	select {
@@ -135,14 +136,17 @@ func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f
 		return m.member.Err()
 	default:
 	}
-	return m.see(f)
+	return m.see(ctx, f)
 }
 
-func (m *Member[M, C, R]) see(f func(M)) error { return m.member.See(func() { f(m.typed.Machine) }) }
+func (m *Member[M, C, R]) see(ctx context.Context, f func(M)) error {
+	return m.member.See(ctx, func() { f(m.typed.Machine) })
+}
 
 // Close ends this member, and waits until it has ended. A leader first hands over to another
-// member, so that the others need not wait for an election timeout. Unfinished calls end with
-// errors that match ErrClosed. Close returns the same error as Err.
+// member, so that the others need not wait for an election timeout. Close waits for the command
+// that is being applied, but not for those behind it. Unfinished calls end with errors that match
+// ErrClosed. Close returns the same error as Err.
 func (m *Member[M, C, R]) Close() error {
 	m.member.Stop()
 	<-m.done

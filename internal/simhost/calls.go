@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -55,7 +56,7 @@ func (m *Member) Read(now time.Duration) *Call {
 
 // ReadStale reports whether replica.Member.ReadStale would return at once.
 func (m *Member) ReadStale(now, maxAge time.Duration) bool {
-	return m.err == nil && m.fresh.Within(now, maxAge)
+	return m.err == nil && m.fresh.Within(host.Moment{Steady: now}, maxAge)
 }
 
 // Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
@@ -108,7 +109,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 		return true, nil, c.call.Err
 	}
 	if c.call.Kind == engine.CallRead {
-		c.member.fresh.Note(c.asked)
+		c.member.fresh.Note(host.Moment{Steady: c.asked})
 		return true, nil, nil
 	}
 	return true, c.member.machine.Value(c.call.Result), nil

@@ -120,7 +120,7 @@ func (m *Member) submit(t engine.Task) {
 		}
 		m.given = append(m.given, givenEntry{Entry: e, result: t.Calls[i].Result})
 	}
-	mustRun, _ := m.runner.Submit(t)
+	mustRun := m.runner.Submit(t)
 	m.mustRun = mustRun || m.mustRun
 }
 

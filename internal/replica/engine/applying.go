@@ -29,7 +29,10 @@ type applying struct {
 func (g *Group) Handed() uint64 { return g.applying.index }
 
 // reached is called when the state machine has applied the log up to an index.
-func (a *applying) reached(index uint64) { a.applied = index }
+func (g *Group) reached(index uint64) {
+	g.applying.applied = index
+	g.stall.reached(index, g.applying.index, g.engine.now)
+}
 
 func (g *Group) acknowledgeApplied() error {
 	index := g.applying.applied
@@ -128,6 +131,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 		}
 	}
 	g.applying.index = entries[len(entries)-1].Index
+	g.stall.handed(g.applying.index, g.engine.now)
 	g.noteReplay(entries)
 	g.compareMembers()
 	g.followAddress()
@@ -173,6 +177,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 func (g *Group) install(info *SnapshotInfo) {
 	g.counts.Received++
 	g.applying.index, g.applying.term = info.Index, info.Term
+	g.stall.handed(info.Index, g.engine.now)
 	g.calls.replaced(info.Term)
 	g.setMembers(info.Members)
 	g.viewChanged()
@@ -193,7 +198,7 @@ func (g *Group) reportApplied() {
 	restores := s.fetching != nil || len(g.applying.deferred) > 0 || len(s.restoring) > 0
 	if !restores && g.rn.BasicStatus().Applied >= g.applying.owesApplied {
 		g.applying.owesApplied = 0
-		g.sendNumbers(g.leader.id, wire.FrameApplied, wire.Numbers{})
+		g.sendNumbers(g.leader.id, wire.FrameApplied, wire.Numbers{g.rn.BasicStatus().Applied})
 	}
 }
 

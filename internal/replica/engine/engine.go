@@ -96,7 +96,7 @@ func (e *Engine) Step(in *Input) *Output {
 		e.written(b)
 	}
 	for _, a := range in.Applied {
-		a.Group.applying.reached(a.Index)
+		a.Group.reached(a.Index)
 		if a.Urgent {
 			e.touch(a.Group)
 		}

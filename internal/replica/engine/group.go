@@ -39,6 +39,7 @@ type Group struct {
 	calls     calls     // the commands and changes for which callers wait
 	reads     reads     // the reads for which callers wait
 	applying  applying  // what is on its way to the state machine
+	stall     stall     // whose state machines have fallen behind
 	belonging belonging // the cluster of this member, and whom it believes
 	snapshots snapshots // the snapshot files, and their transfers
 	retention retention // how much log is kept
@@ -70,6 +71,7 @@ func (g *Group) releaseMemory() {
 	g.spares.releaseMemory()
 	g.calls.releaseMemory()
 	g.applying.releaseMemory()
+	g.stall.releaseMemory(g.engine.now)
 	g.belonging.releaseMemory()
 }
 
@@ -232,6 +234,7 @@ func (g *Group) tick() {
 	}
 	if periodic {
 		g.askUnchecked()
+		g.watchStall()
 	}
 	if periodic && g.leader.isSelf {
 		caughtUp := g.caughtUp()

@@ -69,6 +69,9 @@ func (g *Group) handle(f *wire.Frame) {
 		g.applying.askedFor(n[0])
 	case wire.FrameApplied:
 		g.promote(f.From)
+		g.noteRival(f.From, n[0])
+	case wire.FrameStalled:
+		g.toldStalled(f.From)
 	case wire.FrameRemoved:
 		g.toldRemoved(f.From)
 	}

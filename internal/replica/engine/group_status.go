@@ -107,7 +107,8 @@ func (c *Counts) Add(other Counts) {
 }
 
 // Explain returns what prevents this member from answering calls, or "" if it knows of nothing.
-func (g *Group) Explain(tick time.Duration) string {
+// activity says what its state machine is doing, or is empty.
+func (g *Group) Explain(tick time.Duration, activity string) string {
 	if g.err != nil {
 		return "this member has ended"
 	}
@@ -138,6 +139,11 @@ func (g *Group) Explain(tick time.Duration) string {
 	}
 	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
+	}
+	if why := g.explainStall(tick, activity); why != "" {
+		reasons = append(reasons, why)
+	} else if len(reasons) == 0 && activity != "" {
+		reasons = append(reasons, "the state machine of this member "+activity)
 	}
 	if len(reasons) == 0 && !g.leader.isSelf {
 		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))

@@ -41,6 +41,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 			g.leader.campaignAt = 0
 		}
 		g.viewChanged()
+		g.tellStall()
 	}
 }
 
@@ -84,6 +85,12 @@ func (g *Group) caughtUp() (ids []uint64) {
 	return ids
 }
 
+// mayLead reports whether another member is a good leader: a voter that is not about to be replaced,
+// with room on its disk and a state machine that keeps up.
+func (g *Group) mayLead(id uint64) bool {
+	return slices.Contains(g.members.Conf.GetVoters(), id) && !g.members.replaces(id) && !g.isFull(id) && !g.isStalled(id)
+}
+
 // prefer hands leadership over if another member should have it.
 func (g *Group) prefer(caughtUp []uint64) {
 	if best := g.preferred(caughtUp); best != g.engine.self {
@@ -98,8 +105,7 @@ func (g *Group) preferred(caughtUp []uint64) uint64 {
 	best := g.engine.self
 	for _, id := range caughtUp {
 		preferred := g.engine.priorities[id] > g.engine.priorities[best] || best == g.engine.self && g.engine.full != nil
-		able := slices.Contains(g.members.Conf.Voters, id) && !g.members.replaces(id) && !g.isFull(id) && !g.engine.closes(id)
-		if preferred && able {
+		if preferred && g.mayLead(id) && !g.engine.closes(id) {
 			best = id
 		}
 	}

@@ -73,10 +73,10 @@ func (e *Engine) handOver(to *neighbour, most uint64) bool {
 	return left < most
 }
 
-// canLead reports whether this leader can hand its group over to a member. The member must be a
-// running voter with the whole log and room on its disk, and must not be about to be replaced.
+// canLead reports whether this leader can hand its group over to a member. The member must run,
+// and have the whole log.
 func (g *Group) canLead(id uint64) (can bool) {
-	if g.err != nil || !slices.Contains(g.members.Conf.GetVoters(), id) || g.isFull(id) || !g.hears(id) || g.members.replaces(id) {
+	if g.err != nil || !g.mayLead(id) || !g.hears(id) {
 		return false
 	}
 	s := g.rn.BasicStatus()
@@ -111,7 +111,7 @@ func (e *Engine) Resign(g *Group) bool {
 func (g *Group) compareSuccessors(a, b raft.PeerStatus) int {
 	e := g.engine
 	fit := func(p raft.PeerStatus) uint64 {
-		return oneIf(p.Match >= g.leader.committedBefore && !g.isFull(p.ID) && !g.members.replaces(p.ID))
+		return oneIf(p.Match >= g.leader.committedBefore && g.mayLead(p.ID))
 	}
 	loadA, loadB := e.watch(a.ID).load, e.watch(b.ID).load
 	return cmp.Or(

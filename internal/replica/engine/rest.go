@@ -85,6 +85,9 @@ func (g *Group) restIfIdle() {
 	if !e.rests || !g.leader.isSelf || g.err != nil || e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter || !g.idle() || g.needsID() {
 		return
 	}
+	if g.stall.index != 0 {
+		return // without ticks, this leader would not notice that its machine stalls
+	}
 	s := g.rn.BasicStatus()
 	if s.RaftState != raft.StateLeader {
 		return // this leader has stepped down during this step, and g.leader.isSelf is not updated yet
@@ -133,7 +136,7 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds &&
+	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds && !g.isStalled(g.engine.self) &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
 		len(g.members.Candidates) == 0 && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
 }

@@ -39,7 +39,6 @@ func (h *Host) tick() {
 		}
 		last = now
 		for _, w := range h.workers {
-			w.watch(h.ctx)
 			notify.Send(w.wake)
 		}
 	}
@@ -69,10 +68,9 @@ func (w *worker) catchUp(in *engine.Input) {
 	}
 }
 
-// noteIdle is called after each step. A worker with tasks is not idle, because worker.watch needs
-// the timer to notice a slow task.
+// noteIdle is called after each step.
 func (w *worker) noteIdle() {
-	if idle := w.engine.Idle() && len(w.own.all) == 0; idle != w.idle.Load() {
+	if idle := w.engine.Idle(); idle != w.idle.Load() {
 		w.idle.Store(idle)
 		if !idle {
 			notify.Send(w.host.needsTicks)

@@ -32,7 +32,7 @@ func newClockHost(engines ...*engine.Engine) *Host {
 	h := &Host{cfg: Config{Tick: clockTick}, started: time.Now(), needsTicks: make(chan struct{}, 1)}
 	h.groups, h.endings = map[uint64]*Member{}, map[uint64]error{}
 	for _, e := range engines {
-		w := &worker{host: h, engine: e, wake: make(chan struct{}, 1), own: &runners{}}
+		w := &worker{host: h, engine: e, wake: make(chan struct{}, 1)}
 		w.idle.Store(true)
 		h.workers = append(h.workers, w)
 	}
@@ -144,15 +144,4 @@ func TestShortWakeUpsCostNoTicks(t *testing.T) {
 			})
 		})
 	}
-}
-
-// A slow task must be noticed after one tick, even if all groups rest.
-func TestWorkerWithTasksNeedsTicks(t *testing.T) {
-	h := newClockHost(testEngine())
-	require.EqualValues(t, engine.AliveTicks, h.nextTick(0))
-	w := h.workers[0]
-	w.own.all = []*Runner{{}}
-	w.noteIdle()
-	assert.EqualValues(t, 1, h.nextTick(0))
-	assert.Len(t, h.needsTicks, 1)
 }

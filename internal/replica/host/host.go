@@ -189,6 +189,7 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		h.noteEnd(e.Group, e.Err)
 		h.mu.Unlock()
 		m.err = e.Err
+		m.runner.stop(e.Err)
 		close(m.ended)
 		h.running.Go(m.finish)
 	default:

@@ -1,7 +1,6 @@
 package host
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -115,8 +114,9 @@ func (t *Typed[M, C, R]) Persistent() Persistent {
 	return p
 }
 
-// restoreSnapshot replaces the state machine's state by that of a snapshot.
-func restoreSnapshot(ctx context.Context, files *snapshot.Dir, info *engine.SnapshotInfo, machine AnyMachine) (err error) {
+// restoreSnapshot replaces the state machine's state by that of a snapshot. It gives up as soon as
+// `stopped` returns an error.
+func restoreSnapshot(stopped func() error, files *snapshot.Dir, info *engine.SnapshotInfo, machine AnyMachine) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("replica: restoring the snapshot at %d panicked: %v\n%s", info.Index, reason, debug.Stack())
@@ -124,12 +124,12 @@ func restoreSnapshot(ctx context.Context, files *snapshot.Dir, info *engine.Snap
 	}()
 	disk := machine.Persistent()
 	if disk == nil {
-		return files.Restore(ctx, info, machine.Restore)
+		return files.Restore(stopped, info, machine.Restore)
 	}
 	if err := disk.Commit(0); err != nil {
 		return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
 	}
-	if err := files.Restore(ctx, info, machine.Restore); err != nil {
+	if err := files.Restore(stopped, info, machine.Restore); err != nil {
 		return err
 	}
 	if err := disk.Commit(info.Index); err != nil {

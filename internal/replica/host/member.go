@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,7 +72,7 @@ const explainTimeout = 20 * time.Millisecond
 // explain returns why calls take long, as far as this member knows.
 func (m *Member) explain() string {
 	answer := make(chan string, 1)
-	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(m.host.cfg.Tick) })
+	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(m.host.cfg.Tick, m.runner.activity()) })
 	if !asked {
 		return "this member has ended"
 	}
@@ -125,12 +126,14 @@ func (m *Member) now() (engine.View, <-chan struct{}) {
 	return m.view, m.changed
 }
 
-// See calls f, unless the state machine has failed or the member has ended. No command is applied
-// while f runs.
-func (m *Member) See(f func()) error {
+// See calls f, unless the state machine has failed, the member has ended, or ctx ends while the machine
+// is being changed. No command is applied while f runs.
+func (m *Member) See(ctx context.Context, f func()) error {
 	r := m.runner
-	r.stateMu.RLock()
-	defer r.stateMu.RUnlock()
+	if !r.stateMu.rLock(ctx) {
+		return &waitError{cause: ctx.Err(), why: "the state machine of this member " + cmp.Or(r.activity(), "was being changed")}
+	}
+	defer r.stateMu.rUnlock()
 	if r.readErr != nil {
 		return r.readErr
 	}

@@ -1,12 +1,11 @@
 package host
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"runtime/debug"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -14,15 +13,15 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Runner performs the tasks of a group in order. If they take little time, the worker calls
-// Runner.Run directly. Otherwise the worker starts a goroutine for them, which ends when no tasks
-// are left.
+// Runner performs the tasks of a group in order. It has no goroutine of its own: an applier calls Run.
 type Runner struct {
 	mu      sync.Mutex
 	tasks   []engine.Task
 	running bool
-	// slow counts down the runs that must still get a goroutine of their own: see slowRuns.
-	slow int
+	// ended is set when the member has ended. The tasks that are left then fail with this error.
+	ended atomic.Pointer[error]
+	// doing is the activity of the runner, for error messages.
+	doing atomic.Int32
 
 	machine   AnyMachine
 	disk      Persistent // the state machine if it keeps its state on disk, or else nil
@@ -35,7 +34,7 @@ type Runner struct {
 
 	// stateMu is write-locked while the state machine changes, and read-locked while callers read
 	// it.
-	stateMu sync.RWMutex
+	stateMu stateLock
 	// readErr is the error that reads return once the state machine has failed or the member has
 	// ended. stateMu guards it.
 	readErr error
@@ -86,44 +85,61 @@ func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
 // RunnerOf returns the runner of a group that OpenGroup has made.
 func RunnerOf(g *engine.Group) *Runner { return g.Runner().(*Runner) }
 
-// Submit adds a task. mustRun means that no goroutine is performing tasks, so the caller must call
-// r.run. quick means that r.run will probably end soon, and needs no goroutine of its own.
-func (r *Runner) Submit(t engine.Task) (mustRun, quick bool) {
+// Submit adds a task. mustRun means that no goroutine is performing tasks, so the caller must see to
+// it that Run is called.
+func (r *Runner) Submit(t engine.Task) (mustRun bool) {
 	r.mu.Lock()
 	if !r.running && r.err == nil && onlyReads(&t) {
 		r.mu.Unlock() // all earlier tasks are done
 		finishAll(t.Reads)
-		return false, false
+		return false
 	}
 	defer r.mu.Unlock()
 	r.tasks = append(r.tasks, t)
-	if r.running {
-		return false, false
-	}
-	r.running = true
-	if r.slow > 0 {
-		r.slow--
-		return true, false
-	}
-	return true, r.disk == nil && t.Save == nil && t.Restore == nil
+	mustRun, r.running = !r.running, true
+	return mustRun
 }
 
+// stop makes the runner end after the current command. The others are in the log, and can wait for the
+// next start.
+func (r *Runner) stop(why error) { r.ended.CompareAndSwap(nil, &why) }
+
+func (r *Runner) stopped() error {
+	if why := r.ended.Load(); why != nil {
+		return *why
+	}
+	return nil
+}
+
+// The activities of a runner.
 const (
-	// quickRun is the longest time that a worker should spend on the tasks of a group.
-	quickRun = time.Millisecond
-	// After one run of a group's tasks has taken longer than quickRun, the next slowRuns runs each
-	// get a goroutine of their own.
-	slowRuns = 100
+	doingNothing int32 = iota
+	doingWait
+	doingApply
+	doingCommit
+	doingSnapshot
+	doingRestore
 )
 
-// took records how long a worker has spent on tasks of the group. If d exceeds quickRun, the
-// group's next tasks run on a goroutine of their own.
-func (r *Runner) took(d time.Duration) {
-	if d > quickRun {
-		r.mu.Lock()
-		r.slow = slowRuns
-		r.mu.Unlock()
-	}
+// activity says what the state machine is doing at the moment, or "".
+func (r *Runner) activity() string {
+	return [...]string{
+		doingWait: "waits for a function that was given to Read or ReadStale", doingApply: "is in Apply",
+		doingCommit: "is in Commit", doingSnapshot: "is in Snapshot", doingRestore: "is in Restore",
+	}[r.doing.Load()]
+}
+
+// change waits until no caller reads the state machine, and notes what the runner does with it. Call
+// changed afterwards.
+func (r *Runner) change(doing int32) {
+	r.doing.Store(doingWait)
+	r.stateMu.lock()
+	r.doing.Store(doing)
+}
+
+func (r *Runner) changed() {
+	r.doing.Store(doingNothing)
+	r.stateMu.unlock()
 }
 
 func onlyReads(t *engine.Task) bool { return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil }
@@ -176,8 +192,8 @@ func (r *Runner) ReleaseMemory() {
 
 // failReads waits until all running reads of the state have ended. Later reads return this error.
 func (r *Runner) failReads(why error) {
-	r.stateMu.Lock()
-	defer r.stateMu.Unlock()
+	r.stateMu.lock()
+	defer r.stateMu.unlock()
 	r.readErr = why
 }
 
@@ -210,6 +226,9 @@ func (r *Runner) do(t *engine.Task) {
 }
 
 func (r *Runner) try(t *engine.Task) error {
+	if err := r.stopped(); err != nil {
+		return err
+	}
 	if t.Restore != nil {
 		if err := r.restore(t.Restore); err != nil {
 			return err
@@ -219,6 +238,9 @@ func (r *Runner) try(t *engine.Task) error {
 	if len(t.Entries) > 0 {
 		if err := r.applyAll(t); err != nil {
 			return err
+		}
+		if err := r.stopped(); err != nil {
+			return err // some entries may not be applied
 		}
 		r.reportApplied(t)
 	}
@@ -249,11 +271,11 @@ func (r *Runner) reportApplied(t *engine.Task) {
 	r.report(engine.Applied{Group: t.Group, Index: t.Entries[len(t.Entries)-1].Index, Urgent: urgent})
 }
 
-// applyAll applies the entries and finishes their calls. After an error, the task still holds the
-// calls that were not finished.
+// applyAll applies the entries and finishes their calls. After an error, or if the runner is stopped
+// meanwhile, the task still holds the calls that were not finished.
 func (r *Runner) applyAll(t *engine.Task) (err error) {
-	r.stateMu.Lock()
-	defer r.stateMu.Unlock()
+	r.change(doingApply)
+	defer r.changed()
 	var e *raftpb.Entry
 	applied := 0
 	defer func() {
@@ -280,11 +302,14 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 				return r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: err})
 			}
 		}
-		applied++
+		if applied++; r.ended.Load() != nil {
+			break
+		}
 	}
 	if r.disk == nil || e.Index <= r.diskIndex {
 		return nil
 	}
+	r.doing.Store(doingCommit)
 	if err := r.disk.Commit(e.Index); err != nil {
 		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, err)
 	}
@@ -300,10 +325,10 @@ func finishCall(t *engine.Task, i int) {
 }
 
 func (r *Runner) restore(info *engine.SnapshotInfo) error {
-	r.stateMu.Lock()
-	defer r.stateMu.Unlock()
+	r.change(doingRestore)
+	defer r.changed()
 	r.diskIndex = 0
-	r.readErr = restoreSnapshot(context.Background(), r.files, info, r.machine)
+	r.readErr = restoreSnapshot(r.stopped, r.files, info, r.machine)
 	return r.readErr
 }
 
@@ -314,9 +339,9 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	write := func(io.Writer) error { return nil }
 	if !info.Stateless {
 		var err error
-		r.stateMu.RLock()
+		r.doing.Store(doingSnapshot) // no lock is needed: only this goroutine changes the state
 		write, err = TakeSnapshot(r.machine)
-		r.stateMu.RUnlock()
+		r.doing.Store(doingNothing)
 		if err != nil {
 			r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
 			return

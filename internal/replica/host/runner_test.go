@@ -63,7 +63,7 @@ func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *en
 func perform(t *testing.T, machine AnyMachine, files *snapshot.Dir, task engine.Task) (r *Runner, events int) {
 	r = newRunner(machine, files)
 	r.Connect(RunnerHooks{Event: func(func(*engine.Engine)) { events++ }, Report: func(engine.Applied) {}, Spawn: func(f func()) { f() }})
-	mustRun, _ := r.Submit(task)
+	mustRun := r.Submit(task)
 	require.True(t, mustRun)
 	r.Run()
 	return r, events
@@ -105,7 +105,7 @@ func TestReadAfterFailedCommit(t *testing.T) {
 		r, _ := perform(t, typed(&failingSum{commit: commit}), testFiles(t), engine.Task{Entries: entries})
 		require.ErrorContains(t, r.err, "the database is broken", name)
 		c := &engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}
-		if mustRun, _ := r.Submit(engine.Task{Reads: []*engine.Call{c}}); mustRun {
+		if mustRun := r.Submit(engine.Task{Reads: []*engine.Call{c}}); mustRun {
 			r.Run()
 		}
 		<-c.Done

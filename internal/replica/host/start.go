@@ -156,5 +156,5 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 	if len(usable) == 0 {
 		return nil, nil
 	}
-	return usable, restoreSnapshot(ctx, r.files, usable[len(usable)-1], r.machine)
+	return usable, restoreSnapshot(ctx.Err, r.files, usable[len(usable)-1], r.machine)
 }

@@ -24,12 +24,8 @@ type worker struct {
 	closed bool
 	wake   chan struct{}
 
-	// These fields let worker.watch notice that a call of worker.apply takes too long.
-	applying atomic.Uint64 // the number of the call in progress, or 0
-	runs     atomic.Uint64 // the number of calls so far
-	seen     uint64        // the value of w.applying at the last tick
-	// own lists the runners whose tasks the worker performs on its own goroutine.
-	own *runners
+	appliers appliers
+	runnable []*Runner // in worker.perform: the runners that need an applier
 	// answered is the number of callers that recently got an answer. Many of them call again at
 	// once, so worker.gather waits for up to this many calls.
 	answered int
@@ -46,7 +42,10 @@ func newWorker(h *Host, index, all int) *worker {
 		Self: h.greeter.Self, Dirs: h.identity.DirOf, Dialable: h.cfg.isDialable, Rests: h.cfg.Quiesce, Many: h.many,
 		Worker: uint64(index), Workers: uint64(all), Load: &h.load,
 	})
-	return &worker{host: h, engine: e, wake: make(chan struct{}, 1), own: &runners{}}
+	return &worker{
+		host: h, engine: e, wake: make(chan struct{}, 1),
+		appliers: appliers{spawn: h.running.Go, done: h.ctx.Done(), wake: make(chan struct{}, 1)},
+	}
 }
 
 // post adds something to the engine's next input and wakes the worker. If the worker has ended,
@@ -94,8 +93,7 @@ func (w *worker) event(f func(*engine.Engine)) bool {
 	return w.post(func(in *engine.Input) { in.Events = append(in.Events, f) })
 }
 
-// run passes inputs to the engine until ctx ends, or until worker.watch has moved this loop to
-// another goroutine. Cancel ctx only after all groups have ended.
+// run passes inputs to the engine until ctx ends. Cancel ctx only after all groups have ended.
 func (w *worker) run(ctx context.Context) {
 	var in engine.Input
 	for {
@@ -113,9 +111,6 @@ func (w *worker) run(ctx context.Context) {
 		w.perform(w.engine.Step(&in))
 		in.Reset()
 		w.noteIdle()
-		if len(w.own.all) > 0 && !w.apply() {
-			return
-		}
 	}
 }
 
@@ -150,64 +145,6 @@ func (w *worker) waitingCalls() int {
 	return len(w.in.Calls)
 }
 
-// runners is a list of runners that have tasks. Several goroutines may call take at the same time.
-type runners struct {
-	all   []*Runner
-	taken atomic.Int64
-}
-
-func (rs *runners) take() *Runner {
-	if i := rs.taken.Add(1) - 1; i < int64(len(rs.all)) {
-		return rs.all[i]
-	}
-	return nil
-}
-
-// start starts a goroutine for each runner that was not taken.
-func (rs *runners) start() {
-	for r := rs.take(); r != nil; r = rs.take() {
-		go r.Run()
-	}
-}
-
-// apply performs the short tasks in w.own on this goroutine, which is faster than starting new
-// goroutines. If the tasks take too long, worker.watch moves the worker's loop to a new goroutine.
-// Then apply returns false, and this goroutine must not use the worker any more.
-func (w *worker) apply() (mine bool) {
-	run, own := w.runs.Add(1), w.own
-	w.applying.Store(run)
-	start := time.Now()
-	for at := start; at.Sub(start) < quickRun; {
-		r := own.take()
-		if r == nil {
-			break
-		}
-		r.Run()
-		now := time.Now()
-		r.took(now.Sub(at))
-		at = now
-	}
-	own.start()
-	mine = w.applying.CompareAndSwap(run, 0)
-	if mine {
-		own.all = reuse.Emptied(own.all)
-		own.taken.Store(0)
-	}
-	return mine
-}
-
-// watch is called at every tick. If one call of worker.apply has lasted since the previous tick, a
-// new goroutine takes over the loop. So a slow command delays neither heartbeats nor other groups.
-func (w *worker) watch(ctx context.Context) {
-	run := w.applying.Load()
-	if run != 0 && run == w.seen && w.applying.CompareAndSwap(run, 0) {
-		w.own.start()
-		w.own = &runners{}
-		w.host.running.Go(func() { w.run(ctx) })
-	}
-	w.seen = run
-}
-
 // end refuses all further input, and fails the calls that the engine has not got yet.
 func (w *worker) end() {
 	w.mu.Lock()
@@ -218,8 +155,7 @@ func (w *worker) end() {
 	}
 }
 
-// perform starts the work that the engine has decided on, and does not wait for it to end. Short
-// tasks are only added to w.own; worker.apply performs them afterwards.
+// perform starts the work that the engine has decided on, and does not wait for it to end.
 func (w *worker) perform(out *engine.Output) {
 	for _, effect := range out.Effects {
 		NamedAddresses(effect, w.host.transport.Reach) // first, because the frames may need these addresses
@@ -246,13 +182,13 @@ func (w *worker) perform(out *engine.Output) {
 		w.answered += answersOf(&t)
 		r := RunnerOf(t.Group)
 		r.machine.Prefetch()
-		switch mustRun, quick := r.Submit(t); {
-		case !mustRun:
-		case quick:
-			w.own.all = append(w.own.all, r)
-		default:
-			go r.Run()
+		if mustRun := r.Submit(t); mustRun {
+			w.runnable = append(w.runnable, r)
 		}
+	}
+	if len(w.runnable) > 0 {
+		w.appliers.add(w.runnable)
+		w.runnable = reuse.Emptied(w.runnable)
 	}
 	for _, effect := range out.Effects {
 		w.host.perform(w, effect)

@@ -1,7 +1,6 @@
 package snapshot
 
 import (
-	"context"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -243,15 +242,15 @@ func (d *Dir) Open(name string) (*File, error) {
 	return &File{SectionReader: io.NewSectionReader(f, 0, size), Closer: f}, nil
 }
 
-// Restore gives the content of a snapshot to the state machine.
-func (d *Dir) Restore(ctx context.Context, info *engine.SnapshotInfo, restore func(io.Reader) error) error {
+// Restore gives the content of a snapshot to the state machine, until `stopped` returns an error.
+func (d *Dir) Restore(stopped func() error, info *engine.SnapshotInfo, restore func(io.Reader) error) error {
 	name := d.Name(info.Index, info.Term)
 	f, err := d.Open(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	r, err := newSnapshotReader(&contextReader{Reader: f, ctx: ctx})
+	r, err := newSnapshotReader(&stoppingReader{Reader: f, stopped: stopped})
 	if err != nil {
 		return fmt.Errorf("replica: %s: %w", name, err)
 	}
@@ -265,14 +264,14 @@ func (d *Dir) Restore(ctx context.Context, info *engine.SnapshotInfo, restore fu
 	return nil
 }
 
-// contextReader reads until ctx ends.
-type contextReader struct {
+// stoppingReader reads until `stopped` returns an error.
+type stoppingReader struct {
 	io.Reader
-	ctx context.Context
+	stopped func() error
 }
 
-func (r *contextReader) Read(b []byte) (int, error) {
-	if err := r.ctx.Err(); err != nil {
+func (r *stoppingReader) Read(b []byte) (int, error) {
+	if err := r.stopped(); err != nil {
 		return 0, err
 	}
 	return r.Reader.Read(b)

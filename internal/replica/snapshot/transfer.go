@@ -251,7 +251,7 @@ func (p *partialFile) sync() error { return p.note(p.file.Sync()) }
 // It stops at the first block that is not intact: a power failure leaves holes, which must not count
 // as damage to the sender's file.
 func (p *partialFile) resume(ctx context.Context) error {
-	old := &contextReader{Reader: io.NewSectionReader(p.file, 0, math.MaxInt64), ctx: ctx}
+	old := &stoppingReader{Reader: io.NewSectionReader(p.file, 0, math.MaxInt64), stopped: ctx.Err}
 	intact := int64(0)
 	r, err := newSnapshotReader(io.TeeReader(old, &steadyWriter{w: p, sync: p.sync}))
 	for ; err == nil && p.err == nil; err = r.next() {

@@ -200,3 +200,28 @@ func TestSnapshotTransferOfDeletedFile(t *testing.T) {
 	_, err := newFetcher(t, dial, &engine.SnapshotInfo{Index: 9, Term: 3}).run(t.Context())
 	assert.ErrorIs(t, err, wire.ErrRefused)
 }
+
+func TestSnapshotTransferDeletesOtherParts(t *testing.T) {
+	f, fs, _, _ := memoryTransfer(t, 1<<16)
+	for _, index := range []uint64{5, 12} {
+		_, err := fs.Open(f.files.Name(index, 3)+PartialSuffix, true)
+		require.NoError(t, err)
+	}
+	requireDurableTransfer(t, f, fs)
+	left, err := f.files.List("")
+	require.NoError(t, err)
+	assert.Equal(t, []string{f.files.Name(9, 3)}, left)
+}
+
+func TestSnapshotDirectoryIsMadeAgain(t *testing.T) {
+	source, info := testDir(t), &engine.SnapshotInfo{Index: 9, Term: 3, Members: testMembers}
+	dial, _ := serveSnapshots(t, source, 1<<20)
+	f := newFetcher(t, dial, info)
+	for range 2 {
+		_, err := source.Save(info, writeBody([]byte("state")))
+		require.NoError(t, err)
+		_, err = f.run(t.Context())
+		require.NoError(t, err)
+		require.NoError(t, errors.Join(os.RemoveAll(source.path), os.RemoveAll(f.files.path)))
+	}
+}

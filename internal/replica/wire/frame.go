@@ -108,12 +108,15 @@ const (
 	FrameWake
 	// FrameSpare is a FrameMessage whose entries may be synced later: see spares.go.
 	FrameSpare
-	// FrameAskApplied asks a new member for a FrameApplied (leader_promotion.go). Numbers: a log index.
+	// FrameAskApplied asks a member for a FrameApplied. Numbers: a log index.
 	FrameAskApplied
 	// FrameApplied: the sender's state machine has applied the log up to the index that was asked for.
+	// Numbers: the index that it has reached.
 	FrameApplied
+	// FrameStalled: the sender's state machine has stalled, so the sender should not lead.
+	FrameStalled
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameApplied
+	LastFrameKind = FrameStalled
 
 	withCluster = 0x80
 )

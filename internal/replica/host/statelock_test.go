@@ -1,0 +1,62 @@
+package host
+
+import (
+	"context"
+	"runtime"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// With the race detector, the plain variable shows whether the lock excludes and orders.
+func TestStateLockExcludesReadersThatGiveUp(t *testing.T) {
+	var l stateLock
+	var readers sync.WaitGroup
+	var finished atomic.Bool
+	halves := [2]int{}
+	impatient, cancel := context.WithCancel(t.Context())
+	cancel()
+	for _, ctx := range []context.Context{t.Context(), t.Context(), impatient, impatient} {
+		readers.Go(func() {
+			for !finished.Load() {
+				if l.rLock(ctx) {
+					assert.Equal(t, halves[0], halves[1])
+					l.rUnlock()
+				}
+				runtime.Gosched()
+			}
+		})
+	}
+	for range 20_000 {
+		l.lock()
+		halves[0]++
+		runtime.Gosched()
+		halves[1]++
+		l.unlock()
+	}
+	finished.Store(true)
+	readers.Wait()
+	assert.Zero(t, l.state.Load())
+}
+
+func TestStateLockLetsReadersInBetweenTwoWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l stateLock
+		l.lock()
+		read := false
+		go func() {
+			if l.rLock(t.Context()) {
+				defer l.rUnlock()
+				read = true
+			}
+		}()
+		synctest.Wait()
+		l.unlock()
+		l.lock()
+		require.True(t, read)
+	})
+}

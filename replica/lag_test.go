@@ -1,0 +1,304 @@
+package replica_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/binary"
+	"io"
+	"log/slog"
+	"net"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+const kib, mib = 1 << 10, 1 << 20
+
+// padded counts its commands. Its snapshots are padded with zeros.
+type padded struct {
+	n       uint64
+	padding int
+	apply   func() // called for each command, if it is set
+}
+
+func (p *padded) Apply([]byte) uint64 {
+	if p.apply != nil {
+		p.apply()
+	}
+	p.n++
+	return p.n
+}
+
+func (p *padded) Snapshot() (func(io.Writer) error, error) {
+	state := binary.BigEndian.AppendUint64(make([]byte, 0, 8+p.padding), p.n)
+	return func(w io.Writer) error {
+		_, err := w.Write(state[:cap(state)])
+		return err
+	}, nil
+}
+
+func (p *padded) Restore(r io.Reader) error { return binary.Read(r, binary.BigEndian, &p.n) }
+
+// paddedOnDisk is a padded whose state outlives its member, like a database.
+type paddedOnDisk struct {
+	padded
+	index uint64
+}
+
+func (p *paddedOnDisk) Applied() (uint64, error)  { return p.index, nil }
+func (p *paddedOnDisk) Commit(index uint64) error { p.index = index; return nil }
+func (p *paddedOnDisk) Sync() error               { return nil }
+
+// narrowLink limits and counts the bytes of all connections of one member.
+type narrowLink struct {
+	rate atomic.Int64 // received bytes per second, or 0 for no limit
+	sent atomic.Int64
+	mu   sync.Mutex
+	free time.Time
+}
+
+// of returns a function that puts the link in front of a member.
+func (l *narrowLink) of(id uint64) func(*replica.Config) {
+	return func(cfg *replica.Config) {
+		if cfg.ID != id {
+			return
+		}
+		dial := cfg.Dial
+		cfg.Listener = narrowListener{cfg.Listener, l}
+		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := dial(ctx, address)
+			return narrowConn{conn, l}, err
+		}
+	}
+}
+
+type narrowListener struct {
+	net.Listener
+	link *narrowLink
+}
+
+func (l narrowListener) Accept() (net.Conn, error) {
+	conn, err := l.Listener.Accept()
+	return narrowConn{conn, l.link}, err
+}
+
+type narrowConn struct {
+	net.Conn
+	link *narrowLink
+}
+
+func (c narrowConn) Write(b []byte) (int, error) {
+	c.link.sent.Add(int64(len(b)))
+	return c.Conn.Write(b)
+}
+
+func (c narrowConn) Read(b []byte) (int, error) {
+	l, rate := c.link, c.link.rate.Load()
+	if rate == 0 {
+		return c.Conn.Read(b)
+	}
+	n, err := c.Conn.Read(b[:min(len(b), int(rate/16))])
+	if n > kib/2 { // small packets do not queue behind large ones
+		l.mu.Lock()
+		l.free = time.Now().Add(max(0, time.Until(l.free)) + time.Duration(int64(n)*int64(time.Second)/rate))
+		wait := time.Until(l.free)
+		l.mu.Unlock()
+		time.Sleep(wait)
+	}
+	return n, err
+}
+
+// warningLog collects the warnings of all members.
+type warningLog struct {
+	mu   sync.Mutex
+	text bytes.Buffer
+}
+
+func (w *warningLog) Write(p []byte) (int, error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.text.Write(p)
+}
+
+func (w *warningLog) collect(cfg *replica.Config) {
+	cfg.Logger = slog.New(slog.NewTextHandler(w, &slog.HandlerOptions{Level: slog.LevelWarn}))
+}
+
+func (w *warningLog) count(text string) int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return strings.Count(w.text.String(), text)
+}
+
+// writeEvery sends n commands of a size, one at each interval, and calls check after each of them.
+func writeEvery[M replica.Machine[[]byte, uint64]](t *testing.T, m *replica.Member[M, []byte, uint64], interval time.Duration, n, size int, check func()) {
+	t.Helper()
+	command := make([]byte, size)
+	for range n {
+		next := time.Now().Add(interval)
+		_, err := m.Do(t.Context(), command)
+		require.NoError(t, err)
+		time.Sleep(time.Until(next))
+		if check != nil {
+			check()
+		}
+	}
+}
+
+// The writes take three quarters of the member's link. So one snapshot and the log after it are enough.
+func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const size, interval = 48 * kib, time.Second / 16
+		var link narrowLink
+		stored := map[string]*paddedOnDisk{}
+		c := rafttest.NewCluster(t, 3, func(dir string) *paddedOnDisk {
+			if stored[dir] == nil {
+				stored[dir] = &paddedOnDisk{padded: padded{padding: 4 * mib}}
+			}
+			return stored[dir]
+		}, link.of(3), func(cfg *replica.Config) { cfg.SnapshotBytes = 256 * kib })
+		leader := c.Member(1)
+		require.NoError(t, leader.Lead(t.Context(), 1))
+		require.NoError(t, c.Stop(3))
+		writeEvery(t, leader, interval, 30, size, nil)
+		link.rate.Store(mib)
+		late := c.Start(3)
+		writeEvery(t, leader, interval, 20*16, size, nil)
+		assert.EqualValues(t, 1, late.Metrics().SnapshotsReceived)
+		assert.Less(t, leader.Status().Committed-late.Status().Applied, uint64(3))
+		writeEvery(t, leader, interval, 16, size, nil)
+		assert.Less(t, leader.Status().LastIndex-leader.Status().FirstIndex, uint64(3*256*kib/size), "the leader holds no more log")
+	})
+}
+
+func TestLogOfLeaderIsBounded(t *testing.T) {
+	race.Skip(t) // it copies gigabytes
+	const state, own, retained = 2, 2*8 + 2, 64 + 4*2
+	for _, tt := range []struct {
+		name     string
+		missed   int   // the MiB that member 3 has missed
+		rate     int64 // of its link; 0 if it stays down
+		most     uint64
+		warnings bool
+	}{
+		{name: "stopped", most: own},
+		{name: "crawling through a snapshot", missed: 30, rate: 16 * kib, most: retained + 2, warnings: true},
+		{name: "crawling through the log", rate: 256 * kib, most: retained + 2, warnings: true},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var link narrowLink
+				var log warningLog
+				c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{padding: state * mib} }, link.of(3), log.collect)
+				leader := c.Member(1)
+				require.NoError(t, leader.Lead(t.Context(), 1))
+				require.NoError(t, c.Stop(3))
+				writeEvery(t, leader, time.Second/2, tt.missed, mib, nil)
+				if link.rate.Store(tt.rate); tt.rate > 0 {
+					c.Start(3)
+				}
+				writeEvery(t, leader, time.Second/2, 170, mib, func() {
+					s := leader.Status()
+					require.LessOrEqual(t, s.LastIndex-s.FirstIndex, tt.most+5)
+				})
+				assert.Equal(t, tt.warnings, log.count("falls too far behind") > 0)
+				assert.Less(t, log.count("falls too far behind"), 4)
+				parts, err := c.Disk(3).List(filepath.Join(c.Dir(3), "snapshots", "0"))
+				require.NoError(t, err)
+				assert.LessOrEqual(t, strings.Count(strings.Join(parts, " "), ".part"), 1)
+
+				if link.rate.Store(0); tt.rate == 0 {
+					c.Start(3)
+				}
+				require.NoError(t, c.Member(3).Read(t.Context(), func(p *padded) { assert.EqualValues(t, tt.missed+170, p.n) }))
+			})
+		})
+	}
+}
+
+func TestBurstOnSlowFollowerIsSentOnce(t *testing.T) {
+	race.Skip(t)
+	synctest.Test(t, func(t *testing.T) {
+		const each, size = 40, 2 * mib
+		var link narrowLink
+		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} }, link.of(3))
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		link.rate.Store(20 * mib)
+		var clients sync.WaitGroup
+		command := make([]byte, size)
+		for i := range 3 * each {
+			clients.Go(func() {
+				_, err := c.Member([]uint64{3, 3, 3, 3, 3, 1}[i%6]).Do(t.Context(), command)
+				assert.NoError(t, err)
+			})
+		}
+		clients.Wait()
+		assert.Zero(t, c.Member(3).Metrics().SnapshotsReceived)
+		assert.Less(t, link.sent.Load(), int64(3*each*5/6*size+mib))
+	})
+}
+
+// A snapshot that does not fit must not keep the disk full for the other groups of the host.
+func TestSnapshotThatDoesNotFitIsGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log warningLog
+		var link narrowLink
+		n := rafttest.NewNetwork(t, 2, link.of(2), log.collect, func(cfg *replica.Config) { cfg.SnapshotBytes = 256 * kib })
+		n.Disk(2).Capacity = 20 * mib
+		hosts := map[uint64]*replica.Host{1: n.StartHost(1), 2: n.StartHost(2)}
+		start := func(host uint64, group replica.Group, padding int) *replica.Member[*padded, []byte, uint64] {
+			group.Members = map[uint64]string{host: n.Address(host)}
+			m, err := replica.Start(t.Context(), hosts[host], group, &padded{padding: padding})
+			require.NoError(t, err)
+			return m
+		}
+		large, other := start(1, replica.Group{ID: 1}, 20*mib), start(2, replica.Group{ID: 2}, 0)
+		for large.Status().FirstIndex <= 1 {
+			writeEvery(t, large, time.Second, 1, 4*mib, nil)
+		}
+		moving := start(2, replica.Group{ID: 1, Join: true}, 0)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		require.ErrorIs(t, large.Add(ctx, 2, n.Address(2)), context.DeadlineExceeded)
+		assert.Less(t, log.count("receiving a snapshot failed"), 8, "the attempts become rare")
+
+		// The member is closed when a further attempt has almost filled the disk.
+		link.rate.Store(mib)
+		for free := int64(mib); free >= mib; time.Sleep(100 * time.Millisecond) {
+			free = 20*mib - usedBytes(t, n.Disk(2), n.Dir(2))
+		}
+		require.NoError(t, moving.Close())
+		for range 100 {
+			require.Eventually(t, func() bool { _, err := other.Do(t.Context(), make([]byte, 64*kib)); return err == nil }, 5*time.Second, 100*time.Millisecond)
+		}
+	})
+}
+
+// usedBytes returns the size of all files below a directory.
+func usedBytes(t *testing.T, disk raftlog.FS, path string) (size int64) {
+	if f, err := disk.Open(path, false); err == nil {
+		defer f.Close()
+		size, err = f.Size()
+		require.NoError(t, err)
+		return size
+	}
+	names, _ := disk.List(path) // it may just have been deleted
+	for _, name := range names {
+		if name != "." {
+			size += usedBytes(t, disk, filepath.Join(path, name))
+		}
+	}
+	return size
+}
