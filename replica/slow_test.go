@@ -81,7 +81,7 @@ func TestLeaderWithStalledMachineHandsOver(t *testing.T) {
 					}
 				})
 				require.NoError(t, c.Member(1).Lead(t.Context(), 1))
-				writeEvery(t, c.Member(2), 3*time.Second, 1, 1, nil)
+				writeEvery(t, c.Member(2), 5*time.Second, 1, 1, nil)
 				after := c.Member(2).Status()
 				assert.NotEqual(t, uint64(1), after.Leader)
 				_, err := c.Member(1).Do(deadlineIn(t, time.Second), nil)
@@ -104,7 +104,7 @@ func TestLeaderWithStalledMachineHandsOver(t *testing.T) {
 
 func TestLeaderStaysIfAllMachinesAreSlow(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{apply: func() { time.Sleep(4 * time.Second) }} })
+		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{apply: func() { time.Sleep(8 * time.Second) }} })
 		leader := c.Member(c.Leader())
 		term := leader.Status().Term
 		writeEvery(t, leader, 0, 10, 1, nil)

@@ -104,8 +104,8 @@ var tableReplica = []Mutant{
 		Number: "49", Name: "stale-reads-of-any-age", File: "internal/replica/host/freshness.go",
 		Change:   "ReadStale shows the state of a member, whatever its age.",
 		Expected: rules(Linearizability),
-		Old:      `return asOf != 0 && now-time.Duration(asOf) <= maxAge`,
-		New:      `return asOf != 0`,
+		Old:      `return steady != 0 && max(`,
+		New:      `return steady != 0 || steady != 0 && max(`,
 	},
 	{
 		Number: "50", Name: "torn-frame-is-read", File: "raftlog/frame.go",

@@ -16,8 +16,9 @@ import (
 // A member with a stalled machine tells its leader, so that it does not get the leadership back.
 
 const (
-	// A machine has stalled if it has not applied an entry stallTicks after it got it.
-	stallTicks = 2 * ElectionTicks
+	// A machine has stalled if it has not applied an entry stallTicks after it got it. That is long
+	// enough for a large query, which should not move the leadership.
+	stallTicks = 6 * ElectionTicks
 	// A member logs a stall after this many ticks. Shorter ones are usual after a restart.
 	stallLogTicks = 20 * ElectionTicks
 )
@@ -70,7 +71,7 @@ func (s *stall) releaseMemory(now uint64) {
 	}
 }
 
-func isRecentStall(toldAt, now uint64) bool { return now < toldAt+stallTicks+ElectionTicks }
+func isRecentStall(toldAt, now uint64) bool { return now < toldAt+3*ElectionTicks }
 
 // isStalled reports whether the machine of a member has stalled, as far as this member knows.
 func (g *Group) isStalled(id uint64) bool {
