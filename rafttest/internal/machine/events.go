@@ -54,6 +54,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 	switch e.what {
 	case eventLead:
 		m.sim.Lead(e.other)
+	case eventHang:
+		m.hangsUntil = r.now + e.length
 	case eventJoiners:
 		r.startJoiners(m.group, e.other, e.length)
 	case eventStranger:

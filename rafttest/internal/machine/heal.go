@@ -35,6 +35,9 @@ func (r *machineRun) heal() {
 	r.waitUntil(r.atRest, "serve a client on each member after all faults")
 	r.waitUntil(r.named, "get an id")
 	r.waitUntil(r.atRest, "apply the entry with its id")
+	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.noise(16)%6 == 0 {
+		r.checkStalledLeader(groups[0])
+	}
 	if r.plan.rests {
 		r.checkResting()
 	}
@@ -46,6 +49,27 @@ func (r *machineRun) heal() {
 	if r.plan.beside {
 		r.checkOtherCluster()
 	}
+}
+
+// checkStalledLeader lets the machine of a leader hang. Another voter must take over, and keep the lead.
+func (r *machineRun) checkStalledLeader(g *machineGroup) {
+	v := g.newest()
+	i := slices.IndexFunc(v.Voters, func(id uint64) bool { return id != v.Lead })
+	if i < 0 {
+		return
+	}
+	stalled := g.member(v.Lead)
+	stalled.hangsUntil = noTimeout
+	r.serve(g.member(v.Voters[i]))
+	since := r.now // the last step at which it led
+	r.waitUntil(func() bool {
+		if stalled.sim.View().Lead == stalled.host.id {
+			since = r.now
+		}
+		return r.now > since+200*stepsPerTick
+	}, "take the leadership from a member whose machine has stalled")
+	stalled.hangsUntil = 0
+	r.waitUntil(r.atRest, "come to rest after a machine had stalled")
 }
 
 // serve sends a member a command that is not in the plan.

@@ -51,6 +51,7 @@ const (
 	eventPower   = "power"   // host M loses power after X disk operations
 	eventStall   = "stall"   // the process of host M is suspended for N steps
 	eventSlow    = "slow"    // the disk of host M is slow for N steps
+	eventHang    = "hang"    // the state machine of member M does nothing for N steps
 	eventCut     = "cut"     // hosts M and X cannot reach each other for N steps
 	eventBreak   = "break"   // the connections between hosts M and X break
 	eventLag     = "lag"     // frames from host M are slow for N steps
@@ -75,7 +76,7 @@ const (
 var eventKinds = []string{
 	eventDo, eventRead, eventStale, eventKill, eventPower, eventStall, eventSlow, eventCut, eventBreak, eventLag,
 	eventAdd, eventReplace, eventRemove, eventMove, eventLead, eventFull, eventFill, eventStop, eventRenew,
-	eventJoiners, eventWipe, eventDamage, eventStranger, eventForeign, eventUpgrade,
+	eventJoiners, eventWipe, eventDamage, eventStranger, eventForeign, eventUpgrade, eventHang,
 }
 
 // ofHost lists the kinds of events that affect all groups of a host.
@@ -173,7 +174,7 @@ func (w *planWriter) write(n uint64) {
 	}
 	e.length = 1 + rng.IntN([]int{10, 100, 500}[rng.IntN(3)])
 	switch e.what {
-	case eventKill:
+	case eventKill, eventHang:
 		if rng.IntN(4) == 0 {
 			e.length *= 5
 		}
