@@ -22,9 +22,8 @@ import (
 //
 // CutOff, Heal, Crash, Kill, Stop and Wipe are methods of the embedded Network.
 //
-// Inside testing/synctest, elections and timeouts take no real time. There, a state machine must not
-// sleep or wait for the test while a call of Read waits for it: Read waits on a mutex, which stops
-// the clock of synctest.
+// Inside testing/synctest, elections and timeouts take no real time. Give a deadline to each call that
+// may get no answer, such as one on a member that is cut off: otherwise it waits until go test gives up.
 //
 // A Persistent machine keeps its state in a real directory, which Crash does not touch. So a crash
 // loses what the machine has not committed, but no commits, even if Sync has not made them durable.

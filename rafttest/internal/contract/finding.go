@@ -1,6 +1,7 @@
 package contract
 
 import (
+	"encoding/json"
 	"fmt"
 	"strings"
 )
@@ -102,7 +103,7 @@ func (f *finding) violation(s script) *Violation {
 		detail += ".\nThat is after " + strings.Join(list, ", ")
 	}
 	if f.field != "" {
-		detail += fmt.Sprintf(".\nIf members may differ in this, as in a cache or a metric, add %q to Local in rafttest.Machine", f.name)
+		detail += fmt.Sprintf(".\nOnly if no result ever depends on this, as with a cache or a metric, add %q to Local in rafttest.Machine", f.name)
 	}
 	return &Violation{Topic: f.cause.topic, Seed: s.seed, Detail: detail + "."}
 }
@@ -112,7 +113,13 @@ func show(v any) string {
 	case string, []byte:
 		return shorten(fmt.Sprintf("%q", v))
 	}
-	return shorten(fmt.Sprintf("%+v", v))
+	text := fmt.Sprintf("%+v", v)
+	if strings.Contains(text, "0x") { // probably addresses, which say nothing
+		if encoded, err := json.Marshal(v); err == nil {
+			text = string(encoded)
+		}
+	}
+	return shorten(text)
 }
 
 func shorten(text string) string {

@@ -5,7 +5,10 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"reflect"
+	"runtime"
+	"strings"
 
 	"github.com/raft/raft/replica"
 )
@@ -93,10 +96,21 @@ func (c *instance) call(blame cause, name string, f func() error) {
 func recovered(f func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("%v", reason)
+			err = fmt.Errorf("%v (%s)", reason, placeOfPanic())
 		}
 	}()
 	return f()
+}
+
+// placeOfPanic returns the file and line of the current panic. Call it in the deferred function.
+func placeOfPanic() string {
+	callers := make([]uintptr, 32)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
+	for {
+		if frame, more := frames.Next(); !more || !strings.HasPrefix(frame.Function, "runtime.") && !strings.HasPrefix(frame.Function, "internal/runtime/") {
+			return fmt.Sprintf("%s:%d", filepath.Base(frame.File), frame.Line)
+		}
+	}
 }
 
 // execute calls Apply. data are the bytes of cmd, which Apply may keep.
