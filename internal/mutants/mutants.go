@@ -81,7 +81,7 @@ func (m Mutant) Replacements() []Replacement {
 
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
-	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity,
+	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
 		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
