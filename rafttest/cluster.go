@@ -37,8 +37,9 @@ type Cluster[M replica.Machine[C, R], C, R any] struct {
 	members map[uint64]*replica.Member[M, C, R]
 }
 
-// NewCluster starts n founders, with the ids 1 to n. It does not wait for an election: Do and Read do
-// that. The members end with the test.
+// NewCluster starts n founders, with the ids 1 to n. A founding needs all of them, so it waits until
+// they have founded the cluster, but for a second at most. It does not wait for an election: Do and Read
+// do that. The members end with the test.
 //
 // create returns a new state machine for each start of a member. A Persistent machine keeps its state
 // in dir, which stays the same for a member until Wipe empties it. If the machine is an io.Closer,
@@ -50,6 +51,14 @@ func NewCluster[M replica.Machine[C, R], C, R any](t testing.TB, n int, create f
 	c.Network = NewNetwork(t, n, configure...)
 	for id := range uint64(n) {
 		c.Start(id + 1)
+	}
+	for id, began := uint64(1), time.Now(); id <= uint64(n) && time.Since(began) < time.Second; {
+		// A founder knows the members when its first entries are durable.
+		if len(c.Member(id).Status().Members) > 0 || !c.Running(id) {
+			id++
+		} else {
+			time.Sleep(time.Millisecond)
+		}
 	}
 	return c
 }
@@ -83,7 +92,7 @@ func (c *Cluster[M, C, R]) Start(id uint64, configure ...func(*replica.Config)) 
 }
 
 // Open is like Start, but it returns the error of replica.Open, and gets its machine from the given
-// function. Use it for a start that may fail, or for another version of the machine.
+// function. Use it for a start that may fail, or for a machine that is set up differently.
 func (c *Cluster[M, C, R]) Open(id uint64, create func(dir string) M, configure ...func(*replica.Config)) (m *replica.Member[M, C, R], err error) {
 	c.t.Helper()
 	err = c.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {

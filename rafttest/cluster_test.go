@@ -266,3 +266,11 @@ func TestClusterNamesMistakes(t *testing.T) {
 		})
 	}
 }
+
+func TestClusterIsFoundedBeforeTheFirstFault(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 3, newTotal)
+		c.Crash(3)
+		require.NotEqual(t, uint64(3), c.Leader())
+	})
+}

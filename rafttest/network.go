@@ -201,7 +201,8 @@ func (n *Network) StartHost(id uint64, configure ...func(*replica.Config)) (host
 	return host
 }
 
-// Running reports whether a process was started for this id, and has not ended.
+// Running reports whether a process was started for this id, and has not ended. It cannot see that a
+// test has closed a Host itself: use Stop.
 func (n *Network) Running(id uint64) bool {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -249,6 +250,9 @@ func (n *Network) Kill(id uint64) {
 
 // Crash cuts the power of a member's server. A leader does not hand over, its connections fall
 // silent, and its disk loses all data that were not synced. Calls of the member end with errors.
+//
+// A goroutine cannot be killed. So Crash, like Kill and Wipe, returns only when the state machine's current
+// call has returned. To crash a member inside Apply, call Crash in a goroutine, and then let Apply go on.
 func (n *Network) Crash(id uint64) {
 	n.t.Helper()
 	n.mustKnow(id)

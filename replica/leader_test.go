@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"net"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -107,5 +108,24 @@ func TestLeadSoonAfterAnElection(t *testing.T) {
 			require.NoError(t, c.Member(leader).Lead(t.Context(), (leader+1)%3+1))
 			require.Less(t, time.Since(start), tick)
 		}
+	})
+}
+
+// slowlyClosed delays the end of a host.
+type slowlyClosed struct{ net.Listener }
+
+func (l slowlyClosed) Close() error {
+	time.Sleep(time.Second)
+	return l.Listener.Close()
+}
+
+func TestLeadFailsOnAMemberThatHasEnded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 1, func(string) Counters { return Counters{} }, func(cfg *replica.Config) { cfg.Listener = slowlyClosed{cfg.Listener} })
+		m := c.Member(c.Leader())
+		go m.Close()
+		synctest.Wait()
+		require.ErrorIs(t, m.Lead(t.Context(), 1), replica.ErrClosed)
+		assert.False(t, c.Running(1), "Done is closed by then")
 	})
 }

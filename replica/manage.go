@@ -41,5 +41,14 @@ func (m *Member[M, C, R]) Move(ctx context.Context, id uint64, address string) e
 
 // Lead makes a member the leader, and waits until it leads.
 func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
-	return m.member.Lead(ctx, id)
+	err := m.member.Lead(ctx, id)
+	select {
+	case <-m.member.Ended():
+		select {
+		case <-m.done: // so that Err is final
+		case <-ctx.Done():
+		}
+	default:
+	}
+	return err
 }

@@ -56,6 +56,11 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 func (m *Member) Lead(ctx context.Context, id uint64) error {
 	for {
 		view, changed := m.now()
+		select {
+		case <-m.ended:
+			return m.err // the view is out of date
+		default:
+		}
 		if view.Lead == id {
 			return nil
 		}
@@ -69,8 +74,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 		case <-ctx.Done():
 			return fmt.Errorf("replica: member %d does not lead: %w", id, ctx.Err())
-		case <-m.done:
-			return m.err
+		case <-m.ended:
 		}
 	}
 }
