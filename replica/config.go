@@ -85,7 +85,7 @@ type Config struct {
 	// to other members. It must be at least 1 MiB, or 0 for no limit.
 	SnapshotRate int64
 
-	// Logger receives all log lines. Changes of leaders and members have level Info. It must not
-	// block, because heartbeats would wait. Default: slog.Default().
+	// Logger receives all log lines. Changes of leaders and members have level Info. If it blocks,
+	// up to 10,000 lines wait for it, and the member goes on. Default: slog.Default().
 	Logger *slog.Logger
 }

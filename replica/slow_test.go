@@ -2,6 +2,8 @@ package replica_test
 
 import (
 	"context"
+	"io"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -162,5 +164,33 @@ func TestCallsEndOnTimeBehindALongRead(t *testing.T) {
 		}
 		release()
 		require.NoError(t, m.Read(t.Context(), func(p *padded) { assert.EqualValues(t, 2, p.n) }))
+	})
+}
+
+// blockedWriter takes no bytes until `block` returns.
+type blockedWriter struct {
+	io.Writer
+	block func()
+}
+
+func (w blockedWriter) Write(p []byte) (int, error) {
+	w.block()
+	return w.Writer.Write(p)
+}
+
+func TestBlockedLoggerDelaysNoCommand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		block, release := holdUp(t)
+		var log warningLog
+		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} }, func(cfg *replica.Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(blockedWriter{&log, block}, nil))
+		})
+		for id := range uint64(3) {
+			require.NoError(t, c.Member(id+1).Lead(deadlineIn(t, time.Second), id+1))
+			writeEvery(t, c.Member(1), 0, 1, 1, nil)
+		}
+		release()
+		require.NoError(t, c.Stop(3))
+		assert.Positive(t, log.count(`"became leader" member=3`), "no line is lost")
 	})
 }

@@ -24,6 +24,7 @@ import (
 type Host struct {
 	cfg    Config
 	logger *slog.Logger
+	lines  *logQueue       // between all loggers of the host and Config.Logger
 	ctx    context.Context // ends when the host does
 	cancel context.CancelFunc
 
@@ -84,6 +85,9 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
+	lines := &logQueue{logger: cfg.Logger}
+	defer lines.flush()
+	cfg.Logger = lines.queued()
 	if err := disk.MakeDir(cfg.Dir); err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
@@ -114,7 +118,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	}
 	h = &Host{
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*Member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
-		identity: me,
+		identity: me, lines: lines,
 	}
 	h.many, h.receiving = many, make(chan struct{}, mostReceived)
 	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
@@ -244,5 +248,6 @@ func (h *Host) close(err error) error {
 	for _, m := range groups {
 		m.runner.wait()
 	}
+	defer h.lines.flush()
 	return h.log.Close()
 }
