@@ -86,8 +86,13 @@ func TestRecoverWithOneMember(t *testing.T) {
 			for id := range uint64(3) {
 				c.stop(id + 1)
 			}
+			before, err := replica.Inspect(c.Dir(2))
+			require.NoError(t, err)
 			r, err := replica.Recover(c.Dir(2))
 			require.NoError(t, err)
+			after, err := replica.Inspect(c.Dir(2))
+			require.NoError(t, err)
+			assert.Greater(t, after[0].LastTerm, before[0].Term, "a former leader may have other entries of its term at these indexes")
 			assert.EqualValues(t, 2, r.ID)
 			assert.GreaterOrEqual(t, r.Kept, last)
 			assert.LessOrEqual(t, r.Committed, r.Kept)

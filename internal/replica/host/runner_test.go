@@ -74,6 +74,7 @@ func TestRestorePanicStopsMember(t *testing.T) {
 	files := testFiles(t)
 	r, events := perform(t, typed(&panickingSum{}), files, engine.Task{Restore: saveAt(t, files, 1000, false)})
 	require.ErrorContains(t, r.err, "unknown field")
+	require.Error(t, r.readErr, "a read would see a half restored state")
 	require.Equal(t, 1, events, "the engine learns of it")
 }
 
@@ -93,6 +94,21 @@ func TestMachineOnDiskCannotBecomeOneInMemory(t *testing.T) {
 	require.NoError(t, err)
 	_, err = newRunner(typed(&sum{}), files).begin(t.Context(), kept, log.Group(0))
 	require.ErrorIs(t, err, engine.ErrConfig)
+}
+
+// A machine that a crash has set back must get all entries after its state, even if there is a
+// snapshot right after that state.
+func TestMachineOnDiskSkipsSnapshotsAheadOfIt(t *testing.T) {
+	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true})
+	require.NoError(t, err)
+	var b raftlog.Batch
+	require.NoError(t, b.Save(log.Group(0), nil, []*raftpb.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}}, nil))
+	require.NoError(t, log.Write(&b))
+	files := testFiles(t)
+	usable := []*engine.SnapshotInfo{saveAt(t, files, 1, true), saveAt(t, files, 2, true)}
+	kept, err := newRunner(typed(&diskSum{index: 1}), files).begin(t.Context(), usable, log.Group(0))
+	require.NoError(t, err)
+	require.Equal(t, usable[:1], kept)
 }
 
 // A read after a failed Commit must fail, even if the engine does not know of the failure yet.
