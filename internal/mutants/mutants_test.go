@@ -105,7 +105,7 @@ func TestEveryMutantCompiles(t *testing.T) {
 	if !race.Enabled && !testing.Short() { // the type check compiles all packages, which is slow
 		exports = exportsOf(t)
 	}
-	for _, m := range mutants.All() {
+	for _, m := range append(mutants.All(), mutants.OfHosts()...) {
 		t.Run(m.Name, func(t *testing.T) {
 			t.Parallel()
 			broken := t.TempDir()
