@@ -64,10 +64,10 @@ func TestMutantNumbers(t *testing.T) {
 		}
 		rows[strings.TrimRight(m.Number, "abcde")] = true
 	}
-	for row := 1; row <= 70; row++ {
+	for row := 1; row <= len(rows); row++ {
 		assert.True(t, rows[strconv.Itoa(row)], "row %d", row)
 	}
-	assert.Len(t, rows, 70)
+	assert.GreaterOrEqual(t, len(rows), 71)
 	assert.GreaterOrEqual(t, heldOut, 25)
 }
 

@@ -1,11 +1,13 @@
 package clusterfaults
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -236,7 +238,7 @@ func (s *server) fault(op memfs.Op) error {
 }
 
 // stallingHandler lets a worker stand still in the middle of a step, while its ticks and input pile
-// up. Its log lines are the only place where a test gets hold of a worker that holds no mutex.
+// up. Only Enabled is called by the worker itself, and the core calls it without holding a mutex.
 type stallingHandler struct {
 	slog.Handler
 	server *server
@@ -246,11 +248,11 @@ func (h stallingHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
 	return stallingHandler{Handler: h.Handler.WithAttrs(attrs), server: h.server}
 }
 
-func (h stallingHandler) Handle(ctx context.Context, record slog.Record) error {
-	if strings.HasPrefix(record.Message, "became ") {
+func (h stallingHandler) Enabled(ctx context.Context, level slog.Level) bool {
+	if level == slog.LevelInfo && bytes.Contains(debug.Stack(), []byte(".(*raft).become")) {
 		var stall time.Duration
 		h.server.locked(func() { stall, h.server.stall = h.server.stall, 0 })
 		time.Sleep(stall)
 	}
-	return h.Handler.Handle(ctx, record)
+	return h.Handler.Enabled(ctx, level)
 }
