@@ -1,10 +1,18 @@
 package rafttest_test
 
 import (
+	"encoding/json"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/race"
 	"github.com/raft/raft/internal/testmachine"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 )
 
 func TestMachineInMemory(t *testing.T) {
@@ -162,3 +170,69 @@ func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
 		machine.Run(t)
 	}
 }
+
+func TestMachineAcceptsCorrectMachines(t *testing.T) {
+	race.Skip(t)
+	for _, tt := range []struct {
+		name string
+		run  func(*testing.T)
+	}{
+		{"on disk, behind an interface", passes(func(dir string) replica.Machine[int, int] { return openFileTotal(dir) }, nil)},
+		{"with Close, behind an interface", func(t *testing.T) {
+			open := 0
+			passes(func(dir string) replica.Machine[int, int] {
+				open++
+				return closingTotal{openFileTotal(dir), &open}
+			}, nil)(t)
+			require.Zero(t, open)
+		}},
+	} {
+		t.Run(tt.name, tt.run)
+	}
+}
+
+// passes returns a test of a machine whose commands are digits.
+func passes[M replica.Machine[int, R], R any](create func(string) M, read func(M) any) func(*testing.T) {
+	return func(t *testing.T) {
+		t.Chdir(t.TempDir())
+		rafttest.Machine[M, int, R]{New: create, Command: func(r *rand.Rand) int { return r.IntN(10) }, Read: read, Seeds: 3}.Run(t)
+		files, err := os.ReadDir(".")
+		require.NoError(t, err)
+		require.Empty(t, files, "the machine has got no directory")
+	}
+}
+
+// fileTotal is a correct Persistent machine.
+type fileTotal struct {
+	total
+	Index uint64
+	path  string
+}
+
+func openFileTotal(dir string) *fileTotal {
+	m := &fileTotal{path: filepath.Join(dir, "state")}
+	if data, err := os.ReadFile(m.path); err == nil {
+		_ = json.Unmarshal(data, m)
+	}
+	return m
+}
+
+func (m *fileTotal) Applied() (uint64, error) { return m.Index, nil }
+func (m *fileTotal) Sync() error              { return nil }
+
+func (m *fileTotal) Commit(index uint64) error {
+	m.Index = index
+	data, _ := json.Marshal(m)
+	if err := os.WriteFile(m.path+".new", data, 0o644); err != nil {
+		return err
+	}
+	return os.Rename(m.path+".new", m.path)
+}
+
+// closingTotal counts the machines that are open.
+type closingTotal struct {
+	*fileTotal
+	open *int
+}
+
+func (m closingTotal) Close() error { *m.open--; return nil }

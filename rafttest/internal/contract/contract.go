@@ -11,9 +11,7 @@ package contract
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -40,7 +38,6 @@ type Tester struct {
 	read       func(machine) any // may be nil
 	local      []string
 
-	typ                reflect.Type
 	persistent, closes bool
 	dir                string
 
@@ -62,9 +59,10 @@ func (s Subject[M, C, R]) Tester(dir string) (*Tester, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", replica.ErrConfig, err)
 	}
-	t := &Tester{local: s.Local, typ: reflect.TypeFor[M](), dir: dir, excused: map[string]bool{}}
-	t.persistent = t.typ.Implements(reflect.TypeFor[replica.Persistent]())
-	t.closes = t.typ.Implements(reflect.TypeFor[io.Closer]())
+	t := &Tester{local: s.Local, dir: dir, excused: map[string]bool{}}
+	if t.persistent, t.closes, err = Implements(s.New, dir); err != nil {
+		return nil, err
+	}
 	t.create = func(dir string) machine { return s.New(dir) }
 	t.draw = func(r *rand.Rand) (command, error) {
 		c := s.Command(r)

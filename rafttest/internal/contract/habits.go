@@ -2,6 +2,7 @@ package contract
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"os"
 	"reflect"
@@ -11,6 +12,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/replica"
 )
 
 // habits are the facts about a machine that decide which checks are safe.
@@ -27,6 +30,27 @@ type habits struct {
 	startsInNew, outlivesClose bool
 	// usesService: the machines share a channel or handle, which other goroutines may serve.
 	usesService bool
+}
+
+// Implements reports whether the machines of create are replica.Persistent, and whether they are an
+// io.Closer. If M is an interface, only a value shows that, so it creates one below dir.
+func Implements[M any](create func(dir string) M, dir string) (persistent, closes bool, err error) {
+	var sample M
+	isInterface := any(sample) == nil
+	if isInterface {
+		if dir, err = os.MkdirTemp(dir, "sample-"); err != nil {
+			return false, false, fmt.Errorf("rafttest: %w", err)
+		}
+		if err := recovered(func() error { sample = create(dir); return nil }); err != nil {
+			return false, false, fmt.Errorf("rafttest: New fails: %w", err)
+		}
+	}
+	_, persistent = any(sample).(replica.Persistent)
+	closer, closes := any(sample).(io.Closer)
+	if isInterface && closes {
+		_ = closer.Close() // its files are not used again
+	}
+	return persistent, closes, nil
 }
 
 // study finds out the habits of the machine, by using it once in every way.

@@ -5,7 +5,6 @@ package machine
 
 import (
 	"fmt"
-	"io"
 	"math/rand/v2"
 	"testing"
 
@@ -58,9 +57,9 @@ func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir s
 		return nil, err
 	}
 	t := &Test{machines: machines, dir: dir}
-	var none M
-	_, t.persistent = any(none).(replica.Persistent)
-	_, t.closes = any(none).(io.Closer)
+	if t.persistent, t.closes, err = contract.Implements(create, dir); err != nil {
+		return nil, err
+	}
 	return t, nil
 }
 
