@@ -1,13 +1,22 @@
 package rafttest_test
 
 import (
+	"bytes"
+	"encoding/gob"
 	"encoding/json"
+	"io"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"runtime/debug"
+	"slices"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 
 	"github.com/raft/raft/internal/race"
 	"github.com/raft/raft/internal/testmachine"
@@ -186,6 +195,11 @@ func TestMachineAcceptsCorrectMachines(t *testing.T) {
 			}, nil)(t)
 			require.Zero(t, open)
 		}},
+		{"an empty slice that is restored as nil", passes(zeroMachine[gobQueue], func(q *gobQueue) any { return slices.Clone(q.Items) })},
+		{"protobuf results", passes(func(string) *protoRegister { return &protoRegister{value: wrapperspb.Int64(1)} }, nil)},
+		{"a time that is restored in another zone", passes(zeroMachine[lastSeen], nil)},
+		{"errors with a stack", passes(zeroMachine[tracingTotal], nil)},
+		{"NaN", passes(zeroMachine[rootOfTotal], nil)},
 	} {
 		t.Run(tt.name, tt.run)
 	}
@@ -236,3 +250,83 @@ type closingTotal struct {
 }
 
 func (m closingTotal) Close() error { *m.open--; return nil }
+
+func zeroMachine[T any](string) *T { return new(T) }
+
+func writerOf(data []byte, err error) (func(io.Writer) error, error) {
+	return func(w io.Writer) error { _, err := w.Write(data); return err }, err
+}
+
+// gobQueue has an empty slice after its last item is taken. Package gob restores that as nil.
+type gobQueue struct{ Items []int }
+
+func (q *gobQueue) Apply(n int) int {
+	if n < 4 {
+		q.Items = append(q.Items, n)
+	} else if len(q.Items) > 0 {
+		q.Items = q.Items[1:]
+	}
+	return len(q.Items)
+}
+
+func (q *gobQueue) Snapshot() (func(io.Writer) error, error) {
+	var b bytes.Buffer
+	err := gob.NewEncoder(&b).Encode(q)
+	return writerOf(b.Bytes(), err)
+}
+
+func (q *gobQueue) Restore(r io.Reader) error {
+	*q = gobQueue{}
+	return gob.NewDecoder(r).Decode(q)
+}
+
+// protoRegister returns the message that a command replaces. It never uses that message again.
+type protoRegister struct{ value *wrapperspb.Int64Value }
+
+func (m *protoRegister) Apply(n int) (former *wrapperspb.Int64Value) {
+	former, m.value = m.value, wrapperspb.Int64(int64(n))
+	return former
+}
+
+func (m *protoRegister) Snapshot() (func(io.Writer) error, error) {
+	return writerOf(proto.Marshal(m.value))
+}
+
+func (m *protoRegister) Restore(r io.Reader) error {
+	data, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
+	m.value = &wrapperspb.Int64Value{}
+	return proto.Unmarshal(data, m.value)
+}
+
+// lastSeen takes its times from commands, as Unix seconds.
+type lastSeen struct{ At time.Time }
+
+func (m *lastSeen) Apply(seconds int) (former time.Time) {
+	former, m.At = m.At, time.Unix(1_700_000_000+int64(seconds), 0).In(time.FixedZone("CET", 3600))
+	return former
+}
+
+func (m *lastSeen) Snapshot() (func(io.Writer) error, error) { return writerOf(json.Marshal(m)) }
+func (m *lastSeen) Restore(r io.Reader) error                { return json.NewDecoder(r).Decode(m) }
+
+// tracedError records its stack, which differs between any two callers.
+type tracedError struct{ stack []byte }
+
+func (*tracedError) Error() string { return "refused" }
+
+type tracingTotal struct{ total }
+
+func (m *tracingTotal) Apply(n int) error {
+	if n%2 == 0 {
+		return &tracedError{stack: debug.Stack()}
+	}
+	m.Sum += n
+	return nil
+}
+
+type rootOfTotal struct{ total }
+
+func (m *rootOfTotal) Apply(n int) float64 { return math.Sqrt(float64(m.total.Apply(n - 5))) }

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"maps"
-	"reflect"
 )
 
 // twins treats two copies alike. They must have the same results, reads and states.
@@ -36,11 +35,11 @@ func (t *Tester) twins(s script) []finding {
 		first := a.execute(cmd, data)
 		kept.add(data, first)
 		what, second := "answers", b.apply(cmd)
-		if reflect.DeepEqual(first, second) && t.readsAt(n+1, s) {
+		if Equal(first, second) && t.readsAt(n+1, s) {
 			what, first, second = "reads", a.read(), b.read()
 		}
-		if !reflect.DeepEqual(first, second) {
-			values := show(first) + " and " + show(second)
+		if !Equal(first, second) {
+			values := show(first) + " and " + show(second) + Where(second, first)
 			c := clockOrChance(fmt.Sprint(differences(takeApart(resultRoot, first, nil), takeApart(resultRoot, second, nil))))
 			stop(c, n, "the command %s leads to different %s in two copies of the machine: %s", show(cmd.value), what, values)
 		}
@@ -70,7 +69,7 @@ func (b *borrowed) add(data []byte, result any) {
 func (b *borrowed) check(s script) {
 	for i, data := range b.commands {
 		if !bytes.Equal(data, s.commands[i].data) {
-			stop(commandWritten, len(s.commands), "the log holds %s instead of %s", show(data), show(s.commands[i].data))
+			stop(commandWritten, len(s.commands), "the log holds %s", contrast(s.commands[i].data, data))
 		}
 	}
 	for i, result := range b.results {
@@ -100,8 +99,8 @@ func (t *Tester) readOne(s script) (found []finding) {
 		if n == len(s.commands) {
 			break
 		}
-		if want, have := unread.apply(s.commands[n]), read.apply(s.commands[n]); !reflect.DeepEqual(want, have) {
-			stop(readWrites, n, "%s answers %s with %s instead of %s", who, show(s.commands[n].value), show(have), show(want))
+		if want, have := unread.apply(s.commands[n]), read.apply(s.commands[n]); !Equal(want, have) {
+			stop(readWrites, n, "%s answers %s with %s", who, show(s.commands[n].value), contrast(want, have))
 		}
 	}
 	if example := read.behavesLike(unread, nil); example != "" {

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"reflect"
 )
 
 // commitEach commits after each command in one copy, and only at the end in another.
@@ -19,8 +18,8 @@ func (t *Tester) commitEach(s script) []finding {
 	const who = "a copy that commits these commands together"
 	for n, cmd := range s.commands[:min(8, len(s.commands))] {
 		want, have := each.apply(cmd), once.apply(cmd)
-		if !reflect.DeepEqual(want, have) {
-			stop(batchesMatter, n, "%s answers %s with %s instead of %s", who, show(cmd.value), show(have), show(want))
+		if !Equal(want, have) {
+			stop(batchesMatter, n, "%s answers %s with %s", who, show(cmd.value), contrast(want, have))
 		}
 		each.flush()
 	}

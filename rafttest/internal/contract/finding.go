@@ -122,6 +122,11 @@ func show(v any) string {
 	return shorten(text)
 }
 
+// contrast shows two values that are not Equal.
+func contrast(want, have any) string {
+	return show(have) + " instead of " + show(want) + Where(want, have)
+}
+
 func shorten(text string) string {
 	const most = 200
 	if len(text) > most {

@@ -6,7 +6,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"reflect"
 	"runtime"
 	"strings"
 
@@ -195,8 +194,8 @@ func (c *instance) restore(s snapshot) {
 func (c *instance) behavesLike(model *instance, commands []command) (example string) {
 	reads := func(when string) bool {
 		want, have := model.read(), c.read()
-		if !reflect.DeepEqual(want, have) {
-			example = fmt.Sprintf("%sreads %s instead of %s", when, show(have), show(want))
+		if !Equal(want, have) {
+			example = fmt.Sprintf("%sreads %s", when, contrast(want, have))
 		}
 		return example == ""
 	}
@@ -209,8 +208,8 @@ func (c *instance) behavesLike(model *instance, commands []command) (example str
 		if proof := guard(func() { have = c.apply(cmd) }); proof != nil {
 			return fmt.Sprintf("fails %s: %s", later(i+1), proof.example)
 		}
-		if !reflect.DeepEqual(want, have) {
-			return fmt.Sprintf("answers %s with %s instead of %s, %s", show(cmd.value), show(have), show(want), later(i+1))
+		if !Equal(want, have) {
+			return fmt.Sprintf("answers %s with %s, %s", show(cmd.value), contrast(want, have), later(i+1))
 		}
 	}
 	reads(later(len(commands)) + " ")

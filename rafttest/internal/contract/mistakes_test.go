@@ -2,15 +2,20 @@ package contract
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
 var mistakes = []struct {
@@ -157,5 +162,68 @@ func TestCommandThatChangesOnItsWay(t *testing.T) {
 	ignore := func(*stack[boxed, int], boxed) int { return 0 }
 	for _, value := range []any{"\xff", int64(1<<60 + 1)} {
 		assertCause(t, tryStack(t, func(*rand.Rand) boxed { return boxed{"n": value} }, ignore), commandChanges, "cannot be encoded")
+	}
+}
+
+type refusal struct {
+	Code  int
+	Stack string
+}
+
+func (refusal) Error() string { return "refused" }
+
+func TestEqualComparesMeaningsAndWhereNamesThePlace(t *testing.T) {
+	type (
+		node struct {
+			next *node
+			n    int
+		}
+		outcome struct {
+			error
+			n int
+		}
+		envelope struct {
+			*wrapperspb.Int64Value
+			n int
+		}
+	)
+	cycle := func(n int) *node {
+		first := &node{next: &node{n: n}}
+		first.next.next = first
+		return first
+	}
+	encoded := wrapperspb.Int64(1)
+	proto.Size(encoded)
+	at, long := time.Unix(1_700_000_000, 0).UTC(), strings.Repeat("a", 300)
+	elsewhere := at.In(time.FixedZone("CET", 3600))
+	for _, tt := range []struct {
+		name       string
+		want, have any
+		where      string // "" for equal values
+	}{
+		{"nil and empty", goods{Label: []int{}}, goods{Stock: map[string]int{}, Label: []int(nil)}, ""},
+		{"NaN", map[float64]float64{math.NaN(): math.NaN()}, map[float64]float64{math.NaN(): math.NaN()}, ""},
+		{"one instant", map[time.Time]time.Time{at: at}, map[time.Time]time.Time{elsewhere: elsewhere}, ""},
+		{"an encoded message", encoded, wrapperspb.Int64(1), ""},
+		{"stacks", refusal{Stack: "a"}, refusal{Stack: "b"}, ""},
+		{"errors with one message", refusal{}, errors.New("refused"), ""},
+		{"two instants", at, at.Add(1), "20.000000001Z instead of"},
+		{"two messages", encoded, wrapperspb.Int64(2), "value.Value is 2 instead of 1"},
+		{"a field beside a message", envelope{encoded, 1}, envelope{encoded, 2}, "value.n is 2"},
+		{"two errors", errors.New("a"), errors.New("b"), `"b" instead of "a"`},
+		{"the codes of errors", refusal{Code: 1}, refusal{Code: 2}, "value.Code is 2"},
+		{"a field beside a nil error", outcome{n: 1}, outcome{n: 2}, "value.n is 2"},
+		{"types", 1, 1.0, "value.(type) is float64 instead of int"},
+		{"a nil pointer", nil, (*node)(nil), "is a *contract.node instead of nil"},
+		{"long texts", long + "b", long + "c", `ac" instead of ...a`},
+		{"long lists", append(make([]int, 3000), 1), append(make([]int, 3000), 2), "value[3000] is 2"},
+		{"a missing key", map[string]int{"a": 0}, map[string]int{}, `value["a"] is unset instead of 0`},
+		{"an extra key", map[string]int{}, map[string]int{"a": 0}, `value["a"] is 0 instead of unset`},
+		{"cycles", cycle(1), cycle(2), "value.next.n is 2"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			assert.Equal(t, tt.where == "", Equal(tt.want, tt.have))
+			assert.Contains(t, Where(tt.want, tt.have), tt.where)
+		})
 	}
 }

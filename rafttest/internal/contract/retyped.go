@@ -5,7 +5,6 @@ import (
 	"encoding"
 	"encoding/json"
 	"math/rand/v2"
-	"reflect"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -61,8 +60,8 @@ func (t *Tester) asGiven(s script) []finding {
 			}
 			return t.applyValue(given.machine, cmd.given), nil
 		})
-		if !reflect.DeepEqual(want, have) {
-			stop(commandChanges, n, "%v. So %s is answered with %s instead of %s", s.commands[i].refusal, show(cmd.value), show(have), show(want))
+		if !Equal(want, have) {
+			stop(commandChanges, n, "%v. So %s is answered with %s", s.commands[i].refusal, show(cmd.value), contrast(want, have))
 		}
 	}
 	where := s.commands[i].refusal.Error() + ". So in the state"

@@ -9,13 +9,11 @@ import (
 	"io"
 	"log/slog"
 	"maps"
-	"math/big"
 	"reflect"
 	"slices"
 	"strconv"
 	"strings"
 	"sync"
-	"time"
 )
 
 // state is a value taken apart, so that it can be kept and compared. Its keys are paths, such as
@@ -207,10 +205,17 @@ func (w *walker) structure(p place, v reflect.Value) {
 		return
 	}
 	w.open = append(w.open, typ)
+	include := counts
+	if w.habits == nil {
+		if message, ok := messageOf(v.Addr().Interface()); ok {
+			w.put(p, message)
+			include = countsInError
+		}
+	}
 	for i := range typ.NumField() {
 		f, value := typ.Field(i), fieldOf(v, i)
 		hidden := !f.IsExported() && !f.Anonymous
-		if w.habits != nil && (hidden && !w.habits.owns(f.PkgPath) || !f.Anonymous && isHandle(value)) {
+		if !include(f) || w.habits != nil && (hidden && !w.habits.owns(f.PkgPath) || !f.Anonymous && isHandle(value)) {
 			continue
 		}
 		inner := p.inField(f.Name)
@@ -224,18 +229,13 @@ func (w *walker) structure(p place, v reflect.Value) {
 
 // standard records a struct of the standard library by its meaning. It returns false for others.
 func (w *walker) standard(p place, v reflect.Value) bool {
-	text := ""
-	switch x := v.Addr().Interface().(type) {
-	case *time.Time:
-		if !x.IsZero() {
-			text = x.UTC().Format(time.RFC3339Nano)
+	if text, ok := valueOf(v); ok {
+		if text != "" {
+			w.put(p, text)
 		}
-	case *big.Int:
-		text = x.String()
-	case *big.Rat:
-		text = x.RatString()
-	case *big.Float:
-		text = x.Text('g', -1)
+		return true
+	}
+	switch x := v.Addr().Interface().(type) {
 	case *sync.Map:
 		for key, value := range x.Range {
 			w.entry(p, reflect.ValueOf(&key).Elem(), reflect.ValueOf(&value).Elem())
@@ -249,9 +249,6 @@ func (w *walker) standard(p place, v reflect.Value) bool {
 		}
 		return pkg == "sync/atomic" || pkg == "sync" || strings.HasSuffix(pkg, "protobuf/internal/impl") ||
 			strings.HasSuffix(pkg, "protobuf/runtime/protoimpl")
-	}
-	if text != "" && text != "0" {
-		w.put(p, text)
 	}
 	return true
 }

@@ -3,11 +3,11 @@ package machine
 import (
 	"bytes"
 	"errors"
-	"reflect"
 
 	"github.com/raft/raft/internal/replicasim"
 	"github.com/raft/raft/internal/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/contract"
 	"github.com/raft/raft/replica"
 )
 
@@ -142,9 +142,9 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 	if e.IsCommand && !e.Ran && !t.r.persistent {
 		t.r.fail(AppliedOnce, "%v has not executed %s, the entry at %d", m, show(e.Command), e.Index)
 	}
-	if e.Ran && !reflect.DeepEqual(e.Result, known.Result) {
+	if e.Ran && !contract.Equal(known.Result, e.Result) {
 		t.r.fail(SingleCopy, "on %v, the command %s at %d has the result %s; a single copy of the machine answers %s",
-			m, show(e.Command), e.Index, show(e.Result), show(known.Result))
+			m, show(e.Command), e.Index, show(e.Result), show(known.Result)+contract.Where(known.Result, e.Result))
 	}
 }
 
@@ -190,9 +190,9 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 	case index <= c.knownIndex:
 		t.r.fail(cluster.Linearizability, "%s on %v is at %d in the log, although its client already knew the effect of the entry at %d", c.describe(), c.member, index, c.knownIndex)
 	}
-	if known := t.entries[index-1]; c.what == eventDo && !reflect.DeepEqual(result, known.Result) {
+	if known := t.entries[index-1]; c.what == eventDo && !contract.Equal(known.Result, result) {
 		t.r.fail(SingleCopy, "%v has answered %s, which is at %d in the log, with %s; a single copy of the machine answers %s",
-			c.member, c.describe(), index, show(result), show(known.Result))
+			c.member, c.describe(), index, show(result), show(known.Result)+contract.Where(known.Result, result))
 	}
 	t.highest = max(t.highest, index)
 }
@@ -216,8 +216,8 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 		t.r.fail(Recovers, "%v", err)
 		return
 	}
-	if have := t.r.see(m.sim.Machine()); !reflect.DeepEqual(want, have) {
-		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want))
+	if have := t.r.see(m.sim.Machine()); !contract.Equal(want, have) {
+		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
 	}
 }
 
