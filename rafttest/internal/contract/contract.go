@@ -195,6 +195,9 @@ func (t *Tester) prepare(seed uint64) (script, *Violation) {
 	if f != nil && (t.habits == nil || s.commands == nil) {
 		return s, f.violation(s)
 	}
+	if t.habits.obstacle != nil {
+		return s, t.habits.obstacle.violation(s)
+	}
 	return s, nil // an experiment meets the same failure, and shortens its script
 }
 

@@ -36,8 +36,9 @@ var (
 	readPanics     = cause{OfApply, "Read panics: it must work in every state, also before the first command and after Restore"}
 	clock          = cause{OfApply, "Apply reads the clock, which differs between members and when the log is replayed: " +
 		"let the caller put the time into the command"}
-	chance = cause{OfApply, "The machine depends on the order of a map or on chance: " +
-		"sort the keys before you range over a map, and let the caller put random numbers into the command"}
+	chance = cause{OfApply, "The machine depends on the order of a map, on chance, or on state that its copies share: " +
+		"sort the keys before you range over a map, let the caller put random numbers into the command, and keep no state in global variables"}
+	sameMachine    = cause{OfApply, "New returns the same machine each time, so all members share one state: create a machine in each call"}
 	commandWritten = cause{OfApply, "Apply changes the bytes of a command, which belong to the log: copy them before you change or keep them"}
 	resultShared   = cause{OfApply, "A result shares memory with the state, so later commands change it while its caller uses it: return a copy"}
 	readWrites     = cause{OfApply, "A read changes the state, but only on the member that serves it: make that change in Apply, or not at all"}

@@ -30,6 +30,8 @@ type habits struct {
 	startsInNew, outlivesClose bool
 	// usesService: the machines share a channel or handle, which other goroutines may serve.
 	usesService bool
+	// obstacle is a mistake that rules out all experiments, or nil.
+	obstacle *finding
 }
 
 // Implements reports whether the machines of create are replica.Persistent, and whether they are an
@@ -68,6 +70,11 @@ func (t *Tester) study(s script) {
 		b.close()
 		h.outlivesClose = h.background && (!t.closes && watch.remain(0) || watch.remain(100*time.Millisecond))
 	}()
+	if isSame(reflect.ValueOf(a.machine), reflect.ValueOf(b.machine)) {
+		b.closed = true
+		h.obstacle = &finding{cause: sameMachine, example: fmt.Sprintf("two calls return the same %T", a.machine)}
+		return
+	}
 	typ := reflect.TypeOf(a.machine)
 	for typ.Kind() == reflect.Pointer {
 		typ = typ.Elem()
@@ -86,6 +93,12 @@ func (t *Tester) study(s script) {
 		b.restore(taken)
 	})
 	h.background = h.background || watch.remain(10*time.Millisecond)
+}
+
+// isSame reports whether two machines are one. Values without a size may share their address.
+func isSame(a, b reflect.Value) bool {
+	refers := a.Kind() == reflect.Map || a.Kind() == reflect.Pointer && a.Type().Elem().Size() > 0
+	return refers && a.Type() == b.Type() && !a.IsNil() && a.Pointer() == b.Pointer()
 }
 
 // homeOf guesses the module of a package.

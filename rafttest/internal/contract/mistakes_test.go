@@ -227,3 +227,24 @@ func TestEqualComparesMeaningsAndWhereNamesThePlace(t *testing.T) {
 		})
 	}
 }
+
+func TestMistakeOfSharedStateIsNamed(t *testing.T) {
+	last, only := 0, plain{}.open(encodings["json"])
+	numbers := plain{onApply: func(*plainShop, order) string { last++; return fmt.Sprint(last) }}
+	for _, tt := range []struct {
+		name   string
+		create func(string) *plainShop
+		want   cause
+		says   string
+	}{
+		{"a global variable", func(string) *plainShop { return numbers.open(encodings["json"]) }, chance, "state that its copies share"},
+		{"one machine", func(string) *plainShop { return only }, sameMachine, "two calls return the same"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tester, err := Subject[*plainShop, order, string]{New: tt.create, Command: randomOrder}.Tester(t.TempDir())
+			require.NoError(t, err)
+			assertCause(t, tester.Seed(1), tt.want, tt.says)
+			assertCause(t, tester.Begin(t), tt.want, tt.says)
+		})
+	}
+}
