@@ -41,6 +41,7 @@ import (
 //   - data races, and mistakes in commands that Command does not return or reads that Read does not make;
 //   - a missing field that no result or read shows, if it looks like a cache, is inside a type of
 //     another module, or belongs to a machine with goroutines or timers of its own;
+//   - a snapshot that shares memory with the state, if Apply waits until it is written;
 //   - a comparison of the clock with a time before the year 2000.
 //
 // Run sets the clocks of two copies to the years 2000 and 2201, in bubbles of package

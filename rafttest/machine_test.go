@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"testing"
 	"time"
 
@@ -200,6 +201,8 @@ func TestMachineAcceptsCorrectMachines(t *testing.T) {
 		{"a time that is restored in another zone", passes(zeroMachine[lastSeen], nil)},
 		{"errors with a stack", passes(zeroMachine[tracingTotal], nil)},
 		{"NaN", passes(zeroMachine[rootOfTotal], nil)},
+		{"Apply waits for the snapshot", passes(zeroMachine[lockingTotal], nil)},
+		{"Close waits for the snapshot", passes(zeroMachine[drainingTotal], nil)},
 	} {
 		t.Run(tt.name, tt.run)
 	}
@@ -330,3 +333,37 @@ func (m *tracingTotal) Apply(n int) error {
 type rootOfTotal struct{ total }
 
 func (m *rootOfTotal) Apply(n int) float64 { return math.Sqrt(float64(m.total.Apply(n - 5))) }
+
+// lockingTotal holds its lock from Snapshot until the snapshot is written.
+type lockingTotal struct {
+	mu sync.RWMutex
+	total
+}
+
+func (m *lockingTotal) Apply(n int) int {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.total.Apply(n)
+}
+
+func (m *lockingTotal) Snapshot() (func(io.Writer) error, error) {
+	m.mu.RLock()
+	return func(w io.Writer) error {
+		defer m.mu.RUnlock()
+		return json.NewEncoder(w).Encode(m.total)
+	}, nil
+}
+
+// drainingTotal waits in Close for its snapshots, as a database waits for its transactions.
+type drainingTotal struct {
+	writers sync.WaitGroup
+	total
+}
+
+func (m *drainingTotal) Snapshot() (func(io.Writer) error, error) {
+	m.writers.Add(1)
+	write, err := m.total.Snapshot()
+	return func(w io.Writer) error { defer m.writers.Done(); return write(w) }, err
+}
+
+func (m *drainingTotal) Close() error { m.writers.Wait(); return nil }

@@ -241,6 +241,9 @@ func (e experiment) find(s script) (found *finding) {
 // diagnose returns the violation behind a finding of e. An earlier experiment may have passed by
 // luck, although its mistake is the cause. So these get more tries first, with other cuts.
 func (t *Tester) diagnose(earlier []experiment, e experiment, s script, f *finding) *Violation {
+	if f.cause == lockKept {
+		return f.violation(s) // each further try would hang for seconds
+	}
 	deadline := time.Now().Add(shrinkTime)
 	stride := 1
 	if t.persistent {

@@ -51,6 +51,8 @@ var (
 		"Snapshot must write all of it, and Restore must read it without loss"}
 	snapshotShared = cause{OfSnapshot, "The snapshot shares memory with the live state, which Apply changes while the snapshot is written: " +
 		"copy maps, slices and all that pointers refer to before Snapshot returns"}
+	lockKept = cause{OfSnapshot, "Snapshot keeps a lock that its function does not release, so the machine hangs: " +
+		"copy the state, and unlock before Snapshot returns"}
 	restoreMerges = cause{OfSnapshot, "Restore keeps a part of the old state: clear all of it first, or decode into a new value " +
 		"(json and gob add to what is there)"}
 

@@ -30,6 +30,9 @@ type habits struct {
 	startsInNew, outlivesClose bool
 	// usesService: the machines share a channel or handle, which other goroutines may serve.
 	usesService bool
+	waiting     waiting
+	// scriptTime is how long it took to use the machine once in every way.
+	scriptTime time.Duration
 	// obstacle is a mistake that rules out all experiments, or nil.
 	obstacle *finding
 }
@@ -85,14 +88,18 @@ func (t *Tester) study(s script) {
 	if h.background = h.startsInNew || h.hasTimer(typ, map[reflect.Type]bool{}); !h.background {
 		h.findShared(addressable(reflect.ValueOf(a.machine)), addressable(reflect.ValueOf(b.machine)), 0)
 	}
+	var taken snapshot
+	start := time.Now()
 	watch.during(func() {
 		a.applyAll(s.commands)
 		a.read()
-		taken := a.snapshot()
+		taken = a.snapshot()
 		t.large = len(taken.data) > largeSnapshot
 		b.restore(taken)
 	})
+	h.scriptTime = time.Since(start)
 	h.background = h.background || watch.remain(10*time.Millisecond)
+	t.studyWaiting(s, taken)
 }
 
 // isSame reports whether two machines are one. Values without a size may share their address.

@@ -174,7 +174,9 @@ func (c *instance) beginSnapshot() func() snapshot {
 	applied := c.applied
 	return func() snapshot {
 		var file bytes.Buffer
-		c.call(snapshotFails, "writing the snapshot", func() error { return write(&file) })
+		if err := recovered(func() error { return write(&file) }); err != nil {
+			stop(snapshotFails, applied, "writing the snapshot fails: %v", err) // Apply may be changing c.applied
+		}
 		return snapshot{data: file.Bytes(), applied: applied}
 	}
 }

@@ -248,3 +248,16 @@ func TestMistakeOfSharedStateIsNamed(t *testing.T) {
 		})
 	}
 }
+
+// lockedShop never releases the lock that Snapshot takes.
+type lockedShop struct{ *plainShop }
+
+func (s lockedShop) Snapshot() (func(io.Writer) error, error) {
+	defer s.mu.Lock()
+	return s.plainShop.Snapshot()
+}
+
+func TestMistakeOfAKeptLockIsNamed(t *testing.T) {
+	create := func(string) lockedShop { return lockedShop{plain{}.open(encodings["json"])} }
+	assertCause(t, begin(t, Subject[lockedShop, order, string]{New: create, Command: randomOrder}), lockKept, "still hang")
+}

@@ -85,13 +85,26 @@ func (t *Tester) explain(trip journey, s script, losses []finding, example strin
 
 // writeLate applies more commands before a snapshot is written. They must not change the snapshot.
 func (t *Tester) writeLate(s script) []finding {
+	if t.habits.waiting == applyWaits {
+		return nil
+	}
 	c := t.start(s.commands[:s.cut]...)
-	defer c.close()
+	defer func() {
+		if t.habits.obstacle == nil { // otherwise Apply still runs
+			c.close()
+		}
+	}()
 	early := c.snapshot()
 	write := c.beginSnapshot()
-	proof := guard(func() { c.applyAll(s.commands[s.cut:]) })
 	var late snapshot
-	failed := guard(func() { late = write() }) // in any case: it may end a transaction for which Close waits
+	var proof, failed *finding
+	apply := func() { proof = guard(func() { c.applyAll(s.commands[s.cut:]) }) }
+	finish := func() { failed = guard(func() { late = write() }) }
+	if waited := t.beforeWriter(apply, finish); waited {
+		t.habits.waiting = max(t.habits.waiting, othersWait) // only some commands wait, or the computer is busy
+	} else {
+		finish() // in any case: it may end a transaction for which Close waits
+	}
 	if proof != nil {
 		panic(proof)
 	}

@@ -1,10 +1,13 @@
 package machine
 
 import (
+	"bytes"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 
+	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replicasim"
 )
 
@@ -58,4 +61,38 @@ func (t *Test) see(machine any) any {
 		return nil
 	}
 	return t.Read(machine)
+}
+
+// avoidWaiting makes the members write their snapshots at once, if the machine waits for that. A run
+// has only one goroutine, so it would hang.
+func (t *Test) avoidWaiting() {
+	if _, done := t.machines.(eagerMachines); !done && t.Alone != nil && t.Alone.WaitsForWriter() {
+		t.machines = eagerMachines{t.machines}
+	}
+}
+
+// An eagerMachine writes each snapshot to memory before Snapshot returns.
+type (
+	eagerMachines struct{ replicasim.Machines }
+	eagerCopy     struct{ replicasim.Copy }
+	eagerMachine  struct{ host.AnyMachine }
+)
+
+func (m eagerMachines) Copy(dir string) (replicasim.Copy, error) {
+	c, err := m.Machines.Copy(dir)
+	return eagerCopy{c}, err
+}
+
+func (c eagerCopy) Hosted() host.AnyMachine { return eagerMachine{c.Copy.Hosted()} }
+
+func (m eagerMachine) Snapshot() (func(io.Writer) error, error) {
+	write, err := host.TakeSnapshot(m.AnyMachine)
+	if err != nil {
+		return nil, err
+	}
+	var file bytes.Buffer
+	if err := write(&file); err != nil {
+		return nil, err
+	}
+	return func(w io.Writer) error { _, err := w.Write(file.Bytes()); return err }, nil
 }

@@ -36,7 +36,10 @@ const (
 	stepLength   = 10 * time.Millisecond
 )
 
-func (t *Test) run(p *machinePlan) *Broken { return t.newRun(p).perform() }
+func (t *Test) run(p *machinePlan) *Broken {
+	t.avoidWaiting()
+	return t.newRun(p).perform()
+}
 
 func (t *Test) newRun(p *machinePlan) *machineRun {
 	return &machineRun{Test: t, plan: p, name: "host", cut: map[[2]uint64]int{}}
