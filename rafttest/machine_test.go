@@ -203,6 +203,7 @@ func TestMachineAcceptsCorrectMachines(t *testing.T) {
 		{"NaN", passes(zeroMachine[rootOfTotal], nil)},
 		{"Apply waits for the snapshot", passes(zeroMachine[lockingTotal], nil)},
 		{"Close waits for the snapshot", passes(zeroMachine[drainingTotal], nil)},
+		{"a Read that returns no copy", passes(zeroMachine[gobQueue], func(q *gobQueue) any { return q })},
 	} {
 		t.Run(tt.name, tt.run)
 	}
