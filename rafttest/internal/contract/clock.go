@@ -69,25 +69,36 @@ func (t *Tester) checkClocks(tb testing.TB) *Violation {
 	// The runtime ends the program if a goroutine outside a bubble uses a channel from inside.
 	test, usable := tb.(*testing.T)
 	usable = usable && !t.habits.outlivesClose && !t.habits.usesService && (t.closes || !t.habits.background)
-	e := experiment{run: func(s script) []finding {
-		var under [2]recording
-		for i, now := range []time.Time{earlyClock, lateClock} {
-			if usable {
-				under[i], usable = t.recordAt(test, now, s)
+	compare := func(second time.Time, blame cause, where string) experiment {
+		return experiment{run: func(s script) []finding {
+			var under [2]recording
+			for i, now := range []time.Time{earlyClock, second} {
+				if usable {
+					under[i], usable = t.recordAt(test, now, s)
+				}
 			}
-		}
-		if !usable {
-			return nil
-		}
-		where := fmt.Sprintf("with the clock in %d instead of %d", lateClock.Year(), earlyClock.Year())
-		return t.compareRecordings(under[0], under[1], where)
-	}}
+			if !usable {
+				return nil
+			}
+			found := t.compareRecordings(under[0], under[1], where)
+			for i := range found {
+				found[i].cause = blame
+			}
+			return found
+		}}
+	}
+	e := compare(lateClock, clock, fmt.Sprintf("with the clock in %d instead of %d", lateClock.Year(), earlyClock.Year()))
+	// A difference that recurs under one clock comes from the copies that ran before.
+	control := compare(earlyClock, stateShared, "in a copy that runs after another one")
 	for seed, start := uint64(1), time.Now(); usable && seed <= firstSeeds && time.Since(start) < firstTime; seed++ {
 		s, v := t.prepare(seed)
 		if v != nil {
 			return v
 		}
 		if f := e.find(s); f != nil && f.cause == clock {
+			if g := control.find(s); g != nil && g.cause == stateShared {
+				return control.shrink(s, g)
+			}
 			return e.shrink(s, f)
 		} else if f != nil {
 			return nil // the other experiments name this mistake, if it occurs with the real clock

@@ -38,6 +38,7 @@ var (
 		"let the caller put the time into the command"}
 	chance = cause{OfApply, "The machine depends on the order of a map, on chance, or on state that its copies share: " +
 		"sort the keys before you range over a map, let the caller put random numbers into the command, and keep no state in global variables"}
+	stateShared    = cause{OfApply, "The copies of the machine share state, such as a global variable: keep all state in the value that New creates"}
 	sameMachine    = cause{OfApply, "New returns the same machine each time, so all members share one state: create a machine in each call"}
 	commandWritten = cause{OfApply, "Apply changes the bytes of a command, which belong to the log: copy them before you change or keep them"}
 	resultShared   = cause{OfApply, "A result shares memory with the state, so later commands change it while its caller uses it: return a copy"}

@@ -261,3 +261,12 @@ func TestMistakeOfAKeptLockIsNamed(t *testing.T) {
 	create := func(string) lockedShop { return lockedShop{plain{}.open(encodings["json"])} }
 	assertCause(t, begin(t, Subject[lockedShop, order, string]{New: create, Command: randomOrder}), lockKept, "still hang")
 }
+
+func TestMistakeOfAGlobalMapIsNotBlamedOnTheClock(t *testing.T) {
+	stock := map[string]int{}
+	global := plain{
+		onNew:     func(s *plainShop) { s.Stock = stock },
+		onRestore: func(s *plainShop, _ goods) { clear(stock); s.Stock = stock },
+	}
+	assertCause(t, global.try(t, encodings["json"]), stateShared, "after another one")
+}
