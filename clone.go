@@ -46,6 +46,9 @@ func (r *raft) detach() {
 	}
 	if r.leader != nil {
 		r.leader.table, r.leader.entries = r.leader.table.Clone(), slab[raftpb.Entry]{}
+		if r.leader.removed != nil {
+			r.leader.removed = &removals{list: owned(r.leader.removed.list)}
+		}
 	}
 	if r.transfer != nil {
 		r.transfer.results.detach()

@@ -358,6 +358,12 @@ func (e *encoder) lease(r *raft, rd *reads) {
 func (e *encoder) leadership(r *raft) {
 	l := r.leader
 	e.number(l.lastEpoch)
+	removed := l.removed.all()
+	e.count(len(removed))
+	e.byName(len(removed), func(i int) uint64 { return removed[i].id }, func(i int) {
+		e.id(removed[i].id)
+		e.number(removed[i].last)
+	})
 	e.count(int(l.heartbeat))
 	e.flag(r.committedInTerm())
 	if !r.committedInTerm() {

@@ -9,19 +9,22 @@ import (
 
 // heardFrom records that m came from this term's leader, and restarts the election timer. It
 // returns an error if another member leads, or if m was sent before this member was removed and
-// added again.
+// added again. A message without an epoch is accepted, and does not change the known epoch.
 func (r *raft) heardFrom(m *raftpb.Message) error {
 	switch {
 	case r.lead != None && r.lead != m.From:
 		return r.secondLeader(m)
-	case m.Epoch < r.leaderEpoch:
+	case m.Epoch < r.leaderEpoch && m.Epoch != 0:
 		return malformed(m, "it was sent before this member was removed and added again")
+	case r.mayBeOldHeartbeat(m):
+		return malformed(m, "it has no Epoch, and counts on entries that this member lacks; if this recurs, the "+
+			"member has lost data: replace it under a new id, and let the transport carry Message.Epoch")
 	}
 	r.clock.election = 0
 	if r.cfg.LeaseReads {
 		r.clock.noVoteUntil = r.clock.now + uint64(r.cfg.ElectionTick)
 	}
-	if r.leaderEpoch != m.Epoch {
+	if r.leaderEpoch != m.Epoch && m.Epoch != 0 {
 		r.leaderEpoch = m.Epoch
 		r.reads.forgetKeys()
 	}

@@ -90,6 +90,7 @@ func (r *raft) confChangedAsLeader() {
 	l.lastEpoch++
 	former := l.table
 	l.table = former.Configure(r.conf, r.log.last()+1, l.lastEpoch)
+	r.noteRemovals(former)
 	clear(former) // the old table may be part of l's allocation, and would keep old messages alive
 	l.replicate = true
 	r.countSelf()

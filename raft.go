@@ -89,6 +89,8 @@ type leadership struct {
 	table progress.Table
 	// lastEpoch is the last epoch that was assigned: see Progress.Epoch.
 	lastEpoch uint64
+	// removed is nil until this leader removes a member.
+	removed *removals
 	// termStart is the index of the first entry of this term.
 	termStart uint64
 	// settleIndex is the index of the first entry that this leader appends after it applied the

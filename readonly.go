@@ -309,7 +309,7 @@ func (r *raft) askLeader(all ...askedReads) {
 		r.out.version++
 	}
 	r.reads.sequence++
-	key := readKey(r.id, r.incarnation, r.reads.sequence, r.term, r.leaderEpoch)
+	key := readKey(r.id, r.incarnation, r.reads.sequence, r.term, r.membershipTag())
 	m := r.newMessage(raftpb.MsgReadIndex, r.lead)
 	m.Term, m.Epoch, m.Entries = 0, r.leaderEpoch, []*raftpb.Entry{{Data: key}}
 	for _, a := range all {
@@ -333,10 +333,10 @@ const readKeyBytes = 40
 
 // readKey returns a unique key for a read request. The sequence number differs between requests,
 // and the incarnation between restarts. If a member is removed and added again with the same id,
-// its term or its epoch differs.
-func readKey(id, incarnation, sequence, term, epoch uint64) []byte {
+// its term or its membershipTag differs.
+func readKey(id, incarnation, sequence, term, tag uint64) []byte {
 	key := make([]byte, 0, readKeyBytes)
-	for _, n := range [...]uint64{id, incarnation, sequence, term, epoch} {
+	for _, n := range [...]uint64{id, incarnation, sequence, term, tag} {
 		key = binary.BigEndian.AppendUint64(key, n)
 	}
 	return key

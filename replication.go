@@ -258,6 +258,7 @@ func (r *raft) sendSnapshot(pr *progress.Progress) {
 
 // answeredBy returns the progress of the member that sent the response m, and marks that member as
 // active. It returns nil if the member was removed after it sent m, even if it was added again since.
+// If m has no epoch, it cannot detect the latter: see mayPrecedeRemoval.
 func (r *raft) answeredBy(m *raftpb.Message) *progress.Progress {
 	pr := r.leader.table.Get(m.From)
 	if pr == nil || (m.Epoch != 0 && m.Epoch != pr.Epoch) {
@@ -278,6 +279,10 @@ func (r *raft) appendAcked(m *raftpb.Message) error {
 	}
 	if m.Reject {
 		return r.appendRejected(pr, m)
+	}
+	if m.Epoch == 0 && r.leader.removed.mayPrecedeRemoval(m) {
+		r.probeAfter(pr, m.Index)
+		return nil
 	}
 	advanced := pr.Acked(m.Index)
 	r.leader.replicate = true

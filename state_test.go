@@ -38,6 +38,7 @@ func everything(t *testing.T) *raft {
 	r.leader = &leadership{
 		table: progress.Table(nil).Configure(conf, 20, 1), lastEpoch: 6, termStart: 25, settleIndex: 26, pendingConf: 21, uncommitted: 11,
 		lastAtQuorumCheck: 24, heartbeat: 1, replicate: true,
+		removed: &removals{list: append(roomFor[removal](), removal{id: 6, last: 19})},
 	}
 	r.leader.entries.next(0)
 	for i := range r.leader.table {

@@ -216,8 +216,8 @@ var heldOutLog = []Mutant{
 		Change: "A member that knows its epoch refuses a higher one. If it is removed and added again in one term, it accepts no " +
 			"more messages.",
 		Expected: rules(Liveness),
-		Old:      `case m.Epoch < r.leaderEpoch:`,
-		New:      `case m.Epoch < r.leaderEpoch || (m.Epoch > r.leaderEpoch && r.leaderEpoch > 0):`,
+		Old:      `case m.Epoch < r.leaderEpoch && m.Epoch != 0:`,
+		New:      `case (m.Epoch < r.leaderEpoch && m.Epoch != 0) || (m.Epoch > r.leaderEpoch && r.leaderEpoch > 0):`,
 	},
 	{
 		Number: "H137", Name: "applying-without-bound", File: "log.go",
@@ -248,7 +248,7 @@ var heldOutLog = []Mutant{
 		Change: "A member accepts messages that the leader sent before the member was removed and added again. Such a heartbeat " +
 			"wrongly says that it has lost entries.",
 		Expected: rules(Liveness, MatchTruth),
-		Old:      `case m.Epoch < r.leaderEpoch:`,
+		Old:      `case m.Epoch < r.leaderEpoch && m.Epoch != 0:`,
 		New:      `case false:`,
 	},
 	{

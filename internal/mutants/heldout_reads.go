@@ -113,7 +113,7 @@ var heldOutReads = []Mutant{
 		Change: "The key of a read request lacks the epoch. A member that returns with an empty disk uses the same keys as " +
 			"before, and accepts late answers to its old requests.",
 		Expected: rules(Linearizability),
-		Old:      "r.reads.sequence, r.term, r.leaderEpoch)",
+		Old:      "r.reads.sequence, r.term, r.membershipTag())",
 		New:      "r.reads.sequence, r.term, 0)",
 	},
 	{
