@@ -22,7 +22,7 @@ var typicalRates = rafttest.Faults{
 	SlowDisk: 10 * time.Millisecond, SlowApply: 10 * time.Millisecond,
 	WriteError: 0.3, LoseDisk: 0.2, CorruptDisk: 0.2,
 	Drift: 0.1, Burst: 1, Starve: 1, TickPairs: 0.5,
-	Change: 5, Transfer: 2, Compact: 5, Poke: 1,
+	Change: 5, Transfer: 2, Compact: 5, Poke: 1, DropEpoch: true,
 }
 
 // faultChoice is the value of the flag -faults: which faults happen. Without the flag, the seed

@@ -235,8 +235,7 @@ func (c *Cluster) afterStep(m *Member, msg *raftpb.Message, err error) {
 		c.checkFollows(m, msg, err)
 	case raftpb.MsgReadIndex:
 		if c.timed && err == nil && m.seen.status.RaftState == raft.StateLeader {
-			*m.timing.remoteReads(m.Node.BasicStatus().Term)++
-			c.checkPendingReads(m)
+			c.noteRemoteRead(m, msg)
 		}
 	case raftpb.MsgAppResp, raftpb.MsgHeartbeatResp, raftpb.MsgTimeoutNowRefused:
 		if c.timed {
@@ -285,9 +284,9 @@ func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 		if was.term == now.term && was.epoch == now.epoch && now.index < was.index {
 			c.broken(OnlyGrows, m, "match of %d falls from %d to %d", pr.ID, was.index, now.index)
 		}
-		if f := c.Member(pr.ID); now != was && pr.Match > 0 && f.ackedTo(term, m.ID, pr.Epoch) < pr.Match {
+		if f := c.Member(pr.ID); now != was && pr.Match > 0 && c.ackedBy(f, term, m.ID, pr.Epoch) < pr.Match {
 			v := c.broken(MatchTruth, m, "its Match for member %d is %d, but that member has acknowledged only %d to this leader since it was added",
-				pr.ID, pr.Match, f.ackedTo(term, m.ID, pr.Epoch))
+				pr.ID, pr.Match, c.ackedBy(f, term, m.ID, pr.Epoch))
 			v.Members, v.Cells = []uint64{m.ID, pr.ID}, []Cell{{Member: pr.ID, Index: pr.Match}}
 			v.message = selectorOf(msg)
 		}
@@ -298,13 +297,19 @@ func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 	})
 }
 
-func (m *Member) ackedTo(term, to, epoch uint64) uint64 {
+// ackedBy returns the highest index that m has acknowledged to a leader in an epoch. If the
+// transport drops epochs, all acknowledgements from the member's present disk count, too.
+func (c *Cluster) ackedBy(m *Member, term, to, epoch uint64) (index uint64) {
 	for i := len(m.acks) - 1; i >= 0; i-- {
-		if a := &m.acks[i]; a.Term == term && a.To == to && a.epoch == epoch {
+		switch a := &m.acks[i]; {
+		case a.Term != term || a.To != to:
+		case c.Setup.DropEpoch == 0 && a.epoch == epoch:
 			return a.index
+		case c.Setup.DropEpoch != 0 && (a.epoch == epoch || !a.forgotten):
+			index = max(index, a.index)
 		}
 	}
-	return 0
+	return index
 }
 
 // maxAcks limits the number of Acks that the checks remember for each member. The oldest Acks are

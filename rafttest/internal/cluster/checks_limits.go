@@ -24,9 +24,18 @@ func (c *Cluster) checkApplyLimit(m *Member, ents []*raftpb.Entry) {
 	}
 }
 
-// checkPendingReads checks that at most MaxPendingReads reads wait for an index.
-func (c *Cluster) checkPendingReads(m *Member) {
-	waits := 0
+// noteRemoteRead counts a read request that the leader m has received, until it is answered or
+// refused. A leader drops a request without an epoch instead of refusing it.
+func (c *Cluster) noteRemoteRead(m *Member, msg *raftpb.Message) {
+	if most := c.Setup.MaxPendingReads; msg.Epoch == 0 && most > 0 && m.pendingReads() >= most {
+		return
+	}
+	*m.timing.remoteReads(m.Node.BasicStatus().Term)++
+	c.checkPendingReads(m)
+}
+
+// pendingReads returns the number of reads that wait for an index.
+func (m *Member) pendingReads() (waits int) {
 	if m.seen.status.RaftState == raft.StateLeader {
 		waits = *m.timing.remoteReads(m.seen.status.Term)
 	}
@@ -35,7 +44,12 @@ func (c *Cluster) checkPendingReads(m *Member) {
 			waits++
 		}
 	}
-	if most := c.Setup.MaxPendingReads; most > 0 && waits > most {
+	return waits
+}
+
+// checkPendingReads checks that at most MaxPendingReads reads wait for an index.
+func (c *Cluster) checkPendingReads(m *Member) {
+	if waits, most := m.pendingReads(), c.Setup.MaxPendingReads; most > 0 && waits > most {
 		c.broken(Limits, m, "%d reads wait for an index; MaxPendingReads is %d", waits, most)
 	}
 }
@@ -98,7 +112,8 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 func (c *Cluster) noteAppendAnswer(m *Member, msg *raftpb.Message) {
 	s := &m.seen.status
 	w := at(&m.timing.windows, msg.From)
-	if s.RaftState != raft.StateLeader || s.Term != msg.Term || msg.Index > s.LastIndex || w.term != msg.Term || w.epoch != msg.Epoch {
+	if s.RaftState != raft.StateLeader || s.Term != msg.Term || msg.Index > s.LastIndex || w.term != msg.Term ||
+		(w.epoch != msg.Epoch && msg.Epoch != 0) {
 		return
 	}
 	if msg.Reject {

@@ -95,6 +95,7 @@ func (c *Cluster) empty(m *Member) {
 		}
 	}
 	m.Disk, m.answered, m.timing, m.emptiedAt, c.emptied = &disk{}, false, timing{}, c.sent, m.ID
+	m.emptiedAfter = m.RemovedAt
 	for i := range m.acks {
 		m.acks[i].forgotten = true
 	}
@@ -103,6 +104,9 @@ func (c *Cluster) empty(m *Member) {
 // noteEpoch records the epoch in a leader's message, and checks that the member ignores messages
 // with earlier epochs.
 func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
+	if msg.Epoch == 0 {
+		return
+	}
 	h := &m.leaderEpoch
 	if h.term == msg.Term && msg.Epoch < h.epoch {
 		c.brokenBy(AnswersFit, m, msg, "it knows from leader %d that its epoch is %d, but accepts a message of the earlier epoch %d", msg.From, h.epoch,
@@ -130,7 +134,7 @@ type membership struct {
 func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 	msg := c.stepped
 	return msg != nil && msg.Type == raftpb.MsgHeartbeat && errors.Is(err, raft.ErrDataLoss) && c.arrived <= m.emptiedAt &&
-		(m.leaderEpoch.term != msg.Term || m.leaderEpoch.epoch <= msg.Epoch)
+		(m.leaderEpoch.term != msg.Term || m.leaderEpoch.epoch <= max(msg.Epoch, 1))
 }
 
 // checkReadKey checks that a member never uses the same key for two read requests, not even after a
@@ -138,9 +142,11 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 // request could be mistaken for the answer to the new one.
 //
 // The check skips requests with an old epoch. When the member made such a request, it did not know
-// yet that it had been removed and added again, so it could not avoid its old keys.
+// yet that it had been removed and added again, so it could not avoid its old keys. A member
+// without an epoch knows that at the latest when it has applied an entry from after its removal.
 func (c *Cluster) checkReadKey(m *Member, msg *raftpb.Message) {
-	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch {
+	if m.leaderEpoch.beforeEmptied || msg.Epoch < m.leaderEpoch.epoch ||
+		(msg.Epoch == 0 && m.emptiedAt > 0 && m.Applied <= m.emptiedAfter) {
 		return
 	}
 	key := string(msg.Entries[0].GetData())

@@ -35,6 +35,8 @@ type Member struct {
 	// emptiedAt is the Packet.Number of the cluster's latest message at the time when this member
 	// returned with an empty disk. It is 0 if that has never happened.
 	emptiedAt uint64
+	// emptiedAfter is the value that RemovedAt had at that time.
+	emptiedAfter uint64
 	// keys are the keys of the read requests that the member has sent since its first start.
 	keys map[string]struct{}
 	// leaderEpoch is the term and the epoch in the last message from a leader. A restart resets it.

@@ -3,6 +3,8 @@ package cluster
 import (
 	"cmp"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -79,19 +81,49 @@ func (c *Cluster) deliver(a *Action, p *Packet) bool {
 	if p.Number > 0 {
 		c.checkUnchanged(m, p.Message.Entries, p.content, "a message")
 	}
-	c.beforeStep(m, p.Message)
-	c.stepped, c.arrived = p.Message, p.origin
-	err := m.Node.Step(p.Message)
+	msg := c.Setup.carried(p.Message)
+	c.beforeStep(m, msg)
+	c.stepped, c.arrived = msg, p.origin
+	err := m.Node.Step(msg)
 	c.noteError(m, err)
 	c.pump(m)
 	c.stepped = nil
 	if m.Up() {
-		c.afterStep(m, p.Message, err)
-		c.toldToCampaign = p.Message.GetType() == raftpb.MsgTimeoutNow
+		c.afterStep(m, msg, err)
+		c.toldToCampaign = msg.GetType() == raftpb.MsgTimeoutNow
 		c.checkMember(m)
 		c.toldToCampaign = false
 	}
 	return true
+}
+
+// The parts of Setup.DropEpoch.
+const (
+	DropEpochOfAppends = 1 << iota
+	DropEpochOfSnapshots
+	DropEpochOfHeartbeats
+	DropEpochOfOthers
+	DropEpochSometimes
+)
+
+// carried returns a message as the transport delivers it. The result depends only on the message,
+// so it stays the same if a schedule is shortened.
+func (s *Setup) carried(m *raftpb.Message) *raftpb.Message {
+	kind := DropEpochOfOthers
+	switch m.Type {
+	case raftpb.MsgApp:
+		kind = DropEpochOfAppends
+	case raftpb.MsgSnap:
+		kind = DropEpochOfSnapshots
+	case raftpb.MsgHeartbeat:
+		kind = DropEpochOfHeartbeats
+	}
+	if s.DropEpoch&kind == 0 || m.Epoch == 0 || (s.DropEpoch&DropEpochSometimes != 0 && (m.Index+m.Commit)%2 == 0) {
+		return m
+	}
+	m = proto.CloneOf(m)
+	m.Epoch = 0
+	return m
 }
 
 // beforeStep records data for the checks, right before a member handles a message.

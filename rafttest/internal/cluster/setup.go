@@ -40,6 +40,11 @@ type Setup struct {
 	// bootstrapped again or, in some clusters, gets the missing entries from the leader.
 	TornBootstrap int
 
+	// DropEpoch makes the transport deliver messages without their Epoch, also after the faults
+	// have ended. It is a sum that selects the messages: 1 appends, 2 snapshots, 4 heartbeats, 8 all
+	// others. If 16 is added, about half of the selected messages keep their Epoch.
+	DropEpoch int
+
 	// NewStateMachine creates a state machine; nil means a map from keys to values.
 	NewStateMachine func() StateMachine
 }
@@ -160,6 +165,7 @@ func Settings(c *Setup) []Setting {
 		FlagOf("disable-check-quorum", &c.DisableCheckQuorum), FlagOf("disable-forwarding", &c.DisableForwarding),
 		numberOf("max-pending-reads", &c.MaxPendingReads), FlagOf("advance", &c.Advance),
 		FlagOf("late-acks", &c.LateAcks), numberOf("torn-bootstrap", &c.TornBootstrap),
+		numberOf("drop-epoch", &c.DropEpoch),
 	}
 }
 

@@ -70,6 +70,19 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 	return r, s, f
 }
 
+const allEpochs = cluster.DropEpochOfAppends | cluster.DropEpochOfSnapshots | cluster.DropEpochOfHeartbeats |
+	cluster.DropEpochOfOthers
+
+// epochDrops are the values of Setup.DropEpoch from which Faults.DropEpoch chooses.
+var epochDrops = [...]int{
+	cluster.DropEpochOfAppends,
+	cluster.DropEpochOfAppends | cluster.DropEpochOfSnapshots | cluster.DropEpochSometimes,
+	cluster.DropEpochOfHeartbeats,
+	cluster.DropEpochOfHeartbeats | cluster.DropEpochOfOthers,
+	allEpochs,
+	allEpochs | cluster.DropEpochSometimes,
+}
+
 // storm changes the faults so that leaders change before they finish any work.
 func (f *Faults) storm(r *rand.Rand, s *cluster.Setup) {
 	f.Drop = max(f.Drop, 0.4*r.Float64()*float64(r.IntN(2)))

@@ -92,6 +92,10 @@ type Faults struct {
 	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke
 	// makes members campaign or forget their leader.
 	Change, Transfer, Compact, Poke float64
+
+	// DropEpoch makes the transport drop Message.Epoch during the whole run. The seed decides from
+	// which messages, unless Setup.DropEpoch does. Random faults never include it.
+	DropEpoch bool
 }
 
 // mostFaults is the highest allowed rate of a fault, per second. At a higher rate, a run would

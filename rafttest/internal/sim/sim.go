@@ -118,6 +118,9 @@ func newSimulation(o Options) (*simulation, error) {
 	}
 	cluster.SetDefaults(setup)
 	faults.bound(setup)
+	if faults.DropEpoch && setup.DropEpoch == 0 {
+		setup.DropEpoch = epochDrops[o.Seed%uint64(len(epochDrops))]
+	}
 	s := &simulation{options: o, rng: rng, faults: faults, workload: cluster.CompleteWorkload(o.Workload, o.ownMachine())}
 	c, err := cluster.NewCluster(setup, false)
 	if err != nil {

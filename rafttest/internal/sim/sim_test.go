@@ -60,6 +60,20 @@ func TestRunsBreakNoRuleAndReachAllMarks(t *testing.T) {
 	}
 }
 
+// Members are removed and added again while old messages are on their way, and the transport drops
+// the epochs that would mark these messages as old.
+func TestRunsWithoutEpochsBreakNoRule(t *testing.T) {
+	reached := marks.NewMarks()
+	for seed := range race.Fewer(5 * uint64(len(epochDrops))) {
+		faults := &Faults{DropEpoch: true, Change: 20, Late: 0.03, Delay: 3 * time.Millisecond, Compact: 2, Crash: 0.3}
+		r := simulate(t, Options{Seed: seed, Duration: 2 * time.Second, Faults: faults, Marks: reached})
+		require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
+	}
+	if !race.Enabled {
+		assert.NotContains(t, reached.Missing(), "a removed member came back with an empty disk")
+	}
+}
+
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 	for seed := range race.Fewer(20) {
 		first, again := marks.NewMarks(), marks.NewMarks()
