@@ -108,7 +108,7 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 	begin := time.Now()
 	return f.inCopy(ctx, m, func(binary, dir string) error {
 		k.BuildSeconds = time.Since(begin).Seconds()
-		if err := f.search(ctx, binary, dir, k, m.OfReplica()); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
+		if err := f.search(ctx, binary, dir, k, m); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
 			// Skip the explorer in two cases: the fault is outside package raft, which is all that
 			// the explorer tests; or the fault is held out, and the simulator has already found it.
 			return err
@@ -119,12 +119,20 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 
 // search simulates a broken copy of the library until a rule is broken or the time is up. It
 // skips seeds in which the correct library breaks a rule, too.
-func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, ofReplica bool) error {
+func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, m mutants.Mutant) error {
+	var runs spec
+	var faults []string
+	if m.Faults != "" {
+		if err := runs.faults.Set(m.Faults); err != nil {
+			return err
+		}
+		faults = []string{"-faults", m.Faults}
+	}
 	for first := uint64(1); ; {
 		left := f.limit - time.Duration(k.Seconds*float64(time.Second))
-		args := []string{"-seeds", fmt.Sprintf("%d-", first), "-for", left.String()}
-		simulate := (&spec{}).simulate
-		if ofReplica {
+		args := append([]string{"-seeds", fmt.Sprintf("%d-", first), "-for", left.String()}, faults...)
+		simulate := runs.simulate
+		if m.OfReplica() {
 			args, simulate = append(args, "-machine"), simulateMachine
 		}
 		err := f.simulate(ctx, binary, dir, k, args...)

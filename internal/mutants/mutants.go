@@ -27,6 +27,10 @@ type Mutant struct {
 	// Expected lists the rules that this mutant may break. A run should break at least one of them.
 	Expected []string
 
+	// Faults, if set, is the value of -faults for the simulation. It is for mutants that need a fault
+	// which random runs lack.
+	Faults string
+
 	// To make the mutant, New replaces Old in File. If File is empty, the mutant is the unchanged
 	// library. The field Also has further replacements, which few mutants need.
 	File, Old, New string
@@ -82,7 +86,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tableEpochs, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.
