@@ -198,6 +198,9 @@ func (r *raft) campaign(transfer bool) error {
 	if r.state == StateLeader {
 		return nil
 	}
+	if err := r.endCatchUpIfForced(); err != nil {
+		return err
+	}
 	if err := r.mayCampaign(transfer); err != nil {
 		return err
 	}

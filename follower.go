@@ -83,6 +83,7 @@ func (r *raft) takeEntries(m *raftpb.Message) error {
 	if first <= s.lastIndex() {
 		r.out.truncateWrites(first - 1)
 		r.log.replace(s, first)
+		r.forced = false
 	}
 	// Only entries up to the end of this append are known to match the leader's log (figure 2).
 	r.log.commitTo(min(m.Commit, s.lastIndex()))
@@ -180,6 +181,7 @@ func (r *raft) installSnapshot(m *raftpb.Message) error {
 	r.out.truncateWrites(r.log.committed)
 	r.log.restore(m.Snapshot)
 	r.restored = &restoredConf{index: id.index, conf: conf}
+	r.forced = false
 	r.acknowledge(m, id.index)
 	return nil
 }

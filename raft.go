@@ -26,6 +26,8 @@ type raft struct {
 	state StateType
 	// hasHardState is set if a HardState is in the storage, or was handed out in a Ready.
 	hasHardState bool
+	// forced is set if mayBeForced held at the start, and no leader has changed the log since.
+	forced bool
 	// confVersion counts how often the configuration was set.
 	confVersion uint32
 	lead        uint64
@@ -176,6 +178,7 @@ func newRaft(cfg *Config) (*raft, error) {
 		r.term, r.vote = last, None
 		r.out.version++
 	}
+	r.forced = r.mayBeForced(max(stored.commit, log.firstIndex()-1))
 	r.drawTimeout()
 	if cfg.LeaseReads && r.term > 0 {
 		// Just before the restart, this member may have promised a leader to grant no votes.
