@@ -24,7 +24,7 @@ func (rn *RawNode) Clone(storage Storage, rand Rand) *RawNode {
 		c.log.storage = storage
 	}
 	if rand != nil {
-		c.own = &ownOptions{rand: rand, logger: c.own.logger}
+		c.own = &ownOptions{rand: rand, logger: c.own.logger, stalls: c.own.stalls}
 	}
 	c.detach()
 	return rawNode(&c)

@@ -154,10 +154,12 @@ type options struct {
 }
 
 // ownOptions are the parts of Config that usually differ between members. Like options, they never
-// change.
+// change: setStalls replaces them as a whole.
 type ownOptions struct {
 	rand   Rand // may be nil
 	logger *slog.Logger
+	// stalls is nil unless errors recur. It is here because raft has no room for another pointer.
+	stalls *stalls
 }
 
 // noOwnOptions is shared by all members that have neither a Rand nor a Logger.

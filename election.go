@@ -63,7 +63,7 @@ func (r *raft) tick() {
 	}
 	if r.clock.election >= r.clock.timeout {
 		if err := r.campaign(false); err != nil && r.failed == nil {
-			r.logger().Debug("cannot campaign", "err", err)
+			r.campaignRefused(err)
 			r.announceCommitted()
 		}
 		r.clock.election = 0
@@ -100,6 +100,7 @@ func (r *raft) freeSpareMemory() {
 	}
 	r.out.freeSpareMemory()
 	r.log.freeSpareMemory()
+	r.freeStalls()
 }
 
 func (r *raft) tickLeader() {
@@ -204,6 +205,7 @@ func (r *raft) campaign(transfer bool) error {
 	if err := r.mayCampaign(transfer); err != nil {
 		return err
 	}
+	r.endCampaignStall()
 	if r.preVote() && !transfer {
 		r.becomePreCandidate()
 		return nil

@@ -26,7 +26,7 @@ import (
 //     ids, it must do the same.
 //   - The order of two messages to different members is left out if it has no effect.
 //   - The texts of errors are left out, and everything about a member that has stopped.
-//   - Caches and BasicStatus.ConfigVersion are left out.
+//   - Caches, BasicStatus.ConfigVersion, Status.CannotCampaign and Status.RefusesLeader are left out.
 //
 // Two things are not replaced: the keys of reads that were sent to a leader, and the numbers of
 // heartbeat rounds. Messages in flight contain them, and an old number must not equal a new one.

@@ -380,7 +380,7 @@ func (n *Node) ApplyConfChange(cc raftpb.ConfChangeI) (cs *raftpb.ConfState, err
 
 // Step queues a message from another member. It waits only while the queue is full. It returns
 // ErrStepLocalMsg for types that members never send. Errors in handling the queued message are not
-// returned, but logged at level Debug.
+// returned, but logged at level Debug. Status.RefusesLeader shows those that recur.
 func (n *Node) Step(ctx context.Context, m *raftpb.Message) error {
 	if raftpb.IsLocalMsg(m.GetType()) {
 		return fmt.Errorf("%w: %v from %d", ErrStepLocalMsg, m.GetType(), m.GetFrom())

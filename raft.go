@@ -450,6 +450,7 @@ func (r *raft) setLeader(lead uint64) {
 			r.logger().Info("follows a leader", "term", r.term, "leader", lead)
 		}
 		r.settleTransfer(lead)
+		r.endCampaignStall()
 	}
 }
 

@@ -160,7 +160,11 @@ func (rn *RawNode) Step(m *raftpb.Message) error {
 		!rn.raft.conf.Contains(m.GetFrom()):
 		return fmt.Errorf("%w: %v from %d", ErrStepPeerNotFound, m.GetType(), m.GetFrom())
 	}
-	return rn.raft.Step(m)
+	err := rn.raft.Step(m)
+	if err != nil {
+		rn.raft.messageRefused(m, err)
+	}
+	return err
 }
 
 // HasReady reports whether Ready would return any work, or an error.

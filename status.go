@@ -41,6 +41,13 @@ type Status struct {
 	Config *raftpb.ConfState
 	// Progress describes all members, by ascending id. It is nil if this member does not lead.
 	Progress []PeerStatus
+	// CannotCampaign says why this voter may not campaign, if it has heard no leader for more than
+	// five election timeouts. Otherwise it is empty.
+	CannotCampaign string
+	// RefusesLeader is the last error for an append, a heartbeat or a snapshot, if this member has
+	// kept refusing such messages for five election timeouts. It is empty again three election
+	// timeouts after the last refusal.
+	RefusesLeader string
 }
 
 // PeerStatus is what a leader knows of one member.
@@ -85,6 +92,8 @@ func (r *raft) basicStatus() BasicStatus {
 
 func (r *raft) status() Status {
 	s := Status{BasicStatus: r.basicStatus(), Config: r.conf.ConfState()}
+	stalls := r.stalls()
+	s.CannotCampaign, s.RefusesLeader = stalls.campaign.describe(r.clock.now), stalls.leader.describe(r.clock.now)
 	r.withProgress(func(p PeerStatus) { s.Progress = append(s.Progress, p) })
 	return s
 }

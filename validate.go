@@ -18,11 +18,11 @@ func malformed(m *raftpb.Message, reason string) error {
 // secondLeader rejects a message of another leader in the same term. Two leaders in one term break
 // Election Safety (§5.2), and no member can repair that.
 func (r *raft) secondLeader(m *raftpb.Message) error {
+	err := malformed(m, fmt.Sprintf("two leaders in one term: %d leads", r.lead))
 	if m.Type == raftpb.MsgHeartbeat { // log only for heartbeats: they recur, so that is enough
-		r.logger().Error("two leaders in one term: the cluster was begun with different peers, or a member lost its vote",
-			"term", r.term, "leader", r.lead, "other", m.From)
+		r.rivalHeard(m, err)
 	}
-	return malformed(m, fmt.Sprintf("two leaders in one term: %d leads", r.lead))
+	return err
 }
 
 // impossible panics, because checkMessage should have rejected the message.

@@ -1,0 +1,128 @@
+package raft
+
+import "github.com/raft/raft/raftpb"
+
+// These times are multiples of ElectionTick.
+const (
+	// A stall is reported once it has lasted for stallReportedAfter.
+	stallReportedAfter = 5
+	// A stall ends if its error does not recur for stallEndsAfter. That is longer than the longest
+	// election timeout.
+	stallEndsAfter = 3
+	// A stall is logged again after stallLoggedEvery.
+	stallLoggedEvery = 100
+)
+
+// stalls holds the errors that recur on a member. They only reach the log and Status, and never
+// affect the protocol. Clones share a value, so it is replaced instead of changed.
+type stalls struct {
+	// campaign: this voter hears no leader, and may not campaign.
+	campaign stall
+	// leader: this member refuses messages of a leader. rival: they come from a second leader.
+	leader, rival stall
+}
+
+// stall is an error that recurs. The numbers are ticks.
+type stall struct {
+	err error
+	// logAt is when to log the stall next. It is over at endsAt, unless the error recurs.
+	logAt, endsAt uint64
+	// reported is set once the stall was logged.
+	reported bool
+}
+
+// recur records that err has occurred, and reports whether to log it now. A new stall is first
+// reported after the given number of election timeouts.
+func (s *stall) recur(err error, now, electionTick, after uint64) (due bool) {
+	if now >= s.endsAt {
+		*s = stall{logAt: now + after*electionTick}
+	}
+	s.err, s.endsAt = err, now+stallEndsAfter*electionTick
+	if now < s.logAt {
+		return false
+	}
+	s.reported, s.logAt = true, now+stallLoggedEvery*electionTick
+	return true
+}
+
+// describe returns the error of a stall that was reported and is not over, or "".
+func (s stall) describe(now uint64) string {
+	if !s.reported || now >= s.endsAt {
+		return ""
+	}
+	return s.err.Error()
+}
+
+// stalls returns a copy of this member's stalls.
+func (r *raft) stalls() stalls {
+	if r.own.stalls == nil {
+		return stalls{}
+	}
+	return *r.own.stalls
+}
+
+func (r *raft) setStalls(s *stalls) {
+	own := *r.own
+	own.stalls = s
+	r.own = &own
+}
+
+// campaignRefused is called if this member may not campaign at an election timeout.
+func (r *raft) campaignRefused(err error) {
+	r.logger().Debug("cannot campaign", "err", err)
+	if !r.conf.IsVoter(r.id) {
+		return
+	}
+	s := r.stalls()
+	if s.campaign.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
+		remedy := "check that this member's writes and committed entries are handled and acknowledged"
+		if r.log.last() < r.catchUp {
+			remedy = "connect a member that has the missing entries; if the cluster was forced to continue " +
+				"without them, store this member's HardState with CatchUp 0"
+		}
+		r.logger().Error("this voter hears no leader, and may not campaign", "err", err, "remedy", remedy,
+			"term", r.term, "applied", r.log.applied, "last", r.log.last(), "catch_up", r.hardState().catchUp)
+	}
+	r.setStalls(&s)
+}
+
+// endCampaignStall is called when this member campaigns, or finds a leader.
+func (r *raft) endCampaignStall() {
+	if s := r.stalls(); s.campaign.err != nil {
+		s.campaign = stall{}
+		r.setStalls(&s)
+	}
+}
+
+// messageRefused is called if Step has returned err for m. Other messages of the leader may be
+// accepted meanwhile, so they do not end the stall.
+func (r *raft) messageRefused(m *raftpb.Message, err error) {
+	t := m.GetType()
+	if r.failed != nil || (t != raftpb.MsgApp && t != raftpb.MsgHeartbeat && t != raftpb.MsgSnap) {
+		return
+	}
+	s := r.stalls()
+	if s.leader.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
+		r.logger().Error("this member keeps refusing messages of a leader", "err", err,
+			"remedy", "check that the transport delivers each message unchanged, and to the right member and cluster",
+			"term", r.term, "leader", r.lead)
+	}
+	r.setStalls(&s)
+}
+
+// rivalHeard is called for a message of a second leader in this term.
+func (r *raft) rivalHeard(m *raftpb.Message, err error) {
+	s := r.stalls()
+	if s.rival.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), 0) {
+		r.logger().Error("two leaders in one term: the cluster was begun with different peers, or a member lost its vote",
+			"term", r.term, "leader", r.lead, "other", m.From)
+	}
+	r.setStalls(&s)
+}
+
+// freeStalls frees the memory of the stalls if all are over.
+func (r *raft) freeStalls() {
+	if s := r.own.stalls; s != nil && r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt) {
+		r.setStalls(nil)
+	}
+}

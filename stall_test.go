@@ -1,0 +1,99 @@
+package raft_test
+
+import (
+	"log/slog"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+// errorLog collects what a member logs at level Error.
+type errorLog struct{ strings.Builder }
+
+func (e *errorLog) config(c *raft.Config) {
+	c.Logger = slog.New(slog.NewTextHandler(e, &slog.HandlerOptions{Level: slog.LevelError}))
+}
+
+func (e *errorLog) count(text string) int { return strings.Count(e.String(), text) }
+
+func TestStallOfVoterThatMayNotCampaign(t *testing.T) {
+	var log errorLog
+	l := lagging(t, stored{config: log.config})
+	l.ticks(40)
+	assert.Empty(t, log.String()+l.Status().CannotCampaign, "an election may take that long")
+	clone := l.Clone(nil, nil)
+	l.ticks(1500)
+	assert.Equal(t, 2, log.count("may not campaign"))
+	assert.Contains(t, log.String(), "CatchUp 0")
+	assert.Contains(t, l.Status().CannotCampaign, "the log lacks entries that are committed")
+	assert.Empty(t, clone.Status().CannotCampaign)
+	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 3})
+	assert.Empty(t, l.Status().CannotCampaign, "a leader will send the entries")
+}
+
+func TestStallEndsWithCampaign(t *testing.T) {
+	l := startMember(t, stored{log: []uint64{1, 1}})
+	l.slow = true
+	l.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 1, Index: 2, LogTerm: 1, Entries: removalsOf(t, 1, 3), Commit: 3})
+	l.ticks(100)
+	require.Contains(t, l.Status().CannotCampaign, "the configuration change at 3 is committed and not applied")
+	l.slow = false
+	l.finishWrites(len(l.writes))
+	l.Advance()
+	require.NoError(t, l.Campaign())
+	assert.Empty(t, l.Status().CannotCampaign)
+}
+
+func TestStallIsNotReportedWithoutCause(t *testing.T) {
+	for name, p := range map[string]stored{
+		"a learner never campaigns": {voters: []uint64{2, 3}, learners: []uint64{1}},
+		"a voter that is cut off":   {},
+	} {
+		var log errorLog
+		p.config = log.config
+		l := startMember(t, p)
+		l.ticks(200)
+		assert.Empty(t, log.String()+l.Status().CannotCampaign, name)
+	}
+}
+
+func TestStallOfMemberThatRefusesItsLeader(t *testing.T) {
+	for want, m := range map[string]*raftpb.Message{
+		"removed and added again":    {Type: raftpb.MsgApp, From: 2, Epoch: 1},
+		"entry 5 follows entry 0":    {Type: raftpb.MsgApp, From: 2, Entries: entries(5, 1)},
+		"its snapshot has index 0":   {Type: raftpb.MsgSnap, From: 2},
+		"it is for 7":                {Type: raftpb.MsgApp, From: 2, To: 7},
+		"two leaders in one term: 2": {Type: raftpb.MsgHeartbeat, From: 3},
+		"the member has lost data":   {Type: raftpb.MsgHeartbeat, From: 2, Commit: 9},
+	} {
+		t.Run(want, func(t *testing.T) {
+			var log errorLog
+			l := startMember(t, stored{config: log.config})
+			m.Term = 1
+			pass := func(ticks int, refused bool) {
+				for range ticks {
+					l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 1, Epoch: 2})
+					if refused {
+						require.ErrorIs(t, l.step(m), raft.ErrMalformed)
+					}
+					l.ticks(1)
+				}
+			}
+			pass(5, true)
+			pass(100, false)
+			assert.Empty(t, l.Status().RefusesLeader, "a few late messages are no stall")
+			assert.Zero(t, log.count("keeps refusing"))
+			pass(1500, true)
+			assert.Contains(t, l.Status().RefusesLeader, want)
+			assert.Equal(t, 2, log.count("keeps refusing"))
+			assert.LessOrEqual(t, log.count("\n"), 5)
+			pass(30, false)
+			assert.Empty(t, l.Status().RefusesLeader)
+		})
+	}
+}
