@@ -284,9 +284,9 @@ func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 		if was.term == now.term && was.epoch == now.epoch && now.index < was.index {
 			c.broken(OnlyGrows, m, "match of %d falls from %d to %d", pr.ID, was.index, now.index)
 		}
-		if f := c.Member(pr.ID); now != was && pr.Match > 0 && c.ackedBy(f, term, m.ID, pr.Epoch) < pr.Match {
+		if f := c.Member(pr.ID); now != was && pr.Match > 0 && f.ackedTo(term, m.ID, pr.Epoch) < pr.Match {
 			v := c.broken(MatchTruth, m, "its Match for member %d is %d, but that member has acknowledged only %d to this leader since it was added",
-				pr.ID, pr.Match, c.ackedBy(f, term, m.ID, pr.Epoch))
+				pr.ID, pr.Match, f.ackedTo(term, m.ID, pr.Epoch))
 			v.Members, v.Cells = []uint64{m.ID, pr.ID}, []Cell{{Member: pr.ID, Index: pr.Match}}
 			v.message = selectorOf(msg)
 		}
@@ -297,28 +297,22 @@ func (c *Cluster) checkMatch(m *Member, msg *raftpb.Message) {
 	})
 }
 
-// ackedBy returns the highest index that m has acknowledged to a leader in an epoch. If the
-// transport drops epochs, all acknowledgements from the member's present disk count, too.
-func (c *Cluster) ackedBy(m *Member, term, to, epoch uint64) (index uint64) {
+func (m *Member) ackedTo(term, to, epoch uint64) uint64 {
 	for i := len(m.acks) - 1; i >= 0; i-- {
-		switch a := &m.acks[i]; {
-		case a.Term != term || a.To != to:
-		case c.Setup.DropEpoch == 0 && a.epoch == epoch:
+		if a := &m.acks[i]; a.Term == term && a.To == to && a.epoch == epoch {
 			return a.index
-		case c.Setup.DropEpoch != 0 && (a.epoch == epoch || !a.forgotten):
-			index = max(index, a.index)
 		}
 	}
-	return index
+	return 0
 }
 
 // maxAcks limits the number of Acks that the checks remember for each member. The oldest Acks are
 // dropped, because their terms are long over.
 const maxAcks = 64
 
-func (m *Member) acknowledged(msg *raftpb.Message) {
+func (m *Member) acknowledged(msg *raftpb.Message, epoch uint64) {
 	for i := len(m.acks) - 1; i >= 0; i-- {
-		if a := &m.acks[i]; a.Term == msg.Term && a.To == msg.To && a.epoch == msg.Epoch && !a.forgotten {
+		if a := &m.acks[i]; a.Term == msg.Term && a.To == msg.To && a.epoch == epoch && !a.forgotten {
 			a.index = max(a.index, msg.Index)
 			return
 		}
@@ -326,7 +320,7 @@ func (m *Member) acknowledged(msg *raftpb.Message) {
 	if len(m.acks) >= maxAcks {
 		m.acks = append([]Ack(nil), m.acks[maxAcks/2:]...)
 	}
-	m.acks = append(m.acks, Ack{Term: msg.Term, To: msg.To, epoch: msg.Epoch, index: msg.Index})
+	m.acks = append(m.acks, Ack{Term: msg.Term, To: msg.To, epoch: epoch, index: msg.Index})
 }
 
 // checkAcksKept checks that a member still has the entries that it has acknowledged to the leader

@@ -54,7 +54,7 @@ func (c *Cluster) checkTransferTarget(m *Member, msg *raftpb.Message) {
 	if !slices.Contains(m.Config.GetVoters(), msg.GetTo()) && !slices.Contains(m.Config.GetVotersOutgoing(), msg.GetTo()) {
 		c.brokenBy(TransfersSucceed, m, msg, "it sends MsgTimeoutNow to %d, which has no vote", msg.GetTo())
 	}
-	if err != nil || target == nil || target.Disk.holds(last, term) || c.ackedBy(target, msg.GetTerm(), m.ID, msg.GetEpoch()) >= last {
+	if err != nil || target == nil || target.Disk.holds(last, term) || target.ackedTo(msg.GetTerm(), m.ID, msg.GetEpoch()) >= last {
 		return
 	}
 	c.brokenBy(TransferHoldsProposals, m, msg, "it sends MsgTimeoutNow to %d, which lacks entry %d of term %d", msg.GetTo(), last, term)

@@ -158,7 +158,7 @@ func (c *Cluster) brokenBy(rule Rule, m *Member, msg *raftpb.Message, format str
 
 // checkAck checks that acknowledged entries are on the member's disk, and equal to the leader's.
 func (c *Cluster) checkAck(m *Member, msg *raftpb.Message) {
-	m.acknowledged(msg)
+	m.acknowledged(msg, c.epochOfAck(msg))
 	if msg.Index > m.Disk.Last() {
 		c.brokenBy(MatchTruth, m, msg, "it acknowledges entry %d to %d, but the log on its disk ends at %d", msg.Index, msg.To, m.Disk.Last()).at(m, msg.Index)
 		return

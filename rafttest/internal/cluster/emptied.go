@@ -118,6 +118,21 @@ func (c *Cluster) noteEpoch(m *Member, msg *raftpb.Message) {
 	*h = membership{term: msg.Term, epoch: msg.Epoch, beforeEmptied: c.arrived <= m.emptiedAt}
 }
 
+// epochOfAck returns the epoch to which an acknowledgement belongs that is sent now. If the transport
+// drops epochs, the message does not show that, so the leader is asked.
+func (c *Cluster) epochOfAck(msg *raftpb.Message) (epoch uint64) {
+	lead := c.Member(msg.To)
+	if c.Setup.DropEpoch == 0 || !lead.Up() {
+		return msg.Epoch
+	}
+	lead.Node.WithProgress(func(pr raft.PeerStatus) {
+		if pr.ID == msg.From {
+			epoch = pr.Epoch
+		}
+	})
+	return epoch
+}
+
 // membership holds the term and the epoch in the last message that a member got from a leader. The
 // leader gives a member a new epoch whenever the member is added to the cluster.
 type membership struct {

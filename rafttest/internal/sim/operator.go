@@ -141,6 +141,22 @@ func (s *simulation) bringBack(m *cluster.Member) {
 	}
 	s.do(&cluster.Action{Kind: cluster.ActRestart, Member: m.ID, N: cluster.RestartEmpty})
 	s.c.Mark(marks.MemberCameBackEmpty)
+	if s.c.Setup.DropEpoch != 0 && !s.calm {
+		s.repeatOldMessages(m.ID)
+	}
+}
+
+// repeatOldMessages copies the delayed appends, heartbeats and acknowledgements of a member that has
+// returned with an empty disk. So they arrive while it catches up, when they can do most harm.
+func (s *simulation) repeatOldMessages(id uint64) {
+	for _, p := range slices.Clone(s.c.InFlight) {
+		switch m := p.Message; m.Type {
+		case raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgAppResp:
+			if m.To == id || m.From == id {
+				s.copyLater(p)
+			}
+		}
+	}
 }
 
 // stopRemoved stops the removed members once the leader reports that the configuration without them
