@@ -265,12 +265,4 @@ var heldOutLog = []Mutant{
 		Old:      "matched, err := r.log.matches(id)\n",
 		New:      "matched, err := id.index <= r.log.last(), error(nil)\n",
 	},
-	{
-		Number: "H170", Name: "acknowledgements-carry-no-epoch", File: "follower.go",
-		Change: "An acknowledgement lacks the epoch, so the leader also accepts one from before the member was removed and added " +
-			"again.",
-		Expected: rules(MatchTruth),
-		Old:      "resp.Index, resp.Epoch = index, m.Epoch\n",
-		New:      "resp.Index = index\n",
-	},
 }

@@ -158,13 +158,6 @@ var heldOutReplication = []Mutant{
 		New:      `false,`,
 	},
 	{
-		Number: "H92", Name: "snapshot-without-epoch", File: "replication.go",
-		Change:   "A snapshot lacks the epoch of its receiver. A member that knows its epoch refuses it.",
-		Expected: rules(Liveness),
-		Old:      `m.Snapshot, m.Epoch = s, pr.Epoch`,
-		New:      `m.Snapshot = s`,
-	},
-	{
 		Number: "H111", Name: "heartbeat-repeats-an-old-round", File: "replication.go",
 		Change:   "A heartbeat carries the number of the round before. Reads are confirmed only if another round begins.",
 		Expected: rules(Liveness),

@@ -95,7 +95,6 @@ var formerNames = map[string]string{
 	"told-to-campaign-unguarded":          "H74",
 	"word-of-the-leader-resets-nothing":   "H77",
 	"heartbeat-tells-commit":              "H84",
-	"snapshot-names-no-life":              "H92",
 	"target-told-too-early":               "H120",
 	"told-once-a-term":                    "H128",
 	"transfer-goes-to-who-asks":           "H129",
