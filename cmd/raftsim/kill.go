@@ -120,17 +120,20 @@ func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) erro
 // search simulates a broken copy of the library until a rule is broken or the time is up. It
 // skips seeds in which the correct library breaks a rule, too.
 func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, m mutants.Mutant) error {
-	var runs spec
-	var faults []string
+	runs := spec{members: m.Members}
+	var flags []string
+	if m.Members != 0 {
+		flags = append(flags, "-members", strconv.Itoa(m.Members))
+	}
 	if m.Faults != "" {
 		if err := runs.faults.Set(m.Faults); err != nil {
 			return err
 		}
-		faults = []string{"-faults", m.Faults}
+		flags = append(flags, "-faults", m.Faults)
 	}
 	for first := uint64(1); ; {
 		left := f.limit - time.Duration(k.Seconds*float64(time.Second))
-		args := append([]string{"-seeds", fmt.Sprintf("%d-", first), "-for", left.String()}, faults...)
+		args := append([]string{"-seeds", fmt.Sprintf("%d-", first), "-for", left.String()}, flags...)
 		simulate := runs.simulate
 		if m.OfReplica() {
 			args, simulate = append(args, "-machine"), simulateMachine

@@ -27,9 +27,11 @@ type Mutant struct {
 	// Expected lists the rules that this mutant may break. A run should break at least one of them.
 	Expected []string
 
-	// Faults, if set, is the value of -faults for the simulation. It is for mutants that need a fault
-	// which random runs lack.
+	// Faults, if set, is the value of -faults for the simulation. It is for mutants that need faults
+	// which random runs lack, or rarely combine.
 	Faults string
+	// Members, if not 0, is the value of -members for the simulation.
+	Members int
 
 	// To make the mutant, New replaces Old in File. If File is empty, the mutant is the unchanged
 	// library. The field Also has further replacements, which few mutants need.

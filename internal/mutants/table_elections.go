@@ -70,8 +70,9 @@ var tableElections = []Mutant{
 		Change: "A member that is the only voter of an old configuration campaigns as if it had been forced to continue alone, " +
 			"although it has returned with an empty disk.",
 		Expected: rules(LeaderCompleteness, ElectionSafety),
-		Old:      `if !r.forced || len(`,
-		New:      `if r.log.last() >= r.catchUp || len(`,
+		Faults:   "none,change=20,poke=100,delay=3ms", Members: 1,
+		Old: `if !r.forced || len(`,
+		New: `if r.log.last() >= r.catchUp || len(`,
 	},
 	{
 		Number: "27", Name: "torn-bootstrap-refused", File: "bootstrap.go",
