@@ -31,7 +31,7 @@ first one in which a rule of Raft is broken.
 
 The result is the same on any number of cores. The faults are
   drop duplicate reorder late delay uneven snapshot-loss partition flap    of the network
-  drop-epoch (only if named)                                               of the transport
+  drop-epoch (only if named)                                               of transports
   crash crash-loop crash-all crash-midway pause other-options              of processes
   slow-disk slow-apply write-error lose-disk corrupt-disk                  of disks
   drift burst starve tick-pairs                                            of clocks
