@@ -34,6 +34,7 @@ type Options = sim.Options
 //   - Seed decides the election timeouts, unless FixedTimeouts is set.
 //   - Advance and LateAcks say how members acknowledge work.
 //   - TornBootstrap makes members crash at their first start.
+//   - DropEpoch selects the messages that arrive without their epoch.
 //   - DisableForwarding sets raft.Config.DisableProposalForwarding.
 //   - These fields mean the same as in raft.Config: ElectionTick, HeartbeatTick, MaxInflightMsgs,
 //     MaxSizePerMsg, MaxInflightBytes, MaxCommittedSizePerReady, MaxUncommittedSize,
@@ -51,6 +52,7 @@ type Setup = cluster.Setup
 //	disks      SlowDisk SlowApply WriteError LoseDisk CorruptDisk
 //	clocks     Drift Burst Starve TickPairs
 //	operators  Change Transfer Compact Poke
+//	transport  DropEpoch
 //
 // For details, run go doc rafttest/internal/sim.Faults.
 type Faults = sim.Faults
