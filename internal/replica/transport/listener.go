@@ -73,10 +73,12 @@ func (l *listener) run(ctx context.Context, failed func(error)) {
 		<-ctx.Done()
 		_ = l.Close()
 	})
+	pause, warned := minPause, time.Time{}
 	for {
 		conn, err := l.Accept()
 		switch {
 		case err == nil:
+			pause = minPause
 			open.Go(func() {
 				stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 				defer stop()
@@ -90,11 +92,15 @@ func (l *listener) run(ctx context.Context, failed func(error)) {
 			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
 			return
 		default:
-			l.logger.Warn("accepting a connection failed", "err", err)
+			if warned.IsZero() || time.Since(warned) >= warnPause {
+				warned = time.Now()
+				l.logger.Warn("accepting a connection failed", "err", err)
+			}
 			select {
 			case <-ctx.Done():
-			case <-time.After(minPause):
+			case <-time.After(pause):
 			}
+			pause = min(2*pause, maxPause)
 		}
 	}
 }
