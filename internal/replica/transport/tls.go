@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/engine"
 )
@@ -42,7 +43,7 @@ func checkClientAuth(c *tls.Config) string {
 
 // serverTLS returns the configuration for incoming connections. It checks the configuration that
 // each of them really gets, and calls `unsafe` with the reason if it refuses one.
-func serverTLS(base *tls.Config, unsafe func(problem string)) *tls.Config {
+func serverTLS(base *tls.Config, ownAddress string, unsafe func(problem string)) *tls.Config {
 	return &tls.Config{GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		c := base
 		if base.GetConfigForClient != nil {
@@ -58,8 +59,40 @@ func serverTLS(base *tls.Config, unsafe func(problem string)) *tls.Config {
 		}
 		c = c.Clone()
 		c.SessionTicketsDisabled = true // a resumed session skips VerifyPeerCertificate
+		if renewed := renewedCertificate(c, hello, hostOf(ownAddress)); renewed != nil {
+			c.Certificates = []tls.Certificate{*renewed}
+		}
 		return c, nil
 	}}
+}
+
+// renewedCertificate returns the result of GetCertificate if crypto/tls would skip that callback, and
+// otherwise nil. It skips it if Certificates is set and the client names no server, as with an IP address.
+//
+// The callback may be meant for other clients of the program. So Certificates still counts if the
+// callback fails, or if only Certificates names this host.
+func renewedCertificate(c *tls.Config, hello *tls.ClientHelloInfo, host string) *tls.Certificate {
+	if c.GetCertificate == nil || len(c.Certificates) == 0 || hello.ServerName != "" {
+		return nil
+	}
+	namesHost := func(chain tls.Certificate) bool {
+		if len(chain.Certificate) == 0 {
+			return false
+		}
+		leaf, err := x509.ParseCertificate(chain.Certificate[0])
+		return err == nil && leaf.VerifyHostname(host) == nil
+	}
+	renewed, err := c.GetCertificate(hello)
+	if err != nil || renewed == nil || !namesHost(*renewed) && slices.ContainsFunc(c.Certificates, namesHost) {
+		return nil
+	}
+	return renewed
+}
+
+// hostOf returns the host in an address. With Config.Dial, an address may have no port.
+func hostOf(address string) string {
+	host, _, _ := net.SplitHostPort(address)
+	return cmp.Or(host, address)
 }
 
 // clientTLS returns the configuration for a connection to an address. With InsecureSkipVerify and no
@@ -67,10 +100,7 @@ func serverTLS(base *tls.Config, unsafe func(problem string)) *tls.Config {
 func clientTLS(base *tls.Config, address string) *tls.Config {
 	c := base.Clone()
 	c.ClientSessionCache = nil
-	if c.ServerName == "" {
-		host, _, _ := net.SplitHostPort(address) // with Config.Dial, an address may have no port
-		c.ServerName = cmp.Or(host, address)
-	}
+	c.ServerName = cmp.Or(c.ServerName, hostOf(address))
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			o := x509.VerifyOptions{Roots: cmp.Or(c.RootCAs, c.ClientCAs), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}

@@ -71,7 +71,7 @@ func New(ctx context.Context, cfg Config) *Transport {
 	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial}
 	l := cfg.Listener
 	if cfg.TLS != nil {
-		l = tls.NewListener(l, serverTLS(cfg.TLS, func(problem string) {
+		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
 			t.Warn("refusing a connection, because the result of GetConfigForClient is not safe", "why", problem)
 		}))
 	}
