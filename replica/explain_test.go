@@ -31,7 +31,7 @@ func TestCallTimeoutNamesReason(t *testing.T) {
 				assert.Regexp(soon, want, err)
 			}, 20*time.Second, time.Millisecond)
 		}
-		want := `context deadline exceeded: no leader for \d+\S*s, members \[2 3\] are not heard$`
+		want := `context deadline exceeded: no leader for \d+\S*s, members \[2 3\] are not heard, member 2 cannot be reached \(.*refused.*\), member 3 cannot be reached \(.*refused.*\)$`
 		reason("^replica: the command has no effect: "+want, func(ctx context.Context) error {
 			_, err := c.Member(1).Do(ctx, Add{"visits", 1})
 			assert.True(t, errors.Is(err, replica.ErrNoEffect) || errors.Is(err, replica.ErrUnknownOutcome), "%v", err)
@@ -76,15 +76,17 @@ func TestCallTimeoutNamesMissingMembers(t *testing.T) {
 	})
 }
 
-// If a member is started at a new address without Move, the errors of its calls must say that the
-// other members still use its old address.
+// If a member is started at a new address without Move, and the others do not find it there, the errors
+// of its calls must say that they still use its old address.
 func TestCallTimeoutNamesMove(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
-		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+		const moved = "moved"
+		var lost silence
+		lost.at(moved)
+		c := newCluster(t, 3, log.collects, lost.dials)
 		c.add(2, 1)
 		c.stop(2)
-		const moved = "moved"
 		c.Start(2, at(moved))
 		want := fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member",
 			c.Address(2), moved)
@@ -94,6 +96,7 @@ func TestCallTimeoutNamesMove(t *testing.T) {
 			assert.ErrorContains(t, c.Member(2).Read(ctx, func(Counters) {}), want)
 			assert.Contains(t, log.String(), want)
 		}, 20*time.Second, 10*time.Millisecond)
+		lost.at(nowhere)
 		require.NoError(t, c.Member(1).Move(within(t, 20*time.Second), 2, moved))
 		c.add(2, 2)
 	})

@@ -242,8 +242,6 @@ func TestMembershipAddGoesOnAfterForgottenMove(t *testing.T) {
 		c.Start(1, at("moved"))
 		c.add(1, 2)
 		address := c.join(2, joins)
-		require.ErrorContains(t, c.Member(1).Add(within(t, time.Second), 2, address), "if it has moved, call Move")
-		require.NoError(t, c.Member(1).Move(within(t, 30*time.Second), 1, "moved"))
 		require.NoError(t, c.Member(1).Add(within(t, 30*time.Second), 2, address))
 	})
 }

@@ -15,6 +15,9 @@ type Status struct {
 	// Cluster is the id of the cluster, or of the group on a Host. No other has the same id. It is
 	// empty until this member takes part, and in a cluster that has members of earlier versions.
 	Cluster string
+	// Waiting says why this new member does not take part yet, and what to do. It is empty once the
+	// member takes part. The text is for people, and may change.
+	Waiting string
 	// Members are all members by ascending id, or none before this member has heard of a cluster.
 	Members []MemberStatus
 	// The following fields are log indexes. 0 means none.
@@ -46,6 +49,9 @@ type MemberStatus struct {
 	// Match is the last index that this member has stored, as far as the leader knows. It is 0
 	// unless the leader returned this Status.
 	Match uint64
+	// LastError says why the member on which Status was called cannot connect to the member described
+	// here, and what to do. It is empty while the connection works. The text is for people, and may change.
+	LastError string
 }
 
 // Status returns the current status. After this member has ended, only ID is set.
@@ -71,7 +77,7 @@ func (h *Host) Status() []GroupStatus {
 
 func statusOf(s engine.Status) Status {
 	status := Status{
-		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
+		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm,
 	}
 	for _, m := range s.Members {

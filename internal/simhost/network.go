@@ -38,6 +38,8 @@ type link struct {
 	from    *wire.Remote // the sender, as the receiver sees it
 	there   *wire.Remote // the receiver, as the sender sees it
 	closed  bool
+	// announced: the receiver has used the address in the greeting.
+	announced bool
 }
 
 // locate does the same as host.locate and peer.locate.
@@ -131,6 +133,7 @@ func (h *Host) accept(g *wire.Greeting) wire.Answer {
 	if answer.Refused == "" {
 		from := h.greeter.Sender(g)
 		h.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
+		h.announce(from)
 		h.event(func(e *engine.Engine) { e.Connected(from) })
 	}
 	if h.version == Earlier {
@@ -139,9 +142,19 @@ func (h *Host) accept(g *wire.Greeting) wire.Answer {
 	return answer
 }
 
+// announce does the same as Transport.announce. It reports whether the host has the stored directory id.
+func (h *Host) announce(from *wire.Remote) bool {
+	known := h.version != Earlier && h.identity.DirOf(from.ID) == from.DirID
+	if p := h.peers[from.ID]; known && p != nil {
+		p.addresses.Announce(from.Address)
+	}
+	return known
+}
+
 // Receive gives the host frames that have arrived on a Frames.Connection.
 func (h *Host) Receive(connection any, b []byte) error {
 	link := connection.(*link)
+	link.announced = link.announced || h.announce(link.from) // the directory id may have been stored after the greeting
 	if h.reader == nil {
 		h.reader = bufio.NewReader(nil)
 	}

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -33,8 +32,9 @@ type admission struct {
 	proposal wire.ClusterID
 	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
 	key uint64
-	// why says what the new member waits for. It is empty until the others have had time to answer.
-	why string
+	// overdue is set once the others have had time to answer.
+	overdue  bool
+	contacts contacts
 }
 
 // answer is a welcome, its sender, and the tick of its arrival.
@@ -92,7 +92,7 @@ func (a *admission) found() verdict {
 		case w.Join && a.running != nil:
 			return verdict{why: fmt.Sprintf("a cluster has answered before, and now member %d waits to join one: it may have lost its disk", id)}
 		case !w.agrees(a.members):
-			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v", id, w.Founders, a.members)}
+			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v. %s", id, w.Founders, a.members, sameMembersAdvice)}
 		default:
 			dirs[id], old = w.from.DirID, old || !w.from.Features.Has(wire.FeatureClusterID)
 		}
@@ -107,6 +107,8 @@ func (a *admission) found() verdict {
 	}
 	return a.propose(dirs)
 }
+
+const sameMembersAdvice = "Give all founders the same Members, letter for letter. To listen at another address, such as 0.0.0.0, set Listen"
 
 // propose admits this founder if all others propose the same id and key.
 func (a *admission) propose(dirs map[uint64]string) verdict {
@@ -196,24 +198,6 @@ func (a *admission) enterAsFounder(w *answer) verdict {
 		return verdict{why: fmt.Sprintf("member %d does not know the directories of all founders", w.from.ID)}
 	}
 	return verdict{refusedBy: w.from.ID}
-}
-
-// unanswered names the given members that have not answered. It returns "" if all have.
-func (a *admission) unanswered(members map[uint64]string) string {
-	var missing []string
-	for _, id := range slices.Sorted(maps.Keys(members)) {
-		if id != a.self && a.answers[id] == nil {
-			missing = append(missing, fmt.Sprintf("member %d at %s", id, members[id]))
-		}
-	}
-	if len(missing) == 0 {
-		return ""
-	}
-	why := "no answer from " + strings.Join(missing, ", ")
-	if len(a.answers) == 0 {
-		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", a.members[a.self])
-	}
-	return why
 }
 
 func (a *admission) notAdded() string {

@@ -53,7 +53,11 @@ func MovedAdvice(logged, configured string) string {
 // ways.
 func (g *Group) moved() string {
 	here, known := g.belonging.configured[g.engine.self], g.members.Addresses[g.engine.self]
-	if g.leader.id != raft.None || known == "" || here == known || len(g.silent()) == 0 {
+	if g.leader.id != raft.None || known == "" || here == known {
+		return ""
+	}
+	// A new address explains only the silence of members that accept the connections of this one.
+	if !slices.ContainsFunc(g.silent(), func(id uint64) bool { return g.engine.remotes.contacts.of(id).Trouble == "" }) {
 		return ""
 	}
 	return fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member", known, here)

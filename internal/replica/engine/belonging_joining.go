@@ -16,6 +16,9 @@ import (
 // logPauseTicks is the least number of ticks between two log lines about members that cannot take part.
 const logPauseTicks = 100
 
+// repeatTicks is the least number of ticks before a new member logs the same reason for waiting again.
+const repeatTicks = 12 * logPauseTicks
+
 // Entrance says how a member enters its group if it has no log.
 type Entrance struct {
 	Members map[uint64]string // Group.Members or Config.Members
@@ -51,7 +54,7 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 	default:
 		g.belonging.joining = &admission{
 			self: e.self, group: g.id, dirID: e.dirID, features: e.remotes.features[e.self],
-			members: how.Members, join: how.Join, key: g.belonging.key, answers: map[uint64]*answer{},
+			members: how.Members, join: how.Join, key: g.belonging.key, answers: map[uint64]*answer{}, contacts: e.remotes.contacts,
 		}
 		g.belonging.joining.follow(nil)
 		g.belonging.foundedAlone = alone
@@ -85,13 +88,13 @@ func (g *Group) introduceAgain() {
 // tickJoining is called every ElectionTicks ticks while this member waits for admission.
 func (g *Group) tickJoining() {
 	a, e := g.belonging.joining, g.engine
-	a.why = a.evaluate().why
-	if c := e.claim(); c != nil && a.newest() == nil {
-		a.why = fmt.Sprintf("%v: if this member has lost its disk, replace it, and start no other founders. Otherwise: %s", c.why, a.why)
-	}
-	if e.now >= max(e.nextLogAt, g.leader.since+2*ElectionTicks) && a.why != "" {
-		e.nextLogAt = e.now + logPauseTicks
-		g.logger.Warn("this member cannot take part yet", "why", a.why)
+	a.overdue = true
+	if e.now >= max(e.nextLogAt, g.leader.since+2*ElectionTicks) {
+		r := &e.remotes
+		if why := g.waitsFor(); why != "" && (why != r.logged || e.now >= r.loggedAt+repeatTicks) {
+			e.nextLogAt, r.logged, r.loggedAt = e.now+logPauseTicks, why, e.now
+			g.logger.Warn("this member cannot take part yet", "why", why)
+		}
 	}
 	g.introduceAgain()
 }

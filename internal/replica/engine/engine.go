@@ -61,6 +61,9 @@ type Config struct {
 	Dirs func(host uint64) string
 	// Dialable reports whether other hosts can connect to an address. If it is nil, they always can.
 	Dialable func(address string) bool
+	// Contact describes the connections to a host. It changes only the texts of errors and log lines,
+	// and may be nil.
+	Contact func(host uint64) Contact
 	// Rests is Config.Quiesce. Many is set on a Host, whose engines balance leadership with other hosts.
 	Rests, Many bool
 	// The host has this many Workers. Worker says which of them runs the engine.
@@ -80,7 +83,7 @@ func New(cfg Config) *Engine {
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
 		groups:    map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
-		remotes: remotes{dirs: cfg.Dirs, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
+		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
 	}
 	if e.dialable == nil {
 		e.dialable = func(string) bool { return true }

@@ -14,7 +14,7 @@ import (
 // Status has the fields of replica.Status, which describes them.
 type Status struct {
 	ID, Leader, Term                uint64
-	Cluster                         string
+	Cluster, Waiting                string
 	Members                         []MemberStatus
 	Committed, Applied, Snapshot    uint64
 	FirstIndex, LastIndex, LastTerm uint64
@@ -22,11 +22,12 @@ type Status struct {
 
 // MemberStatus has the fields of replica.MemberStatus.
 type MemberStatus struct {
-	ID      uint64
-	Address string
-	Voter   bool
-	Active  bool
-	Match   uint64
+	ID        uint64
+	Address   string
+	Voter     bool
+	Active    bool
+	Match     uint64
+	LastError string
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -52,7 +53,11 @@ func (e *Engine) Status(g *Group) Status {
 	for i := range s.Members {
 		m := &s.Members[i]
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
+		if m.ID != e.self {
+			m.LastError = e.remotes.contacts.of(m.ID).Trouble
+		}
 	}
+	s.Waiting = g.waitsFor()
 	return s
 }
 
@@ -114,8 +119,8 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	}
 	if !g.belonging.started {
 		why := "this new member waits for the others"
-		if a := g.belonging.joining; a != nil && a.why != "" {
-			why += ": " + a.why
+		if cause := g.waitsFor(); cause != "" {
+			why += ": " + cause
 		}
 		return why
 	}
@@ -148,5 +153,5 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	if len(reasons) == 0 && !g.leader.isSelf {
 		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))
 	}
-	return strings.Join(reasons, ", ")
+	return strings.Join(append(reasons, g.unreachable()...), ", ")
 }

@@ -10,6 +10,11 @@ import (
 type remotes struct {
 	// dirs returns the durable directory id of a host, or "".
 	dirs func(host uint64) string
+	// contacts describes the connections to a host.
+	contacts contacts
+	// logged is the last reason for waiting that a new member has logged, at the tick loggedAt.
+	logged   string
+	loggedAt uint64
 	// features holds the features of this host, and of those whose directory ids are stored.
 	features map[uint64]wire.Features
 	// dialed holds the host that has last answered at the address that a Config or a log names.

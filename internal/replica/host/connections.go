@@ -1,6 +1,8 @@
 package host
 
 import (
+	"crypto/rand"
+	"fmt"
 	"net"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -13,13 +15,16 @@ import (
 // connect prepares the host for connections in both directions.
 func (h *Host) connect(l net.Listener) {
 	cfg := &h.cfg
+	if cfg.Listener == nil && l.Addr().String() != cfg.Members[cfg.ID] {
+		h.listening = fmt.Sprintf("it listens on %v", l.Addr())
+	}
 	h.greeter = &wire.Greeter{
 		Self:     wire.Remote{ID: cfg.ID, DirID: h.identity.Get().DirID, Features: wire.AllFeatures, Priority: cfg.Priority, Address: cfg.Members[cfg.ID]},
-		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf,
+		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(),
 	}
 	h.transport = transport.New(h.ctx, transport.Config{
 		Greeter: h.greeter, Listener: l, Dial: cfg.Dial, TLS: cfg.TLS, VerifyMember: cfg.VerifyMember, Logger: h.logger,
-		Usable: func(address string) bool { return cfg.checkAddress(address) == "" },
+		Usable: func(address string) bool { return cfg.checkAddress(address) == "" }, Dialable: cfg.isDialable,
 		Events: transport.Events{
 			Deliver: h.deliver, Serve: h.serve, Failed: h.fail,
 			Connected: func(r *wire.Remote) { h.event(func(e *engine.Engine) { e.Connected(r) }) },
@@ -31,6 +36,15 @@ func (h *Host) connect(l net.Listener) {
 			Lost:     func(id uint64) { h.event(func(e *engine.Engine) { e.Unreachable(id) }) },
 		},
 	})
+}
+
+// contact describes the connections to another host. For this host, it says where it listens, if that
+// may be why others do not reach it.
+func (h *Host) contact(id uint64) engine.Contact {
+	if id == h.cfg.ID {
+		return engine.Contact{Trouble: h.listening}
+	}
+	return h.transport.Contact(id)
 }
 
 // deliver gives received frames to the workers of their groups.

@@ -34,6 +34,7 @@ type Host struct {
 	workers   []*worker
 	transport *transport.Transport
 	greeter   *wire.Greeter
+	listening string         // see Host.contact
 	running   sync.WaitGroup // the goroutines of the host, and the calls of Start and Remove
 	// maybeFull receives a signal when the log may be full.
 	maybeFull chan struct{}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"time"
 
@@ -73,7 +72,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 		case <-ctx.Done():
-			return fmt.Errorf("replica: member %d does not lead: %w", id, ctx.Err())
+			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: ctx.Err(), why: m.host.transport.Contact(id).Trouble})
 		case <-m.ended:
 		}
 	}
@@ -115,7 +114,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id, address), ctx.Err()))
+			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), ctx.Err()))
 		case <-m.ended:
 			return engine.UnknownOutcome(m.err)
 		}
@@ -129,26 +128,19 @@ func (m *Member) begun(id uint64, address string) bool {
 }
 
 // obstacle returns the end of an error message: ", because" and the reason why a new member cannot
-// catch up. If it finds no reason quickly, it returns "".
-func (m *Member) obstacle(id uint64, address string) string {
+// catch up. If it finds no reason, it returns "".
+func (m *Member) obstacle(id uint64) string {
 	if m.isForeignCandidate(id) {
 		return ", because it has begun a cluster of its own, or belongs to another one: " + engine.ForeignAdvice
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), explainTimeout)
-	defer cancel()
-	err := m.host.transport.Probe(ctx, address)
-	var slow net.Error
-	switch {
-	case err == nil:
-		return m.unheard(id)
-	case ctx.Err() != nil || errors.As(err, &slow) && slow.Timeout():
-		return ""
+	if trouble := m.host.contact(id).Trouble; trouble != "" {
+		return fmt.Sprintf(", because it cannot be reached (%s)", trouble)
 	}
-	return fmt.Sprintf(", because nothing answers there (%v)", err)
+	return m.unheard(id)
 }
 
-// unheard returns the end of an error message if something listens at the address of a new member,
-// but this host has never had an answer from that member.
+// unheard returns the end of an error message if no connection to a new member has failed, but this
+// host has never had an answer from that member.
 func (m *Member) unheard(id uint64) string {
 	self := m.host.cfg.ID
 	if v, _ := m.now(); v.Members.Addresses[self] != m.host.cfg.Members[self] && m.host.cfg.isDialable(m.host.cfg.Members[self]) && !m.host.many {

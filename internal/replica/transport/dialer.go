@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -25,17 +26,14 @@ func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) 
 	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 }
 
-// dial connects, and exchanges greetings. After a refusal, it returns both the answer and an error.
-func (d *dialer) dial(ctx context.Context, to uint64, address string, g wire.Greeting) (net.Conn, *wire.Answer, error) {
+// greet secures a new connection, and exchanges greetings. It closes the connection if that fails.
+// After a refusal, it returns both the answer and an error.
+func (d *dialer) greet(ctx context.Context, conn net.Conn, to uint64, address string, g wire.Greeting) (net.Conn, *wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.GreetTimeout)
 	defer cancel()
-	conn, err := d.connect(ctx, address)
-	if err != nil {
-		return nil, nil, err
-	}
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	answer, secured, err := d.exchange(ctx, conn, to, address, g)
-	if !stop() && err == nil {
+	if !stop() {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
@@ -56,11 +54,10 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	if err := d.verify.check(conn, to); err != nil {
 		return nil, nil, err
 	}
-	if err := wire.WriteGreeting(conn, d.Greet(to, g)); err != nil {
-		return nil, nil, err
-	}
+	// Read even after a failed write: a host that rejects this one's certificate says so, and closes at once.
+	writeErr := wire.WriteGreeting(conn, d.Greet(to, g))
 	answer := &wire.Answer{}
-	if err := wire.ReadGreeting(conn, answer); err != nil {
+	if err := cmp.Or(wire.ReadGreeting(conn, answer), writeErr); err != nil {
 		return nil, nil, err
 	}
 	if answer.Refused != "" {

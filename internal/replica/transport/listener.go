@@ -3,6 +3,7 @@ package transport
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -27,8 +28,13 @@ type listener struct {
 	logger  *slog.Logger
 	// deliver is called with received frames. It must not use the slice after it returns.
 	deliver func([]wire.Frame)
-	// heard is called when another host has connected to send frames.
-	heard func(g *wire.Greeting)
+	// amend may change the answer to a greeting.
+	amend func(g *wire.Greeting, a *wire.Answer)
+	// heard is called when another host has connected to send frames. Its result is called when that
+	// connection has ended.
+	heard func(g *wire.Greeting) (ended func())
+	// rejected is called when TLS has not accepted the certificate of a host that connects.
+	rejected func(remote net.Addr, err error)
 	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
 	refused func(g *wire.Greeting, why string, mistaken error)
 	// serve answers a connection that is not for frames.
@@ -48,8 +54,9 @@ type source struct {
 
 // incoming is a connection that delivers frames. done is closed when it has delivered its last one.
 type incoming struct {
-	conn net.Conn
-	done chan struct{}
+	conn     net.Conn
+	greeting *wire.Greeting
+	done     chan struct{}
 }
 
 // Listen returns the program's listener. If there is none, it listens on an address.
@@ -119,11 +126,13 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	}
 	var g wire.Greeting
 	if err := wire.ReadGreeting(conn, &g); err != nil {
-		return err
+		return errors.Join(err, l.notGreeted(conn, err))
 	}
 	answer, mistaken := l.greeter.Answer(&g)
 	if err := l.verify.check(conn, g.From); err != nil {
 		answer, mistaken = wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()}, nil
+	} else {
+		l.amend(&g, &answer)
 	}
 	if answer.Refused != "" {
 		l.refused(&g, answer.Refused, mistaken)
@@ -132,14 +141,14 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	if g.Purpose != wire.PurposeFrames {
 		return l.serve(conn, &g)
 	}
-	defer l.takeOver(source{Route: wire.Route{Host: g.From, Lane: g.Lane}, dirID: g.DirID}, conn)()
+	defer l.takeOver(&g, conn)()
 	if err := wire.WriteGreeting(conn, answer); err != nil {
 		return err
 	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
 	}
-	l.heard(&g)
+	defer l.heard(&g)()
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	pings.Go(func() { ping(ctx, conn) })
@@ -148,11 +157,38 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	return l.receive(conn, l.greeter.Sender(&g))
 }
 
-// takeOver makes conn the connection for the frames of a source. It waits until the former
+// notGreeted names the cause if a connection has failed because of TLS. It says nothing about other
+// connections without a greeting, such as health checks.
+func (l *listener) notGreeted(conn net.Conn, err error) error {
+	var plain tls.RecordHeaderError
+	var certificate *tls.CertificateVerificationError
+	switch {
+	case errors.As(err, &certificate):
+		l.rejected(conn.RemoteAddr(), err)
+	case errors.As(err, &plain) && plain.Conn != nil && wire.BeginsGreeting(plain.RecordHeader):
+		return wire.WriteGreeting(plain.Conn, wire.Answer{Refused: "it has no TLS, which this member needs: " + remedyMixedTLS})
+	case errors.Is(err, wire.ErrTLS):
+		return wire.WriteGreeting(conn, wire.Answer{Refused: "this member has no TLS"}) // the handshake then fails with a clear error
+	}
+	return nil
+}
+
+// greetings returns the greetings of the open connections for frames.
+func (l *listener) greetings() (all []*wire.Greeting) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, in := range l.incoming {
+		all = append(all, in.greeting)
+	}
+	return all
+}
+
+// takeOver makes conn the connection for the frames of its source. It waits until the former
 // connection has delivered its last frame, so that frames of a lane never overtake each other. Call
 // the result when conn has delivered its last frame.
-func (l *listener) takeOver(s source, conn net.Conn) (done func()) {
-	in := &incoming{conn: conn, done: make(chan struct{})}
+func (l *listener) takeOver(g *wire.Greeting, conn net.Conn) (done func()) {
+	s := source{Route: wire.Route{Host: g.From, Lane: g.Lane}, dirID: g.DirID}
+	in := &incoming{conn: conn, greeting: g, done: make(chan struct{})}
 	l.mu.Lock()
 	former := l.incoming[s]
 	l.incoming[s] = in

@@ -4,10 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"log/slog"
 	"math/rand/v2"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,6 +24,8 @@ const (
 	// A connection is closed if nothing was sent to its host for unusedAfter. That never happens
 	// between hosts that share a group, because they send each other a FrameAlive more often.
 	unusedAfter = time.Minute
+	// After a connection has lasted for settledAfter, this host has had time to read of a Move in its log.
+	settledAfter = 10 * time.Second
 	// writePiece limits the bytes of one write to a connection. So each write ends before its
 	// deadline, even on a slow network.
 	writePiece = 256 << 10
@@ -40,9 +42,12 @@ type peer struct {
 	logger *slog.Logger
 	events *Events
 
-	mu        sync.Mutex
-	addresses Addresses
-	there     *wire.Remote // the host that has answered the last greeting
+	// contact is shared by the peers of all lanes to one host. Only the peer's goroutine uses connector.
+	contact   *contact
+	connector connector
+
+	mu    sync.Mutex
+	there *wire.Remote // the host that has answered the last greeting
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
 	buf, spare []byte
 	socket     *socket // for direct writes to the connection, or nil
@@ -59,28 +64,14 @@ type peer struct {
 
 func newPeer(r wire.Route, d *dialer, logger *slog.Logger, events *Events) *peer {
 	return &peer{
-		route: r, dialer: d, logger: logger.With("peer", r.Host, "lane", r.Lane), events: events,
+		route: r, dialer: d, logger: logger.With("peer", r.Host, "lane", r.Lane), events: events, connector: connector{dialer: d},
 		wake: make(chan struct{}, 1), heard: make(chan struct{}, 1), moved: make(chan struct{}, 1), sends: &atomic.Uint64{},
 	}
 }
 
-// where returns the address for the next connection, and whether it is from a greeting.
-func (p *peer) where() (address string, claimed bool) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return p.addresses.Next()
-}
-
-// locate changes the addresses. If they have changed, and no directory id shows that the present
-// connection leads to the right host, the peer connects again.
-func (p *peer) locate(change func(*Addresses) (changed bool)) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if first := len(p.addresses.list) == 0; change(&p.addresses) && !first && p.dialer.DirOf(p.route.Host) == "" {
-		notify.Send(p.moved)
-		notify.Send(p.heard)
-	}
-}
+// reports reports whether this peer tells the contact how its connections fare. The control lane
+// does, because it is always in use.
+func (p *peer) reports() bool { return p.contact != nil && p.route.Lane == wire.LaneControl }
 
 // verify ends the connection if it leads to another directory than the one that was stored meanwhile.
 func (p *peer) verify() {
@@ -94,22 +85,34 @@ func (p *peer) verify() {
 // connect connects to the host at its next address.
 func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 	select {
-	case <-p.moved: // the next line gets the new address
+	case <-p.moved:
+		p.connector.stop() // a slow attempt may lead to the wrong host, too
 	default:
 	}
-	address, claimed := p.where()
-	conn, answer, err := p.dialer.dial(ctx, p.route.Host, address, wire.Greeting{Purpose: wire.PurposeFrames, Lane: p.route.Lane})
+	next, claimed, runs := p.contact.next()
+	conn, address, err := p.connector.connect(ctx, next, p.contact.hasSeveral)
+	var answer *wire.Answer
+	remedy := remedyOfConnecting(err, runs)
+	if err == nil {
+		conn, answer, err = p.dialer.greet(ctx, conn, p.route.Host, address, wire.Greeting{Purpose: wire.PurposeFrames, Lane: p.route.Lane})
+		remedy = remedyOfGreeting(err)
+	}
 	if answer != nil && answer.OtherDir {
 		p.events.Refused(p.route.Host, address, err)
 	}
-	p.mu.Lock()
 	if err != nil {
-		p.addresses.Failed(address)
-		p.mu.Unlock()
+		p.contact.change(func(a *Addresses) { a.Failed(address) })
+		if p.reports() && ctx.Err() == nil {
+			p.contact.failed(cause{address: address, err: err, remedy: remedy})
+		}
 		return nil, nil, fmt.Errorf("%s: %w", address, err)
 	}
 	there := p.dialer.Answerer(p.route.Host, answer)
-	p.addresses.Worked(address)
+	p.contact.change(func(a *Addresses) { a.Worked(address) })
+	if p.reports() {
+		p.contact.connected(address, answer)
+	}
+	p.mu.Lock()
 	p.there = there
 	p.mu.Unlock()
 	p.logger.Debug("connected", "address", address)
@@ -180,17 +183,25 @@ func (p *peer) releaseMemory() {
 
 // run connects to the host and sends frames, until ctx ends.
 func (p *peer) run(ctx context.Context) {
-	pause := minPause
+	defer p.connector.stop()
+	pause, sends, neededAt := minPause, uint64(0), time.Now()
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-p.wake: // connect only when there is something to send
 		}
+		if n := p.sends.Load(); n != sends {
+			sends, neededAt = n, time.Now()
+		}
 		conn, there, err := p.connect(ctx)
 		if err == nil {
 			pause = minPause
-			if err = p.use(ctx, conn, there.Features); errors.Is(err, errUnused) {
+			err = p.use(ctx, conn, there.Features)
+			if p.reports() && ctx.Err() == nil {
+				p.contact.disconnected(err)
+			}
+			if errors.Is(err, errUnused) {
 				continue // the connection was idle, so no frames were lost
 			}
 		}
@@ -202,6 +213,8 @@ func (p *peer) run(ctx context.Context) {
 		p.lost()
 		if errors.Is(err, errMoved) {
 			notify.Send(p.wake) // Engine.Dialed repeats the introductions
+		} else if p.connector.awaitsAny() && time.Since(neededAt) < patientAttempt {
+			notify.Send(p.wake) // with a long tick, the next frames would come too late for the result
 		}
 		select {
 		case <-ctx.Done():
@@ -214,11 +227,12 @@ func (p *peer) run(ctx context.Context) {
 
 // use sends frames on conn until the connection or ctx ends.
 func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) error {
+	var ended error // set before closed is closed
 	closed := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	go func() {
 		defer close(closed)
-		listen(conn)
+		ended = listen(conn)
 		_ = conn.Close()
 	}()
 	defer func() {
@@ -236,11 +250,16 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 	notify.Send(p.wake) // for frames that were queued before the connection was ready
 	unused := time.NewTicker(unusedAfter)
 	defer unused.Stop()
-	sends := p.sends.Load()
+	sends, settled := p.sends.Load(), time.After(settledAfter)
 	for {
 		select {
 		case <-closed:
-			return io.ErrUnexpectedEOF
+			return ended
+		case <-settled:
+			if p.reports() {
+				p.contact.compareAddress()
+			}
+			continue
 		case <-p.moved:
 			return errMoved
 		case <-unused.C:
@@ -255,21 +274,24 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 		if plain {
 			buf = wire.PlainFrames(buf)
 		}
-		for rest := buf; len(rest) > 0; {
-			piece := rest[:min(len(rest), writePiece)]
-			if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
-				return err
-			}
-			if _, err := conn.Write(piece); err != nil {
-				return err
-			}
-			rest = rest[len(piece):]
-		}
-		if err := conn.SetWriteDeadline(time.Time{}); err != nil { // clear the deadline, or later direct writes would fail
+		if err := write(conn, buf); err != nil {
 			return err
 		}
 		p.sent(buf)
 	}
+}
+
+// write writes all of buf, unless the connection makes no progress for too long.
+func write(conn net.Conn, buf []byte) error {
+	for piece := range slices.Chunk(buf, writePiece) {
+		if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
+			return err
+		}
+		if _, err := conn.Write(piece); err != nil {
+			return err
+		}
+	}
+	return conn.SetWriteDeadline(time.Time{}) // clear the deadline, or later direct writes would fail
 }
 
 var errMoved = errors.New("replica: the host has another address")
@@ -290,14 +312,14 @@ func (p *peer) giveUp(sends uint64) bool {
 }
 
 // listen returns when the receiver has been silent for too long, or has closed the connection.
-func listen(conn net.Conn) {
+func listen(conn net.Conn) error {
 	pings := make([]byte, 64)
 	for {
 		if err := conn.SetReadDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
-			return
+			return err
 		}
 		if _, err := conn.Read(pings); err != nil {
-			return
+			return err
 		}
 	}
 }

@@ -1,9 +1,11 @@
 package transport
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -13,6 +15,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -24,10 +27,11 @@ type Config struct {
 	Dial         func(ctx context.Context, address string) (net.Conn, error)
 	TLS          *tls.Config
 	VerifyMember func(id uint64, certificate *x509.Certificate) error
-	// Usable reports whether this host may connect to an address from a greeting.
-	Usable func(address string) bool
-	Logger *slog.Logger
-	Events Events
+	// Usable reports whether this host may connect to an address from a greeting. Dialable reports
+	// whether an address names a host, and not only where to listen.
+	Usable, Dialable func(address string) bool
+	Logger           *slog.Logger
+	Events           Events
 }
 
 // Events tell a host what happens on its connections. They are called from several goroutines. Only
@@ -78,7 +82,8 @@ func New(ctx context.Context, cfg Config) *Transport {
 	t.peers.Store(&map[wire.Route]*peer{})
 	t.listener = &listener{
 		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger,
-		deliver: cfg.Events.Deliver, heard: t.heard, refused: t.refused, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
+		amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected,
+		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
 	}
 	return t
 }
@@ -116,32 +121,55 @@ func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
 	}
 	peers := *t.peers.Load()
 	if peers[wire.Route{Host: id}] != nil {
-		for l := range wire.Lanes {
-			peers[wire.Route{Host: id, Lane: l}].locate(change)
+		changed := false
+		t.contact(id).change(func(a *Addresses) { changed = change(a) })
+		// Without a directory id, only the address shows that a connection leads to the right host.
+		if changed && t.cfg.Greeter.DirOf(id) == "" {
+			for l := range wire.Lanes {
+				p := peers[wire.Route{Host: id, Lane: l}]
+				notify.Send(p.moved)
+				notify.Send(p.heard)
+			}
 		}
 		return
 	}
+	c := &contact{id: id, logger: t.cfg.Logger.With("peer", id)}
+	change(&c.addresses)
 	added, sends := maps.Clone(peers), &atomic.Uint64{} // others may be reading the old map
 	for l := range wire.Lanes {
 		p := newPeer(wire.Route{Host: id, Lane: l}, t.dialer, t.cfg.Logger, &t.cfg.Events)
-		p.sends, added[p.route] = sends, p
-		p.locate(change)
+		p.sends, p.contact, added[p.route] = sends, c, p
 		t.running.Go(func() { p.run(t.ctx) })
 	}
 	t.peers.Store(&added)
 }
 
-func (t *Transport) address(id uint64) (address string) {
+// contact returns the contact with a host, or nil if no address of it is known.
+func (t *Transport) contact(id uint64) *contact {
 	if p := (*t.peers.Load())[wire.Route{Host: id}]; p != nil {
-		address, _ = p.where()
+		return p.contact
 	}
-	return address
+	return nil
 }
 
-// Verify is called when directory ids were stored. It ends connections that lead to other directories.
+// Contact describes the connections to a host.
+func (t *Transport) Contact(id uint64) engine.Contact {
+	if c := t.contact(id); c != nil {
+		return c.describe()
+	}
+	return engine.Contact{}
+}
+
+// Verify is called when directory ids were stored. It ends connections that lead to other directories,
+// and uses the addresses in earlier greetings from these directories.
 func (t *Transport) Verify() {
 	for _, p := range *t.peers.Load() {
 		p.verify()
+	}
+	for _, g := range t.listener.greetings() {
+		if g.Lane == wire.LaneControl { // a connection of another lane may be left over from an earlier address
+			t.announce(g)
+		}
 	}
 }
 
@@ -152,26 +180,39 @@ func (t *Transport) ReleaseMemory() {
 	}
 }
 
-// DialSnapshot connects to a host, and asks it for a snapshot of a cluster. After a refusal, it returns
-// both the answer and an error.
+// DialSnapshot connects to a host, and asks it for a snapshot of a cluster. It tries the address that
+// works for frames, and then the others. The error matches wire.ErrRefused if another try is useless.
 func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.ClusterID, req *wire.SnapshotRequest) (net.Conn, *wire.Answer, error) {
-	return t.dialer.dial(ctx, host, t.address(host), wire.Greeting{Purpose: wire.PurposeSnapshot, Snapshot: req, Cluster: cluster})
-}
-
-// Probe returns an error if nothing accepts connections at an address. It does no harm to a host, which
-// drops a connection without a greeting.
-func (t *Transport) Probe(ctx context.Context, address string) error {
-	conn, err := t.dialer.connect(ctx, address)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
+	c := t.contact(host)
+	if c == nil {
+		return nil, nil, fmt.Errorf("replica: the address of member %d is not known", host)
 	}
-	return err
+	connector := &connector{dialer: t.dialer}
+	defer connector.stop()
+	var failure error
+	for left := c.all(); len(left) > 0 && ctx.Err() == nil; left = left[1:] {
+		conn, address, err := connector.connect(ctx, left[0], func() bool { return len(left) > 1 })
+		if err == nil {
+			var answer *wire.Answer
+			conn, answer, err = t.dialer.greet(ctx, conn, host, address, wire.Greeting{Purpose: wire.PurposeSnapshot, Snapshot: req, Cluster: cluster})
+			if err == nil || answer != nil && address == c.working() {
+				return conn, answer, err
+			}
+		}
+		if failure == nil || errors.Is(failure, wire.ErrRefused) {
+			failure = err // a refusal may come from another host, which has taken over an old address
+		}
+		if working := c.working(); len(left) == 1 && connector.awaits(working) {
+			left = append(left, working) // frames have got through, so this address is only slow
+		}
+	}
+	return nil, nil, cmp.Or(context.Cause(ctx), failure)
 }
 
 // heard is called when another host has connected, which shows that it is up. If connections to
-// that host have failed, this host retries at once. If this host has no address for it yet, it uses
-// the address in the greeting.
-func (t *Transport) heard(g *wire.Greeting) {
+// that host have failed, this host retries at once. It uses the address in the greeting if it has no
+// other, or if the greeting has the stored directory id.
+func (t *Transport) heard(g *wire.Greeting) (ended func()) {
 	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
 		t.Warn("Tick and Quiesce must be the same on all members, or leaders are deposed without need",
 			"peer", g.From, "address", g.Address, "tick", own.Tick, "peer_tick", g.Settings.Tick, "quiesce", own.Quiesce, "peer_quiesce", g.Settings.Quiesce)
@@ -179,12 +220,39 @@ func (t *Transport) heard(g *wire.Greeting) {
 	if t.cfg.Usable(g.Address) {
 		t.locate(g.From, func(a *Addresses) bool { return a.Claim(g.Address) })
 	}
+	t.announce(g)
 	for l := range wire.Lanes {
 		if p := (*t.peers.Load())[wire.Route{Host: g.From, Lane: l}]; p != nil {
 			notify.Send(p.heard)
 		}
 	}
 	t.cfg.Events.Connected(t.cfg.Greeter.Sender(g))
+	if c := t.contact(g.From); c != nil {
+		return c.called()
+	}
+	return func() {}
+}
+
+// announce uses the address in a greeting if that has the stored directory id.
+func (t *Transport) announce(g *wire.Greeting) {
+	c := t.contact(g.From)
+	if c != nil && t.cfg.Greeter.DirOf(g.From) == g.DirID && t.cfg.Usable(g.Address) && t.cfg.Dialable(g.Address) {
+		c.announce(g)
+	}
+}
+
+// amend adds what this host knows of another one to the answer to its greeting.
+func (t *Transport) amend(g *wire.Greeting, a *wire.Answer) {
+	if c := t.contact(g.From); c != nil {
+		c.amend(g, a, t.cfg.Greeter.DirOf(g.From) == g.DirID)
+	}
+}
+
+// rejected is called when TLS has not accepted the certificate of a host that connects. That host
+// learns only that its certificate is bad, so this one logs why.
+func (t *Transport) rejected(remote net.Addr, err error) {
+	remedy := remedyOfCertificate(err)
+	t.warnOnce(remedy, "refusing a connection because of its certificate", "remote", fmt.Sprint(remote), "err", err, "remedy", remedy)
 }
 
 // refused is called when this host refuses a connection.
@@ -206,7 +274,11 @@ const (
 
 // Warn logs a warning that each new connection may cause again.
 func (t *Transport) Warn(text string, details ...any) {
-	key := fmt.Sprint(text, details)
+	t.warnOnce(fmt.Sprint(text, details), text, details...)
+}
+
+// warnOnce logs a warning, unless one with the same key was logged recently.
+func (t *Transport) warnOnce(key, text string, details ...any) {
 	t.mu.Lock()
 	maps.DeleteFunc(t.warned, func(_ string, at time.Time) bool { return time.Since(at) >= warnPause })
 	_, repeated := t.warned[key]

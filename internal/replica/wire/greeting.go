@@ -89,6 +89,8 @@ type Greeting struct {
 	// DirID is the directory id of the sender. Address is where others can connect to the sender.
 	DirID   string `json:"Life"`
 	Address string
+	// Run is Greeter.Run. Earlier versions leave it out.
+	Run string `json:",omitempty"`
 	// ToDirID is the directory id that the sender has stored for the receiver, if any.
 	ToDirID  string    `json:"ToLife,omitempty"`
 	Features []string  `json:",omitempty"`
@@ -108,6 +110,10 @@ type Answer struct {
 	Version  int      `json:",omitempty"`
 	Features []string `json:",omitempty"`
 	DirID    string   `json:"Life,omitempty"`
+	// Run is Greeter.Run. KnownAs is the address that a Config or a log there names for the host that
+	// connects. Both serve to explain mistakes, and may be empty.
+	Run     string `json:",omitempty"`
+	KnownAs string `json:",omitempty"`
 
 	Refused string `json:",omitempty"`
 	// OtherDir: the connection is refused, because the answering host has stored a different
@@ -119,6 +125,17 @@ type Answer struct {
 
 // ErrRefused: the other host has answered a greeting with a refusal.
 var ErrRefused = errors.New("replica: connection refused by member")
+
+// Errors of ReadGreeting, for bytes that are no greeting.
+var (
+	ErrTLS        = errors.New("replica: the other end speaks TLS")
+	ErrNoGreeting = errors.New("replica: the other end does not speak the protocol of the members")
+)
+
+// BeginsGreeting reports whether these first bytes of a connection look like a greeting.
+func BeginsGreeting(first [5]byte) bool {
+	return binary.LittleEndian.Uint32(first[:]) <= maxGreeting && first[4] == '{'
+}
 
 // WriteGreeting writes a Greeting or an Answer.
 func WriteGreeting(w io.Writer, v any) error {
@@ -138,7 +155,11 @@ func ReadGreeting(r io.Reader, v any) error {
 	}
 	size := binary.LittleEndian.Uint32(head[:])
 	if size > maxGreeting {
-		return fmt.Errorf("replica: a greeting has %d bytes, more than %d", size, maxGreeting)
+		const alert, handshake, major = 21, 22, 3 // the first two bytes of a TLS record
+		if (head[0] == alert || head[0] == handshake) && head[1] == major {
+			return ErrTLS
+		}
+		return fmt.Errorf("%w: a greeting has %d bytes, more than %d", ErrNoGreeting, size, maxGreeting)
 	}
 	data, err := io.ReadAll(io.LimitReader(r, int64(size)))
 	switch {
@@ -157,6 +178,8 @@ func ReadGreeting(r io.Reader, v any) error {
 type Greeter struct {
 	Self     Remote
 	Settings Settings
+	// Run is random, and new for each start of a host. It tells two running copies of a directory apart.
+	Run string
 	// DirOf returns the stored directory id of a host, or "".
 	DirOf func(host uint64) string
 }
@@ -164,7 +187,7 @@ type Greeter struct {
 // Greet fills in the fields of a greeting that describe both hosts.
 func (h *Greeter) Greet(to uint64, g Greeting) *Greeting {
 	g.Version, g.From, g.To, g.DirID, g.Address, g.Priority = ProtocolVersion, h.Self.ID, to, h.Self.DirID, h.Self.Address, h.Self.Priority
-	g.ToDirID, g.Features, g.Settings = h.DirOf(to), h.Self.Features.Names(), &h.Settings
+	g.ToDirID, g.Features, g.Settings, g.Run = h.DirOf(to), h.Self.Features.Names(), &h.Settings, h.Run
 	return &g
 }
 
@@ -194,7 +217,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		mistaken = nil // this host knows the real member with that id
 	}
 	if a.Refused == "" {
-		a.DirID = h.Self.DirID
+		a.DirID, a.Run = h.Self.DirID, h.Run
 	}
 	return a, mistaken
 }
@@ -204,8 +227,10 @@ func (h *Greeter) refuse(g *Greeting) string {
 	switch {
 	case g.Version != ProtocolVersion:
 		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, ProtocolVersion)
+	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:
+		return fmt.Sprintf("it is for member %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", g.To, h.Self.ID)
 	case g.To != h.Self.ID:
-		return fmt.Sprintf("it is for member %d, this is %d", g.To, h.Self.ID)
+		return fmt.Sprintf("it is for member %d, this is %d: give each member its own ID, and check which address belongs to which id in Members", g.To, h.Self.ID)
 	case g.From == h.Self.ID || g.From == 0:
 		return fmt.Sprintf("it is from member %d, this is %d", g.From, h.Self.ID)
 	case g.DirID == "":

@@ -1,0 +1,117 @@
+package transport
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"strings"
+	"syscall"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// cause says why a connection to an address has failed, and what to do.
+type cause struct {
+	address string
+	err     error
+	remedy  string // empty if err names it
+}
+
+func (c cause) String() string {
+	switch c.remedy {
+	case "":
+		return c.err.Error()
+	case remedyAbsent, remedyOneWay:
+		return fmt.Sprintf("nothing answers there (%v); %s", c.err, c.remedy)
+	}
+	return fmt.Sprintf("%v; %s", c.err, c.remedy)
+}
+
+// kind is equal for causes that differ only in details, such as a port or the time.
+func (c cause) kind() string {
+	if c.remedy == "" {
+		return c.err.Error()
+	}
+	return c.remedy
+}
+
+// mayPass reports whether a restart of the other host causes such a failure, too.
+func (c cause) mayPass() bool {
+	return c.remedy == remedyAbsent || c.remedy == remedyOneWay || c.remedy == remedyClosed
+}
+
+const (
+	remedyAbsent   = "start that member, or correct its address"
+	remedyOneWay   = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
+	remedySilent   = "check that its machine runs, its address, name servers, and firewalls"
+	remedyClosed   = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
+	remedyMixedTLS = "set TLS on all members, or on none"
+)
+
+// remedyOfConnecting says what to do if no connection comes about. runs is set if the other host is
+// connected to this one.
+func remedyOfConnecting(err error, runs bool) string {
+	var name *net.DNSError
+	switch {
+	case errors.As(err, &name) && name.IsNotFound:
+		return "the name does not resolve: correct the address, or add the name to DNS"
+	case name != nil:
+		return "the name does not resolve: check the name servers of this machine, and the address"
+	case errors.Is(err, syscall.EMFILE):
+		return "this process needs more file descriptors"
+	case runs:
+		return remedyOneWay
+	case errors.Is(err, errSlow) || isTimeout(err):
+		return remedySilent
+	}
+	return remedyAbsent
+}
+
+// remedyOfGreeting says what to do if the handshake of TLS or the greeting fails.
+func remedyOfGreeting(err error) string {
+	var plain tls.RecordHeaderError
+	var remote *net.OpError
+	switch {
+	case err == nil, errors.Is(err, wire.ErrRefused):
+		return ""
+	case errors.Is(err, wire.ErrTLS):
+		return remedyMixedTLS
+	case errors.As(err, &plain):
+		return "the other end has no TLS: " + remedyMixedTLS + ", and check the address"
+	case errors.Is(err, wire.ErrNoGreeting):
+		return "another program listens there: correct the address"
+	case errors.As(err, &remote) && remote.Op == "remote error": // an alert of TLS, whose type is not exported
+		if strings.Contains(err.Error(), "certificate") {
+			return "that member rejects the certificate of this one, which must be valid now, allow client authentication, and come from an authority in its ClientCAs"
+		}
+		return "that member ends the handshake: check its certificate and its TLS settings"
+	case isTimeout(err):
+		return "the other end accepts connections, but does not answer: check that it is a member, and that its process does not hang"
+	case strings.Contains(err.Error(), "certificate") || strings.Contains(err.Error(), "x509"): // callbacks return errors of any type
+		return remedyOfCertificate(err)
+	}
+	return remedyClosed
+}
+
+// remedyOfCertificate says what to do if this host does not accept the certificate of another one.
+func remedyOfCertificate(err error) string {
+	var invalid x509.CertificateInvalidError
+	switch isInvalid := errors.As(err, &invalid); {
+	case isInvalid && invalid.Reason == x509.Expired:
+		return "renew the certificate of that member or of its authority, or correct the clocks"
+	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
+		return "the certificate of that member must allow both server and client authentication"
+	case errors.As(err, &x509.HostnameError{}):
+		return "the certificate of that member must name the host in its address"
+	case errors.As(err, &x509.UnknownAuthorityError{}):
+		return "put the authority of that member into RootCAs and ClientCAs, or give it a certificate of the right one"
+	}
+	return "check the certificate of that member"
+}
+
+func isTimeout(err error) bool {
+	var slow net.Error
+	return errors.As(err, &slow) && slow.Timeout()
+}

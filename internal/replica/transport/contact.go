@@ -1,0 +1,232 @@
+package transport
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+const (
+	// A failure that a restart causes, too, is logged only if it lasts for restartTime.
+	restartTime = time.Second
+	// A first attempt to connect counts as trouble once it has lasted for slowAfter.
+	slowAfter = 500 * time.Millisecond
+	// mostCauses limits the warnings about one host, until it is reached again.
+	mostCauses = 8
+)
+
+// contact holds what a host knows of another one, for all groups: its addresses, and why it cannot be
+// reached. It logs when that changes.
+type contact struct {
+	id     uint64
+	logger *slog.Logger
+
+	mu        sync.Mutex
+	addresses Addresses
+	// address and answer belong to the connection of the control lane. answer is nil if there is none.
+	address string
+	answer  *wire.Answer
+	outage  outage
+	// calls counts the open connections from the other host. greeted is set if one has begun since
+	// the last connection to it ended: an older one may be dead.
+	calls   int
+	greeted bool
+	copies  copies
+}
+
+// outage describes a time without a connection.
+type outage struct {
+	since  time.Time // when the first attempt began
+	causes []cause   // the last one for each address
+	warned []string  // the kinds of causes that were logged
+}
+
+// copies notices two processes that run with copies of one directory. A restart changes Greeting.Run
+// once, but two processes take turns: each new connection closes that of the other.
+type copies struct {
+	last, former string // the last two values of Greeting.Run
+	both         bool   // last had greeted before former
+	refused      string // the process that this host has last refused as a copy
+}
+
+func (c *copies) note(run string) {
+	if run != "" && run != c.last {
+		c.last, c.former, c.both = run, c.last, run == c.former
+	}
+}
+
+func (c *contact) change(f func(*Addresses)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f(&c.addresses)
+}
+
+// next is called before an attempt to connect. It returns the results of Addresses.Next, and whether
+// the other host is known to run.
+func (c *contact) next() (address string, claimed, runs bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.answer == nil && c.outage.since.IsZero() {
+		c.outage.since = time.Now()
+	}
+	address, claimed = c.addresses.Next()
+	return address, claimed, c.greeted && c.calls > 0
+}
+
+// all returns all addresses, beginning with the one that works.
+func (c *contact) all() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.answer != nil {
+		return putFirst(c.addresses.all(), c.address)
+	}
+	return c.addresses.all()
+}
+
+func (c *contact) hasSeveral() bool { return len(c.all()) > 1 }
+
+// working returns the address of the present connection, or "".
+func (c *contact) working() string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.address
+}
+
+// connected is called when the other host has accepted a greeting.
+func (c *contact) connected(address string, answer *wire.Answer) {
+	c.mu.Lock()
+	ended := c.outage
+	c.address, c.answer, c.outage = address, answer, outage{}
+	c.mu.Unlock()
+	if len(ended.warned) > 0 {
+		c.logger.Info("a member is reachable again", "address", address, "after", time.Since(ended.since).Round(time.Millisecond))
+	}
+}
+
+// disconnected is called when the connection has ended. If the other host has closed it, only the
+// next attempt shows whether something is wrong.
+func (c *contact) disconnected(err error) {
+	c.mu.Lock()
+	address := c.address
+	c.address, c.answer, c.greeted = "", nil, false
+	c.mu.Unlock()
+	if isTimeout(err) {
+		c.failed(cause{address: address, err: fmt.Errorf("it has been silent for %v", wire.SilenceTimeout), remedy: remedySilent})
+	}
+}
+
+// failed notes a cause, and logs it if it is the first of its kind in this outage.
+func (c *contact) failed(why cause) {
+	c.mu.Lock()
+	o, all := &c.outage, c.addresses.all()
+	if o.since.IsZero() {
+		o.since = time.Now()
+	}
+	o.causes = slices.DeleteFunc(o.causes, func(old cause) bool { return !slices.Contains(all, old.address) })
+	if i := slices.IndexFunc(o.causes, func(old cause) bool { return old.address == why.address }); i < 0 {
+		o.causes = append(o.causes, why)
+	} else if o.causes[i].kind() != why.kind() || why.mayPass() { // an expired certificate has a new text every second
+		o.causes[i] = why
+	}
+	// A claimed address may be that of a stranger, and another address may still work.
+	due := !c.addresses.claimed && (time.Since(o.since) >= restartTime || !why.mayPass() && len(all) == 1)
+	warns := due && len(o.warned) < mostCauses && !slices.Contains(o.warned, why.kind())
+	if warns {
+		o.warned = append(o.warned, why.kind())
+	}
+	c.mu.Unlock()
+	if warns {
+		c.logger.Warn("a member cannot be reached", "address", why.address, "why", why.String())
+	}
+}
+
+func (c *contact) describe() engine.Contact {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	o := &c.outage
+	switch {
+	case c.answer != nil:
+		return engine.Contact{KnownAs: c.answer.KnownAs}
+	case len(o.causes) == 1:
+		return engine.Contact{Trouble: o.causes[0].String()}
+	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
+		return engine.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
+	}
+	var all []string
+	for _, why := range o.causes {
+		all = append(all, fmt.Sprintf("at %s: %v", why.address, why))
+	}
+	return engine.Contact{Trouble: strings.Join(all, "; ")}
+}
+
+// compareAddress warns if the connection leads to an address that only the other host has named.
+func (c *contact) compareAddress() {
+	c.mu.Lock()
+	address, named := c.address, c.addresses.list[0]
+	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
+	c.mu.Unlock()
+	if unknown {
+		c.logger.Warn("a member answers at another address than the cluster knows, so new members may not reach it: if it has moved, call Move",
+			"address", address, "known", named)
+	}
+}
+
+// called is called when the other host has connected. Call the result when that connection has ended.
+func (c *contact) called() (ended func()) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.calls, c.greeted = c.calls+1, true
+	return func() {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		c.calls--
+	}
+}
+
+// announce uses the address in a greeting with the stored directory id, unless it is that of a copy.
+// A copy lacks what the member has promised since, so it must not take over when the member fails.
+func (c *contact) announce(g *wire.Greeting) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if g.Run == "" || g.Run != c.copies.refused {
+		c.addresses.Announce(g.Address)
+	}
+}
+
+// amend completes the answer to a greeting. stored is set if the greeting has the stored directory id.
+// Of two processes with that id, amend refuses the one to which this host is not connected. That
+// one stays refused after the other has ended, unless a log names its address.
+func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if a.OtherDir && c.answer != nil && c.answer.DirID != "" {
+		a.Refused += fmt.Sprintf(", which has just answered at %s: if both run, give this one an ID of its own", c.address)
+	}
+	if a.Refused != "" {
+		return
+	}
+	if stored {
+		c.copies.note(g.Run)
+	}
+	switch {
+	case stored && c.copies.both && c.answer != nil && g.Run == c.copies.last && c.answer.Run == c.copies.former:
+		c.copies.refused = g.Run
+		c.addresses.retract(g.Address)
+		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
+			"two processes run as member %d, with copies of one directory: keep the one at %s, stop the other, and delete its copy", c.id, c.address)}
+	case stored && g.Run != "" && g.Run == c.copies.refused && !slices.Contains(c.addresses.list, g.Address):
+		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
+			"two processes have run as member %d, and this one has an outdated copy of the directory: stop it, and start the other again", c.id)}
+	case c.addresses.claimed:
+	case slices.Contains(c.addresses.list, g.Address):
+		a.KnownAs = g.Address
+	default:
+		a.KnownAs = c.addresses.list[0]
+	}
+}
