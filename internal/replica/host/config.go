@@ -12,8 +12,8 @@ import (
 	"maps"
 	"net"
 	"slices"
+	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
@@ -43,8 +43,9 @@ type Config struct {
 
 // withDefaults returns a copy with defaults for unset fields, or an error that matches ErrConfig.
 func (c Config) withDefaults() (Config, error) {
+	c.Members = c.trimmedAll(c.Members)
 	if c.Listener == nil {
-		c.Listen = cmp.Or(c.Listen, c.Members[c.ID])
+		c.Listen = strings.TrimSpace(cmp.Or(c.Listen, c.Members[c.ID]))
 	}
 	c.Tick = cmp.Or(c.Tick, 50*time.Millisecond)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 8<<20)
@@ -52,11 +53,11 @@ func (c Config) withDefaults() (Config, error) {
 	problem := ""
 	switch {
 	case c.ID == 0:
-		problem = "ID: 0 is the id of no member"
+		problem = "ID: 0 is the id of no member: count from 1"
 	case c.Dir == "":
-		problem = "Dir: it is not set"
+		problem = "Dir: it is not set: name a directory for this member alone"
 	case c.Tick < time.Millisecond:
-		problem = fmt.Sprintf("Tick: %v is less than a millisecond", c.Tick)
+		problem = fmt.Sprintf("Tick: %v is less than a millisecond: give it a unit, as in 100 * time.Millisecond", c.Tick)
 	case c.SnapshotBytes < 0:
 		problem = fmt.Sprintf("SnapshotBytes: %d is negative", c.SnapshotBytes)
 	case c.SnapshotRate != 0 && c.SnapshotRate < snapshot.MinRate:
@@ -89,13 +90,13 @@ func (c Config) withDefaults() (Config, error) {
 // checkMembers returns what is wrong with the members of a group, or "".
 func (c *Config) checkMembers(members map[uint64]string) string {
 	if members[c.ID] == "" {
-		return fmt.Sprintf("Members: member %d, which is this one, has no address", c.ID)
+		return fmt.Sprintf("Members: member %d, which is this one, has no address: add it, or correct ID", c.ID)
 	}
-	for id, address := range members {
+	for _, id := range slices.Sorted(maps.Keys(members)) {
 		if id == 0 {
-			return "Members: 0 is the id of no member"
+			return "Members: 0 is the id of no member: count from 1"
 		}
-		if problem := c.checkAddress(address); problem != "" {
+		if problem := c.checkAddress(members[id]); problem != "" {
 			return fmt.Sprintf("Members: member %d: %s", id, problem)
 		}
 	}
@@ -109,8 +110,10 @@ func (c *Config) checkFounders(members map[uint64]string, join bool) string {
 	owner := map[string]uint64{}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		address := members[id]
-		if other := owner[address]; other != 0 {
-			return fmt.Sprintf("Members: members %d and %d have the same address, %s. If one replaces the other, name only the new one", other, id, address)
+		if other := owner[address]; other != 0 && !c.isDialable(address) && !c.hasNoPort(address) {
+			return fmt.Sprintf("Members: members %d and %d have the same address, %s, which names no host: %s", other, id, address, nameHostAdvice)
+		} else if other != 0 {
+			return fmt.Sprintf("Members: members %d and %d have the same address, %s. Give each its own. If one replaces the other, name only the new one", other, id, address)
 		}
 		owner[address] = id
 		if (len(members) > 1 || join) && c.hasNoPort(address) {
@@ -118,57 +121,6 @@ func (c *Config) checkFounders(members map[uint64]string, join bool) string {
 		}
 	}
 	return ""
-}
-
-// hasNoPort reports whether others cannot connect to an address, because its port is missing,
-// unknown, or 0. For port 0, the system chooses another port.
-func (c *Config) hasNoPort(address string) bool {
-	if c.Dial != nil {
-		return false
-	}
-	_, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return true
-	}
-	number, err := net.LookupPort("tcp", port)
-	return err != nil || number == 0
-}
-
-// isDialable reports whether an address names a host and a port, and not only where to listen.
-func (c *Config) isDialable(address string) bool {
-	if c.Dial != nil {
-		return address != ""
-	}
-	host, port, err := net.SplitHostPort(address)
-	return err == nil && host != "" && !net.ParseIP(host).IsUnspecified() && port != "0" && port != ""
-}
-
-// checkAddress returns what is wrong with the address of a member, or "".
-func (c *Config) checkAddress(address string) string {
-	switch {
-	case c.Dial == nil:
-		return c.checkPort(address)
-	case address == "":
-		return "the address is empty"
-	case !utf8.ValidString(address):
-		return fmt.Sprintf("the address %q is not valid UTF-8", address) // it would change in the log
-	}
-	return ""
-}
-
-// checkPort returns what is wrong with a TCP address, or "".
-func (c *Config) checkPort(address string) string {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil {
-		return err.Error()
-	}
-	if _, err := net.LookupPort("tcp", port); err != nil {
-		return err.Error()
-	}
-	if c.TLS != nil || c.Plaintext || host == "localhost" || net.ParseIP(host).IsLoopback() {
-		return ""
-	}
-	return fmt.Sprintf("%s is no loopback address: set TLS, or Plaintext if only trusted machines can reach it", address)
 }
 
 // CloseListener is called if no host takes the listener over.

@@ -90,7 +90,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	defer lines.flush()
 	cfg.Logger = lines.queued()
 	if err := disk.MakeDir(cfg.Dir); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
+		return nil, explainDir(cfg.Dir, fmt.Errorf("replica: %w", err))
 	}
 	files := disk.Of(cfg.Dir)
 	if err := CheckLog(files, cfg.Dir); err != nil {
@@ -101,9 +101,9 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 		FS: files, Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
 	})
 	if err != nil && many {
-		return nil, engine.ExplainLoss("host", err)
+		return nil, engine.ExplainLoss("host", explainDir(cfg.Dir, err))
 	} else if err != nil {
-		return nil, engine.ExplainLoss("member", err)
+		return nil, engine.ExplainLoss("member", explainDir(cfg.Dir, err))
 	}
 	me, err := OpenIdentity(files, cfg.Dir, IdentityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
 	if err != nil {
@@ -115,7 +115,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	}
 	l, err := transport.Listen(cfg.Listener, cfg.Listen)
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("replica: %w", err), log.Close())
+		return nil, errors.Join(cfg.explainListen(err), log.Close())
 	}
 	h = &Host{
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*Member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
@@ -126,6 +126,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	h.ctx, h.cancel = context.WithCancel(context.Background())
 	h.writing, h.sending = snapshot.NewPacer(h.ctx, cfg.SnapshotRate), snapshot.NewPacer(h.ctx, cfg.SnapshotRate)
 	h.connect(l)
+	h.warnOfConfig(l)
 	workers := 1
 	if many {
 		workers = max(1, runtime.GOMAXPROCS(0)/2)

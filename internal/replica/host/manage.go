@@ -44,7 +44,8 @@ func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
 
 // Move implements replica.Member.Move.
 func (m *Member) Move(ctx context.Context, id uint64, address string) error {
-	if err := m.usable(id, address); err != nil {
+	address, err := m.usable(id, address)
+	if err != nil {
 		return err
 	}
 	details := engine.ChangeDetails{Addresses: map[uint64]string{id: address}}
@@ -87,7 +88,8 @@ func (m *Member) has(id uint64) bool {
 // add adds a member and waits until it is a voter. If `former` is not 0, the new member replaces
 // the member with that id. add works even if an earlier call has already added the new member.
 func (m *Member) add(ctx context.Context, id uint64, address string, former uint64, force bool) error {
-	if err := m.usable(id, address); err != nil {
+	address, err := m.usable(id, address)
+	if err != nil {
 		return err
 	}
 	if former == id {
@@ -152,8 +154,9 @@ func (m *Member) unheard(id uint64) string {
 	return fmt.Sprintf(", because it does not answer (check that the process there has the id %d, runs this group, and has a certificate that the members accept)", id)
 }
 
-// usable returns an error if the id or the address is not valid for a member.
-func (m *Member) usable(id uint64, address string) error {
+// usable returns the address as it goes into the log, or an error if it or the id is not valid for a member.
+func (m *Member) usable(id uint64, address string) (string, error) {
+	address = m.host.cfg.trimmed(address)
 	problem := m.host.cfg.checkAddress(address)
 	if id == 0 {
 		problem = "0 is the id of no member"
@@ -161,10 +164,11 @@ func (m *Member) usable(id uint64, address string) error {
 	if problem == "" && m.host.cfg.hasNoPort(address) {
 		problem = fmt.Sprintf("the others cannot reach member %d at %s: choose a port", id, address)
 	}
-	if problem == "" {
-		return nil
+	if problem != "" {
+		return "", engine.NoEffect(errors.New(problem))
 	}
-	return engine.NoEffect(errors.New(problem))
+	m.host.warnOfAddresses(map[uint64]string{id: address})
+	return address, nil
 }
 
 // change proposes a change of one member, and waits until it is applied.

@@ -19,7 +19,7 @@ const maxApplyingPerGroup = 4 * reportEvery
 // start starts a member of a group from the data of this host. It restores the newest snapshot.
 // The log is applied afterwards.
 func (h *Host) start(ctx context.Context, group Group, machine AnyMachine) (m *Member, err error) {
-	id, members := group.ID, group.Members
+	id, members := group.ID, h.cfg.trimmedAll(group.Members)
 	if members == nil {
 		members = h.cfg.Members
 	} else if problem := h.cfg.checkMembers(members); problem != "" {
@@ -43,6 +43,9 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine) (m *M
 		return nil, engine.ExplainLoss("member", err)
 	} else if problem := h.cfg.checkFounders(members, how.Join); last == 0 && problem != "" {
 		return nil, fmt.Errorf("%w: group %d: %s", engine.ErrConfig, id, problem)
+	}
+	if len(members) > 1 || how.Join {
+		h.warnOfAddresses(members)
 	}
 	files, err := snapshot.OpenDir(h.identity.fs, snapshot.Path(h.cfg.Dir, id), id)
 	if err != nil {

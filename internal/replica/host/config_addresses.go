@@ -1,0 +1,138 @@
+package host
+
+import (
+	"fmt"
+	"maps"
+	"net"
+	"strings"
+	"unicode/utf8"
+)
+
+// Founders compare their addresses letter for letter, also with those of earlier versions, and logs
+// store them. So an address that can work is never rewritten.
+
+// trimmed removes the spaces around a TCP address, which are left over from splitting a list or reading a file.
+func (c *Config) trimmed(address string) string {
+	if c.Dial != nil {
+		return address
+	}
+	return strings.TrimSpace(address)
+}
+
+// trimmedAll trims each address. It copies the map only if one changes: many groups may share it.
+func (c *Config) trimmedAll(members map[uint64]string) map[uint64]string {
+	all := members
+	for id, address := range members {
+		if trimmed := c.trimmed(address); trimmed != address {
+			all = maps.Clone(all)
+			all[id] = trimmed
+		}
+	}
+	return all
+}
+
+// hasNoPort reports whether others cannot connect to an address, because its port is missing,
+// unknown, or 0. For port 0, the system chooses another port.
+func (c *Config) hasNoPort(address string) bool {
+	if c.Dial != nil {
+		return false
+	}
+	_, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return true
+	}
+	number, err := net.LookupPort("tcp", port)
+	return err != nil || number == 0
+}
+
+// isDialable reports whether an address names a host and a port, and not only where to listen.
+func (c *Config) isDialable(address string) bool {
+	if c.Dial != nil {
+		return address != ""
+	}
+	host, port, err := net.SplitHostPort(address)
+	return err == nil && !isAnyHost(host) && port != "0" && port != ""
+}
+
+// isAnyHost reports whether a listener with this host accepts connections on all interfaces.
+func isAnyHost(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
+
+func isLoopback(host string) bool {
+	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
+}
+
+const nameHostAdvice = "write the name or IP address at which the others reach the member, or 127.0.0.1 if all run on one machine. To listen on all interfaces, set Listen"
+
+// checkAddress returns what is wrong with the address of a member, or "".
+func (c *Config) checkAddress(address string) string {
+	switch {
+	case c.Dial == nil:
+		problem := c.checkPort(address)
+		if host, _, _ := net.SplitHostPort(address); problem != "" && checkForm(address) == "" && isAnyHost(host) {
+			return fmt.Sprintf("%s names no host, and is no loopback address: %s", address, nameHostAdvice)
+		}
+		return problem
+	case address == "":
+		return "the address is empty"
+	case !utf8.ValidString(address):
+		return fmt.Sprintf("the address %q is not valid UTF-8", address) // it would change in the log
+	}
+	return ""
+}
+
+// checkPort returns what is wrong with a TCP address, or "".
+func (c *Config) checkPort(address string) string {
+	if problem := checkForm(address); problem != "" {
+		return problem
+	}
+	if host, _, _ := net.SplitHostPort(address); c.TLS != nil || c.Plaintext || isLoopback(host) {
+		return ""
+	}
+	return fmt.Sprintf("%s is no loopback address: set TLS, or Plaintext if only trusted machines can reach it", address)
+}
+
+// checkForm returns why an address is not host:port, and how to write it; or "".
+func checkForm(address string) string {
+	_, port, err := net.SplitHostPort(address)
+	if err == nil {
+		if _, err := net.LookupPort("tcp", port); err == nil {
+			return ""
+		}
+	}
+	bare := address
+	if _, rest, found := strings.Cut(address, "://"); found {
+		bare = rest
+	}
+	bare, _, _ = strings.Cut(bare, "/")
+	last := strings.LastIndex(address, ":")
+	switch {
+	case bare != address:
+		return fmt.Sprintf("%q is a URL or has a path: write only host:port, as in %q", address, withPort(bare))
+	case strings.Contains(address, ","):
+		return fmt.Sprintf("%q is a list: give each member one host:port", address)
+	case err == nil:
+		return fmt.Sprintf("%q has an invalid port: choose a number from 1 to 65535", address)
+	case strings.Count(address, ":") < 2 || strings.HasSuffix(address, "]"):
+		return fmt.Sprintf("missing port in %q: write host:port, as in %q", address, withPort(address))
+	case isIPv6(address[:last]):
+		return fmt.Sprintf("%q is an IPv6 address without brackets: write [host]:port, as in %q", address, "["+address[:last]+"]"+address[last:])
+	case isIPv6(address):
+		return fmt.Sprintf("%q is an IPv6 address without brackets and port: write [host]:port, as in %q", address, net.JoinHostPort(address, examplePort))
+	}
+	return fmt.Sprintf("%v: write host:port", err)
+}
+
+const examplePort = "7000"
+
+// withPort adds a port to an example if it has none.
+func withPort(address string) string {
+	if _, _, err := net.SplitHostPort(address); err == nil {
+		return address
+	}
+	return address + ":" + examplePort
+}
+
+func isIPv6(host string) bool {
+	host, _, _ = strings.Cut(host, "%") // the zone
+	return strings.Contains(host, ":") && net.ParseIP(host) != nil
+}

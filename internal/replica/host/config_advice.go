@@ -1,0 +1,95 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
+)
+
+// This file adds remedies to the errors of Open, and warns of a Config that works, but probably not as meant.
+
+// explainDir names the cause and the remedy if Config.Dir is why a directory cannot be used.
+func explainDir(dir string, err error) error {
+	problem := ""
+	switch {
+	case errors.Is(err, raftlog.ErrNotLog):
+		problem = fmt.Sprintf("%s holds files of another program: choose a directory for this member alone", dir)
+	case errors.Is(err, fs.ErrPermission):
+		problem = fmt.Sprintf("this process may not write to %s: change its owner or permissions, or choose another directory", dir)
+	default:
+		problem = checkPath(filepath.Join(dir, "log"))
+	}
+	if problem == "" {
+		return err
+	}
+	return fmt.Errorf("%w: Dir: %s: %w", engine.ErrConfig, problem, err)
+}
+
+// checkPath returns why no directory can be made at a path, or "".
+func checkPath(path string) string {
+	for ; path != filepath.Dir(path); path = filepath.Dir(path) {
+		info, err := os.Stat(path)
+		if err == nil && info.IsDir() {
+			return ""
+		} else if err == nil {
+			return fmt.Sprintf("%s is a file, not a directory: choose another path", path)
+		}
+		if target, linkErr := os.Readlink(path); linkErr == nil && errors.Is(err, fs.ErrNotExist) {
+			return fmt.Sprintf("%s is a symbolic link to %s, which does not exist: create or mount that, or correct the link", path, target)
+		}
+	}
+	return ""
+}
+
+// explainListen adds a remedy to the error of listening. The numbers of such errors differ between
+// systems, so it checks whether the host is one of this machine.
+func (c *Config) explainListen(err error) error {
+	var name *net.DNSError
+	host, _, _ := net.SplitHostPort(c.Listen)
+	remedy := "no other process may use the port, and each member needs its own ID and address"
+	switch {
+	case errors.As(err, &name):
+		remedy = "the name does not resolve: correct it, or set Listen to an address of this machine"
+	case errors.Is(err, fs.ErrPermission):
+		remedy = "this process may not use the port: choose one above 1023"
+	case !isAnyHost(host) && !isLoopback(host):
+		remedy += ". If the address is not one of this machine, correct ID or set Listen"
+	}
+	return fmt.Errorf("replica: member %d cannot listen: %w; %s", c.ID, err, remedy)
+}
+
+// warnOfConfig logs what is doubtful about the Config of a host that listens on l.
+func (h *Host) warnOfConfig(l net.Listener) {
+	c := &h.cfg
+	if first, _, _ := strings.Cut(filepath.ToSlash(c.Dir), "/"); first == "~" {
+		h.logger.Warn("Dir begins with ~, which only a shell expands, so the data are in a directory named ~ below the working directory: "+
+			"stop the member, move them, and write the whole path", "dir", c.Dir)
+	}
+	if c.TLS != nil && c.TLS.GetCertificate != nil && c.TLS.GetClientCertificate == nil {
+		h.logger.Warn("TLS has GetCertificate, but connections to other members do not use it: set GetClientCertificate, too")
+	}
+	// Debian gives the name of a machine the address 127.0.1.1. Listening on all interfaces instead would
+	// open a port that the user may take for private, and collide with other members on this machine.
+	host, port, _ := net.SplitHostPort(c.Listen)
+	if bound, ok := l.Addr().(*net.TCPAddr); ok && c.Listener == nil && bound.IP.IsLoopback() && !isLoopback(host) {
+		h.logger.Warn("the name of this member resolves to a loopback address here, so other machines cannot reach it: "+
+			"set Listen, or correct /etc/hosts", "name", host, "listens", bound.String(), "suggested_listen", ":"+port)
+	}
+}
+
+// warnOfAddresses warns if an address of a member works only among members on one machine.
+func (h *Host) warnOfAddresses(members map[uint64]string) {
+	for _, address := range members {
+		if !h.cfg.isDialable(address) && !h.cfg.hasNoPort(address) {
+			h.transport.Warn("the address of a member, such as 0.0.0.0, names no host, so other machines cannot reach it", "remedy", nameHostAdvice)
+			return
+		}
+	}
+}
