@@ -137,6 +137,13 @@ var tableReplica = []Mutant{
 		New:      `merged(m.Addresses, nil)`,
 	},
 	{
+		Number: "53b", Name: "moved-member-is-not-followed", File: "internal/replica/transport/addresses.go",
+		Change:   "A host ignores the new address in the greeting of a member, so one that has missed a Move stays cut off.",
+		Expected: rules(Recovery),
+		Old:      `a.announced, a.announcedNext = address, true`,
+		New:      `_ = address`,
+	},
+	{
 		Number: "54", Name: "resting-group-is-not-woken", File: "internal/replica/engine/group_receive.go",
 		Change:   "A resting member is only woken by calls on its own host, not by messages of other members.",
 		Expected: rules(Recovery),

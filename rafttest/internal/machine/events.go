@@ -71,6 +71,9 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 			}
 		}
 		r.begin(e.group, e.other)
+	case eventMove:
+		r.ask(m, e)
+		r.relocate(m.group, e.other, e.length)
 	default:
 		r.ask(m, e)
 	}

@@ -22,6 +22,7 @@ type machineHost struct {
 	single  bool
 	lives   uint64
 	startAt int
+	port    int // the port that the host names in its greetings
 	version simhost.Version
 	// wiped: the host has lost its disk, and runs with an empty one.
 	wiped     bool
@@ -51,7 +52,7 @@ func (r *machineRun) host(id uint64) *machineHost {
 // addHost returns the host with this id. It first creates all missing hosts up to this id.
 func (r *machineRun) addHost(id uint64) *machineHost {
 	for uint64(len(r.hosts)) < id {
-		h := &machineHost{run: r, id: uint64(len(r.hosts)) + 1, single: r.plan.groups == 1, powerIn: -1}
+		h := &machineHost{run: r, id: uint64(len(r.hosts)) + 1, single: r.plan.groups == 1, powerIn: -1, port: 1}
 		h.version = r.plan.versionOf(h.id)
 		h.newDisk()
 		r.hosts = append(r.hosts, h)
@@ -95,7 +96,7 @@ func (r *machineRun) start(h *machineHost) {
 
 func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 	o := simhost.Options{
-		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, 1), Version: h.version,
+		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
 		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {

@@ -9,7 +9,7 @@ import (
 	"github.com/raft/raft/internal/simhost"
 )
 
-// address returns an address of a host. All ports lead to the same host.
+// address returns an address of a host. All ports from machineHost.port on lead to that host.
 func (r *machineRun) address(host uint64, port int) string {
 	return fmt.Sprintf("%s-%d:%d", r.name, host, port)
 }
@@ -17,7 +17,8 @@ func (r *machineRun) address(host uint64, port int) string {
 // reach returns the running host that h reaches at an address, or nil.
 func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	name, rest, _ := strings.Cut(address, "-")
-	number, _, _ := strings.Cut(rest, ":")
+	number, portText, _ := strings.Cut(rest, ":")
+	port, _ := strconv.Atoi(portText)
 	id, _ := strconv.ParseUint(number, 10, 64) // 0 for the address of a stranger
 	site := r
 	if name != r.name {
@@ -29,10 +30,25 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	if site == nil || site == r && r.isCut(h.id, id) {
 		return nil
 	}
-	if to := site.host(id); to != nil && to.sim != nil && !to.off {
+	if to := site.host(id); to != nil && to.sim != nil && !to.off && port >= to.port {
 		return to
 	}
 	return nil
+}
+
+// relocate restarts a host at a new port, and closes its former ones. It does not wait until the log
+// has the new address, so the others must learn it from the greetings of the host. That needs stored
+// directory ids, and one side that has stayed: so only one founder moves, in a cluster that gets no new members.
+func (r *machineRun) relocate(g *machineGroup, id uint64, down int) {
+	h := r.host(id)
+	if h == nil || h.sim == nil || !h.single || r.plan.earlier || r.plan.beside ||
+		r.plan.has(eventAdd, eventReplace, eventJoiners, eventWipe, eventDamage) ||
+		slices.ContainsFunc(r.hosts, func(h *machineHost) bool { return h.port > 1 }) ||
+		slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.begun }) {
+		return
+	}
+	h.port = r.now
+	r.crash(h, false, down)
 }
 
 // A machineLink holds the frames on their way from one host to another, in two lanes. Each lane keeps

@@ -58,7 +58,7 @@ const (
 	eventAdd     = "add"     // M is asked to add the new member X
 	eventReplace = "replace" // M is asked to replace member N by the new member X
 	eventRemove  = "remove"  // M is asked to remove member X
-	eventMove    = "move"    // M is asked to change the address of member X
+	eventMove    = "move"    // M is asked to change the address of member X, which may restart there after N steps
 	eventLead    = "lead"    // M is asked to make member X the leader
 	eventFull    = "full"    // the disk of host M is full for N steps
 	eventFill    = "fill"    // another group writes N bytes to the log of host M
