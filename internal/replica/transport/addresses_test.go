@@ -27,3 +27,30 @@ func TestHostAddressFromGreetingCountsLeast(t *testing.T) {
 	require.False(t, a.Claim("stranger:1"))
 	require.Equal(t, Addresses{list: []string{"member:1"}}, a)
 }
+
+func TestHostAddressThatWasAnnouncedTakesTurns(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change func(*Addresses)
+		want   []string // the addresses that are tried if all fail
+	}{
+		"it is new":                 {func(*Addresses) {}, []string{"new", "old", "new", "old"}},
+		"a log names older ones":    {func(a *Addresses) { a.Name("a", true); a.Name("b", true); a.Name("c", true) }, []string{"new", "c", "new", "b", "new", "a"}},
+		"a log names it, too":       {func(a *Addresses) { a.Name("new", true) }, []string{"new", "old", "new", "old"}},
+		"the host moves again":      {func(a *Addresses) { a.Announce("newer") }, []string{"newer", "old", "newer"}},
+		"only the named one worked": {func(a *Addresses) { a.Worked("old"); a.Announce("new") }, []string{"old", "new", "old"}},
+		"it was that of a copy":     {func(a *Addresses) { a.retract("new") }, []string{"old", "old"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			var a Addresses
+			a.Name("old", true)
+			a.Announce("new")
+			tt.change(&a)
+			for _, want := range tt.want {
+				next, _ := a.Next()
+				require.Equal(t, want, next)
+				require.Equal(t, want, a.all()[0])
+				a.Failed(next)
+			}
+		})
+	}
+}
