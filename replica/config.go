@@ -20,8 +20,8 @@ type Config struct {
 	Dir string
 
 	// Members are the addresses (host:port) of the founders of the cluster, by id. All founders
-	// need the same Members, and the cluster begins when all of them run. As soon as Dir holds a log,
-	// the members come from the log, and Members only says where to listen.
+	// need the same Members, letter for letter, and the cluster begins when all of them run. As soon
+	// as Dir holds a log, the members come from the log, and Members only says where this one is.
 	Members map[uint64]string
 
 	// Join makes sure that this member never founds a cluster. With an empty Dir, it waits until a
@@ -30,7 +30,8 @@ type Config struct {
 	// on the founders once the members have changed: docs/membership.md.
 	Join bool
 
-	// Listen is the address to listen on. Default: the address of this member in Members.
+	// Listen is the address to listen on. Default: the address of this member in Members. Set it to
+	// ":port" if that address is not one of this machine, or if its name resolves to loopback here.
 	Listen string
 
 	// Listener, if set, accepts the connections of the other members, in place of Listen. Use it to
