@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 
@@ -20,10 +21,14 @@ type dialer struct {
 
 // connect opens a connection without TLS and greetings.
 func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) {
-	if d.own != nil {
-		return d.own(ctx, address)
+	if d.own == nil {
+		return (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	}
-	return (&net.Dialer{}).DialContext(ctx, "tcp", address)
+	conn, err := d.own(ctx, address)
+	if conn == nil && err == nil {
+		err = errors.New("Config.Dial has returned neither a connection nor an error")
+	}
+	return conn, err
 }
 
 // greet secures a new connection, and exchanges greetings. It closes the connection if that fails.
@@ -45,7 +50,11 @@ func (d *dialer) greet(ctx context.Context, conn net.Conn, to uint64, address st
 
 func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address string, g wire.Greeting) (*wire.Answer, net.Conn, error) {
 	if d.tls != nil {
-		secured := tls.Client(conn, clientTLS(d.tls, address))
+		name := hostOf(address)
+		if d.own != nil {
+			name = nameOf(address)
+		}
+		secured := tls.Client(conn, clientTLS(d.tls, name))
 		if err := secured.HandshakeContext(ctx); err != nil {
 			return nil, nil, err
 		}
@@ -65,3 +74,12 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	}
 	return answer, conn, nil
 }
+
+// download is a connection whose other end does not read any more. So it is closed without the last
+// message of TLS, which might wait for that.
+type download struct {
+	net.Conn
+	bare net.Conn
+}
+
+func (d download) Close() error { return d.bare.Close() }

@@ -9,7 +9,9 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -117,7 +119,10 @@ func (l *listener) run(ctx context.Context, failed func(error)) {
 func mayPass(err error) bool {
 	var passing interface{ Temporary() bool }
 	var system *os.SyscallError
-	return !errors.Is(err, net.ErrClosed) && (errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary())
+	if slices.ContainsFunc([]error{net.ErrClosed, syscall.EBADF, syscall.EINVAL, syscall.ENOTSOCK}, func(end error) bool { return errors.Is(err, end) }) {
+		return false
+	}
+	return errors.As(err, &system) || errors.As(err, &passing) && passing.Temporary()
 }
 
 func (l *listener) handle(ctx context.Context, conn net.Conn) error {

@@ -7,7 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/url"
 	"slices"
+	"strconv"
 
 	"github.com/raft/raft/internal/replica/engine"
 )
@@ -95,12 +97,25 @@ func hostOf(address string) string {
 	return cmp.Or(host, address)
 }
 
-// clientTLS returns the configuration for a connection to an address. With InsecureSkipVerify and no
+// nameOf returns the name that a certificate must have for an address of Config.Dial. What stands before
+// a colon may be the same for all members, as in a URL, and must not count as their name.
+func nameOf(address string) string {
+	if u, err := url.Parse(address); err == nil && u.Hostname() != "" {
+		return u.Hostname()
+	}
+	_, port, _ := net.SplitHostPort(address)
+	if _, err := strconv.ParseUint(port, 10, 16); err != nil {
+		return address
+	}
+	return hostOf(address)
+}
+
+// clientTLS returns the configuration for a connection to the host with this name. With InsecureSkipVerify and no
 // callback, only the name goes unchecked: the certificate must still come from the members' authority.
-func clientTLS(base *tls.Config, address string) *tls.Config {
+func clientTLS(base *tls.Config, name string) *tls.Config {
 	c := base.Clone()
 	c.ClientSessionCache = nil
-	c.ServerName = cmp.Or(c.ServerName, hostOf(address))
+	c.ServerName = cmp.Or(c.ServerName, name)
 	if c.InsecureSkipVerify && !verifiesByCallback(c) {
 		c.VerifyConnection = func(s tls.ConnectionState) error {
 			o := x509.VerifyOptions{Roots: cmp.Or(c.RootCAs, c.ClientCAs), Intermediates: x509.NewCertPool(), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny}}

@@ -194,9 +194,12 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 		conn, address, err := connector.connect(ctx, left[0], func() bool { return len(left) > 1 })
 		if err == nil {
 			var answer *wire.Answer
-			conn, answer, err = t.dialer.greet(ctx, conn, host, address, wire.Greeting{Purpose: wire.PurposeSnapshot, Snapshot: req, Cluster: cluster})
-			if err == nil || answer != nil && address == c.working() {
-				return conn, answer, err
+			bare := conn
+			conn, answer, err = t.dialer.greet(ctx, bare, host, address, wire.Greeting{Purpose: wire.PurposeSnapshot, Snapshot: req, Cluster: cluster})
+			if err == nil {
+				return download{Conn: conn, bare: bare}, answer, nil
+			} else if answer != nil && address == c.working() {
+				return nil, answer, err
 			}
 		}
 		if failure == nil || errors.Is(failure, wire.ErrRefused) {
