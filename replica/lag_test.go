@@ -31,6 +31,8 @@ type padded struct {
 	n       uint64
 	padding int
 	apply   func() // called for each command, if it is set
+	// snapshots, if it is set, counts the calls of Snapshot.
+	snapshots *atomic.Int32
 }
 
 func (p *padded) Apply([]byte) uint64 {
@@ -42,6 +44,9 @@ func (p *padded) Apply([]byte) uint64 {
 }
 
 func (p *padded) Snapshot() (func(io.Writer) error, error) {
+	if p.snapshots != nil {
+		p.snapshots.Add(1)
+	}
 	state := binary.BigEndian.AppendUint64(make([]byte, 0, 8+p.padding), p.n)
 	return func(w io.Writer) error {
 		_, err := w.Write(state[:cap(state)])
@@ -162,10 +167,10 @@ func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const size, interval = 48 * kib, time.Second / 16
 		var link narrowLink
-		stored := map[string]*paddedOnDisk{}
+		stored, wholeSnapshots := map[string]*paddedOnDisk{}, new(atomic.Int32)
 		c := rafttest.NewCluster(t, 3, func(dir string) *paddedOnDisk {
 			if stored[dir] == nil {
-				stored[dir] = &paddedOnDisk{padded: padded{padding: 4 * mib}}
+				stored[dir] = &paddedOnDisk{padded: padded{padding: 4 * mib, snapshots: wholeSnapshots}}
 			}
 			return stored[dir]
 		}, link.of(3), func(cfg *replica.Config) { cfg.SnapshotBytes = 256 * kib })
@@ -175,8 +180,13 @@ func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
 		writeEvery(t, leader, interval, 30, size, nil)
 		link.rate.Store(mib)
 		late := c.Start(3)
-		writeEvery(t, leader, interval, 20*16, size, nil)
+		writeEvery(t, leader, interval, 3*16, size, nil)
+		c.CutOff(3) // in the middle of the transfer, and for so long that the leader gives it up
+		writeEvery(t, leader, interval, 3*16, size, nil)
+		c.Heal()
+		writeEvery(t, leader, interval, 35*16, size, nil)
 		assert.EqualValues(t, 1, late.Metrics().SnapshotsReceived)
+		assert.EqualValues(t, 1, wholeSnapshots.Load(), "the transfer goes on with the same file")
 		assert.Less(t, leader.Status().Committed-late.Status().Applied, uint64(3))
 		writeEvery(t, leader, interval, 16, size, nil)
 		assert.Less(t, leader.Status().LastIndex-leader.Status().FirstIndex, uint64(3*256*kib/size), "the leader holds no more log")

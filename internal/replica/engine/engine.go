@@ -261,6 +261,9 @@ func (e *Engine) RemoveAll(err error) {
 
 // Unreachable tells the groups that messages to a host may have been lost.
 func (e *Engine) Unreachable(host uint64) {
+	if n := e.neighbour[host]; n != nil {
+		n.cutOff = true
+	}
 	for _, g := range e.order {
 		g.rn.ReportUnreachable(host)
 	}

@@ -245,7 +245,7 @@ func (g *Group) tick() {
 		g.askForID()
 	}
 	g.tickLeader(periodic)
-	if periodic && g.retention.holds && g.err == nil {
+	if periodic && g.retention.holds() && g.err == nil {
 		g.compact()
 	}
 }

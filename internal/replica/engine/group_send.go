@@ -17,6 +17,7 @@ func (g *Group) send(m *raftpb.Message) error {
 	case raftpb.MsgSnap:
 		g.counts.Sent++
 		g.snapshots.sent(m.To, m.Snapshot.GetMetadata().GetIndex(), g.engine.now)
+		g.retention.offered(m.To, m.Snapshot.GetMetadata().GetIndex())
 	case raftpb.MsgProp:
 		for _, e := range m.Entries {
 			g.calls.noteSent(wire.TagOf(e))

@@ -31,6 +31,7 @@ type neighbour struct {
 	// heard is the tick at which the last frame from the neighbour arrived.
 	heard  uint64
 	silent bool
+	cutOff bool // frames for the neighbour were lost, and none has arrived from it since
 	load   load
 	shares bool // this host knows a group that has members on both hosts
 	needed bool // the neighbour knows a shared group, so it needs signs of life from this host
@@ -191,7 +192,7 @@ func (e *Engine) alive(f *wire.Frame) {
 	if n == nil {
 		return
 	}
-	n.heard = e.now
+	n.heard, n.cutOff = e.now, false
 	if !n.silent {
 		return
 	}

@@ -136,7 +136,7 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds && !g.isStalled(g.engine.self) &&
+	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
 		len(g.members.Candidates) == 0 && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
 }

@@ -9,7 +9,7 @@ import (
 
 // One rule says how much log a member keeps:
 //   - Each member keeps the log since its older snapshot, for its own restart.
-//   - A leader also keeps what a follower still needs, if it hears from that follower. That is the log
+//   - A leader also keeps what a follower still needs, if that follower runs. That is the log
 //     after the follower's last entry, or after the snapshot that it is receiving.
 //   - But it keeps at most Group.mostRetained bytes for a follower. Beyond that, a new snapshot is
 //     cheaper than the log, and one bad link must not fill the leader's disk.
@@ -29,10 +29,29 @@ const (
 type retention struct {
 	// begin is the point up to which the log was removed, or will be by a pending batch.
 	begin cut
-	cuts  []cut // the later points at which a snapshot was saved, ascending
-	total int64 // the size of the log up to the last entry that was given to the state machine
-	state int64 // the size of the latest snapshot that holds the state, or 0
-	holds bool  // a follower needs log that this member itself does not
+	cuts  []cut  // the later points at which a snapshot was saved, ascending
+	total int64  // the size of the log up to the last entry that was given to the state machine
+	state int64  // the size of the latest snapshot that holds the state, or 0
+	held  []need // the followers that catch up, and for which the log is kept
+}
+
+// need says that a follower needs the log after an index.
+type need struct{ id, index uint64 }
+
+// holdTicks is how long a leader goes on keeping log for a follower that has fallen silent. A short
+// outage must not make a long transfer worthless.
+const holdTicks = 20 * ElectionTicks
+
+func (r *retention) holds() bool { return len(r.held) > 0 }
+
+// offered is called when a follower is offered the snapshot at an index.
+func (r *retention) offered(id, index uint64) {
+	r.held = append(slices.DeleteFunc(r.held, func(n need) bool { return n.id == id }), need{id: id, index: index})
+}
+
+// needsSnapshot reports whether a follower goes on with the snapshot at this index.
+func (r *retention) needsSnapshot(index uint64) bool {
+	return slices.ContainsFunc(r.held, func(n need) bool { return n.index == index })
 }
 
 // cut is a place in the log, and the size of the log up to there.
@@ -78,18 +97,19 @@ func (g *Group) mostRetained() int64 {
 // cutLog removes the part of the log that neither this member nor a follower needs.
 func (g *Group) cutLog() {
 	r, own := &g.retention, g.snapshots.restartsFrom(g.engine.full != nil)
-	upTo := own
-	for _, p := range g.followersBefore(own) {
-		from := r.before(p.Match)
+	upTo, lagging := own, g.needsBefore(own)
+	r.held = nil
+	for _, n := range lagging {
+		from := r.before(n.index)
 		if most := g.mostRetained(); r.total-from.at <= most {
-			upTo = min(upTo, from.index)
+			upTo, r.held = min(upTo, from.index), append(r.held, n)
 		} else {
 			g.logger.Warn("a member falls too far behind, and will get a new snapshot: its link or its disk is slower than the writes",
-				"id", p.ID, "behind_bytes", r.total-from.at, "most", most)
-			g.abortTransfer(p.ID)
+				"id", n.id, "behind_bytes", r.total-from.at, "most", most)
+			g.abortTransfer(n.id)
 		}
 	}
-	if r.holds = upTo < own; upTo <= r.begin.index {
+	if upTo <= r.begin.index {
 		return
 	}
 	r.begin = cut{index: upTo, at: r.before(upTo).at}
@@ -99,19 +119,32 @@ func (g *Group) cutLog() {
 	}
 }
 
-// followersBefore returns the running followers that can go on with this log, but have not reached an
-// index. Match is the index after which each of them needs it.
-func (g *Group) followersBefore(index uint64) (lagging []raft.PeerStatus) {
-	if !g.leader.isSelf || g.engine.full != nil {
+// needsBefore returns the needs of the running followers that can go on with this log, but have not
+// reached an index, or still wait for a snapshot.
+func (g *Group) needsBefore(index uint64) (needs []need) {
+	e, r := g.engine, &g.retention
+	if !g.leader.isSelf || e.full != nil {
 		return nil
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.State != progress.Replicate {
-			p.Match = max(p.Match, p.Next-1, p.PendingSnapshot)
+		if p.ID == e.self {
+			return
 		}
-		if p.ID != g.engine.self && p.Match >= g.retention.begin.index && p.Match < index && g.hears(p.ID) {
-			lagging = append(lagging, p)
+		n := need{id: p.ID, index: p.Match}
+		if p.State != progress.Replicate {
+			n.index = max(p.Match, p.Next-1, p.PendingSnapshot)
+		}
+		runs, lags := g.hears(p.ID) && !e.watch(p.ID).cutOff, n.index < index
+		if i := slices.IndexFunc(r.held, func(before need) bool { return before.id == p.ID }); i >= 0 {
+			at, heard := g.heard.get(p.ID)
+			runs, lags = heard && e.now < at+holdTicks, lags || p.State != progress.Replicate
+			if n.index < r.begin.index {
+				n = r.held[i] // its transfer was interrupted, and may go on
+			}
+		}
+		if runs && lags && n.index >= r.begin.index {
+			needs = append(needs, n)
 		}
 	})
-	return lagging
+	return needs
 }

@@ -184,7 +184,8 @@ func (g *Group) compact() {
 	s := &g.snapshots
 	oldest := s.restartsFrom(g.engine.full != nil)
 	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {
-		return info.Index < oldest && !slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
+		return info.Index < oldest && !g.retention.needsSnapshot(info.Index) &&
+			!slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
 	})
 	g.dropSnapshots()
 }
