@@ -29,11 +29,12 @@
 // # Errors
 //
 // After a failed write or sync, the log writes nothing more, and every later write returns the same
-// error. Close the log, and open it again.
+// error. Close the log, and open it again. But a lack of room or of file descriptors only makes it
+// refuse writes for a while: see ErrFull.
 //
 // # Files
 //
 // frame.go, record.go and entries.go define the format, which docs/raftlog.md describes. recover.go
 // reads the log's files at start, room.go makes and recycles them, move.go empties old ones, and mark.go
-// notices missing and shortened ones.
+// notices missing and shortened ones. stall.go and reserve.go get the log through failures that pass.
 package raftlog

@@ -13,7 +13,8 @@ var (
 	// ErrNotLog: the directory holds something other than a log.
 	ErrNotLog = errors.New("raftlog: not the directory of a log")
 	// ErrFull: there is no room for new entries. Nothing was written; write the same batches again
-	// later. Batches without entries may still fit, so that groups can be compacted.
+	// later. Batches without entries may still fit, so that groups can be compacted. The error also
+	// matches ErrFull if the log cannot open its next file; its text then names the cause.
 	ErrFull = errors.New("raftlog: the disk is full")
 	// ErrOrder: the call has written nothing, for one of these reasons:
 	//   - a batch was already written;

@@ -7,6 +7,7 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"sync"
 
@@ -80,6 +81,8 @@ type Log struct {
 	unconfirmed bool
 	cache       cache
 	spares      spares
+	stall       stall
+	reserve     *reserve
 	moving      moving
 	tally       tally
 
@@ -199,6 +202,16 @@ func (l *Log) write(batches []*Batch) error {
 	case size > maxPayload:
 		return fmt.Errorf("%w: %d bytes", ErrTooLarge, size)
 	}
+	reserved := l.reserve.isHeld()
+	err := l.store(batches, size)
+	if errors.Is(err, ErrFull) && reserved && !l.reserve.isHeld() {
+		err = l.store(batches, size) // the first attempt has released the reserve
+	}
+	return err
+}
+
+// store writes batches that have this size together.
+func (l *Log) store(batches []*Batch, size int) error {
 	if err := l.makeRoom(size, needOf(batches)); err != nil {
 		return err
 	}
@@ -209,8 +222,12 @@ func (l *Log) write(batches []*Batch) error {
 		return l.fail(err)
 	}
 	if err := l.writeFrame(batches); err != nil {
-		return l.fail(err)
+		if isPassing(err) {
+			unclaim(batches, math.MaxInt)
+		}
+		return l.refuseOrFail(err)
 	}
+	l.wrote(size)
 	l.prepareSpare()
 	return nil
 }
@@ -255,8 +272,12 @@ func unclaim(batches []*Batch, n int) {
 
 // writeFrame writes the records of l.ownBatch and of the batches as one frame, and syncs the file.
 // The current file must have room for the frame. After the sync, writeFrame updates the groups.
+// After a passingError, the log is as it was before.
 func (l *Log) writeFrame(batches []*Batch) error {
 	f := l.files.current()
+	if l.stall.named != nil {
+		panic(fmt.Sprintf("raftlog: file %d gets a frame after the next file has got its name", f.number))
+	}
 	var header [frameHeaderSize]byte
 	all, size := append([]*Batch{&l.ownBatch}, batches...), 0
 	for _, b := range all {
@@ -278,7 +299,7 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	}
 	l.stats.begin()
 	if err := f.write(whole); err != nil {
-		return err
+		return l.takeBack(size-l.ownBatch.Size(), passingWrite(err))
 	}
 	sync := File.Sync
 	if severalGroups(batches) {
@@ -287,10 +308,10 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	if err := sync(f.file); err != nil {
 		return err
 	}
-	if size := max(f.size, f.end+int64(len(frame))); size > f.mark.size {
+	if grown := max(f.size, f.end+int64(len(frame))); grown > f.mark.size {
 		// The file has grown, and only the sync has made its new size durable.
-		if err := f.setMark(mark{size: size}); err != nil {
-			return err
+		if err := f.setMark(mark{size: grown}); err != nil {
+			return l.takeBack(size-l.ownBatch.Size(), err)
 		}
 	}
 	l.stats.end(len(frame))
@@ -344,9 +365,9 @@ func (l *Log) confirmLast() {
 	if !l.unconfirmed || l.Err() != nil {
 		return
 	}
-	l.unconfirmed = false
-	if err := l.confirm(); err != nil {
-		_ = l.fail(err) // the last frame is already durable; only later calls return the error
+	err := l.confirm()
+	if l.unconfirmed = err != nil; l.unconfirmed {
+		_ = l.refuseOrFail(err) // the last frame is already durable; only later calls return the error
 	}
 }
 
@@ -363,7 +384,7 @@ func (l *Log) confirm() error {
 	}
 	var header [frameHeaderSize]byte
 	f.seal.putFrameHeader(header[:], f.end)
-	return f.write(f.fillPage(header[:]))
+	return passingWrite(f.write(f.fillPage(header[:])))
 }
 
 // publish updates the groups after the records of b were written at this position. It returns the
@@ -421,10 +442,16 @@ func (l *Log) Close() error {
 	if errors.Is(err, ErrClosed) {
 		return nil
 	}
+	l.reserve.close()
 	if err == nil {
-		err = l.lastTally()
+		if err = l.lastTally(); isPassing(err) {
+			err = nil // all batches are durable, and Open does without the last counts
+		}
 	}
 	l.spares.wait()
+	if err == nil {
+		l.removeLeftovers()
+	}
 	l.mu.Lock()
 	l.err = ErrClosed
 	l.mu.Unlock()

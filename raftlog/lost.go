@@ -182,7 +182,7 @@ func (l *Log) tallyRead(r *record, at position) error {
 // lastTally writes a record of kindCount, if there is room for one. Close calls it.
 func (l *Log) lastTally() error {
 	f := l.files.current()
-	if l.opts.OnDamage == nil || len(l.spares.names) == 0 || f.end <= max(l.tally.at, firstFrame) {
+	if l.opts.OnDamage == nil || len(l.spares.names) == 0 || l.stall.named != nil || f.end <= max(l.tally.at, firstFrame) {
 		return nil
 	}
 	l.ownBatch.Reset()

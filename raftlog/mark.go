@@ -5,6 +5,8 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+
+	"github.com/raft/raft/internal/oserr"
 )
 
 // mark lets Open notice that the end of the log is lost: the frames alone cannot show that, because
@@ -44,7 +46,7 @@ func (f *file) setMark(m mark) error {
 	var b [markSize]byte
 	f.seal.putMark(b[:], m)
 	if _, err := f.file.WriteAt(b[:], markOffset); err != nil {
-		return err
+		return passingWrite(err)
 	}
 	f.mark = m
 	return f.file.Sync()
@@ -116,6 +118,9 @@ func (l *Log) markOlderFiles(retired []uint32, confirmed bool) error {
 	for _, number := range retired {
 		_, f, err := l.readHeader(number)
 		if err != nil {
+			if oserr.NoDescriptors(err) {
+				return err
+			}
 			continue // without its header, the file cannot be mistaken for the newest one
 		}
 		if err := errors.Join(add(f), f.file.Close()); err != nil {

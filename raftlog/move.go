@@ -124,7 +124,7 @@ func (l *Log) emptyOldest() (bool, error) {
 		}
 	}
 	if err := l.writeFrame(nil); err != nil {
-		return false, l.fail(err)
+		return false, l.refuseOrFail(err)
 	}
 	return true, nil
 }

@@ -9,6 +9,8 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+
+	"github.com/raft/raft/internal/oserr"
 )
 
 // Open opens the log in dir. If the directory is missing or empty, it creates a new log. It
@@ -83,7 +85,7 @@ func (l *Log) open() error {
 			l.spares.names = append(l.spares.names, filepath.Join(l.dir, name))
 			l.spares.last = n
 		} else if _, ok := fileNumber(name, newSuffix); ok {
-			if err := l.opts.FS.Remove(filepath.Join(l.dir, name)); err != nil {
+			if err := l.opts.FS.Remove(filepath.Join(l.dir, name)); err != nil && !oserr.InUse(err) {
 				return fmt.Errorf("raftlog: %w", err)
 			}
 		}
@@ -103,6 +105,7 @@ func (l *Log) open() error {
 			return fmt.Errorf("raftlog: %w", err)
 		}
 	}
+	l.openReserve()
 	l.prepareSpare()
 	return nil
 }
@@ -123,7 +126,11 @@ func (l *Log) create() error {
 			return fmt.Errorf("raftlog: %w", err)
 		}
 	}
-	f, err := l.beginFile(l.spares.names[0], fileHeader{number: 1, log: l.id, first: 1})
+	named, err := l.nameFile(l.spares.names[0], fileHeader{number: 1, log: l.id, first: 1})
+	if err != nil {
+		return fmt.Errorf("raftlog: %w", err)
+	}
+	f, err := l.beginFile(named)
 	if err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}

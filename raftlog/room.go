@@ -3,7 +3,10 @@ package raftlog
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/oserr"
 )
 
 // spares are files that are ready to become files of the log. They are full of zeros, or were files
@@ -14,6 +17,9 @@ import (
 type spares struct {
 	names []string
 	last  uint32 // the highest number given to a spare file so far
+	// leftovers are unneeded files that the log could not delete or reuse, for example because
+	// another program had them open on Windows.
+	leftovers []string
 	// This channel delivers the next spare file. It is nil unless a file is being made.
 	made  chan spare
 	pause int // after a failure, the number of writes until the next attempt to make a file
@@ -80,7 +86,7 @@ func (l *Log) hasRoom(frame int64, n need) bool {
 	if len(l.spares.names) == 0 {
 		room -= n.reserved(f.size)
 	}
-	return frame <= room
+	return frame <= room && l.stall.named == nil
 }
 
 // makeRoom makes sure that the current file has room for records of this size. If it has not, the
@@ -97,9 +103,9 @@ func (l *Log) makeRoom(size int, n need) error {
 		switch {
 		case steps == 0:
 			return l.spares.setFull(l.dir, errNoGain)
-		case f.end == firstFrame && spares > 0:
+		case f.end == firstFrame && spares > 0 && l.stall.named == nil:
 			return l.extend(f, f.end+frame)
-		case spares > 0:
+		case spares > 0 || l.stall.named != nil:
 			if err := l.nextFile(); err != nil {
 				return err
 			}
@@ -127,14 +133,18 @@ func (l *Log) findSpare() error {
 			return l.fail(err)
 		}
 		if err := l.writeFrame(nil); err != nil {
-			return l.fail(err)
+			return l.refuseOrFail(err)
 		}
 		return nil
 	}
+	l.removeLeftovers()
 	l.spares.begin(l)
 	err := l.spares.take(<-l.spares.made)
 	if err == nil {
 		return nil
+	}
+	if oserr.NoDescriptors(err) {
+		return l.spares.setFull(l.dir, err) // the log could not open an emptied file either
 	}
 	if emptied, err := l.emptyOldest(); emptied || err != nil {
 		return err
@@ -157,7 +167,15 @@ type fullError struct {
 	cause error
 }
 
-func (e *fullError) Error() string { return fmt.Sprintf("%v: %s: %v", ErrFull, e.dir, e.cause) }
+func (e *fullError) Error() string {
+	switch {
+	case oserr.NoDescriptors(e.cause):
+		return fmt.Sprintf("raftlog: no file descriptor is free; close files or connections, or raise the limit: %s: %v", e.dir, e.cause)
+	case oserr.InUse(e.cause):
+		return fmt.Sprintf("raftlog: a file is in use by another program, or not accessible: %s: %v", e.dir, e.cause)
+	}
+	return fmt.Sprintf("%v: %s: %v", ErrFull, e.dir, e.cause)
+}
 
 func (e *fullError) Unwrap() []error { return []error{ErrFull, e.cause} }
 
@@ -177,7 +195,7 @@ func (s *spares) clearFull() {
 // before writes fail, so there is still room for entries that the caller has already accepted.
 //
 // Full returns nil again after a compaction has freed enough room, or after MakeRoom has found room
-// on the disk.
+// on the disk. A lack of file descriptors is reported in the same way, and also ends with MakeRoom.
 func (l *Log) Full() error {
 	if full := l.spares.full.Load(); full != nil {
 		return full
@@ -192,11 +210,19 @@ func (l *Log) MakeRoom() error {
 	if err := l.Err(); err != nil {
 		return err
 	}
-	for steps := l.maxRoomSteps(); len(l.spares.names) < l.wantedSpares(); steps-- {
-		if steps == 0 {
+	for steps := l.maxRoomSteps(); l.stall.next || l.stall.room || len(l.spares.names) < l.wantedSpares(); steps-- {
+		step := l.findSpare
+		switch {
+		case steps == 0:
 			return l.spares.setFull(l.dir, errNoGain)
+		case l.stall.named != nil:
+			step = l.nextFile
+		case l.stall.room:
+			step = l.checkRoom
+		case l.stall.next && len(l.spares.names) > 0:
+			step = l.nextFile
 		}
-		if err := l.findSpare(); err != nil {
+		if err := step(); err != nil {
 			return err
 		}
 	}
@@ -206,24 +232,42 @@ func (l *Log) MakeRoom() error {
 
 // nextFile makes the first spare file the current file. The file gets its final name when its
 // header is durable. Then the old file gets its mark, before the new one can hold any frame.
+//
+// If the spare file is in use, nextFile only gives it up. After ErrFull, the next call continues.
 func (l *Log) nextFile() error {
 	old := l.files.current()
-	name := l.spares.names[0]
-	h := fileHeader{number: old.number + 1, log: l.id, first: l.files.oldestHeld(), previousEnd: uint32(old.end)}
-	f, err := l.beginFile(name, h)
-	if err != nil {
-		return l.fail(err)
+	l.stall.next = true
+	if l.stall.named == nil {
+		name := l.spares.names[0]
+		named, err := l.nameFile(name, fileHeader{number: old.number + 1, log: l.id, first: l.files.oldestHeld(), previousEnd: uint32(old.end)})
+		if err != nil && !(isPassing(err) && oserr.InUse(err)) {
+			return l.refuseOrFail(err)
+		}
+		if l.spares.names = l.spares.names[1:]; err != nil {
+			l.spares.leftovers = append(l.spares.leftovers, name)
+			return nil
+		}
+		l.stall.named = named
 	}
-	l.spares.names = l.spares.names[1:]
-	l.beginTally(h.number)
+	f, err := l.beginFile(l.stall.named)
+	if err != nil {
+		return l.refuseOrFail(err)
+	}
+	if err := old.markNext(); err != nil {
+		_ = f.file.Close() // nothing was written through it
+		return l.refuseOrFail(err)
+	}
+	l.beginTally(f.number)
 	l.files.add(f)
 	l.unconfirmed = false // the header of the new file proves that the last frame was durable
-	if err := old.markNext(); err != nil {
-		return l.fail(err)
-	}
-	l.files.needed = max(l.files.needed, h.first)
+	l.files.needed = max(l.files.needed, l.stall.named.header.first)
+	l.stall.next, l.stall.named = false, nil
+	l.removeLeftovers()
 	if err := l.retire(); err != nil {
 		return l.fail(err)
+	}
+	if !l.stall.room {
+		_ = l.reserve.take() // Open may have found no room for it
 	}
 	if len(l.files.list) > minFiles && len(l.moving.groups) == 0 && l.worthMoving() {
 		l.startMoving()
@@ -231,29 +275,45 @@ func (l *Log) nextFile() error {
 	return nil
 }
 
-// beginFile turns a spare file into a file of the log, with the header h.
-func (l *Log) beginFile(spare string, h fileHeader) (*file, error) {
-	name := fileName(l.dir, h.number, logSuffix)
+// nameFile gives a spare file the header h, and then the name of a file of the log.
+func (l *Log) nameFile(spare string, h fileHeader) (*namedFile, error) {
 	f, err := l.opts.FS.Open(spare, false)
 	if err != nil {
-		return nil, err
+		return nil, passing(err)
 	}
 	m, err := writeFirstPage(f, h)
 	// Windows cannot rename an open file.
 	if err := errors.Join(err, f.Close()); err != nil {
 		return nil, err
 	}
+	name := fileName(l.dir, h.number, logSuffix)
 	if err := l.opts.FS.Rename(spare, name); err != nil {
+		if l.isMissing(name) {
+			err = passing(err) // the current file may get more frames only if the new name does not exist
+		}
 		return nil, err
 	}
-	if err := l.opts.FS.SyncDir(l.dir); err != nil {
+	return &namedFile{header: h, mark: m}, nil
+}
+
+func (l *Log) isMissing(name string) bool {
+	f, err := l.opts.FS.Open(name, false)
+	if err == nil {
+		_ = f.Close() // nothing was written through it
+	}
+	return errors.Is(err, fs.ErrNotExist)
+}
+
+// beginFile makes the name of a file durable, and opens the file.
+func (l *Log) beginFile(named *namedFile) (*file, error) {
+	if err := passingDirSync(l.opts.FS.SyncDir(l.dir)); err != nil {
 		return nil, err
 	}
-	begun, err := l.openFile(h, name)
+	begun, err := l.openFile(named.header, fileName(l.dir, named.header.number, logSuffix))
 	if err != nil {
-		return nil, err
+		return nil, passing(err)
 	}
-	begun.mark = m
+	begun.mark = named.mark
 	return begun, nil
 }
 
@@ -267,12 +327,12 @@ func writeFirstPage(f File, h fileHeader) (mark, error) {
 	// The size of a reused file may date from a failed sync. A write of its last page makes it durable.
 	last := (m.size - 1) &^ (pageSize - 1)
 	if _, err := f.WriteAt(page[:m.size-last], last); err != nil {
-		return mark{}, err
+		return mark{}, passingWrite(err)
 	}
 	appendFileHeader(page[:0], h)
 	newSeal(h.log, h.number).putMark(page[markOffset:], m)
 	if _, err := f.WriteAt(page, 0); err != nil {
-		return mark{}, err
+		return mark{}, passingWrite(err)
 	}
 	return m, f.Sync()
 }
@@ -303,15 +363,22 @@ func (l *Log) retire() error {
 			l.spares.names = append(l.spares.names, old.name)
 			continue
 		}
-		if err := l.opts.FS.Remove(old.name); err != nil {
+		switch err := l.opts.FS.Remove(old.name); {
+		case err == nil:
+			removed = true
+		case isPassing(passing(err)):
+			l.spares.leftovers = append(l.spares.leftovers, old.name)
+		default:
 			return err
 		}
-		removed = true
 	}
 	if !removed {
 		return nil
 	}
-	return l.opts.FS.SyncDir(l.dir)
+	if err := l.opts.FS.SyncDir(l.dir); !oserr.NoDescriptors(err) {
+		return err
+	}
+	return nil // if a crash brings a file back, Open takes it as a spare file
 }
 
 // wantedSpares returns how many spare files the log needs at the moment.
@@ -324,6 +391,9 @@ func (l *Log) wantedSpares() int {
 
 // prepareSpare makes sure that a spare file is ready before it is needed.
 func (l *Log) prepareSpare() {
+	if l.stall.next || l.stall.room {
+		return // a spare file does not help, and may take the room of the reserve
+	}
 	if len(l.spares.names) >= l.wantedSpares() {
 		l.spares.clearFull()
 	} else if l.spares.pause > 0 {
@@ -334,7 +404,9 @@ func (l *Log) prepareSpare() {
 	select {
 	case made := <-l.spares.made: // never ready if no file is being made
 		if err := l.spares.take(made); err != nil {
-			l.opts.Logger.Warn("The log cannot prepare a spare file", "dir", l.dir, "error", err)
+			if l.Full() == nil {
+				l.opts.Logger.Warn("The log cannot prepare a spare file", "dir", l.dir, "error", err)
+			}
 			l.spares.pause = pauseAfterFailure
 			_ = l.spares.setFull(l.dir, err) // Full returns this error from now on
 		}
@@ -392,11 +464,14 @@ func (l *Log) makeSpare(number uint32, size int64) spare {
 	if err == nil {
 		err = l.opts.FS.Rename(unfinished, name)
 	}
+	left := unfinished
 	if err == nil {
-		err = l.opts.FS.SyncDir(l.dir)
+		left, err = name, l.opts.FS.SyncDir(l.dir)
 	}
 	if err != nil {
-		err = errors.Join(err, l.opts.FS.Remove(unfinished))
+		if failed := l.opts.FS.Remove(left); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
 	}
 	return spare{name: name, err: err}
 }

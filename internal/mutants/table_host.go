@@ -113,7 +113,7 @@ var tableHost = []Mutant{
 	{
 		Number: "F18", Name: "log-file-name-not-synced", File: "raftlog/room.go",
 		Change: "The directory is not synced after a new file of the log has got its name.",
-		Old:    "	if err := l.opts.FS.SyncDir(l.dir); err != nil {\n		return nil, err",
+		Old:    "	if err := passingDirSync(l.opts.FS.SyncDir(l.dir)); err != nil {\n		return nil, err",
 		New:    "	if err := error(nil); err != nil {\n		return nil, err",
 	},
 	{

@@ -1,0 +1,11 @@
+//go:build !windows && !plan9
+
+package oserr
+
+import "syscall"
+
+var (
+	noRoom        = []error{syscall.ENOSPC, syscall.EDQUOT}
+	noDescriptors = []error{syscall.EMFILE, syscall.ENFILE}
+	inUse         = []error{syscall.EBUSY}
+)

@@ -1,0 +1,9 @@
+package oserr
+
+import "syscall"
+
+var (
+	noRoom        []error
+	noDescriptors = []error{syscall.EMFILE}
+	inUse         = []error{syscall.EBUSY}
+)

@@ -1,0 +1,24 @@
+// Package oserr recognizes the errors of file operations that may pass by themselves, on all systems.
+// It does not say whether an operation is safe to repeat: a failed sync never is.
+package oserr
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+)
+
+// NoRoom reports whether the disk is full, or a quota is used up.
+func NoRoom(err error) bool { return isAny(err, noRoom) }
+
+// NoDescriptors reports whether the process or the system cannot open another file. Only an open
+// fails like this. So a sync of a directory with this error has not begun.
+func NoDescriptors(err error) bool { return isAny(err, noDescriptors) }
+
+// InUse reports whether a file may have been refused because it is open elsewhere. Windows neither
+// renames, replaces nor deletes such a file, and for some of these cases only says "access denied".
+func InUse(err error) bool { return isAny(err, inUse) || errors.Is(err, fs.ErrPermission) }
+
+func isAny(err error, kinds []error) bool {
+	return slices.ContainsFunc(kinds, func(kind error) bool { return errors.Is(err, kind) })
+}

@@ -1,0 +1,5 @@
+//go:build !linux
+
+package raftlog
+
+func newReserve(string) *reserve { return nil }

@@ -1,0 +1,165 @@
+package raftlog
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"github.com/raft/raft/internal/oserr"
+)
+
+// A lack of room or of descriptors, or a file that another program has open, does not stop the log.
+// It refuses writes with ErrFull until the cause has passed. A failed sync is never such a case.
+// docs/raftlog.md, "Failures that pass", says for each step why it is safe to go on.
+
+// stall holds the steps that have failed for a cause that may pass. Log.Full returns an error until
+// they have succeeded.
+type stall struct {
+	// next: the log could not begin its next file.
+	next bool
+	// named is the next file if it already has its final name. Its header says where the current file
+	// ends, so the current file must get no more frames.
+	named *namedFile
+	// room: the disk had no room to change a file. frame is the size of the largest refused write.
+	room  bool
+	frame int
+}
+
+// namedFile is a file with a durable header and its final name, but not yet part of the log.
+type namedFile struct {
+	header fileHeader
+	mark   mark
+}
+
+// passingError is the failure of a step that the log may repeat.
+type passingError struct{ error }
+
+func (e passingError) Unwrap() error { return e.error }
+
+// passing marks the error of an open, a write or a rename if its cause may pass. Never give it the
+// error of a sync.
+func passing(err error) error {
+	if oserr.NoRoom(err) || oserr.NoDescriptors(err) || oserr.InUse(err) {
+		return passingError{err}
+	}
+	return err
+}
+
+// passingWrite is like passing, for a write to a file that is part of the log.
+func passingWrite(err error) error {
+	if oserr.NoRoom(err) {
+		return passingError{err}
+	}
+	return err
+}
+
+// passingDirSync marks the error of FS.SyncDir if the directory could not even be opened.
+func passingDirSync(err error) error {
+	if oserr.NoDescriptors(err) {
+		return passingError{err}
+	}
+	return err
+}
+
+func isPassing(err error) bool { return errors.As(err, new(passingError)) }
+
+// refuseOrFail returns ErrFull for a passingError. Any other error stops the log.
+func (l *Log) refuseOrFail(err error) error {
+	if !isPassing(err) {
+		return l.fail(err)
+	}
+	if oserr.NoRoom(err) {
+		l.stall.room = true
+		l.reserve.release()
+	}
+	return l.spares.setFull(l.dir, err)
+}
+
+// takeBack undoes a frame with batches of this size that could not be stored. It returns a passingError if the
+// cause was one, and no later Open can find the frame.
+func (l *Log) takeBack(size int, cause error) error {
+	l.stats.stop()
+	l.ownBatch.Reset()
+	l.moving = moving{} // the copying starts again when the log begins its next file
+	if !isPassing(cause) {
+		return cause
+	}
+	l.stall.frame = max(l.stall.frame, size)
+	f := l.files.current()
+	if begun, err := f.frameBegun(); err != nil || !begun {
+		return withCause(err, cause)
+	}
+	// Even a failed write may have stored all bytes that matter. The page of the header has got its
+	// room already, so the empty frame usually fits.
+	l.reserve.release()
+	if err := l.confirm(); err != nil && !isPassing(err) {
+		return withCause(err, cause)
+	}
+	if begun, err := f.frameBegun(); err != nil || begun {
+		return withCause(errors.Join(err, errFrameStays), cause)
+	}
+	return withCause(f.file.Sync(), cause)
+}
+
+var errFrameStays = errors.New("the failed write cannot be undone")
+
+// withCause returns the passingError cause if err is nil, and otherwise an error that stops the log.
+func withCause(err, cause error) error {
+	if err == nil {
+		return cause
+	}
+	return errors.Join(errors.Unwrap(cause), err)
+}
+
+// frameBegun reports whether the header of a frame with records follows the file's last frame.
+func (f *file) frameBegun() (bool, error) {
+	w := walk{file: f}
+	header, err := w.at(f.end, frameHeaderSize)
+	size, ok := f.seal.frameSize(header, f.end)
+	return ok && size > 0, err
+}
+
+// wrote ends a stall for lack of room if the disk has taken a frame as large as the refused ones.
+func (l *Log) wrote(frame int) {
+	if l.stall.room && frame >= l.stall.frame && l.reserve.take() == nil {
+		l.stall.room, l.stall.frame = false, 0
+	}
+}
+
+// checkRoom ends a stall for lack of room if the disk would now take the refused frames. It finds
+// that out with an empty frame and zeros in their place.
+func (l *Log) checkRoom() error {
+	if l.files.oldestHeld() > l.files.list[0].number {
+		if err := l.findSpare(); err != nil {
+			return err
+		}
+	}
+	// Spare files are of little use on a disk that needs room to overwrite them.
+	if keep := l.wantedSpares(); len(l.spares.names) > keep {
+		l.spares.leftovers = append(l.spares.leftovers, l.spares.names[keep:]...)
+		l.spares.names = l.spares.names[:keep]
+	}
+	l.removeLeftovers()
+	if err := l.reserve.take(); err != nil {
+		return l.spares.setFull(l.dir, err)
+	}
+	f := l.files.current()
+	if size := min(int64(max(l.stall.frame, pageSize)), f.size-f.end); size >= frameHeaderSize {
+		probe := make([]byte, size)
+		f.seal.putFrameHeader(probe[:frameHeaderSize], f.end)
+		if err := f.write(f.fillPage(probe)); err != nil {
+			return l.refuseOrFail(passingWrite(err))
+		}
+	}
+	l.stall.room, l.stall.frame = false, 0
+	return nil
+}
+
+// removeLeftovers tries again to delete the files that the log could not delete or reuse. No sync is
+// needed: if a crash brings one back, Open takes it as a spare file.
+func (l *Log) removeLeftovers() {
+	l.spares.leftovers = slices.DeleteFunc(l.spares.leftovers, func(name string) bool {
+		err := l.opts.FS.Remove(name)
+		return err == nil || errors.Is(err, fs.ErrNotExist)
+	})
+}
