@@ -9,10 +9,12 @@ import (
 
 // FS is the file system that a Log uses. Tests and simulators can use their own. All names begin
 // with the directory passed to Open. Only SyncDir is also called for the parent of that directory.
+// If List says that the directory is missing, Open also lists, makes and syncs those above it.
 //
 // The log relies on these rules. When Sync or SyncDir succeeds, all earlier changes of that file or
 // directory are durable. Until then, a power failure may undo any of these changes, even a part of
-// one. A write changes only its own bytes. A rename is done completely or not at all.
+// one. A write changes only its own bytes. A rename is done completely or not at all. SyncDir returns
+// syscall.EMFILE or ENFILE only if it could not begin.
 type FS interface {
 	// MkdirAll makes the directory and its parents, if they are missing.
 	MkdirAll(dir string) error

@@ -25,7 +25,7 @@ func Open(dir string, opts Options) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := opts.FS.MkdirAll(dir); err != nil {
+	if err := makeDir(opts.FS, dir); err != nil {
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	if _, err := listFiles(opts.FS, dir); err != nil {
@@ -117,7 +117,7 @@ func (l *Log) create() error {
 		_, _ = rand.Read(b[:]) // never returns an error
 		l.id = binary.LittleEndian.Uint64(b[:])
 	}
-	if err := l.opts.FS.SyncDir(filepath.Dir(l.dir)); err != nil {
+	if err := l.opts.FS.SyncDir(parentOf(l.dir)); err != nil {
 		return fmt.Errorf("raftlog: %w", err)
 	}
 	if len(l.spares.names) == 0 {
