@@ -104,6 +104,9 @@ func (f *file) Size() (int64, error) {
 func (f *file) Close() error {
 	unlock, err := f.use("close")
 	defer unlock()
+	if err == nil {
+		f.node.open--
+	}
 	f.closed = true
 	return err
 }

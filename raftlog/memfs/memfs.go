@@ -34,6 +34,13 @@ type FS struct {
 	// SeparateDirs makes SyncDir cover only the files directly in its directory, as on a real disk.
 	// Otherwise it makes the names in all directories durable.
 	SeparateDirs bool
+	// Windows makes the FS refuse to rename, replace or remove a file that is open, as Windows does
+	// with files that package os has opened. The error is syscall.EBUSY, and Fault is not called.
+	Windows bool
+	// OpenFault, if set, is called before each operation that needs a file descriptor: Open, List,
+	// SyncDir and Lock. If it returns an error, such as syscall.EMFILE, the operation fails without
+	// an effect, and Fault is not called. Do not change OpenFault while the FS is in use.
+	OpenFault func(name string) error
 
 	mu    sync.Mutex
 	ops   int
@@ -76,6 +83,7 @@ type node struct {
 	content content
 	durable content
 	writes  []write // the writes since the last sync
+	open    int     // how often the file is open
 }
 
 type write struct {
@@ -145,7 +153,7 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 				w.offset, w.data = w.offset+size, w.data[size:]
 			}
 		}
-		n.writes, n.content = nil, n.durable.clone()
+		n.writes, n.content, n.open = nil, n.durable.clone(), 0
 		s.names[name] = n
 	}
 }
@@ -156,15 +164,18 @@ func (s *FS) Kill() {
 	defer s.mu.Unlock()
 	s.generation++
 	clear(s.locks)
+	for _, n := range s.names {
+		n.open = 0
+	}
 }
 
-// Clone returns a copy of the file system without its locks and without Fault. The same data are
+// Clone returns a copy of the file system without its locks, Fault and OpenFault. The same data are
 // durable in the copy.
 func (s *FS) Clone() *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := New()
-	c.Capacity, c.SeparateDirs = s.Capacity, s.SeparateDirs
+	c.Capacity, c.SeparateDirs, c.Windows = s.Capacity, s.SeparateDirs, s.Windows
 	copies := map[*node]*node{nil: nil}
 	clone := func(n *node) *node {
 		if _, ok := copies[n]; !ok {
@@ -252,6 +263,9 @@ func (s *FS) MkdirAll(string) error { return nil }
 func (s *FS) List(dir string) ([]string, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.checkOpening(dir); err != nil {
+		return nil, err
+	}
 	var names []string
 	for name := range s.names {
 		if rest, err := filepath.Rel(dir, name); err == nil && filepath.IsLocal(rest) {
@@ -268,6 +282,9 @@ func (s *FS) Open(name string, create bool) (raftlog.File, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	name = filepath.Clean(name)
+	if err := s.checkOpening(name); err != nil {
+		return nil, err
+	}
 	n := s.names[name]
 	if n == nil {
 		if !create {
@@ -278,6 +295,7 @@ func (s *FS) Open(name string, create bool) (raftlog.File, error) {
 			return nil, err
 		}
 	}
+	n.open++
 	return &file{fs: s, node: n, name: name, generation: s.generation}, nil
 }
 
@@ -290,6 +308,9 @@ func (s *FS) Rename(from, to string) error {
 	if n == nil {
 		return &fs.PathError{Op: "rename", Path: from, Err: fs.ErrNotExist}
 	}
+	if err := s.checkClosed(Rename, from, to); err != nil {
+		return err
+	}
 	return s.change(Rename, from, change{from: nil, to: n})
 }
 
@@ -301,6 +322,9 @@ func (s *FS) Remove(name string) error {
 	if s.names[name] == nil {
 		return &fs.PathError{Op: "remove", Path: name, Err: fs.ErrNotExist}
 	}
+	if err := s.checkClosed(Remove, name); err != nil {
+		return err
+	}
 	return s.change(Remove, name, change{name: nil})
 }
 
@@ -308,6 +332,9 @@ func (s *FS) Remove(name string) error {
 func (s *FS) SyncDir(dir string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.checkOpening(dir); err != nil {
+		return err
+	}
 	if _, err := s.begin(SyncDir, dir); err != nil {
 		return &fs.PathError{Op: "sync", Path: dir, Err: err}
 	}
@@ -327,6 +354,9 @@ func (s *FS) SyncDir(dir string) error {
 func (s *FS) Lock(name string) (io.Closer, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	if err := s.checkOpening(name); err != nil {
+		return nil, err
+	}
 	if s.locks[name] != nil {
 		return nil, fmt.Errorf("%w (%s)", raftlog.ErrLocked, name)
 	}
