@@ -237,6 +237,7 @@ func TestPowerFailureAtEveryOperation(t *testing.T) {
 	for number, finished := 1, false; !finished; number++ {
 		rng := rand.New(rand.NewPCG(uint64(number), 2))
 		fs := memfs.New()
+		fs.Windows = number%2 == 0
 		powerOffAt(fs, number)
 		w := newWriter(t, 7, nil)
 		var err error
@@ -272,8 +273,9 @@ func TestPowerFailuresInARow(t *testing.T) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			fs, log := newLog(t)
-			w := newWriter(t, seed, log)
+			fs := memfs.New()
+			fs.Windows = seed%2 == 0
+			w := newWriter(t, seed, openLog(t, fs))
 			for range 25 {
 				powerOffAt(fs, fs.Ops()+1+rng.IntN(150))
 				var err error

@@ -1,0 +1,53 @@
+package raftlog_test
+
+import (
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftlog"
+)
+
+// watchedDirs tracks the directories whose names may not be durable.
+type watchedDirs struct {
+	raftlog.FS
+	unsynced map[string]bool
+}
+
+func (w watchedDirs) MkdirAll(dir string) error {
+	for d := filepath.Clean(dir); ; d = filepath.Dir(d) {
+		if _, err := w.List(d); err == nil {
+			return w.FS.MkdirAll(dir)
+		}
+		w.unsynced[d] = true
+	}
+}
+
+func (w watchedDirs) SyncDir(dir string) error {
+	for d := range w.unsynced {
+		if filepath.Dir(d) == filepath.Clean(dir) {
+			delete(w.unsynced, d)
+		}
+	}
+	return w.FS.SyncDir(dir)
+}
+
+func TestOpenMakesNewDirectoriesDurable(t *testing.T) {
+	for _, tt := range []struct{ name, path, left string }{
+		{"one level", "a", ""},
+		{"ends in a slash", "a/", ""},
+		{"four levels", "a/b/c/d", ""},
+		{"a killed process has made a parent", "a/b/c", "a"},
+		{"a killed process has made the directory", "a/", "a"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			root, fs := t.TempDir(), watchedDirs{FS: raftlog.OS(), unsynced: map[string]bool{}}
+			require.NoError(t, fs.MkdirAll(filepath.Join(root, tt.left)))
+			log, err := raftlog.Open(root+"/"+tt.path, options(fs))
+			require.NoError(t, err)
+			require.NoError(t, log.Close())
+			require.Empty(t, fs.unsynced)
+		})
+	}
+}
