@@ -48,7 +48,7 @@ var tableReplica = []Mutant{
 		Number: "41", Name: "snapshot-is-not-synced", File: "internal/replica/snapshot/dir.go",
 		Change:   "A snapshot file gets its name, and the log is compacted, before the content is durable.",
 		Expected: rules(Recovery),
-		Old:      "	if err := f.Sync(); err != nil {\n		return nil, fmt.Errorf(\"replica: %w\", err)\n	}\n",
+		Old:      "	if err := f.Sync(); err != nil {\n		return 0, fmt.Errorf(\"replica: %w\", err)\n	}\n",
 		New:      ``,
 	},
 	{

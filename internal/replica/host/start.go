@@ -96,6 +96,7 @@ func OpenGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir,
 	if err != nil {
 		return nil, err
 	}
+	files.SetLogger(cfg.Logger)
 	r := newRunner(machine, files)
 	if cfg.Snapshots, err = r.begin(ctx, usable, cfg.Log); err != nil {
 		return nil, err

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -22,8 +23,11 @@ type Dir struct {
 	fs    raftlog.FS
 	path  string
 	group uint64
-	mu    sync.Mutex // held while files are renamed or removed, and when the directory is made
+	mu    sync.Mutex // held while files are opened for reading, renamed or removed, and when the directory is made
 	made  bool       // the directory exists and is durable
+	// readers are the files that are open for reading.
+	readers []*File
+	logger  *slog.Logger // may be nil
 	// writing and sending limit how fast snapshots are written and sent. nil means no limit.
 	writing, sending *Pacer
 	ended            <-chan struct{} // closed when the member ends, to stop writes and waiting transfers
@@ -53,6 +57,9 @@ func DirAt(fs raftlog.FS, path string, group uint64) *Dir {
 func (d *Dir) Pace(writing, sending *Pacer, ended <-chan struct{}) {
 	d.writing, d.sending, d.ended = writing, sending, ended
 }
+
+// SetLogger sets the logger for the time that Restore waits for a file descriptor.
+func (d *Dir) SetLogger(logger *slog.Logger) { d.logger = logger }
 
 // Path returns the name of the directory.
 func (d *Dir) Path() string { return d.path }
@@ -138,7 +145,7 @@ func (d *Dir) Name(index, term uint64) string {
 }
 
 // Save writes a snapshot. It returns a copy of info, with the field size set to the file's size.
-func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (saved *engine.SnapshotInfo, err error) {
+func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (*engine.SnapshotInfo, error) {
 	header, err := newSnapshotHeader(d.group, info, rand.Text())
 	if err != nil {
 		return nil, err
@@ -149,33 +156,41 @@ func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (save
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			err = errors.Join(err, f.Close(), d.fs.Remove(unfinished))
-		}
-	}()
-	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, header)
+	size, err := d.fill(f, header, write)
+	// Close before publish: Windows cannot rename an open file.
+	if failed := f.Close(); failed != nil {
+		err = errors.Join(err, fmt.Errorf("replica: %w", failed))
+	}
+	if err == nil {
+		err = d.publish(unfinished, name)
+	}
 	if err != nil {
+		if failed := d.fs.Remove(unfinished); !errors.Is(failed, fs.ErrNotExist) {
+			err = errors.Join(err, failed)
+		}
 		return nil, err
-	}
-	if err := callWrite(write, w); err != nil {
-		return nil, err
-	}
-	if err := w.finish(); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
-	}
-	if err := f.Sync(); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
-	}
-	if err := d.publish(unfinished, name); err != nil {
-		return nil, err
-	}
-	if err := f.Close(); err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
 	}
 	result := *info
-	result.Size = w.size
+	result.Size = size
 	return &result, nil
+}
+
+// fill writes the content of a snapshot file, and makes it durable.
+func (d *Dir) fill(f raftlog.File, header *snapshotHeader, write func(io.Writer) error) (size int64, err error) {
+	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, header)
+	if err != nil {
+		return 0, err
+	}
+	if err := callWrite(write, w); err != nil {
+		return 0, err
+	}
+	if err := w.finish(); err != nil {
+		return 0, fmt.Errorf("replica: %w", err)
+	}
+	if err := f.Sync(); err != nil {
+		return 0, fmt.Errorf("replica: %w", err)
+	}
+	return w.size, nil
 }
 
 // callWrite calls the function that Snapshot has returned. It returns a panic as an error.
@@ -195,7 +210,7 @@ func callWrite(write func(io.Writer) error, w io.Writer) (err error) {
 func (d *Dir) publish(from, to string) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	err := d.fs.Rename(from, to)
+	err := d.rename(from, to)
 	if err == nil {
 		err = d.fs.SyncDir(d.path)
 	}
@@ -223,29 +238,10 @@ func (w *steadyWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// File is an open snapshot file. Reading starts at its first byte.
-type File struct {
-	*io.SectionReader
-	io.Closer
-}
-
-// Open opens a file for reading.
-func (d *Dir) Open(name string) (*File, error) {
-	f, err := d.fs.Open(name, false)
-	if err != nil {
-		return nil, fmt.Errorf("replica: %w", err)
-	}
-	size, err := f.Size()
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("replica: %w", err), f.Close())
-	}
-	return &File{SectionReader: io.NewSectionReader(f, 0, size), Closer: f}, nil
-}
-
 // Restore gives the content of a snapshot to the state machine, until `stopped` returns an error.
 func (d *Dir) Restore(stopped func() error, info *engine.SnapshotInfo, restore func(io.Reader) error) error {
 	name := d.Name(info.Index, info.Term)
-	f, err := d.Open(name)
+	f, err := d.openPatiently(name, stopped)
 	if err != nil {
 		return err
 	}
@@ -319,11 +315,9 @@ func (d *Dir) KeepOnly(keep []*engine.SnapshotInfo) error {
 		if unfinished || name >= newest || slices.Contains(wanted, name) {
 			continue
 		}
-		if err := d.fs.Remove(name); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("replica: %w", err)
-		}
+		err = errors.Join(err, d.remove(name))
 	}
-	return nil // no sync is needed: if a crash brings a file back, it is removed later
+	return err // no sync is needed: if a crash brings a file back, it is removed later
 }
 
 // Usable returns the intact snapshots that fit the log, the oldest first. It returns an
@@ -336,7 +330,9 @@ func (d *Dir) Usable(logger *slog.Logger, log *raftlog.Group) ([]*engine.Snapsho
 	var usable []*engine.SnapshotInfo
 	for _, name := range slices.Backward(names) {
 		info, err := d.check(name)
-		if err != nil {
+		if oserr.NoDescriptors(err) {
+			return nil, err // this says nothing about the file
+		} else if err != nil {
 			logger.Error("a snapshot cannot be used", "err", err)
 			continue
 		}

@@ -12,6 +12,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -31,13 +32,17 @@ const (
 
 // Serve sends a snapshot file on conn, except for the part that the receiver already has.
 func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
-	f, err := d.Open(d.Name(req.Index, req.Term))
-	if err != nil {
+	f, err := d.open(&File{name: d.Name(req.Index, req.Term), served: true})
+	if oserr.NoDescriptors(err) {
+		return err // without an answer, the receiver tries again; after a refusal, the file is not offered any more
+	} else if err != nil {
 		return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no snapshot at %d", req.Index)}))
 	}
 	defer f.Close()
 	r, err := newSnapshotReader(f)
-	if err != nil {
+	if errors.Is(err, fs.ErrClosed) {
+		return err // the file was just replaced
+	} else if err != nil {
 		return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: "the snapshot is damaged"}))
 	}
 	offer := &wire.SnapshotOffer{Size: f.Size()}
@@ -93,7 +98,7 @@ type fetcher struct {
 func (f *fetcher) run(ctx context.Context) (*engine.SnapshotInfo, error) {
 	partial := &partialFile{fs: f.files.fs, name: f.files.Name(f.wanted.Index, f.wanted.Term) + PartialSuffix}
 	err := f.files.removeParts(partial.name) // the leader has moved on, so they can never be completed
-	if err == nil {
+	if err == nil || oserr.InUse(err) {
 		partial.file, err = f.files.create(partial.name)
 	}
 	if err != nil {
@@ -141,6 +146,9 @@ func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 // final name, and otherwise deletes it. The file is already durable.
 func (d *Dir) Accept(partial string, wanted *engine.SnapshotInfo) (*engine.SnapshotInfo, error) {
 	info, err := d.check(partial)
+	if oserr.NoDescriptors(err) {
+		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err) // the next transfer resumes the file
+	}
 	if err == nil && (info.Index != wanted.Index || info.Term != wanted.Term) {
 		err = fmt.Errorf("%w: it is the snapshot at %d", engine.ErrSnapshotDamaged, info.Index)
 	}
