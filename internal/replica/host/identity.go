@@ -13,6 +13,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
@@ -68,6 +69,10 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	if err := i.checkOwns(log); err != nil {
 		return nil, err
 	}
+	// An earlier process may have ended between the rename of the file and the sync of its name.
+	if err := files.SyncDir(dir); err != nil {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
 	if i.Get().LogID == 0 {
 		_ = i.update(func(r *IdentityRecord) { r.LogID = log.ID() }) // the disk may be full; the next start tries again
 	}
@@ -91,12 +96,16 @@ func identityPath(dir string) string { return filepath.Join(dir, "identity.json"
 // file system is not mounted. The identity file is created only after the log. So if that file
 // exists, the log must exist, too.
 func CheckLog(files raftlog.FS, dir string) error {
-	if _, err := disk.ReadFile(files, identityPath(dir)); err != nil {
+	if _, err := disk.ReadFile(files, identityPath(dir)); oserr.NoDescriptors(err) {
+		return fmt.Errorf("replica: %w", err)
+	} else if err != nil {
 		return nil
 	}
 	log := filepath.Join(dir, "log")
 	names, err := files.List(log)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if oserr.NoDescriptors(err) {
+		return fmt.Errorf("replica: %w", err)
+	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	// Look for *.log files, not for any file: even a new file system contains lost+found.
