@@ -158,6 +158,16 @@ func (r *run) failSnapshots(s *server) {
 	s.arm(t)
 }
 
+// exhaustDescriptors sometimes leaves a process without free file descriptors. That must not end it.
+func (r *run) exhaustDescriptors() {
+	if r.shortages.IntN(8) > 0 {
+		return
+	}
+	s, d := pick(r.shortages, r.servers...), time.Duration(100+r.shortages.IntN(2000))*time.Millisecond
+	r.notef("member %d can open no file for %v", s.id, d)
+	s.locked(func() { s.exhaustedUntil = time.Now().Add(d) })
+}
+
 // lag keeps a member down until it will probably need a snapshot.
 func (r *run) lag(s *server) {
 	r.notef("member %d is killed, and falls behind", s.id)

@@ -48,7 +48,9 @@ type settings struct {
 	Groups     int
 	Persistent bool
 	Quiesce    bool
-	Latency    time.Duration
+	// Windows: the disks refuse to rename, replace or delete open files.
+	Windows bool
+	Latency time.Duration
 	// CommandBytes is the mean size of a command, and Padding is added to each snapshot. Large
 	// commands fill several files of the log, and large snapshots have several blocks.
 	CommandBytes, Padding int
@@ -56,7 +58,7 @@ type settings struct {
 
 func drawSettings(seed uint64, random *rand.Rand) settings {
 	s := settings{
-		Persistent: seed%2 == 0, Quiesce: random.IntN(3) == 0, CommandBytes: 100,
+		Persistent: seed%2 == 0, Windows: seed%4 < 2, Quiesce: random.IntN(3) == 0, CommandBytes: 100,
 		Latency: pick(random, 0, time.Millisecond, 5*time.Millisecond),
 	}
 	if seed%5 == 0 {
@@ -76,9 +78,11 @@ type run struct {
 	t      *testing.T
 	seed   uint64
 	random *rand.Rand // only for the test's goroutine
-	began  time.Time
-	net    *rafttest.Network
-	wires  *wires
+	// shortages decides on exhaustDescriptors, which comes on top of the other faults.
+	shortages *rand.Rand
+	began     time.Time
+	net       *rafttest.Network
+	wires     *wires
 	// histories has an element for each group.
 	histories []*history
 	// ctx ends at the first failure.
@@ -99,6 +103,7 @@ type run struct {
 
 func newRun(t *testing.T, seed uint64) *run {
 	r := &run{t: t, seed: seed, random: rand.New(rand.NewPCG(seed, 0)), began: time.Now(), net: rafttest.NewNetwork(t, founders)}
+	r.shortages = rand.New(rand.NewPCG(seed, 1))
 	r.settings = drawSettings(seed, r.random)
 	r.wires = &wires{latency: r.Latency, padding: r.Padding, random: r.newRandom(), transfers: map[uint64]transferFault{}}
 	r.ctx, r.cancel = context.WithCancel(t.Context())
@@ -143,6 +148,7 @@ func (r *run) storm() {
 		if time.Now().After(next) {
 			pick(r.random, kinds...)(r, pick(r.random, r.servers...))
 			next = time.Now().Add(r.between(100, longestGap))
+			r.exhaustDescriptors()
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"runtime/debug"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/raft/raft/raftlog/memfs"
@@ -32,6 +33,8 @@ type server struct {
 	hurt bool
 	// stall is how long the worker stands still when it next logs a change of its role.
 	stall time.Duration
+	// exhaustedUntil is the time until which the running process has no free file descriptor.
+	exhaustedUntil time.Time
 }
 
 // addServer adds a server with a new id. The next step starts it.
@@ -52,7 +55,8 @@ func (r *run) newServer(id uint64) *server {
 	for range r.histories {
 		s.databases = append(s.databases, &database{versions: []version{{}}})
 	}
-	r.net.Disk(id).Fault = s.fault
+	disk := r.net.Disk(id)
+	disk.Fault, disk.OpenFault, disk.Windows = s.fault, s.openFault, r.Windows
 	return s
 }
 
@@ -93,7 +97,7 @@ func (s *server) configure(cfg *replica.Config) {
 func (s *server) start() error {
 	r := s.run
 	var members []*member
-	s.locked(func() { s.hurt = s.off })
+	s.locked(func() { s.hurt, s.exhaustedUntil = s.off, time.Time{} })
 	err := r.net.Run(s.id, func(cfg replica.Config) (io.Closer, error) {
 		if r.Groups == 0 {
 			m, err := replica.Open(context.Background(), cfg, s.newMachine(0))
@@ -235,6 +239,16 @@ func (s *server) fault(op memfs.Op) error {
 		}
 	}
 	return t.err
+}
+
+// openFault is called before each operation that needs a file descriptor.
+func (s *server) openFault(string) (err error) {
+	s.locked(func() {
+		if time.Now().Before(s.exhaustedUntil) {
+			err = syscall.EMFILE
+		}
+	})
+	return err
 }
 
 // stallingHandler lets a worker stand still in the middle of a step, while its ticks and input pile

@@ -62,6 +62,7 @@ func (r *machineRun) addHost(id uint64) *machineHost {
 
 func (h *machineHost) newDisk() {
 	h.fs, h.neighbour, h.fullUntil = memfs.New(), simhost.Neighbour{First: 1}, 0
+	h.fs.Windows = (h.run.plan.seed+h.id)%3 == 0 // draws no random number, so a schedule keeps its meaning
 	h.fs.Fault = func(memfs.Op) error {
 		if h.powerIn < 0 {
 			return nil
