@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"runtime"
 	"sync"
 	"testing"
 
@@ -46,6 +47,10 @@ func TestFormerVersions(t *testing.T) {
 }
 
 func TestOpenRefuses(t *testing.T) {
+	holder := "this process"
+	if runtime.GOOS == "windows" {
+		holder = "another process" // the lock does not say which
+	}
 	write := func(name, content string) func(t *testing.T, dir string) {
 		return func(t *testing.T, dir string) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
@@ -62,7 +67,7 @@ func TestOpenRefuses(t *testing.T) {
 			log, err := raftlog.Open(dir, onDisk())
 			require.NoError(t, err)
 			t.Cleanup(func() { require.NoError(t, log.Close()) })
-		}, raftlog.ErrLocked, "in use by this process"},
+		}, raftlog.ErrLocked, "in use by " + holder},
 		{"a newer format", write("0000000001.log", newerHeader), raftlog.ErrVersion, "version 2"},
 		{"a log without its first file", write("0000000002.log", secondHeader+string(make([]byte, 64<<10))), raftlog.ErrDamaged, "0000000001.log at offset 0: the file is missing"},
 		{"a file whose header has another number", write("0000000003.log", secondHeader), raftlog.ErrDamaged, "it is file 2"},

@@ -110,6 +110,6 @@ func TestFormatWithClusterIDOpens(t *testing.T) {
 	require.Equal(t, "6225191030ae7ad0", m.Status().Cluster)
 	record, err := engine.ReadRecord(m.host.Log().Group(0))
 	require.NoError(t, err)
-	require.EqualValues(t, 7632902212640625285, record.Key)
+	require.EqualValues(t, uint64(7632902212640625285), record.Key)
 	require.NoError(t, m.Close())
 }
