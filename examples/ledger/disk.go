@@ -6,6 +6,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+
+	"github.com/raft/raft/raftlog"
 )
 
 // DiskLedger is a Ledger that keeps its state on disk (replica.Persistent). After a restart, it
@@ -69,9 +71,5 @@ func (d *DiskLedger) Commit(index uint64) error {
 
 // Sync makes the last replacement of the file durable. Commit has already synced the contents.
 func (d *DiskLedger) Sync() error {
-	dir, err := os.Open(filepath.Dir(d.path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
+	return raftlog.OS().SyncDir(filepath.Dir(d.path)) // File.Sync fails for a directory on Windows
 }

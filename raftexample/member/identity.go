@@ -13,6 +13,7 @@ import (
 
 	"github.com/raft/raft/raftexample/raftnode"
 	"github.com/raft/raft/raftexample/storage"
+	"github.com/raft/raft/raftlog"
 )
 
 // identityFile is the file in a data directory that says which member the directory belongs to.
@@ -183,10 +184,4 @@ func writeSynced(path string, data []byte) error {
 }
 
 // SyncDir syncs a directory, so that its files still exist after a crash.
-func SyncDir(dir string) error {
-	f, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	return errors.Join(f.Sync(), f.Close())
-}
+func SyncDir(dir string) error { return raftlog.OS().SyncDir(dir) }
