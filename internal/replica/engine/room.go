@@ -70,7 +70,7 @@ func (g *Group) refuseCommands() error {
 // fullDisks returns an error that names the members with a full disk.
 func (g *Group) fullDisks() error {
 	ids := slices.Sorted(maps.Keys(g.members.Addresses))
-	return fmt.Errorf("%w on members %v", ErrFull, slices.DeleteFunc(ids, func(id uint64) bool { return !g.isFull(id) }))
+	return fmt.Errorf("%w on members %v, or they lack file descriptors", ErrFull, slices.DeleteFunc(ids, func(id uint64) bool { return !g.isFull(id) }))
 }
 
 // majorityFull reports whether so many disks are full that no majority could store a command.
