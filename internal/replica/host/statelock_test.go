@@ -60,3 +60,38 @@ func TestStateLockLetsReadersInBetweenTwoWrites(t *testing.T) {
 		require.True(t, read)
 	})
 }
+
+// The writer may leave between a reader's decision to give up and its leaving the queue. Then the
+// reader has the lock, and must know it.
+func TestStateLockAdmitsReaderThatGivesUpTooLate(t *testing.T) {
+	var l stateLock
+	l.lock()
+	early, late := l.queue(), l.queue()
+	require.True(t, l.leaveQueue(early))
+	l.unlock()
+	require.False(t, l.leaveQueue(late))
+	require.EqualValues(t, 1, l.state.Load())
+	require.Nil(t, l.queue(), "there is no writer to wait for")
+}
+
+func TestStateLockWriterWaitsForLastReader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var l stateLock
+		var writes atomic.Bool
+		for range 2 {
+			require.True(t, l.rLock(t.Context()))
+		}
+		go func() { l.lock(); writes.Store(true) }()
+		synctest.Wait()
+		impatient, cancel := context.WithCancel(t.Context())
+		cancel()
+		require.False(t, l.rLock(impatient), "new readers do not overtake the writer")
+		for range 2 {
+			synctest.Wait()
+			require.False(t, writes.Load())
+			l.rUnlock()
+		}
+		synctest.Wait()
+		require.True(t, writes.Load())
+	})
+}

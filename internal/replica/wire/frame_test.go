@@ -152,3 +152,53 @@ func TestFrameIsBuffered(t *testing.T) {
 		assert.Equal(t, n == len(one), FrameBuffered(r), "%d bytes", n)
 	}
 }
+
+// The engine handles a frame later, when the reader has used its buffer again.
+func TestFrameSharesNoMemoryWithReader(t *testing.T) {
+	var sent, got []Frame
+	for i := range 100 {
+		data := bytes.Repeat([]byte{byte(i)}, 100)
+		m := &raftpb.Message{Type: raftpb.MsgApp, To: 1, From: 2, Context: data, Entries: []*raftpb.Entry{{Data: data}}}
+		sent = append(sent, Frame{Kind: FrameWelcome, Data: data}, Frame{Kind: FrameIntroduction, Data: data}, Frame{Kind: FrameMessage, Message: m})
+	}
+	r := readerOf(encodeFrames(t, sent...), testDirOf(2))
+	for range sent {
+		f, err := r.Next()
+		require.NoError(t, err)
+		got = append(got, f)
+	}
+	assert.True(t, bytes.Equal(encodeFrames(t, sent...), encodeFrames(t, got...)))
+}
+
+func TestFrameNamesBothEndsOfItsConnection(t *testing.T) {
+	for _, tt := range []struct {
+		kind     raftpb.MessageType
+		from, to uint64
+		want     error
+	}{
+		{raftpb.MsgApp, 2, 3, errFrame},
+		{raftpb.MsgTransferLeader, 3, 1, nil},
+		{raftpb.MsgTransferLeader, 3, 3, errFrame},
+	} {
+		wire := encodeFrames(t, Frame{Kind: FrameMessage, Message: &raftpb.Message{Type: tt.kind, From: tt.from, To: tt.to}})
+		_, err := readerOf(wire, testDirOf(2)).Next()
+		assert.ErrorIs(t, err, tt.want, "%+v", tt)
+	}
+}
+
+func TestFrameThatEndsEarlyIsNotDelivered(t *testing.T) {
+	for _, f := range sampleFrames() {
+		wire := encodeFrames(t, f)
+		for _, size := range []int{1, len(wire) / 2, len(wire) - 1} {
+			_, err := readerOf(wire[:size], testDirOf(2)).Next()
+			assert.Error(t, err, "kind %d, %d bytes", f.Kind, size)
+		}
+	}
+}
+
+func TestFramesAreCutBetweenTwo(t *testing.T) {
+	one := AppendData(nil, Target{}, FrameWelcome, make([]byte, 200))
+	for size := range 3 * len(one) {
+		assert.Len(t, WholeFrames(bytes.Repeat(one, 2), size), size/len(one)*len(one))
+	}
+}

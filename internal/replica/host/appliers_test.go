@@ -1,0 +1,69 @@
+package host
+
+import (
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+// Each round adds runners together, of which every second one hangs until the round ends.
+func TestAppliersLetNoRunnerWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var running sync.WaitGroup
+		var alive atomic.Int64
+		done := make(chan struct{})
+		a := appliers{done: done, wake: make(chan struct{}, 1), spawn: func(f func()) {
+			alive.Add(1)
+			running.Go(func() { f(); alive.Add(-1) })
+		}}
+		for _, n := range []int{1, 2, 3, 20, 1, 7, 20} {
+			var begun atomic.Int64
+			var runners []*Runner
+			release := make(chan struct{})
+			for i := range n {
+				r := connected(typed(&hookedSum{apply: func() {
+					if begun.Add(1); i%2 == 0 {
+						<-release
+					}
+				}}), nil)
+				r.Submit(commands(1, 1))
+				runners = append(runners, r.Runner)
+			}
+			a.add(runners)
+			synctest.Wait()
+			assert.EqualValues(t, n, begun.Load())
+			close(release)
+			synctest.Wait()
+			assert.LessOrEqual(t, alive.Load(), int64(mostParked))
+			assert.Empty(t, a.waiting)
+		}
+		close(done)
+		running.Wait()
+	})
+}
+
+// Otherwise the runner never becomes idle, and Close hangs.
+func TestAppliersRunWorkThatArrivesWithTheEnd(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		done := make(chan struct{})
+		a := appliers{done: done, wake: make(chan struct{}, 1), spawn: func(f func()) { go f() }}
+		machine := &sum{}
+		r := connected(typed(machine), nil)
+		r.Submit(commands(1, 1))
+		a.add([]*Runner{r.Runner})
+		synctest.Wait()
+		require.Equal(t, 1, a.parked)
+		r.Submit(commands(2, 2))
+		a.mu.Lock()
+		close(done)
+		a.waiting = append(a.waiting, r.Runner)
+		a.summon()
+		a.mu.Unlock()
+		synctest.Wait()
+		require.EqualValues(t, 2, machine.n)
+	})
+}

@@ -1,0 +1,65 @@
+package wire
+
+import (
+	"bytes"
+	"io"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestGreetingIsChecked(t *testing.T) {
+	for name, tt := range map[string]struct {
+		change                      func(*Greeting)
+		refused, otherDir, mistaken bool
+	}{
+		"a known host":             {change: func(*Greeting) {}},
+		"a new host":               {change: func(g *Greeting) { g.From, g.ToDirID = 9, "" }},
+		"the last lane":            {change: func(g *Greeting) { g.Lane = Lanes - 1 }},
+		"a snapshot":               {change: func(g *Greeting) { g.Purpose, g.Snapshot = PurposeSnapshot, &SnapshotRequest{} }},
+		"another version":          {change: func(g *Greeting) { g.Version++ }, refused: true},
+		"for another host":         {change: func(g *Greeting) { g.To = 3 }, refused: true},
+		"from this host":           {change: func(g *Greeting) { g.From = 1 }, refused: true},
+		"from no host":             {change: func(g *Greeting) { g.From = 0 }, refused: true},
+		"no directory":             {change: func(g *Greeting) { g.From, g.DirID = 9, "" }, refused: true},
+		"an unknown lane":          {change: func(g *Greeting) { g.Lane = Lanes }, refused: true},
+		"an unknown purpose":       {change: func(g *Greeting) { g.Purpose = "other" }, refused: true},
+		"no snapshot request":      {change: func(g *Greeting) { g.Purpose = PurposeSnapshot }, refused: true},
+		"for another directory":    {change: func(g *Greeting) { g.ToDirID = "other" }, refused: true, mistaken: true},
+		"from another directory":   {change: func(g *Greeting) { g.DirID = "other" }, refused: true, otherDir: true},
+		"both directories unknown": {change: func(g *Greeting) { g.DirID, g.ToDirID = "other", "other" }, refused: true, otherDir: true},
+	} {
+		sender := Greeter{Self: *testRemote(2), DirOf: testDirOf}
+		receiver := Greeter{Self: *testRemote(1), DirOf: func(host uint64) string { return map[uint64]string{2: testDirOf(2)}[host] }}
+		g := sender.Greet(1, Greeting{Purpose: PurposeFrames})
+		tt.change(g)
+		answer, mistaken := receiver.Answer(g)
+		assert.Equal(t, tt.refused, answer.Refused != "", name)
+		assert.Equal(t, tt.refused, answer.DirID == "", name)
+		assert.Equal(t, tt.otherDir, answer.OtherDir, name)
+		assert.Equal(t, tt.mistaken, mistaken != nil, name)
+	}
+}
+
+func TestGreetingSizeIsChecked(t *testing.T) {
+	var b bytes.Buffer
+	require.NoError(t, WriteGreeting(&b, Greeting{Address: strings.Repeat("a", maxGreeting)}))
+	assert.ErrorContains(t, ReadGreeting(&b, &Greeting{}), "more than")
+
+	b.Reset()
+	require.NoError(t, WriteGreeting(&b, Greeting{}))
+	assert.ErrorIs(t, ReadGreeting(bytes.NewReader(b.Bytes()[:b.Len()-1]), &Greeting{}), io.ErrUnexpectedEOF)
+	b.WriteString("frames")
+	require.NoError(t, ReadGreeting(&b, &Greeting{}))
+	assert.Equal(t, "frames", b.String())
+}
+
+func TestGreetingSharesOnlyCommonFeatures(t *testing.T) {
+	for _, own := range []Features{0, FeatureClusterID, FeatureApplied, AllFeatures} {
+		h, names := Greeter{Self: Remote{Features: own}}, []string{"later", "applied"}
+		assert.Equal(t, own&FeatureApplied, h.Sender(&Greeting{Features: names}).Features)
+		assert.Equal(t, own&FeatureApplied, h.Answerer(2, &Answer{Features: names}).Features)
+	}
+}
