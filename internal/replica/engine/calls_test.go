@@ -108,3 +108,15 @@ func TestCallFenceOfReplacedLeader(t *testing.T) {
 	require.Len(t, c.Done, 1, "the command was applied, and is proposed again")
 	require.EqualValues(t, 2, m.commands)
 }
+
+// A snapshot may hold the effect of a call of its term or an earlier one, so that call is not repeated.
+func TestCallsEndWithReceivedSnapshot(t *testing.T) {
+	earlier, same, later := proposedCall(2), proposedCall(3), proposedCall(4)
+	q := calls{self: 1, first: 10, proposed: []*Call{earlier, nil, same, later}}
+	q.replaced(3)
+	assert.ErrorIs(t, earlier.Err, ErrUnknownOutcome)
+	assert.ErrorIs(t, same.Err, ErrUnknownOutcome)
+	assert.Empty(t, later.Done)
+	assert.Nil(t, q.take(wire.Tag{Origin: 1, Seq: 12}))
+	assert.Same(t, later, q.take(wire.Tag{Origin: 1, Seq: 13}))
+}

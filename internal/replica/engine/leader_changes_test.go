@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -58,5 +59,34 @@ func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
 			require.NoError(t, err)
 			assert.Equal(t, tt.want, m.g.judge(change.change))
 		})
+	}
+}
+
+func TestLeaderJudgesForwardedProposals(t *testing.T) {
+	command, unreadable := &raftpb.Entry{}, &raftpb.Entry{Type: raftpb.EntryConfChangeV2, Data: []byte{0xff}}
+	for name, tt := range map[string]struct {
+		from  uint64
+		entry *raftpb.Entry
+		full  error // on the leader, which is one of two voters
+		want  error
+	}{
+		"a command":            {2, command, nil, nil},
+		"of a removed member":  {3, command, nil, refusedSender},
+		"with a full disk":     {2, command, ErrFull, refusedFull},
+		"an unreadable change": {2, unreadable, nil, refusedIllegal},
+	} {
+		g := &Group{engine: testEngine(), members: &Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}}
+		g.engine.full = tt.full
+		assert.Equal(t, tt.want, g.judgeForwarded(&raftpb.Message{From: tt.from, Entries: []*raftpb.Entry{tt.entry}}), name)
+	}
+}
+
+// The handover would time out, and the leader would accept no commands until then.
+func TestLeaderIgnoresForwardedHandoverToSilentMember(t *testing.T) {
+	for silence, transferee := range map[uint64]uint64{0: 3, ElectionTicks: 0} {
+		m := newRetainingLeader(t)
+		m.engine.now += silence
+		m.g.step(&wire.Frame{From: 2, Kind: wire.FrameMessage, Message: &raftpb.Message{Type: raftpb.MsgTransferLeader, From: 3, To: 1, Term: 6}})
+		assert.Equal(t, transferee, m.g.rn.BasicStatus().LeadTransferee)
 	}
 }

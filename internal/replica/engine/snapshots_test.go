@@ -162,3 +162,33 @@ func TestSlowSnapshotsDoNotFillTheMemory(t *testing.T) {
 	require.Greater(t, e.snapshots.saving, mostSaving)
 	require.Less(t, e.snapshots.saving, 2*mostSaving)
 }
+
+// After a restart, the state on disk may be ahead of the entries that were handed out. The receiver
+// of a snapshot at that index would apply entries twice.
+func TestSnapshotWaitsUntilLogReachesStateOnDisk(t *testing.T) {
+	m := newEngineMember(t)
+	m.append(3)
+	s := &m.g.snapshots
+	s.persistent, s.wanted, s.stateAt = true, true, 5
+	m.append(4)
+	require.Empty(t, m.slow)
+	m.append(5)
+	require.Len(t, m.slow, 1)
+	require.EqualValues(t, 5, m.slow[0].Index)
+}
+
+func TestSnapshotThatIsSavedLate(t *testing.T) {
+	for name, tt := range map[string]struct {
+		newest, want SnapshotInfo
+	}{
+		"a newer one was received":       {SnapshotInfo{Index: 9}, SnapshotInfo{Index: 9}},
+		"one without state at its index": {SnapshotInfo{Index: 3, Stateless: true}, SnapshotInfo{Index: 3}},
+	} {
+		m := newEngineMember(t)
+		m.append(3)
+		m.g.snapshots.kept, m.g.snapshots.refused = []*SnapshotInfo{&tt.newest}, []uint64{3, 9}
+		m.engine.Saved(m.g, &SnapshotInfo{Index: 3}, nil)
+		assert.Equal(t, []*SnapshotInfo{&tt.want}, m.g.snapshots.kept, name)
+		assert.Equal(t, []uint64{9}, m.g.snapshots.refused, name)
+	}
+}

@@ -152,3 +152,22 @@ type failingSum struct {
 }
 
 func (s *failingSum) Commit(uint64) error { return s.commit() }
+
+// The machine has lost its data, and the log no longer begins at index 1.
+func TestMachineOnDiskBehindTheLogNeedsSnapshotWithState(t *testing.T) {
+	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true})
+	require.NoError(t, err)
+	var save, compact raftlog.Batch
+	require.NoError(t, save.Save(log.Group(0), nil, []*raftpb.Entry{{Index: 1, Term: 1}, {Index: 2, Term: 1}}, nil))
+	require.NoError(t, log.Write(&save))
+	require.NoError(t, compact.Compact(log.Group(0), 1))
+	require.NoError(t, log.Write(&compact))
+	files, machine := testFiles(t), &diskSum{}
+	whole, stateless := saveAt(t, files, 1, false), saveAt(t, files, 2, true)
+	_, err = newRunner(typed(machine), files).begin(t.Context(), []*engine.SnapshotInfo{stateless}, log.Group(0))
+	require.ErrorContains(t, err, "the log begins at 2")
+	kept, err := newRunner(typed(machine), files).begin(t.Context(), []*engine.SnapshotInfo{whole, stateless}, log.Group(0))
+	require.NoError(t, err)
+	require.Equal(t, []*engine.SnapshotInfo{whole}, kept)
+	require.EqualValues(t, 1, machine.index)
+}
