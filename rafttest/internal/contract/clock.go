@@ -61,7 +61,7 @@ func (t *Tester) compareRecordings(want, have recording, where string) (found []
 }
 
 // checkClocks runs the first seeds under two false clocks. If that is not possible, it uses the real one.
-func (t *Tester) checkClocks(tb testing.TB) *Violation {
+func (t *Tester) checkClocks(tb testing.TB) *Mistake {
 	first, v := t.prepare(1)
 	if v != nil {
 		return v
@@ -156,7 +156,7 @@ func (t *Tester) recordAt(test *testing.T, now time.Time, s script) (recording, 
 
 // checkRealClock looks for the present time in the results and snapshots. If it is there, but not in
 // the commands, the script is repeated in the next second.
-func (t *Tester) checkRealClock(s script) (v *Violation) {
+func (t *Tester) checkRealClock(s script) (v *Mistake) {
 	for _, cmd := range s.commands {
 		if showsNow(takeApart("", cmd.value, nil).text("")) {
 			return nil

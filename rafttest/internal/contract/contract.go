@@ -102,7 +102,7 @@ const (
 
 // Begin performs the checks that are worth doing once, before any cluster runs: it gives copies of
 // the machine different clocks, and checks the first seeds. It returns nil if it finds no mistake.
-func (t *Tester) Begin(tb testing.TB) *Violation {
+func (t *Tester) Begin(tb testing.TB) *Mistake {
 	t.begun = true
 	if v := t.checkClocks(tb); v != nil {
 		return v
@@ -119,7 +119,7 @@ func (t *Tester) Begin(tb testing.TB) *Violation {
 }
 
 // Seed performs the experiments with the commands of a seed. It returns nil if it finds no mistake.
-func (t *Tester) Seed(seed uint64) *Violation {
+func (t *Tester) Seed(seed uint64) *Mistake {
 	if 0 < seed && seed <= t.passed {
 		return nil
 	}
@@ -184,7 +184,7 @@ func (s script) without(from, to int) script {
 }
 
 // prepare returns the script of a seed. Its first call also studies the machine's habits.
-func (t *Tester) prepare(seed uint64) (script, *Violation) {
+func (t *Tester) prepare(seed uint64) (script, *Mistake) {
 	s := script{seed: seed, cut: rand.New(rand.NewPCG(seed, 0)).IntN(scriptLength)}
 	f := guard(func() {
 		s.commands = t.commands(seed, scriptLength)
@@ -240,7 +240,7 @@ func (e experiment) find(s script) (found *finding) {
 
 // diagnose returns the violation behind a finding of e. An earlier experiment may have passed by
 // luck, although its mistake is the cause. So these get more tries first, with other cuts.
-func (t *Tester) diagnose(earlier []experiment, e experiment, s script, f *finding) *Violation {
+func (t *Tester) diagnose(earlier []experiment, e experiment, s script, f *finding) *Mistake {
 	if f.cause == lockKept {
 		return f.violation(s) // each further try would hang for seconds
 	}
@@ -260,7 +260,7 @@ func (t *Tester) diagnose(earlier []experiment, e experiment, s script, f *findi
 }
 
 // shrink removes commands as long as the experiment finds the same mistake.
-func (e experiment) shrink(s script, f *finding) *Violation {
+func (e experiment) shrink(s script, f *finding) *Mistake {
 	deadline := time.Now().Add(shrinkTime)
 	for _, size := range []int{12, 6, 3, 1, 1} {
 		for i := len(s.commands) - size; i >= 0 && time.Now().Before(deadline); i -= size {

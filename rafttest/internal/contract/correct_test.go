@@ -172,7 +172,7 @@ type closingActor struct{ *actor }
 func (a closingActor) Close() error { a.stop(); return nil }
 
 func TestMachinesWithGoroutines(t *testing.T) {
-	closing := func(t *testing.T, h plain) *Violation {
+	closing := func(t *testing.T, h plain) *Mistake {
 		return begin(t, Subject[closingActor, order, string]{
 			New: func(string) closingActor { return closingActor{startActor(t.Context(), h)} }, Command: randomOrder,
 		})

@@ -119,7 +119,7 @@ func TestCrashesOfPersistentMachines(t *testing.T) {
 		"the index only in Close":        {plan{goodsIn: "Commit", indexIn: "Close"}, appliedWrong},
 		"a field that is not stored":     {plan{goodsIn: "Commit", indexIn: "Commit", dropsMarks: true}, commitLoses},
 	} {
-		check := func(t *testing.T, v *Violation) {
+		check := func(t *testing.T, v *Mistake) {
 			if tt.want == (cause{}) {
 				assert.Nil(t, v)
 			} else {
@@ -148,7 +148,7 @@ func TestResultsThatDependOnCommit(t *testing.T) {
 }
 
 // trySeed checks only one seed, because files are slow.
-func trySeed[M replica.Machine[order, string]](t *testing.T, s Subject[M, order, string]) *Violation {
+func trySeed[M replica.Machine[order, string]](t *testing.T, s Subject[M, order, string]) *Mistake {
 	tester, err := s.Tester(t.TempDir())
 	require.NoError(t, err)
 	return tester.Seed(1)

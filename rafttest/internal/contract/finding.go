@@ -6,15 +6,15 @@ import (
 	"strings"
 )
 
-// Violation is a mistake in a machine.
-type Violation struct {
+// Mistake is a way in which a machine breaks its contract.
+type Mistake struct {
 	Topic Topic
 	Seed  uint64
 	// Detail names the cause and the remedy, and then gives an example.
 	Detail string
 }
 
-// Topic is the part of the contract that a Violation breaks.
+// Topic is the part of the contract that a Mistake breaks.
 type Topic int
 
 // The topics.
@@ -97,7 +97,7 @@ func guard(f func()) (proof *finding) {
 	return nil
 }
 
-func (f *finding) violation(s script) *Violation {
+func (f *finding) violation(s script) *Mistake {
 	var list []string
 	for _, c := range s.commands[:min(f.at, len(s.commands))] {
 		list = append(list, show(c.value))
@@ -109,7 +109,7 @@ func (f *finding) violation(s script) *Violation {
 	if f.field != "" {
 		detail += fmt.Sprintf(".\nOnly if no result ever depends on this, as with a cache or a metric, add %q to Local in rafttest.Machine", f.name)
 	}
-	return &Violation{Topic: f.cause.topic, Seed: s.seed, Detail: detail + "."}
+	return &Mistake{Topic: f.cause.topic, Seed: s.seed, Detail: detail + "."}
 }
 
 func show(v any) string {

@@ -163,9 +163,9 @@ func (s *shop[X]) stockOfA() any {
 func (s *shop[X]) items() []string { return slices.Sorted(maps.Keys(s.Stock)) }
 
 // trial checks a machine with an encoding.
-type trial func(t *testing.T, format fileFormat, local ...string) *Violation
+type trial func(t *testing.T, format fileFormat, local ...string) *Mistake
 
-func (h hooks[X]) try(t *testing.T, format fileFormat, local ...string) *Violation {
+func (h hooks[X]) try(t *testing.T, format fileFormat, local ...string) *Mistake {
 	return begin(t, Subject[*shop[X], order, string]{
 		New: func(string) *shop[X] { return h.open(format) }, Command: randomOrder, Read: (*shop[X]).stockOfA, Local: local,
 	})
@@ -182,7 +182,7 @@ func quietly[X any](f func(*shop[X], order)) hooks[X] {
 	return hooks[X]{onApply: func(s *shop[X], o order) string { f(s, o); return "" }}
 }
 
-func begin[M replica.Machine[C, R], C, R any](t *testing.T, s Subject[M, C, R]) *Violation {
+func begin[M replica.Machine[C, R], C, R any](t *testing.T, s Subject[M, C, R]) *Mistake {
 	tester, err := s.Tester(t.TempDir())
 	require.NoError(t, err)
 	if v := tester.Begin(t); v != nil {
@@ -196,7 +196,7 @@ func begin[M replica.Machine[C, R], C, R any](t *testing.T, s Subject[M, C, R]) 
 	return nil
 }
 
-func assertCause(t *testing.T, v *Violation, want cause, says string) {
+func assertCause(t *testing.T, v *Mistake, want cause, says string) {
 	t.Helper()
 	require.NotNil(t, v)
 	t.Log(v.Detail)

@@ -127,7 +127,7 @@ func (l *stack[C, R]) Restore(r io.Reader) error {
 	return json.NewDecoder(r).Decode(&l.Items)
 }
 
-func tryStack[C, R any](t *testing.T, draw func(*rand.Rand) C, apply func(*stack[C, R], C) R) *Violation {
+func tryStack[C, R any](t *testing.T, draw func(*rand.Rand) C, apply func(*stack[C, R], C) R) *Mistake {
 	return begin(t, Subject[*stack[C, R], C, R]{
 		New: func(string) *stack[C, R] { return &stack[C, R]{Items: []int{0}, apply: apply} }, Command: draw,
 	})

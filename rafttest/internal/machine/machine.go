@@ -67,7 +67,7 @@ func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir s
 func (t *Test) Begin(tb testing.TB) *Broken { return brokenAlone(t.Alone.Begin(tb)) }
 
 // brokenAlone returns the failure for a mistake that was found without a cluster, or nil for nil.
-func brokenAlone(v *contract.Violation) *Broken {
+func brokenAlone(v *contract.Mistake) *Broken {
 	if v == nil {
 		return nil
 	}
