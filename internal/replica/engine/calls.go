@@ -22,8 +22,8 @@ type calls struct {
 	// applied or lost.
 	proposed []*Call
 	first    uint64
-	// bytes is the size of the commands in proposed.
-	bytes int
+	// bytes is the size of the commands in proposed. counted is the value that Engine.proposed includes.
+	bytes, counted int
 	// All proposals with numbers below firstUnsent were sent to a leader. Later ones may still wait
 	// in package raft, which sends no proposal until the term is durable. Proposals are always sent
 	// in order.
@@ -36,6 +36,30 @@ type calls struct {
 // network again and again. A follower also slows down when it falls behind, because it learns of its
 // commits later.
 const mostProposed = 16 << 20
+
+// The groups of a host share its queues, so together they propose at most mostProposedByHost. But each may
+// always propose leastProposed, because the proposals of others may be stuck.
+const (
+	mostProposedByHost = 32 << 20
+	leastProposed      = 256 << 10
+)
+
+// propose proposes waiting calls, as far as the limits allow.
+func (g *Group) propose() {
+	e, q := g.engine, &g.calls
+	e.proposed += q.bytes - q.counted
+	if q.counted = q.bytes; len(q.waiting) > 0 {
+		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
+		q.propose(g.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)))
+		e.proposed, q.counted = e.proposed+q.bytes-q.counted, q.bytes
+	}
+}
+
+// endCalls fails all commands and changes.
+func (g *Group) endCalls(cause error) {
+	g.calls.end(cause)
+	g.engine.proposed, g.calls.counted = g.engine.proposed-g.calls.counted, 0
+}
 
 // fence detects proposals that were lost on their way to the leader. This member sends the leader a
 // FrameFence, which asks for the leader's last log index. A FrameFence never overtakes a proposal.
@@ -55,16 +79,16 @@ type fence struct {
 // do not repeat after a restart.
 func (q *calls) next() uint64 { return q.first + uint64(len(q.proposed)) }
 
-// propose proposes the waiting calls to rn. If rn cannot accept a call at the moment, this call
-// and the later ones go on waiting.
-func (q *calls) propose(rn *raft.RawNode, now uint64) {
+// propose proposes the waiting calls to rn, until q.bytes has reached `most`. If rn cannot accept a call
+// at the moment, this call and the later ones go on waiting.
+func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 	if q.held || len(q.waiting) == 0 {
 		return
 	}
 	term := rn.BasicStatus().Term
 	n := 0
 	for _, c := range q.waiting {
-		if q.bytes >= mostProposed {
+		if q.bytes >= most {
 			break
 		}
 		if !c.state.CompareAndSwap(callWaiting, callProposed) {

@@ -42,13 +42,15 @@ type Engine struct {
 	dirty      []*Group
 	receivers  []*Group // in Engine.deliver: the group of each frame, or nil
 	// memberships lets groups with the same members share one copy of the list.
-	memberships   memberships
-	batches       sync.Pool // written batches, whose memory later writes use again
-	snapshots     snapshotTurns
-	leastRetained int64 // Config.LeastRetained
-	full          error // why the log cannot grow, or nil
-	allowance     int   // while the log is full: the bytes of entries that are still accepted
-	anyFull       bool  // another host has a full disk
+	memberships memberships
+	batches     sync.Pool // written batches, whose memory later writes use again
+	// snapshots and stalledSnapshots are the results of Group.turns.
+	snapshots, stalledSnapshots snapshotTurns
+	proposed                    int   // the sum of calls.bytes over all groups
+	leastRetained               int64 // Config.LeastRetained
+	full                        error // why the log cannot grow, or nil
+	allowance                   int   // while the log is full: the bytes of entries that are still accepted
+	anyFull                     bool  // another host has a full disk
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       Output
@@ -85,6 +87,7 @@ func New(cfg Config) *Engine {
 		groups:    map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
 	}
+	e.stalledSnapshots = e.snapshots
 	if e.dialable == nil {
 		e.dialable = func(string) bool { return true }
 	}

@@ -127,7 +127,7 @@ func (g *Group) process() error {
 		if why := g.refuseCommands(); why != nil {
 			g.calls.refuseCommands(why)
 		}
-		g.calls.propose(g.rn, g.engine.now)
+		g.propose()
 		g.reads.ask(g.rn)
 		if !g.rn.HasReady() && !g.campaignIfAlone() {
 			break
@@ -257,6 +257,6 @@ func (g *Group) end(err error) {
 	}
 	g.err = err
 	g.endSaving()
-	g.calls.end(err)
+	g.endCalls(err)
 	g.reads.end(err)
 }

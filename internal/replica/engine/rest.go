@@ -170,11 +170,19 @@ func (g *Group) beginRest() {
 	}
 }
 
-// releaseMemory releases the spare memory of this engine and of its resting groups.
+// releaseMemory releases the spare memory of this engine and of its resting groups. It wakes those whose
+// machines have stalled.
 func (e *Engine) releaseMemory() {
 	e.used = slices.DeleteFunc(e.used, func(g *Group) bool {
 		if g.err != nil || !g.rest.resting {
 			return g.err != nil
+		}
+		if g.isStalled(e.self) {
+			g.wakeAll() // a follower may have got its last entries when it began to rest
+			e.touch(g)
+		}
+		if working := g.stall.index != 0; working {
+			return false
 		}
 		g.rest.used = false
 		if err := g.acknowledge(); err != nil {

@@ -127,8 +127,8 @@ func (g *Group) needsBefore(index uint64) (needs []need) {
 		return nil
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID == e.self {
-			return
+		if p.ID == e.self || g.isFull(p.ID) {
+			return // a full disk takes no entries, whatever is kept
 		}
 		n := need{id: p.ID, index: p.Match}
 		if p.State != progress.Replicate {

@@ -62,6 +62,14 @@ func (m *retainingLeader) commit(n int, followers ...uint64) {
 	}
 }
 
+// pass lets ticks pass, in which only member 2 answers.
+func (m *retainingLeader) pass(ticks int) {
+	for range ticks {
+		m.in.Ticked = true
+		m.acknowledge(2)
+	}
+}
+
 // removed returns the last index that was removed from the log.
 func (m *retainingLeader) removed() uint64 {
 	first, err := m.g.log.FirstIndex()
@@ -118,19 +126,17 @@ func TestLeaderReleasesKeptLog(t *testing.T) {
 		change  func(*retainingLeader)
 		removed uint64
 	}{
-		"the follower catches up":     {func(m *retainingLeader) { m.acknowledge(3) }, 11},
-		"the follower becomes silent": {func(*retainingLeader) {}, 11},
-		"the disk is full":            {func(m *retainingLeader) { m.event(func(e *Engine) { e.SetFull(raftlog.ErrFull) }) }, 12},
+		"the follower catches up":             {func(m *retainingLeader) { m.acknowledge(3) }, 11},
+		"the follower is silent for a moment": {func(*retainingLeader) {}, 8},
+		"the follower stays silent":           {func(m *retainingLeader) { m.pass(holdTicks) }, 11},
+		"the disk is full":                    {func(m *retainingLeader) { m.event(func(e *Engine) { e.SetFull(raftlog.ErrFull) }) }, 12},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newRetainingLeader(t)
 			m.commit(4, 2)
 			require.EqualValues(t, 8, m.removed())
 			tt.change(m)
-			for range 3 * ElectionTicks {
-				m.in.Ticked = true
-				m.acknowledge(2)
-			}
+			m.pass(3 * ElectionTicks)
 			assert.Equal(t, tt.removed, m.removed())
 		})
 	}

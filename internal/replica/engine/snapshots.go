@@ -33,8 +33,11 @@ type snapshots struct {
 	logged   int64 // the bytes of log since the last snapshot
 	// restoring are the files that the state machine must still read, the oldest first.
 	restoring []*SnapshotInfo
-	saving    bool // a snapshot is being written
-	queued    bool // a snapshot waits for those of other groups (snapshots_turns.go)
+	// savesForOther is the index of the snapshot that is being written, if a lagging member wants it.
+	savesForOther uint64
+	saving        bool // a snapshot is being written
+	savesStalled  bool // that snapshot counts among those of stalled groups
+	queued        bool // a snapshot waits for those of other groups (snapshots_turns.go)
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
 	wanted     bool // a lagging member needs a snapshot that does hold the state
@@ -110,7 +113,7 @@ func (g *Group) saveWanted() {
 	if g.mustQueue() {
 		return
 	}
-	s.wanted = false
+	s.wanted, s.savesForOther = false, g.applying.index
 	g.setSaving()
 	info := &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: info})

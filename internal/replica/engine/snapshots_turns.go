@@ -40,9 +40,18 @@ type snapshotTurns struct {
 
 func (t *snapshotTurns) free() bool { return t.saving-t.stuck < t.most }
 
+// turns returns the turns in which this group takes part. Groups whose machines have stalled share their
+// own: their snapshots wait behind the commands, and must not hold up the other groups.
+func (g *Group) turns(stalled bool) *snapshotTurns {
+	if stalled {
+		return &g.engine.stalledSnapshots
+	}
+	return &g.engine.snapshots
+}
+
 // mustQueue reports whether too many other groups are taking a snapshot. If so, it queues g.
 func (g *Group) mustQueue() bool {
-	t, s := &g.engine.snapshots, &g.snapshots
+	t, s := g.turns(g.isStalled(g.engine.self)), &g.snapshots
 	if t.free() {
 		return false
 	}
@@ -54,8 +63,8 @@ func (g *Group) mustQueue() bool {
 }
 
 func (g *Group) setSaving() {
-	g.snapshots.saving = true
-	t := &g.engine.snapshots
+	g.snapshots.saving, g.snapshots.savesStalled = true, g.isStalled(g.engine.self)
+	t := g.turns(g.snapshots.savesStalled)
 	t.saving, t.last = t.saving+1, g.engine.now
 }
 
@@ -64,8 +73,21 @@ func (g *Group) endSaving() {
 	if !g.snapshots.saving {
 		return
 	}
-	g.snapshots.saving = false
-	t := &g.engine.snapshots
+	g.snapshots.saving, g.snapshots.savesForOther = false, 0
+	g.turns(g.snapshots.savesStalled).release()
+}
+
+// yieldTurn is called while the group's machine is stalled. Its snapshot then counts among those of
+// stalled groups.
+func (g *Group) yieldTurn() {
+	if s := &g.snapshots; s.saving && !s.savesStalled {
+		s.savesStalled = true
+		g.turns(true).saving++
+		g.turns(false).release()
+	}
+}
+
+func (t *snapshotTurns) release() {
 	t.saving--
 	t.stuck = min(t.stuck, t.saving)
 	t.next()
@@ -83,10 +105,11 @@ func (t *snapshotTurns) next() {
 // skipStuck lets one more group take a snapshot if none has begun for a long time. So a state
 // machine whose snapshot never ends does not stop the snapshots of other groups.
 func (e *Engine) skipStuck() {
-	t := &e.snapshots
-	if len(t.queued) > 0 && e.now >= t.last+longTurn<<min(t.stuck, maxStuckShift) {
-		t.stuck++
-		t.next()
+	for _, t := range [...]*snapshotTurns{&e.snapshots, &e.stalledSnapshots} {
+		if len(t.queued) > 0 && e.now >= t.last+longTurn<<min(t.stuck, maxStuckShift) {
+			t.stuck++
+			t.next()
+		}
 	}
 }
 

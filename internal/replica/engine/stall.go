@@ -21,6 +21,9 @@ const (
 	stallTicks = 6 * ElectionTicks
 	// A member logs a stall after this many ticks. Shorter ones are usual after a restart.
 	stallLogTicks = 20 * ElectionTicks
+	// A leader's machine may need up to copyTicks to copy its state for a lagging member. A handover would
+	// not help, because the next leader must make that copy, too.
+	copyTicks = 600 * ElectionTicks
 )
 
 // stall notices when state machines fall behind.
@@ -115,11 +118,13 @@ func (g *Group) watchStall() {
 	n := g.stall.getNews()
 	if !n.logged && e.now >= g.stall.since+stallLogTicks {
 		n.logged = true
-		g.logger.Warn("the state machine of this member has stalled or is too slow: its calls wait, and its log grows", "index", g.stall.index)
+		g.logger.Warn("the state machine of this member has stalled or is too slow: its calls wait, and its log grows. If that lasts, restart or replace this member", "index", g.stall.index)
 	}
+	g.yieldTurn()
 	g.tellStall()
 	switch {
 	case !g.leader.isSelf:
+	case g.snapshots.savesForOther != 0 && g.stall.index > g.snapshots.savesForOther && e.now < g.stall.since+copyTicks:
 	case n.rival == raft.None:
 		for _, id := range g.caughtUp() {
 			if g.mayLead(id) && e.supports(id, wire.FeatureApplied) {

@@ -33,17 +33,25 @@ type Member struct {
 	release func()
 }
 
+// A member that has ended warns if its state machine is still in use after slowEnd.
+const slowEnd = 5 * time.Second
+
 // finish waits until all work of an ended group is done, and all reads of its state machine have
 // returned.
 func (m *Member) finish() {
 	if fetch := m.runner.fetch; fetch.cancel != nil {
 		fetch.cancel()
 	}
+	slow := time.AfterFunc(slowEnd, func() {
+		m.group.Logger().Warn("this member has ended, but its state machine is still in use: if that lasts, kill the process",
+			"machine", cmp.Or(m.runner.activity(), "is in Sync, writes a snapshot, or is being read"))
+	})
 	m.runner.wait()
 	if errors.Is(m.err, engine.ErrRemoved) {
 		_ = m.runner.files.RemoveParts() // if this fails, they go with the rest of the group's data
 	}
 	m.runner.failReads(m.err)
+	slow.Stop()
 	written := make(chan struct{})
 	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })
 	<-written

@@ -6,6 +6,7 @@ import (
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -332,6 +333,9 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 	return r.readErr
 }
 
+// A member warns if Persistent.Sync takes longer than slowSync.
+const slowSync = 30 * time.Second
+
 // save takes a snapshot, and writes it in the background while more commands are applied. If the
 // machine keeps its state on disk, the snapshot may omit the state. So save first syncs such a
 // machine.
@@ -350,7 +354,12 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	r.spawn(func() {
 		saved, err := info, error(nil)
 		if r.disk != nil {
+			slow := time.AfterFunc(slowSync, func() {
+				g.Logger().Warn("Sync of the state machine has not returned: the log grows, and lagging members get no snapshot from this one. "+
+					"If that lasts, restart this member", "after", slowSync)
+			})
 			err = syncMachine(r.disk)
+			slow.Stop()
 		}
 		if err == nil {
 			saved, err = r.files.Save(info, write)
