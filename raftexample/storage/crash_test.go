@@ -326,6 +326,7 @@ func failAt(t *testing.T, ops []op, states []contents, n int64, forever bool) (r
 	mem := &crashFS{MemFS: vfs.NewCrashableMem()}
 	var writes atomic.Int64
 	var at atomic.Pointer[errorfs.Op]
+	var parentSynced atomic.Bool
 	inject := errorfs.InjectorFunc(func(o errorfs.Op) error {
 		if o.Kind.ReadOrWrite() == errorfs.OpIsRead {
 			return nil
@@ -333,14 +334,19 @@ func failAt(t *testing.T, ops []op, states []contents, n int64, forever bool) (r
 		i := writes.Add(1) - 1
 		if i == n || forever && i > n {
 			spare := strings.HasSuffix(o.Path, ".new") || o.Path == "/data/member/"+logDir
-			if o.Kind != errorfs.OpRemove && o.Kind != errorfs.OpLink && !spare {
+			again := o.Path == "/data" && parentSynced.Load()
+			if o.Kind != errorfs.OpRemove && o.Kind != errorfs.OpLink && !spare && !again {
 				// The store must report this error. The condition above excludes harmless ones:
 				//   - A failed removal only wastes space.
 				//   - After a failed link, Pebble copies the file.
 				//   - If the log cannot prepare its next file, it goes on with the current one.
+				//   - The log tries to sync the parent of the store's directory, which the store has done.
 				at.CompareAndSwap(nil, &o)
 			}
 			return errDisk
+		}
+		if o.Kind == errorfs.OpFileSync && o.Path == "/data" {
+			parentSynced.Store(true)
 		}
 		return nil
 	})
