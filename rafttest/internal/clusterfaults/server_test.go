@@ -244,7 +244,7 @@ func (s *server) fault(op memfs.Op) error {
 // openFault is called before each operation that needs a file descriptor.
 func (s *server) openFault(string) (err error) {
 	s.locked(func() {
-		if time.Now().Before(s.exhaustedUntil) {
+		if s.members != nil && time.Now().Before(s.exhaustedUntil) { // the operator's tools have their own descriptors
 			err = syscall.EMFILE
 		}
 	})
