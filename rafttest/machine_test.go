@@ -181,6 +181,47 @@ func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
 	}
 }
 
+func TestMachineDemandsNothingImpossible(t *testing.T) {
+	for name, tt := range map[string]struct {
+		onDisk   bool
+		schedule string
+	}{
+		"a full disk refuses the command that would stall the leader": {true, `seed 600058, 3 members, snapshots after 965 bytes
+144 replace 2 4 2
+1524 full 3 2 364
+1691 fill 3 1 35617`},
+		"a removed member knows only a former address": {true, `seed 609646, 3 members, snapshots after 476 bytes
+104 do 1 1 1000000
+124 move 2 1 7
+159 kill 2 1 1010
+183 do 1 6 1000000
+204 do 1 8 1000000
+730 do 1 48 1000000
+763 move 3 1 62
+779 remove 3 2 54
+809 do 3 54 1000000
+816 remove 3 3 85
+839 do 1 56 40
+872 kill 1 2 15`},
+		"a removed member knows only a former id of the cluster": {false, `seed 618417, 3 members, snapshots after 1035 bytes, 4 groups, from an earlier version
+139 upgrade 1 4 72
+179 add 2 3 1 group 4
+203 remove 3 2 42 group 4
+234 upgrade 2 1 140
+305 replace 1 3 1 group 4
+684 do 2 74 1000000 group 3`},
+	} {
+		t.Run(name, func(t *testing.T) {
+			inMemory, onDisk := testmachine.InMemory, testmachine.OnDisk
+			if inMemory.Schedule, onDisk.Schedule = tt.schedule, tt.schedule; tt.onDisk {
+				onDisk.Run(t)
+			} else {
+				inMemory.Run(t)
+			}
+		})
+	}
+}
+
 func TestMachineAcceptsCorrectMachines(t *testing.T) {
 	race.Skip(t)
 	for _, tt := range []struct {

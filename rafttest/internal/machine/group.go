@@ -130,7 +130,7 @@ func (g *machineGroup) atRest() bool {
 			if is {
 				return false
 			}
-		case spent && !m.gone && (m.sim == nil || knowsOne(m.sim.View(), v)):
+		case spent && !m.gone && (m.sim == nil || g.canAsk(m, v)):
 			return false
 		case is && (m.sim == nil || m.sim.Applied() != g.truth.last() || m.sim.View().Lead != v.Lead):
 			return false
@@ -141,11 +141,16 @@ func (g *machineGroup) atRest() bool {
 	return !slices.ContainsFunc(g.truth.clients, func(c *machineClient) bool { return !c.over && g.has(c.member) })
 }
 
-// knowsOne reports whether the member list of a removed member contains any current member. If not,
-// the removed member has no one to ask, and cannot learn that it was removed.
-func knowsOne(removed, now simhost.View) bool {
-	for id := range removed.Members {
-		if _, is := now.Members[id]; is {
+// canAsk reports whether a removed member can learn that it was removed. For that, it must know an address
+// at which a current member listens. And the cluster must have kept its id, which it loses if only members
+// of an earlier version are left.
+func (g *machineGroup) canAsk(m *machineMember, now simhost.View) bool {
+	r, removed := m.host.run, m.sim.View()
+	if r.plan.earlier && removed.Cluster != 0 && now.Cluster != 0 && removed.Cluster != now.Cluster {
+		return false
+	}
+	for id, address := range removed.Members {
+		if _, is := now.Members[id]; is && portOf(address) >= r.host(id).port {
 			return true
 		}
 	}

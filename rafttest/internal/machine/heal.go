@@ -60,7 +60,14 @@ func (r *machineRun) checkStalledLeader(g *machineGroup) {
 	}
 	stalled := g.member(v.Lead)
 	stalled.hangsUntil = noTimeout
-	r.serve(g.member(v.Voters[i]))
+	follower, before := g.member(v.Voters[i]), g.truth.last()
+	r.waitUntil(func() bool {
+		waits := slices.ContainsFunc(g.truth.clients, func(c *machineClient) bool { return !c.over && c.member == follower })
+		if g.truth.last() == before && !waits {
+			r.serve(follower) // maybe again: a member refuses commands for a moment after its disk was full
+		}
+		return g.truth.last() > before
+	}, "apply a command while the machine of its leader hangs")
 	since := r.now // the last step at which it led
 	r.waitUntil(func() bool {
 		if stalled.sim.View().Lead == stalled.host.id {

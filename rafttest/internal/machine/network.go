@@ -14,11 +14,16 @@ func (r *machineRun) address(host uint64, port int) string {
 	return fmt.Sprintf("%s-%d:%d", r.name, host, port)
 }
 
+func portOf(address string) int {
+	_, text, _ := strings.Cut(address, ":")
+	port, _ := strconv.Atoi(text)
+	return port
+}
+
 // reach returns the running host that h reaches at an address, or nil.
 func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	name, rest, _ := strings.Cut(address, "-")
-	number, portText, _ := strings.Cut(rest, ":")
-	port, _ := strconv.Atoi(portText)
+	number, _, _ := strings.Cut(rest, ":")
 	id, _ := strconv.ParseUint(number, 10, 64) // 0 for the address of a stranger
 	site := r
 	if name != r.name {
@@ -30,7 +35,7 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 	if site == nil || site == r && r.isCut(h.id, id) {
 		return nil
 	}
-	if to := site.host(id); to != nil && to.sim != nil && !to.off && port >= to.port {
+	if to := site.host(id); to != nil && to.sim != nil && !to.off && portOf(address) >= to.port {
 		return to
 	}
 	return nil
