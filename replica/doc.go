@@ -17,7 +17,7 @@
 //	err = member.Read(ctx, func(c Counters) { n = len(c) })
 //
 // Do and Read work on any member. When Do returns a result, the command is on the disks of a
-// majority.
+// majority. For work that only the leader may do, see Member.Leading.
 //
 // # Commands
 //

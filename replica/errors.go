@@ -21,6 +21,8 @@ var (
 	ErrIdentity = engine.ErrIdentity
 	// ErrFull: a disk is full; the message says which. Commands are refused until there is room.
 	ErrFull = raftlog.ErrFull
+	// ErrDeposed: the call has a context of Member.Leading, and that leadership has ended.
+	ErrDeposed = engine.ErrDeposed
 	// ErrClosed: Member.Close or Host.Close was called.
 	ErrClosed = engine.ErrClosed
 	// ErrConfig: the Config or the state machine cannot be used. The message says why.

@@ -139,6 +139,14 @@ func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f
 	return m.see(ctx, f)
 }
 
+// Wait is like Read, but calls `until` again whenever the state has changed, until it returns true.
+// Commands are applied in batches, so Wait may miss a state that a later command has already undone.
+// The rules for the function of Read apply.
+func (m *Member[M, C, R]) Wait(ctx context.Context, until func(M) bool) error {
+	read := func(f func()) error { return m.Read(ctx, func(M) { f() }) }
+	return m.member.Wait(ctx, read, func() bool { return until(m.typed.Machine) })
+}
+
 func (m *Member[M, C, R]) see(ctx context.Context, f func(M)) error {
 	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }

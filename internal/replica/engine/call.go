@@ -7,6 +7,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -17,6 +18,9 @@ type Call struct {
 	// Data is a tag that identifies the proposal, followed by the encoded command.
 	Data   []byte
 	change *raftpb.ConfChangeV2 // only for CallChange
+	// Leads, unless it is 0, binds the call to a term in which this member leads. A command or a change is
+	// appended in that term or never. A read waits for the whole log, and asks no other member.
+	Leads uint64
 	// term and at are the term and the tick at which the call was proposed.
 	term uint64
 	at   uint64
@@ -57,7 +61,7 @@ const (
 
 // Reset prepares a finished call for its next use.
 func (c *Call) Reset() {
-	c.Err, c.Data = nil, nil
+	c.Err, c.Data, c.Leads = nil, nil, 0
 	c.state.Store(callWaiting)
 }
 
@@ -96,6 +100,15 @@ func (c *Call) Fail(cause error) {
 		outcome = ErrUnknownOutcome
 	}
 	c.Finish(&outcomeError{outcome: outcome, cause: cause})
+}
+
+// isDeposed reports whether the call is bound to a leadership that has ended.
+func (c *Call) isDeposed(rn *raft.RawNode) bool {
+	if c.Leads == 0 {
+		return false
+	}
+	s := rn.BasicStatus()
+	return s.RaftState != raft.StateLeader || s.Term != c.Leads
 }
 
 // ErrAbandoned is the error of a call whose caller gave up before the call had an effect.

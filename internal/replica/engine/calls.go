@@ -91,6 +91,13 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 		if q.bytes >= most {
 			break
 		}
+		if c.isDeposed(rn) {
+			if !c.dropAbandoned() {
+				c.Fail(ErrDeposed)
+			}
+			n++
+			continue
+		}
 		if !c.state.CompareAndSwap(callWaiting, callProposed) {
 			c.Finish(ErrAbandoned)
 			n++

@@ -14,6 +14,7 @@ var (
 	ErrRemoved        = errors.New("replica: this member was removed from the cluster")
 	ErrIdentity       = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
 	ErrFull           = raftlog.ErrFull
+	ErrDeposed        = errors.New("replica: the leadership of this member has ended")
 	ErrClosed         = errors.New("replica: closed")
 	ErrConfig         = errors.New("replica: invalid config")
 )

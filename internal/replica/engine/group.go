@@ -95,6 +95,10 @@ func (g *Group) begin(c *Call) {
 	switch {
 	case g.isRemoved():
 		c.Fail(ErrRemoved)
+	case c.isDeposed(g.rn):
+		c.Fail(ErrDeposed)
+	case c.Kind == CallRead && c.Leads != 0:
+		g.reads.afterLog(g.rn, c)
 	case c.Kind == CallRead:
 		g.reads.add(c)
 	default:
@@ -169,6 +173,7 @@ func (g *Group) process() error {
 	g.finishReads()
 	g.endSyncDelay()
 	g.askFence()
+	g.askForNotice()
 	g.reportApplied()
 	g.saveWanted()
 	return nil
@@ -188,7 +193,7 @@ func (g *Group) viewChanged() {
 }
 
 // View returns the leader and the members.
-func (g *Group) View() View { return View{Lead: g.leader.id, Members: g.members} }
+func (g *Group) View() View { return View{Lead: g.leader.id, Leads: g.leader.term, Members: g.members} }
 
 // acknowledge tells package raft which ticks have passed, which writes are durable, and which
 // entries the state machine has applied.

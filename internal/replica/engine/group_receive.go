@@ -72,6 +72,8 @@ func (g *Group) handle(f *wire.Frame) {
 		g.noteRival(f.From, n[0])
 	case wire.FrameStalled:
 		g.toldStalled(f.From)
+	case wire.FrameAwaits:
+		g.askedForNotice(f.From, n[0])
 	case wire.FrameRemoved:
 		g.toldRemoved(f.From)
 	}

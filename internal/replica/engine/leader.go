@@ -11,6 +11,7 @@ type leader struct {
 	// id is the leader, or None. It has had this value since the tick `since`.
 	id, since uint64
 	isSelf    bool
+	term      uint64 // the term in which this member leads, or 0
 	selfSince uint64 // the tick at which this member last became leader or stepped down
 	// campaignAt is the tick at which this member will campaign, or 0.
 	campaignAt uint64
@@ -29,7 +30,11 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 		g.engine.load.lead(leads)
 		g.leader.isSelf, g.leader.selfSince = leads, g.engine.now
 		if leads {
+			g.leader.term = g.rn.BasicStatus().Term
 			g.counts.Elections++
+		} else {
+			g.leader.term = 0
+			g.reads.deposed()
 		}
 	}
 	g.calls.retry()

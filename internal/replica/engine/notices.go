@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"sync/atomic"
+
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/progress"
@@ -9,10 +11,11 @@ import (
 
 // notices decides whether a leader sends a commit notice: an empty MsgApp that only announces
 // a new commit index. Followers also learn the index from the next entries or heartbeat, so the
-// notice is usually omitted. It is sent in three cases:
+// notice is usually omitted. It is sent in four cases:
 //   - Many entries are committed together.
 //   - An urgent entry is committed: a change of the members, or a command forwarded by a follower.
 //   - A follower's read needs a notice that was omitted (see tellReader).
+//   - A caller on a follower waits for a change of the state (see askForNotice).
 type notices struct {
 	// The indexes of the first and the last urgent entry whose commit notice was not sent yet, or 0.
 	firstUrgent, lastUrgent uint64
@@ -20,6 +23,9 @@ type notices struct {
 	lastCommit uint64
 	// knownBy is the tick by which heartbeats will have made up for all omitted commit notices.
 	knownBy uint64
+	// askedFor is the index in this follower's latest FrameAwaits.
+	askedFor uint64
+	waiters  atomic.Int32 // the callers that wait for a change of the state
 }
 
 // If more than fewEntries entries are committed together, the leader tells its followers at once,
@@ -71,19 +77,57 @@ const heartbeatTicks = 3
 // log is committed up to the read index, but the commit notice for that index may have been
 // omitted. So tellReader sends the notice now.
 func (g *Group) tellReader(answer *raftpb.Message) error {
-	if answer.Reject || g.engine.now >= g.notices.knownBy {
+	if answer.Reject {
 		return nil
 	}
-	term, err := g.rn.Term(answer.Index)
+	return g.makeUpNotice(answer.To, answer.Index)
+}
+
+// makeUpNotice sends a follower the notice for a committed index, if it may have been omitted.
+func (g *Group) makeUpNotice(to, index uint64) error {
+	if g.engine.now >= g.notices.knownBy {
+		return nil
+	}
+	term, err := g.rn.Term(index)
 	if err != nil {
 		return nil // the entry was probably compacted, so it is old: heartbeats have announced its commit
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID == answer.To && p.State == progress.Replicate && p.Next > answer.Index {
-			err = g.sendCommitted(wire.FrameMessage, p, term, answer.Index)
+		if p.ID == to && p.State == progress.Replicate && p.Next > index {
+			err = g.sendCommitted(wire.FrameMessage, p, term, index)
 		}
 	})
 	return err
+}
+
+// AddWaiters changes the number of callers that wait for a change of the state. Any goroutine may call
+// it. A new waiter must make a read afterwards, so that the engine notices it.
+func (g *Group) AddWaiters(n int32) { g.notices.waiters.Add(n) }
+
+// askForNotice asks the leader to announce the commit of this follower's newest entry, if callers wait.
+// If the frame is lost, the next heartbeat announces it.
+func (g *Group) askForNotice() {
+	if g.notices.waiters.Load() == 0 || g.leader.id == raft.None || g.leader.isSelf {
+		return
+	}
+	if s := g.rn.BasicStatus(); s.LastIndex > s.Commit && s.LastIndex != g.notices.askedFor {
+		g.notices.askedFor = s.LastIndex
+		g.sendNumbers(g.leader.id, wire.FrameAwaits, wire.Numbers{s.LastIndex})
+	}
+}
+
+// askedForNotice handles a FrameAwaits.
+func (g *Group) askedForNotice(from, index uint64) {
+	s := g.rn.BasicStatus()
+	if s.RaftState != raft.StateLeader {
+		return
+	}
+	g.notices.noteUrgent(min(index, s.LastIndex))
+	if index <= s.Commit {
+		if err := g.makeUpNotice(from, index); err != nil {
+			g.engine.Remove(g, err)
+		}
+	}
 }
 
 // sendCommitted tells a follower that its log is committed up to an index.

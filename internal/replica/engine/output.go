@@ -124,6 +124,8 @@ func (GroupEnded) isEffect()    {}
 
 // View is the leader and the members of a group. Callers can wait until it changes.
 type View struct {
-	Lead    uint64
+	Lead uint64
+	// Leads is the term in which this member leads, or 0.
+	Leads   uint64
 	Members *Membership
 }

@@ -54,6 +54,22 @@ func (r *reads) answer(states []raft.ReadState) {
 	}
 }
 
+// afterLog lets a read on the leader wait for the whole log, also for commands whose callers have given up.
+func (r *reads) afterLog(rn *raft.RawNode, c *Call) {
+	r.due = append(r.due, readRound{index: rn.BasicStatus().LastIndex, calls: []*Call{c}})
+}
+
+// deposed fails the reads of afterLog. The next leader may cut the log short.
+func (r *reads) deposed() {
+	r.due = slices.DeleteFunc(r.due, func(round readRound) bool {
+		bound := round.calls[0].Leads != 0
+		if bound {
+			round.calls[0].Fail(ErrDeposed)
+		}
+		return bound
+	})
+}
+
 // pending reports whether reads wait for the leader or for the state machine.
 func (r *reads) pending() bool { return len(r.asked)+len(r.due) > 0 }
 

@@ -38,14 +38,17 @@ func (s *spares) releaseMemory() { s.followers = unlessEmpty(s.followers) }
 // is so only on a follower, and only if the leader sent all the entries in a FrameSpare.
 func (g *Group) delaySync(rd *raft.Ready) (delayed bool) {
 	g.spares.syncDelayed = !g.leader.isSelf && g.writes.termAndVoteMark != rd.Mark && len(rd.Entries) > 0 &&
-		rd.Entries[0].Index > g.spares.urgentIndex && !g.reads.pending()
+		rd.Entries[0].Index > g.spares.urgentIndex && !g.isWatched()
 	return g.spares.syncDelayed
 }
+
+// isWatched reports whether a caller on this member waits for the state machine.
+func (g *Group) isWatched() bool { return g.reads.pending() || g.notices.waiters.Load() > 0 }
 
 // endSyncDelay makes a delayed write urgent if reads are waiting. The reads may need the entries of
 // that write, and the state machine applies only durable entries.
 func (g *Group) endSyncDelay() {
-	if g.spares.syncDelayed && g.writes.writingMark != 0 && g.reads.pending() {
+	if g.spares.syncDelayed && g.writes.writingMark != 0 && g.isWatched() {
 		g.spares.syncDelayed = false
 		g.engine.batch().Urgent = true // an urgent batch ends the delay, even if the batch is empty
 	}

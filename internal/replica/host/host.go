@@ -170,10 +170,7 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 	case engine.ViewChanged:
 		h.mu.Lock()
 		if m := h.groups[e.Group.ID()]; m != nil {
-			if m.view = e.View; m.changed != nil {
-				close(m.changed)
-				m.changed = nil
-			}
+			m.setView(e.View)
 		}
 		h.mu.Unlock()
 	case engine.HostsNamed: // worker.perform has passed the addresses on
@@ -193,8 +190,9 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		m := h.groups[e.Group.ID()]
 		delete(h.groups, e.Group.ID())
 		h.noteEnd(e.Group, e.Err)
-		h.mu.Unlock()
 		m.err = e.Err
+		m.setView(engine.View{Lead: m.view.Lead, Members: m.view.Members}) // it leads no more
+		h.mu.Unlock()
 		m.runner.stop(e.Err)
 		close(m.ended)
 		h.running.Go(m.finish)

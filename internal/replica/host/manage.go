@@ -73,7 +73,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 		case <-ctx.Done():
-			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: ctx.Err(), why: m.host.transport.Contact(id).Trouble})
+			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: m.whyEnded(ctx), why: m.host.transport.Contact(id).Trouble})
 		case <-m.ended:
 		}
 	}
@@ -116,7 +116,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		select {
 		case <-changed:
 		case <-ctx.Done():
-			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), ctx.Err()))
+			return engine.UnknownOutcome(fmt.Errorf("member %d at %s has not caught up yet%s: %w", id, address, m.obstacle(id), m.whyEnded(ctx)))
 		case <-m.ended:
 			return engine.UnknownOutcome(m.err)
 		}

@@ -23,9 +23,10 @@ type Member struct {
 	runner *Runner
 	// slots limits the number of calls that run at the same time.
 	slots *Limit
-	// The mutex of the host guards view and changed.
+	// The mutex of the host guards view, changed and leading.
 	view    engine.View   // the current leader and members
 	changed chan struct{} // closed when the view changes; nil if no caller waits
+	leading leading
 	ended   chan struct{} // closed when the group has ended
 	done    chan struct{} // closed when the group's goroutines and its last write have ended, too
 	err     error         // why the group has ended
@@ -95,9 +96,12 @@ func (m *Member) explain() string {
 // Do gives a call to the engine, and waits until the call has ended. If this method returns an
 // error, the engine may still be using the call.
 func (m *Member) Do(ctx context.Context, c *engine.Call) error {
+	if err := m.bind(ctx, c); err != nil {
+		return c.Abandon(err)
+	}
 	c.Slots = m.slots
 	if !m.slots.Enter(ctx, m.ended) {
-		if err := ctx.Err(); err != nil {
+		if err := m.whyEnded(ctx); err != nil {
 			return c.Abandon(&waitError{cause: err, why: fmt.Sprintf("%d calls are under way: %s", MaxCalls, m.explain())})
 		}
 		return c.Abandon(m.err)
@@ -111,7 +115,7 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 		return nil
 	case <-ctx.Done():
 	}
-	cause := &waitError{cause: ctx.Err()}
+	cause := &waitError{cause: m.whyEnded(ctx)}
 	err := c.Abandon(cause)
 	select {
 	case <-c.Done:
@@ -124,22 +128,12 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 	return err
 }
 
-// now returns the current view, and a channel that is closed when the view changes.
-func (m *Member) now() (engine.View, <-chan struct{}) {
-	m.host.mu.Lock()
-	defer m.host.mu.Unlock()
-	if m.changed == nil {
-		m.changed = make(chan struct{})
-	}
-	return m.view, m.changed
-}
-
 // See calls f, unless the state machine has failed, the member has ended, or ctx ends while the machine
 // is being changed. No command is applied while f runs.
 func (m *Member) See(ctx context.Context, f func()) error {
 	r := m.runner
 	if !r.stateMu.rLock(ctx) {
-		return &waitError{cause: ctx.Err(), why: "the state machine of this member " + cmp.Or(r.activity(), "was being changed")}
+		return &waitError{cause: m.whyEnded(ctx), why: "the state machine of this member " + cmp.Or(r.activity(), "was being changed")}
 	}
 	defer r.stateMu.rUnlock()
 	if r.readErr != nil {
@@ -147,6 +141,37 @@ func (m *Member) See(ctx context.Context, f func()) error {
 	}
 	f()
 	return nil
+}
+
+// Wait implements replica.Member.Wait. `read` makes a linearizable read with the given function.
+func (m *Member) Wait(ctx context.Context, read func(func()) error, until func() bool) error {
+	m.group.AddWaiters(1)
+	defer m.group.AddWaiters(-1)
+	var next <-chan struct{}
+	check := func() {
+		if next = nil; !until() {
+			next = m.runner.nextChange()
+		}
+	}
+	// Each later state was reached after the call began, so it needs no further round of messages.
+	err := read(check)
+	for err == nil && next != nil {
+		select {
+		case <-next:
+		case <-ctx.Done():
+		case <-m.ended:
+			return m.err
+		}
+		if cause := m.whyEnded(ctx); cause != nil {
+			why := "the condition of Wait does not hold"
+			if view, _ := m.now(); view.Lead == raft.None {
+				why += ", and this member may be behind: " + m.explain()
+			}
+			return &waitError{cause: cause, why: why}
+		}
+		err = m.See(ctx, check)
+	}
+	return err
 }
 
 // Status returns the status and the counts. After the member has ended, only the ID is set.
@@ -196,7 +221,7 @@ func (m *Member) resign() {
 		case <-changed:
 		case <-timeout:
 			return
-		case <-m.done:
+		case <-m.ended:
 			return
 		}
 	}

@@ -39,6 +39,8 @@ type Runner struct {
 	// readErr is the error that reads return once the state machine has failed or the member has
 	// ended. stateMu guards it.
 	readErr error
+	// next is the result of nextChange, or nil if no caller waits.
+	next atomic.Pointer[chan struct{}]
 
 	files *snapshot.Dir
 	// event calls a method of the engine.
@@ -140,7 +142,21 @@ func (r *Runner) change(doing int32) {
 
 func (r *Runner) changed() {
 	r.doing.Store(doingNothing)
+	if next := r.next.Load(); next != nil {
+		r.next.Store(nil)
+		close(*next)
+	}
 	r.stateMu.unlock()
+}
+
+// nextChange returns a channel that is closed at the next change of the state. The caller must hold the
+// read lock.
+func (r *Runner) nextChange() <-chan struct{} {
+	if r.next.Load() == nil {
+		next := make(chan struct{})
+		r.next.CompareAndSwap(nil, &next)
+	}
+	return *r.next.Load()
 }
 
 func onlyReads(t *engine.Task) bool { return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil }

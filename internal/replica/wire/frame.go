@@ -115,8 +115,10 @@ const (
 	FrameApplied
 	// FrameStalled: the sender's state machine has stalled, so the sender should not lead.
 	FrameStalled
+	// FrameAwaits asks the leader to announce a commit at once. Numbers: the sender's last log index.
+	FrameAwaits
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameStalled
+	LastFrameKind = FrameAwaits
 
 	withCluster = 0x80
 )
