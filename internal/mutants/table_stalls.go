@@ -22,5 +22,6 @@ var tableStalls = []Mutant{
 		Expected: rules(Recovery),
 		Old:      `if g.stall.index != 0 {`,
 		New:      `if false {`,
+		Also:     []Replacement{{File: "internal/replica/engine/rest.go", Old: `if g.isStalled(e.self) {`, New: `if false {`}},
 	},
 }
