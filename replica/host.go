@@ -3,7 +3,6 @@ package replica
 import (
 	"context"
 	"reflect"
-	"slices"
 	"sync"
 	"time"
 
@@ -125,7 +124,7 @@ func (h *Host) Remove(group uint64) error {
 // with ErrRemoved. After an error, call Replace again. It skips groups in which the former host has
 // no member.
 func (h *Host) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
-	return h.host.Replace(ctx, former, id, address, slices.Contains(options, Force))
+	return h.host.Replace(ctx, former, id, address, changeOptions(options))
 }
 
 // Close ends all members, and releases the directory and the port. Leaders first hand over to other

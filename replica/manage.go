@@ -3,6 +3,8 @@ package replica
 import (
 	"context"
 	"slices"
+
+	"github.com/raft/raft/internal/replica/host"
 )
 
 // ChangeOption is an option for a change of the members.
@@ -12,6 +14,15 @@ type ChangeOption int
 // majority. If too few are left, the cluster answers nothing until enough voters are back.
 const Force ChangeOption = 1
 
+// NonVoter makes Add and Replace add a member that never votes or leads. It has the state and takes all
+// calls, but no majority counts it, so it may be far away or down. Add with NonVoter also takes the vote
+// from a voter, and Add without it gives a non-voter a vote. Remove ignores it.
+const NonVoter ChangeOption = 2
+
+func changeOptions(options []ChangeOption) host.ChangeOptions {
+	return host.ChangeOptions{Force: slices.Contains(options, Force), NonVoter: slices.Contains(options, NonVoter)}
+}
+
 // Add adds a member. Its id must never have been used in this cluster. Start the new member before
 // or after this call, with an empty directory and Config.Join. It first receives the state. When its
 // state machine has caught up, it becomes a voter, and Add returns.
@@ -19,13 +30,13 @@ const Force ChangeOption = 1
 // The errors of Add and of the other methods that change the members are like those of Do. After
 // ErrUnknownOutcome, call Add again.
 func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error {
-	return m.member.Add(ctx, id, address, slices.Contains(options, Force))
+	return m.member.Add(ctx, id, address, changeOptions(options))
 }
 
 // Replace adds a member in place of another one. The old member is removed at the moment when
-// the new one has caught up and becomes a voter.
+// the new one has caught up and becomes a voter. In place of a non-voter, it becomes a non-voter.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
-	return m.member.Replace(ctx, former, id, address, slices.Contains(options, Force))
+	return m.member.Replace(ctx, former, id, address, changeOptions(options))
 }
 
 // Remove removes a member. That member ends with ErrRemoved, and its id cannot be used again.
@@ -39,7 +50,7 @@ func (m *Member[M, C, R]) Move(ctx context.Context, id uint64, address string) e
 	return m.member.Move(ctx, id, address)
 }
 
-// Lead makes a member the leader, and waits until it leads.
+// Lead makes a member the leader, and waits until it leads. It fails for a non-voter.
 func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 	err := m.member.Lead(ctx, id)
 	select {

@@ -42,6 +42,8 @@ type MemberStatus struct {
 	Address string
 	// Voter: the member counts for majorities. Members that are not voters only receive the log.
 	Voter bool
+	// NonVoter: the member was added with the option NonVoter. A member that is neither is about to become a voter.
+	NonVoter bool
 	// Active: the member on which Status was called has heard from the member described here within
 	// the last election timeout, and has not learned that it ended. Only the leader hears from all
 	// members. In a group that rests, Active says that the member's host is not silent.

@@ -123,11 +123,11 @@ var tableReplica = []Mutant{
 		New:      `} else if periodic && g.leader.id == raft.None && g.err != nil {`,
 	},
 	{
-		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/engine/leader_promotion.go",
+		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/engine/members_nonvoters.go",
 		Change:   "If a new member should replace one that was removed meanwhile, it never becomes a voter.",
 		Expected: rules(Recovery),
-		Old:      `if _, present := g.members.Addresses[former]; present {`,
-		New:      `if former != 0 {`,
+		Old:      `m.Addresses[former] != "" {`,
+		New:      `former != 0 {`,
 	},
 	{
 		Number: "53", Name: "addresses-are-forgotten", File: "internal/replica/engine/members.go",

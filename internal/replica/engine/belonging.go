@@ -181,9 +181,10 @@ func (g *Group) welcomed(f *wire.Frame) {
 	d.foreign.remove(f.From)
 	switch {
 	case !w.Begun:
-		// A voter without a log has lost it. Only a founder may be late, and an id names its directory.
+		// A member that was added completely, and has no log, has lost it. Only a founder may be late, and an id names its directory.
 		joins := w.Added != nil && w.Added.same(own) || !f.Remote.Features.Has(wire.FeatureClusterID)
-		if listed && (joins && !g.members.isVoter(f.From) || g.belonging.cluster == 0 && record.Founders[f.From] != "") {
+		hadLog := g.members.isVoter(f.From) || g.members.NonVoter(f.From) && !g.members.Adding(f.From)
+		if listed && (joins && !hadLog || g.belonging.cluster == 0 && record.Founders[f.From] != "") {
 			e.storeDirs(g, f.From, dir)
 		}
 	case !w.same(own):

@@ -97,6 +97,8 @@ func (g *Group) begin(c *Call) {
 		c.Fail(ErrRemoved)
 	case c.isDeposed(g.rn):
 		c.Fail(ErrDeposed)
+	case c.Kind == CallChange && g.checkVersions(c.change) != nil:
+		c.Fail(g.checkVersions(c.change))
 	case c.Kind == CallRead && c.Leads != 0:
 		g.reads.afterLog(g.rn, c)
 	case c.Kind == CallRead:
@@ -236,6 +238,8 @@ func (g *Group) tick() {
 		// now, and a former learner may be a voter. So it asks all members that it knows.
 		g.askIfRemoved()
 		g.reportMoved()
+	} else if periodic && g.members.NonVoter(g.engine.self) && !g.hears(g.leader.id) {
+		g.askIfRemoved() // wakes a group that rests without this member, as the campaign of a voter does
 	}
 	if periodic {
 		g.askUnchecked()

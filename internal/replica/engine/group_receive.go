@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"errors"
+
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/wire"
@@ -8,6 +10,9 @@ import (
 )
 
 func (g *Group) received(f *wire.Frame) {
+	if g.rest.absent.has(f.From) && g.err == nil && !g.ofOtherCluster(f) {
+		g.wake()
+	}
 	switch {
 	case g.err != nil:
 		return
@@ -59,6 +64,8 @@ func (g *Group) handle(f *wire.Frame) {
 		why := error(refusal(n[1]))
 		if why == refusedFull {
 			why = g.fullDisks()
+		} else if why == refusedNonVoter {
+			why = nonVotersUnknown(n[2])
 		}
 		g.calls.dropped(n[0], why)
 	case wire.FrameWake:
@@ -114,9 +121,11 @@ func (g *Group) forwarded(m *raftpb.Message) {
 		g.notices.noteUrgent(g.rn.BasicStatus().LastIndex)
 		return
 	}
+	var earlier nonVotersUnknown
+	errors.As(err, &earlier)
 	for _, e := range m.Entries {
 		if t := wire.TagOf(e); t.Origin != raft.None {
-			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err))})
+			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err)), uint64(earlier)})
 		}
 	}
 }

@@ -25,6 +25,7 @@ type MemberStatus struct {
 	ID        uint64
 	Address   string
 	Voter     bool
+	NonVoter  bool
 	Active    bool
 	Match     uint64
 	LastError string
@@ -64,7 +65,7 @@ func (e *Engine) Status(g *Group) Status {
 // Status describes the members, by ascending id.
 func (m *Membership) Status() (all []MemberStatus) {
 	for _, id := range slices.Sorted(maps.Keys(m.Addresses)) {
-		all = append(all, MemberStatus{ID: id, Address: m.Addresses[id], Voter: slices.Contains(m.Conf.GetVoters(), id)})
+		all = append(all, MemberStatus{ID: id, Address: m.Addresses[id], Voter: slices.Contains(m.Conf.GetVoters(), id), NonVoter: m.NonVoter(id)})
 	}
 	return all
 }

@@ -30,6 +30,8 @@ const (
 	refusedAddress
 	// refusedLast: no voter would be left.
 	refusedLast
+	// refusedNonVoter: a member is of a version without non-voters.
+	refusedNonVoter
 )
 
 func (r refusal) Error() string {
@@ -97,18 +99,21 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 		switch c.Type {
 		case raftpb.ConfChangeAddNode:
 			voters = append(voters, c.NodeId)
-		case raftpb.ConfChangeRemoveNode:
+		case raftpb.ConfChangeRemoveNode, raftpb.ConfChangeAddLearnerNode:
 			voters = slices.DeleteFunc(voters, func(id uint64) bool { return id == c.NodeId })
 		}
+		adds := c.Type == raftpb.ConfChangeAddLearnerNode && details.Addresses[c.NodeId] != "" // a demotion has no address
 		switch {
 		case spent:
 			return RefusedSpent
-		case known && c.Type == raftpb.ConfChangeAddLearnerNode:
+		case known && adds:
 			return RefusedKnown
-		case c.Type == raftpb.ConfChangeAddLearnerNode && g.members.occupied(c.NodeId, &details):
+		case adds && g.members.occupied(c.NodeId, &details):
 			return refusedAddress
-		case !known && c.Type != raftpb.ConfChangeAddLearnerNode:
+		case !known && !adds:
 			return RefusedUnknown
+		case len(voters) == 1 && voters[0] == details.NonVoters[c.NodeId]:
+			return refusedLast // a non-voter would replace it
 		}
 	}
 	if len(voters) == 0 {
@@ -138,7 +143,7 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 	return refusedMajority
 }
 
-// resignsFirst begins a handover if a change would remove this leader. The handover spares the
+// resignsFirst begins a handover if a change would remove or demote this leader. The handover spares the
 // group an election timeout. `voters` are the voters after the change.
 //
 // The result is false if a handover is not needed, is not possible, or was tried recently. In these
@@ -172,6 +177,9 @@ func (g *Group) judgeForwarded(m *raftpb.Message) error {
 		cc, err := raftpb.DecodeConfChange(e)
 		if err != nil {
 			return refusedIllegal
+		}
+		if err := g.checkVersions(cc.AsV2()); err != nil {
+			return err
 		}
 		if refused := g.judge(cc.AsV2()); refused != accepted {
 			return refused

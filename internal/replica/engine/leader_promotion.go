@@ -4,7 +4,6 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/raftpb"
 )
 
 // A new member becomes a voter only when its state machine has the state. To have stored the log is
@@ -25,15 +24,16 @@ func (g *Group) askCandidates(caughtUp []uint64) {
 	}
 }
 
-// promote proposes to turn a new member into a voter, if it has caught up.
+// promote proposes to turn a candidate into a voter or a non-voter, if it has caught up.
 func (g *Group) promote(id uint64) {
-	former, candidate := g.members.Candidates[id]
+	_, candidate := g.members.Candidates[id]
 	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) {
 		return
 	}
-	change := &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode, NodeId: id}}}
-	if _, present := g.members.Addresses[former]; present { // the member to replace may be gone already
-		change.Changes = append(change.Changes, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeId: former})
+	change, err := g.members.completion(id)
+	if err != nil {
+		g.engine.Remove(g, err)
+		return
 	}
 	refused := g.judge(change)
 	if refused == accepted {
@@ -42,6 +42,6 @@ func (g *Group) promote(id uint64) {
 		}
 	}
 	if refused != accepted {
-		g.logger.Info("a member that has caught up is not made a voter yet", "id", id, "why", refused)
+		g.logger.Info("a new member has caught up, but its addition cannot end yet", "id", id, "why", refused)
 	}
 }

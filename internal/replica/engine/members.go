@@ -20,14 +20,15 @@ type Membership struct {
 	// Addresses holds the address of each member. removed holds those of former members, whose ids
 	// cannot be used again.
 	Addresses, Removed map[uint64]string
-	// Candidates are the members that become voters when they have caught up. The value is the id
-	// of the member that each of them replaces, or 0.
+	// Candidates are the members that are being added. The value is the id of the member that each of
+	// them replaces, or 0. They become voters when they have caught up, except for those in Voteless.
 	Candidates map[uint64]uint64
+	Voteless   map[uint64]bool
 }
 
 func (m *Membership) equal(other *Membership) bool {
 	return maps.Equal(m.Addresses, other.Addresses) && maps.Equal(m.Removed, other.Removed) &&
-		maps.Equal(m.Candidates, other.Candidates) && proto.Equal(m.Conf, other.Conf)
+		maps.Equal(m.Candidates, other.Candidates) && maps.Equal(m.Voteless, other.Voteless) && proto.Equal(m.Conf, other.Conf)
 }
 
 // memberships caches recent membership values, so that groups with equal members can share one.
@@ -53,8 +54,8 @@ func (m *Membership) isVoter(id uint64) bool {
 	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
 }
 
-// Adding reports whether a member is still becoming a voter: it is a learner that waits for its
-// promotion, or it is a new voter in a joint configuration.
+// Adding reports whether a member is still being added: it is a candidate,
+// or it is a new voter in a joint configuration.
 func (m *Membership) Adding(id uint64) bool {
 	_, candidate := m.Candidates[id]
 	former := m.Conf.GetVotersOutgoing()
@@ -70,6 +71,10 @@ type ChangeDetails struct {
 	// Candidates are new members that are to become voters. The value is the id of the member that
 	// each of them replaces, or 0.
 	Candidates map[uint64]uint64 `json:",omitempty"`
+	// NonVoters is like Candidates, for members that get no vote or lose it. CaughtUp is such a member
+	// whose addition ends.
+	NonVoters map[uint64]uint64 `json:",omitempty"`
+	CaughtUp  uint64            `json:",omitempty"`
 	// Force: the leader accepts the change even if the cluster may lose its majority.
 	Force bool `json:",omitempty"`
 	// Named gives an id to a cluster that has none (belonging_cluster.go).
@@ -79,7 +84,7 @@ type ChangeDetails struct {
 // occupied reports whether the new member has the address of a member that it does not replace.
 func (m *Membership) occupied(id uint64, details *ChangeDetails) bool {
 	for other, address := range m.Addresses {
-		if address == details.Addresses[id] && other != details.Candidates[id] {
+		if address == details.Addresses[id] && other != details.Candidates[id] && other != details.NonVoters[id] {
 			return true
 		}
 	}
@@ -114,11 +119,8 @@ func (m *Membership) after(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) 
 	if err != nil {
 		return nil, err
 	}
-	next := &Membership{
-		Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed,
-		Candidates: merged(m.Candidates, details.Candidates),
-	}
-	maps.DeleteFunc(next.Candidates, func(id, _ uint64) bool { return !slices.Contains(conf.Learners, id) })
+	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed}
+	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
 	present := slices.Concat(conf.Voters, conf.Learners, conf.VotersOutgoing, conf.LearnersNext)
 	for id, address := range next.Addresses {
 		if !slices.Contains(present, id) {

@@ -41,6 +41,7 @@ type rest struct {
 	waitsSince  uint64 // the tick since which the group waits for a disk or for other members, or 0
 	raftTick    uint64 // the last tick that package raft has counted
 	oldAcksUpTo uint64 // an acknowledgement up to this index is too old to prove that its sender is alive
+	absent      idSet  // the non-voters without which this leader has let the group rest
 }
 
 // silenced handles a host that has fallen silent. The groups that the silent host leads elect other
@@ -93,8 +94,15 @@ func (g *Group) restIfIdle() {
 		return // this leader has stepped down during this step, and g.leader.isSelf is not updated yet
 	}
 	complete, last := true, s.LastIndex
+	var absent idSet
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		complete = complete && (p.ID == e.self || p.Match == last && g.seemsAlive(p, last) || e.watch(p.ID).silent)
+		switch {
+		case p.ID == e.self || p.Match == last && g.seemsAlive(p, last) && !g.members.Voteless[p.ID]:
+		case g.isAbsent(p.ID):
+			absent.add(p.ID)
+		case !e.watch(p.ID).silent || g.members.Voteless[p.ID]:
+			complete = false
+		}
 	})
 	if !complete || g.majoritySilent() || g.preferred(g.caughtUp()) != e.self {
 		return
@@ -103,13 +111,20 @@ func (g *Group) restIfIdle() {
 	if err != nil {
 		return // the next tick tries again
 	}
-	g.rest.oldAcksUpTo = last
+	g.rest.oldAcksUpTo, g.rest.absent = last, absent
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID != e.self {
+		if p.ID != e.self && !absent.has(p.ID) {
 			g.askToRest(p, term, last)
 		}
 	})
 	g.beginRest()
+}
+
+// isAbsent reports whether a member is a non-voter that has had time to answer, and has not. No majority
+// needs it, so the group may rest. Its host may run, and would not show when the member starts: so the
+// resting leader goes on inviting it, and wakes when it answers.
+func (g *Group) isAbsent(id uint64) bool {
+	return g.members.NonVoter(id) && !g.hears(id) && g.engine.now >= max(g.rest.wokeAt, g.leader.selfSince)+silentAfter
 }
 
 // seemsAlive reports whether a member seems to run. A group must not rest if one of its members has
@@ -138,7 +153,7 @@ func (g *Group) idle() bool {
 func (g *Group) waitsForNothing() bool {
 	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
-		len(g.members.Candidates) == 0 && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
+		!g.members.awaitsPromotion() && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.
@@ -181,16 +196,19 @@ func (e *Engine) releaseMemory() {
 			g.wakeAll() // a follower may have got its last entries when it began to rest
 			e.touch(g)
 		}
+		for _, id := range g.rest.absent {
+			g.invite(id)
+		}
 		if working := g.stall.index != 0; working {
 			return false
 		}
-		g.rest.used = false
+		g.rest.used = len(g.rest.absent) > 0
 		if err := g.acknowledge(); err != nil {
 			e.Remove(g, err)
 			return true
 		}
 		g.releaseMemory()
-		return true
+		return !g.rest.used
 	})
 	if len(e.used) == 0 {
 		e.used = nil
@@ -236,10 +254,11 @@ func (g *Group) wake() {
 	g.rest.resting, g.rest.wokeAt = false, g.engine.now
 	g.engine.schedule(g)
 	for _, n := range g.engine.neighbours {
-		if _, member := g.members.Addresses[n.id]; member && !n.silent {
+		if _, member := g.members.Addresses[n.id]; member && !n.silent && !g.rest.absent.has(n.id) && !g.members.Voteless[n.id] {
 			g.heard.set(n.id, g.engine.now)
 		}
 	}
+	g.rest.absent = nil
 }
 
 // wakes reports whether a frame shows that its group has something to do.

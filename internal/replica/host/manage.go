@@ -4,20 +4,22 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
 )
 
+// ChangeOptions says which values of replica.ChangeOption a call has.
+type ChangeOptions struct{ Force, NonVoter bool }
+
 // Add implements replica.Member.Add.
-func (m *Member) Add(ctx context.Context, id uint64, address string, force bool) error {
-	return m.add(ctx, id, address, 0, force)
+func (m *Member) Add(ctx context.Context, id uint64, address string, how ChangeOptions) error {
+	return m.add(ctx, id, address, 0, how)
 }
 
 // Replace implements replica.Member.Replace.
-func (m *Member) Replace(ctx context.Context, former, id uint64, address string, force bool) error {
+func (m *Member) Replace(ctx context.Context, former, id uint64, address string, how ChangeOptions) error {
 	// If an earlier call has succeeded, only the new member is left.
 	known := func() bool { return m.has(former) || m.has(id) }
 	if !known() {
@@ -30,7 +32,7 @@ func (m *Member) Replace(ctx context.Context, former, id uint64, address string,
 			return engine.NoEffect(err)
 		}
 	}
-	return m.add(ctx, id, address, former, force)
+	return m.add(ctx, id, address, former, how)
 }
 
 // Remove implements replica.Member.Remove.
@@ -54,6 +56,9 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 
 // Lead implements replica.Member.Lead.
 func (m *Member) Lead(ctx context.Context, id uint64) error {
+	if view, _ := m.now(); view.Members.NonVoter(id) && view.Lead != 0 {
+		_ = m.catchUp(ctx) // it may have just been promoted. After an error, the view is the best there is
+	}
 	for {
 		view, changed := m.now()
 		select {
@@ -66,6 +71,9 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		}
 		if _, known := view.Members.Addresses[id]; !known && len(view.Members.Addresses) > 0 {
 			return fmt.Errorf("replica: member %d cannot lead: %w", id, engine.RefusedUnknown)
+		}
+		if view.Members.NonVoter(id) {
+			return fmt.Errorf("replica: member %d cannot lead: it is a non-voter; Add without NonVoter gives it a vote", id)
 		}
 		g := m.group
 		m.worker.event(func(e *engine.Engine) { e.Transfer(g, id) })
@@ -85,9 +93,9 @@ func (m *Member) has(id uint64) bool {
 	return known
 }
 
-// add adds a member and waits until it is a voter. If `former` is not 0, the new member replaces
-// the member with that id. add works even if an earlier call has already added the new member.
-func (m *Member) add(ctx context.Context, id uint64, address string, former uint64, force bool) error {
+// add adds a member, or changes its role, and waits until that is complete. If `former` is not 0, the
+// member replaces the one with that id. add works even if an earlier call has already added the member.
+func (m *Member) add(ctx context.Context, id uint64, address string, former uint64, how ChangeOptions) error {
 	address, err := m.usable(id, address)
 	if err != nil {
 		return err
@@ -95,23 +103,33 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 	if former == id {
 		return engine.NoEffect(errors.New("a member cannot replace itself: the new one needs another id"))
 	}
-	if !m.begun(id, address) {
-		err := m.change(ctx, raftpb.ConfChangeAddLearnerNode, id, engine.Candidate(id, address, former), force)
-		// Another call may have added the new member, and this host may not know that yet.
-		if err != nil && (!errors.Is(err, engine.RefusedKnown) || m.catchUp(ctx) != nil || !m.begun(id, address)) {
-			return err
-		}
+	nonVoter, err := m.beginAdding(ctx, id, address, former, how)
+	if errors.Is(err, engine.RefusedKnown) && m.catchUp(ctx) == nil {
+		// Another call may have added the new member, and this host did not know that yet.
+		nonVoter, err = m.beginAdding(ctx, id, address, former, how)
 	}
-	for {
+	if err != nil {
+		return err
+	}
+	for current := false; ; {
 		v, changed := m.now()
-		if slices.Contains(v.Members.Conf.GetVoters(), id) && !v.Members.Adding(id) {
-			if _, left := v.Members.Addresses[former]; !left {
-				return nil
-			}
-			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, engine.ChangeDetails{}, force)
-		}
-		if _, spent := v.Members.Removed[id]; spent {
+		_, known := v.Members.Addresses[id]
+		_, spent := v.Members.Removed[id]
+		switch otherRole := known && v.Members.NonVoter(id) != nonVoter; {
+		case spent:
 			return engine.NoEffect(engine.RefusedSpent)
+		case otherRole && current:
+			return engine.UnknownOutcome(fmt.Errorf("another call has given member %d another role meanwhile", id))
+		case otherRole: // the view may lack the change of this call
+			if err := m.catchUp(ctx); err != nil {
+				return engine.UnknownOutcome(err)
+			}
+			current = true
+			continue
+		case known && !v.Members.Adding(id) && v.Members.Addresses[former] != "":
+			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, engine.ChangeDetails{}, how.Force)
+		case known && !v.Members.Adding(id):
+			return nil
 		}
 		select {
 		case <-changed:
@@ -123,10 +141,24 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 	}
 }
 
-// begun reports whether the member with this id and address is a voter, or is becoming one.
-func (m *Member) begun(id uint64, address string) bool {
+// beginAdding proposes the first change of add, unless the member has its role or is getting it. It returns that role.
+func (m *Member) beginAdding(ctx context.Context, id uint64, address string, former uint64, how ChangeOptions) (nonVoter bool, _ error) {
+	if m.has(id) || m.has(former) {
+		// Roles change, so an old view is not enough. But a member that was replaced learns nothing more.
+		if err := m.catchUp(ctx); err != nil && !errors.Is(err, engine.ErrRemoved) {
+			if v, _ := m.now(); v.Members.Adding(id) {
+				return false, engine.UnknownOutcome(err)
+			}
+			return false, engine.NoEffect(err)
+		}
+	}
 	v, _ := m.now()
-	return v.Members.Addresses[id] == address && (v.Members.Adding(id) || slices.Contains(v.Members.Conf.GetVoters(), id))
+	nonVoter = how.NonVoter || v.Members.KeepsNonVoter(id, former)
+	if v.Members.Addresses[id] == address && v.Members.NonVoter(id) == nonVoter {
+		return nonVoter, nil
+	}
+	kind, details := v.Members.Addition(id, address, former, nonVoter)
+	return nonVoter, m.change(ctx, kind, id, details, how.Force)
 }
 
 // obstacle returns the end of an error message: ", because" and the reason why a new member cannot

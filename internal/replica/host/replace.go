@@ -14,7 +14,7 @@ import (
 const replacedTogether = 64
 
 // Replace implements replica.Host.Replace.
-func (h *Host) Replace(ctx context.Context, former, id uint64, address string, force bool) error {
+func (h *Host) Replace(ctx context.Context, former, id uint64, address string, how ChangeOptions) error {
 	members, stopped, err := h.toChange()
 	if err != nil {
 		return err
@@ -26,7 +26,7 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, f
 		free <- struct{}{}
 		running.Go(func() {
 			defer func() { <-free }()
-			if err := m.replaceIfMember(ctx, former, id, address, force); err != nil {
+			if err := m.replaceIfMember(ctx, former, id, address, how); err != nil {
 				failures[i] = fmt.Errorf("group %d: %w", m.group.ID(), err)
 			}
 		})
@@ -61,12 +61,12 @@ func (h *Host) toChange() (members []*Member, stopped []error, err error) {
 
 // replaceIfMember adds member `id` in place of member `former`. It does nothing if `former` is not in the
 // group.
-func (m *Member) replaceIfMember(ctx context.Context, former, id uint64, address string, force bool) error {
+func (m *Member) replaceIfMember(ctx context.Context, former, id uint64, address string, how ChangeOptions) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
 	if !m.has(former) {
 		return nil
 	}
-	return m.add(ctx, id, address, former, force)
+	return m.add(ctx, id, address, former, how)
 }

@@ -43,6 +43,7 @@ type snapshotHeader struct {
 	Configuration      []byte
 	Addresses, Removed map[uint64]string
 	Candidates         map[uint64]uint64
+	Voteless           map[uint64]bool `json:",omitempty"`
 	// Stateless: the file holds no state, because the state machine has it on disk.
 	Stateless bool
 }
@@ -52,7 +53,7 @@ func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
 	if err := proto.Unmarshal(h.Configuration, conf); err != nil {
 		return nil, fmt.Errorf("%w: its configuration: %w", engine.ErrSnapshotDamaged, err)
 	}
-	members := &engine.Membership{Conf: conf, Addresses: h.Addresses, Removed: h.Removed, Candidates: h.Candidates}
+	members := &engine.Membership{Conf: conf, Addresses: h.Addresses, Removed: h.Removed, Candidates: h.Candidates, Voteless: h.Voteless}
 	return &engine.SnapshotInfo{Index: h.Index, Term: h.Term, Members: members, Size: size, Stateless: h.Stateless}, nil
 }
 
@@ -64,7 +65,7 @@ func newSnapshotHeader(group uint64, info *engine.SnapshotInfo, source string) (
 	return &snapshotHeader{
 		Group: group, Index: info.Index, Term: info.Term, Source: source,
 		Configuration: conf, Addresses: info.Members.Addresses, Removed: info.Members.Removed,
-		Candidates: info.Members.Candidates, Stateless: info.Stateless,
+		Candidates: info.Members.Candidates, Voteless: info.Members.Voteless, Stateless: info.Stateless,
 	}, nil
 }
 

@@ -87,7 +87,8 @@ const (
 	// FrameFetchFailed: the sender could not receive a snapshot. Numbers: the snapshot's index, and
 	// 1 if the file is damaged or missing.
 	FrameFetchFailed
-	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal.
+	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal, the member
+	// that it concerns or 0.
 	FrameDropped
 	// FrameRemoved: the receiver was removed from the cluster.
 	FrameRemoved

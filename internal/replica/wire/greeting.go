@@ -35,13 +35,15 @@ const (
 	FeatureClusterID Features = 1 << iota
 	// FeatureApplied: the host answers a FrameAskApplied.
 	FeatureApplied
+	// FeatureNonVoter: the host knows members that never vote.
+	FeatureNonVoter
 
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureClusterID | FeatureApplied
+	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"cluster-id", "applied"}
+var featureNames = []string{"cluster-id", "applied", "non-voter"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }
