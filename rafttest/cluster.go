@@ -162,7 +162,7 @@ func (c *Cluster[M, C, R]) Leader() uint64 {
 			all[id] = m.Status()
 		}
 		for _, id := range slices.Sorted(maps.Keys(all)) {
-			if c.isFollowed(all[id], all) {
+			if c.isFollowed(id, all) {
 				return id
 			}
 		}
@@ -172,16 +172,19 @@ func (c *Cluster[M, C, R]) Leader() uint64 {
 	}
 }
 
-// isFollowed reports whether a member leads a majority of its voters.
-func (c *Cluster[M, C, R]) isFollowed(s replica.Status, all map[uint64]replica.Status) bool {
-	voters, followers := 0, 0
+// isFollowed reports whether the member on a server leads a majority of its voters. With Peers, the
+// ids of the members differ from the numbers of their servers, which are the keys of all.
+func (c *Cluster[M, C, R]) isFollowed(server uint64, all map[uint64]replica.Status) bool {
+	s, voters, followers := all[server], 0, 0
 	for _, m := range s.Members {
 		if !m.Voter {
 			continue
 		}
 		voters++
-		if other := all[m.ID]; other.Leader == s.ID && other.Term == s.Term && c.net.Linked(s.ID, m.ID) {
-			followers++
+		for at, other := range all {
+			if other.ID == m.ID && other.Leader == s.ID && other.Term == s.Term && c.net.Linked(server, at) {
+				followers++
+			}
 		}
 	}
 	return s.Leader == s.ID && followers > voters/2

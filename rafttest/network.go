@@ -1,12 +1,14 @@
 package rafttest
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -58,7 +60,7 @@ var networks atomic.Uint64
 // The functions in configure adjust the Config before each start of a process. It comes with ID, Dir,
 // Members, Join, Listener, Dial, Plaintext and a Logger that writes to the test's log. The process
 // listens at its own address in the adjusted Members. They may wrap Listener and Dial, but must not
-// change ID or Dir.
+// change Dir, or ID except as Peers does.
 func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) *Network {
 	t.Helper()
 	if founders < 0 {
@@ -117,7 +119,28 @@ func (n *Network) mustKnow(id uint64) {
 }
 
 // Address returns the address of a member, for Member.Add and Group.Members.
-func (n *Network) Address(id uint64) string { return fmt.Sprintf("member-%d", id) }
+func (n *Network) Address(id uint64) string { return addressOf(id) }
+
+func addressOf(id uint64) string { return fmt.Sprintf("member-%d", id) }
+
+// Peers returns an adjustment for NewCluster or Start. It replaces ID, Members and Join by Config.Address,
+// and by Config.Peers with the addresses of the servers 1 to n:
+//
+//	c := rafttest.NewCluster(t, 3, create, rafttest.Peers(3))
+//	c.Wipe(2)
+//	c.Start(2) // takes the place of the member that has lost its disk
+//
+// The members then draw their own ids, which their Status shows. The methods of Network and Cluster
+// still take and return the numbers of the servers.
+func Peers(n int) func(*replica.Config) {
+	return func(cfg *replica.Config) {
+		cfg.Address = cmp.Or(cfg.Address, cfg.Members[cfg.ID])
+		cfg.ID, cfg.Members, cfg.Join, cfg.Peers = 0, nil, false, nil
+		for id := range uint64(max(n, 0)) {
+			cfg.Peers = append(cfg.Peers, addressOf(id+1))
+		}
+	}
+}
 
 // Dir returns the Config.Dir of a member. It exists only on the member's Disk. While the member does
 // not run, replica.Inspect, Recover and RecoverGroups accept it.
@@ -148,10 +171,10 @@ func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), c
 	for _, adjust := range slices.Concat(n.configure, configure) {
 		adjust(&cfg)
 	}
-	if cfg.ID != id || cfg.Dir != n.Dir(id) {
+	if cfg.ID != id && (cfg.ID != 0 || cfg.Address == "") || cfg.Dir != n.Dir(id) {
 		n.t.Fatalf("rafttest: the ID or Dir in the Config of member %d was changed", id)
 	}
-	err := p.net.Listen(cfg.Members[id])
+	err := p.net.Listen(cmp.Or(strings.TrimSpace(cfg.Address), cfg.Members[id]))
 	if err == nil {
 		// The program keeps the file system that is mounted when it starts.
 		files := n.Disk(id)
@@ -272,7 +295,8 @@ func (n *Network) kill(id uint64, silently bool) {
 }
 
 // Wipe crashes a member, and replaces its disk by an empty one. The cluster does not take the member
-// back under the same id: start one with a new id, and call Member.Replace.
+// back under the same id: start one with a new id, and call Member.Replace. With Peers,
+// start it again.
 func (n *Network) Wipe(id uint64) {
 	n.t.Helper()
 	n.Crash(id)

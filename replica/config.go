@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-// Config configures a member. ID, Dir and Members are required.
+// Config configures a member. It needs Dir, and either Address and Peers, or ID and Members.
 type Config struct {
 	// ID is the id of this member. It must not be 0. A member that has lost its directory needs a
 	// new id.
@@ -24,14 +24,25 @@ type Config struct {
 	// as Dir holds a log, the members come from the log, and Members only says where this one is.
 	Members map[uint64]string
 
+	// Address and Peers take the place of ID and Members, with Open. Address is where the others reach
+	// this member (host:port). Peers are the addresses of all members, in any order. Spaces, empty
+	// elements and duplicates are ignored.
+	//
+	// An empty Dir draws an id, which Status shows. If all Peers are new and have the same list, they
+	// found a cluster. If a cluster runs, this member asks to be added, in place of a member with its
+	// Address that no longer answers. So a member that has lost its disk only needs a restart, and a
+	// longer list grows the cluster. A member whose Address is not in Peers never founds.
+	Address string
+	Peers   []string
+
 	// Join makes sure that this member never founds a cluster. With an empty Dir, it waits until a
 	// cluster adds it, or until founders name it in their Members. Its own Members must name only
 	// itself, or itself and members of that cluster. Set Join on each member that is added later, and
 	// on the founders once the members have changed: docs/membership.md.
 	Join bool
 
-	// Listen is the address to listen on. Default: the address of this member in Members. Set it to
-	// ":port" if that address is not one of this machine, or if its name resolves to loopback here.
+	// Listen is the address to listen on. Default: Address, or the address of this member in Members.
+	// Set it to ":port" if that address is not one of this machine, or if its name resolves to loopback here.
 	Listen string
 
 	// Listener, if set, accepts the connections of the other members, in place of Listen. Use it to

@@ -47,7 +47,7 @@ type Group struct {
 //
 // Config.ID is the id of the host, and of its member in each group. Config.Members are the
 // addresses of the hosts, for groups without Members of their own. Config.SnapshotRate limits all
-// groups together, and Config.SnapshotBytes applies to each group.
+// groups together, and Config.SnapshotBytes applies to each group. A Host cannot use Config.Peers.
 func NewHost(cfg Config) (*Host, error) {
 	return newHost(cfg, true)
 }

@@ -10,6 +10,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"github.com/raft/raft/internal/ci"
 	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/replica"
 )
 
 // earlierCommit is the last commit whose members have no cluster ids.
@@ -184,6 +186,15 @@ func TestUpgradeFromEarlierVersion(t *testing.T) {
 		c.swap(1, current)
 		c.swap(3, current)
 		c.requireOneID()
+	})
+	t.Run("a member with Peers names the earlier one", func(t *testing.T) {
+		c, own := newProcesses(t, earlier), freeAddress(t)
+		c.write(1)
+		m, err := replica.Open(t.Context(), replica.Config{Dir: t.TempDir(), Address: own, Peers: []string{own, c.members[1]}, Tick: tick}, Counters{})
+		require.NoError(t, err)
+		defer m.Close()
+		require.Eventually(t, func() bool { return strings.Contains(m.Status().Waiting, "it runs an earlier version") }, 20*time.Second, tick)
+		c.write(1)
 	})
 	t.Run("a lone founder loses its disk", func(t *testing.T) {
 		c := newProcesses(t, earlier)

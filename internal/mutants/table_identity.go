@@ -16,7 +16,7 @@ var tableIdentity = []Mutant{
 		Old:      "	return verdict{refusedBy: w.from.ID}\n}",
 		New:      "	return verdict{admitted: &w.Lineage, dirs: dirs}\n}",
 		Also: []Replacement{
-			{"internal/replica/wire/greeting.go", "if a.Refused != \"\" {\n		return a, nil", "if a.Refused != \"\" || g.Purpose == PurposeFrames {\n		a.DirID = h.Self.DirID\n		return a, nil"},
+			{"internal/replica/wire/greeting.go", "case a.Refused != \"\":\n		return a, nil", "case a.Refused != \"\" || g.Purpose == PurposeFrames:\n		a.DirID = h.Self.DirID\n		return a, nil"},
 			{"internal/replica/wire/reader.go", `!c.known && dir != "" {`, `false {`},
 			{"internal/replica/wire/greeting.go", `return r.DirID != "" && dirID`, `return false && dirID`},
 		},

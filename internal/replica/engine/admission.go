@@ -35,6 +35,7 @@ type admission struct {
 	// overdue is set once the others have had time to answer.
 	overdue  bool
 	contacts contacts
+	roster   *roster // set with Config.Peers, and fills members (admission_peers.go)
 }
 
 // answer is a welcome, its sender, and the tick of its arrival.
@@ -82,7 +83,11 @@ func (a *admission) newest() (best *answer) {
 // follows from the directories that it has seen. So all agree on the id, even if a directory is
 // replaced meanwhile.
 func (a *admission) found() verdict {
-	if a.join && len(a.members) == 1 {
+	if a.roster != nil {
+		if why := a.incomplete(); why != "" {
+			return verdict{why: why}
+		}
+	} else if a.join && len(a.members) == 1 {
 		return verdict{why: a.notAdded()}
 	}
 	dirs, old := map[uint64]string{a.self: a.dirID}, !a.features.Has(wire.FeatureClusterID)
@@ -91,6 +96,8 @@ func (a *admission) found() verdict {
 		case w == nil:
 		case w.Join && a.running != nil:
 			return verdict{why: fmt.Sprintf("a cluster has answered before, and now member %d waits to join one: it may have lost its disk", id)}
+		case !w.agrees(a.members) && a.roster != nil:
+			return verdict{why: fmt.Sprintf("the member at %s has not found the same members at all Peers yet: its log says why", a.members[id])}
 		case !w.agrees(a.members):
 			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v. %s", id, w.Founders, a.members, sameMembersAdvice)}
 		default:
@@ -147,6 +154,8 @@ func (a *admission) enter(w *answer) verdict {
 	switch {
 	case founder && w.Cluster != 0:
 		return a.enterAsFounder(w)
+	case !founder && w.Members[a.self] == "" && a.roster != nil:
+		return verdict{why: a.notAccepted(w)}
 	case !founder && w.Members[a.self] == "":
 		return verdict{why: a.notAdded() + ". " + began(w.Founders)}
 	case !founder && slices.Contains(w.Voters, a.self):
@@ -176,6 +185,8 @@ func (a *admission) enter(w *answer) verdict {
 	}
 	if 2*noted > len(voters) {
 		v.admitted = &w.Lineage
+	} else if why := a.noMajority(w); why != "" {
+		v.why = "a cluster has begun to add this member, but " + why
 	} else {
 		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the members have not reached this one at %s yet", w.Members[a.self]))
 	}
@@ -217,7 +228,9 @@ func (a *admission) follow(members map[uint64]string) {
 	} else {
 		a.others = merged(members, a.members)
 	}
-	delete(a.others, a.self)
+	maps.DeleteFunc(a.others, func(id uint64, address string) bool {
+		return id == a.self || a.roster != nil && address == a.roster.own
+	})
 }
 
 // needs reports whether the host at an address is one that this member relies on. A member that is

@@ -24,6 +24,7 @@ type belonging struct {
 	doubted *doubts    // see Group.doubts
 	// configured are the members that the user has named in Group.Members or Config.Members.
 	configured map[uint64]string
+	peers      *peers // set with Config.Peers (belonging_peers.go)
 	beganAt    uint64 // the tick at which this member began to take part
 	// removedAt is 0 until another member confirms that this one was removed. Then it is the tick of
 	// the confirmation plus 1.

@@ -58,6 +58,9 @@ func (g *Group) waitsFor() string {
 	if a == nil {
 		return ""
 	}
+	if a.roster != nil {
+		return a.evaluate().why
+	}
 	if !a.overdue && len(a.answers) == 0 {
 		return strings.Join(a.contacts.troubles(a.self, slices.Sorted(maps.Keys(a.others))), ", ")
 	}

@@ -221,7 +221,7 @@ func (e *Engine) Mistaken(why error) {
 		switch a := g.belonging.joining; {
 		case g.belonging.foundedAlone:
 			g.disown(why)
-		case a != nil && len(a.others) == 0 && e.now >= max(c.first, g.leader.since)+graceTicks:
+		case a != nil && a.roster == nil && len(a.others) == 0 && e.now >= max(c.first, g.leader.since)+graceTicks:
 			e.Remove(g, fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, and start this one again", ErrIdentity, why))
 		}
 	}

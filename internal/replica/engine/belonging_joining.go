@@ -23,6 +23,8 @@ const repeatTicks = 12 * logPauseTicks
 type Entrance struct {
 	Members map[uint64]string // Group.Members or Config.Members
 	Join    bool
+	// Peers is Config.Peers, sorted. If it is set, Members names only this member.
+	Peers []string
 	// OfHost: the members are those of the whole host, and may name hosts outside this group.
 	OfHost bool
 	// Former is usually nil. It lists the founders if an earlier version of this package stored them
@@ -35,6 +37,12 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 	e.add(g)
 	g.belonging.configured, g.belonging.membersCompared = how.Members, how.OfHost
 	alone := len(how.Members) == 1 && !how.Join
+	var r *roster
+	if len(how.Peers) > 0 {
+		r = &roster{own: how.Members[e.self], peers: how.Peers, found: map[string]Identity{}}
+		g.belonging.peers = &peers{list: how.Peers, applicants: map[string]*applicant{}, supplanted: map[uint64]uint64{}}
+		g.belonging.membersCompared, alone = true, alone && len(r.peers) == 1 && r.listsSelf()
+	}
 	record, err := ReadRecord(g.log)
 	switch {
 	case err != nil:
@@ -54,8 +62,9 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 	default:
 		g.belonging.joining = &admission{
 			self: e.self, group: g.id, dirID: e.dirID, features: e.remotes.features[e.self],
-			members: how.Members, join: how.Join, key: g.belonging.key, answers: map[uint64]*answer{}, contacts: e.remotes.contacts,
+			members: how.Members, join: how.Join, key: g.belonging.key, answers: map[uint64]*answer{}, contacts: e.remotes.contacts, roster: r,
 		}
+		g.identifyPeers()
 		g.belonging.joining.follow(nil)
 		g.belonging.foundedAlone = alone
 		g.introduceAgain()
@@ -96,6 +105,7 @@ func (g *Group) tickJoining() {
 			g.logger.Warn("this member cannot take part yet", "why", why)
 		}
 	}
+	g.identifyPeers()
 	g.introduceAgain()
 }
 
@@ -143,6 +153,7 @@ func (g *Group) welcomeAll() {
 func (g *Group) receivedWhileJoining(f *wire.Frame) {
 	a, e := g.belonging.joining, g.engine
 	asked := a.others[f.From] != ""
+	g.identifySender(f)
 	switch {
 	case f.Kind == wire.FrameRemoved && asked && e.proven(f):
 		e.Remove(g, ErrRemoved)
@@ -159,6 +170,7 @@ func (g *Group) receivedWhileJoining(f *wire.Frame) {
 		}
 		a.answers[f.From] = &answer{welcome: *w, from: f.Remote, at: e.now}
 		g.decide()
+		g.askToBeAdded(a.answers[f.From])
 	case a.answers[f.From] == nil || f.Cluster != 0:
 		g.askBack(f.From) // the sender may have missed the introduction, or has news
 	}

@@ -34,6 +34,10 @@ type welcome struct {
 	// Applied and Term identify the last entry that the answering member has applied.
 	Applied uint64 `json:",omitempty"`
 	Term    uint64 `json:",omitempty"`
+	Leads   bool   `json:",omitempty"`
+	// Peers is the sender's Config.Peers. Obstacle says why this leader has not added the receiver.
+	Peers    []string `json:",omitempty"`
+	Obstacle string   `json:",omitempty"`
 }
 
 // introduceTo sends an introduction with this host's directory id. The answer repeats that id.
@@ -60,6 +64,7 @@ func (g *Group) introduced(f *wire.Frame) {
 		return
 	}
 	g.welcome(f.From, string(f.Data))
+	g.noteSupplanted(f)
 	if g.belonging.joining != nil {
 		g.receivedWhileJoining(f)
 	} else if !f.Known && g.members.Addresses[f.From] != "" {
@@ -75,15 +80,16 @@ func (g *Group) welcome(to uint64, dirID string) {
 	}
 	if a := g.belonging.joining; a != nil {
 		newest := a.newest()
-		w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil
+		w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil && (a.roster == nil || a.roster.listsSelf())
 		if newest != nil && newest.Members[a.self] != "" {
 			w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
 		}
 	} else if record := g.record(); record != nil { // the others rely on Begun, so the record must be durable
 		conf := g.members.Conf
-		w.Begun, w.Founders, w.Members = true, record.Founders, g.members.Addresses
+		w.Begun, w.Founders, w.Members, w.Leads = true, record.Founders, g.members.Addresses, g.leader.isSelf
 		w.Voters, w.Applied, w.Term = slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), g.applying.index, g.applying.term
 	}
+	g.belonging.peers.describe(&w, to)
 	named := merged(w.Founders, w.Members)
 	if _, spent := g.members.Removed[to]; spent || named[to] == "" {
 		w.Key = 0

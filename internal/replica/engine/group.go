@@ -253,6 +253,7 @@ func (g *Group) tick() {
 	if periodic && g.needsID() {
 		g.askForID()
 	}
+	g.tickApplicants()
 	g.tickLeader(periodic)
 	if periodic && g.retention.holds() && g.err == nil {
 		g.compact()

@@ -25,6 +25,9 @@ func (g *Group) received(f *wire.Frame) {
 	case f.Kind == wire.FrameWelcome:
 		g.welcomed(f)
 		return
+	case f.Kind == wire.FrameAddMe:
+		g.askedToAdd(f)
+		return
 	case !g.believes(f):
 		return
 	}

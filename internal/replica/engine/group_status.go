@@ -154,5 +154,8 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	if len(reasons) == 0 && !g.leader.isSelf {
 		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))
 	}
+	if why := g.lostMajority(); why != "" {
+		return strings.Join(append(reasons, why), ", ")
+	}
 	return strings.Join(append(reasons, g.unreachable()...), ", ")
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
 )
 
 // A new member becomes a voter only when its state machine has the state. To have stored the log is
@@ -35,13 +36,18 @@ func (g *Group) promote(id uint64) {
 		g.engine.Remove(g, err)
 		return
 	}
-	refused := g.judge(change)
-	if refused == accepted {
-		if err := g.rn.ProposeConfChange(change); err != nil {
-			refused = refusalOf(err)
-		}
-	}
-	if refused != accepted {
+	if refused := g.proposeOwn(change); refused != accepted {
 		g.logger.Info("a new member has caught up, but its addition cannot end yet", "id", id, "why", refused)
 	}
+}
+
+// proposeOwn proposes a change that this leader has decided on, and for which no caller waits.
+func (g *Group) proposeOwn(change *raftpb.ConfChangeV2) refusal {
+	if refused := g.judge(change); refused != accepted {
+		return refused
+	}
+	if err := g.rn.ProposeConfChange(change); err != nil {
+		return refusalOf(err)
+	}
+	return accepted
 }

@@ -94,6 +94,9 @@ type (
 	}
 	// HostsNamed: the engine has learned addresses of hosts.
 	HostsNamed struct{ Addresses map[uint64]string }
+	// Identify: ask the host at this address for its id, then call Engine.Identified. The results for one
+	// address must keep their order. Questions that wait for the same address may share a result.
+	Identify struct{ Address string }
 	// SaveDirs: store the directory ids of these hosts, then call Engine.DirsSaved.
 	SaveDirs struct{ Dirs map[uint64]string }
 	// FetchSnapshot: copy a snapshot file from a host, then call Engine.Fetched.
@@ -117,6 +120,7 @@ type (
 
 func (ViewChanged) isEffect()   {}
 func (HostsNamed) isEffect()    {}
+func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
 func (FetchSnapshot) isEffect() {}
 func (DropSnapshots) isEffect() {}

@@ -26,6 +26,8 @@ type Config struct {
 	ID            uint64
 	Dir           string
 	Members       map[uint64]string
+	Address       string
+	Peers         []string
 	Join          bool
 	Listen        string
 	Listener      net.Listener
@@ -44,15 +46,19 @@ type Config struct {
 // withDefaults returns a copy with defaults for unset fields, or an error that matches ErrConfig.
 func (c Config) withDefaults() (Config, error) {
 	c.Members = c.trimmedAll(c.Members)
+	hasPeers := c.hasPeers()
+	c.Address, c.Peers = strings.TrimSpace(c.Address), tidyPeers(c.Peers)
 	if c.Listener == nil {
-		c.Listen = strings.TrimSpace(cmp.Or(c.Listen, c.Members[c.ID]))
+		c.Listen = strings.TrimSpace(cmp.Or(c.Listen, c.Address, c.Members[c.ID]))
 	}
 	c.Tick = cmp.Or(c.Tick, 50*time.Millisecond)
 	c.SnapshotBytes = cmp.Or(c.SnapshotBytes, 8<<20)
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	problem := ""
 	switch {
-	case c.ID == 0:
+	case c.ID == 0 && !hasPeers && len(c.Members) == 0:
+		problem = "ID: 0 is the id of no member: set Address and Peers, or ID and Members"
+	case c.ID == 0 && !hasPeers:
 		problem = "ID: 0 is the id of no member: count from 1"
 	case c.Dir == "":
 		problem = "Dir: it is not set: name a directory for this member alone"
@@ -71,7 +77,11 @@ func (c Config) withDefaults() (Config, error) {
 	case (c.Listener != nil || c.Dial != nil) && c.TLS == nil && !c.Plaintext:
 		problem = "with Listener or Dial, set TLS, or Plaintext if only members can use these connections"
 	default:
-		problem = c.checkMembers(c.Members)
+		if hasPeers {
+			problem = c.checkPeers()
+		} else {
+			problem = c.checkMembers(c.Members)
+		}
 		if _, err := disk.ReadFile(disk.Of(c.Dir), identityPath(c.Dir)); problem == "" && errors.Is(err, fs.ErrNotExist) {
 			problem = c.checkFounders(c.Members, c.Join)
 		}

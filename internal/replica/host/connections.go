@@ -20,7 +20,7 @@ func (h *Host) connect(l net.Listener) {
 	}
 	h.greeter = &wire.Greeter{
 		Self:     wire.Remote{ID: cfg.ID, DirID: h.identity.Get().DirID, Features: wire.AllFeatures, Priority: cfg.Priority, Address: cfg.Members[cfg.ID]},
-		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(),
+		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(), Peers: cfg.hasPeers(),
 	}
 	h.transport = transport.New(h.ctx, transport.Config{
 		Greeter: h.greeter, Listener: l, Dial: cfg.Dial, TLS: cfg.TLS, VerifyMember: cfg.VerifyMember, Logger: h.logger,
@@ -31,6 +31,9 @@ func (h *Host) connect(l net.Listener) {
 			Dialed:    func(r *wire.Remote) { h.event(func(e *engine.Engine) { e.Dialed(r) }) },
 			Refused: func(by uint64, address string, why error) {
 				h.event(func(e *engine.Engine) { e.Refused(by, address, why) })
+			},
+			Identified: func(address string, there engine.Identity) {
+				h.event(func(e *engine.Engine) { e.Identified(address, there) })
 			},
 			Mistaken: func(why error) { h.event(func(e *engine.Engine) { e.Mistaken(why) }) },
 			Lost:     func(id uint64) { h.event(func(e *engine.Engine) { e.Unreachable(id) }) },

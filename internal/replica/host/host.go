@@ -2,7 +2,6 @@ package host
 
 import (
 	"context"
-	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -83,6 +82,9 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 			cfg.CloseListener()
 		}
 	}()
+	if many && cfg.hasPeers() {
+		return nil, fmt.Errorf("%w: Address and Peers work only with Open: give a Host an ID and Members", engine.ErrConfig)
+	}
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
@@ -105,7 +107,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	} else if err != nil {
 		return nil, engine.ExplainLoss("member", explainDir(cfg.Dir, err))
 	}
-	me, err := OpenIdentity(files, cfg.Dir, IdentityRecord{ID: cfg.ID, DirID: rand.Text()}, log)
+	me, err := cfg.openIdentity(files, log)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
@@ -174,6 +176,8 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		}
 		h.mu.Unlock()
 	case engine.HostsNamed: // worker.perform has passed the addresses on
+	case engine.Identify:
+		h.transport.Identify(e.Address)
 	case engine.SaveDirs:
 		h.running.Go(func() { h.saveDirs(w, e.Dirs) })
 	case engine.FetchSnapshot:

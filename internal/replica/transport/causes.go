@@ -43,11 +43,12 @@ func (c cause) mayPass() bool {
 }
 
 const (
-	remedyAbsent   = "start that member, or correct its address"
-	remedyOneWay   = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
-	remedySilent   = "check that its machine runs, its address, name servers, and firewalls"
-	remedyClosed   = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
-	remedyMixedTLS = "set TLS on all members, or on none"
+	remedyAbsent    = "start that member, or correct its address"
+	remedyOneWay    = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
+	remedySilent    = "check that its machine runs, its address, name servers, and firewalls"
+	remedyClosed    = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
+	remedySuccessor = "with Peers, the leader replaces it by itself"
+	remedyMixedTLS  = "set TLS on all members, or on none"
 )
 
 // remedyOfConnecting says what to do if no connection comes about. runs is set if the other host is

@@ -141,7 +141,9 @@ func (c *contact) failed(why cause) {
 		o.warned = append(o.warned, why.kind())
 	}
 	c.mu.Unlock()
-	if warns {
+	if warns && why.remedy == remedySuccessor {
+		c.logger.Info("a new member has the address of another one", "address", why.address)
+	} else if warns {
 		c.logger.Warn("a member cannot be reached", "address", why.address, "why", why.String())
 	}
 }

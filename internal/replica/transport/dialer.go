@@ -60,8 +60,11 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 		}
 		conn = secured
 	}
-	if err := d.verify.check(conn, to); err != nil {
-		return nil, nil, err
+	identifies := g.Purpose == wire.PurposeIdentify // then only the answer says which member to expect
+	if !identifies {
+		if err := d.verify.check(conn, to); err != nil {
+			return nil, nil, err
+		}
 	}
 	// Read even after a failed write: a host that rejects this one's certificate says so, and closes at once.
 	writeErr := wire.WriteGreeting(conn, d.Greet(to, g))
@@ -71,6 +74,11 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	}
 	if answer.Refused != "" {
 		return answer, nil, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, to, address, answer.Refused)
+	}
+	if identifies {
+		if err := d.verify.check(conn, answer.ID); err != nil {
+			return nil, nil, err
+		}
 	}
 	return answer, conn, nil
 }

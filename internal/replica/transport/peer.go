@@ -97,6 +97,9 @@ func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 		conn, answer, err = p.dialer.greet(ctx, conn, p.route.Host, address, wire.Greeting{Purpose: wire.PurposeFrames, Lane: p.route.Lane})
 		remedy = remedyOfGreeting(err)
 	}
+	if answer != nil && answer.Successor {
+		err, remedy = errors.New(answer.Refused), remedySuccessor
+	}
 	if answer != nil && answer.OtherDir {
 		p.events.Refused(p.route.Host, address, err)
 	}

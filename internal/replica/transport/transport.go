@@ -43,6 +43,8 @@ type Events struct {
 	Connected func(*wire.Remote)
 	// Dialed: this host has connected to another one, at an address from a Config or a log.
 	Dialed func(*wire.Remote)
+	// Identified gets the results of Transport.Identify.
+	Identified func(address string, there engine.Identity)
 	// Refused: the host at an address knows this one by another directory.
 	Refused func(by uint64, address string, why error)
 	// Mistaken: a host that has connected expects another directory at this address.
@@ -63,15 +65,17 @@ type Transport struct {
 	dialer   *dialer
 	running  sync.WaitGroup // the goroutines of the peers
 
-	mu     sync.Mutex // guards closed, warned, and changes of peers
+	mu     sync.Mutex // guards closed, warned, identifying, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
 	closed bool
 	warned map[string]time.Time // when each warning was last logged
+	// identifying holds the addresses that are being identified. The value is set if a further question waits.
+	identifying map[string]bool
 }
 
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
-	t := &Transport{cfg: cfg, ctx: ctx, warned: map[string]time.Time{}}
+	t := &Transport{cfg: cfg, ctx: ctx, warned: map[string]time.Time{}, identifying: map[string]bool{}}
 	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial}
 	l := cfg.Listener
 	if cfg.TLS != nil {
@@ -265,6 +269,10 @@ func (t *Transport) refused(g *wire.Greeting, why string, mistaken error) {
 		text = "another cluster has a member with this id and address. If this member has lost its disk, or has been recovered, " +
 			"two clusters may be answering commands: stop one of them"
 		t.cfg.Events.Mistaken(mistaken)
+	}
+	if t.cfg.Greeter.ForPredecessor(g) {
+		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)
+		return
 	}
 	t.Warn(text, "peer", g.From, "address", g.Address, "why", why)
 }

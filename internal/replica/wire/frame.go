@@ -118,8 +118,10 @@ const (
 	FrameStalled
 	// FrameAwaits asks the leader to announce a commit at once. Numbers: the sender's last log index.
 	FrameAwaits
+	// FrameAddMe asks a leader to add the sender, at the address in its greeting: see Config.Peers.
+	FrameAddMe
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameAwaits
+	LastFrameKind = FrameAddMe
 
 	withCluster = 0x80
 )

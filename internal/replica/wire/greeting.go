@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -81,6 +82,8 @@ const (
 	PurposeFrames purpose = "frames"
 	// PurposeSnapshot: the host that connects receives a snapshot file.
 	PurposeSnapshot purpose = "snapshot"
+	// PurposeIdentify: the host that connects only asks for the id of the other one. Greeting.To is 0.
+	PurposeIdentify purpose = "identify"
 )
 
 // Greeting is the first message of the host that connects.
@@ -121,9 +124,17 @@ type Answer struct {
 	// OtherDir: the connection is refused, because the answering host has stored a different
 	// directory id for the connecting host.
 	OtherDir bool `json:"OtherLife,omitempty"`
+	// Successor: the connection is refused, because a new member with Peers has taken the address.
+	Successor bool `json:",omitempty"`
 	// Snapshot is set for PurposeSnapshot.
 	Snapshot *SnapshotOffer `json:",omitempty"`
+	// ID and Address describe the answering host. They are set for PurposeIdentify.
+	ID      uint64 `json:",omitempty"`
+	Address string `json:",omitempty"`
 }
+
+// CannotIdentify reports whether a host has refused a greeting because it does not know PurposeIdentify.
+func (a *Answer) CannotIdentify() bool { return strings.HasPrefix(a.Refused, "it is for member 0,") }
 
 // ErrRefused: the other host has answered a greeting with a refusal.
 var ErrRefused = errors.New("replica: connection refused by member")
@@ -184,7 +195,12 @@ type Greeter struct {
 	Run string
 	// DirOf returns the stored directory id of a host, or "".
 	DirOf func(host uint64) string
+	// Peers is set with Config.Peers. This host may then have taken the address of a member that has lost its disk.
+	Peers bool
 }
+
+// ForPredecessor reports whether a greeting seems to be meant for a member that had this address before.
+func (h *Greeter) ForPredecessor(g *Greeting) bool { return h.Peers && g.To != 0 && g.To != h.Self.ID }
 
 // Greet fills in the fields of a greeting that describe both hosts.
 func (h *Greeter) Greet(to uint64, g Greeting) *Greeting {
@@ -206,8 +222,14 @@ func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
 // Answer accepts or refuses a connection. If the other host expects another directory here, mistaken
 // says so.
 func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
-	a = Answer{Version: ProtocolVersion, Features: h.Self.Features.Names(), Refused: h.refuse(g)}
-	if a.Refused != "" {
+	a = Answer{Version: ProtocolVersion, Features: h.Self.Features.Names(), Refused: h.refuse(g), Successor: h.ForPredecessor(g)}
+	switch {
+	case a.Successor && g.ToDirID != "" && g.From != h.Self.ID:
+		return a, fmt.Errorf("member %d at %s knows a member with another directory at this address", g.From, g.Address)
+	case a.Refused != "":
+		return a, nil
+	case g.Purpose == PurposeIdentify:
+		a.ID, a.Address = h.Self.ID, h.Self.Address
 		return a, nil
 	}
 	if g.ToDirID != "" && g.ToDirID != h.Self.DirID {
@@ -229,6 +251,10 @@ func (h *Greeter) refuse(g *Greeting) string {
 	switch {
 	case g.Version != ProtocolVersion:
 		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, ProtocolVersion)
+	case g.Purpose == PurposeIdentify && g.To == 0:
+		return ""
+	case h.ForPredecessor(g):
+		return fmt.Sprintf("the address belongs to member %d now, so member %d has probably lost its disk", h.Self.ID, g.To)
 	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:
 		return fmt.Sprintf("it is for member %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", g.To, h.Self.ID)
 	case g.To != h.Self.ID:

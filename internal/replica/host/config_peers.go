@@ -1,0 +1,81 @@
+package host
+
+import (
+	cryptorand "crypto/rand"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/raftlog"
+)
+
+// hasPeers reports whether Address and Peers take the place of ID and Members.
+func (c *Config) hasPeers() bool { return c.Address != "" || len(c.Peers) > 0 }
+
+// tidyPeers returns a list as members compare it: sorted, and without spaces, empty elements and duplicates.
+func tidyPeers(typed []string) (peers []string) {
+	for _, address := range typed {
+		if address = strings.TrimSpace(address); address != "" {
+			peers = append(peers, address)
+		}
+	}
+	slices.Sort(peers)
+	return slices.Compact(peers)
+}
+
+// checkPeers returns what is wrong with Address and Peers, or "".
+func (c *Config) checkPeers() string {
+	switch {
+	case c.ID != 0 || len(c.Members) > 0:
+		return "Address and Peers take the place of ID and Members: leave one of these pairs out"
+	case c.Address == "":
+		return "Address: it is not set: name the address at which the others reach this member, as it stands in Peers"
+	case len(c.Peers) == 0:
+		return "Peers: it is empty: list the addresses of all members, or only Address for a cluster of one"
+	}
+	if problem := c.checkPeer(c.Address); problem != "" {
+		return "Address: " + problem
+	}
+	for _, address := range c.Peers {
+		if problem := c.checkPeer(address); problem != "" && strings.Contains(address, ",") {
+			return fmt.Sprintf("Peers: %q is a list: give each member an element of its own, as strings.Split does", address)
+		} else if problem != "" {
+			return "Peers: " + problem
+		}
+	}
+	return ""
+}
+
+func (c *Config) checkPeer(address string) string {
+	switch problem := c.checkAddress(address); {
+	case problem != "":
+		return problem
+	case c.hasNoPort(address):
+		return fmt.Sprintf("the others cannot reach a member at %s: choose a port", address)
+	case !c.isDialable(address):
+		return fmt.Sprintf("%s names no host: %s", address, nameHostAdvice)
+	}
+	return ""
+}
+
+// mostDrawnID is the largest id that a member draws. JavaScript reads no larger number exactly.
+const mostDrawnID = 1<<53 - 1
+
+// DrawID returns the id in the identity file of a directory. If it cannot read one, it makes an id from
+// a random number. OpenIdentity then stores that id, or reports what is wrong with the file.
+func DrawID(files raftlog.FS, dir string, random uint64) uint64 {
+	if i, err := readIdentity(files, dir); err == nil {
+		return i.Get().ID
+	}
+	return 1 + random%mostDrawnID
+}
+
+// openIdentity opens the identity file. With Peers, it then fills in ID and Members.
+func (c *Config) openIdentity(files raftlog.FS, log *raftlog.Log) (*Identity, error) {
+	if c.hasPeers() {
+		c.ID = DrawID(files, c.Dir, rand.Uint64())
+		c.Members = map[uint64]string{c.ID: c.Address}
+	}
+	return OpenIdentity(files, c.Dir, IdentityRecord{ID: c.ID, DirID: cryptorand.Text()}, log)
+}
