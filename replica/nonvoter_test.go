@@ -120,6 +120,19 @@ func TestNonVoterReplacement(t *testing.T) {
 	}
 }
 
+func TestNonVoterDoesNotReplaceTheLastVoter(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, ctx := newCluster(t, 2), within(t, time.Minute)
+		replaced := make(chan error)
+		go func() { replaced <- c.Member(1).Replace(ctx, 1, 3, c.Address(3), replica.NonVoter) }()
+		time.Sleep(time.Second)
+		require.NoError(t, c.Member(1).Add(ctx, 2, c.Address(2), replica.NonVoter))
+		c.Start(3, joins)
+		assert.ErrorContains(t, <-replaced, "last voter")
+		assert.Equal(t, [2][]uint64{{1}, {2, 3}}, roles(t, c.Member(3)))
+	})
+}
+
 // The role is in the snapshots, also while the member is being added.
 func TestNonVoterStartsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

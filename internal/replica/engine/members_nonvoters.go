@@ -79,7 +79,7 @@ func (m *Membership) completion(id uint64) (*raftpb.ConfChangeV2, error) {
 	if err != nil {
 		return nil, err
 	}
-	if removal != nil {
+	if removal != nil && !slices.Equal(m.Conf.GetVoters(), []uint64{m.Candidates[id]}) { // it may have become the last voter
 		c.change.Changes = removal
 	}
 	return c.change, nil
