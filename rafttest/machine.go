@@ -108,6 +108,8 @@ const (
 	// OneHistory: all members that take part in a group belong to the same cluster, and still have
 	// everything that they have stored.
 	OneHistory Rule = machine.OneHistory
+	// Roles: a member votes or does not, as it was last asked to, and no non-voter is elected.
+	Roles Rule = machine.Roles
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = machine.Recovers
 )

@@ -65,6 +65,7 @@ const (
 	SingleCopy         = "answers of a single copy"
 	AppliedOnce        = "applied once"
 	OneHistory         = "one history"
+	Roles              = "roles"
 	Recovery           = "recovery"
 )
 
@@ -88,7 +89,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		tableEpochs, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tablePrograms, tableEpochs, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.

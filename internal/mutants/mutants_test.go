@@ -30,7 +30,7 @@ var rules = []string{
 	mutants.StateMachineSafety, mutants.CommitOnlyGrows, mutants.TermOnlyGrows, mutants.LogMatching,
 	mutants.PreVotePurity, mutants.Liveness, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
-	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory,
+	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {
@@ -64,9 +64,13 @@ func TestMutantNumbers(t *testing.T) {
 		}
 		rows[strings.TrimRight(m.Number, "abcde")] = true
 	}
-	for row := 1; row <= len(rows); row++ {
-		assert.True(t, rows[strconv.Itoa(row)], "row %d", row)
+	numbered := 0
+	for _, row := range []int{1, 220} { // each block of numbers has no gaps
+		for ; rows[strconv.Itoa(row)]; row++ {
+			numbered++
+		}
 	}
+	assert.Len(t, rows, numbered)
 	assert.GreaterOrEqual(t, len(rows), 71)
 	assert.GreaterOrEqual(t, heldOut, 25)
 }

@@ -37,14 +37,29 @@ func (m *Member) begin(c *engine.Call, err error) *Call {
 	return s
 }
 
+// CallOptions say how a command is sent.
+type CallOptions struct {
+	// Leads is the term of a context of Leading, or 0.
+	Leads uint64
+}
+
 // Do begins a call like replica.Member.Do.
-func (m *Member) Do(command any) (*Call, error) {
+func (m *Member) Do(command any, how CallOptions) (*Call, error) {
 	data, err := m.host.machines.Encode(command)
 	if err != nil {
 		return nil, err
 	}
-	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...), Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
+	data = append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...)
+	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: data, Leads: how.Leads, Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
 }
+
+// Leading begins the call with which replica.Member.Leading waits for the log of this term.
+func (m *Member) Leading(term uint64) *Call {
+	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: term, Done: make(chan struct{}, 1)}, nil)
+}
+
+// AddWaiters changes the number of calls of replica.Member.Wait.
+func (m *Member) AddWaiters(n int32) { m.group.AddWaiters(n) }
 
 // Read begins a call like replica.Member.Read. When the call is done, the state machine may be
 // read.
@@ -60,8 +75,15 @@ func (m *Member) ReadStale(now, maxAge time.Duration) bool {
 }
 
 // Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
-func (m *Member) Add(id uint64, address string, former uint64) *Call {
-	return m.begin(engine.NewChange(raftpb.ConfChangeAddLearnerNode, id, engine.Candidate(id, address, former)))
+func (m *Member) Add(id uint64, address string, former uint64, nonVoter bool) *Call {
+	kind, details := new(engine.Membership).Addition(id, address, former, nonVoter)
+	return m.begin(engine.NewChange(kind, id, details))
+}
+
+// SetRole begins to demote or promote a member that this one knows.
+func (m *Member) SetRole(id uint64, nonVoter bool) *Call {
+	kind, details := m.view.Members.Addition(id, m.view.Members.Addresses[id], 0, nonVoter)
+	return m.begin(engine.NewChange(kind, id, details))
 }
 
 // Remove begins to remove a member.
@@ -109,7 +131,9 @@ func (c *Call) Done() (done bool, result any, err error) {
 		return true, nil, c.call.Err
 	}
 	if c.call.Kind == engine.CallRead {
-		c.member.fresh.Note(host.Moment{Steady: c.asked})
+		if c.call.Leads == 0 {
+			c.member.fresh.Note(host.Moment{Steady: c.asked})
+		}
 		return true, nil, nil
 	}
 	return true, c.member.machine.Value(c.call.Result), nil

@@ -72,7 +72,7 @@ func TestTicksWhileCommandsAreRefused(t *testing.T) {
 	for range 400 {
 		for _, m := range members {
 			if m.group.Summary().Leads {
-				_, err := m.Do(make([]byte, 3))
+				_, err := m.Do(make([]byte, 3), CallOptions{})
 				require.NoError(t, err)
 				refused++
 			}

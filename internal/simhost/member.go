@@ -68,12 +68,16 @@ type View struct {
 	Begun   bool
 	Cluster uint64
 	Lead    uint64
+	// Leads is the term in which this member leads, or 0. The members are those after the entry at Index.
+	Leads, Index uint64
 	// Resting is set if the idle group sends no heartbeats: see replica.Config.Quiesce.
 	Resting bool
 	Members map[uint64]string
 	Removed map[uint64]string
 	// Outgoing are the former voters in a joint configuration.
-	Voters, Outgoing []uint64
+	Voters, Outgoing, NonVoters []uint64
+	// Adds is set while a member is being added.
+	Adds bool
 }
 
 // Member is a member of one group on a Host.
@@ -219,9 +223,15 @@ func (m *Member) Ended() error {
 // View returns what the member knows of the cluster.
 func (m *Member) View() View {
 	now := m.group.Summary()
-	v := View{Lead: m.view.Lead, Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
 	if s := m.view.Members; s != nil {
 		v.Members, v.Removed, v.Voters, v.Outgoing = s.Addresses, s.Removed, s.Conf.GetVoters(), s.Conf.GetVotersOutgoing()
+		v.Adds = len(s.Candidates) > 0
+		for _, id := range s.Conf.GetLearners() {
+			if s.NonVoter(id) {
+				v.NonVoters = append(v.NonVoters, id)
+			}
+		}
 	}
 	return v
 }

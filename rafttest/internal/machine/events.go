@@ -1,6 +1,10 @@
 package machine
 
-import "time"
+import (
+	"time"
+
+	"github.com/raft/raft/internal/simhost"
+)
 
 func (r *machineRun) performEvent(e machineEvent) {
 	h, other := r.host(e.member), r.host(e.other)
@@ -71,6 +75,12 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 			}
 		}
 		r.begin(e.group, e.other)
+	case eventLeading:
+		r.askLeading(m)
+	case eventDecide:
+		r.askDecided(m.group, e)
+	case eventWait:
+		r.wait(m, r.now+e.length)
 	case eventMove:
 		r.ask(m, e)
 		r.relocate(m.group, e.other, e.length)
@@ -87,9 +97,13 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 		address = r.beside.address(e.other, 1)
 	}
 	switch e.what {
-	case eventDo:
-		c.command, c.giveUp = r.commandNumber(r.plan.seed, e.other), r.now+e.length
-		call, err := m.sim.Do(c.command)
+	case eventDo, eventDecide:
+		c.what, c.command, c.giveUp = eventDo, r.commandNumber(r.plan.seed, e.other), r.now+e.length
+		var how simhost.CallOptions
+		if e.what == eventDecide {
+			c.lead, how.Leads = g.truth.lead, g.truth.lead.term
+		}
+		call, err := m.sim.Do(c.command, how)
 		if err != nil {
 			r.fail(Deterministic, "the command %s cannot be encoded: %v", show(c.command), err)
 			return
@@ -103,21 +117,16 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 			g.truth.checkRead(m, g.truth.highestAt(r.now-e.length), "a stale read")
 		}
 		return
-	case eventAdd:
-		r.join(g, e.other, false)
-		c.call = m.sim.Add(e.other, address, 0)
-	case eventReplace:
-		if _, known := m.sim.View().Members[uint64(e.length)]; !known {
-			return // Member.Replace refuses to replace an unknown member
+	case eventAdd, eventReplace, eventObserver, eventDemote, eventPromote:
+		if !r.askRole(c, e, address) {
+			return
 		}
-		r.join(g, e.other, false)
-		c.call = m.sim.Add(e.other, address, uint64(e.length))
 	case eventForeign:
 		if r.beside == nil || g.member(e.other) != nil {
 			return
 		}
 		r.join(g, e.other, false).foreign = true
-		c.call = m.sim.Add(e.other, r.beside.address(e.other, 1), 0)
+		c.call = m.sim.Add(e.other, r.beside.address(e.other, 1), 0, false)
 	case eventRemove:
 		c.call = m.sim.Remove(e.other)
 	case eventMove:

@@ -119,7 +119,7 @@ func (g *machineGroup) atRest() bool {
 		return true
 	}
 	v := g.newest()
-	if v.Lead == 0 || len(v.Voters) == 0 || len(v.Voters) != len(v.Members) {
+	if v.Lead == 0 || len(v.Voters) == 0 || len(v.Voters)+len(v.NonVoters) != len(v.Members) || v.Adds {
 		return false
 	}
 	for _, m := range g.members {

@@ -38,6 +38,9 @@ func (r *machineRun) heal() {
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.noise(16)%6 == 0 {
 		r.checkStalledLeader(groups[0])
 	}
+	if groups := r.running(); len(groups) > 0 && r.plan.has(eventWait) {
+		r.checkWaiter(groups[0])
+	}
 	if r.plan.rests {
 		r.checkResting()
 	}
@@ -101,13 +104,16 @@ func (r *machineRun) checkResting() {
 			return !slices.ContainsFunc(groups, func(g *machineGroup) bool { return !g.all(are) })
 		}
 	}
-	resting := each(func(v simhost.View) bool { return v.Resting })
+	resting := each(isResting)
 	r.waitUntil(resting, "rest")
 	for _, g := range groups {
 		if r.failure == nil {
 			r.wake(g)
 		}
 		r.waitUntil(r.atRest, "serve a client of a group that rests")
+	}
+	for _, g := range groups {
+		r.checkRestingWithout(g)
 	}
 	r.waitUntil(resting, "rest again")
 	if r.failure != nil {

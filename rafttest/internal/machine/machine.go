@@ -30,6 +30,7 @@ const (
 	SingleCopy      cluster.Rule = "answers of a single copy"
 	AppliedOnce     cluster.Rule = "applied once"
 	OneHistory      cluster.Rule = "one history"
+	Roles           cluster.Rule = "roles"
 	Recovers        cluster.Rule = "recovery"
 )
 

@@ -32,10 +32,12 @@ type machineMember struct {
 	foreign bool
 	// begun: the member has stored that it takes part, in this cluster. applied is the highest index that its machine
 	// has reached. The machine does nothing before the step hangsUntil.
-	begun      bool
-	cluster    uint64
-	applied    uint64
-	hangsUntil int
+	begun       bool
+	cluster     uint64
+	applied     uint64
+	hangsUntil  int
+	onlyFollows bool // the member is a non-voter, and does not lead
+	waitsUntil  int  // the step at which the last client stops waiting for a change of the state, or 0
 	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
 	// made when the machine's state was last durable.
 	dir, synced string
@@ -56,6 +58,7 @@ func (r *machineRun) tend(m *machineMember) error {
 	switch {
 	case m.sim != nil:
 		r.fetchSnapshot(m)
+		r.endWait(m)
 		return r.runJobs(m)
 	case m.removed || m.absent() || r.now < m.startAt:
 		return nil
@@ -171,7 +174,7 @@ func (m *machineMember) close() {
 		g.left, g.leftAt = m.sim.View(), m.sim.Applied()
 	}
 	m.sim.Close()
-	m.sim, m.stopped = nil, false
+	m.sim, m.stopped, m.onlyFollows, m.waitsUntil = nil, false, false, 0
 }
 
 // runJobs performs the member's jobs that are due, such as applying entries or writing snapshots.

@@ -47,7 +47,7 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 func (r *machineRun) relocate(g *machineGroup, id uint64, down int) {
 	h := r.host(id)
 	if h == nil || h.sim == nil || !h.single || r.plan.earlier || r.plan.beside ||
-		r.plan.has(eventAdd, eventReplace, eventJoiners, eventWipe, eventDamage) ||
+		r.plan.has(eventAdd, eventReplace, eventObserver, eventJoiners, eventWipe, eventDamage) ||
 		slices.ContainsFunc(r.hosts, func(h *machineHost) bool { return h.port > 1 }) ||
 		slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.begun }) {
 		return

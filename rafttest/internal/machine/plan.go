@@ -89,6 +89,10 @@ func newPlan(seed uint64) *machinePlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
+	defer p.addPrograms()
+	if p.noise(20)%25 == 0 {
+		return newLonePlan(p, rng)
+	}
 	if rng.IntN(3) == 0 {
 		p.groups, p.founders = 2+rng.Uint64N(4), 3+rng.Uint64N(3)
 	}
@@ -291,7 +295,7 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 		if e.group != 0 {
 			fmt.Fprintf(&b, groupSign+"%d", e.group)
 		}
-		if e.what == eventDo {
+		if e.what == eventDo || e.what == eventDecide {
 			fmt.Fprintf(&b, commentSign+" %s", strings.NewReplacer("\n", " ", "`", "'").Replace(command(e.other)))
 		}
 		b.WriteByte('\n')
@@ -329,8 +333,8 @@ func parsePlan(text string) (*machinePlan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rafttest: a line of the schedule is %q: %w", line, err)
 		}
-		if !slices.Contains(eventKinds, e.what) {
-			return nil, fmt.Errorf("rafttest: the schedule has the unknown event %q; known are %v", e.what, eventKinds)
+		if known := slices.Concat(eventKinds, programKinds); !slices.Contains(known, e.what) {
+			return nil, fmt.Errorf("rafttest: the schedule has the unknown event %q; known are %v", e.what, known)
 		}
 		p.events = append(p.events, e)
 	}
@@ -339,7 +343,8 @@ func parsePlan(text string) (*machinePlan, error) {
 
 // lossless reports whether the plan's faults only cause delays. If so, every client must get a result.
 func (p *machinePlan) lossless() bool {
-	return !p.earlier && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign)
+	return !p.earlier && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign,
+		eventObserver, eventDemote, eventPromote)
 }
 
 // has reports whether the plan has an event of one of these kinds.

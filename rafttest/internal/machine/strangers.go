@@ -125,6 +125,7 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 		r.fail(OneHistory, "%v has given its cluster the id of another one", m)
 	}
 	m.begun, m.applied, m.cluster = true, max(m.applied, m.sim.Applied()), v.Cluster
+	g.truth.checkRoles(m, v)
 	for _, id := range v.Voters {
 		if voter := g.member(id); voter != nil && !voter.founder && voter.applied == 0 && !r.plan.earlier {
 			r.fail(Recovers, "%v has become a voter before its machine has applied anything", voter)

@@ -31,6 +31,8 @@ type machineTruth struct {
 	// executed the log up to readerIndex.
 	reader      replicasim.Copy
 	readerIndex uint64
+	roles       []role       // in the order of the log
+	lead        *leadContext // the latest one
 }
 
 type trueEntry struct {
@@ -45,6 +47,8 @@ type machineClient struct {
 	what    string
 	command any
 	call    *simhost.Call
+	role    *role        // what a change of the members asks for, or nil
+	lead    *leadContext // the context of the call, or the one that it asks for; or nil
 	// knownIndex is the highest log index whose effect any client had seen when this request was
 	// sent.
 	knownIndex uint64
@@ -159,6 +163,9 @@ func (t *machineTruth) append(m *machineMember, e simhost.Entry) {
 	if e.Tag.Origin != 0 {
 		t.places[e.Tag] = e.Index
 	}
+	if e.Tag.Origin != 0 && !e.IsCommand {
+		t.noteRole(e)
+	}
 }
 
 // place returns the log index of a client's command, or 0. The run fails if the log has the command
@@ -180,6 +187,10 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 	}
 	if c.what == eventRead {
 		t.checkRead(c.member, c.knownIndex, "a read")
+		return
+	}
+	if c.what == eventLeading {
+		t.leads(c)
 		return
 	}
 	index := t.place(c)
@@ -255,13 +266,16 @@ func (t *machineTruth) checkEnd() {
 	}
 	lossless := t.r.plan.lossless() && !t.group.fetched
 	for _, c := range t.clients {
-		if c.what == eventRead {
+		if c.what == eventRead || c.what == eventLeading {
 			continue
 		}
 		index := t.place(c)
+		if c.lead != nil && index > 0 {
+			t.checkBound(c, index)
+		}
 		switch {
 		case c.err == nil || !c.over:
-		case lossless && !errors.Is(c.err, errGaveUp):
+		case lossless && !errors.Is(c.err, errGaveUp) && (c.lead == nil || !errors.Is(c.err, replica.ErrDeposed)):
 			t.r.fail(AppliedOnce, "%s on %v has no result, although no member was down, removed, or needed a snapshot: %v", c.describe(), c.member, c.err)
 		case errors.Is(c.err, replica.ErrNoEffect) && index > 0:
 			t.r.fail(AppliedOnce, "%s on %v was applied at %d, although its client got the error: %v", c.describe(), c.member, index, c.err)
