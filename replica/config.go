@@ -96,6 +96,9 @@ type Config struct {
 	// SnapshotRate limits how many bytes per second are written to snapshots, and how many are sent
 	// to other members. It must be at least 1 MiB, or 0 for no limit.
 	SnapshotRate int64
+	// VerifyEvery, if set, makes the leader compare the states of all members at this interval, as
+	// Member.Verify does. Each comparison costs each member about as much as a snapshot.
+	VerifyEvery time.Duration
 
 	// Logger receives all log lines. Changes of leaders and members have level Info. If it blocks,
 	// up to 10,000 lines wait for it, and the member goes on. Default: slog.Default().

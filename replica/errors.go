@@ -23,6 +23,8 @@ var (
 	ErrFull = raftlog.ErrFull
 	// ErrDeposed: the call has a context of Member.Leading, and that leadership has ended.
 	ErrDeposed = engine.ErrDeposed
+	// ErrDiverged: Member.Verify has found members whose states differ. The message names them.
+	ErrDiverged = engine.ErrDiverged
 	// ErrClosed: Member.Close or Host.Close was called.
 	ErrClosed = engine.ErrClosed
 	// ErrConfig: the Config or the state machine cannot be used. The message says why.

@@ -20,6 +20,8 @@ type HostMetrics struct {
 	// Degraded is the number of running groups that have a member on a silent host: one from which
 	// nothing has arrived for 20 ticks. Resting is the number of groups that rest (Config.Quiesce).
 	Degraded, Resting int
+	// Diverged is the number of running groups whose members have different states: see Member.Verify.
+	Diverged int
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
 	// of all groups.
 	Commands, Reads, Failed                          uint64
@@ -38,7 +40,7 @@ type HostMetrics struct {
 func (h *Host) Metrics() HostMetrics {
 	t, log, calls := h.host.Totals(), h.host.Log().Stats(), &h.host.counts
 	return HostMetrics{
-		ID: h.host.ID(), Running: t.Running, Stopped: t.Stopped, Leading: t.Leading, Leaderless: t.Leaderless, Degraded: t.Degraded, Resting: t.Resting,
+		ID: h.host.ID(), Running: t.Running, Stopped: t.Stopped, Leading: t.Leading, Leaderless: t.Leaderless, Degraded: t.Degraded, Resting: t.Resting, Diverged: t.Diverged,
 		Commands: calls.commands.Load(), Reads: calls.reads.Load(), Failed: calls.failed.Load(),
 		Elections: t.Counts.Elections, SnapshotsSaved: t.Counts.Saved, SnapshotsSent: t.Counts.Sent, SnapshotsReceived: t.Counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: h.host.Log().Full() != nil,
@@ -60,5 +62,6 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		metric{"groups_leaderless", "gauge", "Groups on this host without a known leader.", m.Leaderless},
 		metric{"groups_degraded", "gauge", "Groups on this host that have a member on a silent host.", m.Degraded},
 		metric{"groups_resting", "gauge", "Groups on this host that rest.", m.Resting},
+		metric{"groups_diverged", "gauge", "Groups on this host whose members have different states.", m.Diverged},
 	))
 }

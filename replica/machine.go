@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -23,7 +24,8 @@ type Machine[C, R any] interface {
 	Apply(C) R
 
 	// Snapshot returns a function that writes the current state. Apply may be called while that
-	// function runs. So Snapshot must copy everything that Apply may change.
+	// function runs. So Snapshot must copy everything that Apply may change. The function is always called,
+	// once, so it may end a transaction. With Member.Backup or Member.Verify, several may run at a time.
 	Snapshot() (func(io.Writer) error, error)
 
 	// Restore replaces the whole state. Its input was written by a function that Snapshot returned.
@@ -51,6 +53,48 @@ type Persistent interface {
 	// Sync makes everything durable that was committed before the call. It is called before old
 	// entries are removed from the log. Other methods may run at the same time.
 	Sync() error
+}
+
+// Position is a place in the log. Each command has a higher Index than the one before, but not every
+// index belongs to a command. Term is the term of the leader that has accepted the command.
+type Position struct{ Index, Term uint64 }
+
+// Positioned is implemented by a Machine that needs the place of its commands in the log, for example as
+// a version or a fencing token.
+type Positioned interface {
+	// At is called before each Apply, with the same position on all members. It is also called before
+	// each Restore, with the position of that snapshot. Members take their snapshots at different
+	// positions, so the state must not depend on that one.
+	At(Position)
+}
+
+// Digester is implemented by a Machine whose snapshots of equal states may have different bytes, as
+// package gob gives for a map. Member.Verify then compares digests in place of snapshots.
+type Digester interface {
+	// Digest is like Machine.Snapshot, but the function must write the same bytes for equal states.
+	Digest() (func(DigestWriter) error, error)
+}
+
+// DigestWriter computes a hash of the bytes that it gets.
+type DigestWriter interface{ io.Writer }
+
+func init() { host.FindExtras = findExtras }
+
+func findExtras(machine any) (extras *host.Extras) {
+	if p, ok := machine.(Positioned); ok {
+		extras = &host.Extras{At: func(index, term uint64) { p.At(Position{Index: index, Term: term}) }}
+	}
+	if d, ok := machine.(Digester); ok {
+		extras = cmp.Or(extras, &host.Extras{})
+		extras.Digest = func() (func(io.Writer) error, error) {
+			write, err := d.Digest()
+			if write == nil {
+				return nil, err
+			}
+			return func(w io.Writer) error { return write(w) }, err
+		}
+	}
+	return extras
 }
 
 // typed is the state machine of a member, and the encoding of its commands.

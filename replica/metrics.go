@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"time"
@@ -71,6 +72,7 @@ func (m Metrics) WritePrometheus(w io.Writer) error {
 		metric{"applied_index", "gauge", "The last command that the machine has applied.", m.Status.Applied},
 		metric{"last_index", "gauge", "The end of the log.", m.Status.LastIndex},
 		metric{"snapshot_index", "gauge", "The last command in the newest snapshot.", m.Status.Snapshot},
+		metric{"diverged", "gauge", "1 if the states of the members differ.", oneIf(slices.ContainsFunc(m.Status.Members, func(s MemberStatus) bool { return s.Diverged }))},
 	))
 }
 

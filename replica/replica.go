@@ -35,7 +35,8 @@ type pending[R any] struct {
 }
 
 // Open starts a member from the data in cfg.Dir. The state machine must be new, and nothing else
-// may use it until the member ends.
+// may use it until the member ends. To begin with existing data, call Member.Restore: other members
+// never get a state that the machine had before Open.
 //
 // Open returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only
 // the time until Open returns. The error matches ErrConfig if the Config or the state machine
@@ -77,12 +78,9 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 // has ended, the error also matches ErrClosed or the error that Err returns.
 func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err error) {
 	defer func() { m.counted(engine.CallCommand, err) }()
-	data, err := m.typed.Encode(command)
+	data, err := m.encode(command)
 	if err != nil {
-		return result, engine.NoEffect(fmt.Errorf("encoding the command: %w", err))
-	}
-	if size := len(data) - wire.TagSize; size > wire.MaxCommand {
-		return result, engine.NoEffect(fmt.Errorf("the command has %d bytes, more than %d", size, wire.MaxCommand))
+		return result, err
 	}
 	p := m.pending.Get().(*pending[R])
 	p.call.Kind, p.call.Data = engine.CallCommand, data
@@ -92,6 +90,18 @@ func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err erro
 	result, err = p.result, p.call.Err
 	m.recycle(p)
 	return result, err
+}
+
+// encode returns room for a tag, followed by the command. Its error matches ErrNoEffect.
+func (m *Member[M, C, R]) encode(command C) ([]byte, error) {
+	data, err := m.typed.Encode(command)
+	if err != nil {
+		return nil, engine.NoEffect(fmt.Errorf("encoding the command: %w", err))
+	}
+	if size := len(data) - wire.TagSize; size > wire.MaxCommand {
+		return nil, engine.NoEffect(fmt.Errorf("the command has %d bytes, more than %d", size, wire.MaxCommand))
+	}
+	return data, nil
 }
 
 func (m *Member[M, C, R]) recycle(p *pending[R]) {

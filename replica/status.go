@@ -27,6 +27,8 @@ type Status struct {
 	FirstIndex, LastIndex uint64 // the ends of the stored log
 	// LastTerm is the term of the entry at LastIndex.
 	LastTerm uint64
+	// Restoring is the number of bytes that this member has got of a backup that is being restored, or 0.
+	Restoring int64
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -54,6 +56,9 @@ type MemberStatus struct {
 	// LastError says why the member on which Status was called cannot connect to the member described
 	// here, and what to do. It is empty while the connection works. The text is for people, and may change.
 	LastError string
+	// Diverged: the last comparison (Member.Verify) in which this member took part found another state on it
+	// than on most members. It is false after a restart of the member on which Status was called.
+	Diverged bool
 }
 
 // Status returns the current status. After this member has ended, only ID is set.
@@ -80,7 +85,7 @@ func (h *Host) Status() []GroupStatus {
 func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring,
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

@@ -93,7 +93,7 @@ var tableHost = []Mutant{
 		New:    "	return nil\n",
 	},
 	{
-		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner.go",
+		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner_snapshots.go",
 		Change: "The log is compacted although the Sync of a Persistent machine has failed.",
 		Old:    "err = syncMachine(r.disk)",
 		New:    "_ = syncMachine(r.disk)",

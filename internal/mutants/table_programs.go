@@ -34,8 +34,8 @@ var tablePrograms = []Mutant{
 		Number: "222a", Name: "deposed-leader-forwards", File: "internal/replica/engine/call.go",
 		Change:   "A command with a context of Leading is forwarded to the next leader.",
 		Expected: rules(BoundProposals),
-		Old:      "	if c.Leads == 0 {\n		return false",
-		New:      "	if c.Leads == 0 || c.Kind != CallRead {\n		return false",
+		Old:      "	if c.Leads.Term == 0 {\n		return false",
+		New:      "	if c.Leads.Term == 0 || c.Kind != CallRead {\n		return false",
 	},
 	{
 		Number: "222b", Name: "leading-does-not-wait", File: "internal/replica/engine/reads.go",

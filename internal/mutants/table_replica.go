@@ -6,8 +6,8 @@ var tableReplica = []Mutant{
 		Number: "35", Name: "replays-what-is-on-disk", File: "internal/replica/host/runner.go",
 		Change:   "After a restart, a machine that keeps its state on disk gets the whole log. Entries are applied twice.",
 		Expected: rules(SingleCopy),
-		Old:      `len(e.Data) >= wire.TagSize && e.Index > r.diskIndex {`,
-		New:      `len(e.Data) >= wire.TagSize {`,
+		Old:      `wire.IsCommand(e) && e.Index > r.diskIndex {`,
+		New:      `wire.IsCommand(e) {`,
 	},
 	{
 		Number: "36", Name: "result-of-another-command", File: "internal/replica/engine/applying.go",
@@ -38,7 +38,7 @@ var tableReplica = []Mutant{
 		New:      "		if n <= first && n < newest {\n",
 	},
 	{
-		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner.go",
+		Number: "40", Name: "log-cut-before-the-machine-is-durable", File: "internal/replica/host/runner_snapshots.go",
 		Change:   "The log is compacted without a Sync of the machine. A power failure loses the machine's last commits.",
 		Expected: rules(Recovery),
 		Old:      `err = syncMachine(r.disk)`,

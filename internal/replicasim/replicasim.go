@@ -54,9 +54,7 @@ type machines[M host.Machine[C, R], C, R any] struct {
 }
 
 func (s *machines[M, C, R]) Copy(dir string) (Copy, error) {
-	c := &machineCopy[M, C, R]{typed: s.typed}
-	c.typed.Machine = s.create(dir)
-	return c, nil
+	return &machineCopy[M, C, R]{typed: s.typed.With(s.create(dir))}, nil
 }
 
 func (s *machines[M, C, R]) Encode(command any) ([]byte, error) {

@@ -50,12 +50,12 @@ func (m *Member) Do(command any, how CallOptions) (*Call, error) {
 		return nil, err
 	}
 	data = append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...)
-	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: data, Leads: how.Leads, Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
+	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: data, Leads: engine.Leadership{Term: how.Leads}, Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
 }
 
 // Leading begins the call with which replica.Member.Leading waits for the log of this term.
 func (m *Member) Leading(term uint64) *Call {
-	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: term, Done: make(chan struct{}, 1)}, nil)
+	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: engine.Leadership{Term: term}, Done: make(chan struct{}, 1)}, nil)
 }
 
 // AddWaiters changes the number of calls of replica.Member.Wait.
@@ -131,7 +131,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 		return true, nil, c.call.Err
 	}
 	if c.call.Kind == engine.CallRead {
-		if c.call.Leads == 0 {
+		if c.call.Leads.Term == 0 {
 			c.member.fresh.Note(host.Moment{Steady: c.asked})
 		}
 		return true, nil, nil

@@ -223,7 +223,7 @@ func (m *Member) Ended() error {
 // View returns what the member knows of the cluster.
 func (m *Member) View() View {
 	now := m.group.Summary()
-	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	v := View{Lead: m.view.Lead, Leads: m.view.Leads.Term, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
 	if s := m.view.Members; s != nil {
 		v.Members, v.Removed, v.Voters, v.Outgoing = s.Addresses, s.Removed, s.Conf.GetVoters(), s.Conf.GetVotersOutgoing()
 		v.Adds = len(s.Candidates) > 0

@@ -20,7 +20,7 @@ type applying struct {
 	// owesApplied is the index in an unanswered FrameAskApplied, or 0.
 	owesApplied uint64
 	// deferred holds committed entries and received snapshots, in order, that wait until a write is
-	// durable.
+	// durable, or for the file of a restore.
 	deferred []deferred
 	replayed replay
 }
@@ -88,6 +88,9 @@ func (a *applying) deferSnapshot(mark uint64, info *SnapshotInfo) {
 func (g *Group) commitDeferred() error {
 	for len(g.applying.deferred) > 0 && g.applying.deferred[0].mark <= g.writes.durableMark {
 		next := g.applying.deferred[0]
+		if next.snapshot == nil && g.restores.assembling() {
+			break
+		}
 		g.applying.deferred = slices.Delete(g.applying.deferred, 0, 1)
 		if next.snapshot != nil {
 			g.install(next.snapshot)
@@ -98,17 +101,51 @@ func (g *Group) commitDeferred() error {
 	return nil
 }
 
-// commit gives committed entries to the state machine.
+// commit gives committed entries to the state machine. It defers those that must wait for the file of a restore.
 func (g *Group) commit(entries []*raftpb.Entry) error {
+	for len(entries) > 0 && g.err == nil {
+		if g.mustAssemble(entries[0]) {
+			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
+			break
+		}
+		n := inOneTask(entries)
+		if err := g.hand(entries[:n:n]); err != nil {
+			return err
+		}
+		entries = entries[n:]
+	}
+	return nil
+}
+
+// inOneTask returns how many of the entries make the next task. The last piece of a restore begins a task, and a
+// marker ends one. Of several markers, only the last one counts: the rounds of the others are over.
+func inOneTask(entries []*raftpb.Entry) int {
+	n, marked := len(entries), 0
+	for i, e := range entries {
+		if i > 0 && isLastPiece(e) {
+			n = i
+			break
+		} else if wire.MarkerOf(e) != 0 {
+			marked = i + 1
+		}
+	}
+	return cmp.Or(marked, n)
+}
+
+// hand makes a task of committed entries.
+func (g *Group) hand(entries []*raftpb.Entry) error {
 	t := Task{Group: g, Entries: entries}
 	for i, e := range entries {
+		var c *Call
+		if g.restores.work != nil || wire.IsPiece(e) {
+			c = g.followRestore(e, &t)
+		}
 		if e.Term > g.applying.term {
 			g.applying.term = e.Term
 			g.calls.lost(g.calls.next(), e.Term)
 		}
 		g.snapshots.logGrew(len(e.Data))
 		g.retention.grow(len(e.Data))
-		var c *Call
 		if e.Type != raftpb.EntryNormal {
 			change, err := g.applyChange(e)
 			if err != nil {
@@ -120,7 +157,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 				return err
 			}
 			c = g.calls.take(wire.ReadTag(change.GetContext()))
-		} else {
+		} else if c == nil {
 			c = g.calls.take(wire.ReadTag(e.Data))
 		}
 		if c != nil {
@@ -137,6 +174,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 	g.followAddress()
 	g.calls.retry()
 	g.calls.checkFence(g.applying.index)
+	t.Digest = g.beginDigest(entries[len(entries)-1])
 	t.Save = g.saveSnapshot()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, t)
 	return nil
@@ -179,6 +217,7 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.applying.index, g.applying.term = info.Index, info.Term
 	g.stall.handed(info.Index, g.engine.now)
 	g.calls.replaced(info.Term)
+	g.dropRestore()
 	g.setMembers(info.Members)
 	g.viewChanged()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Restore: info})

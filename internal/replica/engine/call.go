@@ -11,16 +11,24 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Call is a request of one caller: a command, a read or a change of the members. Each call is
+// Call is a request of one caller, such as a command, a read or a change of the members. Each call is
 // finished exactly once, even if its caller has given up.
 type Call struct {
 	Kind CallKind
 	// Data is a tag that identifies the proposal, followed by the encoded command.
 	Data   []byte
 	change *raftpb.ConfChangeV2 // only for CallChange
-	// Leads, unless it is 0, binds the call to a term in which this member leads. A command or a change is
-	// appended in that term or never. A read waits for the whole log, and asks no other member.
-	Leads uint64
+	// Leads, unless it is zero, binds the call to a leadership of this member. A command or a change is
+	// appended during that leadership or never. A read waits for the whole log, and asks no other member.
+	Leads Leadership
+	// Ordered: this command must not overtake earlier ordered commands (calls_order.go).
+	Ordered bool
+	// Caller, if set, is asked before each proposal. So no command is proposed after one that has failed for
+	// the same reason.
+	Caller interface{ GaveUp() error }
+	// number counts the calls of a group. after is the number of the proposal that this one follows, or 0.
+	// For a CallSnapshot or a CallVerify, after is the last index that the machine had got before the call.
+	number, after uint64
 	// term and at are the term and the tick at which the call was proposed.
 	term uint64
 	at   uint64
@@ -33,7 +41,7 @@ type Call struct {
 	Err    error
 	Done   chan struct{}
 	// Slots limits the group's unfinished calls. This call holds one slot until it is finished.
-	// It is nil if no caller waits.
+	// It is nil if no caller waits. If Done is nil, Leave is the only sign that the call has ended.
 	Slots interface{ Leave() }
 }
 
@@ -45,7 +53,13 @@ const (
 	CallCommand CallKind = iota
 	CallRead
 	CallChange
+	CallPiece
+	CallSnapshot
+	CallVerify
 )
+
+// hasOutcome reports whether the errors of a call must say whether it has had an effect.
+func (k CallKind) hasOutcome() bool { return k == CallCommand || k == CallChange || k == CallPiece }
 
 // callState decides which error a caller gets if it gives up.
 type callState = int32
@@ -61,7 +75,7 @@ const (
 
 // Reset prepares a finished call for its next use.
 func (c *Call) Reset() {
-	c.Err, c.Data, c.Leads = nil, nil, 0
+	c.Err, c.Data, c.Leads, c.Ordered = nil, nil, Leadership{}, false
 	c.state.Store(callWaiting)
 }
 
@@ -71,13 +85,15 @@ func (c *Call) Finish(err error) {
 	if c.Slots != nil {
 		c.Slots.Leave()
 	}
-	c.Done <- struct{}{}
+	if c.Done != nil {
+		c.Done <- struct{}{}
+	}
 }
 
 // Abandon is called when the caller gives up. The returned error wraps cause, and says whether the
 // command may still take effect. The engine may still finish the call afterwards.
 func (c *Call) Abandon(cause error) error {
-	if c.Kind == CallRead {
+	if !c.Kind.hasOutcome() {
 		c.state.Store(callAbandoned)
 		return cause
 	}
@@ -88,10 +104,10 @@ func (c *Call) Abandon(cause error) error {
 	return UnknownOutcome(cause)
 }
 
-// Fail finishes a call with an error. Except for a read, the error says whether the call may have
-// an effect.
+// Fail finishes a call with an error. If it could change the state or the members, the error says
+// whether it may have an effect.
 func (c *Call) Fail(cause error) {
-	if c.Kind == CallRead {
+	if !c.Kind.hasOutcome() {
 		c.Finish(cause)
 		return
 	}
@@ -102,13 +118,24 @@ func (c *Call) Fail(cause error) {
 	c.Finish(&outcomeError{outcome: outcome, cause: cause})
 }
 
-// isDeposed reports whether the call is bound to a leadership that has ended.
+// isDeposed reports whether the call is bound to a term in which this member no longer leads.
 func (c *Call) isDeposed(rn *raft.RawNode) bool {
-	if c.Leads == 0 {
+	if c.Leads.Term == 0 {
 		return false
 	}
 	s := rn.BasicStatus()
-	return s.RaftState != raft.StateLeader || s.Term != c.Leads
+	return s.RaftState != raft.StateLeader || s.Term != c.Leads.Term
+}
+
+// obstacle returns why a waiting call must not be proposed any more, or nil.
+func (c *Call) obstacle(rn *raft.RawNode) error {
+	if c.isDeposed(rn) {
+		return ErrDeposed
+	}
+	if c.Caller != nil {
+		return c.Caller.GaveUp()
+	}
+	return nil
 }
 
 // ErrAbandoned is the error of a call whose caller gave up before the call had an effect.

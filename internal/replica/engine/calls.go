@@ -29,6 +29,8 @@ type calls struct {
 	// in order.
 	firstUnsent uint64
 	fence       fence
+	added       uint64 // the number of calls so far
+	order       *order // nil unless commands are ordered
 }
 
 // mostProposed limits the bytes of a member's proposals that are not committed yet. Further calls wait
@@ -48,8 +50,11 @@ const (
 func (g *Group) propose() {
 	e, q := g.engine, &g.calls
 	e.proposed += q.bytes - q.counted
-	if q.counted = q.bytes; len(q.waiting) > 0 {
+	if q.counted = q.bytes; len(q.waiting) > 0 && !g.isRestoring() {
 		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
+		if q.order != nil {
+			q.order.checked = g.leader.isSelf || e.supports(g.leader.id, wire.FeatureOrder)
+		}
 		q.propose(g.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)))
 		e.proposed, q.counted = e.proposed+q.bytes-q.counted, q.bytes
 	}
@@ -88,12 +93,12 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 	term := rn.BasicStatus().Term
 	n := 0
 	for _, c := range q.waiting {
-		if q.bytes >= most {
+		if q.bytes >= most || c.Ordered && !q.order.admits(term) {
 			break
 		}
-		if c.isDeposed(rn) {
+		if why := c.obstacle(rn); why != nil {
 			if !c.dropAbandoned() {
-				c.Fail(ErrDeposed)
+				c.Fail(why)
 			}
 			n++
 			continue
@@ -106,6 +111,9 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 		c.term, c.at = term, now
 		err := q.proposeOne(rn, c)
 		if err == nil {
+			if c.Ordered {
+				q.order.proposed(c, q.next())
+			}
 			q.proposed, q.bytes = append(q.proposed, c), q.bytes+len(c.Data)
 			n++
 			continue
@@ -149,8 +157,12 @@ func (q *calls) take(t wire.Tag) *Call {
 // forget takes element i out of q.proposed, and returns it. It may be nil.
 func (q *calls) forget(i int) *Call {
 	c := q.proposed[i]
-	if c != nil {
-		q.proposed[i], q.bytes = nil, q.bytes-len(c.Data)
+	if c == nil {
+		return nil
+	}
+	q.proposed[i], q.bytes = nil, q.bytes-len(c.Data)
+	if c.Ordered {
+		q.order.unsettled--
 	}
 	return c
 }
@@ -178,27 +190,29 @@ func (q *calls) lost(end, before uint64) {
 // proposeAgain moves calls from q.proposed back to the queue. It moves a call if the number of its
 // proposal is below `end`, and the callback `lost` returns true for the proposal's term.
 func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
-	var again []*Call
 	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
 		if c := q.proposed[i]; c != nil && lost(c.term) {
 			q.forget(int(i))
-			if c.again() {
-				again = append(again, c)
+			if q.noteGap(c); c.again() {
+				q.putBack(c)
 			}
 		}
 	}
 	q.trim()
-	q.waiting = slices.Insert(q.waiting, 0, again...)
 }
 
 // dropped handles the leader's refusal of the proposal with this number. Depending on the reason,
 // the call is proposed again later, or fails.
 func (q *calls) dropped(seq uint64, why error) {
 	c := q.take(wire.Tag{Origin: q.self, Seq: seq})
-	switch {
-	case c == nil || !c.again():
+	if c == nil {
+		return
+	}
+	switch q.noteGap(c); {
+	case !c.again():
 	case why == tryAgain:
-		q.waiting, q.held = slices.Insert(q.waiting, 0, c), true
+		q.putBack(c)
+		q.held = true
 	default:
 		c.Fail(why)
 	}
@@ -287,8 +301,13 @@ func (q *calls) oldest() *Call {
 
 // refuseCommands fails the commands that were not proposed yet.
 func (q *calls) refuseCommands(why error) {
+	q.refuseSome(why, func(c *Call) bool { return c.Kind == CallCommand })
+}
+
+// refuseSome fails the chosen ones of the calls that were not proposed yet.
+func (q *calls) refuseSome(why error, chosen func(*Call) bool) {
 	q.waiting = slices.DeleteFunc(q.waiting, func(c *Call) bool {
-		refused := c.Kind == CallCommand
+		refused := chosen(c)
 		if refused {
 			c.Fail(why) // afterwards, c belongs to its caller
 		}
@@ -311,6 +330,9 @@ func (g *Group) askFence() {
 
 func (q *calls) releaseMemory() {
 	q.waiting, q.proposed = unlessEmpty(q.waiting), unlessEmpty(q.proposed)
+	if len(q.waiting)+len(q.proposed) == 0 {
+		q.order = nil
+	}
 }
 
 // Proposal returns the tag with which a call was proposed, if it still waits for that proposal.

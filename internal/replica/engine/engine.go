@@ -46,11 +46,12 @@ type Engine struct {
 	batches     sync.Pool // written batches, whose memory later writes use again
 	// snapshots and stalledSnapshots are the results of Group.turns.
 	snapshots, stalledSnapshots snapshotTurns
-	proposed                    int   // the sum of calls.bytes over all groups
-	leastRetained               int64 // Config.LeastRetained
-	full                        error // why the log cannot grow, or nil
-	allowance                   int   // while the log is full: the bytes of entries that are still accepted
-	anyFull                     bool  // another host has a full disk
+	proposed                    int    // the sum of calls.bytes over all groups
+	verifyTicks                 uint64 // Config.VerifyTicks
+	leastRetained               int64  // Config.LeastRetained
+	full                        error  // why the log cannot grow, or nil
+	allowance                   int    // while the log is full: the bytes of entries that are still accepted
+	anyFull                     bool   // another host has a full disk
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       Output
@@ -76,6 +77,8 @@ type Config struct {
 	MostSaving int
 	// LeastRetained is the least limit for the log that a leader keeps for a follower. 0 means the default.
 	LeastRetained int64
+	// VerifyTicks is the time between two comparisons of a group's states, or 0 for none.
+	VerifyTicks uint64
 }
 
 // New returns an engine without groups.
@@ -83,8 +86,8 @@ func New(cfg Config) *Engine {
 	e := &Engine{
 		self: cfg.Self.ID, dirID: cfg.Self.DirID, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
-		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
-		groups:    map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
+		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks,
+		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
 	}
 	e.stalledSnapshots = e.snapshots
@@ -207,6 +210,7 @@ func (e *Engine) tick() {
 		e.releaseMemory()
 	}
 	e.skipStuck()
+	e.verifyInTurn()
 	for i := 0; i < len(e.awake); {
 		g := e.awake[i].g
 		if e.now >= e.awake[i].due || e.now%pausedTicks == 0 {

@@ -15,6 +15,7 @@ var (
 	ErrIdentity       = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
 	ErrFull           = raftlog.ErrFull
 	ErrDeposed        = errors.New("replica: the leadership of this member has ended")
+	ErrDiverged       = errors.New("replica: the states of the members differ")
 	ErrClosed         = errors.New("replica: closed")
 	ErrConfig         = errors.New("replica: invalid config")
 )
@@ -39,6 +40,14 @@ type outcomeError struct{ outcome, cause error }
 
 // NoEffect returns an error that matches ErrNoEffect and its cause.
 func NoEffect(cause error) error { return &outcomeError{outcome: ErrNoEffect, cause: cause} }
+
+// WithoutEffect turns the error of a step that has no effect by itself into one that matches ErrNoEffect.
+func WithoutEffect(err error) error {
+	if outcome, is := errors.AsType[*outcomeError](err); is {
+		err = outcome.cause
+	}
+	return NoEffect(err)
+}
 
 // UnknownOutcome returns an error that matches ErrUnknownOutcome and its cause.
 func UnknownOutcome(cause error) error {

@@ -3,6 +3,7 @@ package engine
 import (
 	"log/slog"
 	"maps"
+	"math"
 	"slices"
 	"unsafe"
 
@@ -43,6 +44,8 @@ type Group struct {
 	belonging belonging // the cluster of this member, and whom it believes
 	snapshots snapshots // the snapshot files, and their transfers
 	retention retention // how much log is kept
+	restores  restores  // the backup that passes through the log
+	verifying verifying // whether the states of the members are equal
 	counts    Counts
 }
 
@@ -73,6 +76,7 @@ func (g *Group) releaseMemory() {
 	g.applying.releaseMemory()
 	g.stall.releaseMemory(g.engine.now)
 	g.belonging.releaseMemory()
+	g.verifying.releaseMemory()
 }
 
 // unlessEmpty returns nil in place of an empty slice, so that its array can be freed.
@@ -95,14 +99,20 @@ func (g *Group) begin(c *Call) {
 	switch {
 	case g.isRemoved():
 		c.Fail(ErrRemoved)
-	case c.isDeposed(g.rn):
+	case c.isDeposed(g.rn) || c.Leads.Term != 0 && c.Leads.Restored != g.restores.last:
 		c.Fail(ErrDeposed)
 	case c.Kind == CallChange && g.checkVersions(c.change) != nil:
 		c.Fail(g.checkVersions(c.change))
-	case c.Kind == CallRead && c.Leads != 0:
+	case c.Kind == CallRead && c.Leads.Term != 0:
 		g.reads.afterLog(g.rn, c)
 	case c.Kind == CallRead:
 		g.reads.add(c)
+	case c.Kind == CallPiece:
+		g.addPiece(c)
+	case c.Kind == CallSnapshot:
+		g.addSnapshotCall(c)
+	case c.Kind == CallVerify:
+		g.addVerify(c)
 	default:
 		prefetch.Object(g.log) // Group.save will need it
 		g.calls.add(c)
@@ -134,6 +144,7 @@ func (g *Group) process() error {
 			g.calls.refuseCommands(why)
 		}
 		g.propose()
+		g.askForRound()
 		g.reads.ask(g.rn)
 		if !g.rn.HasReady() && !g.campaignIfAlone() {
 			break
@@ -178,6 +189,7 @@ func (g *Group) process() error {
 	g.askForNotice()
 	g.reportApplied()
 	g.saveWanted()
+	g.saveAsked()
 	return nil
 }
 
@@ -195,7 +207,13 @@ func (g *Group) viewChanged() {
 }
 
 // View returns the leader and the members.
-func (g *Group) View() View { return View{Lead: g.leader.id, Leads: g.leader.term, Members: g.members} }
+func (g *Group) View() View {
+	v := View{Lead: g.leader.id, Members: g.members}
+	if g.leader.isSelf {
+		v.Leads = Leadership{Term: g.leader.term, Restored: g.restores.last}
+	}
+	return v
+}
 
 // acknowledge tells package raft which ticks have passed, which writes are durable, and which
 // entries the state machine has applied.
@@ -231,6 +249,8 @@ func (g *Group) tick() {
 	g.calls.tick()
 	g.reads.tick()
 	g.watchSnapshots(periodic)
+	g.tickRestores()
+	g.tickVerifying(periodic)
 	if g.isRemoved() {
 		g.leave(periodic)
 	} else if periodic && g.leader.id == raft.None {
@@ -269,4 +289,7 @@ func (g *Group) end(err error) {
 	g.endSaving()
 	g.endCalls(err)
 	g.reads.end(err)
+	g.restores.end(err)
+	g.verifying.end(err)
+	g.snapshots.answer(math.MaxUint64, err)
 }

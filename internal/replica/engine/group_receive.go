@@ -52,6 +52,14 @@ func (g *Group) handle(f *wire.Frame) {
 	switch f.Kind {
 	case wire.FrameMessage, wire.FrameSpare:
 		g.step(f)
+	case wire.FrameOrdered:
+		g.forwardedInOrder(f.Message)
+	case wire.FramePieces:
+		g.receivedPieces(f)
+	case wire.FrameVerify:
+		g.mark(wire.MarkDigests)
+	case wire.FrameDigest:
+		g.toldDigest(f.From, n)
 	case wire.FrameFence:
 		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == n[0] {
 			g.sendNumbers(f.From, wire.FrameFenced, wire.Numbers{n[0], n[1], s.LastIndex})
@@ -113,17 +121,25 @@ func (g *Group) step(f *wire.Frame) {
 	}
 }
 
-// forwarded proposes entries that a follower has forwarded. If this fails, it sends the reason to
-// the member that proposed them.
-func (g *Group) forwarded(m *raftpb.Message) {
+// forwarded proposes entries that a follower has forwarded, and reports whether that has worked.
+func (g *Group) forwarded(m *raftpb.Message) bool {
 	err := g.judgeForwarded(m)
+	if err == nil && g.holding() != nil {
+		err = tryAgain
+	}
 	if err == nil {
 		err = g.rn.Step(m)
 	}
-	if err == nil {
-		g.notices.noteUrgent(g.rn.BasicStatus().LastIndex)
-		return
+	if err != nil {
+		g.refuseForwarded(m, err)
+		return false
 	}
+	g.notices.noteUrgent(g.rn.BasicStatus().LastIndex)
+	return true
+}
+
+// refuseForwarded sends the reason for a refusal to the member that has proposed the entries.
+func (g *Group) refuseForwarded(m *raftpb.Message, err error) {
 	var earlier nonVotersUnknown
 	errors.As(err, &earlier)
 	for _, e := range m.Entries {

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -14,6 +15,10 @@ func (g *Group) send(m *raftpb.Message) error {
 		return nil // the host at that address may belong to another cluster, and must not get the log
 	}
 	switch m.Type {
+	case raftpb.MsgApp:
+		if slices.ContainsFunc(m.Entries, wire.IsPiece) {
+			return g.sendPieces(m)
+		}
 	case raftpb.MsgSnap:
 		g.counts.Sent++
 		g.snapshots.sent(m.To, m.Snapshot.GetMetadata().GetIndex(), g.engine.now)
@@ -22,6 +27,7 @@ func (g *Group) send(m *raftpb.Message) error {
 		for _, e := range m.Entries {
 			g.calls.noteSent(wire.TagOf(e))
 		}
+		return g.sendMessage(g.calls.kindOfProposal(m), m)
 	case raftpb.MsgReadIndexResp:
 		if err := g.tellReader(m); err != nil {
 			return err

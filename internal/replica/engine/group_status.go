@@ -18,6 +18,7 @@ type Status struct {
 	Members                         []MemberStatus
 	Committed, Applied, Snapshot    uint64
 	FirstIndex, LastIndex, LastTerm uint64
+	Restoring                       int64
 }
 
 // MemberStatus has the fields of replica.MemberStatus.
@@ -29,6 +30,7 @@ type MemberStatus struct {
 	Active    bool
 	Match     uint64
 	LastError string
+	Diverged  bool
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -54,11 +56,15 @@ func (e *Engine) Status(g *Group) Status {
 	for i := range s.Members {
 		m := &s.Members[i]
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
+		m.Diverged = g.verifying.hasDiverged(m.ID)
 		if m.ID != e.self {
 			m.LastError = e.remotes.contacts.of(m.ID).Trouble
 		}
 	}
 	s.Waiting = g.waitsFor()
+	if r := g.restores.running(); r != nil {
+		s.Restoring = r.bytes
+	}
 	return s
 }
 
@@ -77,6 +83,7 @@ type Summary struct {
 	Cluster           wire.ClusterID
 	Leads             bool
 	Resting, Degraded bool
+	Diverged          bool // a present member has diverged
 	Counts            Counts
 }
 
@@ -85,6 +92,7 @@ func (g *Group) Summary() Summary {
 	return Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.cluster, Leads: g.leader.isSelf,
 		Resting: g.rest.resting, Degraded: g.degraded(), Counts: g.counts,
+		Diverged: g.verifying.work != nil && slices.ContainsFunc(g.verifying.work.diverged, func(id uint64) bool { return g.members.Addresses[id] != "" }),
 	}
 }
 
@@ -145,6 +153,9 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	}
 	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
+	}
+	if why := g.explainRestore(); why != "" {
+		reasons = append(reasons, why)
 	}
 	if why := g.explainStall(tick, activity); why != "" {
 		reasons = append(reasons, why)

@@ -64,7 +64,7 @@ func (e *Engine) handOver(to *neighbour, most uint64) bool {
 		if left == 0 {
 			break
 		}
-		if g.leader.isSelf && g.canLead(to.id) && !g.retention.holds() { // the next leader would lack the log that is held
+		if g.leader.isSelf && g.canLead(to.id) && !g.retention.holds() && !g.isRestoring() { // the next leader would lack the log that is held
 			e.Transfer(g, to.id)
 			to.load.leads++ // an estimate, until the neighbour reports its load again
 			left--

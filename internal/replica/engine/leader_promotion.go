@@ -17,7 +17,7 @@ func (g *Group) askCandidates(caughtUp []uint64) {
 		if _, candidate := g.members.Candidates[id]; !candidate {
 			continue
 		}
-		if known, greeted := g.engine.remotes.features[id]; greeted && !known.Has(wire.FeatureApplied) {
+		if g.engine.lacks(id, wire.FeatureApplied) {
 			g.promote(id)
 			return // one change at a time
 		}
@@ -28,7 +28,7 @@ func (g *Group) askCandidates(caughtUp []uint64) {
 // promote proposes to turn a candidate into a voter or a non-voter, if it has caught up.
 func (g *Group) promote(id uint64) {
 	_, candidate := g.members.Candidates[id]
-	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) {
+	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) || g.isRestoring() || g.mustMeasure(id) {
 		return
 	}
 	change, err := g.members.completion(id)

@@ -102,7 +102,7 @@ func (g *Group) checkVersions(change *raftpb.ConfChangeV2) error {
 		return nil
 	}
 	for _, id := range slices.Sorted(maps.Keys(merged(g.members.Addresses, details.Addresses))) {
-		if known, greeted := g.engine.remotes.features[id]; greeted && !known.Has(wire.FeatureNonVoter) {
+		if g.engine.lacks(id, wire.FeatureNonVoter) {
 			return nonVotersUnknown(id)
 		}
 	}

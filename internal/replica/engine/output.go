@@ -71,16 +71,18 @@ type ack struct {
 	mark uint64
 }
 
-// Task is work for the state machine of a group, in this order: apply the entries, answer the
-// reads, take a snapshot. If the field restore is set, the task only restores that snapshot.
+// Task is work for the state machine of a group, in this order: restore a snapshot, apply the entries, answer
+// the reads, begin a digest, a snapshot or an assembly.
 type Task struct {
 	Group   *Group
 	Entries []*raftpb.Entry
 	// Calls[i] is the call that waits for entries[i], or nil. calls is empty or as long as entries.
-	Calls   []*Call
-	Reads   []*Call
-	Save    *SnapshotInfo
-	Restore *SnapshotInfo
+	Calls    []*Call
+	Reads    []*Call
+	Save     *SnapshotInfo
+	Restore  *SnapshotInfo
+	Digest   *Digest
+	Assemble *Assembly
 }
 
 // An effect is something rare that the host must do for the engine. The types are below.
@@ -129,7 +131,14 @@ func (GroupEnded) isEffect()    {}
 // View is the leader and the members of a group. Callers can wait until it changes.
 type View struct {
 	Lead uint64
-	// Leads is the term in which this member leads, or 0.
-	Leads   uint64
+	// Leads is zero unless this member leads.
+	Leads   Leadership
 	Members *Membership
+}
+
+// Leadership is a period in which this member leads, and the state is not replaced by a backup.
+type Leadership struct {
+	Term uint64
+	// Restored is the id of the last restore that this member has applied since its start, or 0.
+	Restored uint64
 }

@@ -62,7 +62,7 @@ func (r *reads) afterLog(rn *raft.RawNode, c *Call) {
 // deposed fails the reads of afterLog. The next leader may cut the log short.
 func (r *reads) deposed() {
 	r.due = slices.DeleteFunc(r.due, func(round readRound) bool {
-		bound := round.calls[0].Leads != 0
+		bound := round.calls[0].Leads.Term != 0
 		if bound {
 			round.calls[0].Fail(ErrDeposed)
 		}

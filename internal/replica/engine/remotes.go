@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -38,6 +40,22 @@ func (e *Engine) dirOf(id uint64) string {
 
 // supports reports whether a host is known to have a feature.
 func (e *Engine) supports(id uint64, f wire.Features) bool { return e.remotes.features[id].Has(f) }
+
+// lacks reports whether a host is known to lack a feature.
+func (e *Engine) lacks(id uint64, f wire.Features) bool {
+	known, greeted := e.remotes.features[id]
+	return greeted && !known.Has(f)
+}
+
+// earlierMember returns an error if a member is known to lack FeatureState.
+func (g *Group) earlierMember() error {
+	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
+		if g.engine.lacks(id, wire.FeatureState) {
+			return fmt.Errorf("member %d runs an earlier version, which cannot restore or verify a state: upgrade it first", id)
+		}
+	}
+	return nil
+}
 
 // proven reports whether a frame comes from the host that its id stands for: it has the stored
 // directory id, or this host has found it at its address. Hosts of other clusters use the same ids.

@@ -42,7 +42,7 @@ func (g *Group) freeLog() {
 	s := &g.snapshots
 	// Take no snapshot at the same index as the newest one. The new file would replace the old file,
 	// which a follower may be fetching.
-	if last := s.newest(); !s.saving && s.logged > 0 && (last == nil || last.Index < g.applying.index) && !g.mustQueue() {
+	if last := s.newest(); s.logged > 0 && (last == nil || last.Index < g.present().Index) && g.maySave() {
 		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
 	}
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -54,6 +55,8 @@ type snapshots struct {
 	received  *SnapshotInfo // the last file that arrived; it may not be installed yet
 	// sending are the followers to which a snapshot was offered.
 	sending []sending
+	// asked are the calls that wait for a snapshot at their index Call.after, or a later one; or nil.
+	asked *[]*Call
 }
 
 func (s *snapshots) newest() *SnapshotInfo {
@@ -85,10 +88,25 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 	if last := s.newest(); last != nil {
 		limit = max(limit, last.Size)
 	}
-	if s.saving || s.logged < limit || g.mustQueue() {
+	if s.logged < limit || g.restores.running() != nil || !g.maySave() {
 		return nil
 	}
 	return g.beginSnapshot()
+}
+
+// maySave reports whether a snapshot may begin now. If other groups keep it from that, the group is queued.
+func (g *Group) maySave() bool {
+	return !g.snapshots.saving && !g.verifying.isMeasuring() && !g.mustQueue()
+}
+
+// present describes the state after all entries that were given to the state machine. While a restore passes
+// through the log, that is the state before its first piece.
+func (g *Group) present() *SnapshotInfo {
+	if r := g.restores.running(); r != nil {
+		before := r.before
+		return &before
+	}
+	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 }
 
 // beginSnapshot begins a snapshot of the current state and returns its description.
@@ -96,7 +114,9 @@ func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
 	s.logged = 0
 	g.setSaving()
-	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, Stateless: s.persistent, at: g.retention.total}
+	info := g.present()
+	info.Stateless = s.persistent
+	return info
 }
 
 // saveWanted takes a snapshot that holds the state, for a member that lags.
@@ -110,13 +130,59 @@ func (g *Group) saveWanted() {
 		// index would apply them twice.
 		return
 	}
-	if g.mustQueue() {
+	if !g.maySave() {
 		return
 	}
+	info := g.present()
 	s.wanted, s.savesForOther = false, g.applying.index
 	g.setSaving()
-	info := &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: info})
+}
+
+// addSnapshotCall handles a CallSnapshot.
+func (g *Group) addSnapshotCall(c *Call) {
+	s := &g.snapshots
+	if s.asked == nil {
+		s.asked = new([]*Call)
+	}
+	c.after, *s.asked = g.present().Index, append(*s.asked, c)
+}
+
+// saveAsked answers the calls that the newest snapshot satisfies, and takes one for the others.
+func (g *Group) saveAsked() {
+	s := &g.snapshots
+	if s.asked == nil {
+		return
+	}
+	if s.answer(cmp.Or(s.newest(), &SnapshotInfo{}).Index, nil); s.asked != nil && g.maySave() {
+		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
+	}
+}
+
+// answer finishes the calls for which a snapshot at this index is new enough.
+func (s *snapshots) answer(index uint64, err error) {
+	if s.asked == nil {
+		return
+	}
+	*s.asked = slices.DeleteFunc(*s.asked, func(c *Call) bool {
+		answered := c.after <= index
+		if answered {
+			c.Finish(err)
+		}
+		return answered
+	})
+	if len(*s.asked) == 0 {
+		s.asked = nil
+	}
+}
+
+// keepRestored makes the file of a restore the newest snapshot.
+func (g *Group) keepRestored(info *SnapshotInfo) {
+	s := &g.snapshots
+	s.logged, s.stateAt = 0, 0
+	s.kept, s.restoring = append(s.kept, info), append(s.restoring, info)
+	g.retention.saved(info)
+	g.compact()
 }
 
 // maxRetryShift limits how often the pause after a failed snapshot doubles: up to 640 ticks.
@@ -147,6 +213,7 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	}
 	if err != nil {
 		g.logger.Error("saving a snapshot failed; the log is kept until the next one", "index", info.Index, "err", err)
+		g.snapshots.answer(info.Index, err)
 		return
 	}
 	g.counts.Saved++

@@ -126,4 +126,5 @@ func (g *Group) takeTurn() {
 		}
 	}
 	g.saveWanted()
+	g.saveAsked()
 }

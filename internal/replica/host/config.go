@@ -40,6 +40,7 @@ type Config struct {
 	Quiesce       bool
 	SnapshotBytes int64
 	SnapshotRate  int64
+	VerifyEvery   time.Duration
 	Logger        *slog.Logger
 }
 
@@ -64,6 +65,8 @@ func (c Config) withDefaults() (Config, error) {
 		problem = "Dir: it is not set: name a directory for this member alone"
 	case c.Tick < time.Millisecond:
 		problem = fmt.Sprintf("Tick: %v is less than a millisecond: give it a unit, as in 100 * time.Millisecond", c.Tick)
+	case c.VerifyEvery != 0 && c.VerifyEvery < c.Tick:
+		problem = fmt.Sprintf("VerifyEvery: %v is less than a tick: give it a unit, as in time.Hour", c.VerifyEvery)
 	case c.SnapshotBytes < 0:
 		problem = fmt.Sprintf("SnapshotBytes: %d is negative", c.SnapshotBytes)
 	case c.SnapshotRate != 0 && c.SnapshotRate < snapshot.MinRate:

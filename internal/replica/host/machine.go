@@ -33,6 +33,16 @@ type Persistent interface {
 	Sync() error
 }
 
+// Extras are the optional methods of a machine. Each may be nil.
+type Extras struct {
+	At     func(index, term uint64)
+	Digest func() (func(io.Writer) error, error)
+}
+
+// FindExtras returns the extras of a machine, or nil. Package replica sets it, because these methods name
+// its types.
+var FindExtras = func(machine any) *Extras { return nil }
+
 // Failure has the fields of replica.ApplyError, which describes them.
 type Failure struct {
 	Index   uint64
@@ -43,6 +53,8 @@ type Failure struct {
 
 // AnyMachine is a Machine without its type parameters.
 type AnyMachine interface {
+	// At tells a replica.Positioned the position of the next command or snapshot.
+	At(index, term uint64)
 	// Apply executes an encoded command. It stores the command's result in the variable that
 	// result points to, unless result is nil. If strict is set, an unknown field is an error.
 	Apply(command []byte, strict bool, result any) error
@@ -50,6 +62,8 @@ type AnyMachine interface {
 	Snapshot() (func(io.Writer) error, error)
 	// Restore replaces the whole state.
 	Restore(io.Reader) error
+	// Digester returns replica.Digester.Digest, or nil.
+	Digester() func() (func(io.Writer) error, error)
 	// Persistent returns the state machine as a Persistent, or nil if its state is in memory.
 	Persistent() Persistent
 	// Prefetch begins to load the memory that apply will need.
@@ -62,6 +76,7 @@ type AnyMachine interface {
 type Typed[M Machine[C, R], C, R any] struct {
 	Machine M
 	codec   codec.Codec[C]
+	extras  *Extras // nil for most machines
 }
 
 // NewTyped chooses the encoding by the type of the commands. Its error matches ErrConfig.
@@ -70,7 +85,27 @@ func NewTyped[M Machine[C, R], C, R any](machine M) (Typed[M, C, R], error) {
 	if err != nil {
 		err = fmt.Errorf("%w: %w", engine.ErrConfig, err)
 	}
-	return Typed[M, C, R]{Machine: machine, codec: c}, err
+	return Typed[M, C, R]{codec: c}.With(machine), err
+}
+
+// With returns the same encoding with another machine.
+func (t Typed[M, C, R]) With(machine M) Typed[M, C, R] {
+	return Typed[M, C, R]{Machine: machine, codec: t.codec, extras: FindExtras(machine)}
+}
+
+// At implements AnyMachine.
+func (t *Typed[M, C, R]) At(index, term uint64) {
+	if t.extras != nil && t.extras.At != nil {
+		t.extras.At(index, term)
+	}
+}
+
+// Digester implements AnyMachine.
+func (t *Typed[M, C, R]) Digester() func() (func(io.Writer) error, error) {
+	if t.extras == nil {
+		return nil
+	}
+	return t.extras.Digest
 }
 
 // Encode returns room for a tag, followed by the encoded command. It fails if the command would not
@@ -116,24 +151,29 @@ func (t *Typed[M, C, R]) Persistent() Persistent {
 
 // restoreSnapshot replaces the state machine's state by that of a snapshot. It gives up as soon as
 // `stopped` returns an error.
-func restoreSnapshot(stopped func() error, files *snapshot.Dir, info *engine.SnapshotInfo, machine AnyMachine) (err error) {
+func restoreSnapshot(stopped func() error, files *snapshot.Dir, info *engine.SnapshotInfo, machine AnyMachine) error {
+	return replaceState(machine, info.Index, info.Term, func() error { return files.Restore(stopped, info, machine.Restore) })
+}
+
+// replaceState makes the calls that must surround a Restore. The given function calls Restore.
+func replaceState(machine AnyMachine, index, term uint64, restore func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("replica: restoring the snapshot at %d panicked: %v\n%s", info.Index, reason, debug.Stack())
+			err = fmt.Errorf("replica: restoring the snapshot at %d panicked: %v\n%s", index, reason, debug.Stack())
 		}
 	}()
 	disk := machine.Persistent()
-	if disk == nil {
-		return files.Restore(stopped, info, machine.Restore)
+	if disk != nil {
+		if err := disk.Commit(0); err != nil {
+			return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
+		}
 	}
-	if err := disk.Commit(0); err != nil {
-		return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
-	}
-	if err := files.Restore(stopped, info, machine.Restore); err != nil {
+	machine.At(index, term)
+	if err := restore(); err != nil || disk == nil {
 		return err
 	}
-	if err := disk.Commit(info.Index); err != nil {
-		return fmt.Errorf("replica: committing the snapshot at %d: %w", info.Index, err)
+	if err := disk.Commit(index); err != nil {
+		return fmt.Errorf("replica: committing the snapshot at %d: %w", index, err)
 	}
 	return nil
 }
@@ -151,13 +191,16 @@ func syncMachine(disk Persistent) (err error) {
 var errNoSnapshot = errors.New("replica: Snapshot returned no function")
 
 // TakeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
-func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) {
+func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) { return take(m.Snapshot) }
+
+// take calls Snapshot or Digest.
+func take(snapshot func() (func(io.Writer) error, error)) (write func(io.Writer) error, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("replica: Snapshot panicked: %v", reason)
 		}
 	}()
-	write, err = m.Snapshot()
+	write, err = snapshot()
 	if err == nil && write == nil {
 		err = errNoSnapshot
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft"
@@ -23,6 +24,8 @@ type Member struct {
 	runner *Runner
 	// slots limits the number of calls that run at the same time.
 	slots *Limit
+	// submitted is nil until the first call of Submit.
+	submitted atomic.Pointer[submitted]
 	// The mutex of the host guards view, changed and leading.
 	view    engine.View   // the current leader and members
 	changed chan struct{} // closed when the view changes; nil if no caller waits
@@ -96,16 +99,13 @@ func (m *Member) explain() string {
 // Do gives a call to the engine, and waits until the call has ended. If this method returns an
 // error, the engine may still be using the call.
 func (m *Member) Do(ctx context.Context, c *engine.Call) error {
-	if err := m.bind(ctx, c); err != nil {
+	if err := m.enter(ctx, c); err != nil {
 		return c.Abandon(err)
 	}
-	c.Slots = m.slots
-	if !m.slots.Enter(ctx, m.ended) {
-		if err := m.whyEnded(ctx); err != nil {
-			return c.Abandon(&waitError{cause: err, why: fmt.Sprintf("%d calls are under way: %s", MaxCalls, m.explain())})
-		}
-		return c.Abandon(m.err)
+	if s := m.submitted.Load(); s != nil && c.Kind == engine.CallCommand {
+		c.Ordered = s.any()
 	}
+	c.Slots = m.slots
 	if !m.worker.call(m.group, c) {
 		m.slots.Leave()
 		return c.Abandon(m.err)
@@ -126,6 +126,22 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 	}
 	cause.why = m.explain()
 	return err
+}
+
+// enter binds a call to its context's leadership, and takes a slot for it.
+func (m *Member) enter(ctx context.Context, c *engine.Call) error {
+	if err := m.bind(ctx, c); err != nil || m.slots.Enter(ctx, m.ended) {
+		return err
+	}
+	return m.whyNoRoom(ctx, fmt.Sprint(MaxCalls, " calls"))
+}
+
+// whyNoRoom returns the error of a call that has waited for others, until ctx or this member has ended.
+func (m *Member) whyNoRoom(ctx context.Context, others string) error {
+	if err := m.whyEnded(ctx); err != nil {
+		return &waitError{cause: err, why: fmt.Sprintf("%s are under way: %s", others, m.explain())}
+	}
+	return m.err
 }
 
 // See calls f, unless the state machine has failed, the member has ended, or ctx ends while the machine

@@ -2,11 +2,9 @@ package host
 
 import (
 	"fmt"
-	"io"
 	"runtime/debug"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -39,6 +37,10 @@ type Runner struct {
 	// readErr is the error that reads return once the state machine has failed or the member has
 	// ended. stateMu guards it.
 	readErr error
+	// index is the last entry that the state includes. stateMu guards it.
+	index uint64
+	// taking is held during a call of Snapshot or Digest.
+	taking sync.Mutex
 	// next is the result of nextChange, or nil if no caller waits.
 	next atomic.Pointer[chan struct{}]
 
@@ -159,7 +161,9 @@ func (r *Runner) nextChange() <-chan struct{} {
 	return *r.next.Load()
 }
 
-func onlyReads(t *engine.Task) bool { return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil }
+func onlyReads(t *engine.Task) bool {
+	return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil && t.Assemble == nil
+}
 
 // answersOf returns the number of calls that the task finishes.
 func answersOf(t *engine.Task) int {
@@ -263,6 +267,12 @@ func (r *Runner) try(t *engine.Task) error {
 	}
 	finishAll(t.Reads)
 	t.Reads = nil
+	if t.Digest != nil {
+		r.digest(t.Group, t.Digest)
+	}
+	if t.Assemble != nil {
+		r.assemble(t.Group, t.Assemble)
+	}
 	if t.Save != nil {
 		r.save(t.Group, t.Save)
 	}
@@ -314,7 +324,8 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		if t.Calls != nil && t.Calls[i] != nil {
 			result = t.Calls[i].Result
 		}
-		if e.Type == raftpb.EntryNormal && len(e.Data) >= wire.TagSize && e.Index > r.diskIndex {
+		if wire.IsCommand(e) && e.Index > r.diskIndex {
+			r.machine.At(e.Index, e.Term)
 			if err := r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data).Strict(), result); err != nil {
 				return r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: err})
 			}
@@ -323,7 +334,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 			break
 		}
 	}
-	if r.disk == nil || e.Index <= r.diskIndex {
+	if r.index = max(r.index, e.Index); r.disk == nil || e.Index <= r.diskIndex {
 		return nil
 	}
 	r.doing.Store(doingCommit)
@@ -339,50 +350,4 @@ func finishCall(t *engine.Task, i int) {
 		t.Calls[i].Finish(nil)
 		t.Calls[i] = nil
 	}
-}
-
-func (r *Runner) restore(info *engine.SnapshotInfo) error {
-	r.change(doingRestore)
-	defer r.changed()
-	r.diskIndex = 0
-	r.readErr = restoreSnapshot(r.stopped, r.files, info, r.machine)
-	return r.readErr
-}
-
-// A member warns if Persistent.Sync takes longer than slowSync.
-const slowSync = 30 * time.Second
-
-// save takes a snapshot, and writes it in the background while more commands are applied. If the
-// machine keeps its state on disk, the snapshot may omit the state. So save first syncs such a
-// machine.
-func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
-	write := func(io.Writer) error { return nil }
-	if !info.Stateless {
-		var err error
-		r.doing.Store(doingSnapshot) // no lock is needed: only this goroutine changes the state
-		write, err = TakeSnapshot(r.machine)
-		r.doing.Store(doingNothing)
-		if err != nil {
-			r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
-			return
-		}
-	}
-	r.spawn(func() {
-		saved, err := info, error(nil)
-		if r.disk != nil {
-			slow := time.AfterFunc(slowSync, func() {
-				g.Logger().Warn("Sync of the state machine has not returned: the log grows, and lagging members get no snapshot from this one. "+
-					"If that lasts, restart this member", "after", slowSync)
-			})
-			err = syncMachine(r.disk)
-			slow.Stop()
-		}
-		if err == nil {
-			saved, err = r.files.Save(info, write)
-		}
-		if err != nil {
-			saved = info
-		}
-		r.event(func(e *engine.Engine) { e.Saved(g, saved, err) })
-	})
 }

@@ -145,11 +145,12 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 		if err != nil {
 			return nil, err
 		}
-		if len(reached) > 0 || first == 1 {
-			r.diskIndex = applied
+		usable = slices.DeleteFunc(slices.Clone(usable), func(info *engine.SnapshotInfo) bool { return info.Stateless })
+		halfRestored := applied == 0 && len(usable) > 0 // a crash may have interrupted Restore
+		if len(reached) > 0 || first == 1 && !halfRestored {
+			r.diskIndex, r.index = applied, applied
 			return reached, nil
 		}
-		usable = slices.DeleteFunc(usable, func(info *engine.SnapshotInfo) bool { return info.Stateless })
 		if len(usable) == 0 {
 			return nil, fmt.Errorf("replica: the machine has applied the log up to %d, but the log begins at %d: restore the data of the machine, or replace this member", applied, first)
 		}
@@ -160,5 +161,6 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 	if len(usable) == 0 {
 		return nil, nil
 	}
+	r.index = usable[len(usable)-1].Index
 	return usable, restoreSnapshot(ctx.Err, r.files, usable[len(usable)-1], r.machine)
 }

@@ -115,7 +115,7 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 
 // Totals counts the groups of a host. replica.HostMetrics describes the fields.
 type Totals struct {
-	Running, Stopped, Leading, Leaderless, Degraded, Resting int
+	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged int
 	// Counts include the groups that have ended.
 	Counts engine.Counts
 }
@@ -131,6 +131,9 @@ func (h *Host) Totals() (t Totals) {
 		t.Running++
 		if g.Degraded {
 			t.Degraded++
+		}
+		if g.Diverged {
+			t.Diverged++
 		}
 		if g.Resting {
 			t.Resting++

@@ -61,7 +61,7 @@ type leadContext struct {
 	cancel context.CancelCauseFunc
 }
 
-// A context of Leading holds its term under two keys: the *Member, and latestTerm. So a context can be
+// A context of Leading holds its leadership under the key *Member, and its term under latestTerm. So a context can be
 // bound to the leaderships of several groups.
 type latestTerm struct{}
 
@@ -75,10 +75,10 @@ func Term(ctx context.Context) uint64 {
 func (m *Member) Leading(ctx context.Context) (context.Context, error) {
 	for ctx.Err() == nil {
 		view, changed := m.now()
-		if bound, ok := ctx.Value(m).(uint64); ok && bound != view.Leads {
+		if bound, ok := ctx.Value(m).(engine.Leadership); ok && bound != view.Leads {
 			return nil, engine.ErrDeposed // a new term would hide the one that ctx is bound to
 		}
-		if view.Leads != 0 {
+		if view.Leads.Term != 0 {
 			read := &engine.Call{Kind: engine.CallRead, Leads: view.Leads, Done: make(chan struct{}, 1)}
 			if err := m.Do(ctx, read); err != nil {
 				return nil, err
@@ -102,11 +102,11 @@ func (m *Member) Leading(ctx context.Context) (context.Context, error) {
 	return nil, &waitError{cause: m.whyEnded(ctx), why: "this member has not taken the lead"}
 }
 
-// contextOf returns a context that ends with the leadership in this term, or nil if that has ended.
-func (m *Member) contextOf(parent context.Context, term uint64) context.Context {
+// contextOf returns a context that ends with this leadership, or nil if that has ended.
+func (m *Member) contextOf(parent context.Context, leads engine.Leadership) context.Context {
 	m.host.mu.Lock()
 	defer m.host.mu.Unlock()
-	if m.view.Leads != term {
+	if m.view.Leads != leads {
 		return nil
 	}
 	key := any(parent)
@@ -117,7 +117,7 @@ func (m *Member) contextOf(parent context.Context, term uint64) context.Context 
 		return c.ctx
 	}
 	ctx, cancel := context.WithCancelCause(parent)
-	c := &leadContext{ctx: context.WithValue(context.WithValue(ctx, m, term), latestTerm{}, term), cancel: cancel}
+	c := &leadContext{ctx: context.WithValue(context.WithValue(ctx, m, leads), latestTerm{}, leads.Term), cancel: cancel}
 	if m.leading.contexts == nil {
 		m.leading.contexts = map[any]*leadContext{}
 	}
@@ -140,7 +140,7 @@ func (m *Member) bind(ctx context.Context, c *engine.Call) error {
 		return err
 	}
 	if c.Kind != engine.CallRead && m.leading.used.Load() {
-		c.Leads, _ = ctx.Value(m).(uint64)
+		c.Leads, _ = ctx.Value(m).(engine.Leadership)
 	}
 	return nil
 }

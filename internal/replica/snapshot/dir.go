@@ -177,11 +177,11 @@ func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (*eng
 
 // fill writes the content of a snapshot file, and makes it durable.
 func (d *Dir) fill(f raftlog.File, header *snapshotHeader, write func(io.Writer) error) (size int64, err error) {
-	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, header)
+	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, snapshotMagic, header)
 	if err != nil {
 		return 0, err
 	}
-	if err := callWrite(write, w); err != nil {
+	if err := CallWrite(write, w); err != nil {
 		return 0, err
 	}
 	if err := w.finish(); err != nil {
@@ -193,8 +193,8 @@ func (d *Dir) fill(f raftlog.File, header *snapshotHeader, write func(io.Writer)
 	return w.size, nil
 }
 
-// callWrite calls the function that Snapshot has returned. It returns a panic as an error.
-func callWrite(write func(io.Writer) error, w io.Writer) (err error) {
+// CallWrite calls the function that Snapshot has returned. It returns a panic as an error.
+func CallWrite(write func(io.Writer) error, w io.Writer) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			err = fmt.Errorf("replica: writing a snapshot panicked: %v", reason)

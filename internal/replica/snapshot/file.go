@@ -8,6 +8,7 @@ import (
 	"hash/crc32"
 	"io"
 	"slices"
+	"time"
 
 	"google.golang.org/protobuf/proto"
 
@@ -46,6 +47,9 @@ type snapshotHeader struct {
 	Voteless           map[uint64]bool `json:",omitempty"`
 	// Stateless: the file holds no state, because the state machine has it on disk.
 	Stateless bool
+	// Cluster and Taken are set only in a backup (backup.go).
+	Cluster string    `json:",omitempty"`
+	Taken   time.Time `json:",omitzero"`
 }
 
 func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
@@ -78,7 +82,7 @@ type snapshotWriter struct {
 	err  error
 }
 
-func newSnapshotWriter(w io.Writer, header *snapshotHeader) (*snapshotWriter, error) {
+func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snapshotWriter, error) {
 	data, err := json.Marshal(header)
 	if err != nil {
 		return nil, fmt.Errorf("replica: encoding the header of a snapshot: %w", err)
@@ -87,7 +91,7 @@ func newSnapshotWriter(w io.Writer, header *snapshotHeader) (*snapshotWriter, er
 		return nil, fmt.Errorf("replica: the header of a snapshot has %d bytes, more than %d", len(data), maxHeader)
 	}
 	s := &snapshotWriter{w: w, buf: make([]byte, blockHeader, blockHeader+snapshotBlock)}
-	s.write([]byte(snapshotMagic))
+	s.write([]byte(magic))
 	for piece := range slices.Chunk(data, snapshotBlock) {
 		s.buf = append(s.buf, piece...)
 		s.flush()
@@ -146,14 +150,17 @@ type snapshotReader struct {
 	err    error
 }
 
-func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
+func newSnapshotReader(r io.Reader) (*snapshotReader, error) { return newReader(r, snapshotMagic) }
+
+// newReader reads the header of a snapshot file or of a backup.
+func newReader(r io.Reader, wantedMagic string) (*snapshotReader, error) {
 	s := &snapshotReader{r: r, buf: make([]byte, blockHeader+snapshotBlock)}
-	magic := s.buf[:len(snapshotMagic)]
+	magic := s.buf[:len(wantedMagic)]
 	if _, err := io.ReadFull(r, magic); err != nil {
 		return nil, damaged(err)
 	}
-	if string(magic) != snapshotMagic {
-		return nil, fmt.Errorf("%w: it does not begin with %q", engine.ErrSnapshotDamaged, snapshotMagic)
+	if string(magic) != wantedMagic {
+		return nil, fmt.Errorf("%w: it does not begin with %q", engine.ErrSnapshotDamaged, wantedMagic)
 	}
 	var header []byte
 	for more := true; more; more = len(s.data) == snapshotBlock && len(header) < maxHeader && !json.Valid(header) {

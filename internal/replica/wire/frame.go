@@ -23,7 +23,7 @@ type Frame struct {
 	Kind Kind
 	// Known: the sender has the directory id that this host has stored for it.
 	Known bool
-	// Message is set for FrameMessage, FrameSpare and FrameRest, but only if the sender is known.
+	// Message is set for the kinds that hold one, but only if the sender is known.
 	Message *raftpb.Message
 	Numbers Numbers // for kinds that have neither a message nor data
 	Data    []byte  // for FrameIntroduction and FrameWelcome
@@ -120,13 +120,24 @@ const (
 	FrameAwaits
 	// FrameAddMe asks a leader to add the sender, at the address in its greeting: see Config.Peers.
 	FrameAddMe
+	// FrameOrdered holds a MsgProp with one command. Its Index is the number of the proposal that it follows, or 0.
+	FrameOrdered
+	// FramePieces holds a MsgProp or a MsgApp with pieces (entry.go). So earlier versions never get one.
+	FramePieces
+	// FrameVerify asks the leader to append a MarkDigests.
+	FrameVerify
+	// FrameDigest tells how far the sender has got with a Marker. Numbers: the marker's index, the digest
+	// of the state or 0, and its size. Without a digest, a size of 1 says that none will come.
+	FrameDigest
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameAddMe
+	LastFrameKind = FrameDigest
 
 	withCluster = 0x80
 )
 
-func (k Kind) hasMessage() bool { return k == FrameMessage || k == FrameSpare || k == FrameRest }
+func (k Kind) hasMessage() bool {
+	return k == FrameMessage || k == FrameSpare || k == FrameRest || k == FrameOrdered || k == FramePieces
+}
 
 const (
 	// MaxCommand limits the bytes of an encoded command.

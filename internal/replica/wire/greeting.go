@@ -38,13 +38,17 @@ const (
 	FeatureApplied
 	// FeatureNonVoter: the host knows members that never vote.
 	FeatureNonVoter
+	// FeatureOrder: the host reads a FrameOrdered.
+	FeatureOrder
+	// FeatureState: the host reads the entries that restore and verify a state (entry.go).
+	FeatureState
 
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter
+	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"cluster-id", "applied", "non-voter"}
+var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

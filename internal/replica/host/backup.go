@@ -1,0 +1,219 @@
+package host
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// pieceSize is the number of bytes of a state in one entry of the log.
+const pieceSize = 1 << 20
+
+// Snapshot implements replica.Member.Snapshot.
+func (m *Member) Snapshot(ctx context.Context) error { return m.afterRead(ctx, engine.CallSnapshot) }
+
+// Verify implements replica.Member.Verify.
+func (m *Member) Verify(ctx context.Context) error { return m.afterRead(ctx, engine.CallVerify) }
+
+// afterRead makes a call when the machine has got all commands that were answered.
+func (m *Member) afterRead(ctx context.Context, kind engine.CallKind) error {
+	if err := m.catchUp(ctx); err != nil {
+		return err
+	}
+	c := &engine.Call{Kind: kind, Done: make(chan struct{}, 1)}
+	if err := m.Do(ctx, c); err != nil {
+		return err
+	}
+	return c.Err
+}
+
+// use keeps the member from being done until release is called. The returned context ends with the member, too.
+func (m *Member) use(ctx context.Context) (_ context.Context, release func(), _ error) {
+	m.host.mu.Lock()
+	defer m.host.mu.Unlock()
+	if m.err != nil {
+		return nil, nil, m.err
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
+	released := make(chan struct{})
+	m.runner.background.Go(func() {
+		select {
+		case <-m.ended:
+			cancel(m.err)
+		case <-released:
+		}
+		<-released
+	})
+	return ctx, func() { cancel(nil); close(released) }, nil
+}
+
+// whyStopped returns why a context of Member.use has ended, or nil.
+func (m *Member) whyStopped(ctx context.Context) error {
+	select {
+	case <-m.ended:
+		return m.err
+	default:
+		return m.whyEnded(ctx)
+	}
+}
+
+// Backup implements replica.Member.Backup.
+func (m *Member) Backup(ctx context.Context, w io.Writer) error {
+	if err := m.catchUp(ctx); err != nil {
+		return err
+	}
+	status, _ := m.Status()
+	ctx, release, err := m.use(ctx)
+	if err != nil {
+		return err
+	}
+	r, state, about := m.runner, &stateCopy{}, snapshot.Backup{Cluster: status.Cluster, Group: m.group.ID()}
+	var failed error
+	err = m.See(ctx, func() {
+		r.taking.Lock()
+		defer r.taking.Unlock()
+		about.Index, about.Taken = r.index, time.Now()
+		state.write, failed = TakeSnapshot(r.machine)
+	})
+	if err = cmp.Or(err, failed); err != nil {
+		release()
+		return err
+	}
+	// The pipe lets the member end while w blocks.
+	from, to := io.Pipe()
+	context.AfterFunc(ctx, func() { to.CloseWithError(m.whyStopped(ctx)) })
+	written := make(chan struct{})
+	go func() {
+		defer close(written)
+		defer release()
+		err := snapshot.WriteBackup(to, about, state.to)
+		state.release(err)
+		to.CloseWithError(err)
+	}()
+	_, err = io.Copy(io.MultiWriter(w, m.newProgress("writing a backup", 0)), from)
+	from.CloseWithError(err)
+	select {
+	case <-written:
+	case <-ctx.Done():
+	}
+	return err
+}
+
+// Restore implements replica.Member.Restore.
+func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) error {
+	if err := m.whyStopped(ctx); err != nil {
+		return engine.NoEffect(err)
+	}
+	spool, err := m.runner.files.NewSpool()
+	if err != nil {
+		return engine.NoEffect(err)
+	}
+	defer spool.Close() // if this fails, the next start deletes the file
+	if err := m.checkBackup(ctx, r, spool, scratch); err != nil {
+		return engine.NoEffect(err)
+	}
+	for {
+		if err := m.catchUp(ctx); err != nil {
+			return engine.NoEffect(err)
+		}
+		id := max(1, rand.Uint64())
+		err := m.sendState(ctx, id, spool)
+		if err != nil {
+			m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
+		}
+		if !errors.Is(err, engine.ErrInterrupted) {
+			return err
+		}
+		m.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
+	}
+}
+
+// checkBackup copies the state in a backup to the spool, and lets the scratch machine restore it.
+func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.Spool, scratch AnyMachine) error {
+	watch := func(r io.Reader, what string, total int64) io.Reader {
+		progress := m.newProgress(what, total)
+		return io.TeeReader(r, writerFunc(func(b []byte) (int, error) {
+			if err := m.whyStopped(ctx); err != nil {
+				return 0, err
+			}
+			return progress.Write(b)
+		}))
+	}
+	about, err := snapshot.ReadBackup(spool, watch(r, "reading a backup", 0))
+	if err != nil {
+		return err
+	}
+	state := bufio.NewReaderSize(watch(spool.Open(), "checking a backup", spool.Size()), 64<<10)
+	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return scratch.Restore(state) })
+	switch {
+	case err == nil || m.whyStopped(ctx) != nil:
+		return m.whyStopped(ctx)
+	case about == nil:
+		return fmt.Errorf("this is no backup, and the machine refuses it as a snapshot of its own (if it is compressed, unpack it): %w", err)
+	default:
+		return fmt.Errorf("the machine refuses the state in this backup: %w", err)
+	}
+}
+
+// sendState makes one attempt to pass a state through the log. The first and the last piece hold no data.
+func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool) error {
+	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(pieceSize, spool.Size()+1))
+	p := wire.Piece{ID: id}
+	for !p.Last {
+		c := engine.NewPiece(p)
+		if err := m.Do(ctx, c); err != nil {
+			return engine.WithoutEffect(err)
+		} else if c.Err != nil {
+			return engine.WithoutEffect(c.Err)
+		}
+		n, err := io.ReadFull(state, buf)
+		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+			return engine.NoEffect(err)
+		}
+		p = wire.Piece{ID: id, Number: p.Number + 1, Last: n == 0, Data: buf[:n]}
+	}
+	c := engine.NewPiece(p)
+	if err := m.Do(ctx, c); err != nil {
+		if view, _ := m.now(); view.Leads.Restored != id || !errors.Is(err, engine.ErrDeposed) {
+			return err
+		}
+		<-c.Done // this very restore has ended ctx, which is one of Leading
+	}
+	return c.Err
+}
+
+// progress counts the bytes of long work, and logs them every progressPause.
+type progress struct {
+	logger      *slog.Logger
+	what        string
+	done, total int64 // total is 0 if it is not known
+	logged      time.Time
+}
+
+const progressPause = 5 * time.Second
+
+func (m *Member) newProgress(what string, total int64) *progress {
+	return &progress{logger: m.group.Logger(), what: what, total: total, logged: time.Now()}
+}
+
+func (p *progress) Write(b []byte) (int, error) {
+	if p.done += int64(len(b)); time.Since(p.logged) >= progressPause {
+		p.logged = time.Now()
+		if p.total > 0 {
+			p.logger.Info(p.what, "bytes", p.done, "of", p.total)
+		} else {
+			p.logger.Info(p.what, "bytes", p.done)
+		}
+	}
+	return len(b), nil
+}

@@ -1,0 +1,153 @@
+package snapshot
+
+import (
+	"bufio"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
+)
+
+// A backup has the format of a snapshot file (file.go), but begins with backupMagic, and names no members.
+const backupMagic = "rbackup1"
+
+// Backup describes a backup.
+type Backup struct {
+	Cluster      string
+	Group, Index uint64
+	Taken        time.Time
+}
+
+// WriteBackup writes a backup of the state that `write` writes.
+func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
+	s, err := newSnapshotWriter(w, backupMagic, &snapshotHeader{Cluster: b.Cluster, Group: b.Group, Index: b.Index, Taken: b.Taken.UTC()})
+	if err == nil {
+		err = CallWrite(write, s)
+	}
+	if err != nil {
+		return err
+	}
+	return s.finish()
+}
+
+// ErrBackupDamaged says that a backup cannot be used.
+var ErrBackupDamaged = errors.New("the backup is damaged")
+
+// ReadBackup copies the state from a backup or a snapshot file to w, and describes its source. Any other input is
+// taken for a bare state, and copied as it is; then the description is nil.
+func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
+	in := bufio.NewReader(r)
+	first, err := in.Peek(len(backupMagic))
+	magic := string(first)
+	switch {
+	case err != nil && err != io.EOF:
+		return nil, err
+	case magic == "":
+		return nil, fmt.Errorf("%w: it is empty", ErrBackupDamaged)
+	case magic == backupMagic || magic == snapshotMagic:
+	case strings.HasPrefix(backupMagic, magic):
+		return nil, fmt.Errorf("%w: it ends too early", ErrBackupDamaged)
+	case resembles(magic, backupMagic):
+		return nil, fmt.Errorf("%w, or a later version has written it: it begins with %q", ErrBackupDamaged, magic)
+	default:
+		_, err := io.Copy(w, in)
+		return nil, err
+	}
+	b, err := copyState(w, in, magic)
+	if errors.Is(err, engine.ErrSnapshotDamaged) {
+		err = fmt.Errorf("%w%s", ErrBackupDamaged, strings.TrimPrefix(err.Error(), engine.ErrSnapshotDamaged.Error()))
+	}
+	return b, err
+}
+
+// resembles reports whether the text differs from a magic in at most two bytes.
+func resembles(text, magic string) bool {
+	same := 0
+	for i := range len(text) {
+		if text[i] == magic[i] {
+			same++
+		}
+	}
+	return same >= len(magic)-2
+}
+
+func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
+	s, err := newReader(in, magic)
+	if err != nil {
+		return nil, err
+	}
+	if s.header.Stateless {
+		return nil, errors.New("this snapshot file holds no state, because the machine has it on disk: use a backup")
+	}
+	if _, err := io.Copy(w, s); err != nil {
+		return nil, err
+	}
+	if _, err := in.ReadByte(); err == nil {
+		return nil, fmt.Errorf("%w: further bytes follow its end", ErrBackupDamaged)
+	} else if err != io.EOF {
+		return nil, err
+	}
+	return &Backup{Cluster: s.header.Cluster, Group: s.header.Group, Index: s.header.Index, Taken: s.header.Taken}, nil
+}
+
+// Spool is a temporary file for a state that is to be restored. OpenDir removes one that a crash has left.
+type Spool struct {
+	dir  *Dir
+	name string
+	file raftlog.File
+	// sum lets Open notice if the disk has changed the bytes.
+	sum  uint32
+	size int64
+}
+
+// NewSpool makes an empty spool.
+func (d *Dir) NewSpool() (*Spool, error) {
+	name := filepath.Join(d.path, "restore-"+rand.Text()+unfinishedSuffix)
+	f, err := d.create(name)
+	if err != nil {
+		return nil, err
+	}
+	return &Spool{dir: d, name: name, file: f}, nil
+}
+
+// Write implements io.Writer.
+func (s *Spool) Write(b []byte) (int, error) {
+	n, err := s.file.WriteAt(b, s.size)
+	before := s.size
+	s.size, s.sum = s.size+int64(n), crc32.Update(s.sum, castagnoli, b[:n])
+	if err == nil && before/steadyPiece != s.size/steadyPiece {
+		err = s.file.Sync() // see steadyWriter
+	}
+	return n, err
+}
+
+// Size returns the number of bytes that were written.
+func (s *Spool) Size() int64 { return s.size }
+
+// Open returns a reader for the content. It returns io.EOF only if the content was intact.
+func (s *Spool) Open() io.Reader {
+	return &spoolReader{r: io.NewSectionReader(s.file, 0, s.size), want: s.sum}
+}
+
+// Close deletes the file.
+func (s *Spool) Close() error { return errors.Join(s.file.Close(), s.dir.fs.Remove(s.name)) }
+
+type spoolReader struct {
+	r         io.Reader
+	sum, want uint32
+}
+
+func (r *spoolReader) Read(b []byte) (int, error) {
+	n, err := r.r.Read(b)
+	if r.sum = crc32.Update(r.sum, castagnoli, b[:n]); err == io.EOF && r.sum != r.want {
+		err = errors.New("the disk has damaged the copy of the backup")
+	}
+	return n, err
+}

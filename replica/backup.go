@@ -1,0 +1,51 @@
+package replica
+
+import (
+	"context"
+	"errors"
+	"io"
+	"reflect"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// Backup writes the state to w, with checksums, while commands go on. The state includes every command that was
+// answered before the call, on any member. After an error, discard what was written; Restore would refuse it.
+func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
+	return m.member.Backup(ctx, w)
+}
+
+// Restore replaces the state of all members. r holds a backup of any cluster, or the bare bytes that the function of
+// Machine.Snapshot writes. The members stay as they are, and the contexts of Leading end.
+//
+// Restore first reads all of r, and lets scratch restore the state. So bad input changes nothing. scratch must be a new
+// machine, and belongs to the caller again afterwards. Then the state passes through the log, and commands wait.
+// All members take it at the same index, or none does, whatever crashes. Restore returns when this member has it.
+//
+// The errors are like those of Do.
+func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
+	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
+	case !other.IsValid() || isReference(other) && other.IsNil():
+		return engine.NoEffect(errors.New("scratch is nil: give Restore a new machine"))
+	case isReference(own) && own.Type() == other.Type() && own.UnsafePointer() == other.UnsafePointer():
+		return engine.NoEffect(errors.New("scratch is the machine of this member: give Restore a new one"))
+	}
+	typed := m.typed.With(scratch)
+	return m.member.Restore(ctx, r, &typed)
+}
+
+// isReference reports whether copies of a machine share their state.
+func isReference(machine reflect.Value) bool {
+	return machine.Kind() == reflect.Map || machine.Kind() == reflect.Pointer && machine.Type().Elem().Size() > 0
+}
+
+// Snapshot makes this member store a snapshot with every command that was answered before the call, unless it has one.
+// Members take snapshots by themselves. This one shortens the next restart.
+func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.Snapshot(ctx) }
+
+// Verify compares the states of all members at one index, while commands go on. If they differ, the error matches
+// ErrDiverged and names the members. Each member also logs that, and shows it in its Status and Metrics.
+//
+// It compares hashes of the snapshots' bytes; see Digester if these may differ for equal states. A member that is down or
+// lags is left out after 30 ticks. If that leaves nothing to compare, the error says so. See also Config.VerifyEvery.
+func (m *Member[M, C, R]) Verify(ctx context.Context) error { return m.member.Verify(ctx) }
