@@ -82,29 +82,33 @@ func (b *borrowed) check(s script) {
 }
 
 // readOne reads from one of two copies between the commands. That must make no difference.
-func (t *Tester) readOne(s script) (found []finding) {
-	unread := t.start()
-	defer unread.close()
-	read := t.start()
-	defer read.close()
-	const who = "a copy that was read from"
+func (t *Tester) readOne(s script) []finding {
+	return t.disturbOne(s, readWrites, "a copy that was read from", func(c *instance) { c.read() })
+}
+
+// disturbOne calls disturb with one of two copies between the commands, and compares the copies.
+func (t *Tester) disturbOne(s script, blame cause, who string, disturb func(*instance)) (found []finding) {
+	quiet := t.start()
+	defer quiet.close()
+	disturbed := t.start()
+	defer disturbed.close()
 	for n := 0; ; n++ {
 		if t.readsAt(n, s) {
-			unread.flush()
-			read.read()
+			quiet.flush()
+			disturb(disturbed)
 		}
 		if t.comparesAt(n, s) {
-			found = append(found, findings(t.compare(unread.snapshot(), read.snapshot(), sameMeaning), readWrites, n, "in "+who)...)
+			found = append(found, findings(t.compare(quiet.snapshot(), disturbed.snapshot(), sameMeaning), blame, n, "in "+who)...)
 		}
 		if n == len(s.commands) {
 			break
 		}
-		if want, have := unread.apply(s.commands[n]), read.apply(s.commands[n]); !Equal(want, have) {
-			stop(readWrites, n, "%s answers %s with %s", who, show(s.commands[n].value), contrast(want, have))
+		if want, have := quiet.apply(s.commands[n]), disturbed.apply(s.commands[n]); !Equal(want, have) {
+			stop(blame, n, "%s answers %s with %s", who, show(s.commands[n].value), contrast(want, have))
 		}
 	}
-	if example := read.behavesLike(unread, nil); example != "" {
-		stop(readWrites, len(s.commands), "%s %s", who, example)
+	if example := disturbed.behavesLike(quiet, nil); example != "" {
+		stop(blame, len(s.commands), "%s %s", who, example)
 	}
 	return found
 }

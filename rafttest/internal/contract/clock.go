@@ -80,6 +80,7 @@ func (t *Tester) checkClocks(tb testing.TB) *Mistake {
 			if !usable {
 				return nil
 			}
+			t.noteBlankSnapshots(under[0].snapshots[0], under[1].snapshots[0], where)
 			found := t.compareRecordings(under[0], under[1], where)
 			for i := range found {
 				found[i].cause = blame

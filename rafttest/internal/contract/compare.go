@@ -153,18 +153,22 @@ func sorted(data []byte) []byte {
 	return out
 }
 
-// view returns the state in a snapshot, whatever its encoding. It restores the snapshot in a new
-// machine, and takes the fields of that machine, a snapshot of it, and a read.
+// view returns the state in a snapshot, whatever its encoding. It restores the snapshot in a new machine.
 func (t *Tester) view(s snapshot, l likeness) state {
 	c := t.startFrom(s)
 	defer c.close()
+	return c.view(l)
+}
+
+// view returns the fields of a copy, a snapshot of it, and a read.
+func (c *instance) view(l likeness) state {
 	view := c.fields()
 	data := c.snapshot().data
 	if len(data) > largeSnapshot {
 		// Too slow to take apart.
 	} else if tree := fromJSON(data); tree != nil {
 		maps.Copy(view, tree)
-	} else if l == sameBytes && !t.persistent && len(t.local) == 0 {
+	} else if l == sameBytes && !c.t.persistent && len(c.t.local) == 0 {
 		// The pages of a database may differ in any way, and bytes do not show which field is local.
 		text := fmt.Sprintf("%d bytes with the checksum %x", len(data), crc32.ChecksumIEEE(sorted(data)))
 		view[snapshotRoot] = leaf{place: root(snapshotRoot), text: text}

@@ -1,5 +1,5 @@
-// Package contract checks a state machine against the rules of replica.Machine and
-// replica.Persistent, without a cluster, and names the mistake that it finds.
+// Package contract checks a state machine against the rules of replica.Machine and its optional
+// interfaces, without a cluster, and names the mistake that it finds.
 //
 // Each check is an experiment: it runs a list of commands on a few copies of the machine, which
 // differ in one respect only. So a difference between the copies points to one cause.
@@ -51,6 +51,9 @@ type Tester struct {
 	// begun: Begin was called. It has checked the seeds from 1 to passed.
 	begun  bool
 	passed uint64
+	// unequal is the result of studyDigests, once digestsStudied is set.
+	unequal        *finding
+	digestsStudied bool
 }
 
 // Tester returns a Tester that keeps the files of the machines below dir.
@@ -115,6 +118,13 @@ func (t *Tester) Begin(tb testing.TB) *Mistake {
 	if t.refusal != nil {
 		tb.Logf("rafttest: Member.Do would refuse commands of this test: %v. The test uses them as they would arrive.", t.refusal)
 	}
+	if !t.EqualDigests() && t.unequal.cause == digestDiffers {
+		if t.habits.digests {
+			return t.unequal.violation(script{seed: 1})
+		}
+		tb.Logf("rafttest: Equal states of this machine give different snapshots, so Member.Verify would report them as diverged. "+
+			"To use Verify, implement replica.Digester. For example, %s.", t.unequal.example)
+	}
 	return nil
 }
 
@@ -154,9 +164,15 @@ func (t *Tester) experiments() []experiment {
 	if t.read != nil {
 		list = append(list, experiment{run: t.readOne, needsNoCommand: true})
 	}
+	if t.habits.positioned {
+		list = append(list, experiment{run: t.restoreElsewhere, needsNoCommand: true})
+	}
 	list = append(list, experiment{run: t.roundTrip}, experiment{run: t.writeLate}, experiment{run: t.restoreOverState})
 	if t.persistent {
 		list = append(list, experiment{run: t.crashAfterSync}, experiment{run: t.crashAfterCommit}, experiment{run: t.crashAfterApply})
+	}
+	if t.habits.digests {
+		list = append(list, experiment{run: t.digestOne, needsNoCommand: true}, experiment{run: t.digestsAgree}, experiment{run: t.digestLate})
 	}
 	return list
 }

@@ -59,15 +59,16 @@ func (t *Tester) restart(s script, k crash) []finding {
 	var index uint64
 	c.applied = k.applied
 	c.call(diskFails, "Applied", func() (err error) { index, err = c.disk().Applied(); return err })
-	if index < uint64(k.synced) || index > uint64(k.applied) {
-		stop(appliedWrong, k.applied, "after Commit(%d) and Sync, and a crash %s, Applied returns %d", k.synced, k.when, index)
+	kept := max(int(index)-c.skipped, 0) // the number of commands
+	if kept < k.synced || index > uint64(c.index()) {
+		stop(appliedWrong, k.applied, "after Commit(%d) and Sync, and a crash %s, Applied returns %d", c.skipped+k.synced, k.when, index)
 	}
-	c.applied = int(index)
-	model := t.start(s.commands[:index]...)
+	c.applied = kept
+	model := t.start(s.commands[:kept]...)
 	defer model.close()
 	who := fmt.Sprintf("a machine that crashes %s, and then reports the index %d", k.when, index)
 	list := t.compare(model.snapshot(), c.snapshot(), sameMeaning)
-	if example := c.behavesLike(model, s.commands[index:min(k.applied+4, len(s.commands))]); example != "" {
+	if example := c.behavesLike(model, s.commands[kept:min(k.applied+4, len(s.commands))]); example != "" {
 		stop(k.blame, k.applied, "%s, %s%s", who, example, firstOf(list))
 	}
 	return findings(list, k.blame, k.applied, "in "+who)

@@ -20,7 +20,7 @@ type Topic int
 // The topics.
 const (
 	OfApply    Topic = iota // commands, Apply and reads
-	OfSnapshot              // Snapshot and Restore
+	OfSnapshot              // Snapshot, Restore and Digest
 	OfDisk                  // New and the methods of replica.Persistent
 )
 
@@ -56,6 +56,15 @@ var (
 		"copy the state, and unlock before Snapshot returns"}
 	restoreMerges = cause{OfSnapshot, "Restore keeps a part of the old state: clear all of it first, or decode into a new value " +
 		"(json and gob add to what is there)"}
+	positionKept = cause{OfSnapshot, "The state depends on the position that At gives before Restore, which differs between members: " +
+		"use the position only in Apply, and take the whole state from the snapshot"}
+
+	digestFails   = cause{OfSnapshot, "A digest cannot be computed: Digest and its function must work in every state"}
+	digestWrites  = cause{OfSnapshot, "Digest changes the state, but a member that restores a later snapshot never calls it: only read in Digest"}
+	digestDiffers = cause{OfSnapshot, "Equal states give different digests, so Verify reports a difference that is none: " +
+		"sort the keys before you range over a map, and leave out the time and all that members may differ in"}
+	digestShared = cause{OfSnapshot, "The digest shares memory with the live state, which Apply changes while the digest is written: " +
+		"copy maps, slices and all that pointers refer to before Digest returns"}
 
 	diskFails     = cause{OfDisk, "The machine cannot be opened or stored: New, Applied, Commit and Sync must work, also after a crash"}
 	appliedWrong  = cause{OfDisk, "Applied does not return the index of the last Commit: store that index in Commit, and read it from the disk"}

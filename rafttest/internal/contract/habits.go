@@ -31,6 +31,12 @@ type habits struct {
 	// usesService: the machines share a channel or handle, which other goroutines may serve.
 	usesService bool
 	waiting     waiting
+	// positioned and digests: the machine is a replica.Positioned, and a replica.Digester.
+	positioned, digests bool
+	// setByAt are the fields that hold the position.
+	setByAt []string
+	// digestWaits: Apply waits until the digest is written.
+	digestWaits bool
 	// scriptTime is how long it took to use the machine once in every way.
 	scriptTime time.Duration
 	// obstacle is a mistake that rules out all experiments, or nil.
@@ -88,6 +94,8 @@ func (t *Tester) study(s script) {
 	if h.background = h.startsInNew || h.hasTimer(typ, map[reflect.Type]bool{}); !h.background {
 		h.findShared(addressable(reflect.ValueOf(a.machine)), addressable(reflect.ValueOf(b.machine)), 0)
 	}
+	_, h.positioned = a.machine.(replica.Positioned)
+	_, h.digests = a.machine.(replica.Digester)
 	var taken snapshot
 	start := time.Now()
 	watch.during(func() {
@@ -99,6 +107,7 @@ func (t *Tester) study(s script) {
 	})
 	h.scriptTime = time.Since(start)
 	h.background = h.background || watch.remain(10*time.Millisecond)
+	t.studyPosition()
 	t.studyWaiting(s, taken)
 }
 

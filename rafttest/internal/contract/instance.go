@@ -24,7 +24,8 @@ type instance struct {
 	t       *Tester
 	machine machine
 	dir     string // "" for a machine in memory
-	applied int    // the number of commands in the state, and the index for Commit
+	applied int    // the number of commands in the state
+	skipped int    // the number of entries without a command
 	// pending: commands were applied since the last Commit. A Commit is slow, so it waits until
 	// another method is called.
 	pending bool
@@ -58,6 +59,9 @@ func (t *Tester) newDir() string {
 func (t *Tester) open(dir string) *instance {
 	c := &instance{t: t, dir: dir}
 	c.call(diskFails, "New", func() error { c.machine = t.create(dir); return nil })
+	if _, ok := c.machine.(replica.Positioned); ok {
+		c.skipped = 1 // so that the first command comes after the snapshot of a new machine
+	}
 	return c
 }
 
@@ -118,6 +122,7 @@ func (c *instance) execute(cmd command, data []byte) any {
 }
 
 func (c *instance) executeWith(cmd command, apply func() (any, error)) (result any) {
+	c.at(applyPanics, c.index()+1)
 	if err := recovered(func() (err error) { result, err = apply(); return err }); err != nil {
 		stop(applyPanics, c.applied, "the command %s has no result: %v", show(cmd.value), err)
 	}
@@ -129,7 +134,7 @@ func (c *instance) executeWith(cmd command, apply func() (any, error)) (result a
 // flush commits the pending commands.
 func (c *instance) flush() {
 	if c.pending {
-		c.commit(c.applied)
+		c.commit(c.index())
 	}
 }
 
@@ -187,8 +192,9 @@ func (c *instance) restore(s snapshot) {
 	c.flush()
 	c.commit(0)
 	c.applied = s.applied
+	c.at(snapshotFails, c.index())
 	c.call(snapshotFails, "Restore", func() error { return c.machine.Restore(bytes.NewReader(s.data)) })
-	c.commit(max(s.applied, 1))
+	c.commit(max(c.index(), 1))
 }
 
 // behavesLike applies commands to both copies, and describes the first read or result in which c

@@ -92,7 +92,9 @@ func takeApart(name string, v any, h *habits) state {
 func (c *instance) fields() state {
 	c.flush()
 	if h := c.t.habits; !h.background {
-		return takeApart(h.name, c.machine, h)
+		all := takeApart(h.name, c.machine, h)
+		maps.DeleteFunc(all, func(_ string, l leaf) bool { return slices.Contains(h.setByAt, l.field) })
+		return all
 	}
 	return state{}
 }
