@@ -34,7 +34,7 @@ type Machine[C, R any] interface {
 }
 
 // Persistent is implemented by a Machine that keeps its state on disk, for example in a database.
-// After a restart, it continues with that state. Snapshots are taken only for members that lag.
+// After a restart, it continues with that state. Snapshots are taken only for other members and on demand.
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all

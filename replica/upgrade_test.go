@@ -196,6 +196,30 @@ func TestUpgradeFromEarlierVersion(t *testing.T) {
 		require.Eventually(t, func() bool { return strings.Contains(m.Status().Waiting, "it runs an earlier version") }, 20*time.Second, tick)
 		c.write(1)
 	})
+	t.Run("new calls work or name the earlier member", func(t *testing.T) {
+		c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{1: freeAddress(t), 2: freeAddress(t)}, running: map[uint64]*process{}}
+		c.start(1, earlier)
+		defer c.stop(1)
+		m, err := replica.Open(t.Context(), replica.Config{ID: 2, Dir: t.TempDir(), Members: c.members, Tick: 2 * tick}, Counters{})
+		require.NoError(t, err)
+		defer m.Close()
+		ctx := within(t, time.Minute)
+		require.NoError(t, m.Lead(ctx, 1))
+		var futures []*replica.Future[int]
+		for range 50 {
+			futures = append(futures, m.Submit(ctx, Add{By: 1}))
+		}
+		for i, f := range futures {
+			sum, err := f.Result()
+			require.NoError(t, err)
+			require.Equal(t, i+1, sum)
+		}
+		for _, err := range []error{m.Restore(ctx, bytes.NewReader(backupOf(t, m)), Counters{}), m.Verify(ctx), m.Add(ctx, 3, freeAddress(t), replica.NonVoter)} {
+			require.ErrorIs(t, err, replica.ErrNoEffect)
+			require.ErrorContains(t, err, "member 1 runs an earlier version")
+		}
+		require.Equal(t, "50", c.ask(1, "read"))
+	})
 	t.Run("a lone founder loses its disk", func(t *testing.T) {
 		c := newProcesses(t, earlier)
 		alone := map[uint64]string{1: c.members[1]}

@@ -1,0 +1,45 @@
+package snapshot
+
+import (
+	"bytes"
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftlog/memfs"
+)
+
+// A backup is read whole, or refused. Other input passes unchanged.
+func FuzzBackup(f *testing.F) {
+	var good bytes.Buffer
+	require.NoError(f, WriteBackup(&good, Backup{Index: 7}, func(w io.Writer) error { _, err := io.WriteString(w, "state"); return err }))
+	f.Add(good.Bytes())
+	f.Add([]byte("a bare state"))
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var state bytes.Buffer
+		switch about, err := ReadBackup(&state, bytes.NewReader(data)); {
+		case err != nil:
+			require.NotEqual(t, good.Bytes(), data)
+		case about == nil:
+			require.Equal(t, data, state.Bytes())
+			require.False(t, bytes.HasPrefix(data, []byte(backupMagic)))
+		default:
+			_, err := ReadBackup(io.Discard, bytes.NewReader(data[:len(data)-1]))
+			require.ErrorIs(t, err, ErrBackupDamaged)
+		}
+	})
+}
+
+func TestSpoolNoticesDamage(t *testing.T) {
+	s, err := DirAt(memfs.New(), "snapshots/0", 0).NewSpool()
+	require.NoError(t, err)
+	_, err = io.WriteString(s, "state")
+	require.NoError(t, err)
+	_, err = io.ReadAll(s.Open())
+	require.NoError(t, err)
+	_, err = s.file.WriteAt([]byte("l"), 1)
+	require.NoError(t, err)
+	_, err = io.ReadAll(s.Open())
+	require.ErrorContains(t, err, "damaged")
+}
