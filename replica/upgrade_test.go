@@ -47,7 +47,7 @@ func buildMembers(t *testing.T) (earlier, current string) {
 
 // processes is a cluster of the program testdata/member.
 type processes struct {
-	t       *testing.T
+	t       testing.TB
 	dir     string
 	members map[uint64]string
 	running map[uint64]*process
@@ -60,7 +60,7 @@ type process struct {
 	out *bufio.Scanner
 }
 
-func newProcesses(t *testing.T, programs ...string) *processes {
+func newProcesses(t testing.TB, programs ...string) *processes {
 	c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{}, running: map[uint64]*process{}}
 	for i := range programs {
 		c.members[uint64(i+1)] = freeAddress(t)
@@ -96,8 +96,9 @@ func (c *processes) stop(id uint64) {
 	require.NoError(c.t, p.cmd.Wait())
 }
 
-func (c *processes) ask(id uint64, request ...any) string {
-	p := c.running[id]
+func (c *processes) ask(id uint64, request ...any) string { return c.running[id].ask(request...) }
+
+func (p *process) ask(request ...any) string {
 	_, _ = fmt.Fprintln(p.in, request...) // if the process has ended, the answer is empty
 	p.out.Scan()
 	return p.out.Text()

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"log/slog"
 	"math/rand/v2"
 
@@ -30,6 +31,12 @@ type GroupConfig struct {
 // mostUncommitted is enough for the proposals of seven members, each with the largest commands.
 const mostUncommitted = 7 * (mostProposed + wire.MaxCommand)
 
+// These limits bound the memory of a member that catches up.
+const (
+	mostInFlight = 6 << 20 // the bytes that a leader sends a follower before an answer
+	mostApplying = 4 << 20
+)
+
 // NewGroup makes a member. It does nothing until Engine.Admit is called.
 func NewGroup(cfg GroupConfig) (*Group, error) {
 	first, err := cfg.Log.FirstIndex()
@@ -55,7 +62,8 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
-		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cfg.Applying,
+		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cmp.Or(cfg.Applying, mostApplying),
+		MaxInflightBytes:   mostInFlight,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})
 	return g, err
