@@ -24,6 +24,8 @@ type Options struct {
 	DirID string
 	// Address is where the host says that it listens.
 	Address string
+	// Peers is replica.Config.Peers, sorted. The host then runs one group, whose Members name only itself.
+	Peers []string
 	// Dial returns the running host that this one reaches at an address, or nil.
 	Dial    func(address string) *Host
 	Version Version
@@ -66,7 +68,8 @@ type Host struct {
 	dial      func(address string) *Host
 	peers     map[uint64]*peer
 	reader    *bufio.Reader
-	saving    []func() // the effects saveDirs, which wait for the next tick
+	atTick    []func() // the ends of the effects SaveDirs and Identify, which wait for the next tick
+	listed    []string // Options.Peers
 	workers   []*worker
 	load      engine.Load // shared by all workers
 	neighbour idleGroup
@@ -112,12 +115,12 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	}
 	h = &Host{
 		machines: machines, fs: o.FS, log: log, neighbour: idleGroup{Neighbour: o.Neighbour, log: log},
-		members: map[*engine.Group]*Member{}, version: o.Version, dial: o.Dial, peers: map[uint64]*peer{},
+		members: map[*engine.Group]*Member{}, version: o.Version, dial: o.Dial, peers: map[uint64]*peer{}, listed: o.Peers,
 	}
 	if h.identity, err = host.OpenIdentity(o.FS, ".", host.IdentityRecord{ID: o.ID, DirID: o.DirID}, log); err != nil {
 		return nil, err
 	}
-	h.greeter = &wire.Greeter{Self: wire.Remote{ID: o.ID, DirID: h.identity.Get().DirID, Priority: o.Priority, Address: o.Address}, DirOf: h.identity.DirOf}
+	h.greeter = &wire.Greeter{Self: wire.Remote{ID: o.ID, DirID: h.identity.Get().DirID, Priority: o.Priority, Address: o.Address}, DirOf: h.identity.DirOf, Peers: len(o.Peers) > 0}
 	if o.Version != Earlier {
 		h.greeter.Self.Features = wire.AllFeatures
 	}
@@ -187,7 +190,9 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	})
 	h.members[m.group] = m
 	h.reach(o.Members, false)
-	w.event(func(e *engine.Engine) { e.Admit(m.group, engine.Entrance{Members: o.Members, Join: o.Join}) })
+	w.event(func(e *engine.Engine) {
+		e.Admit(m.group, engine.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed})
+	})
 	return m, nil
 }
 
@@ -224,10 +229,10 @@ func (h *Host) event(f func(*engine.Engine)) {
 // Tick gives the host a tick. A single call also stands for all ticks that a suspended host
 // has missed.
 func (h *Host) Tick() {
-	for _, save := range h.saving {
-		save()
+	for _, end := range h.atTick {
+		end()
 	}
-	h.saving = nil
+	h.atTick = nil
 	for _, w := range h.workers {
 		w.in.Ticked = true
 	}
@@ -297,10 +302,12 @@ func (h *Host) Step() (sent []Frames) {
 func (h *Host) perform(w *worker, e engine.Effect) {
 	switch e := e.(type) {
 	case engine.SaveDirs:
-		h.saving = append(h.saving, func() {
+		h.atTick = append(h.atTick, func() {
 			err := h.identity.Note(e.Dirs)
 			w.event(func(en *engine.Engine) { en.DirsSaved(e.Dirs, err) })
 		})
+	case engine.Identify:
+		h.identify(e.Address)
 	case engine.ViewChanged:
 		h.members[e.Group].view = e.View
 	case engine.FetchSnapshot:

@@ -76,12 +76,15 @@ func brokenAlone(v *contract.Mistake) *Broken {
 	return &Broken{Rule: rules[v.Topic], Seed: v.Seed, Detail: v.Detail}
 }
 
-// Simulate first tests the machine alone, and then performs the run of a seed.
+// Simulate first tests the machine alone, and then performs the runs of a seed.
 func (t *Test) Simulate(seed uint64) *Broken {
 	if f := brokenAlone(t.Alone.Seed(seed)); f != nil {
 		return f
 	}
-	return t.run(newPlan(seed))
+	if f := t.run(newPlan(seed)); f != nil || seed%peersEvery != 0 {
+		return f
+	}
+	return t.run(newPeersPlan(seed))
 }
 
 // Repeat performs the run of a Broken.Schedule.

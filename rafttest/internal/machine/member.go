@@ -57,7 +57,7 @@ func (m *machineMember) String() string {
 func (r *machineRun) tend(m *machineMember) error {
 	switch {
 	case m.sim != nil:
-		r.fetchSnapshot(m)
+		r.fetchSnapshot(m, m.group.member)
 		r.endWait(m)
 		return r.runJobs(m)
 	case m.removed || m.absent() || r.now < m.startAt:
@@ -86,9 +86,12 @@ func (r *machineRun) tend(m *machineMember) error {
 }
 
 func (r *machineRun) options(m *machineMember) simhost.MemberOptions {
-	m.due, m.fetch = [simhost.Kinds]int{}, nil
 	members, join := r.configured(m)
-	m.members = members
+	return r.optionsWith(m, members, join)
+}
+
+func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, join bool) simhost.MemberOptions {
+	m.due, m.fetch, m.members = [simhost.Kinds]int{}, nil, members
 	return simhost.MemberOptions{
 		Group: m.group.id, Members: members, Join: join, Dir: m.dir, SnapshotBytes: r.plan.snapshotBytes,
 		Random: rand.New(rand.NewPCG(r.plan.noise(m.host.id, m.host.lives, m.group.id, uint64(r.now)), 0)),
@@ -213,7 +216,8 @@ func (r *machineRun) jobDelay(m *machineMember, kind simhost.Kind) int {
 
 var errBroken = errors.New("the connection broke")
 
-func (r *machineRun) fetchSnapshot(m *machineMember) {
+// fetchSnapshot copies a snapshot that m wants. byID finds the member that has it.
+func (r *machineRun) fetchSnapshot(m *machineMember, byID func(uint64) *machineMember) {
 	if wanted := m.sim.Wanted(); wanted != nil {
 		m.fetch, m.fetchDue = wanted, r.now+3+int(r.plan.noise(uint64(r.now), m.host.id, 4, m.group.id)%60)
 	}
@@ -222,8 +226,8 @@ func (r *machineRun) fetchSnapshot(m *machineMember) {
 	}
 	wanted := m.fetch
 	m.fetch, m.host.active = nil, true
-	from := m.group.member(wanted.From)
-	if from == nil || from.sim == nil || r.isCut(wanted.From, m.host.id) || r.plan.noise(uint64(r.now), m.host.id, 5)%4 == 0 {
+	from := byID(wanted.From)
+	if from == nil || from.sim == nil || r.isCut(from.host.id, m.host.id) || r.plan.noise(uint64(r.now), m.host.id, 5)%4 == 0 {
 		m.sim.Fetched(wanted, nil, errBroken)
 		return
 	}

@@ -26,6 +26,7 @@ type machinePlan struct {
 	// beside: another cluster with the same ids runs on the network, and dials an address that this
 	// one has taken over. earlier: most hosts begin with an earlier version.
 	beside, earlier bool
+	peers           bool // the members have replica.Config.Peers (peers.go)
 	events          []machineEvent
 }
 
@@ -283,6 +284,9 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	if p.rests {
 		b.WriteString(restsSign)
 	}
+	if p.peers {
+		b.WriteString(peersSign)
+	}
 	if p.beside {
 		b.WriteString(besideSign)
 	}
@@ -314,7 +318,7 @@ const (
 
 func parsePlan(text string) (*machinePlan, error) {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	p := &machinePlan{groups: 1}
+	p := &machinePlan{groups: 1, peers: strings.Contains(lines[0], peersSign)}
 	if _, err := fmt.Sscanf(lines[0], "seed %d, %d members, snapshots after %d bytes", &p.seed, &p.founders, &p.snapshotBytes); err != nil {
 		return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 	}

@@ -38,6 +38,9 @@ const (
 
 func (t *Test) run(p *machinePlan) *Broken {
 	t.avoidWaiting()
+	if p.peers {
+		return t.newPeersRun(p).perform()
+	}
 	return t.newRun(p).perform()
 }
 
@@ -45,20 +48,27 @@ func (t *Test) newRun(p *machinePlan) *machineRun {
 	return &machineRun{Test: t, plan: p, name: "host", cut: map[[2]uint64]int{}}
 }
 
-func (r *machineRun) perform() (f *Broken) {
+func (r *machineRun) perform() *Broken {
+	return r.guarded(func() {
+		if r.plan.beside {
+			r.startOtherCluster()
+		}
+		r.play()
+		if r.failure == nil {
+			r.heal()
+		}
+	})
+}
+
+// guarded calls run, and returns its failure. A panic is one, too.
+func (r *machineRun) guarded(run func()) (f *Broken) {
 	defer r.close()
 	defer func() {
 		if reason := recover(); reason != nil {
 			f = r.failed(&Broken{Rule: Recovers, Detail: fmt.Sprintf("panic: %v\n%s", reason, debug.Stack())})
 		}
 	}()
-	if r.plan.beside {
-		r.startOtherCluster()
-	}
-	r.play()
-	if r.failure == nil {
-		r.heal()
-	}
+	run()
 	return r.failed(r.failure)
 }
 

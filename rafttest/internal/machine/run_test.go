@@ -51,3 +51,29 @@ func TestMachineRunDependsOnlyOnItsSchedule(t *testing.T) {
 	}
 	assert.Greater(t, manyGroups, 5)
 }
+
+func TestPeersRunDependsOnlyOnItsSchedule(t *testing.T) {
+	race.Skip(t)
+	test, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
+	require.NoError(t, err)
+	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
+	healed, foundedAgain := 0, 0
+	for seed := range uint64(30) {
+		plan := newPeersPlan(seed)
+		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
+		require.NoError(t, err)
+		require.Equal(t, plan, again)
+		first, second := test.newPeersRun(plan), test.newPeersRun(again)
+		require.Nil(t, first.perform())
+		require.Nil(t, second.perform())
+		require.Equal(t, first.now, second.now, "seed %d", seed)
+		require.Equal(t, first.servers[0].sim.View(), second.servers[0].sim.View())
+		if len(first.groups) > 1 {
+			foundedAgain++
+		} else if len(first.servers[0].sim.View().Removed) > 0 {
+			healed++
+		}
+	}
+	assert.Greater(t, healed, 10)
+	assert.Greater(t, foundedAgain, 2)
+}
