@@ -9,6 +9,8 @@
 //
 //	curl -X POST 'http://127.0.0.1:8001/visits?by=2'
 //	curl http://127.0.0.1:8002/visits
+//
+// A member whose directory is deleted gets the counters back from the others when it starts again.
 package main
 
 import (
@@ -71,11 +73,9 @@ func main() {
 }
 
 func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) error {
-	members := map[uint64]string{}
-	for n := 1; n <= 3; n++ {
-		members[uint64(n)] = fmt.Sprintf("127.0.0.1:%d", port+n)
-	}
-	cfg := replica.Config{ID: id, Dir: fmt.Sprintf("%s/%d", dir, id), Members: members, SnapshotBytes: snapshot}
+	address := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", port+n) }
+	peers := []string{address(1), address(2), address(3)}
+	cfg := replica.Config{Dir: fmt.Sprintf("%s/%d", dir, id), Address: address(int(id)), Peers: peers, SnapshotBytes: snapshot}
 	member, err := replica.Open(ctx, cfg, Counters{})
 	if err != nil {
 		return err

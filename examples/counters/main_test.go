@@ -3,17 +3,21 @@ package main
 import (
 	"context"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strconv"
 	"testing"
 	"time"
+
+	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
 )
 
 func TestMain(m *testing.M) { processes.Main(m, main) }
 
-// While clients write, one member after another is killed. No acknowledged write is lost, and
-// none is applied twice.
+// While clients write, one member after another is killed, and the last one loses its directory.
+// No acknowledged write is lost, and none is applied twice.
 func TestKilledMembersLoseNothing(t *testing.T) {
 	dir := t.TempDir()
 	var c *processes.Cluster
@@ -29,6 +33,9 @@ func TestKilledMembersLoseNothing(t *testing.T) {
 	for round := range 9 {
 		id := 1 + round%3
 		c.Kill(id)
+		if round == 8 {
+			require.NoError(t, os.RemoveAll(filepath.Join(dir, strconv.Itoa(id))))
+		}
 		c.Start(id)
 		c.Await(ctx, id, "ready")
 	}
