@@ -11,7 +11,7 @@
 //	func (c Counters) Snapshot() (func(io.Writer) error, error) { ... }
 //	func (c Counters) Restore(r io.Reader) error { ... }
 //
-//	cfg := replica.Config{ID: 1, Dir: "data-1", Members: members}
+//	cfg := replica.Config{Dir: "data-1", Address: peers[0], Peers: peers}
 //	member, err := replica.Open(ctx, cfg, Counters{})
 //	visits, err := member.Do(ctx, Add{"visits", 1})
 //	err = member.Read(ctx, func(c Counters) { n = len(c) })
