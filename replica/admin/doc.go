@@ -1,0 +1,65 @@
+// Package admin lets operators watch and manage a cluster of package replica over HTTP: with a web
+// page, with raftctl, or with any client of JSON.
+//
+//	http.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN")}))
+//
+// The handler works below any path, with or without http.StripPrefix. Any member shows the whole
+// cluster, and needs no majority for that.
+//
+// # Routes
+//
+//	route           body     answer
+//	GET  ./                  the page
+//	GET  status              Status
+//	GET  groups              Groups, on a Host. Parameters: offset, and limit (default 100)
+//	GET  health              text; 200 or 503
+//	GET  ready               text; 200 or 503
+//	GET  metrics             the text format of Prometheus
+//	POST add        Change   Result. Needs ID and Address, or Member to give or take its vote
+//	POST replace    Change   Result. Needs Member, and ID and Address of the new member
+//	POST remove     Change   Result. Needs Member
+//	POST move       Change   Result. Needs Member, and its new Address
+//	POST lead       Change   Result. Without Member, the leader hands over to the best other voter
+//	POST snapshot            Result
+//	POST verify              Result
+//	GET  backup              the backup
+//	POST restore    backup   Result
+//
+// For example:
+//
+//	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "10.0.0.3:7000"}' http://10.0.0.1:8000/raft/remove
+//
+// Each call does what the method of replica.Member with its name does. If it fails, the answer is
+// an [Error]. On a Host, the parameter group=N chooses the group. Without it, status, health, ready,
+// metrics and replace apply to the whole host.
+//
+// The parameter timeout=90s limits a call. The default is 15 seconds for remove, move and lead.
+// The others take as long as the size of the state requires, whatever ReadTimeout and WriteTimeout
+// the server has. But they give up after 10 seconds without a leader, and a transfer after 5 minutes
+// without progress. If a backup fails after its first byte, the connection is broken off, and the
+// cause is logged.
+//
+// # Health and readiness
+//
+// health is for a liveness probe. It fails only if the member or host has ended, and never because of
+// other members: a restart would not help then.
+//
+// ready is for load balancers and readiness probes. It succeeds if the member has joined, knows a
+// leader, has caught up with that leader, and has not diverged. So a rolling restart waits until the
+// restarted member counts again. With the parameter leader, it succeeds only on the leader. It answers
+// within a second.
+//
+// No member is ready until all founders run. So a StatefulSet of Kubernetes needs
+// podManagementPolicy: Parallel, and its headless Service needs publishNotReadyAddresses: true.
+//
+// A Host becomes ready when each of its groups has started and caught up once. That leaves out groups
+// that have failed, that it has not joined yet, or that lack a majority. It then stays ready while any
+// group has a leader, so that one group in trouble does not take all hosts out of service.
+//
+// # Access
+//
+// Anyone who reaches the handler may read, unless Options.Private is set. POST and backup need
+// Options.Token, or the consent of Options.Authorize. Requests that other sites cause in a browser
+// are refused. Serve the handler with TLS if others can read the network: the token and the backups
+// pass through it.
+package admin
