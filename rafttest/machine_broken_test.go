@@ -126,6 +126,9 @@ type forgetful struct{ *testmachine.Disk }
 
 func (f forgetful) Applied() (uint64, error) { return uint64(len(f.Notes)), nil }
 
+// At hides replica.Positioned, with which the mistake would be found without a cluster.
+func (forgetful) At() {}
+
 // expiring answers whether the clock has passed the time in a command.
 type expiring struct{ testmachine.Memory }
 

@@ -30,6 +30,15 @@ func TestMachineInMemory(t *testing.T) {
 	testmachine.InMemory.Run(t)
 }
 
+// The file of a restore may be durable before any machine has got its last piece.
+func TestMachineStartsFromRestoredFile(t *testing.T) {
+	machine := testmachine.InMemory
+	machine.Schedule = `seed 2003, 1 members, snapshots after 1504 bytes, beside another cluster, verified every 22 ticks
+7 restore 1 10000 1000000
+55 kill 1 1 365`
+	machine.Run(t)
+}
+
 func TestMachineOnDisk(t *testing.T) { testmachine.OnDisk.Run(t) }
 
 // A replaced member must keep running until a voter knows that the change is committed.

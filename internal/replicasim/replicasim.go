@@ -2,6 +2,7 @@
 package replicasim
 
 import (
+	"bytes"
 	"io"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -18,6 +19,8 @@ type Machines interface {
 
 // Copy is a copy of the state machine.
 type Copy interface {
+	// At calls replica.Positioned.At, if the machine has it.
+	At(index, term uint64)
 	// Apply executes an encoded command.
 	Apply(command []byte) (result any, err error)
 	// Snapshot calls replica.Machine.Snapshot.
@@ -48,6 +51,19 @@ func New[M host.Machine[C, R], C, R any](create func(dir string) M) (Machines, e
 	return &machines[M, C, R]{create: create, typed: typed}, nil
 }
 
+// Eagerly takes the results of Snapshot or Digest, and lets the function write to memory at once. It
+// returns a function that writes those bytes.
+func Eagerly(write func(io.Writer) error, err error) (func(io.Writer) error, error) {
+	if write == nil || err != nil {
+		return nil, err
+	}
+	var file bytes.Buffer
+	if err := write(&file); err != nil {
+		return nil, err
+	}
+	return func(w io.Writer) error { _, err := w.Write(file.Bytes()); return err }, nil
+}
+
 type machines[M host.Machine[C, R], C, R any] struct {
 	create func(dir string) M
 	typed  host.Typed[M, C, R] // without a machine
@@ -69,6 +85,8 @@ type machineCopy[M host.Machine[C, R], C, R any] struct {
 	typed   host.Typed[M, C, R]
 	applied uint64
 }
+
+func (c *machineCopy[M, C, R]) At(index, term uint64) { c.typed.At(index, term) }
 
 func (c *machineCopy[M, C, R]) Apply(command []byte) (any, error) {
 	var r R

@@ -23,24 +23,38 @@ type Call struct {
 	tags   []Tag
 	// refused is the error if the call failed before it reached the engine.
 	refused error
+	// then, if set, is called when a call of the engine has ended. It returns the next one, or the outcome.
+	// gaveUp, if set, turns the error of an abandoned call of the engine into the outcome.
+	then   func(ended *engine.Call) (*engine.Call, error)
+	gaveUp func(*engine.Call, error) error
+	err    error // the outcome, once the call is over
 }
 
 func (m *Member) begin(c *engine.Call, err error) *Call {
 	if err != nil {
 		return &Call{refused: err}
 	}
-	c.Slots = m.slots
-	m.slots.Enter(context.Background(), nil)
-	m.worker.in.Calls = append(m.worker.in.Calls, engine.GroupCall{Group: m.group, Call: c})
+	m.enter(c)
 	s := &Call{call: c, member: m}
 	m.host.calls = append(m.host.calls, s)
 	return s
 }
 
+func (m *Member) enter(c *engine.Call) {
+	c.Slots = m.slots
+	m.slots.Enter(context.Background(), nil)
+	m.worker.in.Calls = append(m.worker.in.Calls, engine.GroupCall{Group: m.group, Call: c})
+}
+
+// Leadership is what a context of replica.Member.Leading stands for.
+type Leadership = engine.Leadership
+
 // CallOptions say how a command is sent.
 type CallOptions struct {
-	// Leads is the term of a context of Leading, or 0.
-	Leads uint64
+	// Leads is zero unless the context is one of Leading.
+	Leads Leadership
+	// Submitted is the context of a call like replica.Member.Submit, or nil.
+	Submitted interface{ GaveUp() error }
 }
 
 // Do begins a call like replica.Member.Do.
@@ -50,12 +64,14 @@ func (m *Member) Do(command any, how CallOptions) (*Call, error) {
 		return nil, err
 	}
 	data = append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...)
-	return m.begin(&engine.Call{Kind: engine.CallCommand, Data: data, Leads: engine.Leadership{Term: how.Leads}, Result: m.machine.NewResult(), Done: make(chan struct{}, 1)}, nil), nil
+	c := newCall(engine.CallCommand)
+	c.Data, c.Result, c.Leads, c.Ordered, c.Caller = data, m.machine.NewResult(), how.Leads, how.Submitted != nil, how.Submitted
+	return m.begin(c, nil), nil
 }
 
-// Leading begins the call with which replica.Member.Leading waits for the log of this term.
-func (m *Member) Leading(term uint64) *Call {
-	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: engine.Leadership{Term: term}, Done: make(chan struct{}, 1)}, nil)
+// Leading begins the call with which replica.Member.Leading waits for the whole log.
+func (m *Member) Leading(leads Leadership) *Call {
+	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: leads, Done: make(chan struct{}, 1)}, nil)
 }
 
 // AddWaiters changes the number of calls of replica.Member.Wait.
@@ -122,13 +138,21 @@ func (c *Call) Done() (done bool, result any, err error) {
 	if !c.over {
 		select {
 		case <-c.call.Done:
-			c.over = true
 		default:
 			return false, nil, nil
 		}
+		var next *engine.Call
+		if c.err = c.call.Err; c.then != nil {
+			next, c.err = c.then(c.call)
+		}
+		if c.over = next == nil || c.err != nil; !c.over {
+			c.call = next
+			c.member.enter(next)
+			return false, nil, nil
+		}
 	}
-	if c.call.Err != nil || c.call.Kind == engine.CallChange {
-		return true, nil, c.call.Err
+	if c.err != nil || c.call.Kind != engine.CallCommand && c.call.Kind != engine.CallRead {
+		return true, nil, c.err
 	}
 	if c.call.Kind == engine.CallRead {
 		if c.call.Leads.Term == 0 {
@@ -144,6 +168,9 @@ func (c *Call) Done() (done bool, result any, err error) {
 func (c *Call) GiveUp(cause error) error {
 	if c.refused != nil {
 		return c.refused
+	}
+	if c.gaveUp != nil {
+		return c.gaveUp(c.call, c.call.Abandon(cause))
 	}
 	return c.call.Abandon(cause)
 }

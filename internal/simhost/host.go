@@ -39,6 +39,8 @@ type Options struct {
 	Priority int
 	// Rests: idle groups send no heartbeats, as with replica.Config.Quiesce.
 	Rests bool
+	// VerifyTicks is replica.Config.VerifyEvery, in ticks.
+	VerifyTicks uint64
 	// Neighbour is a group that does not run, but has entries in the host's log. nil means none.
 	Neighbour *Neighbour
 }
@@ -134,6 +136,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	for i := range workers {
 		e := engine.New(engine.Config{
 			Self: h.greeter.Self, Dirs: h.identity.DirOf, Rests: o.Rests, Many: o.Many, Worker: uint64(i), Workers: uint64(workers), Load: &h.load,
+			VerifyTicks:   o.VerifyTicks,
 			MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 			LeastRetained: 1, // so that the few simulated commands reach the limit
 		})

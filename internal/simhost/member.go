@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io"
 	"math/rand/v2"
+	"slices"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -51,6 +52,8 @@ type Entry struct {
 	// IsCommand is set if the entry has a command for the state machine. Command is its encoding.
 	IsCommand bool
 	Command   []byte
+	// Piece is the part of a state in the entry, or nil.
+	Piece *wire.Piece
 	// Ran is set if the state machine has executed the command. Result is its result.
 	Ran    bool
 	Result any
@@ -68,8 +71,12 @@ type View struct {
 	Begun   bool
 	Cluster uint64
 	Lead    uint64
-	// Leads is the term in which this member leads, or 0. The members are those after the entry at Index.
-	Leads, Index uint64
+	// Leads is zero unless this member leads.
+	Leads Leadership
+	// The members are those after the entry at Index.
+	Index uint64
+	// Diverged is set if the member reports that some have diverged. Ended is set if it takes no part any more.
+	Diverged, Ended bool
 	// Resting is set if the idle group sends no heartbeats: see replica.Config.Quiesce.
 	Resting bool
 	Members map[uint64]string
@@ -100,6 +107,7 @@ type Member struct {
 	applied uint64
 	wanted  *engine.FetchSnapshot
 	view    engine.View
+	earlier map[uint64]bool // see KnowsEarlier
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil
@@ -123,6 +131,12 @@ func (m *Member) submit(t engine.Task) {
 			m.slots.Enter(context.Background(), nil)
 		}
 		m.given = append(m.given, givenEntry{Entry: e, result: t.Calls[i].Result})
+	}
+	if a := t.Assemble; a != nil {
+		// The last piece counts as given. After a crash, the member may start from the file, and never apply that entry.
+		if last, err := a.Log.Entries(a.Info.Index, a.Info.Index+1, 1); err == nil { // the runner gets the error, too
+			m.given = append(m.given, givenEntry{Entry: last[0]})
+		}
 	}
 	mustRun := m.runner.Submit(t)
 	m.mustRun = mustRun || m.mustRun
@@ -159,8 +173,10 @@ func (m *Member) noteHanded() {
 	ran := m.observed.ran
 	for _, e := range m.given {
 		entry := Entry{Index: e.Index, Term: e.Term, Tag: tagFor(wire.TagOf(e.Entry))}
-		if e.Type == raftpb.EntryNormal && len(e.Data) >= wire.TagSize {
+		if wire.IsCommand(e.Entry) {
 			entry.IsCommand, entry.Command = true, e.Data[wire.TagSize:]
+		} else if wire.IsPiece(e.Entry) {
+			entry.Piece = new(wire.ReadPiece(slices.Clone(e.Data)))
 		}
 		if len(ran) > 0 && ran[0] == e.result && entry.IsCommand {
 			entry.Ran, entry.Result, ran = true, m.machine.Value(e.result), ran[1:]
@@ -223,7 +239,8 @@ func (m *Member) Ended() error {
 // View returns what the member knows of the cluster.
 func (m *Member) View() View {
 	now := m.group.Summary()
-	v := View{Lead: m.view.Lead, Leads: m.view.Leads.Term, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
+	v.Diverged, v.Ended = now.Diverged, now.Err != nil
 	if s := m.view.Members; s != nil {
 		v.Members, v.Removed, v.Voters, v.Outgoing = s.Addresses, s.Removed, s.Conf.GetVoters(), s.Conf.GetVotersOutgoing()
 		v.Adds = len(s.Candidates) > 0

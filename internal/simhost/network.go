@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -134,6 +135,7 @@ func (h *Host) accept(g *wire.Greeting) wire.Answer {
 		from := h.greeter.Sender(g)
 		h.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
 		h.announce(from)
+		h.noteVersion(from, false)
 		h.event(func(e *engine.Engine) { e.Connected(from) })
 	}
 	if h.version == Earlier {
@@ -174,6 +176,10 @@ func (h *Host) Receive(connection any, b []byte) error {
 			continue
 		case h.version == Earlier && (f.Cluster != 0 || f.Kind == 0 || f.Kind > wire.FrameSpare):
 			return fmt.Errorf("an earlier version cannot read the frame that member %d has sent", f.From)
+		case h.version == Earlier && slices.ContainsFunc(f.Message.GetEntries(), wire.IsPiece):
+			return fmt.Errorf("an earlier version would take the piece that member %d has sent for a command", f.From)
+		case f.Kind == wire.FrameAlive && f.Known && h.version != Earlier:
+			h.noteVersion(link.from, true)
 		}
 		for i, w := range h.workers {
 			if host.IsFor(&f, i, len(h.workers)) {

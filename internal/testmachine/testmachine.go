@@ -13,6 +13,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 )
 
 // InMemory tests the library with a state machine that keeps its state in memory.
@@ -36,7 +37,7 @@ type Note struct{ Number uint64 }
 func randomNote(r *rand.Rand) Note { return Note{Number: r.Uint64() >> 32} }
 
 // Place is the result of a command: its position among all commands, and a digest of all commands
-// so far.
+// so far, with their positions in the log.
 type Place struct {
 	At  int
 	Sum uint64
@@ -46,12 +47,16 @@ type Place struct {
 type Memory struct {
 	Notes []uint64
 	Sum   uint64
+	next  replica.Position
 }
+
+// At implements replica.Positioned.
+func (m *Memory) At(p replica.Position) { m.next = p }
 
 // Apply implements replica.Machine.
 func (m *Memory) Apply(n Note) Place {
 	m.Notes = append(m.Notes, n.Number)
-	m.Sum = m.Sum*1099511628211 + n.Number
+	m.Sum = m.Sum*1099511628211 + n.Number + m.next.Index<<32 + m.next.Term<<48
 	return m.Place()
 }
 

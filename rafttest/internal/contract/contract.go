@@ -167,7 +167,7 @@ func (t *Tester) experiments() []experiment {
 	if t.habits.positioned {
 		list = append(list, experiment{run: t.restoreElsewhere, needsNoCommand: true})
 	}
-	list = append(list, experiment{run: t.roundTrip}, experiment{run: t.writeLate}, experiment{run: t.restoreOverState})
+	list = append(list, experiment{run: t.roundTrip}, experiment{run: t.writeLate}, experiment{run: t.restoreOverState}, experiment{run: t.restoreEarlyState})
 	if t.persistent {
 		list = append(list, experiment{run: t.crashAfterSync}, experiment{run: t.crashAfterCommit}, experiment{run: t.crashAfterApply})
 	}

@@ -147,6 +147,12 @@ func (t *Tester) restoreOverState(s script) []finding {
 	return findings(list, restoreMerges, s.cut, "in "+who)
 }
 
+// restoreEarlyState is like restoreOverState, with a snapshot that lacks most of the state, as an old backup does.
+func (t *Tester) restoreEarlyState(s script) []finding {
+	s.cut = min(s.cut, 1)
+	return t.restoreOverState(s)
+}
+
 // firstOf returns the first difference as an addition to an example, or "".
 func firstOf(list []difference) string {
 	if len(list) == 0 {

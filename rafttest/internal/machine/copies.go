@@ -6,9 +6,11 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/internal/simhost"
 )
 
 func (t *Test) copies(n int) (copies []replicasim.Copy, err error) {
@@ -37,13 +39,14 @@ func (t *Test) newDir() string {
 
 // apply executes a command on a copy of the machine. If the machine panics,
 // the panic is the result.
-func (t *Test) apply(c replicasim.Copy, command []byte) (result any) {
+func (t *Test) apply(c replicasim.Copy, e simhost.Entry) (result any) {
 	defer func() {
 		if reason := recover(); reason != nil {
 			result = panicked{reason}
 		}
 	}()
-	result, err := c.Apply(command)
+	c.At(e.Index, e.Term)
+	result, err := c.Apply(e.Command)
 	if err != nil {
 		return panicked{err}
 	}
@@ -86,13 +89,52 @@ func (m eagerMachines) Copy(dir string) (replicasim.Copy, error) {
 func (c eagerCopy) Hosted() host.AnyMachine { return eagerMachine{c.Copy.Hosted()} }
 
 func (m eagerMachine) Snapshot() (func(io.Writer) error, error) {
-	write, err := host.TakeSnapshot(m.AnyMachine)
-	if err != nil {
-		return nil, err
-	}
+	return replicasim.Eagerly(host.TakeSnapshot(m.AnyMachine))
+}
+
+// written takes the results of Snapshot, and returns the bytes.
+func written(write func(io.Writer) error, err error) ([]byte, error) {
 	var file bytes.Buffer
-	if err := write(&file); err != nil {
-		return nil, err
+	if err == nil {
+		err = write(&file)
 	}
-	return func(w io.Writer) error { _, err := w.Write(file.Bytes()); return err }, nil
+	return file.Bytes(), err
+}
+
+// verifiable reports whether a program with this machine may call Verify.
+func (t *Test) verifiable() bool {
+	if t.mayVerify == nil {
+		t.mayVerify = new(t.Alone == nil || t.Alone.EqualDigests() && (t.Alone.WaitsForWriter() || t.overlapsSnapshots()))
+	}
+	return *t.mayVerify
+}
+
+// overlapsSnapshots reports whether the machine may take a snapshot before it has written the former one.
+func (t *Test) overlapsSnapshots() bool {
+	copies, err := t.copies(2)
+	if err != nil {
+		return false
+	}
+	var states [2][][]byte
+	for i, c := range copies {
+		defer c.Close()
+		var writers []func(io.Writer) error
+		for n := range uint64(8) {
+			command, _ := t.machines.Encode(t.commandNumber(1, n)) // after an error, neither copy applies anything
+			t.apply(c, simhost.Entry{Index: n + 1, Term: 1, Command: command})
+			write, err := c.Snapshot()
+			if i == 0 {
+				write, err = replicasim.Eagerly(write, err)
+			}
+			if err != nil {
+				break
+			}
+			writers = append(writers, write)
+		}
+		for _, write := range writers {
+			state, _ := written(write, nil) // an error shows in the bytes
+			states[i] = append(states[i], state)
+		}
+	}
+	return slices.EqualFunc(states[0], states[1], func(a, b []byte) bool { return len(a) == len(b) && (t.digests || bytes.Equal(a, b)) })
 }

@@ -79,6 +79,8 @@ func (r *machineRun) performIn(m *machineMember, e machineEvent) {
 		r.askLeading(m)
 	case eventDecide:
 		r.askDecided(m.group, e)
+	case eventSubmit:
+		r.submit(m, e)
 	case eventWait:
 		r.wait(m, r.now+e.length)
 	case eventMove:
@@ -98,17 +100,18 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 	}
 	switch e.what {
 	case eventDo, eventDecide:
-		c.what, c.command, c.giveUp = eventDo, r.commandNumber(r.plan.seed, e.other), r.now+e.length
+		c.what, c.giveUp = eventDo, r.now+e.length
 		var how simhost.CallOptions
 		if e.what == eventDecide {
-			c.lead, how.Leads = g.truth.lead, g.truth.lead.term
+			c.lead, how.Leads = g.truth.lead, g.truth.lead.leads
 		}
-		call, err := m.sim.Do(c.command, how)
-		if err != nil {
-			r.fail(Deterministic, "the command %s cannot be encoded: %v", show(c.command), err)
+		if !r.sendCommand(c, e.other, how) {
 			return
 		}
-		c.call = call
+	case eventRestore, eventSnapshot, eventVerify:
+		if !r.askState(c, e) {
+			return
+		}
 	case eventRead:
 		c.call = m.sim.Read(time.Duration(r.now) * stepLength)
 	case eventStale:
@@ -132,5 +135,20 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 	case eventMove:
 		c.call = m.sim.Move(e.other, address)
 	}
+	if needsVersion := e.what == eventRestore || e.what == eventVerify || c.role != nil && c.role.nonVoter; needsVersion {
+		if c.earlier = earlierKnownTo(m); c.earlier != nil {
+			c.earlierLives = c.earlier.host.lives
+		}
+	}
 	g.truth.clients = append(g.truth.clients, c)
+}
+
+// sendCommand lets a client send the command with this number, and reports whether that has worked.
+func (r *machineRun) sendCommand(c *machineClient, n uint64, how simhost.CallOptions) bool {
+	var err error
+	c.command = r.commandNumber(r.plan.seed, n)
+	if c.call, err = c.member.sim.Do(c.command, how); err != nil {
+		r.fail(Deterministic, "the command %s cannot be encoded: %v", show(c.command), err)
+	}
+	return err == nil
 }

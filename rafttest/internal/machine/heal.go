@@ -38,6 +38,9 @@ func (r *machineRun) heal() {
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.noise(16)%6 == 0 {
 		r.checkStalledLeader(groups[0])
 	}
+	if groups := r.running(); len(groups) > 0 {
+		r.checkStateCalls(groups[0])
+	}
 	if groups := r.running(); len(groups) > 0 && r.plan.has(eventWait) {
 		r.checkWaiter(groups[0])
 	}

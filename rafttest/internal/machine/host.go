@@ -107,6 +107,9 @@ func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 			return nil
 		},
 	}
+	if r.plan.verifyTicks > 0 && r.verifiable() {
+		o.VerifyTicks = r.plan.verifyTicks
+	}
 	if r.plan.seed%4 == 0 && h.id == 2 {
 		o.Priority = 1
 	}

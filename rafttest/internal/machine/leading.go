@@ -12,30 +12,32 @@ import (
 type leadContext struct {
 	member *machineMember
 	sim    *simhost.Member
-	term   uint64
+	leads  simhost.Leadership
 	index  uint64 // what the member had applied when Leading returned
 }
 
 // askLeading calls Leading on the member that m takes for the leader.
 func (r *machineRun) askLeading(m *machineMember) {
 	leader := m.group.member(m.sim.View().Lead)
-	if leader == nil || leader.sim == nil || leader.lost != nil || leader.sim.View().Leads == 0 {
+	if leader == nil || leader.sim == nil || leader.lost != nil || leader.sim.View().Leads.Term == 0 {
 		return
 	}
 	leader.host.active = true
-	lead := &leadContext{member: leader, sim: leader.sim, term: leader.sim.View().Leads}
+	lead := &leadContext{member: leader, sim: leader.sim, leads: leader.sim.View().Leads}
 	m.group.truth.clients = append(m.group.truth.clients, &machineClient{
-		member: leader, what: eventLeading, lead: lead, call: leader.sim.Leading(lead.term), giveUp: r.now + noTimeout,
+		member: leader, what: eventLeading, lead: lead, call: leader.sim.Leading(lead.leads), giveUp: r.now + noTimeout,
 	})
 }
 
 // leads checks that Leading has returned after all commands of earlier terms.
 func (t *machineTruth) leads(c *machineClient) {
 	lead := c.lead
-	if lead.index = c.member.sim.Applied(); lead.index == 0 || t.entries[lead.index-1].Term < lead.term {
-		t.r.fail(cluster.Linearizability, "Leading on %v has returned in term %d, before the member has applied an entry of that term", c.member, lead.term)
+	if lead.index = c.member.sim.Applied(); lead.index == 0 || t.entries[lead.index-1].Term < lead.leads.Term {
+		t.r.fail(cluster.Linearizability, "Leading on %v has returned in term %d, before the member has applied an entry of that term", c.member, lead.leads.Term)
 	}
-	t.lead = lead
+	if c.member.sim.View().Leads == lead.leads {
+		t.lead = lead
+	}
 }
 
 // askDecided sends a command with the latest context of Leading.
@@ -48,8 +50,13 @@ func (r *machineRun) askDecided(g *machineGroup, e machineEvent) {
 
 // checkBound checks a command that was sent with a context of Leading, and is at this index of the log.
 func (t *machineTruth) checkBound(c *machineClient, index uint64) {
-	if term := t.entries[index-1].Term; term != c.lead.term {
-		t.r.fail(cluster.BoundProposals, "%s on %v was decided as the leader of term %d, and is applied in term %d", c.describe(), c.member, c.lead.term, term)
+	if term := t.entries[index-1].Term; term != c.lead.leads.Term {
+		t.r.fail(cluster.BoundProposals, "%s on %v was decided as the leader of term %d, and is applied in term %d", c.describe(), c.member, c.lead.leads.Term, term)
+	}
+	for _, restore := range t.restores {
+		if c.lead.index < restore.restoredAt && restore.restoredAt < index {
+			t.r.fail(cluster.BoundProposals, "%s on %v was decided before the restore at %d, and is applied after it, at %d", c.describe(), c.member, restore.restoredAt, index)
+		}
 	}
 }
 

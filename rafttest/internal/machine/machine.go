@@ -46,8 +46,11 @@ type Test struct {
 	persistent bool
 	// closes: the machine has a method Close.
 	closes bool
-	dir    string
-	dirs   int // directories created so far
+	// digests: the machine is a replica.Digester. mayVerify is the result of verifiable, or nil.
+	digests   bool
+	mayVerify *bool
+	dir       string
+	dirs      int // directories created so far
 }
 
 // NewTest returns a test of the machines that `create` makes. Machines on disk get directories below
@@ -58,6 +61,8 @@ func NewTest[M replica.Machine[C, R], C, R any](create func(dir string) M, dir s
 		return nil, err
 	}
 	t := &Test{machines: machines, dir: dir}
+	var none M
+	_, t.digests = any(none).(replica.Digester)
 	if t.persistent, t.closes, err = contract.Implements(create, dir); err != nil {
 		return nil, err
 	}

@@ -27,7 +27,9 @@ type machinePlan struct {
 	// one has taken over. earlier: most hosts begin with an earlier version.
 	beside, earlier bool
 	peers           bool // the members have replica.Config.Peers (peers.go)
-	events          []machineEvent
+	// verifyTicks is the value of replica.Config.VerifyEvery.
+	verifyTicks uint64
+	events      []machineEvent
 }
 
 // machineEvent is a request or a fault at a step of the clock. Its fields are:
@@ -293,6 +295,9 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	if p.earlier {
 		b.WriteString(earlierSign)
 	}
+	if p.verifyTicks > 0 {
+		fmt.Fprintf(&b, verifySign+"%d ticks", p.verifyTicks)
+	}
 	b.WriteByte('\n')
 	for _, e := range p.events {
 		fmt.Fprintf(&b, "%d %s %d %d %d", e.at, e.what, e.member, e.other, e.length)
@@ -313,6 +318,7 @@ const (
 	groupsSign  = ", %d groups"
 	restsSign   = ", idle groups rest"
 	besideSign  = ", beside another cluster"
+	verifySign  = ", verified every "
 	earlierSign = ", from an earlier version"
 )
 
@@ -325,6 +331,11 @@ func parsePlan(text string) (*machinePlan, error) {
 	p.rests, p.beside, p.earlier = strings.Contains(lines[0], restsSign), strings.Contains(lines[0], besideSign), strings.Contains(lines[0], earlierSign)
 	if _, rest, found := strings.Cut(lines[0], " bytes"); found {
 		_, _ = fmt.Sscanf(rest, groupsSign, &p.groups) // the number of groups is optional, and defaults to 1
+	}
+	if _, rest, found := strings.Cut(lines[0], verifySign); found {
+		if _, err := fmt.Sscan(rest, &p.verifyTicks); err != nil {
+			return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
+		}
 	}
 	for _, line := range lines[1:] {
 		var e machineEvent

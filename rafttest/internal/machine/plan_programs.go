@@ -12,15 +12,26 @@ const (
 	eventLeading  = "leading"  // a program calls Leading on the member that M takes for the leader
 	eventDecide   = "decide"   // as eventDo, with the latest context of Leading, and on its member
 	eventWait     = "wait"     // a client of M waits for a change of the state, for at most N steps
+	eventSubmit   = "submit"   // a client submits a few commands from number X on to M, and gives up after N steps
+	eventRestore  = "restore"  // M is asked to restore the state after a few commands from number X on; then as eventDo
+	eventSnapshot = "snapshot" // M is asked to take a snapshot
+	eventVerify   = "verify"   // M is asked to compare the states
 )
 
-var programKinds = []string{eventObserver, eventDemote, eventPromote, eventLeading, eventDecide, eventWait}
+var programKinds = []string{
+	eventObserver, eventDemote, eventPromote, eventLeading, eventDecide, eventWait, eventSubmit, eventRestore, eventSnapshot, eventVerify,
+}
 
 // programs are the kinds of events that a plan gets together.
 var programs = [][]string{
 	{eventDemote, eventPromote},
 	{eventLeading, eventDecide, eventDecide, eventLead},
 	{eventWait},
+	{eventSubmit},
+	{eventRestore},
+	{eventRestore, eventLeading, eventDecide, eventDecide},
+	{eventSnapshot},
+	{eventVerify},
 }
 
 // The commands of these events have numbers from firstProgramCommand on.
@@ -32,8 +43,13 @@ func (p *machinePlan) addPrograms() {
 	rng := rand.New(rand.NewPCG(p.seed, 2))
 	var kinds []string
 	for _, program := range programs {
-		if rng.IntN(5) == 0 {
+		if rng.IntN(7) == 0 || p.earlier && rng.IntN(3) == 0 {
 			kinds = append(kinds, program...)
+		}
+	}
+	if rng.IntN(7) == 0 {
+		if p.verifyTicks = 10 + rng.Uint64N(60); p.rests {
+			p.verifyTicks += 200 // so that all groups rest at times
 		}
 	}
 	observers := rng.IntN(3) == 0
@@ -43,6 +59,9 @@ func (p *machinePlan) addPrograms() {
 	}
 	var events []machineEvent
 	for _, e := range p.events {
+		if len(events) > 0 {
+			e.at = max(e.at, events[len(events)-1].at)
+		}
 		switch e.what {
 		case eventRenew:
 			placed[e.group] = p.foundersOf(e.other)
@@ -59,7 +78,10 @@ func (p *machinePlan) addPrograms() {
 			slot := p.slots()[rng.Uint64N(p.groups)]
 			call := newProgramEvent(rng, kinds[rng.IntN(len(kinds))], placed[slot], uint64(len(events)))
 			call.at, call.group = e.at, slot
-			events = append(events, call)
+			if events = append(events, call); call.what == eventSubmit {
+				events = submitMore(rng, events, placed[slot])
+			}
+			e.at = events[len(events)-1].at
 		}
 		events = append(events, e)
 	}
@@ -69,13 +91,28 @@ func (p *machinePlan) addPrograms() {
 // newProgramEvent draws the arguments of the nth event of a plan.
 func newProgramEvent(rng *rand.Rand, kind string, placed []uint64, n uint64) machineEvent {
 	e := machineEvent{what: kind, member: placed[rng.IntN(len(placed))], other: placed[rng.IntN(len(placed))], length: 1 + rng.IntN(300)}
-	if kind == eventDecide {
-		e.other = firstProgramCommand + n
-		if rng.IntN(8) > 0 {
+	if kind == eventDecide || kind == eventSubmit || kind == eventRestore {
+		e.other = firstProgramCommand + n*mostInBurst
+		if e.length = 1 + rng.IntN(60); rng.IntN(4) > 0 {
 			e.length = noTimeout
 		}
 	}
 	return e
+}
+
+// submitMore lets the client of the last event go on, while connections break and leaders change.
+func submitMore(rng *rand.Rand, events []machineEvent, placed []uint64) []machineEvent {
+	for range rng.IntN(3) {
+		last := events[len(events)-1]
+		fault := machineEvent{at: last.at + rng.IntN(3), what: eventBreak, member: last.member, other: placed[rng.IntN(len(placed))], length: 1}
+		if rng.IntN(2) == 0 {
+			fault.what, fault.group = eventLead, last.group
+		}
+		more := newProgramEvent(rng, eventSubmit, placed, uint64(len(events)))
+		more.at, more.group, more.member = fault.at+rng.IntN(15), last.group, last.member
+		events = append(events, fault, more)
+	}
+	return events
 }
 
 // newLonePlan returns a plan in which a lone founder gets further members, and then loses its disk.

@@ -126,6 +126,7 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 	}
 	m.begun, m.applied, m.cluster = true, max(m.applied, m.sim.Applied()), v.Cluster
 	g.truth.checkRoles(m, v)
+	r.checkAlarm(m, v.Diverged)
 	for _, id := range v.Voters {
 		if voter := g.member(id); voter != nil && !voter.founder && voter.applied == 0 && !r.plan.earlier {
 			r.fail(Recovers, "%v has become a voter before its machine has applied anything", voter)

@@ -31,14 +31,17 @@ type machineTruth struct {
 	// executed the log up to readerIndex.
 	reader      replicasim.Copy
 	readerIndex uint64
-	roles       []role       // in the order of the log
-	lead        *leadContext // the latest one
+	restores    []*machineClient // in the order of their calls
+	roles       []role           // in the order of the log
+	lead        *leadContext     // the latest one
 }
 
 type trueEntry struct {
 	simhost.Entry
 	// The field by is the member that applied the entry first.
 	by *machineMember
+	// restore is the client whose state replaces the former one at this entry, or nil.
+	restore *machineClient
 }
 
 // machineClient is a client that has sent one request to a member, and waits for the answer.
@@ -49,6 +52,13 @@ type machineClient struct {
 	call    *simhost.Call
 	role    *role        // what a change of the members asks for, or nil
 	lead    *leadContext // the context of the call, or the one that it asks for; or nil
+	burst   *burst       // the context of a submitted command, or nil
+	// state is to be restored. restoredAt is the index at which that has happened, or 0.
+	state      []byte
+	restoredAt uint64
+	// earlier is a member whose version rules the call out, or nil. earlierLives counts the starts of its host.
+	earlier      *machineMember
+	earlierLives uint64
 	// knownIndex is the highest log index whose effect any client had seen when this request was
 	// sent.
 	knownIndex uint64
@@ -93,10 +103,15 @@ func (t *machineTruth) highestAt(step int) uint64 {
 
 // observe checks the entries that m has applied, and the answers that m has given to clients.
 func (t *machineTruth) observe(m *machineMember) {
+	pieces := false
 	for _, e := range m.sim.Handed() {
 		if !m.alone() {
 			t.applied(m, e)
+			pieces = pieces || e.Piece != nil
 		}
+	}
+	if pieces && t.r.failure == nil {
+		t.checkRead(m, 0, "a look during a restore")
 	}
 	for _, c := range t.clients {
 		if c.member != m || c.over {
@@ -107,6 +122,9 @@ func (t *machineTruth) observe(m *machineMember) {
 			t.answered(c, result)
 		} else if t.r.now >= c.giveUp {
 			c.over, c.err = true, c.call.GiveUp(errGaveUp)
+		}
+		if c.what == eventRestore || c.what == eventSnapshot || c.what == eventVerify {
+			m.host.active = true // the call may have gone on to its next part
 		}
 	}
 }
@@ -156,10 +174,10 @@ func (t *machineTruth) applied(m *machineMember, e simhost.Entry) {
 func (t *machineTruth) append(m *machineMember, e simhost.Entry) {
 	known := trueEntry{Entry: e, by: m}
 	known.Command = bytes.Clone(e.Command)
-	if e.IsCommand {
-		known.Result = t.r.apply(t.model, known.Command)
-	}
 	t.entries = append(t.entries, known)
+	last := &t.entries[e.Index-1]
+	last.restore = t.restoreAt()
+	last.Result = t.execute(t.model, last)
 	if e.Tag.Origin != 0 {
 		t.places[e.Tag] = e.Index
 	}
@@ -171,6 +189,7 @@ func (t *machineTruth) append(m *machineMember, e simhost.Entry) {
 // place returns the log index of a client's command, or 0. The run fails if the log has the command
 // twice.
 func (t *machineTruth) place(c *machineClient) (index uint64) {
+	index = c.restoredAt
 	for _, tag := range c.call.Tags() {
 		at := t.places[tag]
 		if index > 0 && at > 0 {
@@ -182,17 +201,26 @@ func (t *machineTruth) place(c *machineClient) (index uint64) {
 }
 
 func (t *machineTruth) answered(c *machineClient, result any) {
-	if c.err != nil {
-		return // errors are checked later, by checkEnd
+	if c.earlier != nil {
+		t.checkRefused(c)
 	}
-	if c.what == eventRead {
+	switch {
+	case c.what == eventVerify:
+		t.r.checkAlarm(c.member, errors.Is(c.err, replica.ErrDiverged))
+	case c.err != nil: // errors are checked later, by checkEnd
+	case c.what == eventRead:
 		t.checkRead(c.member, c.knownIndex, "a read")
-		return
-	}
-	if c.what == eventLeading {
+	case c.what == eventLeading:
 		t.leads(c)
-		return
+	case c.what == eventSnapshot:
+		t.checkSnapshot(c)
+	default:
+		t.tookEffect(c, result)
 	}
+}
+
+// tookEffect checks the answer to a call that has changed the state or the members.
+func (t *machineTruth) tookEffect(c *machineClient, result any) {
 	index := t.place(c)
 	switch {
 	case index == 0:
@@ -246,9 +274,7 @@ func (t *machineTruth) stateAt(index uint64) (any, error) {
 		t.reader, t.readerIndex = copies[0], 0
 	}
 	for ; t.readerIndex < index; t.readerIndex++ {
-		if e := &t.entries[t.readerIndex]; e.IsCommand {
-			t.r.apply(t.reader, e.Command)
-		}
+		t.execute(t.reader, &t.entries[t.readerIndex])
 	}
 	return t.r.see(t.reader.Machine()), nil
 }
@@ -264,9 +290,10 @@ func (t *machineTruth) checkEnd() {
 			t.checkRead(m, t.last(), "a read at the end")
 		}
 	}
+	t.checkOrder()
 	lossless := t.r.plan.lossless() && !t.group.fetched
 	for _, c := range t.clients {
-		if c.what == eventRead || c.what == eventLeading {
+		if c.what == eventRead || c.what == eventLeading || c.what == eventSnapshot || c.what == eventVerify {
 			continue
 		}
 		index := t.place(c)

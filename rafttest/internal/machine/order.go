@@ -1,0 +1,67 @@
+package machine
+
+import (
+	"errors"
+
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/replica"
+)
+
+// This file has the event and the rules for Member.Submit.
+
+const mostInBurst = 8
+
+// burst is a series of submitted commands with one context.
+type burst struct {
+	sim  *simhost.Member
+	run  *machineRun
+	ends int // the step at which the context ends
+}
+
+// GaveUp returns the error of the context.
+func (b *burst) GaveUp() error {
+	if b.run.now >= b.ends {
+		return errGaveUp
+	}
+	return nil
+}
+
+func (r *machineRun) submit(m *machineMember, e machineEvent) {
+	if m.host.version == simhost.Earlier {
+		return
+	}
+	t, b := &m.group.truth, &burst{sim: m.sim, run: r, ends: r.now + e.length}
+	for i := range 2 + r.plan.noise(e.other, 23)%(mostInBurst-1) {
+		// Each command learns of the end of the context in a goroutine of its own.
+		c := &machineClient{member: m, what: eventDo, burst: b, knownIndex: t.highest, giveUp: b.ends + int(r.plan.noise(e.other, i, 24)%20)}
+		if r.sendCommand(c, e.other+i, simhost.CallOptions{Submitted: b}) {
+			t.clients = append(t.clients, c)
+		}
+	}
+}
+
+// checkOrder checks that the log has the commands that were submitted to one process in their order. A
+// command may be missing before another one of its burst only if it has failed for a reason of its own.
+func (t *machineTruth) checkOrder() {
+	latest, missing := map[*simhost.Member]*machineClient{}, map[*burst]*machineClient{}
+	for _, c := range t.clients {
+		if c.burst == nil {
+			continue
+		}
+		index := t.place(c)
+		if index == 0 {
+			if c.err == nil || c.err == replica.ErrUnknownOutcome || errors.Is(c.err, errGaveUp) { // it waits, has crashed, or has given up
+				missing[c.burst] = c
+			}
+			continue
+		}
+		if before := latest[c.burst.sim]; before != nil && t.place(before) > index {
+			t.r.fail(cluster.Linearizability, "%s was submitted to %v after %s, but they are applied at %d and %d", c.describe(), c.member, before.describe(), index, t.place(before))
+		}
+		if before := missing[c.burst]; before != nil {
+			t.r.fail(cluster.Linearizability, "%s on %v is applied at %d, but not %s, which was submitted before it with the same context (%v)", c.describe(), c.member, index, before.describe(), before.err)
+		}
+		latest[c.burst.sim] = c
+	}
+}

@@ -1,0 +1,154 @@
+package machine
+
+import (
+	"bytes"
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/replica"
+)
+
+// This file has the events and the rules for Member.Restore, Member.Snapshot and Member.Verify.
+
+// The id of an attempt to restore has the number of its client above these bits.
+const attemptBits = 32
+
+// askState begins a call about the whole state. It returns false if the member cannot make that call.
+func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
+	m, t := c.member, &c.member.group.truth
+	switch {
+	case m.host.version == simhost.Earlier, e.what == eventVerify && !r.verifiable():
+		return false
+	case e.what == eventSnapshot:
+		c.call = m.sim.TakeSnapshot()
+	case e.what == eventVerify:
+		c.call = m.sim.Verify()
+	default:
+		var err error
+		if c.state, err = r.backup(e.other); err != nil {
+			r.fail(SnapshotIsWhole, "a new machine cannot write a snapshot: %v", err)
+			return false
+		}
+		t.restores, c.giveUp = append(t.restores, c), r.now+e.length
+		pieces := 1 + int(r.plan.noise(e.other, 21)%6)
+		c.call = m.sim.Restore(c.state, 1+len(c.state)/pieces, uint64(len(t.restores))<<attemptBits)
+	}
+	return true
+}
+
+// backup returns the state of another cluster, which has applied a few commands from number n on.
+func (r *machineRun) backup(n uint64) ([]byte, error) {
+	copies, err := r.copies(1)
+	if err != nil {
+		return nil, err
+	}
+	defer copies[0].Close()
+	for i := range 1 + r.plan.noise(n, 25)%4 { // fewer than the entries before any restore, so that positions only grow
+		command, err := r.machines.Encode(r.commandNumber(r.plan.seed, n+i))
+		if err != nil {
+			return nil, err
+		}
+		r.apply(copies[0], simhost.Entry{Index: i + 1, Term: 1, Command: command})
+	}
+	return written(copies[0].Snapshot())
+}
+
+// restoreAt returns the client whose state replaces the present one at the last entry, or nil. That needs all
+// pieces of one attempt, in order, and with nothing between them.
+func (t *machineTruth) restoreAt() *machineClient {
+	last := t.entries[len(t.entries)-1].Piece
+	if last == nil || !last.Last || last.Number >= t.last() {
+		return nil
+	}
+	var state []byte
+	for i, e := range t.entries[t.last()-1-last.Number:] {
+		if e.Piece == nil || e.Piece.ID != last.ID || e.Piece.Number != uint64(i) {
+			return nil
+		}
+		state = append(state, e.Piece.Data...)
+	}
+	c := t.restores[last.ID>>attemptBits-1]
+	switch {
+	case c.restoredAt != 0:
+		t.r.fail(AppliedOnce, "%s on %v has taken effect twice, at %d and %d", c.describe(), c.member, c.restoredAt, t.last())
+	case !bytes.Equal(state, c.state):
+		t.r.fail(SingleCopy, "%s on %v has put %s into the log, in place of %s", c.describe(), c.member, show(state), show(c.state))
+	}
+	c.restoredAt = t.last()
+	return c
+}
+
+// execute lets a copy of the machine do what an entry says, and returns the result of a command.
+func (t *machineTruth) execute(c replicasim.Copy, e *trueEntry) any {
+	if e.IsCommand {
+		return t.r.apply(c, e.Entry)
+	}
+	if e.restore != nil {
+		c.At(e.Index, e.Term)
+		if err := c.Restore(bytes.NewReader(e.restore.state)); err != nil {
+			t.r.fail(SnapshotIsWhole, "the machine cannot restore %s: %v", show(e.restore.state), err)
+		}
+	}
+	return nil
+}
+
+// checkSnapshot checks that a member has stored the effects that were known before Snapshot was called.
+func (t *machineTruth) checkSnapshot(c *machineClient) {
+	at := c.member.sim.NewestSnapshot()
+	if c.member.sim.View().Ended || at >= c.knownIndex {
+		return
+	}
+	if slices.ContainsFunc(t.entries[at:c.knownIndex], func(e trueEntry) bool { return e.IsCommand || e.restore != nil }) {
+		t.r.fail(cluster.Linearizability, "Snapshot on %v has returned with a snapshot at %d, although a client already knew the effect of the entry at %d", c.member, at, c.knownIndex)
+	}
+}
+
+// checkAlarm checks that no member is reported as diverged. The other rules notice if one really is.
+func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
+	if diverged {
+		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although their states are those of a single copy", m)
+	}
+}
+
+// earlierKnownTo returns a member of an earlier version that has shown its version to m, or nil.
+func earlierKnownTo(m *machineMember) *machineMember {
+	for _, other := range m.group.members {
+		if other.host.version == simhost.Earlier && !other.foreign && m.sim.KnowsEarlier(other.host.id) {
+			return other
+		}
+	}
+	return nil
+}
+
+// checkRefused checks the answer to a call that a member of an earlier version rules out.
+func (t *machineTruth) checkRefused(c *machineClient) {
+	if c.earlier.host.lives != c.earlierLives || earlierKnownTo(c.member) != c.earlier || errors.Is(c.err, replica.ErrRemoved) || errors.Is(c.err, replica.ErrClosed) {
+		return
+	}
+	if !errors.Is(c.err, replica.ErrNoEffect) || !strings.Contains(c.err.Error(), "earlier version") {
+		t.r.fail(Recovers, "%s on %v is not refused because of %v, which is of an earlier version. Its error is: %v", c.describe(), c.member, c.earlier, c.err)
+	}
+}
+
+// checkStateCalls checks that each call of the plan about the whole state succeeds after the faults.
+func (r *machineRun) checkStateCalls(g *machineGroup) {
+	for i, kind := range []string{eventRestore, eventSnapshot, eventVerify} {
+		members := slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return !g.has(m) })
+		if r.failure != nil || !r.plan.has(kind) {
+			continue
+		}
+		before := len(g.truth.clients)
+		m := members[r.plan.noise(uint64(i), 22)%uint64(len(members))]
+		r.performEvent(machineEvent{what: kind, group: g.slot, member: m.host.id, other: firstProgramCommand - mostInBurst, length: noTimeout})
+		r.waitUntil(r.atRest, "answer a request to "+kind+" after all faults")
+		for _, c := range g.truth.clients[before:] {
+			if c.what == kind && c.err != nil {
+				r.fail(Recovers, "%s on %v fails after all faults: %v", c.describe(), m, c.err)
+			}
+		}
+	}
+}
