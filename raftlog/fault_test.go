@@ -442,3 +442,30 @@ func TestStatsWhileNextFileBegins(t *testing.T) {
 		require.Zero(t, log.Stats().Waiting)
 	}
 }
+
+func TestStatsGiveTheSizeOfTheFiles(t *testing.T) {
+	fs, log := newLog(t)
+	for i := 1; i <= 60; i++ {
+		require.NoError(t, save(log, 1, entry(i, 9000+i%7*30_000)))
+		if i%20 == 0 {
+			var b raftlog.Batch
+			require.NoError(t, b.Compact(log.Group(1), uint64(i)))
+			require.NoError(t, log.Write(&b))
+		}
+		size := int64(0)
+		names, err := fs.List("log")
+		require.NoError(t, err)
+		for _, name := range names {
+			if filepath.Ext(name) == ".log" {
+				f, err := fs.Open(filepath.Join("log", name), false)
+				require.NoError(t, err)
+				n, err := f.Size()
+				require.NoError(t, errors.Join(err, f.Close()))
+				size += n
+			}
+		}
+		// A file that is no longer needed keeps its name until it is used again.
+		require.LessOrEqual(t, log.Stats().Size, size)
+		require.Greater(t, log.Stats().Size, int64(i%20*9000))
+	}
+}

@@ -10,6 +10,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raft/raft/internal/prefetch"
 )
@@ -19,6 +20,8 @@ type Options struct {
 	// FileSize is the size of a file in bytes, from 64 KiB to 1 GiB. 0 means 16 MiB. The first
 	// files of a log are smaller. FileSize may be different at each Open.
 	FileSize int64
+	// OnWrite, if set, gets the duration of each write and its sync. It must return quickly, and not use the log.
+	OnWrite func(time.Duration)
 	// CacheSize is the number of bytes of entries that all groups together keep in memory for
 	// reading. 0 means 64 MiB. Older entries are read from the files.
 	CacheSize int64
@@ -314,10 +317,15 @@ func (l *Log) writeFrame(batches []*Batch) error {
 			return l.takeBack(size-l.ownBatch.Size(), err)
 		}
 	}
-	l.stats.end(len(frame))
+	if took := l.stats.end(len(frame)); l.opts.OnWrite != nil {
+		l.opts.OnWrite(took)
+	}
 	at := position{file: f.number, offset: uint32(f.end) + uint32(begin)}
 	f.end += int64(len(frame))
-	f.size = max(f.size, f.end)
+	if f.end > f.size {
+		l.stats.size.Add(f.end - f.size)
+		f.size = f.end
+	}
 	for _, b := range all {
 		at = l.publish(b, at)
 	}

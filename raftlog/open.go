@@ -43,6 +43,7 @@ func Open(dir string, opts Options) (*Log, error) {
 		l.spares.wait()
 		return nil, errors.Join(err, l.files.close(), lock.Close())
 	}
+	l.measure()
 	return l, nil
 }
 

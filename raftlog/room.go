@@ -158,6 +158,7 @@ func (l *Log) extend(f *file, size int64) error {
 		return l.spares.setFull(l.dir, err)
 	}
 	f.size = size
+	l.measure()
 	return nil
 }
 
@@ -259,6 +260,7 @@ func (l *Log) nextFile() error {
 	}
 	l.beginTally(f.number)
 	l.files.add(f)
+	l.measure()
 	l.unconfirmed = false // the header of the new file proves that the last frame was durable
 	l.files.needed = max(l.files.needed, l.stall.named.header.first)
 	l.stall.next, l.stall.named = false, nil
@@ -355,6 +357,7 @@ func (l *Log) openFile(h fileHeader, name string) (*file, error) {
 func (l *Log) retire() error {
 	removed := false
 	for old := l.files.retire(); old != nil; old = l.files.retire() {
+		l.stats.size.Add(-old.size)
 		dropPageCache(old.file)
 		if err := old.file.Close(); err != nil {
 			return err

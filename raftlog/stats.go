@@ -14,20 +14,34 @@ type Stats struct {
 	// Waiting is how long the current write has taken so far, or 0 if there is none. If the write
 	// needs a new file, Waiting begins at 0 again when that file is ready.
 	Waiting time.Duration
+	// Size is the size of the log's files in bytes, without spare files.
+	Size int64
 }
 
 type stats struct {
 	writes, bytes atomic.Uint64
-	time          atomic.Int64
+	time, size    atomic.Int64
 	begun         atomic.Pointer[time.Time] // when the current write began, or nil
 }
 
 func (s *stats) begin() { s.begun.Store(new(time.Now())) }
 
-func (s *stats) end(size int) {
+// end counts a write, and returns its duration.
+func (s *stats) end(size int) time.Duration {
+	took := time.Since(*s.begun.Swap(nil))
 	s.writes.Add(1)
 	s.bytes.Add(uint64(size))
-	s.time.Add(int64(time.Since(*s.begun.Swap(nil))))
+	s.time.Add(int64(took))
+	return took
+}
+
+// measure updates Stats.Size.
+func (l *Log) measure() {
+	size := int64(0)
+	for _, f := range l.files.list {
+		size += f.size
+	}
+	l.stats.size.Store(size)
 }
 
 // stop resets Stats.Waiting to 0, without counting a write.
@@ -35,7 +49,7 @@ func (s *stats) stop() { s.begun.Store(nil) }
 
 // Stats returns the current counters. It does not wait for a write.
 func (l *Log) Stats() Stats {
-	s := Stats{Writes: l.stats.writes.Load(), Bytes: l.stats.bytes.Load(), Time: time.Duration(l.stats.time.Load())}
+	s := Stats{Writes: l.stats.writes.Load(), Bytes: l.stats.bytes.Load(), Time: time.Duration(l.stats.time.Load()), Size: l.stats.size.Load()}
 	if begun := l.stats.begun.Load(); begun != nil {
 		s.Waiting = time.Since(*begun)
 	}

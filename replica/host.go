@@ -4,6 +4,7 @@ import (
 	"context"
 	"reflect"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/host"
@@ -21,8 +22,10 @@ type Host struct {
 // shared is what the members on a host share.
 type shared struct {
 	*host.Host
-	counts  callCounts // the calls of all groups
-	pending sync.Map   // a *sync.Pool for each type of result: see pendingOf
+	// The calls of all groups.
+	commands, reads host.Durations
+	failed          atomic.Uint64
+	pending         sync.Map // a *sync.Pool for each type of result: see pendingOf
 }
 
 // Group names a group of a Host, and the members that it begins with.
@@ -79,10 +82,10 @@ func Start[M Machine[C, R], C, R any](ctx context.Context, h *Host, group Group,
 	if m.typed.Typed, err = host.NewTyped[M, C, R](machine); err != nil {
 		return nil, err
 	}
-	if m.member, err = h.host.Start(ctx, host.Group(group), &m.typed); err != nil {
+	started := func(member *host.Member) { m.member, m.done, member.Owner = member, member.Done(), m }
+	if _, err = h.host.Start(ctx, host.Group(group), &m.typed, started); err != nil {
 		return nil, err
 	}
-	m.done = m.member.Done()
 	return m, nil
 }
 
@@ -100,6 +103,12 @@ func pendingOf[R any](h *shared) *sync.Pool {
 // Groups returns the numbers of all groups that run or have data on this host, ascending.
 func (h *Host) Groups() []uint64 {
 	return h.host.Groups()
+}
+
+// Member returns the member of a group, or nil if the group does not run on this host.
+func (h *Host) Member(group uint64) AnyMember {
+	m, _ := h.host.Owner(group).(AnyMember)
+	return m
 }
 
 // Remove removes the data of a group from this host. Use it after the member has ended with

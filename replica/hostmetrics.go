@@ -1,12 +1,13 @@
 package replica
 
 import (
-	"io"
+	"maps"
+	"slices"
 	"time"
 )
 
-// HostMetrics are numbers for monitoring a host. The set of metrics is fixed, however many groups
-// the host has. All counters are 0 when the host is opened, and include groups that have ended
+// HostMetrics are numbers for monitoring a host. The set of metrics does not grow with the
+// number of groups. All counters are 0 when the host is opened, and include groups that have ended
 // since.
 type HostMetrics struct {
 	// ID is this host.
@@ -33,35 +34,49 @@ type HostMetrics struct {
 	LogTime             time.Duration
 	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
 	LogFull bool
+	// Backlog counts the committed entries that the machines of all groups have not applied yet.
+	Backlog uint64
+	// The other fields are those of Metrics. SnapshotSize is the sum over all groups.
+	LogSize, SnapshotSize           int64
+	CommandTime, ReadTime, SyncTime Histogram
+	CertificateEnd                  time.Time `json:",omitzero"`
+
+	peers *[]PeerMetrics // a pointer, so that programs can compare this type
+}
+
+// PeerMetrics describe another host that shares a group with this one.
+type PeerMetrics struct {
+	ID uint64
+	// Up: the host is not silent, and connections to it work.
+	Up bool
+	// Lag counts the committed entries that it lacks, in the groups that this host leads.
+	Lag uint64
+}
+
+// Peers describes the hosts that share groups with this one, by ascending id.
+func (m HostMetrics) Peers() []PeerMetrics {
+	if m.peers == nil {
+		return nil
+	}
+	return *m.peers
 }
 
 // Metrics returns the current metrics. To see which groups have no leader or do not run, call
 // Host.Status.
 func (h *Host) Metrics() HostMetrics {
-	t, log, calls := h.host.Totals(), h.host.Log().Stats(), &h.host.counts
-	return HostMetrics{
+	t, log := h.host.Totals(), h.host.Log().Stats()
+	commands, reads := histogramOf(&h.host.commands), histogramOf(&h.host.reads)
+	m := HostMetrics{
 		ID: h.host.ID(), Running: t.Running, Stopped: t.Stopped, Leading: t.Leading, Leaderless: t.Leaderless, Degraded: t.Degraded, Resting: t.Resting, Diverged: t.Diverged,
-		Commands: calls.commands.Load(), Reads: calls.reads.Load(), Failed: calls.failed.Load(),
+		Commands: commands.Count, Reads: reads.Count, Failed: h.host.failed.Load(),
 		Elections: t.Counts.Elections, SnapshotsSaved: t.Counts.Saved, SnapshotsSent: t.Counts.Sent, SnapshotsReceived: t.Counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: h.host.Log().Full() != nil,
+		Backlog: t.Backlog.Unapplied, LogSize: log.Size, SnapshotSize: t.Backlog.SnapshotSize, CertificateEnd: h.host.CertificateEnd(),
+		CommandTime: commands, ReadTime: reads, SyncTime: histogramOf(h.host.Syncs),
 	}
-}
-
-// WritePrometheus writes the metrics in the text format of Prometheus. They have the same names as
-// the metrics of a Member.
-func (m HostMetrics) WritePrometheus(w io.Writer) error {
-	shared := Metrics{
-		Commands: m.Commands, Reads: m.Reads, Failed: m.Failed, Elections: m.Elections,
-		SnapshotsSaved: m.SnapshotsSaved, SnapshotsSent: m.SnapshotsSent, SnapshotsReceived: m.SnapshotsReceived,
-		LogWrites: m.LogWrites, LogBytes: m.LogBytes, LogTime: m.LogTime, LogFull: m.LogFull,
+	var peers []PeerMetrics
+	for _, id := range slices.Sorted(maps.Keys(t.Up)) {
+		peers, m.peers = append(peers, PeerMetrics{ID: id, Up: t.Up[id], Lag: t.Backlog.Lag[id]}), &peers
 	}
-	return writePrometheus(w, m.ID, append(shared.common(),
-		metric{"groups_running", "gauge", "Groups that run on this host.", m.Running},
-		metric{"groups_stopped", "gauge", "Groups that have data on this host, but do not run.", m.Stopped},
-		metric{"groups_leading", "gauge", "Groups that this host leads.", m.Leading},
-		metric{"groups_leaderless", "gauge", "Groups on this host without a known leader.", m.Leaderless},
-		metric{"groups_degraded", "gauge", "Groups on this host that have a member on a silent host.", m.Degraded},
-		metric{"groups_resting", "gauge", "Groups on this host that rest.", m.Resting},
-		metric{"groups_diverged", "gauge", "Groups on this host whose members have different states.", m.Diverged},
-	))
+	return m
 }

@@ -2,10 +2,28 @@ package replica
 
 import (
 	"context"
+	"io"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/host"
 )
+
+// AnyMember has those methods of a Member that do not depend on its state machine.
+type AnyMember interface {
+	Status() Status
+	Survey(ctx context.Context) []Status
+	Metrics() Metrics
+	Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error
+	Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error
+	Remove(ctx context.Context, id uint64, options ...ChangeOption) error
+	Move(ctx context.Context, id uint64, address string) error
+	Lead(ctx context.Context, id uint64) error
+	Backup(ctx context.Context, w io.Writer) error
+	Snapshot(ctx context.Context) error
+	Verify(ctx context.Context) error
+	Done() <-chan struct{}
+	Err() error
+}
 
 // ChangeOption is an option for a change of the members.
 type ChangeOption int

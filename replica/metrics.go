@@ -1,19 +1,18 @@
 package replica
 
 import (
-	"fmt"
-	"io"
-	"slices"
-	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/host"
 )
 
 // Metrics are numbers for monitoring. The counters begin at 0 when the member is started. The
 // struct can be encoded as JSON, for example by package expvar.
 type Metrics struct {
+	// Group is the number of the member's group on a Host, or 0.
+	Group  uint64
 	Status Status
 	// Commands and Reads count calls that this member has answered. Failed counts calls that
 	// ended with an error, for example because their context ended.
@@ -30,87 +29,58 @@ type Metrics struct {
 	LogTime             time.Duration
 	// LogFull says that the disk has no room for the log, so commands are refused with ErrFull.
 	LogFull bool
+	// LogSize is the size of the log's files in bytes, and SnapshotSize that of the newest snapshot.
+	LogSize, SnapshotSize int64
+	// CommandTime, ReadTime and SyncTime count how long answered commands, answered reads, and writes of the
+	// log took. Like LogSize, they are those of the Host.
+	CommandTime, ReadTime, SyncTime Histogram
+	// CertificateEnd is when the certificate in Config.TLS expires. It is zero if that is not known.
+	CertificateEnd time.Time `json:",omitzero"`
+}
+
+// Histogram counts durations.
+type Histogram struct {
+	Count uint64
+	Sum   time.Duration
+	// AtMost[i] counts the durations up to Bounds()[i].
+	AtMost [16]uint64
+}
+
+// Bounds returns the upper bounds of the buckets, from 100 µs to 10 s.
+func (Histogram) Bounds() [16]time.Duration { return host.Bounds }
+
+func histogramOf(d *host.Durations) (h Histogram) {
+	h.AtMost, h.Count, h.Sum = d.Get()
+	return h
 }
 
 type callCounts struct{ commands, reads, failed atomic.Uint64 }
 
-func (c *callCounts) count(kind engine.CallKind, err error) {
+// counted adds a finished call to the metrics of this member and of its host. began counts from m.opened.
+func (m *Member[M, C, R]) counted(kind engine.CallKind, began time.Duration, err error) {
 	switch {
 	case err != nil:
-		c.failed.Add(1)
+		m.counts.failed.Add(1)
+		m.host.failed.Add(1)
 	case kind == engine.CallRead:
-		c.reads.Add(1)
+		m.counts.reads.Add(1)
+		m.host.reads.Add(time.Since(m.opened) - began)
 	default:
-		c.commands.Add(1)
+		m.counts.commands.Add(1)
+		m.host.commands.Add(time.Since(m.opened) - began)
 	}
-}
-
-// counted adds a finished call to the metrics of this member and of its host.
-func (m *Member[M, C, R]) counted(kind engine.CallKind, err error) {
-	m.counts.count(kind, err)
-	m.host.counts.count(kind, err)
 }
 
 // Metrics returns the current metrics. After the member has ended, Metrics.Status holds only the ID.
 func (m *Member[M, C, R]) Metrics() Metrics {
+	certificateEnd := m.host.CertificateEnd() // first, so that the warnings of the status are current
 	status, counts := m.member.Status()
 	log := m.host.Log().Stats()
 	return Metrics{
 		Status: statusOf(status), Commands: m.counts.commands.Load(), Reads: m.counts.reads.Load(), Failed: m.counts.failed.Load(),
 		Elections: counts.Elections, SnapshotsSaved: counts.Saved, SnapshotsSent: counts.Sent, SnapshotsReceived: counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: m.host.Log().Full() != nil,
+		Group: m.member.Group(), LogSize: log.Size, SnapshotSize: status.SnapshotSize, CertificateEnd: certificateEnd,
+		CommandTime: histogramOf(&m.host.commands), ReadTime: histogramOf(&m.host.reads), SyncTime: histogramOf(m.host.Syncs),
 	}
-}
-
-// WritePrometheus writes the metrics in the text format of Prometheus.
-func (m Metrics) WritePrometheus(w io.Writer) error {
-	return writePrometheus(w, m.Status.ID, append(m.common(),
-		metric{"leader", "gauge", "1 if this member leads.", oneIf(m.Status.Leader == m.Status.ID)},
-		metric{"leader_known", "gauge", "The id of the leader, 0 if none is known.", m.Status.Leader},
-		metric{"term", "gauge", "The current term.", m.Status.Term},
-		metric{"committed_index", "gauge", "The last command known to be committed.", m.Status.Committed},
-		metric{"applied_index", "gauge", "The last command that the machine has applied.", m.Status.Applied},
-		metric{"last_index", "gauge", "The end of the log.", m.Status.LastIndex},
-		metric{"snapshot_index", "gauge", "The last command in the newest snapshot.", m.Status.Snapshot},
-		metric{"diverged", "gauge", "1 if the states of the members differ.", oneIf(slices.ContainsFunc(m.Status.Members, func(s MemberStatus) bool { return s.Diverged }))},
-	))
-}
-
-type metric struct {
-	name, kind, help string
-	value            any
-}
-
-// common returns the metrics that a member and a host have in common.
-func (m Metrics) common() []metric {
-	return []metric{
-		{"commands_total", "counter", "Commands answered on this member.", m.Commands},
-		{"reads_total", "counter", "Reads answered on this member.", m.Reads},
-		{"failed_calls_total", "counter", "Commands and reads that ended with an error.", m.Failed},
-		{"elections_won_total", "counter", "How often this member became the leader.", m.Elections},
-		{"snapshots_saved_total", "counter", "Snapshots written by this member.", m.SnapshotsSaved},
-		{"snapshots_sent_total", "counter", "Snapshots offered to members that lag.", m.SnapshotsSent},
-		{"snapshots_received_total", "counter", "Snapshots received and installed.", m.SnapshotsReceived},
-		{"log_writes_total", "counter", "Writes and syncs of the log.", m.LogWrites},
-		{"log_written_bytes_total", "counter", "Bytes written to the log.", m.LogBytes},
-		{"log_write_seconds_total", "counter", "Time spent in writes and syncs of the log.", m.LogTime.Seconds()},
-		{"log_full", "gauge", "1 if the disk has no room for the log.", oneIf(m.LogFull)},
-	}
-}
-
-func writePrometheus(w io.Writer, member uint64, metrics []metric) error {
-	var b strings.Builder
-	for _, m := range metrics {
-		fmt.Fprintf(&b, "# HELP replica_%s %s\n# TYPE replica_%[1]s %[3]s\nreplica_%[1]s{member=\"%[4]d\"} %[5]v\n",
-			m.name, m.help, m.kind, member, m.value)
-	}
-	_, err := io.WriteString(w, b.String())
-	return err
-}
-
-func oneIf(b bool) int {
-	if b {
-		return 1
-	}
-	return 0
 }

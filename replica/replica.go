@@ -77,7 +77,8 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 // If ctx ended, the error also matches ctx.Err(), and says what Do was waiting for. If this member
 // has ended, the error also matches ErrClosed or the error that Err returns.
 func (m *Member[M, C, R]) Do(ctx context.Context, command C) (result R, err error) {
-	defer func() { m.counted(engine.CallCommand, err) }()
+	began := time.Since(m.opened)
+	defer func() { m.counted(engine.CallCommand, began, err) }()
 	data, err := m.encode(command)
 	if err != nil {
 		return result, err
@@ -117,8 +118,8 @@ func (m *Member[M, C, R]) recycle(p *pending[R]) {
 // f must not change the machine, must not keep references to its data, and must not call methods of
 // this member. No command is applied while f runs.
 func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
-	defer func() { m.counted(engine.CallRead, err) }()
 	asked := host.Since(m.opened)
+	defer func() { m.counted(engine.CallRead, asked.Steady, err) }()
 	p := m.pending.Get().(*pending[R])
 	p.call.Kind = engine.CallRead
 	if err := m.member.Do(ctx, &p.call); err != nil {

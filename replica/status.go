@@ -2,6 +2,8 @@ package replica
 
 import (
 	"cmp"
+	"context"
+	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -29,6 +31,9 @@ type Status struct {
 	LastTerm uint64
 	// Restoring is the number of bytes that this member has got of a backup that is being restored, or 0.
 	Restoring int64
+	// Warnings say what is wrong with this member itself, and what to do: a full or hanging disk, a stalled
+	// machine, a certificate that expires soon. The texts are for people, and may change.
+	Warnings []string
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -59,12 +64,25 @@ type MemberStatus struct {
 	// Diverged: the last comparison (Member.Verify) in which this member took part found another state on it
 	// than on most members. It is false after a restart of the member on which Status was called.
 	Diverged bool
+	// Silent is for how long nothing has arrived from the host of this member, or 0 if that is less than 20
+	// ticks. Unlike Active, all members know it.
+	Silent time.Duration
 }
 
 // Status returns the current status. After this member has ended, only ID is set.
 func (m *Member[M, C, R]) Status() Status {
 	s, _ := m.member.Status()
 	return statusOf(s)
+}
+
+// Survey asks all members for their Status, and returns the answers by ascending id, with that of this member. It needs
+// no majority, and wakes no group. It waits until ctx ends, but at most 10 ticks, and not for members that are known to
+// be down or of an earlier version.
+func (m *Member[M, C, R]) Survey(ctx context.Context) (all []Status) {
+	for _, s := range m.member.Survey(ctx) {
+		all = append(all, statusOf(s))
+	}
+	return all
 }
 
 // GroupStatus describes one group on a host.
@@ -85,7 +103,7 @@ func (h *Host) Status() []GroupStatus {
 func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings,
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -34,8 +35,8 @@ func (f *Future[R]) Result() (result R, err error) {
 // applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
 // applied, then all later ones with that context, too.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
-	f := &Future[R]{}
-	f.submission.Prepare(func(err error) { m.counted(engine.CallCommand, err) })
+	f, began := &Future[R]{}, time.Since(m.opened)
+	f.submission.Prepare(func(err error) { m.counted(engine.CallCommand, began, err) })
 	if data, err := m.encode(command); err != nil {
 		f.submission.End(err)
 	} else {

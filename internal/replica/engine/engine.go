@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/wire"
@@ -55,6 +56,10 @@ type Engine struct {
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       Output
+	surveys   []*Survey
+	// tickLength and warnings are Config.Tick and Config.Warnings.
+	tickLength time.Duration
+	warnings   func() []string
 }
 
 // Config describes the host of an engine.
@@ -79,6 +84,9 @@ type Config struct {
 	LeastRetained int64
 	// VerifyTicks is the time between two comparisons of a group's states, or 0 for none.
 	VerifyTicks uint64
+	// Tick and Warnings change only a Status. Warnings says what is wrong with the host, and may be nil.
+	Tick     time.Duration
+	Warnings func() []string
 }
 
 // New returns an engine without groups.
@@ -86,7 +94,7 @@ func New(cfg Config) *Engine {
 	e := &Engine{
 		self: cfg.Self.ID, dirID: cfg.Self.DirID, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
-		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks,
+		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks, tickLength: cfg.Tick, warnings: cfg.Warnings,
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
 	}

@@ -30,6 +30,12 @@ func (g *Group) received(f *wire.Frame) {
 		return
 	case !g.believes(f):
 		return
+	case f.Kind == wire.FrameAskStatus:
+		g.askedForStatus(f)
+		return
+	case f.Kind == wire.FrameStatus:
+		g.toldStatus(f)
+		return
 	}
 	switch {
 	case !wakes(f):

@@ -19,6 +19,8 @@ type Status struct {
 	Committed, Applied, Snapshot    uint64
 	FirstIndex, LastIndex, LastTerm uint64
 	Restoring                       int64
+	Warnings                        []string
+	SnapshotSize                    int64 `json:"-"` // for replica.Metrics
 }
 
 // MemberStatus has the fields of replica.MemberStatus.
@@ -31,6 +33,7 @@ type MemberStatus struct {
 	Match     uint64
 	LastError string
 	Diverged  bool
+	Silent    time.Duration
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -48,7 +51,7 @@ func (e *Engine) Status(g *Group) Status {
 		s.FirstIndex = first
 	}
 	if newest := g.snapshots.newest(); newest != nil {
-		s.Snapshot = newest.Index
+		s.Snapshot, s.SnapshotSize = newest.Index, newest.Size
 	}
 	progress := map[uint64]raft.PeerStatus{}
 	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
@@ -58,14 +61,57 @@ func (e *Engine) Status(g *Group) Status {
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
 		m.Diverged = g.verifying.hasDiverged(m.ID)
 		if m.ID != e.self {
-			m.LastError = e.remotes.contacts.of(m.ID).Trouble
+			m.LastError, m.Silent = e.remotes.contacts.of(m.ID).Trouble, e.silence(m.ID)
 		}
 	}
-	s.Waiting = g.waitsFor()
+	s.Waiting, s.Warnings = g.waitsFor(), g.warnings()
 	if r := g.restores.running(); r != nil {
 		s.Restoring = r.bytes
 	}
 	return s
+}
+
+// warnings returns what is wrong with this member itself.
+func (g *Group) warnings() (all []string) {
+	e := g.engine
+	if e.full != nil {
+		all = append(all, fmt.Sprintf("%v: make room, because this member refuses commands", e.full))
+	} else if waited := e.now - g.writes.writingAt; g.writes.writingMark != 0 && waited >= silentAfter {
+		all = append(all, fmt.Sprintf("its disk has been busy with a write for %v: check that disk", time.Duration(waited)*e.tickLength))
+	}
+	if g.isStalled(e.self) {
+		all = append(all, g.explainStall(e.tickLength, "")+": if that lasts, restart or replace this member")
+	}
+	if g.snapshots.failures > 0 {
+		all = append(all, "it has failed to store a snapshot: its log names the cause")
+	}
+	if e.warnings != nil {
+		all = append(all, e.warnings()...)
+	}
+	return all
+}
+
+// Backlog describes the work that a group has left.
+type Backlog struct {
+	Unapplied    uint64 // the committed entries that the machine has not applied
+	SnapshotSize int64
+	// Lag holds, on a leader, how many committed entries each member lacks, unless that is 0.
+	Lag map[uint64]uint64
+}
+
+// Backlog describes a running group.
+func (g *Group) Backlog() (b Backlog) {
+	s := g.rn.BasicStatus()
+	b.Unapplied = s.Commit - min(s.Commit, max(s.Applied, g.applying.applied))
+	if newest := g.snapshots.newest(); newest != nil {
+		b.SnapshotSize = newest.Size
+	}
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		if p.Match < s.Commit {
+			b.Lag = merged(b.Lag, map[uint64]uint64{p.ID: s.Commit - p.Match})
+		}
+	})
+	return b
 }
 
 // Status describes the members, by ascending id.

@@ -203,3 +203,30 @@ func (e *Engine) alive(f *wire.Frame) {
 		}
 	}
 }
+
+// silence returns for how long a host has been silent, or 0 if it is not.
+func (e *Engine) silence(id uint64) time.Duration {
+	if n := e.neighbour[id]; n != nil && n.silent {
+		return time.Duration(e.now-n.heard) * e.tickLength
+	}
+	return 0
+}
+
+// isUp reports whether a host is neither silent nor known to be unreachable. Use it only to inform people.
+func (e *Engine) isUp(id uint64) bool {
+	n := e.neighbour[id]
+	return (n == nil || !n.silent) && e.remotes.contacts.of(id).Trouble == ""
+}
+
+// Neighbours returns, for each host that shares a group with this engine, whether it is up.
+func (e *Engine) Neighbours() map[uint64]bool {
+	up := map[uint64]bool{}
+	for _, g := range e.order {
+		for id := range g.members.Addresses {
+			if _, known := up[id]; !known && id != e.self {
+				up[id] = e.isUp(id)
+			}
+		}
+	}
+	return up
+}

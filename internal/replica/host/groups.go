@@ -20,8 +20,8 @@ type Group struct {
 	Join    bool
 }
 
-// Start implements replica.Start.
-func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine) (*Member, error) {
+// Start implements replica.Start. It calls `started` before any other goroutine can find the member.
+func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (*Member, error) {
 	if err := h.enter(group.ID); err != nil {
 		return nil, err
 	}
@@ -29,11 +29,21 @@ func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine) (*Mem
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(h.ctx, cancel)() // so that Host.End need not wait for a long restore
-	m, err := h.start(ctx, group, machine)
+	m, err := h.start(ctx, group, machine, started)
 	if err != nil && h.ctx.Err() != nil {
 		return nil, closedError(group.ID)
 	}
 	return m, err
+}
+
+// Owner returns Member.Owner of a running group, or nil.
+func (h *Host) Owner(group uint64) any {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if m := h.groups[group]; m != nil {
+		return m.Owner
+	}
+	return nil
 }
 
 // Groups returns the numbers of all groups that run or have data on this host, ascending.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/disk"
@@ -59,6 +60,9 @@ type Host struct {
 	// measured is the log's statistics at the time when the average write time was last updated. Only
 	// Host.tick uses it.
 	measured raftlog.Stats
+	// Syncs holds the durations of the log's writes.
+	Syncs       *Durations
+	certificate atomic.Pointer[validity] // as it was last read, or nil
 	// broken says why no group can run any more, although the host is not closing.
 	broken error
 	// failure is the error of closing this host.
@@ -99,8 +103,10 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 		return nil, err
 	}
 	// Open the log first: its file lock also keeps other processes away from the identity file.
+	syncs := &Durations{}
 	log, err := raftlog.Open(filepath.Join(cfg.Dir, "log"), raftlog.Options{
-		FS: files, Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnDamage: func(g *raftlog.Group) { h.damaged(g) },
+		FS: files, Logger: cfg.Logger, FileSize: logFileSize, CacheSize: logCacheSize, OnWrite: syncs.Add,
+		OnDamage: func(g *raftlog.Group) { h.damaged(g) },
 	})
 	if err != nil && many {
 		return nil, engine.ExplainLoss("host", explainDir(cfg.Dir, err))
@@ -121,7 +127,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	}
 	h = &Host{
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*Member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
-		identity: me, lines: lines,
+		identity: me, lines: lines, Syncs: syncs,
 	}
 	h.many, h.receiving = many, make(chan struct{}, mostReceived)
 	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
@@ -129,8 +135,14 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	h.writing, h.sending = snapshot.NewPacer(h.ctx, cfg.SnapshotRate), snapshot.NewPacer(h.ctx, cfg.SnapshotRate)
 	h.connect(l)
 	h.warnOfConfig(l)
+	h.run()
+	return h, nil
+}
+
+// run starts the goroutines of a host.
+func (h *Host) run() {
 	workers := 1
-	if many {
+	if h.many {
 		workers = max(1, runtime.GOMAXPROCS(0)/2)
 	}
 	for i := range workers {
@@ -141,7 +153,9 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	h.running.Go(h.transport.Run)
 	h.running.Go(h.tick)
 	h.running.Go(h.watchRoom)
-	return h, nil
+	if h.cfg.TLS != nil {
+		h.running.Go(h.watchCertificate)
+	}
 }
 
 func (h *Host) worker(group uint64) *worker { return h.workers[WorkerOf(group, len(h.workers))] }

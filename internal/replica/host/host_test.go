@@ -25,7 +25,7 @@ func openAlone(t *testing.T) *Host {
 
 // startAndCount starts a group, and applies a command. It returns the member and the command's result.
 func startAndCount(t *testing.T, h *Host, group uint64) (m *Member, count uint64) {
-	m, err := h.Start(t.Context(), Group{ID: group}, typed(&sum{}))
+	m, err := h.Start(t.Context(), Group{ID: group}, typed(&sum{}), func(*Member) {})
 	require.NoError(t, err)
 	c := &engine.Call{Data: make([]byte, wire.TagSize), Result: &count, Done: make(chan struct{}, 1)}
 	require.NoError(t, m.Do(t.Context(), c))
@@ -63,7 +63,7 @@ func TestGroupRestartWaitsForRefusedWrites(t *testing.T) {
 	b, g, refused := &engine.Batch{}, h.log.Group(1), &h.worker(1).refused
 	require.NoError(t, b.SetNote(g, g.Note()))
 	refused.Take(b, engine.ErrFull)
-	_, err := h.Start(t.Context(), Group{ID: 1}, typed(&sum{}))
+	_, err := h.Start(t.Context(), Group{ID: 1}, typed(&sum{}), func(*Member) {})
 	require.ErrorIs(t, err, engine.ErrFull)
 	startAndCount(t, h, 2)
 
@@ -102,9 +102,9 @@ func TestSnapshotTransferEndsWithMember(t *testing.T) {
 		h.transport.Reach(addresses, true)
 	}
 	group := Group{ID: 1, Members: map[uint64]string{1: addresses[1], 2: addresses[2]}}
-	m, err := hosts[1].Start(t.Context(), group, typed(&bulky{}))
+	m, err := hosts[1].Start(t.Context(), group, typed(&bulky{}), func(*Member) {})
 	require.NoError(t, err)
-	_, err = hosts[2].Start(t.Context(), group, typed(&sum{}))
+	_, err = hosts[2].Start(t.Context(), group, typed(&sum{}), func(*Member) {})
 	require.NoError(t, err)
 	var s engine.Status
 	require.Eventually(t, func() bool { s, _ = m.Status(); return s.Snapshot > 0 && s.Leader != 0 }, time.Minute, time.Millisecond)

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -22,6 +23,8 @@ type Member struct {
 	group  *engine.Group
 	worker *worker
 	runner *Runner
+	// Owner is the replica.Member.
+	Owner any
 	// slots limits the number of calls that run at the same time.
 	slots *Limit
 	// submitted is nil until the first call of Submit.
@@ -205,6 +208,25 @@ func (m *Member) Status() (engine.Status, engine.Counts) {
 	return engine.Status{ID: m.host.cfg.ID}, engine.Counts{}
 }
 
+// Survey implements replica.Member.Survey.
+func (m *Member) Survey(ctx context.Context) []engine.Status {
+	s, answers := &engine.Survey{ID: rand.Uint64(), Complete: make(chan struct{}, 1)}, make(chan []engine.Status, 1)
+	m.worker.event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
+	select {
+	case <-s.Complete:
+	case <-ctx.Done():
+	case <-m.ended:
+	case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
+	}
+	m.worker.event(func(e *engine.Engine) { answers <- e.EndSurvey(s) })
+	select {
+	case all := <-answers:
+		return all
+	case <-m.ended:
+		return []engine.Status{{ID: m.host.cfg.ID}}
+	}
+}
+
 // Stop begins to end the member. A leader first hands over.
 func (m *Member) Stop() {
 	m.resign()
@@ -242,6 +264,9 @@ func (m *Member) resign() {
 		}
 	}
 }
+
+// Group returns the number of the group.
+func (m *Member) Group() uint64 { return m.group.ID() }
 
 // Ended returns a channel that is closed when the group has ended.
 func (m *Member) Ended() <-chan struct{} { return m.ended }

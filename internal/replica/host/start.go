@@ -18,7 +18,7 @@ const maxApplyingPerGroup = 4 * reportEvery
 
 // start starts a member of a group from the data of this host. It restores the newest snapshot.
 // The log is applied afterwards.
-func (h *Host) start(ctx context.Context, group Group, machine AnyMachine) (m *Member, err error) {
+func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (m *Member, err error) {
 	id, members := group.ID, h.cfg.trimmedAll(group.Members)
 	if members == nil {
 		members = h.cfg.Members
@@ -69,6 +69,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine) (m *M
 	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), slots: NewLimit(MaxCalls), ended: ended, done: make(chan struct{})}
 	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
 	m.runner = r
+	started(m)
 	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
 	if id == 0 {
 		how.Former = h.identity.Get().Founders

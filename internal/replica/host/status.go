@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -118,15 +119,37 @@ type Totals struct {
 	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged int
 	// Counts include the groups that have ended.
 	Counts engine.Counts
+	// Backlog sums up the running groups. Up says for each other host whether it is up.
+	Backlog engine.Backlog
+	Up      map[uint64]bool
 }
 
 // Totals returns the current totals.
 func (h *Host) Totals() (t Totals) {
-	var groups []engine.Summary
-	groups, t.Counts = ask(h, func(_ *engine.Engine, g *engine.Group) engine.Summary { return g.Summary() })
+	type summary struct {
+		engine.Summary
+		engine.Backlog
+		up map[uint64]bool // set for the first group of each engine
+	}
+	var groups []summary
+	var asked sync.Map
+	groups, t.Counts = ask(h, func(e *engine.Engine, g *engine.Group) summary {
+		s := summary{Summary: g.Summary(), Backlog: g.Backlog()}
+		if _, again := asked.Swap(e, true); !again {
+			s.up = e.Neighbours()
+		}
+		return s
+	})
+	t.Up, t.Backlog.Lag = map[uint64]bool{}, map[uint64]uint64{}
 	for _, g := range groups {
+		maps.Copy(t.Up, g.up)
 		if t.Counts.Add(g.Counts); g.Err != nil {
 			continue
+		}
+		t.Backlog.Unapplied += g.Unapplied
+		t.Backlog.SnapshotSize += g.SnapshotSize
+		for id, lag := range g.Lag {
+			t.Backlog.Lag[id] += lag
 		}
 		t.Running++
 		if g.Degraded {

@@ -26,7 +26,7 @@ type Frame struct {
 	// Message is set for the kinds that hold one, but only if the sender is known.
 	Message *raftpb.Message
 	Numbers Numbers // for kinds that have neither a message nor data
-	Data    []byte  // for FrameIntroduction and FrameWelcome
+	Data    []byte  // for FrameIntroduction, FrameWelcome and FrameStatus
 }
 
 // Target says which group a frame is for. cluster is 0 if the sender has no id for the group.
@@ -129,8 +129,12 @@ const (
 	// FrameDigest tells how far the sender has got with a Marker. Numbers: the marker's index, the digest
 	// of the state or 0, and its size. Without a digest, a size of 1 says that none will come.
 	FrameDigest
+	// FrameAskStatus asks for a FrameStatus. Numbers: an id of the request.
+	FrameAskStatus
+	// FrameStatus holds that id and the status of the sender, as JSON.
+	FrameStatus
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameDigest
+	LastFrameKind = FrameStatus
 
 	withCluster = 0x80
 )
@@ -148,6 +152,8 @@ const (
 	// maxFrame is the largest frame in bytes that a host accepts. A message holds one large command,
 	// or entries of at most 1 MiB together.
 	maxFrame = MaxCommand + 64<<10
+	// MaxData limits the data of a frame.
+	MaxData = maxSmallFrame - maxFrameHead
 	// maxSmallFrame limits frames without a Raft message. A welcome with a thousand members fits.
 	maxSmallFrame = 256 << 10
 	// maxEntries limits the entries of a message, which need far more memory than bytes on the wire.

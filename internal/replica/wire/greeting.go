@@ -42,13 +42,15 @@ const (
 	FeatureOrder
 	// FeatureState: the host reads the entries that restore and verify a state (entry.go).
 	FeatureState
+	// FeatureStatus: the host answers a FrameAskStatus.
+	FeatureStatus
 
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState
+	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState | FeatureStatus
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state"}
+var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state", "status"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

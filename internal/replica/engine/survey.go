@@ -1,0 +1,78 @@
+package engine
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Survey collects the status of all members of a group, for operators. It changes nothing, and wakes no group.
+type Survey struct {
+	// ID is random. Complete gets a signal when all members that can be expected to answer have done so.
+	ID       uint64
+	Complete chan struct{}
+	group    *Group
+	awaited  idSet
+	answers  map[uint64]Status
+}
+
+// statusAnswer is the content of a FrameStatus.
+type statusAnswer struct {
+	Survey uint64
+	Status Status
+}
+
+// BeginSurvey asks the other members for their status. Call EndSurvey afterwards.
+func (e *Engine) BeginSurvey(g *Group, s *Survey) {
+	s.group, s.answers = g, map[uint64]Status{}
+	e.surveys = append(e.surveys, s)
+	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
+		if id == e.self || g.err != nil {
+			continue
+		}
+		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
+		if e.isUp(id) && !e.lacks(id, wire.FeatureStatus) {
+			s.awaited.add(id)
+		}
+	}
+	if len(s.awaited) == 0 {
+		s.Complete <- struct{}{}
+	}
+}
+
+// EndSurvey returns the answers so far, and the status of this member, by ascending id.
+func (e *Engine) EndSurvey(s *Survey) []Status {
+	e.surveys = slices.DeleteFunc(e.surveys, func(other *Survey) bool { return other == s })
+	s.answers[e.self] = e.Status(s.group)
+	return slices.SortedFunc(maps.Values(s.answers), func(a, b Status) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// askedForStatus handles a FrameAskStatus.
+func (g *Group) askedForStatus(f *wire.Frame) {
+	answer := statusAnswer{Survey: f.Numbers[0], Status: g.engine.Status(g)}
+	if data, err := json.Marshal(answer); err == nil && len(data) <= wire.MaxData {
+		g.sendData(f.From, wire.FrameStatus, data)
+	}
+}
+
+// toldStatus handles a FrameStatus.
+func (g *Group) toldStatus(f *wire.Frame) {
+	var answer statusAnswer
+	if json.Unmarshal(f.Data, &answer) != nil || answer.Status.ID != f.From {
+		return
+	}
+	for _, s := range g.engine.surveys {
+		if s.ID != answer.Survey || s.group != g {
+			continue
+		}
+		s.answers[f.From] = answer.Status
+		if s.awaited.has(f.From) {
+			if s.awaited.remove(f.From); len(s.awaited) == 0 {
+				s.Complete <- struct{}{}
+			}
+		}
+	}
+}

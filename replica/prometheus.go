@@ -1,0 +1,161 @@
+package replica
+
+import (
+	"fmt"
+	"io"
+)
+
+// WritePrometheus writes the metrics in the text format of Prometheus. Each series has the label member, and
+// the label group unless Group is 0. For several members on one page, use the function WritePrometheus.
+func (m Metrics) WritePrometheus(w io.Writer) error { return WritePrometheus(w, m) }
+
+// WritePrometheus writes the metrics of several members as one page, in the text format of Prometheus.
+func WritePrometheus(w io.Writer, members ...Metrics) error {
+	var p page
+	for _, m := range members {
+		if p.labels = fmt.Sprintf(`member="%d"`, m.Status.ID); m.Group != 0 {
+			p.labels += fmt.Sprintf(`,group="%d"`, m.Group)
+		}
+		p.addCommon(&m, m.Status.Committed-min(m.Status.Committed, m.Status.Applied))
+		p.addStatus(&m.Status)
+	}
+	return p.write(w)
+}
+
+// WritePrometheus writes the metrics in the text format of Prometheus. They have the same names as
+// the metrics of a Member.
+func (m HostMetrics) WritePrometheus(w io.Writer) error {
+	p := page{labels: fmt.Sprintf(`member="%d"`, m.ID)}
+	p.addCommon(&Metrics{
+		Commands: m.Commands, Reads: m.Reads, Failed: m.Failed, Elections: m.Elections,
+		SnapshotsSaved: m.SnapshotsSaved, SnapshotsSent: m.SnapshotsSent, SnapshotsReceived: m.SnapshotsReceived,
+		LogWrites: m.LogWrites, LogBytes: m.LogBytes, LogTime: m.LogTime, LogFull: m.LogFull, LogSize: m.LogSize, SnapshotSize: m.SnapshotSize,
+		CommandTime: m.CommandTime, ReadTime: m.ReadTime, SyncTime: m.SyncTime, CertificateEnd: m.CertificateEnd,
+	}, m.Backlog)
+	p.gauge("groups_running", "Groups that run on this host.", m.Running)
+	p.gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
+	p.gauge("groups_leading", "Groups that this host leads.", m.Leading)
+	p.gauge("groups_leaderless", "Groups on this host without a known leader.", m.Leaderless)
+	p.gauge("groups_degraded", "Groups on this host that have a member on a silent host.", m.Degraded)
+	p.gauge("groups_resting", "Groups on this host that rest.", m.Resting)
+	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
+	for _, peer := range m.Peers() {
+		p.addPeer(peer, true)
+	}
+	return p.write(w)
+}
+
+// addCommon adds the metrics that a member and a host have in common.
+func (p *page) addCommon(m *Metrics, backlog uint64) {
+	p.counter("commands_total", "Commands answered on this member.", m.Commands)
+	p.counter("reads_total", "Reads answered on this member.", m.Reads)
+	p.counter("failed_calls_total", "Commands and reads that ended with an error.", m.Failed)
+	p.counter("elections_won_total", "How often this member became the leader.", m.Elections)
+	p.counter("snapshots_saved_total", "Snapshots written by this member.", m.SnapshotsSaved)
+	p.counter("snapshots_sent_total", "Snapshots offered to members that lag.", m.SnapshotsSent)
+	p.counter("snapshots_received_total", "Snapshots received and installed.", m.SnapshotsReceived)
+	p.counter("log_writes_total", "Writes and syncs of the log.", m.LogWrites)
+	p.counter("log_written_bytes_total", "Bytes written to the log.", m.LogBytes)
+	p.counter("log_write_seconds_total", "Time spent in writes and syncs of the log.", m.LogTime.Seconds())
+	p.gauge("log_full", "1 if the disk has no room for the log.", oneIf(m.LogFull))
+	p.gauge("log_size_bytes", "The size of the files of the log.", m.LogSize)
+	p.gauge("snapshot_size_bytes", "The size of the newest snapshot of each group.", m.SnapshotSize)
+	p.gauge("apply_backlog_entries", "Committed entries that the machine has not applied yet.", backlog)
+	p.histogram("command_duration_seconds", "How long answered commands took on this host.", m.CommandTime)
+	p.histogram("read_duration_seconds", "How long answered reads took on this host.", m.ReadTime)
+	p.histogram("log_sync_duration_seconds", "How long writes of the log took, with their syncs.", m.SyncTime)
+	if !m.CertificateEnd.IsZero() {
+		p.gauge("certificate_expiry_timestamp_seconds", "When the certificate of this member expires.", m.CertificateEnd.Unix())
+	}
+}
+
+func (p *page) addStatus(s *Status) {
+	leads := s.Leader == s.ID
+	p.gauge("leader", "1 if this member leads.", oneIf(leads))
+	p.gauge("leader_known", "The id of the leader, 0 if none is known.", s.Leader)
+	p.gauge("term", "The current term.", s.Term)
+	p.gauge("committed_index", "The last command known to be committed.", s.Committed)
+	p.gauge("applied_index", "The last command that the machine has applied.", s.Applied)
+	p.gauge("last_index", "The end of the log.", s.LastIndex)
+	p.gauge("snapshot_index", "The last command in the newest snapshot.", s.Snapshot)
+	voters, votersUp, diverged := 0, 0, false
+	for _, m := range s.Members {
+		// Only a leader hears from each member. The others know at least whether its host is up.
+		up := m.Silent == 0 && m.LastError == "" && (m.Active || !leads)
+		voters, votersUp, diverged = voters+oneIf(m.Voter), votersUp+oneIf(m.Voter && up), diverged || m.Diverged
+		if m.ID != s.ID {
+			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match)}, leads)
+		}
+	}
+	p.gauge("voters", "The members that vote.", voters)
+	p.gauge("voters_up", "The voters that answer, including this member.", votersUp)
+	p.gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
+}
+
+func (p *page) addPeer(peer PeerMetrics, knowsLag bool) {
+	label := fmt.Sprintf(`,peer="%d"`, peer.ID)
+	p.sample(p.family("peer_up", "gauge", "1 if the peer answers."), "", label, oneIf(peer.Up))
+	if knowsLag {
+		p.sample(p.family("peer_lag_entries", "gauge", "Committed entries that the peer lacks. Only a leader knows them."), "", label, peer.Lag)
+	}
+}
+
+// page collects series by their names, because the format needs those of one name together.
+type page struct {
+	labels   string // for the next series
+	families []*family
+}
+
+type family struct {
+	name string
+	text []byte
+}
+
+func (p *page) family(name, kind, help string) *family {
+	for _, f := range p.families {
+		if f.name == name {
+			return f
+		}
+	}
+	f := &family{name: name, text: fmt.Appendf(nil, "# HELP replica_%s %s\n# TYPE replica_%[1]s %[3]s\n", name, help, kind)}
+	p.families = append(p.families, f)
+	return f
+}
+
+func (p *page) sample(f *family, suffix, moreLabels string, value any) {
+	f.text = fmt.Appendf(f.text, "replica_%s%s{%s%s} %v\n", f.name, suffix, p.labels, moreLabels, value)
+}
+
+func (p *page) counter(name, help string, value any) {
+	p.sample(p.family(name, "counter", help), "", "", value)
+}
+
+func (p *page) gauge(name, help string, value any) {
+	p.sample(p.family(name, "gauge", help), "", "", value)
+}
+
+func (p *page) histogram(name, help string, h Histogram) {
+	f := p.family(name, "histogram", help)
+	for i, bound := range h.Bounds() {
+		p.sample(f, "_bucket", fmt.Sprintf(`,le="%v"`, bound.Seconds()), h.AtMost[i])
+	}
+	p.sample(f, "_bucket", `,le="+Inf"`, h.Count)
+	p.sample(f, "_sum", "", h.Sum.Seconds())
+	p.sample(f, "_count", "", h.Count)
+}
+
+func (p *page) write(w io.Writer) error {
+	var text []byte
+	for _, f := range p.families {
+		text = append(text, f.text...)
+	}
+	_, err := w.Write(text)
+	return err
+}
+
+func oneIf(b bool) int {
+	if b {
+		return 1
+	}
+	return 0
+}
