@@ -1,73 +1,34 @@
 package certs
 
 import (
-	"crypto"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"errors"
 	"fmt"
-	"io/fs"
-	"net"
 	"net/url"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/raft/raft/replica/certs"
 )
 
 // Authority signs certificates for tests and trials. Its private key lies unprotected beside the
 // certificates. For production, let your own authority sign certificates of the same form.
 type Authority struct {
-	dir  string
-	cert *x509.Certificate
-	key  crypto.Signer
+	dir    string
+	signer *certs.Authority
 }
-
-const caLife = 10 * 365 * 24 * time.Hour
 
 // OpenAuthority opens the authority in dir, or creates one if there is none.
-func OpenAuthority(dir string) (*Authority, error) {
+func OpenAuthority(dir string) (_ *Authority, err error) {
 	a := &Authority{dir: dir}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
+	files := a.files("ca")
+	if a.signer, err = certs.OpenAuthority(files.Cert, files.Key, "raftexample test authority"); err != nil {
 		return nil, err
 	}
-	files := a.files("ca")
-	pair, err := LoadPair(files.Cert, files.Key)
-	if errors.Is(err, fs.ErrNotExist) {
-		return a, a.create()
-	}
-	if err != nil {
-		return nil, fmt.Errorf("the authority in %s: %w", dir, err)
-	}
-	signer, ok := pair.PrivateKey.(crypto.Signer)
-	if !ok || !pair.Leaf.IsCA {
-		return nil, fmt.Errorf("%s is not that of an authority", files.Cert)
-	}
-	a.cert, a.key = pair.Leaf, signer
 	return a, nil
-}
-
-// create creates the two files of the authority. If one of them already exists, for example after a
-// crash or a mistake, create returns an error instead of replacing that file.
-func (a *Authority) create() error {
-	files := a.files("ca")
-	for _, path := range []string{files.Cert, files.Key} {
-		if _, err := os.Stat(path); err == nil {
-			return fmt.Errorf("%s is there, the other half of the authority is not: remove or restore it", path)
-		}
-	}
-	_, err := a.issue("ca", &x509.Certificate{
-		Subject:               pkix.Name{CommonName: "raftexample test authority"},
-		IsCA:                  true,
-		BasicConstraintsValid: true,
-		KeyUsage:              x509.KeyUsageCertSign,
-	}, caLife)
-	return err
 }
 
 func (a *Authority) files(name string) Files {
@@ -81,19 +42,8 @@ func (a *Authority) files(name string) Files {
 // Member creates or replaces the certificate of a member. The hosts are the names and addresses at
 // which this member serves peers and clients. The certificate is always valid for localhost, too.
 func (a *Authority) Member(cluster string, id uint64, hosts []string, life time.Duration) (Files, error) {
-	template := &x509.Certificate{
-		Subject:     pkix.Name{CommonName: fmt.Sprintf("member %d of %s", id, cluster)},
-		URIs:        []*url.URL{{Scheme: "urn", Opaque: memberPrefix(cluster) + strconv.FormatUint(id, 10)}},
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	}
-	for _, host := range append([]string{"localhost", "127.0.0.1", "::1"}, hosts...) {
-		if ip := net.ParseIP(host); ip != nil {
-			template.IPAddresses = append(template.IPAddresses, ip)
-		} else {
-			template.DNSNames = append(template.DNSNames, host)
-		}
-	}
+	template := certs.ForHosts(fmt.Sprintf("member %d of %s", id, cluster), hosts)
+	template.URIs = []*url.URL{{Scheme: "urn", Opaque: memberPrefix(cluster) + strconv.FormatUint(id, 10)}}
 	return a.issue(fmt.Sprintf("member-%d", id), template, life)
 }
 
@@ -112,49 +62,9 @@ func (a *Authority) Client(name string, life time.Duration) (Files, error) {
 	}, life)
 }
 
-// clockSlack is how much the clocks of two machines may differ.
-const clockSlack = 5 * time.Minute
-
-// issue creates a key, signs a certificate for it, and writes both.
 func (a *Authority) issue(name string, template *x509.Certificate, life time.Duration) (Files, error) {
 	files := a.files(name)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return files, err
-	}
-	now := time.Now()
-	template.NotBefore, template.NotAfter = now.Add(-clockSlack), now.Add(life)
-	if a.cert == nil { // the authority signs its own certificate
-		a.cert, a.key = template, key
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, key.Public(), a.key)
-	if err != nil {
-		return files, err
-	}
-	if template == a.cert {
-		if a.cert, err = x509.ParseCertificate(der); err != nil {
-			return files, err
-		}
-	}
-	keyDER, err := x509.MarshalPKCS8PrivateKey(key)
-	if err != nil {
-		return files, err
-	}
-	// If a member reads the files between the next two writes, it gets a key and a certificate that
-	// do not match. That is harmless: the member keeps its old pair, and reads the files again later.
-	if err := writePEM(files.Key, "PRIVATE KEY", keyDER, 0o600); err != nil {
-		return files, err
-	}
-	return files, writePEM(files.Cert, "CERTIFICATE", der, 0o644)
-}
-
-// writePEM replaces the file atomically.
-func writePEM(path, kind string, der []byte, mode os.FileMode) error {
-	data := pem.EncodeToMemory(&pem.Block{Type: kind, Bytes: der})
-	if err := os.WriteFile(path+".new", data, mode); err != nil {
-		return err
-	}
-	return os.Rename(path+".new", path)
+	return files, a.signer.Issue(files.Cert, files.Key, template, life)
 }
 
 func memberPrefix(cluster string) string {

@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/raftexample/textfile"
+	"github.com/raft/raft/internal/textfile"
 )
 
 func TestDecodeEncodings(t *testing.T) {

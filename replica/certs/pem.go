@@ -10,7 +10,7 @@ import (
 	"os"
 	"strings"
 
-	"github.com/raft/raft/raftexample/textfile"
+	"github.com/raft/raft/internal/textfile"
 )
 
 // LoadPair reads a certificate chain and its key.

@@ -1,0 +1,188 @@
+package certs
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rand"
+	"crypto/x509"
+	"crypto/x509/pkix"
+	"encoding/pem"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/wholefile"
+)
+
+// Authority signs certificates. Its key is a file without a passphrase: keep it off the members' machines.
+type Authority struct {
+	files Files
+	// trusted are all certificates in files.Cert. There are several while the authority is being replaced.
+	trusted []*x509.Certificate
+	cert    *x509.Certificate // the one that belongs to key
+	key     crypto.PrivateKey
+}
+
+const (
+	authorityLife = 10 * 365 * 24 * time.Hour
+	// clockSlack is how much the clocks of two machines may differ.
+	clockSlack = 5 * time.Minute
+)
+
+// OpenAuthority opens the authority in two files. If neither exists, it creates one with this name,
+// which lasts ten years.
+func OpenAuthority(certFile, keyFile, name string) (*Authority, error) {
+	a := &Authority{files: Files{Cert: certFile, Key: keyFile}}
+	c, err := a.files.read()
+	if errors.Is(err, fs.ErrNotExist) {
+		for _, path := range []string{certFile, keyFile} {
+			if _, err := os.Stat(path); err == nil {
+				return nil, fmt.Errorf("%s is there, the other half of the authority is not: remove or restore it", path)
+			}
+		}
+		return a, a.Rotate(name)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if a.trusted, err = authorities(certFile, []byte(c.cert)); err != nil {
+		return nil, err
+	}
+	for _, a.cert = range a.trusted {
+		c.cert = string(encode(a.cert))
+		pair, mismatch := a.files.pair(c)
+		if a.key, err = pair.PrivateKey, mismatch; err == nil {
+			break
+		}
+	}
+	switch {
+	case err != nil:
+		return nil, fmt.Errorf("the authority: %w", err)
+	case !a.cert.IsCA:
+		return nil, fmt.Errorf("%s is not that of an authority", certFile)
+	}
+	return a, nil
+}
+
+// Rotate makes a new authority, which signs from now on. The former ones stay trusted until DropFormer.
+func (a *Authority) Rotate(name string) error {
+	template := &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+	cert, key, err := sign(template, time.Now().Add(authorityLife), template, nil)
+	if err != nil {
+		return err
+	}
+	// After a crash between the two writes, the former key still finds its certificate.
+	trusted := append([]*x509.Certificate{cert}, a.trusted...)
+	if err := write(a.files.Cert, encode(trusted...), 0o644); err != nil {
+		return err
+	}
+	if err := writeKey(a.files.Key, key); err != nil {
+		return err
+	}
+	a.trusted, a.cert, a.key = trusted, cert, key
+	return nil
+}
+
+// DropFormer ends the trust in all authorities but the one that signs.
+func (a *Authority) DropFormer() error {
+	a.trusted = []*x509.Certificate{a.cert}
+	return a.WriteTrusted(a.files.Cert)
+}
+
+// Trusted returns the certificates of the trusted authorities. The first one signs.
+func (a *Authority) Trusted() []*x509.Certificate {
+	return append([]*x509.Certificate{a.cert}, slices.DeleteFunc(slices.Clone(a.trusted), a.cert.Equal)...)
+}
+
+// WriteTrusted replaces a file by the certificates of the trusted authorities.
+func (a *Authority) WriteTrusted(path string) error {
+	return write(path, encode(a.Trusted()...), 0o644)
+}
+
+// ForHosts returns the template of a certificate for a server and a client with these host names and IP
+// addresses. It is valid for localhost, too.
+func ForHosts(name string, hosts []string) *x509.Certificate {
+	template := &x509.Certificate{
+		Subject:     pkix.Name{CommonName: name},
+		KeyUsage:    x509.KeyUsageDigitalSignature,
+		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
+	}
+	all := append([]string{"localhost", "127.0.0.1", "::1"}, hosts...)
+	for i, host := range all {
+		switch ip := net.ParseIP(host); {
+		case slices.Index(all, host) < i:
+		case ip != nil:
+			template.IPAddresses = append(template.IPAddresses, ip)
+		default:
+			template.DNSNames = append(template.DNSNames, host)
+		}
+	}
+	return template
+}
+
+// Issue creates a key, signs a certificate for it, and replaces both files. The certificate ends after
+// life, or with the authority if that is earlier.
+func (a *Authority) Issue(certFile, keyFile string, template *x509.Certificate, life time.Duration) error {
+	cert, key, err := sign(template, earlier(time.Now().Add(life), a.cert.NotAfter), a.cert, a.key)
+	if err != nil {
+		return err
+	}
+	// If a member reads the files between the next two writes, it gets a key and a certificate that
+	// do not match. That is harmless: the member keeps its old pair, and reads the files again later.
+	if err := writeKey(keyFile, key); err != nil {
+		return err
+	}
+	return write(certFile, encode(cert), 0o644)
+}
+
+// sign makes a key and its certificate. Without a signer, the new key signs.
+func sign(template *x509.Certificate, end time.Time, parent *x509.Certificate, signer crypto.PrivateKey) (*x509.Certificate, crypto.PrivateKey, error) {
+	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
+	if err != nil {
+		return nil, nil, err
+	}
+	if signer == nil {
+		signer = key
+	}
+	template.NotBefore, template.NotAfter = time.Now().Add(-clockSlack), end
+	der, err := x509.CreateCertificate(rand.Reader, template, parent, key.Public(), signer)
+	if err != nil {
+		return nil, nil, err
+	}
+	cert, err := x509.ParseCertificate(der)
+	return cert, key, err
+}
+
+func encode(all ...*x509.Certificate) (text []byte) {
+	for _, cert := range all {
+		text = append(text, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw})...)
+	}
+	return text
+}
+
+func writeKey(path string, key crypto.PrivateKey) error {
+	der, err := x509.MarshalPKCS8PrivateKey(key)
+	if err != nil {
+		return err
+	}
+	return write(path, pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), 0o600)
+}
+
+func write(path string, data []byte, mode os.FileMode) error {
+	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
+		return err
+	}
+	return wholefile.Write(path, mode, func(w io.Writer) error {
+		_, err := w.Write(data)
+		return err
+	})
+}

@@ -1,0 +1,128 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// In names the files tls.crt, tls.key and ca.crt in a directory. "raftctl certs" writes them, and
+// secrets of Kubernetes have the same names.
+func In(dir string) Files {
+	return Files{Cert: filepath.Join(dir, "tls.crt"), Key: filepath.Join(dir, "tls.key"), CA: filepath.Join(dir, "ca.crt")}
+}
+
+// Load returns a value for replica.Config.TLS, from the files that [In] names. It is [Files.Load] with
+// the default logger.
+func Load(dir string) (*tls.Config, error) {
+	config, err := In(dir).Load(slog.Default())
+	if errors.Is(err, fs.ErrNotExist) {
+		err = fmt.Errorf("%w: the directory needs tls.crt, tls.key and ca.crt, as in certs/members after \"raftctl certs issue\"", err)
+	}
+	return config, err
+}
+
+// Load returns a configuration for mutual TLS, for both ends of a connection. The other end needs a
+// certificate of an authority in CA. A server that is dialed by name must have that name in its
+// certificate; an IP address is not compared, because crypto/tls does not pass it on.
+//
+// Each new connection uses the current files, so certificate and authorities can be replaced without a
+// restart. While the files are damaged or do not belong together, the last good ones stay in use, and
+// log gets an error. An expired certificate is no error of Load: the member reports it.
+//
+// For a server whose clients have no certificates, use &tls.Config{GetCertificate: config.GetCertificate}.
+func (f Files) Load(log *slog.Logger) (*tls.Config, error) {
+	if f.CA == "" {
+		return nil, errors.New("mutual TLS needs the file of the authority")
+	}
+	s, err := open(f, log, f.checkMutual)
+	if err != nil {
+		return nil, err
+	}
+	config := s.Client(func(cs tls.ConnectionState) error {
+		if cs.ServerName == "" {
+			return nil
+		}
+		return cs.PeerCertificates[0].VerifyHostname(cs.ServerName)
+	})
+	config.GetConfigForClient = s.Server(tls.VersionTLS13, nil).GetConfigForClient
+	config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.current().cert, nil }
+	return config, nil
+}
+
+// checkMutual returns an error if members with the same authorities would refuse this certificate, for
+// any reason but the time.
+func (f Files) checkMutual(p *credentials) error {
+	// Verify checks the time first, so choose one at which the certificate is valid.
+	at := slices.MaxFunc([]time.Time{p.begins, earlier(time.Now(), p.ends)}, time.Time.Compare)
+	for _, usage := range []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth} {
+		err := verify(p.chain, x509.VerifyOptions{Roots: p.pool, CurrentTime: at, KeyUsages: []x509.ExtKeyUsage{usage}})
+		invalid, is := errors.AsType[x509.CertificateInvalidError](err)
+		switch {
+		case is && invalid.Reason == x509.IncompatibleUsage:
+			return fmt.Errorf("%s must allow both server and client authentication: %w", f.Cert, err)
+		case is && invalid.Reason == x509.Expired:
+		case err != nil:
+			return fmt.Errorf("no authority in %s has signed %s: copy all files from the same source: %w", f.CA, f.Cert, err)
+		}
+	}
+	return nil
+}
+
+func verify(chain []*x509.Certificate, o x509.VerifyOptions) error {
+	o.Intermediates = poolOf(chain[1:])
+	_, err := chain[0].Verify(o)
+	return err
+}
+
+// Server returns the configuration of a server. If the files name a CA, each client needs a
+// certificate signed by it. check may be nil; otherwise it must accept the connection, too.
+func (s *Source) Server(minVersion uint16, check func(tls.ConnectionState) error) *tls.Config {
+	return &tls.Config{
+		MinVersion: minVersion,
+		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
+			now := s.current()
+			cfg := &tls.Config{
+				MinVersion:   minVersion,
+				Certificates: []tls.Certificate{*now.cert},
+				// A session ticket could admit a client whose certificate is no longer accepted.
+				SessionTicketsDisabled: true,
+				VerifyConnection:       check,
+			}
+			if now.pool != nil {
+				cfg.ClientCAs, cfg.ClientAuth = now.pool, tls.RequireAndVerifyClientCert
+			}
+			return cfg, nil
+		},
+	}
+}
+
+// Client returns the configuration of a client. The server needs a certificate of a current
+// authority. No host name is compared: check must decide whether it is the right server.
+func (s *Source) Client(check func(tls.ConnectionState) error) *tls.Config {
+	return &tls.Config{
+		MinVersion:             tls.VersionTLS13,
+		SessionTicketsDisabled: true,
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			return s.current().cert, nil
+		},
+		// The default verification would not notice new authorities. VerifyConnection takes its place.
+		InsecureSkipVerify: true,
+		VerifyConnection: func(cs tls.ConnectionState) error {
+			pool := s.current().pool
+			if pool == nil {
+				return errors.New("no CA is named")
+			}
+			if err := verify(cs.PeerCertificates, x509.VerifyOptions{Roots: pool}); err != nil {
+				return err
+			}
+			return check(cs)
+		},
+	}
+}

@@ -1,0 +1,8 @@
+// Package certs turns certificate files into a configuration for TLS, which follows the files when they
+// are replaced. It also makes such files; the command "raftctl certs" does that for you.
+//
+//	cfg.TLS, err = certs.Load("/etc/app/tls")
+//
+// Most programs need only [Load]. It accepts PEM files in the encodings and with the line ends of common
+// editors. docs/replica/operating.md shows how to make, copy and renew them.
+package certs

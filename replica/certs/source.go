@@ -1,0 +1,203 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Files names PEM files.
+type Files struct {
+	// Cert and Key are the certificate and the private key of this side.
+	Cert, Key string
+	// CA has the authorities that sign the certificates of the other side.
+	CA string
+}
+
+// contents has the text of each of the Files, or "" if the file is not named.
+type contents struct{ cert, key, ca string }
+
+func (f Files) read() (c contents, err error) {
+	read := func(path string) string {
+		if path == "" || err != nil {
+			return ""
+		}
+		var data []byte
+		data, err = os.ReadFile(path)
+		return string(data)
+	}
+	c = contents{cert: read(f.Cert), key: read(f.Key), ca: read(f.CA)}
+	return c, err
+}
+
+// credentials holds the parsed contents of Files. pool is nil if no CA is named.
+type credentials struct {
+	cert  *tls.Certificate
+	chain []*x509.Certificate // the parsed form of cert
+	pool  *x509.CertPool
+	// The certificate can be used between these two times.
+	begins, ends time.Time
+}
+
+func (p *credentials) valid(now time.Time) bool { return !now.Before(p.begins) && !now.After(p.ends) }
+
+func (f Files) parse(c contents) (*credentials, error) {
+	cert, err := f.pair(c)
+	if err != nil {
+		return nil, err
+	}
+	p := &credentials{cert: &cert, chain: []*x509.Certificate{cert.Leaf}, begins: cert.Leaf.NotBefore, ends: cert.Leaf.NotAfter}
+	for _, der := range cert.Certificate[1:] {
+		between, err := x509.ParseCertificate(der)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", f.Cert, err)
+		}
+		p.chain, p.ends = append(p.chain, between), earlier(p.ends, between.NotAfter)
+	}
+	if f.CA == "" {
+		return p, nil
+	}
+	known, err := authorities(f.CA, []byte(c.ca))
+	if err != nil {
+		return nil, err
+	}
+	p.pool = poolOf(known)
+	// While certificates are being replaced, the CA file may list both the old and the new authority.
+	// It does no harm if the old one expires. So only the authority that expires last limits p.ends.
+	last := slices.MaxFunc(known, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
+	p.ends = earlier(p.ends, last.NotAfter)
+	return p, nil
+}
+
+func earlier(a, b time.Time) time.Time {
+	if a.Before(b) {
+		return a
+	}
+	return b
+}
+
+// Source provides the current certificates of its files to every new connection. If the files
+// are invalid, perhaps because they are being replaced, the last valid ones stay in use.
+type Source struct {
+	files Files
+	log   *slog.Logger
+	// check returns an error if this process must not use the certificate.
+	check func(*credentials) error
+
+	mu      sync.Mutex
+	seen    contents // the last contents read, valid or not
+	problem string   // the last logged reason why the files cannot be used
+	good    *credentials
+	pending *credentials // parsed from changed files, but expired or not valid yet
+}
+
+// Open reads the files, which must include a certificate and a key. Open refuses damaged files, but
+// accepts a certificate that has expired. The Source never uses a certificate for which check returns
+// an error, even if the files change. check may be nil.
+func Open(files Files, log *slog.Logger, check func(*x509.Certificate) error) (*Source, error) {
+	return open(files, log, func(p *credentials) error {
+		if check == nil {
+			return nil
+		}
+		return check(p.cert.Leaf)
+	})
+}
+
+func open(files Files, log *slog.Logger, check func(*credentials) error) (*Source, error) {
+	if files.Cert == "" || files.Key == "" {
+		return nil, errors.New("TLS needs a certificate and its key")
+	}
+	s := &Source{files: files, log: log, check: check}
+	var err error
+	if s.seen, err = files.read(); err != nil {
+		return nil, err
+	}
+	s.good, err = s.judge(s.seen)
+	return s, err
+}
+
+// judge parses the contents, or returns an error if they must not be used. It does not check
+// whether the certificates have expired; Source.current does that.
+func (s *Source) judge(c contents) (*credentials, error) {
+	p, err := s.files.parse(c)
+	if err != nil {
+		return nil, err
+	}
+	if err := s.check(p); err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// current returns the certificates to use now. It reads the files at every handshake, so it never
+// misses a change and needs no goroutine to watch them. Reading is cheap, because the files are small.
+func (s *Source) current() *credentials {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	contents, err := s.files.read()
+	if err == nil && contents != s.seen {
+		s.seen = contents
+		s.pending, err = s.judge(contents)
+	}
+	onRestart := "this member could not start with the new ones"
+	if err == nil {
+		next, now := s.pending, time.Now()
+		if next == nil {
+			return s.good
+		}
+		if next.valid(now) || !s.good.valid(now) {
+			s.good, s.pending, s.problem = next, nil, ""
+			s.log.Info("certificates were read again", "cert", s.files.Cert, "good until", next.ends)
+			return s.good
+		}
+		err = fmt.Errorf("%s %s", s.files.Cert, whyInvalid(next, now))
+		onRestart = "after a restart, this member would use the new ones even if they are not valid"
+	}
+	if text := err.Error(); text != s.problem {
+		s.problem = text
+		s.log.Error("new certificates cannot be used, so the last valid ones stay in use: "+onRestart, "err", err)
+	}
+	return s.good
+}
+
+// whyInvalid returns the reason why p is not valid at this time.
+func whyInvalid(p *credentials, now time.Time) string {
+	if now.Before(p.begins) {
+		return "is not good before " + p.begins.Format(time.RFC3339) + ": is the clock right?"
+	}
+	return "has expired, or one of its authorities has, on " + p.ends.Format(time.RFC3339)
+}
+
+// Leaf returns the current certificate.
+func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
+
+// Ends returns the expiry time of the current certificate. If all authorities expire earlier, it
+// returns the expiry time of the one that expires last.
+func (s *Source) Ends() time.Time { return s.current().ends }
+
+const (
+	// Warnings begin when a certificate has less than 14 days left, and also less than a third of its
+	// lifetime. Without the second condition, a short-lived certificate would always cause warnings.
+	expiryNotice = 14 * 24 * time.Hour
+	noticeOfLife = 3
+)
+
+// WarnOfExpiry reads the files, and logs if the current certificate is not valid or expires soon.
+func (s *Source) WarnOfExpiry() {
+	p, now := s.current(), time.Now()
+	left := p.ends.Sub(now)
+	switch {
+	case !p.valid(now):
+		s.log.Error("a certificate is not valid, so others refuse it: replace it, which needs no restart",
+			"cert", s.files.Cert, "why", whyInvalid(p, now))
+	case left < min(expiryNotice, p.ends.Sub(p.begins)/noticeOfLife):
+		s.log.Warn("a certificate expires soon: replace it, which needs no restart",
+			"cert", s.files.Cert, "expires", p.ends, "days", int(left.Hours()/24))
+	}
+}
