@@ -1,0 +1,67 @@
+# Three members. Supply an image whose entry point is the program, and the secret locks-tls with ca.crt,
+# tls.crt and tls.key. The certificate must name locks-0.locks, locks-1.locks and locks-2.locks, and allow
+# server and client authentication. Clients use these names, too.
+apiVersion: v1
+kind: Service
+metadata: {name: locks}
+spec:
+  clusterIP: None
+  publishNotReadyAddresses: true
+  selector: {app: locks}
+  ports: [{name: https, port: 8000}]
+---
+apiVersion: apps/v1
+kind: StatefulSet
+metadata: {name: locks}
+spec:
+  serviceName: locks
+  replicas: 3
+  podManagementPolicy: Parallel # the founding needs all members
+  minReadySeconds: 10 # time to catch up in an update. A probe of /ready would need a certificate
+  selector:
+    matchLabels: {app: locks}
+  template:
+    metadata:
+      labels: {app: locks}
+    spec:
+      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
+      affinity:
+        podAntiAffinity:
+          requiredDuringSchedulingIgnoredDuringExecution:
+            - topologyKey: kubernetes.io/hostname
+              labelSelector:
+                matchLabels: {app: locks}
+      containers:
+        - name: locks
+          image: registry.example.com/locks
+          env:
+            - name: POD
+              valueFrom:
+                fieldRef: {fieldPath: metadata.name}
+          args:
+            - -address=$(POD).locks:8000
+            - -peers=locks-0.locks:8000,locks-1.locks:8000,locks-2.locks:8000
+            - -listen=:8000
+            - -dir=/data/locks
+            - -tls=/tls
+          ports: [{name: https, containerPort: 8000}]
+          volumeMounts:
+            - {name: data, mountPath: /data}
+            - {name: tls, mountPath: /tls, readOnly: true}
+      volumes:
+        - name: tls
+          secret: {secretName: locks-tls}
+  volumeClaimTemplates:
+    - metadata: {name: data}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 1Gi}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata: {name: locks}
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: locks}

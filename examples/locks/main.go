@@ -1,0 +1,113 @@
+// Locks is a lock service. A lock expires unless its holder renews it. Each holder gets a higher token
+// than the one before, so a resource can refuse a former holder that does not know of the expiry yet.
+// Start three members, each in a terminal of its own:
+//
+//	go run ./examples/locks -address 127.0.0.1:8001
+//	go run ./examples/locks -address 127.0.0.1:8002
+//	go run ./examples/locks -address 127.0.0.1:8003
+//
+// Then ask any member. Repeat a request with the same Idempotency-Key, and it takes effect once:
+//
+//	token=$(curl -X POST -H "Idempotency-Key: $(uuidgen)" 'http://127.0.0.1:8001/locks/printer/acquire?ttl=1m&wait=10s')
+//	curl -X POST "http://127.0.0.1:8002/locks/printer/renew?ttl=1m&token=$token"
+//	curl http://127.0.0.1:8003/locks/printer
+//	curl -X POST "http://127.0.0.1:8003/locks/printer/release?token=$token"
+//
+// Take a backup, and restore it in this cluster or in a new one:
+//
+//	curl -f -o locks.backup http://127.0.0.1:8001/backup
+//	curl -T locks.backup http://127.0.0.1:8001/backup
+//
+// A member that has lost its directory only needs a restart. Stop no other member until its path /ready
+// answers 200. The directory deploy has files for Kubernetes and systemd.
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"flag"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+func main() {
+	address := flag.String("address", "127.0.0.1:8001", "the `address` of this member, for clients and other members")
+	peers := flag.String("peers", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003", "the `addresses` of all members, the same on each")
+	listen := flag.String("listen", "", "the `address` to listen on (default: -address)")
+	dir := flag.String("dir", "", "the `directory` for the data of this member (default: one below locks-data)")
+	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. Any holder of a certificate of ca.crt may do everything")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	cfg := replica.Config{
+		Dir:     cmp.Or(*dir, filepath.Join("locks-data", strings.ReplaceAll(*address, ":", "-"))),
+		Address: *address,
+		Peers:   strings.Split(*peers, ","),
+	}
+	if err := run(ctx, cfg, cmp.Or(*listen, *address), *certificates); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, cfg replica.Config, listen, certificates string) error {
+	l, config, err := openPort(listen, certificates)
+	if err != nil {
+		return err
+	}
+	defer l.Close()
+	peers := newTunnel(l.Addr(), config)
+	cfg.Listener, cfg.Dial, cfg.Plaintext = peers, peers.Dial, true // the port has TLS already
+	member, err := replica.Open(ctx, cfg, NewLocks())
+	if err != nil {
+		return err
+	}
+	s := service{member}
+	go s.keepTime(ctx)
+	mux := s.routes()
+	mux.Handle("GET /peer", peers)
+	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
+	defer server.Close() // after the member, which needs the port to hand its leadership over
+	failed := make(chan error, 1)
+	go func() { failed <- server.Serve(l) }()
+	select {
+	case <-ctx.Done():
+	case <-member.Done():
+	case err = <-failed:
+	}
+	return errors.Join(err, member.Close())
+}
+
+// openPort listens with mutual TLS, or on loopback without it.
+func openPort(address, certificates string) (net.Listener, *tls.Config, error) {
+	if certificates == "" {
+		local, err := net.ResolveTCPAddr("tcp", address)
+		if err != nil || !local.IP.IsLoopback() {
+			return nil, nil, cmp.Or(err, errors.New("beyond loopback, set -tls"))
+		}
+		l, err := net.Listen("tcp", local.String())
+		return l, nil, err
+	}
+	own, err := tls.LoadX509KeyPair(filepath.Join(certificates, "tls.crt"), filepath.Join(certificates, "tls.key"))
+	if err != nil {
+		return nil, nil, err
+	}
+	authority := x509.NewCertPool()
+	if pem, err := os.ReadFile(filepath.Join(certificates, "ca.crt")); !authority.AppendCertsFromPEM(pem) {
+		return nil, nil, cmp.Or(err, errors.New("ca.crt holds no certificate"))
+	}
+	config := &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: authority, ClientCAs: authority, ClientAuth: tls.RequireAndVerifyClientCert}
+	l, err := tls.Listen("tcp", address, config)
+	return l, config, err
+}

@@ -1,0 +1,120 @@
+package main
+
+import (
+	"context"
+	"crypto/ed25519"
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/examples/internal/processes"
+)
+
+func TestMain(m *testing.M) { processes.Main(m, main) }
+
+// Each member in turn is killed and loses its directory. A held lock stays held, and an abandoned one
+// passes to a higher token.
+func TestLocksSurviveLostMembers(t *testing.T) {
+	dir := t.TempDir()
+	var c *processes.Cluster
+	address := func(id int) string { return fmt.Sprintf("127.0.0.1:%d", c.Port()+1000+id) }
+	c = processes.New(t, func(id int) []string {
+		return []string{"-address", address(id), "-peers", address(1) + "," + address(2) + "," + address(3), "-dir", filepath.Join(dir, fmt.Sprint(id))}
+	})
+	c.Start(1, 2, 3)
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	defer cancel()
+	for id := 1; id <= 3; id++ {
+		c.Await(ctx, id, "ready")
+	}
+	held, last := c.Must(ctx, http.MethodPost, 1, "locks/held/acquire?ttl=1h"), 0
+	for id := 1; id <= 3; id++ {
+		c.Kill(id)
+		require.NoError(t, os.RemoveAll(filepath.Join(dir, fmt.Sprint(id))))
+		c.Start(id)
+		c.Await(ctx, id, "ready")
+		require.Equal(t, held, c.Must(ctx, http.MethodGet, id, "locks/held"))
+		token, err := strconv.Atoi(c.Must(ctx, http.MethodPost, id, "locks/abandoned/acquire?ttl=100ms&wait=1m"))
+		require.NoError(t, err)
+		require.Greater(t, token, last)
+		last = token
+	}
+	c.Stop(1)
+	c.Must(ctx, http.MethodPost, 2, "locks/held/release?token="+held)
+}
+
+func TestPortBeyondLoopbackNeedsTLS(t *testing.T) {
+	_, _, err := openPort(":0", "")
+	assert.ErrorContains(t, err, "set -tls")
+}
+
+// newCertificates returns a directory for the flag -tls.
+func newCertificates(t *testing.T) string {
+	public, private, err := ed25519.GenerateKey(nil)
+	require.NoError(t, err)
+	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
+	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
+	require.NoError(t, err)
+	key, err := x509.MarshalPKCS8PrivateKey(private)
+	require.NoError(t, err)
+	dir, own := t.TempDir(), &pem.Block{Type: "CERTIFICATE", Bytes: certificate}
+	for name, block := range map[string]*pem.Block{"ca.crt": own, "tls.crt": own, "tls.key": {Type: "PRIVATE KEY", Bytes: key}} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600))
+	}
+	return dir
+}
+
+func TestPortWithTLSAdmitsOnlyHoldersOfCertificates(t *testing.T) {
+	l, config, err := openPort("127.0.0.1:0", newCertificates(t))
+	require.NoError(t, err)
+	peers := newTunnel(l.Addr(), config)
+	server := &http.Server{Handler: peers}
+	defer server.Close()
+	go func() { _ = server.Serve(l) }()
+
+	for _, stranger := range []*tls.Config{nil, {RootCAs: config.RootCAs}} {
+		_, err := newTunnel(nil, stranger).Dial(t.Context(), l.Addr().String())
+		assert.ErrorContains(t, err, "its -tls differs")
+	}
+	out, err := peers.Dial(t.Context(), l.Addr().String())
+	require.NoError(t, err)
+	_, err = io.WriteString(out, "hello")
+	require.NoError(t, err)
+	require.NoError(t, out.Close())
+	in, err := peers.Accept()
+	require.NoError(t, err)
+	defer in.Close()
+	got, err := io.ReadAll(in)
+	require.NoError(t, err)
+	assert.Equal(t, "hello", string(got))
+}
+
+func TestDeploymentsUseKnownFlags(t *testing.T) {
+	help := processes.Command(t, "-h")
+	help.Stderr = nil
+	usage, err := help.CombinedOutput()
+	require.NoError(t, err)
+	for _, name := range []string{"locks.service", "statefulset.yml"} {
+		text, err := os.ReadFile(filepath.Join("deploy", name))
+		require.NoError(t, err)
+		flags := regexp.MustCompile(` -[a-z]+`).FindAllString(string(text), -1)
+		assert.Len(t, flags, 5, name)
+		for _, flag := range flags {
+			assert.Contains(t, string(usage), flag+" ", name)
+		}
+	}
+}

@@ -1,0 +1,173 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"net/http"
+	"slices"
+	"strconv"
+	"time"
+	"unicode/utf8"
+
+	"github.com/raft/raft/replica"
+)
+
+type service struct {
+	member *replica.Member[*Locks, Command, uint64]
+}
+
+const (
+	// tickTime is the precision of leases: each lasts up to two ticks longer than its TTL.
+	tickTime = 200 * time.Millisecond
+	// requestTime limits the wait for a majority.
+	requestTime = 10 * time.Second
+)
+
+// keepTime proposes the time whenever this member leads, until ctx or the member ends.
+func (s service) keepTime(ctx context.Context) {
+	for {
+		lead, err := s.member.Leading(ctx)
+		if err != nil {
+			return
+		}
+		for lead.Err() == nil {
+			if _, err := s.member.Do(lead, Command{Op: "tick", Now: time.Now().UTC()}); err != nil && lead.Err() == nil {
+				log.Print("leases do not expire: ", err)
+			}
+			select {
+			case <-time.After(tickTime):
+			case <-lead.Done():
+			}
+		}
+	}
+}
+
+// do applies a command. If an acquire is refused, do tries again whenever the lock is free, for the
+// given time. Waiting clients get the lock in no certain order.
+func (s service) do(ctx context.Context, c Command, wait time.Duration) (uint64, error) {
+	ctx, cancel := context.WithTimeout(ctx, wait+requestTime)
+	defer cancel()
+	waiting, cancel := context.WithTimeout(ctx, wait)
+	defer cancel()
+	for {
+		token, err := s.member.Do(ctx, c)
+		if token != 0 || err != nil || c.Op != "acquire" || waiting.Err() != nil {
+			return token, err
+		}
+		err = s.member.Wait(waiting, func(l *Locks) bool {
+			return l.Held[c.Name].Token == 0 || l.Answers[c.ID].Token != 0 // a repetition may have got the lock
+		})
+		if err != nil && waiting.Err() == nil {
+			return 0, err
+		}
+	}
+}
+
+func (s service) routes() *http.ServeMux {
+	mux := http.NewServeMux()
+	mux.HandleFunc("POST /locks/{name}/{op}", s.change)
+	mux.HandleFunc("GET /locks/{name}", s.holder)
+	mux.HandleFunc("GET /ready", s.ready)
+	mux.HandleFunc("GET /backup", s.backup)
+	mux.HandleFunc("PUT /backup", s.restore)
+	return mux
+}
+
+func (s service) change(w http.ResponseWriter, r *http.Request) {
+	c, wait, err := parse(r)
+	if err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	token, err := s.do(r.Context(), c, wait)
+	switch {
+	case err != nil:
+		fail(w, err)
+	case token == 0 && c.Op == "acquire":
+		http.Error(w, "the lock is held", http.StatusConflict)
+	case token == 0:
+		http.Error(w, "this token does not hold the lock", http.StatusConflict)
+	default:
+		fmt.Fprintln(w, token)
+	}
+}
+
+func parse(r *http.Request) (c Command, wait time.Duration, err error) {
+	c = Command{Op: r.PathValue("op"), Name: r.PathValue("name")}
+	if key := r.Header.Get("Idempotency-Key"); key != "" {
+		c.ID = fmt.Sprintf("%s %q %q", c.Op, c.Name, key)
+	}
+	var ttlErr, waitErr, tokenErr error
+	c.TTL, ttlErr = time.ParseDuration(cmp.Or(r.FormValue("ttl"), "10s"))
+	wait, waitErr = time.ParseDuration(cmp.Or(r.FormValue("wait"), "0s"))
+	c.Token, tokenErr = strconv.ParseUint(cmp.Or(r.FormValue("token"), "0"), 10, 64)
+	switch {
+	case c.Op != "acquire" && c.Op != "renew" && c.Op != "release":
+		err = errors.New("the path must end with acquire, renew or release")
+	case !utf8.ValidString(c.Name) || len(c.Name)+len(c.ID) > 1000:
+		err = errors.New("the name must be UTF-8, and it and the Idempotency-Key must be short")
+	case ttlErr != nil || waitErr != nil || c.TTL <= 0 || wait < 0 || max(c.TTL, wait) > time.Hour:
+		err = errors.New("ttl and wait must be durations such as 10s, up to 1h")
+	case tokenErr != nil:
+		err = errors.New("token must be the number that acquire has returned")
+	}
+	return c, wait, err
+}
+
+// holder answers with the token that holds a lock, or 0.
+func (s service) holder(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	defer cancel()
+	var token uint64
+	if err := s.member.Read(ctx, func(l *Locks) { token = l.Held[r.PathValue("name")].Token }); err != nil {
+		fail(w, err)
+		return
+	}
+	fmt.Fprintln(w, token)
+}
+
+// ready succeeds if this member votes. One that has lost its directory serves clients before that.
+func (s service) ready(w http.ResponseWriter, _ *http.Request) {
+	status := s.member.Status()
+	if !slices.ContainsFunc(status.Members, func(m replica.MemberStatus) bool { return m.ID == status.ID && m.Voter }) {
+		http.Error(w, cmp.Or(status.Waiting, "this member is catching up"), http.StatusServiceUnavailable)
+	}
+}
+
+// backup collects the whole backup first, so that the status can tell of an error.
+func (s service) backup(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
+	defer cancel()
+	var backup bytes.Buffer
+	if err := s.member.Backup(ctx, &backup); err != nil {
+		fail(w, err)
+		return
+	}
+	_, _ = backup.WriteTo(w) // Restore refuses a backup that was cut short
+}
+
+// restore replaces all locks. The backup does not know the tokens that were handed out after it. So
+// restore then skips to the time in microseconds, which no token has reached. Until it has answered,
+// keep the clients away.
+func (s service) restore(w http.ResponseWriter, r *http.Request) {
+	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
+	defer cancel()
+	if err := s.member.Restore(ctx, r.Body, NewLocks()); err != nil {
+		fail(w, err)
+	} else if _, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())}); err != nil {
+		http.Error(w, "restored, but tokens may repeat: restore again: "+err.Error(), http.StatusGatewayTimeout)
+	}
+}
+
+// fail answers 504 if the request may have taken effect, and otherwise 503.
+func fail(w http.ResponseWriter, err error) {
+	status := http.StatusServiceUnavailable
+	if errors.Is(err, replica.ErrUnknownOutcome) {
+		status = http.StatusGatewayTimeout
+	}
+	http.Error(w, err.Error(), status)
+}

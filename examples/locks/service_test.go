@@ -1,0 +1,123 @@
+package main
+
+import (
+	"io"
+	"log/slog"
+	"net/http"
+	"net/http/httptest"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+// cluster is three services on a network in memory.
+type cluster struct {
+	*rafttest.Cluster[*Locks, Command, uint64]
+	t *testing.T
+}
+
+func newCluster(t *testing.T) cluster {
+	quiet := func(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) }
+	c := cluster{rafttest.NewCluster(t, 3, func(string) *Locks { return NewLocks() }, quiet), t}
+	for id := range uint64(3) {
+		go service{c.Member(id + 1)}.keepTime(t.Context())
+	}
+	return c
+}
+
+// ask sends a request such as "GET /backup" to a member.
+func (c cluster) ask(id uint64, request, key string, body io.Reader) (status int, answer string) {
+	method, target, _ := strings.Cut(request, " ")
+	r, w := httptest.NewRequestWithContext(c.t.Context(), method, target, body), httptest.NewRecorder()
+	r.Header.Set("Idempotency-Key", key)
+	service{c.Member(id)}.routes().ServeHTTP(w, r)
+	return w.Code, w.Body.String()
+}
+
+// token sends a request that must succeed.
+func (c cluster) token(id uint64, request, key string) uint64 {
+	status, answer := c.ask(id, request, key, nil)
+	assert.Equal(c.t, http.StatusOK, status, answer)
+	token, _ := strconv.ParseUint(strings.TrimSpace(answer), 10, 64)
+	return token
+}
+
+func TestLeaseExpiresUnderTheNextLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		leader := c.Leader()
+		first, start := c.token(leader, "POST /locks/a/acquire?ttl=5s", ""), time.Now()
+		time.Sleep(time.Second)
+		c.CutOff(leader)
+		other := 1 + leader%3
+		status, _ := c.ask(other, "POST /locks/a/acquire?wait=2s", "", nil)
+		assert.Equal(t, http.StatusConflict, status)
+		assert.Greater(t, c.token(other, "POST /locks/a/acquire?wait=1m", ""), first)
+		assert.WithinRange(t, time.Now(), start.Add(5*time.Second), start.Add(5*time.Second+2*tickTime))
+		status, _ = c.ask(leader, "GET /locks/a", "", nil)
+		assert.Equal(t, http.StatusServiceUnavailable, status)
+	})
+}
+
+func TestRetriesTakeEffectOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		first, start := c.token(1, "POST /locks/a/acquire?ttl=1h", "first"), time.Now()
+		assert.Equal(t, first, c.token(2, "POST /locks/a/acquire?ttl=1h", "first"))
+		tokens := make(chan uint64)
+		for id := range uint64(3) { // one request waits on all members
+			go func() { tokens <- c.token(id+1, "POST /locks/a/acquire?ttl=1h&wait=1m", "second") }()
+		}
+		time.Sleep(time.Second)
+		release := "POST /locks/a/release?token=" + strconv.FormatUint(first, 10)
+		leader := c.Leader()
+		c.CutOff(1 + leader%3) // this member never sees the lock free
+		c.token(leader, release, "first")
+		second := <-tokens
+		c.Heal()
+		assert.Greater(t, second, first)
+		assert.Equal(t, []uint64{second, second}, []uint64{<-tokens, <-tokens})
+		assert.Less(t, time.Since(start), 10*time.Second)
+		c.token(1, release, "first")
+		assert.Equal(t, second, c.token(2, "GET /locks/a", ""))
+	})
+}
+
+func TestTokensGrowAfterARestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		old := newCluster(t)
+		time.Sleep(10 * time.Second) // so that its log is longer than that of a new cluster
+		held := old.token(1, "POST /locks/a/acquire?ttl=1h", "")
+		_, backup := old.ask(2, "GET /backup", "", nil)
+		last := old.token(3, "POST /locks/b/acquire?ttl=1h", "")
+		for _, c := range []cluster{old, newCluster(t)} {
+			time.Sleep(time.Second)
+			status, answer := c.ask(1, "PUT /backup", "", strings.NewReader(backup[:len(backup)-1]))
+			require.Equal(t, http.StatusServiceUnavailable, status, answer)
+			status, answer = c.ask(1, "PUT /backup", "", strings.NewReader(backup))
+			require.Equal(t, http.StatusOK, status, answer)
+			assert.Equal(t, held, c.token(2, "GET /locks/a", ""))
+			assert.Greater(t, c.token(3, "POST /locks/b/acquire?ttl=1s", ""), last)
+			last = c.token(3, "POST /locks/b/acquire?wait=2s", "") // the clock still runs
+		}
+	})
+}
+
+func TestBadRequestsAreRefused(t *testing.T) {
+	for _, target := range []string{
+		"a/tick", "a/skip?token=1", "%ff/acquire", strings.Repeat("a", 1001) + "/acquire",
+		"a/acquire?ttl=0s", "a/acquire?ttl=10", "a/acquire?wait=2h", "a/acquire?wait=-1s", "a/renew?token=x",
+	} {
+		w := httptest.NewRecorder()
+		service{}.routes().ServeHTTP(w, httptest.NewRequest(http.MethodPost, "/locks/"+target, nil))
+		assert.Equal(t, http.StatusBadRequest, w.Code, target)
+	}
+}
