@@ -26,7 +26,6 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"flag"
 	"log"
@@ -40,6 +39,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/certs"
 )
 
 func main() {
@@ -99,15 +99,10 @@ func openPort(address, certificates string) (net.Listener, *tls.Config, error) {
 		l, err := net.Listen("tcp", local.String())
 		return l, nil, err
 	}
-	own, err := tls.LoadX509KeyPair(filepath.Join(certificates, "tls.crt"), filepath.Join(certificates, "tls.key"))
+	config, err := certs.Load(certificates)
 	if err != nil {
 		return nil, nil, err
 	}
-	authority := x509.NewCertPool()
-	if pem, err := os.ReadFile(filepath.Join(certificates, "ca.crt")); !authority.AppendCertsFromPEM(pem) {
-		return nil, nil, cmp.Or(err, errors.New("ca.crt holds no certificate"))
-	}
-	config := &tls.Config{Certificates: []tls.Certificate{own}, RootCAs: authority, ClientCAs: authority, ClientAuth: tls.RequireAndVerifyClientCert}
 	l, err := tls.Listen("tcp", address, config)
 	return l, config, err
 }

@@ -2,14 +2,9 @@ package main
 
 import (
 	"context"
-	"crypto/ed25519"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -22,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/replica/certs"
 )
 
 func TestMain(m *testing.M) { processes.Main(m, main) }
@@ -64,17 +60,11 @@ func TestPortBeyondLoopbackNeedsTLS(t *testing.T) {
 
 // newCertificates returns a directory for the flag -tls.
 func newCertificates(t *testing.T) string {
-	public, private, err := ed25519.GenerateKey(nil)
+	dir := t.TempDir()
+	files := certs.In(dir)
+	authority, err := certs.OpenAuthority(files.CA, filepath.Join(dir, "ca.key"), "locks")
 	require.NoError(t, err)
-	template := &x509.Certificate{NotAfter: time.Now().Add(time.Hour), IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}}
-	certificate, err := x509.CreateCertificate(rand.Reader, template, template, public, private)
-	require.NoError(t, err)
-	key, err := x509.MarshalPKCS8PrivateKey(private)
-	require.NoError(t, err)
-	dir, own := t.TempDir(), &pem.Block{Type: "CERTIFICATE", Bytes: certificate}
-	for name, block := range map[string]*pem.Block{"ca.crt": own, "tls.crt": own, "tls.key": {Type: "PRIVATE KEY", Bytes: key}} {
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name), pem.EncodeToMemory(block), 0o600))
-	}
+	require.NoError(t, authority.Issue(files.Cert, files.Key, certs.ForHosts("member", nil), time.Hour))
 	return dir
 }
 
@@ -86,7 +76,9 @@ func TestPortWithTLSAdmitsOnlyHoldersOfCertificates(t *testing.T) {
 	defer server.Close()
 	go func() { _ = server.Serve(l) }()
 
-	for _, stranger := range []*tls.Config{nil, {RootCAs: config.RootCAs}} {
+	anonymous := config.Clone()
+	anonymous.GetClientCertificate = nil
+	for _, stranger := range []*tls.Config{nil, anonymous} {
 		_, err := newTunnel(nil, stranger).Dial(t.Context(), l.Addr().String())
 		assert.ErrorContains(t, err, "its -tls differs")
 	}
