@@ -39,6 +39,15 @@ func TestMachineStartsFromRestoredFile(t *testing.T) {
 	machine.Run(t)
 }
 
+// Both members restart and apply old markers, while a caller of Verify waits.
+func TestMachineVerifiesAfterRestart(t *testing.T) {
+	machine := testmachine.OnDisk
+	machine.Schedule = `seed 3704, 2 members, snapshots after 224 bytes, from an earlier version, verified every 60 ticks
+622 verify 1 2 159
+636 joiners 2 3 3`
+	machine.Run(t)
+}
+
 func TestMachineOnDisk(t *testing.T) { testmachine.OnDisk.Run(t) }
 
 // A replaced member must keep running until a voter knows that the change is committed.

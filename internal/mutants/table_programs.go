@@ -126,8 +126,8 @@ var tablePrograms = []Mutant{
 		Number: "227a", Name: "digest-of-later-state", File: "internal/replica/engine/verifying.go",
 		Change:   "After a restart, a machine on disk gives the digest of a later state than that at the marker.",
 		Expected: rules(NoFalseAlarm),
-		Old:      `ahead := d.Index <= g.snapshots.stateAt`,
-		New:      `ahead := false`,
+		Old:      `replayed := d.Index <= g.applying.replayed.last`,
+		New:      `replayed := false`,
 	},
 	{
 		Number: "227b", Name: "digest-is-taken-late", File: "internal/replica/host/runner_snapshots.go",

@@ -22,6 +22,8 @@ const (
 	digestTicks = 3 * ElectionTicks
 	// mostDigests limits the digests that a member computes at a time. It skips further markers.
 	mostDigests = 2
+	// Without a digest, the size in a FrameDigest says why: the machine has failed, or the marker was skipped.
+	digestFailed, digestSkipped = 1, 2
 )
 
 // verifying compares the states of the members.
@@ -176,9 +178,10 @@ func (g *Group) beginDigest(e *raftpb.Entry) *Digest {
 		return nil
 	}
 	r.marker = d.marker
-	ahead := d.Index <= g.snapshots.stateAt // the machine has kept a later state on disk
-	if ahead || len(w.computing) >= mostDigests || d.marker == wire.MarkSizes && g.snapshots.saving {
-		g.tellDigest(d, 0, 1)
+	// The round for a marker from before the start is probably over, and a machine on disk may have a later state.
+	replayed := d.Index <= g.applying.replayed.last
+	if replayed || len(w.computing) >= mostDigests || d.marker == wire.MarkSizes && g.snapshots.saving {
+		g.tellDigest(d, 0, digestSkipped)
 		return nil
 	}
 	w.computing = append(w.computing, d)
@@ -202,7 +205,7 @@ func (e *Engine) Digested(g *Group, d *Digest, sum, size uint64, err error) {
 	w.computing = slices.DeleteFunc(w.computing, func(other Digest) bool { return other == *d })
 	if err != nil {
 		g.logger.Warn("the state of this member cannot be compared", "index", d.Index, "err", err)
-		sum, size = 0, 1
+		sum, size = 0, digestFailed
 	}
 	g.tellDigest(*d, sum, size)
 	e.touch(g)
@@ -297,8 +300,12 @@ func (g *Group) compareDigests(r *round) {
 		}
 	}
 	var err error
-	switch members := len(g.members.Addresses); {
-	case members-len(absent) < min(2, members):
+	members := len(g.members.Addresses)
+	switch tooFew := members-len(absent) < min(2, members); {
+	case tooFew && slices.ContainsFunc(absent, func(id uint64) bool { return r.answers[id].size == digestSkipped }):
+		w.askAt = g.engine.now + ElectionTicks // the calls wait for the next round
+		return
+	case tooFew:
 		err = fmt.Errorf("replica: no states were compared, because members %v gave no digest: their logs name the cause", absent)
 	case len(groups) > 1:
 		err = w.noteDiverged(groups, r.index)

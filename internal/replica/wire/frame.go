@@ -127,7 +127,7 @@ const (
 	// FrameVerify asks the leader to append a MarkDigests.
 	FrameVerify
 	// FrameDigest tells how far the sender has got with a Marker. Numbers: the marker's index, the digest
-	// of the state or 0, and its size. Without a digest, a size of 1 says that none will come.
+	// of the state or 0, and its size. Without a digest, a size above 0 says that none will come.
 	FrameDigest
 	// FrameAskStatus asks for a FrameStatus. Numbers: an id of the request.
 	FrameAskStatus
