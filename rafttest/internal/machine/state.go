@@ -141,14 +141,21 @@ func (r *machineRun) checkStateCalls(g *machineGroup) {
 		if r.failure != nil || !r.plan.has(kind) {
 			continue
 		}
-		before := len(g.truth.clients)
 		m := members[r.plan.noise(uint64(i), 22)%uint64(len(members))]
-		r.performEvent(machineEvent{what: kind, group: g.slot, member: m.host.id, other: firstProgramCommand - mostInBurst, length: noTimeout})
-		r.waitUntil(r.atRest, "answer a request to "+kind+" after all faults")
-		for _, c := range g.truth.clients[before:] {
-			if c.what == kind && c.err != nil {
-				r.fail(Recovers, "%s on %v fails after all faults: %v", c.describe(), m, c.err)
+		var c *machineClient
+		r.waitUntil(func() bool {
+			if c == nil || errors.Is(c.err, replica.ErrFull) { // a member refuses for a moment after its disk was full
+				before := len(g.truth.clients)
+				r.ask(m, machineEvent{what: kind, other: firstProgramCommand - mostInBurst, length: noTimeout})
+				if len(g.truth.clients) == before {
+					return true // this machine cannot be verified
+				}
+				c, m.host.active = g.truth.clients[before], true
 			}
+			return c.over && r.atRest()
+		}, "answer a request to "+kind+" after all faults")
+		if c != nil && c.err != nil {
+			r.fail(Recovers, "%s on %v fails after all faults: %v", c.describe(), m, c.err)
 		}
 	}
 }
