@@ -131,6 +131,18 @@ func TestPeersLoseTheirDisksInTurn(t *testing.T) {
 	}
 }
 
+func TestPeersMayLoseTheNextDiskOnceAMemberAnswers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newPeers(t, 3)
+		for round := range 9 {
+			server := uint64(round%3 + 1)
+			c.loseDisks(server)
+			add(t, c.Member(server), c.count+1)
+			c.count++
+		}
+	})
+}
+
 func TestPeersKeepTheirIDsInRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPeers(t, 3)

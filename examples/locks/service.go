@@ -130,7 +130,7 @@ func (s service) holder(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, token)
 }
 
-// ready succeeds if this member votes. One that has lost its directory serves clients before that.
+// ready succeeds if this member votes.
 func (s service) ready(w http.ResponseWriter, _ *http.Request) {
 	status := s.member.Status()
 	if !slices.ContainsFunc(status.Members, func(m replica.MemberStatus) bool { return m.ID == status.ID && m.Voter }) {

@@ -238,3 +238,10 @@ func (g *Group) lostMajority() string {
 	}
 	return fmt.Sprintf("the cluster has no majority, because new members wait at the addresses of %d of its %d voters. %s", len(lost), len(voters), recoverAdvice)
 }
+
+// isHealing reports whether this member with Config.Peers is still being added. Its calls wait meanwhile: no call of
+// Add tells the operator when it counts, and an answer would suggest that the next member may be taken down.
+func (g *Group) isHealing() bool {
+	self, m := g.engine.self, g.members
+	return g.belonging.peers != nil && !g.leader.isSelf && (m.Adding(self) || m.Addresses[self] == "")
+}

@@ -143,9 +143,11 @@ func (g *Group) process() error {
 		if why := g.refuseCommands(); why != nil {
 			g.calls.refuseCommands(why)
 		}
-		g.propose()
+		if !g.isHealing() {
+			g.propose()
+			g.reads.ask(g.rn)
+		}
 		g.askForRound()
-		g.reads.ask(g.rn)
 		if !g.rn.HasReady() && !g.campaignIfAlone() {
 			break
 		}

@@ -200,6 +200,9 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
 	}
+	if g.isHealing() {
+		reasons = append(reasons, "this new member answers when it has caught up and has its place")
+	}
 	if why := g.explainRestore(); why != "" {
 		reasons = append(reasons, why)
 	}
