@@ -3,9 +3,12 @@ package httpapi
 import (
 	"context"
 	"embed"
-	"io/fs"
+	"fmt"
 	"net/http"
+	"strings"
 
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/webpage"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -14,10 +17,6 @@ var pageFiles embed.FS
 
 // pageDir is the path of the page's own files.
 const pageDir = "/page/"
-
-// pagePolicy lets the page load only its own files, and prevents other pages from embedding it.
-const pagePolicy = "default-src 'none'; script-src 'self'; style-src 'self'; connect-src 'self'; img-src 'self'; " +
-	"base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 
 // Cluster is the answer to GET /cluster: the state of all members, as one member has collected it.
 type Cluster struct {
@@ -89,27 +88,64 @@ func (h *Handler) pages() {
 		return
 	}
 	h.mux.Handle("/cluster", h.serve(methods{http.MethodGet: simple(h.getCluster)}))
-	files, err := fs.Sub(pageFiles, "page")
-	if err != nil {
-		panic(err) // cannot happen: the files are embedded in the program
-	}
-	static := http.StripPrefix(pageDir, http.FileServerFS(files))
-	h.mux.Handle(pageDir, h.serve(methods{http.MethodGet: handled(asPage(static))}))
-	h.mux.Handle("/{$}", h.serve(methods{http.MethodGet: handled(asPage(http.HandlerFunc(
-		func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "page.html") })))}))
+	h.mux.Handle(pageDir, h.serve(methods{http.MethodGet: handled(http.HandlerFunc(servePage))}))
+	h.mux.Handle("/{$}", h.serve(methods{http.MethodGet: handled(http.HandlerFunc(servePage))}))
 }
 
-func asPage(next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		w.Header().Set("Content-Security-Policy", pagePolicy)
-		w.Header().Set("X-Content-Type-Options", "nosniff")
-		w.Header().Set("Referrer-Policy", "no-referrer")
-		w.Header().Set("Cache-Control", "no-cache")
-		next.ServeHTTP(w, r)
-	})
+func servePage(w http.ResponseWriter, r *http.Request) {
+	name := strings.TrimPrefix(r.URL.Path, pageDir)
+	if r.URL.Path == "/" {
+		name = "page.html"
+	}
+	if !webpage.Serve(w, r, pageFiles, name) {
+		http.NotFound(w, r)
+	}
 }
 
 func (h *Handler) getCluster(ctx context.Context, w http.ResponseWriter, _ *http.Request) error {
-	h.writeJSON(w, http.StatusOK, h.opts.Cluster(ctx))
+	h.writeJSON(w, http.StatusOK, advise(h.opts.Cluster(ctx)))
 	return nil
+}
+
+// advised is a Cluster with the texts that the page shows above its members.
+type advised struct {
+	Cluster
+	Summary string   `json:"summary"`
+	Alarm   bool     `json:"alarm"`
+	Advice  []string `json:"advice"`
+}
+
+var remedies = advice.Remedies{
+	Replace: "If a disk is gone, replace the member: “Replacing a member” in docs/operating.md.",
+	Recover: "If their disks are gone, read “Losing a majority” in docs/operating.md first.",
+}
+
+func advise(c Cluster) advised {
+	var majority advice.Cluster
+	for _, m := range c.Members {
+		name := fmt.Sprint(m.ID)
+		if r := m.Report; r != nil && r.Status.Role == "leader" && r.Status.Term >= majority.Term {
+			majority.Leader, majority.Term = name, r.Status.Term
+		}
+		if m.Role != raftnode.RoleVoter {
+			continue
+		}
+		if majority.Voters++; m.Report == nil {
+			majority.Silent = append(majority.Silent, name)
+		} else if m.Report.Disk.Full {
+			majority.Full = append(majority.Full, name)
+		}
+	}
+	a := advised{Cluster: c, Summary: majority.Summary(), Advice: majority.Advice(remedies)}
+	a.Alarm = majority.Leader == "" || len(majority.Silent) > 0 || majority.Spare() < 0
+	remedy := "Make room there, or delete keys: deletes and reads still work."
+	if majority.Working() < majority.Needed() {
+		remedy = "Make room there."
+	}
+	for _, m := range c.Members {
+		if m.Report != nil && m.Report.Disk.Full {
+			a.Advice = append(a.Advice, fmt.Sprintf("The disk of member %d is nearly full (%s free), so it refuses to write values. %s", m.ID, advice.Size(m.Report.Disk.Free), remedy))
+		}
+	}
+	return a
 }

@@ -1,19 +1,15 @@
 package httpapi
 
 import (
-	"crypto/sha256"
-	"crypto/subtle"
 	"encoding/json"
 	"fmt"
 	"log/slog"
-	"net"
 	"net/http"
-	"net/netip"
-	"slices"
 	"strings"
 	"sync"
 	"unicode"
 
+	"github.com/raft/raft/internal/access"
 	"github.com/raft/raft/raftexample/textfile"
 )
 
@@ -30,8 +26,8 @@ type Token struct {
 	log  *slog.Logger
 
 	mu   sync.Mutex
-	last string                       // the last contents of the file, or the last error
-	sums [maxTokens][sha256.Size]byte // the checksums of the tokens; a single token fills both elements
+	last string                // the last contents of the file, or the last error
+	sums [maxTokens]access.Sum // the checksums of the tokens; a single token fills both elements
 }
 
 // OpenToken reads a token file. The file contains one or two tokens of at least 16 bytes, one per
@@ -97,12 +93,12 @@ func (t *Token) accept(tokens []string) {
 		}
 	}
 	for i := range t.sums {
-		t.sums[i] = sha256.Sum256([]byte(tokens[min(i, len(tokens)-1)]))
+		t.sums[i] = access.SumOf(tokens[min(i, len(tokens)-1)])
 	}
 }
 
 // current returns the checksums of the valid tokens.
-func (t *Token) current() [maxTokens][sha256.Size]byte {
+func (t *Token) current() [maxTokens]access.Sum {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	tokens, err := t.read()
@@ -120,19 +116,15 @@ func (t *Token) current() [maxTokens][sha256.Size]byte {
 // allows reports whether the request has a valid token. The token may be a bearer token or, for
 // browsers, the password of basic authentication with any user name.
 func (t *Token) allows(r *http.Request) bool {
-	scheme, got, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	got, sent := access.Bearer(r)
 	if _, password, ok := r.BasicAuth(); ok {
-		got = password
-	} else if !strings.EqualFold(scheme, "Bearer") {
+		got, sent = password, true
+	}
+	if !sent {
 		return false
 	}
-	// The comparison takes constant time. So an attacker cannot learn the length of a valid token,
-	// or the position of the first wrong byte.
-	sum, same := sha256.Sum256([]byte(got)), 0
-	for _, want := range t.current() {
-		same |= subtle.ConstantTimeCompare(want[:], sum[:])
-	}
-	return same == 1
+	valid := t.current()
+	return access.Matches(got, valid[:]...)
 }
 
 // openPath needs no token, because health checks send none.
@@ -168,25 +160,12 @@ func (h *Handler) guard(next http.Handler) http.Handler {
 }
 
 // checkHost refuses requests with an unknown host name, to prevent DNS rebinding.
-//
-// In this attack, a browser loads a foreign page. Then the DNS entry of the page's host changes to
-// the address of this member. For the browser, the page and the member now have the same origin, so
-// the page may send requests to the member. But their Host header still has the page's host name.
-// So it is safe to accept IP addresses and known names.
 func (h *Handler) checkHost(r *http.Request) error {
 	if h.opts.Hosts == nil || r.URL.Path == openPath {
 		return nil
 	}
-	host := r.Host
-	if name, _, err := net.SplitHostPort(host); err == nil {
-		host = name
-	}
-	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
-		return nil
-	}
-	host = strings.TrimSuffix(host, ".")
-	known := func(name string) bool { return name != "" && strings.EqualFold(name, host) }
-	if known("localhost") || slices.ContainsFunc(h.opts.Hosts, known) {
+	host, known := access.KnownHost(r, h.opts.Hosts)
+	if known {
 		return nil
 	}
 	return errorf(http.StatusMisdirectedRequest,

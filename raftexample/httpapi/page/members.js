@@ -1,31 +1,7 @@
 // The list of members with their logs and disks, and the buttons and the form that change the membership.
 
-import {$, el, svg, say, ask, settle} from './dom.js';
-import {size} from './advice.js';
-
-const number = (n) => n.toLocaleString('en');
-
-// scale maps the indexes of all logs to 0..1000.
-function scale(reports) {
-  const first = Math.min(...reports.map((r) => r.status.first_index));
-  const last = Math.max(...reports.map((r) => r.status.last_index), first + 1);
-  // The part that all members have compacted takes a tenth of the width, however long it is.
-  return (index) => index < first ? 100 * index / first : 100 + 900 * (index - first + 1) / (last - first + 1);
-}
-
-function logBar(status, at) {
-  const {first_index: first, applied, commit, last_index: last} = status;
-  const text = `log from ${number(first)} to ${number(last)}; committed up to ${number(commit)}, applied up to ${number(applied)}`;
-  const part = (name, from, to) => {
-    const x = at(from - 1);
-    return svg('rect', {class: name, x, y: 0, width: Math.max(at(to) - x, 0), height: 18});
-  };
-  return [
-    svg('svg', {class: 'log', viewBox: '0 0 1000 18', preserveAspectRatio: 'none', role: 'img', 'aria-label': text},
-      part('compacted', 1, first - 1), part('stored', first, last), part('committed', first, commit), part('applied', first, applied)),
-    el('p', {class: 'small'}, text),
-  ];
-}
+import {$, el, say, ask, number, size} from './dom.js';
+import {chip, logBar, memberButton, memberRow, onMemberButton, scale, showRows} from './roster.js';
 
 // lag describes how far a member is behind its leader.
 function lag(id, leader) {
@@ -92,23 +68,22 @@ const urlOf = (id) => shown.members.find((m) => m.id === id)?.url;
 function row(member, leader, at) {
   const {id, report} = member;
   const role = report?.status.role ?? 'no answer';
-  const act = (name, label, disabled) => el('button', {
-    type: 'button', id: `${name}-${id}`, 'data-action': name, 'data-member': id, disabled, 'aria-label': `${label} (member ${id})`,
-  }, label);
+  const act = (action, label, disabled) => memberButton(action, id, id, label, disabled);
   const removal = act('remove', armed === id ? 'Really remove' : 'Remove', false);
   removal.classList.toggle('armed', armed === id);
-  return el('article', {class: 'member', id: `member-${id}`, 'data-role': role, tabindex: -1},
-    el('div', {class: 'who'},
-      el('b', {}, `Member ${id}`), el('span', {class: `chip ${report ? role : 'gone'}`}, role),
-      member.role === 'voter' ? null : el('span', {class: 'chip'}, member.role),
-      report ? el('span', {class: 'small'}, `term ${number(report.status.term)}`) : null,
-      el('span', {class: 'small'}, member.url)),
-    el('div', {}, ...(report ? logBar(report.status, at) : [el('p', {class: 'small bad'}, member.error)]),
-      ...[lag(id, leader), report && diskOf(report)].filter(Boolean)),
-    el('div', {class: 'buttons'},
-      member.role === 'learner' ? act('promote', 'Make voter', !report)
-        : act('lead', 'Make leader', !report || role === 'leader' || member.role !== 'voter'),
-      removal));
+  return memberRow(id, role, [
+    el('b', {}, `Member ${id}`), chip(role, report ? role : 'gone'),
+    member.role === 'voter' ? null : chip(member.role),
+    report ? el('span', {class: 'small'}, `term ${number(report.status.term)}`) : null,
+    el('span', {class: 'small'}, member.url),
+  ], [
+    ...(report ? logBar({...report.status, committed: report.status.commit}, at) : [el('p', {class: 'small bad'}, member.error)]),
+    ...[lag(id, leader), report && diskOf(report)].filter(Boolean),
+  ], [
+    member.role === 'learner' ? act('promote', 'Make voter', !report)
+      : act('lead', 'Make leader', !report || role === 'leader' || member.role !== 'voter'),
+    removal,
+  ]);
 }
 
 // leaderOf returns the report of the leader of the latest term, or undefined.
@@ -127,20 +102,12 @@ export function showMembers(cluster) {
 function draw() {
   const reports = shown.members.map((m) => m.report).filter(Boolean);
   const leader = leaderOf(shown);
-  const at = reports.length > 0 ? scale(reports) : null;
-  const focused = document.activeElement;
-  const around = focused.closest('.member');
-  settle($('members'), shown.members.map((m) => row(m, leader, at)));
-  // If the button with the focus is gone or disabled, focus its member. Otherwise the focus would move to
-  // the top of the page.
-  if (around && (!focused.isConnected || focused.disabled)) (around.isConnected ? around : $('members-heading')).focus();
+  const at = scale(reports.map((r) => r.status));
+  showRows(shown.members.map((m) => row(m, leader, at)));
 }
 
 export function membersForm() {
-  $('members').addEventListener('click', (e) => {
-    const button = e.target.closest('button');
-    if (button) actions[button.dataset.action](button.dataset.member);
-  });
+  onMemberButton(actions);
   $('add').addEventListener('submit', (e) => {
     e.preventDefault();
     const {id, url, learner} = e.target.elements;

@@ -59,15 +59,37 @@ export function say(id, text, bad = false) {
   $(id).classList.toggle('bad', bad);
 }
 
-// ask sends a request and returns the response, or throws an error with its message.
-export async function ask(method, path, body, headers = {}) {
-  // A relative URL would inherit the user and password in the page's URL, and fetch refuses such URLs.
-  const response = await fetch(location.origin + path, {method, body, headers, cache: 'no-store'});
+export const number = (n) => n.toLocaleString('en');
+
+// size formats a number of bytes for readers.
+export function size(bytes) {
+  const units = ['bytes', 'kB', 'MB', 'GB', 'TB'];
+  const unit = bytes < 1000 ? 0 : Math.min(Math.floor(Math.log10(bytes) / 3), units.length - 1);
+  return `${(bytes / 1000 ** unit).toLocaleString('en', {maximumFractionDigits: bytes / 1000 ** unit < 10 ? 1 : 0})} ${units[unit]}`;
+}
+
+// urlOf resolves a path. A relative URL would inherit the user and password in the page's URL, and fetch refuses such URLs.
+export const urlOf = (path) => new URL(path, location.origin + location.pathname).href;
+
+// ask sends a request and returns the response. Or it throws an error with its message, and with its JSON as the cause.
+export async function ask(method, path, body, headers = {}, signal = null) {
+  const response = await fetch(urlOf(path), {method, body, headers, signal, cache: 'no-store'});
   if (response.ok) return response;
   const text = await response.text();
-  let message = `${response.status} ${text}`;
+  let cause;
   try {
-    message = JSON.parse(text).error ?? message;
+    cause = JSON.parse(text);
   } catch { /* this is not the answer of a member, but of a proxy */ }
-  throw new Error(message);
+  throw new Error(cause?.error ?? `${response.status} ${text}`, {cause});
 }
+
+// live calls refresh once a second, while the page is visible and the button "pause" is not pressed.
+export async function live(refresh) {
+  $('pause').addEventListener('click', () => $('pause').setAttribute('aria-pressed', String(!paused())));
+  for (;;) {
+    if (!paused() && !document.hidden) await refresh();
+    await new Promise((done) => setTimeout(done, 1000));
+  }
+}
+
+export const paused = () => $('pause').getAttribute('aria-pressed') === 'true';

@@ -1,0 +1,84 @@
+// Package access holds the checks with which HTTP servers for operators admit requests.
+package access
+
+import (
+	"crypto/sha256"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"slices"
+	"strings"
+	"unicode/utf8"
+)
+
+// CleanToken returns a token without what editors and shells put around it: a byte-order mark, white
+// space, and a pair of quotation marks. The error says why the rest cannot be a token. It never quotes the token.
+func CleanToken(text string) (string, error) {
+	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
+		return "", errors.New("the token is no text in UTF-8, but perhaps in UTF-16: save it as UTF-8")
+	}
+	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "\ufeff"))
+	for _, pair := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
+		if rest, opens := strings.CutPrefix(token, pair[0]); opens && strings.HasSuffix(rest, pair[1]) {
+			token = strings.TrimSpace(strings.TrimSuffix(rest, pair[1]))
+			break
+		}
+	}
+	if token == "" {
+		return "", errors.New("the token is empty")
+	}
+	if strings.ContainsAny(token, "\r\n") {
+		return "", errors.New("the token has several lines: remove all but the one with the token")
+	}
+	if at := strings.IndexFunc(token, func(r rune) bool { return r < ' ' || r > '~' }); at >= 0 {
+		r, _ := utf8.DecodeRuneInString(token[at:])
+		return "", fmt.Errorf("character %d of the token is %U, which browsers cannot send: use only visible ASCII characters", at+1, r)
+	}
+	return token, nil
+}
+
+// Bearer returns the bearer token of a request, if it has one.
+func Bearer(r *http.Request) (token string, ok bool) {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	return token, strings.EqualFold(scheme, "Bearer")
+}
+
+// Sum is the checksum of a token.
+type Sum = [sha256.Size]byte
+
+// SumOf returns the checksum of a token.
+func SumOf(token string) Sum { return sha256.Sum256([]byte(token)) }
+
+// Matches reports whether a token has one of the checksums. The comparison takes constant time. So an
+// attacker cannot learn the length of a valid token, or the position of the first wrong byte.
+func Matches(token string, valid ...Sum) bool {
+	sum, same := SumOf(token), 0
+	for _, want := range valid {
+		same |= subtle.ConstantTimeCompare(want[:], sum[:])
+	}
+	return same == 1
+}
+
+// KnownHost returns the host that a request names, and whether that is an IP address, localhost, or one of the names.
+//
+// Refusing other hosts prevents DNS rebinding. In this attack, a browser loads a foreign page. Then the DNS entry
+// of the page's host changes to the address of this server. For the browser, the page and the server now have the
+// same origin, so the page may send requests to the server. But their Host header still has the page's host name.
+func KnownHost(r *http.Request, names []string) (host string, known bool) {
+	host = hostName(r.Host)
+	if _, err := netip.ParseAddr(strings.Trim(host, "[]")); err == nil {
+		return host, true
+	}
+	is := func(name string) bool { return host != "" && strings.EqualFold(hostName(name), host) }
+	return host, is("localhost") || slices.ContainsFunc(names, is)
+}
+
+func hostName(address string) string {
+	if name, _, err := net.SplitHostPort(address); err == nil {
+		address = name
+	}
+	return strings.TrimSuffix(address, ".")
+}

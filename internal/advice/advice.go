@@ -1,0 +1,120 @@
+// Package advice tells an operator how near a cluster is to losing its majority, and what to do about it.
+package advice
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Cluster is what the advice depends on. Members appear under the names that the operator knows.
+type Cluster struct {
+	// Leader is empty if there is none.
+	Leader string
+	Term   uint64
+	Voters int
+	// Silent are the voters that do not answer. Full are those that answer, but have no room for values.
+	Silent, Full []string
+}
+
+// Needed returns the size of a majority.
+func (c Cluster) Needed() int { return c.Voters/2 + 1 }
+
+// Working returns the number of voters that answer.
+func (c Cluster) Working() int { return c.Voters - len(c.Silent) }
+
+// Spare returns how many more voters may fail. It is negative if too many have failed already.
+func (c Cluster) Spare() int { return c.Working() - len(c.Full) - c.Needed() }
+
+// Summary says in one line who leads, and how many more members may fail.
+func (c Cluster) Summary() string {
+	away := ""
+	if n := len(c.Silent); n == 1 {
+		away = fmt.Sprintf(", 1 of %d voters does not answer", c.Voters)
+	} else if n > 1 {
+		away = fmt.Sprintf(", %d of %d voters do not answer", n, c.Voters)
+	}
+	if c.Leader == "" {
+		return "No leader" + away
+	}
+	leads := fmt.Sprintf("Member %s leads in term %d%s", c.Leader, c.Term, away)
+	if c.Spare() < 0 {
+		return leads + "; values are refused"
+	}
+	return leads + "; " + MayFail("member", c.Spare(), len(c.Silent)+len(c.Full) > 0)
+}
+
+// MayFail says how many members or hosts may fail. With `other`, some have failed already.
+func MayFail(noun string, spare int, other bool) string {
+	if other {
+		noun = "other " + noun
+	}
+	if spare <= 0 {
+		return "no " + noun + " may fail"
+	}
+	return Count(spare, noun) + " may fail"
+}
+
+// Remedies are the sentences that depend on the program.
+type Remedies struct {
+	// Replace says what to do if the disk of a silent member is gone, and Recover if those of a majority are.
+	Replace, Recover string
+}
+
+// Advice says what to do about a lost majority, a missing leader, and silent voters.
+func (c Cluster) Advice(r Remedies) (advice []string) {
+	switch {
+	case c.Working() < c.Needed():
+		return []string{fmt.Sprintf("Writes are refused: %d of %d voters answer, and %d are needed. Start %s again with the data that they have: then nothing is lost. %s",
+			c.Working(), c.Voters, c.Needed(), Named("member", c.Silent), r.Recover)}
+	case c.Leader == "":
+		advice = append(advice, "Writes are refused until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
+	case len(c.Silent) > 0:
+		advice = append(advice, fmt.Sprintf("Start %s again. %s", Named("member", c.Silent), r.Replace))
+	}
+	if c.Spare() < 0 {
+		advice = append(advice, fmt.Sprintf("No member writes values: the disks of %s are nearly full, and the others are no majority.", Named("member", c.Full)))
+	}
+	return advice
+}
+
+// Named returns a phrase such as "member 1", or "members 1, 2, and 3".
+func Named(noun string, names []string) string {
+	switch last := len(names) - 1; last {
+	case -1:
+		return "the " + noun + "s"
+	case 0:
+		return noun + " " + names[0]
+	case 1:
+		return noun + "s " + names[0] + " and " + names[1]
+	default:
+		return noun + "s " + strings.Join(names[:last], ", ") + ", and " + names[last]
+	}
+}
+
+// Count returns a phrase such as "1 group", or "10,000 groups".
+func Count[N int | int64 | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return Number(n) + " " + noun + "s"
+}
+
+// Number returns the digits of a number that is not negative, in groups of three.
+func Number[N int | int64 | uint64](n N) string {
+	if n < 1000 {
+		return fmt.Sprint(n)
+	}
+	return fmt.Sprintf("%s,%03d", Number(n/1000), n%1000)
+}
+
+// Size returns a phrase such as "12 MB", or "1.5 GB".
+func Size(bytes uint64) string {
+	n, units := float64(bytes), []string{"bytes", "kB", "MB", "GB", "TB"}
+	for ; n >= 1000 && len(units) > 1; units = units[1:] {
+		n /= 1000
+	}
+	if n < 10 {
+		return strings.TrimSuffix(fmt.Sprintf("%.1f", n), ".0") + " " + units[0]
+	}
+	return fmt.Sprintf("%.0f %s", n, units[0])
+}
