@@ -100,6 +100,12 @@ func pendingOf[R any](h *shared) *sync.Pool {
 	return pool.(*sync.Pool)
 }
 
+// ID returns Config.ID.
+func (h *Host) ID() uint64 { return h.host.ID() }
+
+// Done returns a channel that is closed when Close has ended all members.
+func (h *Host) Done() <-chan struct{} { return h.host.Done() }
+
 // Groups returns the numbers of all groups that run or have data on this host, ascending.
 func (h *Host) Groups() []uint64 {
 	return h.host.Groups()

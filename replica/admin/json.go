@@ -86,7 +86,6 @@ const (
 	StateWaiting  State = "waiting" // it is new, and does not take part yet
 	StateDiverged State = "diverged"
 	StateSilent   State = "silent"
-	StateStopped  State = "stopped" // the member that was asked has ended
 )
 
 // Member describes a member, or a host.
@@ -133,7 +132,7 @@ type Totals struct {
 // Groups is the Status of a Host, with a part of the list of its groups.
 type Groups struct {
 	Status
-	// Groups are sorted by Level, the worst first, and then by number. Offset of them come before this part.
+	// Groups are sorted by their trouble, the worst first, and then by number. Offset of them come before this part.
 	Groups []Group `json:"groups"`
 	Offset int     `json:"offset"`
 }
@@ -157,7 +156,8 @@ type Group struct {
 type Change struct {
 	// Member is a present member: its address, or its id in decimal digits.
 	Member string `json:"member,omitempty"`
-	// ID and Address are those of a new member. The ID may be left out if a member has that Address already.
+	// ID and Address are those of a new member. With Config.Peers, leave the ID out: the call waits up
+	// to a minute for a member at that Address to ask for its addition.
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
 	// NonVoter and Force are the options of package replica with these names.

@@ -230,6 +230,9 @@ func (h *Host) fail(why error) {
 // ID returns the id of the host.
 func (h *Host) ID() uint64 { return h.cfg.ID }
 
+// Done implements replica.Host.Done.
+func (h *Host) Done() <-chan struct{} { return h.ctx.Done() }
+
 // Log returns the log of all groups.
 func (h *Host) Log() *raftlog.Log { return h.log }
 

@@ -1,0 +1,173 @@
+package admin
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/replica"
+)
+
+func (h *handler) getBackup(w http.ResponseWriter, r *http.Request) error {
+	m, group, err := h.memberOf(r)
+	if err != nil {
+		return err
+	}
+	return h.sendBackup(w, r, &download{member: m, group: group})
+}
+
+// download is one backup on its way to a client.
+type download struct {
+	member  replica.AnyMember
+	group   uint64
+	bytes   atomic.Int64
+	begun   atomic.Bool
+	outcome atomic.Pointer[outcome] // nil until the end
+	issued  time.Time               // for a ticket
+}
+
+type outcome struct {
+	err error
+	at  time.Time
+}
+
+// sendBackup returns an error only if it has sent nothing.
+func (h *handler) sendBackup(w http.ResponseWriter, r *http.Request, d *download) error {
+	err := d.stream(w, r)
+	d.outcome.Store(&outcome{err, time.Now()})
+	h.record(r, "sent "+advice.Size(uint64(d.bytes.Load())), err)
+	if err == nil || d.bytes.Load() == 0 {
+		return err
+	}
+	// The client must not get the regular end of the body. The deadline ensures that even if the program recovers from the panic.
+	_ = http.NewResponseController(w).SetWriteDeadline(time.Unix(1, 0))
+	panic(http.ErrAbortHandler)
+}
+
+func (d *download) stream(w http.ResponseWriter, r *http.Request) error {
+	if !r.ProtoAtLeast(1, 1) {
+		return errorf(CodeInvalid, "with HTTP/1.0, a backup that fails would look complete: use HTTP/1.1, also in a proxy (nginx: proxy_http_version 1.1)")
+	}
+	p, err := newPatience(w, r, d.member, 0)
+	if err != nil {
+		return err
+	}
+	defer p.end()
+	return p.explain(d.member.Backup(p.ctx, &backupWriter{w, p, d}))
+}
+
+// backupWriter sends the header with the first bytes, so that an earlier error can still be the answer.
+type backupWriter struct {
+	w http.ResponseWriter
+	p *patience
+	d *download
+}
+
+func (b *backupWriter) Write(data []byte) (int, error) {
+	if len(data) == 0 {
+		return 0, nil
+	}
+	if b.d.bytes.Add(int64(len(data))) == int64(len(data)) {
+		b.p.unwatch() // the state is taken, so no leader is needed any more
+		name := time.Now().UTC().Format("2006-01-02T150405Z") + ".backup"
+		if b.d.group != 0 {
+			name = fmt.Sprintf("group-%d-%s", b.d.group, name)
+		}
+		b.w.Header().Set("Content-Type", "application/octet-stream")
+		b.w.Header().Set("Content-Disposition", `attachment; filename="`+name+`"`)
+	}
+	_ = b.p.control.SetWriteDeadline(time.Now().Add(stalled))
+	defer b.p.control.SetWriteDeadline(time.Time{})
+	return b.w.Write(data)
+}
+
+func (h *handler) postRestore(w http.ResponseWriter, r *http.Request) error {
+	if h.restore == nil {
+		return errorf(CodeForbidden, "this program does not allow a restore: set admin.Options.Restore to a function that calls Member.Restore with a new machine")
+	}
+	m, group, err := h.memberOf(r)
+	if err != nil {
+		return err
+	}
+	return h.call(w, r, m, 0, func(ctx context.Context) (string, error) {
+		return "The state of the cluster is that of the backup now.", h.restore(ctx, group, steadyReader{r.Body, http.NewResponseController(w)})
+	})
+}
+
+// ticketLife is how long a ticket waits to be used, and how long its outcome is kept.
+const ticketLife = time.Minute
+
+// tickets let a browser save a backup straight to its disk. Only a link can do that, and a link has no header
+// for the token. So the page asks for a ticket, which is good for one download, and then for its progress.
+type tickets struct {
+	mu  sync.Mutex
+	all map[string]*download
+}
+
+func (d *download) expired() bool {
+	if o := d.outcome.Load(); o != nil {
+		return time.Since(o.at) > ticketLife
+	}
+	return !d.begun.Load() && time.Since(d.issued) > ticketLife
+}
+
+func (t *tickets) issue(d *download) string {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.all == nil {
+		t.all = map[string]*download{}
+	}
+	maps.DeleteFunc(t.all, func(_ string, d *download) bool { return d.expired() })
+	ticket := rand.Text()
+	t.all[ticket] = d
+	return ticket
+}
+
+func (t *tickets) find(r *http.Request) (*download, error) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if d := t.all[r.URL.Query().Get("ticket")]; d != nil && !d.expired() {
+		return d, nil
+	}
+	return nil, errorf(CodeForbidden, "this download has expired, or another member has offered it: open the page on one member, not through a load balancer, and try again")
+}
+
+func (h *handler) postTicket(w http.ResponseWriter, r *http.Request) error {
+	m, group, err := h.memberOf(r)
+	if err != nil {
+		return err
+	}
+	writeJSON(w, http.StatusOK, map[string]string{"ticket": h.tickets.issue(&download{member: m, group: group, issued: time.Now()})})
+	return nil
+}
+
+func (h *handler) getDownload(w http.ResponseWriter, r *http.Request) error {
+	d, err := h.tickets.find(r)
+	if err != nil {
+		return err
+	}
+	if d.begun.Swap(true) {
+		return errorf(CodeForbidden, "this download has been used, and cannot be resumed: ask for a new backup")
+	}
+	return h.sendBackup(w, r, d)
+}
+
+func (h *handler) getProgress(w http.ResponseWriter, r *http.Request) error {
+	d, err := h.tickets.find(r)
+	if err != nil {
+		return err
+	}
+	o := d.outcome.Load()
+	if o != nil && o.err != nil {
+		return errors.New("the backup has failed, so discard what was saved of it: " + o.err.Error())
+	}
+	writeJSON(w, http.StatusOK, map[string]any{"bytes": d.bytes.Load(), "done": o != nil})
+	return nil
+}

@@ -1,0 +1,333 @@
+package admin
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+// shortCall is the default timeout of calls that do not depend on the size of the state.
+const shortCall = 15 * time.Second
+
+// maxChangeBytes limits the body of a request with a Change.
+const maxChangeBytes = 64 << 10
+
+// action makes a call on a member, and says what it has done.
+type action func(ctx context.Context, m replica.AnyMember, c Change) (done string, err error)
+
+// changing returns the function that serves an action. A timeout of 0 means none.
+func changing(act action, timeout time.Duration) func(*handler, http.ResponseWriter, *http.Request) error {
+	return func(h *handler, w http.ResponseWriter, r *http.Request) error {
+		m, _, err := h.memberOf(r)
+		if err != nil {
+			return err
+		}
+		c, err := readChange(r.Body)
+		if err != nil {
+			return err
+		}
+		return h.call(w, r, m, timeout, func(ctx context.Context) (string, error) { return act(ctx, m, c) })
+	}
+}
+
+// call runs f for as long as patience allows, logs its outcome, and answers with a Result.
+func (h *handler) call(w http.ResponseWriter, r *http.Request, m replica.AnyMember, timeout time.Duration, f func(context.Context) (string, error)) error {
+	p, err := newPatience(w, r, m, timeout)
+	if err != nil {
+		return err
+	}
+	defer p.end()
+	done, err := f(p.ctx)
+	err = p.explain(err)
+	if h.record(r, done, err); err == nil {
+		writeJSON(w, http.StatusOK, Result{Message: done})
+	}
+	return err
+}
+
+// record logs what a request has done, or why it has failed.
+func (h *handler) record(r *http.Request, done string, err error) {
+	log := h.log.With("call", routeOf(r), "from", r.RemoteAddr)
+	if group, given, _ := number(r, "group"); given {
+		log = log.With("group", group)
+	}
+	if err != nil {
+		log.Warn("an operator's call has failed", "err", err)
+	} else {
+		log.Info("an operator's call has succeeded", "result", done)
+	}
+}
+
+// readChange reads a body. An empty one is an empty Change.
+func readChange(body io.Reader) (c Change, _ error) {
+	data, err := io.ReadAll(io.LimitReader(body, maxChangeBytes+1))
+	if err != nil {
+		return c, errorf(CodeInvalid, "reading the body: %v", err)
+	} else if len(data) > maxChangeBytes {
+		return c, errorf(CodeInvalid, "the body has more than %d bytes", maxChangeBytes)
+	}
+	in := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(data, []byte("\ufeff"))))
+	in.DisallowUnknownFields()
+	if err = in.Decode(&c); err == nil {
+		if _, err = in.Token(); err == nil {
+			err = errors.New("something follows the object")
+		}
+	}
+	if err != io.EOF {
+		return Change{}, errorf(CodeInvalid, `the body must be JSON such as {"member": "host-3:7000", "id": "4", "address": "host-4:7000"}: %v`, err)
+	}
+	c.Member, c.Address = strings.TrimSpace(c.Member), strings.TrimSpace(c.Address)
+	return c, nil
+}
+
+func (c Change) options() (options []replica.ChangeOption) {
+	if c.Force {
+		options = append(options, replica.Force)
+	}
+	if c.NonVoter {
+		options = append(options, replica.NonVoter)
+	}
+	return options
+}
+
+// roster lists members or hosts, so that they can be chosen by address.
+type roster []replica.MemberStatus
+
+func (r roster) byID(id uint64) (m replica.MemberStatus, found bool) {
+	if at := slices.IndexFunc(r, func(m replica.MemberStatus) bool { return m.ID == id }); at >= 0 {
+		return r[at], true
+	}
+	return replica.MemberStatus{ID: id}, false
+}
+
+// name returns what people call a member: its address, with the id if the address is not enough.
+func (r roster) name(id uint64) string {
+	m, found := r.byID(id)
+	if !found {
+		return fmt.Sprint(id)
+	}
+	if slices.ContainsFunc(r, func(other replica.MemberStatus) bool { return other.ID != id && other.Address == m.Address }) {
+		return fmt.Sprintf("%s (id %d)", m.Address, id)
+	}
+	return m.Address
+}
+
+// find returns the id of the member with an address or an id. An unknown id is passed on: the cluster may know better.
+func (r roster) find(member string) (uint64, error) {
+	if member == "" {
+		return 0, errorf(CodeInvalid, `the field "member" is missing: give the address or the id of a member`)
+	}
+	id, err := strconv.ParseUint(member, 10, 64)
+	if _, known := r.byID(id); err == nil && known {
+		return id, nil
+	}
+	var ids []uint64
+	var names []string
+	for _, m := range r {
+		if names = append(names, r.name(m.ID)); m.Address == member {
+			ids = append(ids, m.ID)
+		}
+	}
+	switch {
+	case len(ids) == 1:
+		return ids[0], nil
+	case len(ids) > 1:
+		return 0, errorf(CodeInvalid, "several members have the address %s: choose one of the ids %v", member, ids)
+	case err == nil && id != 0:
+		return id, nil
+	case len(r) == 0:
+		return 0, errorf(CodeUnavailable, "this member knows no members, because it has ended or has not joined yet: ask another one")
+	}
+	return 0, errorf(CodeNotFound, "no member has the address %q; the members are %s", member, strings.Join(names, ", "))
+}
+
+// newcomer returns the id of the new member of a change, in place of `former` unless that is 0.
+func (r roster) newcomer(c Change, former uint64) (uint64, error) {
+	if c.Address == "" {
+		return 0, errorf(CodeInvalid, `the field "address" is missing: say where the others reach the new member`)
+	}
+	if c.ID != 0 {
+		return uint64(c.ID), nil
+	}
+	for _, m := range r {
+		if m.Address == c.Address && m.ID != former {
+			return m.ID, nil
+		}
+	}
+	return 0, errorf(CodeInvalid, "no new member at %s has asked to be added. If it has Config.Peers, start it with an empty directory. "+
+		"Otherwise give its id, too", c.Address)
+}
+
+// arrivalTime is how long a call waits for a member with Config.Peers to name its id.
+const arrivalTime = time.Minute
+
+// awaitNewcomer returns the members, once they include the one whose id a change leaves out. With
+// Config.Peers, that member asks to be added as soon as it runs.
+func awaitNewcomer(ctx context.Context, m replica.AnyMember, c Change, former uint64) roster {
+	ctx, cancel := context.WithTimeout(ctx, arrivalTime)
+	defer cancel()
+	for {
+		s := m.Status()
+		if _, err := roster(s.Members).newcomer(c, former); err == nil || c.Address == "" || !drawn(s.ID) || !pause(ctx, 50*time.Millisecond) {
+			return s.Members
+		}
+	}
+}
+
+func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
+	members := roster(m.Status().Members)
+	if c.Member != "" {
+		id, err := members.find(c.Member)
+		if err != nil {
+			return "", err
+		}
+		present, known := members.byID(id)
+		if !known || c.ID != 0 || c.Address != "" {
+			return "", errorf(CodeInvalid, `give "id" and "address" of a new member, or only a present "member" whose role is to change`)
+		}
+		c.ID, c.Address = ID(id), present.Address
+	}
+	id, err := awaitNewcomer(ctx, m, c, 0).newcomer(c, 0)
+	if err != nil {
+		return "", err
+	}
+	role := "voter"
+	if c.NonVoter {
+		role = "non-voter"
+	}
+	return fmt.Sprintf("Member %s is a %s.", c.Address, role), m.Add(ctx, id, c.Address, c.options()...)
+}
+
+// replacer is a member or a host.
+type replacer interface {
+	Replace(ctx context.Context, former, id uint64, address string, options ...replica.ChangeOption) error
+}
+
+func replace(ctx context.Context, in replacer, members roster, c Change) (string, error) {
+	former, err := members.find(c.Member)
+	if err != nil {
+		return "", err
+	}
+	now := members
+	if m, is := in.(replica.AnyMember); is {
+		now = awaitNewcomer(ctx, m, c, former)
+	}
+	id, err := now.newcomer(c, former)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("%s has taken the place of %s.", c.Address, members.name(former)), in.Replace(ctx, former, id, c.Address, c.options()...)
+}
+
+func (h *handler) postReplace(w http.ResponseWriter, r *http.Request) error {
+	if !h.wholeHost(r) {
+		return changing(func(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
+			return replace(ctx, m, m.Status().Members, c)
+		}, 0)(h, w, r)
+	}
+	c, err := readChange(r.Body)
+	if err != nil {
+		return err
+	}
+	return h.call(w, r, nil, hostCall, func(ctx context.Context) (string, error) {
+		hosts := hostsOf(h.host.Status())
+		// Host.Replace skips groups without the former host, so it would report success for a mistyped id.
+		former, err := hosts.find(c.Member)
+		_, knowsFormer := hosts.byID(former)
+		if _, knowsNew := hosts.byID(uint64(c.ID)); err == nil && !knowsFormer && !knowsNew {
+			return "", errorf(CodeNotFound, "no group of this host has a member %d", former)
+		}
+		done, err := replace(ctx, h.host, hosts, c)
+		if _, own := errors.AsType[*Error](err); err != nil && !own {
+			return "", &Error{Message: err.Error(), Code: CodeUnavailable, UnknownOutcome: true} // other groups may have changed
+		}
+		return done, err
+	})
+}
+
+// hostCall is the default timeout for replacing a host. Without one, a group that lacks a majority would make the call wait forever.
+const hostCall = time.Hour
+
+func remove(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
+	members := roster(m.Status().Members)
+	id, err := members.find(c.Member)
+	if err != nil {
+		return "", err
+	}
+	return fmt.Sprintf("Member %s is removed.", members.name(id)), m.Remove(ctx, id, c.options()...)
+}
+
+func move(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
+	members := roster(m.Status().Members)
+	id, err := members.find(c.Member)
+	if err != nil {
+		return "", err
+	}
+	if c.Address == "" {
+		return "", errorf(CodeInvalid, `the field "address" is missing: give the new address of the member`)
+	}
+	return fmt.Sprintf("Member %s has the address %s now: restart it with that address.", members.name(id), c.Address), m.Move(ctx, id, c.Address)
+}
+
+func lead(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
+	members := roster(m.Status().Members)
+	id, err := members.find(c.Member)
+	if c.Member == "" && c.ID == 0 && c.Address == "" {
+		id, err = successor(survey(ctx, m))
+	}
+	if err != nil {
+		return "", err
+	}
+	if err := m.Lead(ctx, id); err != nil {
+		e := errorOf(err)
+		e.UnknownOutcome = e.Code == CodeUnavailable // the transfer may still succeed
+		return "", e
+	}
+	return fmt.Sprintf("Member %s leads.", members.name(id)), nil
+}
+
+// successor returns the follower that is best suited to lead.
+func successor(s Status) (uint64, error) {
+	var best *Member
+	for _, m := range s.Members {
+		if m.Role == RoleFollower && m.State == StateUp && (best == nil || m.Lag != nil && (best.Lag == nil || *m.Lag < *best.Lag)) {
+			best = &m
+		}
+	}
+	if best == nil {
+		return 0, errorf(CodeRefused, "no other voter is up and has caught up. %s", s.Summary)
+	}
+	return uint64(best.ID), nil
+}
+
+func snapshot(ctx context.Context, m replica.AnyMember, _ Change) (string, error) {
+	err := m.Snapshot(ctx)
+	return fmt.Sprintf("This member has a snapshot at index %d.", m.Status().Snapshot), err
+}
+
+func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) {
+	err := m.Verify(ctx)
+	if err != nil && !errors.Is(err, replica.ErrDiverged) {
+		return "", err
+	}
+	s, done := survey(ctx, m), "The states of the members are equal."
+	for _, member := range s.Members {
+		switch {
+		case err != nil && member.State == StateDiverged:
+			err = fmt.Errorf("%w; member %d is at %s", err, member.ID, member.Address)
+		case member.State != StateUp:
+			done += fmt.Sprintf(" Member %s is %s, and may have been left out.", member.Address, member.State)
+		}
+	}
+	return done, err
+}

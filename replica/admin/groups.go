@@ -1,0 +1,243 @@
+package admin
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/replica"
+)
+
+const defaultLimit = 100
+
+// notStarted is the GroupStatus.Stopped of a group that has data, and that the program has not started yet.
+const notStarted = "not started"
+
+func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
+	if h.host == nil {
+		return errorf(CodeNotFound, "this is a single member, not a Host, so it has no groups: ask for status")
+	}
+	offset, _, err := number(r, "offset")
+	limit, given, limitErr := number(r, "limit")
+	if err = cmp.Or(err, limitErr); err != nil {
+		return err
+	}
+	if !given {
+		limit = defaultLimit
+	}
+	all := h.hostStatus()
+	all.Offset = int(min(offset, uint64(len(all.Groups))))
+	all.Groups = all.Groups[all.Offset:]
+	all.Groups = all.Groups[:min(limit, uint64(len(all.Groups)))]
+	all.Locked = h.guard.admit(r)
+	writeJSON(w, http.StatusOK, all)
+	return nil
+}
+
+func (h *handler) hostStatus() Groups {
+	select {
+	case <-h.host.Done():
+		return Groups{Groups: []Group{}, Status: Status{
+			Level: Critical, Summary: "This host has ended", Advice: []string{"This host has ended. Ask another host about the groups."}, Members: []Member{}, Totals: &Totals{},
+		}}
+	default:
+		return describeHost(h.host.ID(), h.host.Status())
+	}
+}
+
+// hostsOf lists the hosts of the groups. All groups know the same about the connection to a host.
+func hostsOf(groups []replica.GroupStatus) roster {
+	hosts := map[uint64]replica.MemberStatus{}
+	for _, g := range groups {
+		for _, m := range g.Members {
+			if _, known := hosts[m.ID]; !known {
+				hosts[m.ID] = m
+			}
+		}
+	}
+	return sortedByAddress(slices.Collect(maps.Values(hosts)))
+}
+
+// trouble is the worst thing that a host knows about a group. Lower values are more urgent.
+type trouble int
+
+const (
+	stopped trouble = iota
+	noMajority
+	diverged
+	noLeader
+	// The group still answers commands, as far as the host knows.
+	waiting
+	degraded
+	warned
+	lagging
+	none
+)
+
+func (t trouble) level() Level {
+	switch {
+	case t == none:
+		return OK
+	case t < waiting:
+		return Critical
+	}
+	return Warning
+}
+
+// assess describes a group from the status of its member on this host.
+func assess(s replica.GroupStatus) (Group, trouble) {
+	g := Group{Group: ID(s.Group), Leader: ID(s.Leader), Term: s.Term, Committed: s.Committed, Applied: s.Applied}
+	var silent, different, behind []string
+	for _, m := range s.Members {
+		// Only the leader hears from all members. It also notices if their host runs, but not this group.
+		up := m.ID == s.ID || reachable(m) && (m.Active || s.Leader != s.ID)
+		if m.Voter {
+			g.Voters++
+		}
+		if !up {
+			silent = append(silent, m.Address)
+		} else if m.Voter {
+			g.Working++
+		}
+		if m.Diverged {
+			different = append(different, m.Address)
+		}
+		if up && s.Leader == s.ID && m.Match+lagLimit < s.Committed || m.ID == s.ID && s.Applied+lagLimit < s.Committed {
+			behind = append(behind, m.Address)
+		}
+	}
+	t := none
+	switch {
+	case s.Stopped != "":
+		t, g.Problem = stopped, "does not run on this host: "+s.Stopped
+	case s.Waiting != "":
+		t, g.Problem = waiting, "this host waits: "+s.Waiting
+	case g.Voters > 0 && g.spare() < 0:
+		t, g.Problem = noMajority, "no majority: no answer from "+strings.Join(silent, ", ")
+	case len(different) > 0:
+		t, g.Problem = diverged, "another state on "+strings.Join(different, ", ")
+	case s.Leader == 0:
+		t, g.Problem = noLeader, "no leader"
+	case len(silent) > 0:
+		t, g.Problem = degraded, "no answer from "+strings.Join(silent, ", ")
+	case len(s.Warnings) > 0:
+		t, g.Problem = warned, s.Warnings[0]
+	case len(behind) > 0:
+		t, g.Problem = lagging, "far behind on "+strings.Join(behind, ", ")
+	}
+	g.Level = t.level()
+	return g, t
+}
+
+func (g Group) spare() int { return g.Working - advice.Cluster{Voters: g.Voters}.Needed() }
+
+// describeHost describes all groups of a host. It asks no other host, so thousands of groups cost no messages.
+func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
+	var by [none + 1][]Group
+	var warnings, spares = map[string]bool{}, []int(nil)
+	for _, s := range statuses {
+		g, t := assess(s)
+		if by[t] = append(by[t], g); t != stopped && t != waiting {
+			spares = append(spares, g.spare())
+		}
+		for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings-min(len(warnings), maxWarnings))] {
+			warnings[warning] = true
+		}
+	}
+	all := Groups{Status: Status{Asked: ID(self), Level: OK, Members: hostMembers(self, statuses)}}
+	critical, warning := slices.Concat(by[:waiting]...), slices.Concat(by[waiting:none]...)
+	all.Totals = &Totals{Groups: len(statuses), OK: len(by[none]), Warning: len(warning), Critical: len(critical)}
+	all.Groups = append([]Group{}, slices.Concat(critical, warning, by[none])...)
+	if len(all.Groups) > 0 {
+		all.Level = all.Groups[0].Level
+	}
+	if len(spares) > 0 {
+		all.Spare = slices.Min(spares)
+	}
+	var silent []string
+	for i, m := range all.Members {
+		if m.State == StateSilent {
+			silent = append(silent, m.Address)
+		} else if m.ID == all.Asked {
+			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
+		}
+	}
+	all.Summary = summarizeHost(*all.Totals, all.Spare, len(spares) > 0)
+	all.Advice = adviceOnGroups(by, silent)
+	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
+		all.Advice = append(all.Advice, "This host: "+warning)
+	}
+	return all
+}
+
+// maxWarnings limits the warnings of a host. Each of its groups may have its own.
+const maxWarnings = 5
+
+func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
+	groups, leads := map[uint64]int{}, map[uint64]int{}
+	for _, s := range statuses {
+		leads[s.Leader]++
+		for _, m := range s.Members {
+			groups[m.ID]++
+		}
+	}
+	members := []Member{}
+	for _, host := range hostsOf(statuses) {
+		m := Member{ID: ID(host.ID), Address: host.Address, Role: RoleHost, State: StateUp, Groups: groups[host.ID], Leads: leads[host.ID]}
+		if host.ID != self && !reachable(host) {
+			m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(host), host.Silent.Seconds()
+		}
+		members = append(members, m)
+	}
+	return members
+}
+
+func summarizeHost(t Totals, spare int, running bool) string {
+	if t.Groups == 0 {
+		return "This host has no groups"
+	}
+	summary := advice.Count(t.Groups, "group")
+	if t.Critical > 0 {
+		summary += ", " + advice.Number(t.Critical) + " critical"
+	}
+	if t.Warning > 0 {
+		summary += ", " + advice.Number(t.Warning) + " with warnings"
+	}
+	if t.OK == t.Groups {
+		summary += ", none in trouble"
+	}
+	if !running || spare < 0 {
+		return summary
+	}
+	return summary + "; " + advice.MayFail("host", spare, t.OK < t.Groups)
+}
+
+// groupAdvice says what to do about each kind of trouble. The verbs take the number of groups, and one of them with its problem.
+var groupAdvice = [none]string{
+	stopped: "Not running on this host: %s, such as group %d (%s). Start each again, or remove its data.",
+	noMajority: "Writes are refused in %s, such as group %d (%s). Start those hosts again with the data that they have: then nothing is lost. " +
+		"If their disks are gone for good, see “raftctl recover”.",
+	diverged: "The states differ in %s, such as group %d (%s). Find out where Apply depends on more than the state and the command, and then replace that member.",
+	noLeader: "Writes are refused in %s, such as group %d (%s). An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
+	waiting:  "This host does not take part yet in %s, such as group %d (%s).",
+	degraded: "A member is missing in %s, such as group %d (%s). Make sure that its host runs, and has started the group.",
+	lagging:  "A member lags in %s, such as group %d (%s). Restart no other host until it has caught up.",
+}
+
+func adviceOnGroups(by [none + 1][]Group, silent []string) []string {
+	all := []string{}
+	for t, format := range groupAdvice {
+		switch groups := by[t]; {
+		case trouble(t) == degraded && len(silent) > 0:
+			all = append(all, fmt.Sprintf("Start %s again. If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.", advice.Named("host", silent)))
+		case len(groups) > 0 && format != "":
+			problem := strings.TrimPrefix(strings.TrimPrefix(groups[0].Problem, "does not run on this host: "), "this host waits: ")
+			all = append(all, fmt.Sprintf(format, advice.Count(len(groups), "group"), groups[0].Group, problem))
+		}
+	}
+	return all
+}

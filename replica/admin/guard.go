@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"log/slog"
+	"net/http"
+
+	"github.com/raft/raft/internal/access"
+)
+
+// right is what a route needs.
+type right int
+
+const (
+	probing right = iota // every request has it
+	reading
+	managing
+)
+
+// safeTokenLength is the length from which a random token cannot be guessed.
+const safeTokenLength = 16
+
+// guard decides which requests are admitted.
+type guard struct {
+	tokens    []access.Sum // one, or none
+	malformed error        // why Options.Token cannot be used
+	authorize func(*http.Request) error
+	hosts     []string
+	private   bool
+	origins   http.CrossOriginProtection
+}
+
+func newGuard(o Options, log *slog.Logger) *guard {
+	g := &guard{authorize: o.Authorize, hosts: o.Hosts, private: o.Private}
+	if o.Token == "" {
+		return g
+	}
+	token, err := access.CleanToken(o.Token)
+	if g.malformed = err; err != nil {
+		log.Error("admin: Options.Token cannot be used", "err", err)
+		return g
+	}
+	if len(token) < safeTokenLength {
+		log.Warn("admin: Options.Token is short enough to be guessed: use at least 16 random characters")
+	}
+	g.tokens = []access.Sum{access.SumOf(token)}
+	return g
+}
+
+// check returns why a request lacks a right, or nil.
+func (g *guard) check(r *http.Request, needs right) *Error {
+	switch {
+	case needs == probing:
+		return nil
+	case needs == managing && g.isForeign(r):
+		return errorf(CodeForbidden, "another site has caused this request. If it came from this page, let the proxy pass on the header Host")
+	case needs == managing || g.private:
+		return g.admit(r)
+	case len(g.hosts) > 0 && !g.hasToken(r):
+		return g.checkHost(r)
+	}
+	return nil
+}
+
+// isForeign reports whether a browser has sent the request for another site. The browser adds its cookies and certificates even then.
+func (g *guard) isForeign(r *http.Request) bool {
+	post := *r
+	post.Method = http.MethodPost // Check lets each GET pass, but a backup is one
+	return g.origins.Check(&post) != nil
+}
+
+func (g *guard) hasToken(r *http.Request) bool {
+	sent, isBearer := access.Bearer(r)
+	token, err := access.CleanToken(sent)
+	return isBearer && err == nil && access.Matches(token, g.tokens...)
+}
+
+// admit returns why neither the token nor the program's check admits a request, or nil.
+func (g *guard) admit(r *http.Request) *Error {
+	if g.hasToken(r) {
+		return nil
+	}
+	var own *Error
+	if g.authorize != nil {
+		if own = g.checkHost(r); own == nil {
+			err := g.authorize(r)
+			if err == nil {
+				return nil
+			}
+			own = errorf(CodeForbidden, "the program refuses this request: %v", err)
+		}
+	}
+	switch {
+	case len(g.tokens) > 0 && own != nil:
+		return errorf(CodeToken, "%s, and %s", whyNoToken(r), own.Message)
+	case len(g.tokens) > 0:
+		return errorf(CodeToken, "%s", whyNoToken(r))
+	case g.malformed != nil:
+		return errorf(CodeForbidden, "this handler only reads, because the program's admin.Options.Token cannot be used: %v", g.malformed)
+	case own != nil:
+		return own
+	}
+	return errorf(CodeForbidden, "this handler only reads: for changes and backups, give the program a token (admin.Options.Token), or a check of its own (Authorize)")
+}
+
+func whyNoToken(r *http.Request) string {
+	sent, isBearer := access.Bearer(r)
+	if !isBearer {
+		return `this needs the token, in the header "Authorization: Bearer TOKEN"`
+	}
+	if _, err := access.CleanToken(sent); err != nil {
+		return err.Error()
+	}
+	return "the token is not the one that this member was started with"
+}
+
+// checkHost prevents DNS rebinding. With TLS, the browser does that: the certificate lacks the foreign name.
+func (g *guard) checkHost(r *http.Request) *Error {
+	if host, known := access.KnownHost(r, g.hosts); !known && r.TLS == nil {
+		return errorf(CodeForbidden, "this server is not known as %q: use its IP address, or add that name to admin.Options.Hosts", host)
+	}
+	return nil
+}

@@ -1,0 +1,250 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"embed"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"net/http"
+	"net/url"
+	"strconv"
+	"strings"
+
+	"github.com/raft/raft/internal/webpage"
+	"github.com/raft/raft/replica"
+)
+
+// Options configure a handler. With the zero value, it only reads.
+type Options struct {
+	// Token lets requests with the header "Authorization: Bearer " + Token change the cluster, and get
+	// backups. Use at least 16 random characters. White space, a byte-order mark and quotation marks around
+	// it are ignored. If it is malformed, the cause is logged, and given as the answer to each change.
+	Token string
+
+	// Authorize is the program's own check, for example of a cookie or a client certificate. It is called
+	// for requests without the Token. If it returns nil, the request may do everything. The text of an error is sent to the client.
+	Authorize func(*http.Request) error
+
+	// Hosts are the host names under which the handler is reached, beside IP addresses and localhost. Without
+	// TLS, Authorize is asked only about requests for these hosts: a foreign site could otherwise point its own name at
+	// this server (DNS rebinding). If Hosts is set, the same rule holds for reading.
+	Hosts []string
+
+	// Private makes status, groups and metrics need Token or Authorize, too.
+	Private bool
+
+	// Restore enables the route restore. It must pass r and a new machine to replica.Member.Restore, of the given
+	// group on a Host.
+	Restore func(ctx context.Context, group uint64, r io.Reader) error
+
+	// Logger gets a line for each change and each backup. Default: slog.Default().
+	Logger *slog.Logger
+}
+
+// Target is a *replica.Member, a replica.AnyMember, or a *replica.Host.
+type Target interface{ Done() <-chan struct{} }
+
+type handler struct {
+	member  replica.AnyMember // nil for a Host
+	host    *replica.Host
+	restore func(context.Context, uint64, io.Reader) error
+	log     *slog.Logger
+	guard   *guard
+	tickets tickets
+	warmup  warmup
+}
+
+// Handler returns the handler for a member or a host. It panics if the target is neither.
+func Handler(target Target, options Options) http.Handler {
+	h := &handler{restore: options.Restore, log: cmp.Or(options.Logger, slog.Default())}
+	switch t := target.(type) {
+	case replica.AnyMember:
+		h.member = t
+	case *replica.Host:
+		h.host = t
+	default:
+		panic(fmt.Sprintf("admin: the target is a %T, and must be a *replica.Member or a *replica.Host", target))
+	}
+	h.guard = newGuard(options, h.log)
+	return h
+}
+
+// route describes one last segment of a path.
+type route struct {
+	method string
+	needs  right
+	serve  func(*handler, http.ResponseWriter, *http.Request) error
+}
+
+var routes = map[string]route{
+	"health":   {http.MethodGet, probing, (*handler).getHealth},
+	"ready":    {http.MethodGet, probing, (*handler).getReady},
+	"status":   {http.MethodGet, reading, (*handler).getStatus},
+	"groups":   {http.MethodGet, reading, (*handler).getGroups},
+	"metrics":  {http.MethodGet, reading, (*handler).getMetrics},
+	"add":      {http.MethodPost, managing, changing(add, 0)},
+	"replace":  {http.MethodPost, managing, (*handler).postReplace},
+	"remove":   {http.MethodPost, managing, changing(remove, shortCall)},
+	"move":     {http.MethodPost, managing, changing(move, shortCall)},
+	"lead":     {http.MethodPost, managing, changing(lead, shortCall)},
+	"snapshot": {http.MethodPost, managing, changing(snapshot, 0)},
+	"verify":   {http.MethodPost, managing, changing(verify, 0)},
+	"backup":   {http.MethodGet, managing, (*handler).getBackup},
+	"restore":  {http.MethodPost, managing, (*handler).postRestore},
+	// These are for the page only: see tickets. A ticket is its own permission.
+	"ticket":   {http.MethodPost, managing, (*handler).postTicket},
+	"download": {http.MethodGet, probing, (*handler).getDownload},
+	"progress": {http.MethodGet, probing, (*handler).getProgress},
+}
+
+//go:embed page
+var pageFiles embed.FS
+
+func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	webpage.Protect(w)
+	w.Header().Set("Cache-Control", "no-store")
+	if err := h.serve(w, r); err != nil {
+		e := errorOf(err)
+		if e.Code == CodeToken {
+			w.Header().Set("WWW-Authenticate", `Bearer realm="replica"`)
+		}
+		writeJSON(w, e.status(), e)
+	}
+}
+
+// routeOf returns the last segment of the path.
+func routeOf(r *http.Request) string { return r.URL.Path[strings.LastIndex(r.URL.Path, "/")+1:] }
+
+func (h *handler) serve(w http.ResponseWriter, r *http.Request) error {
+	name := routeOf(r)
+	route, known := routes[name]
+	method := cmp.Or(route.method, http.MethodGet)
+	switch allowed := r.Method == method || r.Method == http.MethodHead && route.needs != managing && name != "download"; {
+	case !known && allowed && servePage(w, r, name):
+		return nil
+	case !known && name != "":
+		return errorf(CodeNotFound, "there is no route %q: the page is at a path that ends with /, and package replica/admin lists the routes", name)
+	case !allowed:
+		w.Header().Set("Allow", method)
+		return errorf(CodeMethod, "this route needs the method %s", method)
+	}
+	if refusal := h.guard.check(r, route.needs); refusal != nil {
+		return refusal
+	}
+	return route.serve(h, w, r)
+}
+
+func servePage(w http.ResponseWriter, r *http.Request, name string) (found bool) {
+	// The page names its files relative to its own path, so that must end with a slash. StripPrefix may hide that it does not.
+	if whole, err := url.ParseRequestURI(r.RequestURI); err == nil && r.URL.Path == "" && whole.Path != "" && !strings.HasSuffix(whole.Path, "/") {
+		path := whole.EscapedPath()
+		w.Header().Set("Location", strings.TrimSuffix("./"+path[strings.LastIndex(path, "/")+1:]+"/?"+whole.RawQuery, "?"))
+		w.WriteHeader(http.StatusTemporaryRedirect)
+		return true
+	}
+	return webpage.Serve(w, r, pageFiles, cmp.Or(name, "page.html"))
+}
+
+// number returns the value of a parameter, and whether the request has it.
+func number(r *http.Request, name string) (n uint64, given bool, err error) {
+	query, err := url.ParseQuery(r.URL.RawQuery)
+	if err != nil {
+		return 0, true, errorf(CodeInvalid, "the parameters are malformed: %v", err)
+	}
+	if !query.Has(name) {
+		return 0, false, nil
+	}
+	if n, err = strconv.ParseUint(strings.TrimSpace(query.Get(name)), 10, 64); err != nil {
+		return 0, true, errorf(CodeInvalid, "%s=%q: this is no whole number from 0 to 2^64-1", name, query.Get(name))
+	}
+	return n, true, nil
+}
+
+// wholeHost reports whether a request applies to all groups of a Host.
+func (h *handler) wholeHost(r *http.Request) bool {
+	_, given, _ := number(r, "group") // memberOf reports the error
+	return h.host != nil && !given
+}
+
+// memberOf returns the member that a request applies to.
+func (h *handler) memberOf(r *http.Request) (m replica.AnyMember, group uint64, err error) {
+	group, given, err := number(r, "group")
+	switch {
+	case err != nil:
+		return nil, 0, err
+	case h.host == nil && group != 0:
+		return nil, 0, errorf(CodeNotFound, "there is no group %d: this is a single member, not a Host, so leave the group out", group)
+	case h.host == nil:
+		return h.member, 0, nil
+	case !given:
+		return nil, 0, errorf(CodeInvalid, "this is a Host with many groups: choose one, with the parameter group=N")
+	}
+	if m = h.host.Member(group); m != nil {
+		return m, group, nil
+	}
+	for _, g := range h.host.Status() {
+		if g.Group == group {
+			return nil, 0, errorf(CodeUnavailable, "group %d does not run on this host: %s", group, cmp.Or(g.Stopped, notStarted))
+		}
+	}
+	return nil, 0, errorf(CodeNotFound, "there is no group %d on this host", group)
+}
+
+func (h *handler) getMetrics(w http.ResponseWriter, r *http.Request) error {
+	var metrics interface{ WritePrometheus(io.Writer) error }
+	if h.wholeHost(r) {
+		metrics = h.host.Metrics()
+	} else if m, _, err := h.memberOf(r); err == nil {
+		metrics = m.Metrics()
+	} else {
+		return err
+	}
+	w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+	_ = metrics.WritePrometheus(w) // a write fails only if the client has gone
+	return nil
+}
+
+func writeJSON(w http.ResponseWriter, status int, value any) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	out := json.NewEncoder(w)
+	out.SetIndent("", "  ")
+	_ = out.Encode(value) // a write fails only if the client has gone
+}
+
+func errorf(code Code, format string, args ...any) *Error {
+	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
+}
+
+// errorOf classifies an error of package replica.
+func errorOf(err error) *Error {
+	if e, is := errors.AsType[*Error](err); is {
+		return e
+	}
+	e := &Error{Message: err.Error(), Code: CodeRefused, UnknownOutcome: errors.Is(err, replica.ErrUnknownOutcome)}
+	for _, cause := range []error{replica.ErrUnknownOutcome, context.DeadlineExceeded, context.Canceled, replica.ErrClosed, replica.ErrRemoved, replica.ErrFull} {
+		if errors.Is(err, cause) {
+			e.Code = CodeUnavailable
+		}
+	}
+	if errors.Is(err, replica.ErrDiverged) {
+		e.Code = CodeDiverged
+	}
+	return e
+}
+
+var statuses = map[Code]int{
+	CodeInvalid: http.StatusBadRequest, CodeToken: http.StatusUnauthorized, CodeForbidden: http.StatusForbidden,
+	CodeNotFound: http.StatusNotFound, CodeMethod: http.StatusMethodNotAllowed, CodeRefused: http.StatusConflict, CodeDiverged: http.StatusConflict,
+}
+
+func (e *Error) status() int {
+	if e.UnknownOutcome {
+		return http.StatusGatewayTimeout
+	}
+	return cmp.Or(statuses[e.Code], http.StatusServiceUnavailable)
+}

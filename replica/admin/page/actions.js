@@ -1,0 +1,104 @@
+// What the buttons do, and the dialog that asks before a change of the members.
+
+import {$, el, say, size, urlOf} from './dom.js';
+import {onMemberButton} from './roster.js';
+import {call, chosenGroup} from './server.js';
+
+let status; // the Status that the page shows
+let refresh;
+
+export function showTools(shown) {
+  status = shown;
+  $('tools').hidden = Boolean(status.totals) || status.members.length === 0;
+  for (const button of $('tools').children) button.disabled = Boolean(status.locked);
+}
+
+// run shows that an action is under way, and then its outcome.
+async function run(what, action) {
+  const where = chosenGroup() === null ? '' : `Group ${chosenGroup()}: `;
+  say('said', `${where}${what} …`);
+  try {
+    say('said', where + await action());
+  } catch (e) {
+    const unknown = e.cause?.unknown_outcome || !e.cause;
+    say('said', `${where}${what} ${unknown ? 'has no known outcome' : 'has failed'}: ${e.message}`, true);
+  }
+  await refresh();
+  $('said').scrollIntoView({block: 'nearest'});
+}
+
+const post = (what, route, body) => run(what, async () => (await call('POST', route, {body})).message);
+
+const addressOf = (id) => status.members.find((m) => m.id === id).address;
+
+// Members with Config.Peers draw ids of 16 digits.
+const drawsIDs = () => status.asked.length === 16 && status.group === undefined && !status.totals;
+
+let confirmed; // called with the Change when the dialog is submitted
+
+function askFirst({heading, text, button, newcomer}, then) {
+  $('change').reset();
+  $('dialog-heading').textContent = heading;
+  $('dialog-text').textContent = text;
+  $('confirm').textContent = button;
+  $('confirm').classList.toggle('armed', !newcomer);
+  $('newcomer').hidden = $('newcomer').disabled = !newcomer;
+  $('id').placeholder = drawsIDs() ? 'not needed' : '';
+  confirmed = then;
+  $('dialog').showModal();
+  $(newcomer ? 'address' : 'cancel').focus();
+}
+
+function howToStart() {
+  if (status.totals) return 'Start the new host first, with a new id, an empty directory, Config.Join, and the same groups.';
+  if (drawsIDs()) return 'Start the new member with an empty directory, now or within a minute.';
+  return 'Start the new member with a new id, an empty directory and Config.Join, before or after this.';
+}
+
+function add() {
+  askFirst({heading: 'Add a member', text: `${howToStart()} It counts once it has caught up.`, button: 'Add', newcomer: true},
+    (change) => post(`Adding ${change.address}`, 'add', change));
+}
+
+function replace(member) {
+  const former = `${addressOf(member)}${status.totals ? ' in all groups of this host' : ''}`;
+  askFirst({heading: `Replace ${former}`, text: `${howToStart()} When it has caught up, the old one is removed for good.`, button: 'Replace', newcomer: true},
+    (change) => post(`Replacing ${former} by ${change.address}`, 'replace', {...change, member}));
+}
+
+function remove(member) {
+  const address = addressOf(member);
+  askFirst({heading: `Remove ${address}`, text: 'The member ends, and can never come back with its id or its directory.', button: 'Remove'},
+    ({force}) => post(`Removing ${address}`, 'remove', {member, force}));
+}
+
+// backUp lets the browser save a backup, so that the data never pass through this page.
+async function backUp() {
+  const {ticket} = await call('POST', 'ticket');
+  el('a', {href: urlOf(`download?ticket=${ticket}`), download: ''}).click();
+  for (;;) {
+    await new Promise((done) => setTimeout(done, 250));
+    const {bytes, done} = await call('GET', 'progress', {parameters: {ticket}});
+    if (done) return `The backup is sent: ${size(bytes)}. It is among the downloads of your browser.`;
+    if (bytes > 0) say('said', `Backing up: ${size(bytes)} …`);
+  }
+}
+
+export function actionForms(refreshPage) {
+  refresh = refreshPage;
+  onMemberButton({
+    lead: (member) => post(`Handing over to ${addressOf(member)}`, 'lead', {member}),
+    promote: (member) => post(`Giving ${addressOf(member)} a vote`, 'add', {member}),
+    replace, remove,
+  });
+  $('add').addEventListener('click', add);
+  $('backup').addEventListener('click', () => run('Backing up', backUp));
+  $('verify').addEventListener('click', () => post('Comparing the states', 'verify'));
+  $('cancel').addEventListener('click', () => $('dialog').close());
+  addEventListener('hashchange', () => $('dialog').close()); // its change was meant for another group
+  $('change').addEventListener('submit', (e) => {
+    e.preventDefault();
+    $('dialog').close();
+    confirmed({id: $('id').value.trim() || undefined, address: $('address').value.trim(), non_voter: $('non-voter').checked, force: $('force').checked});
+  });
+}

@@ -1,0 +1,108 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+const (
+	// leaderless is how long a call goes on without a leader.
+	leaderless = 10 * time.Second
+	// stalled is how long a client may take to send or accept the next bytes.
+	stalled = 5 * time.Minute
+)
+
+var errLeaderless = fmt.Errorf("there has been no leader for %v", leaderless)
+
+// patience decides how long a call may take, in place of the server's ReadTimeout and WriteTimeout.
+//
+// Errors in setting a deadline are ignored: a ResponseWriter that hides these methods keeps the server's.
+type patience struct {
+	ctx      context.Context
+	cancel   context.CancelFunc
+	control  *http.ResponseController
+	unwatch  context.CancelFunc // ends the rule that the call needs a leader
+	finished chan struct{}
+}
+
+// newPatience begins a call. If m is not nil, the call ends when that member lacks a leader for too long.
+func newPatience(w http.ResponseWriter, r *http.Request, m replica.AnyMember, timeout time.Duration) (*patience, error) {
+	if text := r.URL.Query().Get("timeout"); text != "" {
+		var err error
+		if timeout, err = time.ParseDuration(text); err != nil || timeout <= 0 {
+			return nil, errorf(CodeInvalid, "timeout=%q: give a duration such as 30s or 10m", text)
+		}
+	}
+	ctx, giveUp := context.WithCancelCause(r.Context())
+	p := &patience{ctx: ctx, cancel: func() {}, control: http.NewResponseController(w), finished: make(chan struct{})}
+	if timeout > 0 {
+		p.ctx, p.cancel = context.WithTimeout(ctx, timeout)
+	}
+	_ = p.control.SetReadDeadline(time.Time{})
+	_ = p.control.SetWriteDeadline(time.Time{})
+	watching, unwatch := context.WithCancel(p.ctx)
+	p.unwatch = unwatch
+	go func() {
+		defer close(p.finished)
+		if m != nil && staysLeaderless(watching, m) {
+			giveUp(errLeaderless)
+		}
+	}()
+	return p, nil
+}
+
+// staysLeaderless returns true when the member has had no leader for too long, or false when ctx ends.
+func staysLeaderless(ctx context.Context, m replica.AnyMember) bool {
+	for led := time.Now(); pause(ctx, time.Second); {
+		if m.Status().Leader != 0 {
+			led = time.Now()
+		} else if time.Since(led) >= leaderless {
+			return true
+		}
+	}
+	return false
+}
+
+// pause waits, and reports whether ctx is still valid.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+	return ctx.Err() == nil
+}
+
+// explain marks the error of a call that was given up for lack of a leader.
+func (p *patience) explain(err error) error {
+	if err == nil || !errors.Is(context.Cause(p.ctx), errLeaderless) {
+		return err
+	}
+	return &Error{Message: fmt.Sprintf("gave up after %v without a leader: %v", leaderless, err), Code: CodeUnavailable, UnknownOutcome: errorOf(err).UnknownOutcome}
+}
+
+func (p *patience) end() {
+	p.unwatch()
+	p.cancel()
+	<-p.finished
+}
+
+// steadyReader reads a body for as long as it makes progress.
+type steadyReader struct {
+	body    io.Reader
+	control *http.ResponseController
+}
+
+func (s steadyReader) Read(b []byte) (int, error) {
+	_ = s.control.SetReadDeadline(time.Now().Add(stalled))
+	n, err := s.body.Read(b)
+	if err == nil || err == io.EOF {
+		_ = s.control.SetReadDeadline(time.Time{}) // a deadline that passes later would cancel the request
+	}
+	return n, err
+}

@@ -1,0 +1,269 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/replica"
+)
+
+// surveyTime limits the wait for the reports of other members.
+const surveyTime = 750 * time.Millisecond
+
+// lagLimit is the lag from which a member counts as lagging. A busy cluster commits thousands of
+// entries between the reports of two members.
+const lagLimit = 10_000
+
+func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
+	var s Status
+	if h.wholeHost(r) {
+		s = h.hostStatus().Status
+	} else {
+		m, group, err := h.memberOf(r)
+		if err != nil {
+			return err
+		}
+		if s = survey(r.Context(), m); h.host != nil {
+			s.Group = new(ID(group))
+		}
+	}
+	s.Locked = h.guard.admit(r)
+	writeJSON(w, http.StatusOK, s)
+	return nil
+}
+
+// ended returns why a member has ended, or "".
+func ended(m replica.AnyMember) string {
+	select {
+	case <-m.Done():
+		return cmp.Or(m.Err(), replica.ErrClosed).Error()
+	default:
+		return ""
+	}
+}
+
+// survey asks all members, and describes their cluster.
+func survey(ctx context.Context, m replica.AnyMember) Status {
+	ctx, cancel := context.WithTimeout(ctx, surveyTime)
+	defer cancel()
+	reports := m.Survey(ctx)
+	own := m.Status()
+	if why := ended(m); why != "" {
+		return Status{
+			Asked: ID(own.ID), Level: Critical, Summary: "This member has ended", Members: []Member{},
+			Advice: []string{"This member has ended: " + why + ". Ask another member about the cluster."},
+		}
+	}
+	return newView(own, reports).describe()
+}
+
+// view holds what the members have reported.
+type view struct {
+	own     replica.Status
+	reports []replica.Status // of the members that have answered, with own first
+	members roster           // according to the member that knows best
+	leader  uint64
+	term    uint64
+}
+
+func newView(own replica.Status, reports []replica.Status) *view {
+	v := &view{own: own, reports: []replica.Status{own}}
+	best := own
+	for _, r := range reports {
+		if r.ID == own.ID {
+			continue
+		}
+		if v.reports = append(v.reports, r); len(r.Members) > 0 && r.Committed > best.Committed {
+			best = r
+		}
+	}
+	v.members = best.Members
+	for _, r := range v.reports {
+		v.term = max(v.term, r.Term)
+	}
+	for _, r := range v.reports {
+		if r.Leader == 0 || r.Term != v.term {
+			continue
+		}
+		// Followers still name a leader for a while after it has failed or stepped down.
+		if said := v.report(r.Leader); said != nil && said.Leader == said.ID || said == nil && v.heardBy(r.Leader) != nil {
+			v.leader = r.Leader
+		}
+	}
+	return v
+}
+
+// report returns what a member has said, or nil.
+func (v *view) report(id uint64) *replica.Status {
+	if at := slices.IndexFunc(v.reports, func(r replica.Status) bool { return r.ID == id }); at >= 0 {
+		return &v.reports[at]
+	}
+	return nil
+}
+
+// heardBy returns the report of a member that is in contact with the given one, or nil. So a member counts
+// as up if it is of an earlier version, or if only the asked member cannot reach it.
+func (v *view) heardBy(id uint64) *replica.Status {
+	for i, r := range v.reports {
+		if m, _ := roster(r.Members).byID(id); m.Active && reachable(m) {
+			return &v.reports[i]
+		}
+	}
+	return nil
+}
+
+func reachable(m replica.MemberStatus) bool { return m.LastError == "" && m.Silent == 0 }
+
+// whySilent explains why a member does not answer.
+func whySilent(m replica.MemberStatus) string {
+	return cmp.Or(m.LastError, "no answer, although no connection has failed: its process may hang, may not run this group, or the network may drop packets")
+}
+
+func (v *view) describe() Status {
+	s := Status{Asked: ID(v.own.ID), Cluster: v.own.Cluster, Term: v.term, Level: OK, Advice: []string{}, Members: []Member{}}
+	if v.own.Waiting != "" || len(v.members) == 0 {
+		s.Level, s.Summary = Critical, "This member does not take part yet"
+		s.Advice = append(s.Advice, "This member waits: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
+	}
+	majority := advice.Cluster{Term: v.term}
+	for _, known := range sortedByAddress(v.members) {
+		m := v.member(known)
+		if s.Members = append(s.Members, m); !known.Voter {
+			continue
+		}
+		if majority.Voters++; m.State == StateSilent || m.State == StateWaiting {
+			majority.Silent = append(majority.Silent, v.members.name(known.ID))
+		}
+	}
+	s.Voters, s.Working, s.Needed, s.Spare = majority.Voters, majority.Working(), majority.Needed(), majority.Spare()
+	if s.Level == Critical {
+		return s
+	}
+	if v.leader != 0 && s.Spare >= 0 {
+		s.Leader, majority.Leader = ID(v.leader), v.members.name(v.leader)
+	}
+	s.Summary = majority.Summary()
+	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
+	for i, m := range s.Members {
+		if m.Role == RoleLeader && s.Leader == 0 {
+			s.Members[i].Role = RoleFollower // it is about to step down
+		}
+		if s.Advice = append(s.Advice, adviceOn(m, v.members.name(uint64(m.ID)))...); m.State == StateDiverged {
+			s.Level, s.Summary = Critical, majority.Summary()+"; the states differ"
+		}
+	}
+	if s.Leader == 0 {
+		s.Level = Critical
+	} else if s.Level == OK && len(s.Advice) > 0 {
+		s.Level = Warning
+	}
+	return s
+}
+
+func sortedByAddress(r roster) roster {
+	return slices.SortedFunc(slices.Values(r), func(a, b replica.MemberStatus) int {
+		return cmp.Or(strings.Compare(a.Address, b.Address), cmp.Compare(a.ID, b.ID))
+	})
+}
+
+// member combines what all reports say about one member.
+func (v *view) member(known replica.MemberStatus) Member {
+	m := Member{ID: ID(known.ID), Address: known.Address, Role: roleOf(known, v.leader), State: StateUp}
+	said, seen := v.report(known.ID), replica.MemberStatus{}
+	for _, r := range v.reports {
+		by, _ := roster(r.Members).byID(known.ID)
+		seen.LastError, seen.Silent, seen.Diverged = cmp.Or(seen.LastError, by.LastError), cmp.Or(seen.Silent, by.Silent), seen.Diverged || by.Diverged
+	}
+	if said == nil && v.heardBy(known.ID) == nil {
+		m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(seen), seen.Silent.Seconds()
+		return m
+	}
+	if said != nil {
+		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
+		m.Log = &Log{
+			Term: said.Term, FirstIndex: said.FirstIndex, LastIndex: said.LastIndex, LastTerm: said.LastTerm,
+			Committed: said.Committed, Applied: said.Applied, Snapshot: said.Snapshot, Restoring: said.Restoring,
+		}
+	}
+	if leader := v.report(v.leader); leader != nil {
+		tracked, _ := roster(leader.Members).byID(known.ID)
+		has := tracked.Match
+		if said != nil {
+			has = said.Applied
+		}
+		m.Lag = new(leader.Committed - min(has, leader.Committed))
+	}
+	switch {
+	case seen.Diverged:
+		m.State, m.Problem = StateDiverged, "the last comparison found another state on it than on most members"
+	case said != nil && said.Waiting != "":
+		m.State, m.Problem = StateWaiting, said.Waiting
+	case m.Lag != nil && *m.Lag > lagLimit:
+		m.State, m.Problem = StateLagging, advice.Number(*m.Lag)+" entries behind"
+	}
+	return m
+}
+
+// brokenLinks describes the connections that fail from a member to others that are up.
+func (v *view) brokenLinks(from *replica.Status) (broken []string) {
+	for _, to := range from.Members {
+		// A member that has just restarted is up before the others connect again. They have heard from it, though.
+		if to.LastError != "" && to.Silent > 0 && (v.report(to.ID) != nil || v.heardBy(to.ID) != nil) {
+			broken = append(broken, fmt.Sprintf("it cannot reach member %s, although others can: %s", v.members.name(to.ID), to.LastError))
+		}
+	}
+	return broken
+}
+
+func roleOf(m replica.MemberStatus, leader uint64) Role {
+	switch {
+	case m.ID == leader:
+		return RoleLeader
+	case m.Voter:
+		return RoleFollower
+	case m.NonVoter:
+		return RoleNonVoter
+	}
+	return RoleJoining
+}
+
+// drawn reports whether an id looks like one that Config.Peers has drawn.
+func drawn(id uint64) bool { return id >= 1e15 && id < 1e16 }
+
+func (v *view) remedies() advice.Remedies {
+	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
+	if drawn(v.own.ID) {
+		r.Replace = "If a disk is gone, start the member with an empty directory: with Config.Peers, it takes the place of the silent one."
+	}
+	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
+	r.Recover = fmt.Sprintf("If their disks are gone for good, stop all members, and run “raftctl recover” on the directory with the newest log; "+
+		"of the members that answer, %s has it. The latest commands may then be lost.", v.members.name(newest.ID))
+	return r
+}
+
+// adviceOn says what to do about one member, apart from its effect on the majority.
+func adviceOn(m Member, name string) (all []string) {
+	switch {
+	case m.State == StateDiverged:
+		all = append(all, fmt.Sprintf("Member %s has another state than most members. Keep a copy of its directory, find out where Apply depends on "+
+			"more than the state and the command, and then replace the member.", name))
+	case m.State == StateWaiting:
+		all = append(all, fmt.Sprintf("Member %s does not take part yet: %s", name, m.Problem))
+	case m.State == StateSilent && m.Role == RoleJoining:
+		all = append(all, fmt.Sprintf("Member %s is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", name, m.ID))
+	case m.State == StateSilent && m.Role == RoleNonVoter:
+		all = append(all, fmt.Sprintf("Start the non-voter %s again, or remove it. No majority depends on it.", name))
+	case m.State == StateLagging && m.Role != RoleJoining:
+		all = append(all, fmt.Sprintf("Member %s is %s. Restart no other member until it has caught up. If the lag grows, look at its disk, its network and its log.", name, m.Problem))
+	}
+	for _, warning := range m.Warnings {
+		all = append(all, fmt.Sprintf("Member %s: %s", name, warning))
+	}
+	return all
+}
