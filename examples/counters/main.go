@@ -11,6 +11,9 @@
 //	curl http://127.0.0.1:8002/visits
 //
 // A member whose directory is deleted gets the counters back from the others when it starts again.
+//
+// http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
+// with a secret in the environment variable RAFT_TOKEN.
 package main
 
 import (
@@ -30,6 +33,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 )
 
 // Add is the command: it adds to a counter.
@@ -60,7 +64,7 @@ func (c Counters) Restore(r io.Reader) error {
 }
 
 func main() {
-	id := flag.Uint64("id", 1, "the `number` of this member: 1, 2 or 3")
+	id := flag.Uint64("id", 1, "the `number` of this member: 1, 2 or 3, or a higher one for a member that joins later")
 	port := flag.Int("port", 7000, "member n listens for the other members on this `port` + n, and for clients on the port 1000 above")
 	dir := flag.String("dir", "counters-data", "the `directory` for the data of all members")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")
@@ -99,6 +103,7 @@ func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) e
 
 func handler(member *replica.Member[Counters, Add, int]) http.Handler {
 	mux := http.NewServeMux()
+	mux.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN")}))
 	mux.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
 		by, err := strconv.Atoi(r.FormValue("by"))
 		if err != nil {

@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"testing"
 	"time"
 
@@ -204,7 +205,7 @@ func (p *Page) Reload() {
 var keys = map[string]struct {
 	code int
 	text string
-}{"Tab": {9, ""}, "Enter": {13, "\r"}, " ": {32, " "}}
+}{"Tab": {9, ""}, "Enter": {13, "\r"}, " ": {32, " "}, "Escape": {27, ""}}
 
 // Press presses and releases a key, with or without Shift.
 func (p *Page) Press(key string, shift bool) {
@@ -239,4 +240,57 @@ func (p *Page) Mouse(down bool, id string) {
 	`, id), &at)
 	kind := map[bool]string{true: "mousePressed", false: "mouseReleased"}[down]
 	p.call("Input.dispatchMouseEvent", map[string]any{"type": kind, "x": at.X, "y": at.Y, "button": "left", "clickCount": 1}, nil)
+}
+
+// Click clicks an element with the mouse.
+func (p *Page) Click(id string) {
+	p.t.Helper()
+	p.Mouse(true, id)
+	p.Mouse(false, id)
+}
+
+// Downloads makes the browser save its downloads in a new directory, and returns that.
+func (p *Page) Downloads() string {
+	p.t.Helper()
+	dir := p.t.TempDir()
+	p.call("Page.setDownloadBehavior", map[string]any{"behavior": "allow", "downloadPath": dir}, nil)
+	return dir
+}
+
+// Screenshot saves the window as name.png in the directory $PAGE_SCREENSHOTS, if that is set.
+func (p *Page) Screenshot(name string) {
+	p.t.Helper()
+	if dir := os.Getenv("PAGE_SCREENSHOTS"); dir != "" {
+		var got struct{ Data []byte }
+		p.call("Page.captureScreenshot", nil, &got)
+		require.NoError(p.t, os.WriteFile(filepath.Join(dir, name+".png"), got.Data, 0o600))
+	}
+}
+
+// Focused describes the element with the focus, by its id, name, value or text.
+func (p *Page) Focused() string {
+	return p.See(`(({activeElement: e}) => e.id || (e.name === 'do' ? e.value : e.name) || e.textContent)(document)`)
+}
+
+// TabTo presses Tab until the wanted element has the focus, and returns the elements on the way. Each
+// element must be visible, and must show that it has the focus.
+func (p *Page) TabTo(wanted string) (passed []string) {
+	p.t.Helper()
+	for range 60 {
+		p.Press("Tab", false)
+		if p.See("document.activeElement === document.body") == "true" {
+			continue // the focus passes from the end of the page to its beginning
+		}
+		now := p.Focused()
+		require.Equal(p.t, "true", p.See(`(({activeElement: e}) => {
+			const box = e.getBoundingClientRect(), style = getComputedStyle(e);
+			return box.left >= 0 && box.right <= innerWidth && box.bottom > 0 && box.top < innerHeight && style.outlineStyle !== 'none';
+		})(document)`), "the focus on %s must be visible", now)
+		if now == wanted {
+			return passed
+		}
+		passed = append(passed, now)
+	}
+	require.FailNow(p.t, "not reachable with Tab", "to %s; passed %v", wanted, passed)
+	return nil
 }

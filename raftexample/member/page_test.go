@@ -40,31 +40,6 @@ func (p page) click(id string) {
 	p.Mouse(false, id)
 }
 
-// focused describes the element with the focus, by its id, name, value or text.
-func (p page) focused() string {
-	return p.See(`(({activeElement: e}) => e.id || (e.name === 'do' ? e.value : e.name) || e.textContent)(document)`)
-}
-
-// tabTo presses Tab until the wanted element has the focus, and returns the elements on the
-// way. Each element must be visible, and must show that it has the focus.
-func (p page) tabTo(t *testing.T, wanted string) (passed []string) {
-	t.Helper()
-	for range 60 {
-		p.Press("Tab", false)
-		now := p.focused()
-		require.Equal(t, "true", p.See(`(({activeElement: e}) => {
-			const box = e.getBoundingClientRect(), style = getComputedStyle(e);
-			return box.left >= 0 && box.right <= innerWidth && box.bottom > 0 && box.top < innerHeight && style.outlineStyle !== 'none';
-		})(document)`), "the focus on %s must be visible", now)
-		if now == wanted {
-			return passed
-		}
-		passed = append(passed, now)
-	}
-	require.FailNow(t, "not reachable with Tab", "to %s; passed %v", wanted, passed)
-	return nil
-}
-
 func TestPageShowsCluster(t *testing.T) {
 	c := newCluster(t, 3, member.Config{})
 	leader := c.leader()
@@ -209,44 +184,44 @@ func TestPageOnPhoneByKeys(t *testing.T) {
 	require.LessOrEqual(t, got.Wide, 360, "the page is not wider than the window")
 	require.Empty(t, got.Unnamed)
 
-	passed := p.tabTo(t, "key")
+	passed := p.TabTo("key")
 	require.Equal(t, []string{"Skip to keys", "pause"}, passed[:2])
 	for id := uint64(1); id <= 3; id++ {
 		require.Contains(t, passed, fmt.Sprint("remove-", id))
 	}
 	require.Equal(t, []string{"id", "url", "learner", "Add"}, passed[len(passed)-4:], "no other controls between the forms")
 	p.Type("fruit")
-	require.Equal(t, []string{"value", "unchanged", "read"}, p.tabTo(t, "write"))
+	require.Equal(t, []string{"value", "unchanged", "read"}, p.TabTo("write"))
 	for range 3 {
 		p.Press("Tab", true)
 	}
-	require.Equal(t, "value", p.focused())
+	require.Equal(t, "value", p.Focused())
 	p.Type("apple")
-	p.tabTo(t, "write")
+	p.TabTo("write")
 	p.Press("Enter", false)
 	p.Until(`document.getElementById('answer').textContent.startsWith('Written')`)
 	require.Equal(t, "apple", c.get(leader, "fruit"))
-	require.Equal(t, "write", p.focused(), "the focus stays")
-	p.tabTo(t, "list")
+	require.Equal(t, "write", p.Focused(), "the focus stays")
+	p.TabTo("list")
 	p.Press(" ", false)
 	p.Until(`document.querySelectorAll('#list button').length === 1`)
-	p.tabTo(t, "fruit")
+	p.TabTo("fruit")
 	p.Press("Enter", false)
 	p.Until(`document.getElementById('answer').textContent.startsWith('Read: 5 bytes')`)
 
 	// With "Skip to keys", a user reaches the form for keys without tabbing through the members.
 	p.Reload()
 	p.Until("document.querySelectorAll('.member .log').length === 3")
-	p.tabTo(t, "Skip to keys")
+	p.TabTo("Skip to keys")
 	p.Press("Enter", false)
 	p.Press("Tab", false)
-	require.Equal(t, "key", p.focused())
+	require.Equal(t, "key", p.Focused())
 	lead := fmt.Sprint("lead-", next)
-	for i := 0; i < 60 && p.focused() != lead; i++ {
+	for i := 0; i < 60 && p.Focused() != lead; i++ {
 		p.Press("Tab", true)
 	}
 	p.refreshed()
-	require.Equal(t, lead, p.focused(), "the focus survives a refresh")
+	require.Equal(t, lead, p.Focused(), "the focus survives a refresh")
 	p.Press("Enter", false)
 	p.Until(fmt.Sprintf(`document.getElementById('member-%d').dataset.role === 'leader'`, next))
 	require.Equal(t, next, c.leader())

@@ -1,0 +1,115 @@
+package main
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strconv"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/internal/browser"
+)
+
+const token = "a-token-for-this-test"
+
+// An operator sees a killed member with its cause, replaces it, hands over, verifies, and takes a backup.
+func TestPageReplacesKilledMember(t *testing.T) {
+	t.Setenv("RAFT_TOKEN", token+"\r\n")
+	byKeys := func(p *browser.Page, id string) {
+		if p.Focused() != id {
+			p.TabTo(id)
+		}
+		if p.See("document.activeElement.tagName") == "BUTTON" {
+			p.Press("Enter", false)
+		}
+	}
+	for _, c := range []struct {
+		name   string
+		window browser.Window
+		use    func(p *browser.Page, id string)
+	}{
+		{"mouse", browser.Window{Width: 1280}, (*browser.Page).Click},
+		{"keyboard", browser.Window{Width: 390, Height: 900, Dark: true}, byKeys},
+	} {
+		t.Run(c.name, func(t *testing.T) { testPage(t, c.name, c.window, c.use) })
+	}
+}
+
+func testPage(t *testing.T, name string, window browser.Window, use func(*browser.Page, string)) {
+	browser.Find(t)
+	dir := t.TempDir()
+	var c *processes.Cluster
+	c = processes.New(t, func(id int) []string {
+		return []string{"-id", strconv.Itoa(id), "-port", strconv.Itoa(c.Port()), "-dir", dir}
+	})
+	c.Start(1, 2, 3)
+	c.Await(t.Context(), 1, "raft/ready")
+	c.Must(t.Context(), http.MethodPost, 1, "visits?by=7")
+	p := browser.Open(t, fmt.Sprintf("http://127.0.0.1:%d/raft/", c.Port()+1001), window)
+	address := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", c.Port()+n) }
+	shows := func(id, text string) {
+		t.Helper()
+		var done bool
+		p.Run(fmt.Sprintf(`return until(() => $(%q).textContent.includes(%q), %[2]q).catch((e) => { throw e + ' in ' + document.body.innerText; })`, id, text), &done)
+	}
+	idOf := func(n int) (id string) {
+		p.Run(fmt.Sprintf(`return (await until(() => all('.member').find((m) => m.querySelector('b').textContent === %q))).id.slice(7)`, address(n)), &id)
+		return id
+	}
+	shows("summary", "; 1 member may fail")
+	p.Screenshot(name + "-well")
+	dead := idOf(3)
+	require.Equal(t, "true", p.See(`document.getElementById('replace-`+dead+`').disabled`), "without the token")
+	use(p, "token")
+	p.Type(token)
+	use(p, "use-token")
+	p.Until(`document.getElementById('unlock').hidden`)
+
+	c.Kill(3)
+	killed := time.Now()
+	shows("member-"+dead, "refuse")
+	t.Logf("the page shows the cause after %v", time.Since(killed))
+	require.Less(t, time.Since(killed), 3*time.Second)
+	shows("summary", "no other member may fail")
+	shows("advice", "Start member "+address(3)+" again")
+	p.Screenshot(name + "-killed")
+	require.Equal(t, "true", p.See(`document.documentElement.scrollWidth <= innerWidth`))
+
+	use(p, "replace-"+dead)
+	p.Type(address(4))
+	p.Screenshot(name + "-dialog")
+	use(p, "confirm")
+	c.Start(4)
+	shows("said", address(4)+" has taken the place of "+address(3))
+	shows("summary", "; 1 member may fail")
+	require.Equal(t, "3", p.See(`document.querySelectorAll('.member').length`))
+	require.Equal(t, "7", c.Must(t.Context(), http.MethodGet, 4, "visits"))
+
+	use(p, "lead-"+idOf(4))
+	shows("summary", "Member "+address(4)+" leads")
+	use(p, "verify")
+	shows("said", "The states of the members are equal.")
+	downloads := p.Downloads()
+	use(p, "backup")
+	shows("said", "The backup is sent")
+	var saved []string
+	require.Eventually(t, func() bool {
+		saved, _ = filepath.Glob(filepath.Join(downloads, "*.backup"))
+		return len(saved) == 1
+	}, time.Minute, 10*time.Millisecond)
+	backup, err := os.ReadFile(saved[0])
+	require.NoError(t, err)
+	require.Contains(t, string(backup), `{"visits":7}`)
+
+	c.Kill(2)
+	c.Kill(4)
+	shows("advice", "Writes are refused: 1 of 3 voters answer")
+	p.Screenshot(name + "-lost")
+	c.Kill(1)
+	shows("summary", "does not answer:")
+}
