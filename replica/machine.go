@@ -34,7 +34,8 @@ type Machine[C, R any] interface {
 }
 
 // Persistent is implemented by a Machine that keeps its state on disk, for example in a database.
-// After a restart, it continues with that state. Snapshots are taken only for other members and on demand.
+// After a restart, it continues with that state. Machine.Snapshot is called only for other members,
+// for Member.Backup and for Member.Verify.
 //
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
@@ -60,7 +61,7 @@ type Persistent interface {
 type Position struct{ Index, Term uint64 }
 
 // Positioned is implemented by a Machine that needs the place of its commands in the log, for example as
-// a version or a fencing token.
+// a version or a fencing token. Positions begin anew if a backup is restored in another cluster.
 type Positioned interface {
 	// At is called before each Apply, with the same position on all members. It is also called before
 	// each Restore, with the position of that snapshot. Members take their snapshots at different

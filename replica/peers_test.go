@@ -143,6 +143,33 @@ func TestPeersMayLoseTheNextDiskOnceAMemberAnswers(t *testing.T) {
 	})
 }
 
+func TestPeersFollowNewAddresses(t *testing.T) {
+	for name, addresses := range map[string][]string{
+		"one moves": {"member-1", "member-2", "new-3"}, "all move": {"new-1", "new-2", "new-3"}, "two swap": {"member-2", "member-1", "member-3"},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newPeers(t, 3)
+			for _, server := range servers(3) {
+				require.NoError(t, c.Stop(server))
+			}
+			start := func(server uint64) {
+				c.Start(server, lists(addresses...), func(cfg *replica.Config) { cfg.Address = addresses[server-1] })
+			}
+			for _, server := range servers(3) {
+				start(server)
+			}
+			c.whole(1, 2, 3)
+			time.Sleep(50 * tick)
+			for _, m := range c.Member(1).Status().Members {
+				assert.Equal(t, m.ID, c.id(uint64(slices.Index(addresses, m.Address)+1)))
+			}
+			c.Wipe(3)
+			start(3)
+			c.whole(1, 2, 3)
+		})
+	}
+}
+
 func TestPeersKeepTheirIDsInRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newPeers(t, 3)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 )
 
 func TestReadStale(t *testing.T) {
@@ -105,5 +106,20 @@ func TestReadOnFollowerNeedsNoHeartbeat(t *testing.T) {
 				require.Zero(t, time.Since(start), "member %d", id)
 			}
 		}
+	})
+}
+
+func TestReadLocalNeedsNoMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		require.NoError(t, c.Member(1).Snapshot(t.Context()))
+		for id := range uint64(3) {
+			c.stop(id + 1)
+		}
+		require.ErrorIs(t, c.Member(1).ReadLocal(t.Context(), func(Counters) {}), replica.ErrClosed)
+		visits := 0
+		require.NoError(t, c.Start(1).ReadLocal(t.Context(), func(c Counters) { visits = c["visits"] }))
+		assert.Equal(t, 1, visits)
 	})
 }

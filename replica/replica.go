@@ -35,7 +35,7 @@ type pending[R any] struct {
 }
 
 // Open starts a member from the data in cfg.Dir. The state machine must be new, and nothing else
-// may use it until the member ends. To begin with existing data, call Member.Restore: other members
+// may change it until the member ends. To begin with existing data, call Member.Restore: other members
 // never get a state that the machine had before Open.
 //
 // Open returns when the newest snapshot is restored. The log is applied afterwards. ctx limits only
@@ -137,11 +137,18 @@ func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 // ReadStale is like Read, but the state may be older, by up to maxAge: it includes every command
 // that was answered more than maxAge ago. If this member's state is new enough, ReadStale sends no
 // messages, and waits only if the state machine is being changed at that moment, until ctx ends. Time
-// during which the computer was suspended counts towards the age.
+// during which the computer was suspended counts towards the age. Only a Read shows how old the state is, so
+// the first call after a start needs a majority.
 func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f func(M)) error {
 	if !m.fresh.Within(host.Since(m.opened), maxAge) {
 		return m.Read(ctx, f)
 	}
+	return m.ReadLocal(ctx, f)
+}
+
+// ReadLocal is like Read, but sends no messages, and works without a majority. The state may have any age. Just
+// after a start, it may even be older than the one before.
+func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 	select {
 	case <-m.member.Ended():
 		return m.member.Err()

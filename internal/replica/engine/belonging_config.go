@@ -23,12 +23,18 @@ func (g *Group) followAddress() {
 	self := g.engine.self
 	address, logged := g.belonging.configured[self], g.members.Addresses[self]
 	switch {
-	case address == logged || !g.engine.dialable(address):
+	case address == logged || !g.engine.dialable(address) || g.belonging.peers != nil && len(g.members.Conf.GetVoters()) > 1 && slices.Contains(g.belonging.peers.list, address):
 		return
 	case len(g.members.Conf.GetVoters()) > 1 || g.engine.dialable(logged) && !g.record().recoveredAt(self, logged):
 		g.logger.Warn("new members may not reach this one", "why", MovedAdvice(logged, address))
 		return
 	}
+	g.proposeAddress(address)
+}
+
+// proposeAddress puts a new address of this member into the log.
+func (g *Group) proposeAddress(address string) {
+	self := g.engine.self
 	c, err := NewChange(raftpb.ConfChangeUpdateNode, self, ChangeDetails{Addresses: map[uint64]string{self: address}})
 	if err != nil {
 		g.engine.Remove(g, err)

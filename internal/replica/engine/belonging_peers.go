@@ -22,6 +22,7 @@ type peers struct {
 	// supplanted holds, for a voter, the last tick at which a stranger has claimed its address. It only
 	// serves to explain errors.
 	supplanted map[uint64]uint64
+	moved      bool // followPeers has proposed the address of this member
 }
 
 type applicant struct {
@@ -70,6 +71,8 @@ func (e *Engine) Identified(address string, there Identity) {
 		case p == nil:
 		case a == nil && p.applicants[address] != nil:
 			g.checkApplicant(address, there)
+		case a == nil && there.Address == address && g.members.Addresses[there.ID] != "" && e.dirOf(there.ID) != "":
+			e.out.Effects = append(e.out.Effects, HostsNamed{Addresses: map[uint64]string{there.ID: address}}) // its directory id is checked there
 		case a != nil && a.identified(address, there):
 			g.belonging.configured = a.members
 			g.introduceAgain()
@@ -244,4 +247,26 @@ func (g *Group) lostMajority() string {
 func (g *Group) isHealing() bool {
 	self, m := g.engine.self, g.members
 	return g.belonging.peers != nil && !g.leader.isSelf && (m.Adding(self) || m.Addresses[self] == "")
+}
+
+// followPeers is called every ElectionTicks ticks. It lets a cluster follow new addresses in Config.Peers. A member
+// without a leader looks for the others there. A member with a leader proposes its own new address, once.
+func (g *Group) followPeers() {
+	p, e := g.belonging.peers, g.engine
+	if p == nil || g.isRemoved() {
+		return
+	}
+	own, logged := g.belonging.configured[e.self], g.members.Addresses[e.self]
+	switch s := g.rn.BasicStatus(); {
+	case g.leader.id == raft.None && e.now >= g.leader.since+2*ElectionTicks:
+		for _, address := range p.list {
+			if address != own {
+				e.identify(address)
+			}
+		}
+	case g.leader.id == raft.None || g.applying.term < s.Term || g.applying.index < s.Commit:
+	case !p.moved && logged != "" && logged != own && slices.Contains(p.list, own):
+		p.moved = true
+		g.proposeAddress(own)
+	}
 }

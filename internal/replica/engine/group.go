@@ -265,6 +265,7 @@ func (g *Group) tick() {
 	}
 	if periodic {
 		g.askUnchecked()
+		g.followPeers()
 		g.watchStall()
 	}
 	if periodic && g.leader.isSelf {

@@ -153,7 +153,7 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 			return reached, nil
 		}
 		if len(usable) == 0 {
-			return nil, fmt.Errorf("replica: the machine has applied the log up to %d, but the log begins at %d: restore the data of the machine, or replace this member", applied, first)
+			return nil, fmt.Errorf("%w: the machine has applied the log up to %d, but the log begins at %d: put the data of the machine back, or replace this member", engine.ErrConfig, applied, first)
 		}
 	}
 	if r.disk == nil && len(usable) > 0 && usable[len(usable)-1].Stateless {
