@@ -1,0 +1,89 @@
+# Alert rules for Prometheus, for members and Hosts of package replica. Give each cluster a job of its own.
+# "raftctl status" names the cause of most alerts, and docs/replica/operating.md says what to do.
+groups:
+  - name: replica
+    rules:
+      - alert: ReplicaClusterDown
+        # Jobs may have any name. So this covers all that had a member within the last week.
+        expr: max by (job) (up) == 0 and on (job) last_over_time(replica_log_full[1w])
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "No member of {{ $labels.job }} answers Prometheus"}
+      - alert: ReplicaNoMajority
+        expr: max by (job, group) (replica_voters_up - replica_voters / 2) <= 0
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "No member of {{ $labels.job }} reaches a majority, so no command is answered: start the missing members"}
+      - alert: ReplicaNoLeader
+        expr: max by (job, group) (replica_leader_known) == 0 and max by (job, group) (replica_voters_up - replica_voters / 2) > 0
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "A majority of {{ $labels.job }} runs, but elects no leader, so no command is answered"}
+      - alert: ReplicaGroupsLeaderless
+        expr: replica_groups_leaderless > 0
+        for: 1m
+        labels: {severity: page}
+        annotations: {summary: "{{ $value }} groups on {{ $labels.instance }} have no leader, and answer no commands there"}
+      - alert: ReplicaDiverged
+        # Only a comparison finds this: set Config.VerifyEvery, or run "raftctl verify".
+        expr: max by (job, group) (replica_diverged) > 0
+        labels: {severity: page}
+        annotations: {summary: "The members of {{ $labels.job }} have different states: mend the machine, and replace the diverged members"}
+      - alert: ReplicaGroupsDiverged
+        expr: max by (job) (replica_groups_diverged) > 0
+        labels: {severity: page}
+        annotations: {summary: "In at least {{ $value }} groups of {{ $labels.job }}, the members have different states"}
+      - alert: ReplicaDiskFull
+        expr: replica_log_full == 1
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "The disk of {{ $labels.instance }} has no room for the log, so it refuses commands"}
+      - alert: ReplicaMemberDown
+        expr: up == 0 and on (job, instance) last_over_time(replica_log_full[1w])
+        for: 2m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} does not answer Prometheus"}
+      - alert: ReplicaPeerSilent
+        expr: count by (job, group, peer) (replica_peer_up == 0)
+        for: 1m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $value }} members of {{ $labels.job }} do not hear from member {{ $labels.peer }}: start it, or replace it"}
+      - alert: ReplicaMemberWithoutLeader
+        expr: replica_leader_known == 0 and on (job, group) replica_leader == 1
+        for: 2m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} knows no leader, although there is one: it is cut off, or waits to be added"}
+      - alert: ReplicaGroupsStopped
+        expr: replica_groups_stopped > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $value }} groups have data on {{ $labels.instance }}, but do not run"}
+      - alert: ReplicaLeaderUnstable
+        expr: sum by (job, group) (increase(replica_elections_won_total[15m]) and replica_term) > 5
+        labels: {severity: warn}
+        annotations: {summary: "The leader of {{ $labels.job }} changes often: check the network and the disks, or raise Config.Tick"}
+      - alert: ReplicaPeerLags
+        expr: replica_peer_lag_entries > 50000 and replica_peer_up == 1
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "Member {{ $labels.peer }} of {{ $labels.job }} lacks {{ $value }} committed entries"}
+      - alert: ReplicaSlowToApply
+        expr: replica_apply_backlog_entries > 10000
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "The machine on {{ $labels.instance }} still has to apply {{ $value }} entries"}
+      - alert: ReplicaSlowDisk
+        expr: histogram_quantile(0.99, rate(replica_log_sync_duration_seconds_bucket[5m])) > 0.25
+        for: 10m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} takes {{ $value | humanizeDuration }} to sync its log"}
+      - alert: ReplicaCallsFail
+        expr: rate(replica_failed_calls_total[5m]) > 1
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "On {{ $labels.instance }}, {{ $value | humanize }} calls per second fail"}
+      - alert: ReplicaCertificateExpires
+        # For certificates that last less than a month, choose a shorter time.
+        expr: replica_certificate_expiry_timestamp_seconds - time() < 14 * 86400
+        labels: {severity: warn}
+        annotations: {summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}: renew it"}
