@@ -14,9 +14,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
+	replicacerts "github.com/raft/raft/replica/certs"
 )
 
 type streams struct {
@@ -69,7 +71,7 @@ func (c command) run(ctx context.Context, name string, args []string, s streams)
 	set := flag.NewFlagSet("raftexample "+name, flag.ContinueOnError)
 	set.SetOutput(io.Discard)
 	work := c.flags(set)
-	rest, err := parseMixed(set, args)
+	rest, err := cmdline.Parse(set, args)
 	if errors.Is(err, flag.ErrHelp) {
 		return help([]string{name}, s)
 	}
@@ -110,23 +112,6 @@ func advice(err error) string {
 	return ""
 }
 
-// parseMixed parses flags at any position before --, and returns the other arguments.
-func parseMixed(set *flag.FlagSet, args []string) (rest []string, err error) {
-	for {
-		if err := set.Parse(args); err != nil {
-			return nil, err
-		}
-		behind := set.Args()
-		if len(behind) == 0 {
-			return rest, nil
-		}
-		if parsed := len(args) - len(behind); parsed > 0 && args[parsed-1] == "--" {
-			return append(rest, behind...), nil
-		}
-		rest, args = append(rest, behind[0]), behind[1:]
-	}
-}
-
 const remoteUsage = `
 Flags for all commands that ask a cluster:
   --endpoints LIST   where members serve clients: one after the other is asked
@@ -164,7 +149,7 @@ func remoteFlags(set *flag.FlagSet) *remote {
 // remoteFlagsWith declares the flags that say how to reach a cluster, with these default endpoints.
 func remoteFlagsWith(set *flag.FlagSet, endpoints ...string) *remote {
 	r := &remote{endpoints: listFlag{items: endpoints}}
-	if named := items(os.Getenv(endpointsVariable)); len(named) > 0 {
+	if named := cmdline.Items(os.Getenv(endpointsVariable)); len(named) > 0 {
 		r.endpoints.items = named
 	}
 	set.Func("endpoints", "", r.endpoints.Set)
@@ -213,29 +198,10 @@ func (r *remote) config() (client.Config, error) {
 // clientTLS returns the TLS configuration of a client. If no files are named, it returns nil, so
 // that the system's authorities apply.
 func clientTLS(files certs.Files) (*tls.Config, error) {
-	if !files.Enabled() {
-		return nil, nil
-	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
-	if files.CA != "" {
-		pool, err := certs.LoadAuthorities(files.CA)
-		if err != nil {
-			return nil, err
-		}
-		cfg.RootCAs = pool
-	}
-	if files.Cert == "" && files.Key == "" {
-		return cfg, nil
-	}
-	if files.Cert == "" || files.Key == "" {
+	if (files.Cert == "") != (files.Key == "") {
 		return nil, usagef("--cert and --key: one needs the other")
 	}
-	cert, err := certs.LoadPair(files.Cert, files.Key)
-	if err != nil {
-		return nil, err
-	}
-	cfg.Certificates = []tls.Certificate{cert}
-	return cfg, nil
+	return replicacerts.Files(files).ClientConfig()
 }
 
 // newClient turns errors of client.New into usage errors.

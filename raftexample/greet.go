@@ -5,11 +5,11 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"io/fs"
 	"net"
 	"path/filepath"
 	"strings"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/member"
 )
@@ -17,17 +17,7 @@ import (
 // greets reports whether to print instructions for the user. A person is probably trying out the
 // program if the output is a terminal and the log is not in JSON.
 func (o *options) greets(stdout io.Writer) bool {
-	return o.format != formatJSON && isTerminal(stdout)
-}
-
-// isTerminal reports whether a stream is a terminal or another character device.
-func isTerminal(stream any) bool {
-	f, ok := stream.(interface{ Stat() (fs.FileInfo, error) })
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&fs.ModeCharDevice != 0
+	return o.format != formatJSON && cmdline.IsTerminal(stdout)
 }
 
 // greet prints how to use the cluster, as soon as there is a leader.

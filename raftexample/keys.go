@@ -12,6 +12,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -76,7 +77,7 @@ func keyOf(arg string, encoded bool) (string, error) {
 }
 
 func readValue(s streams) ([]byte, error) {
-	if isTerminal(s.in) && isTerminal(s.err) {
+	if cmdline.IsTerminal(s.in) && cmdline.IsTerminal(s.err) {
 		_, _ = fmt.Fprintln(s.err, "Type the value, and end it with Enter and Ctrl-D. Ctrl-C writes nothing.")
 	}
 	return io.ReadAll(io.LimitReader(s.in, httpapi.MaxValueBytes+1))

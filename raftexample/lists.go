@@ -8,24 +8,14 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
 // If a flag with a list is given several times, its lists are joined. A list may come from a file
 // with one item on each line.
-
-// items splits a list at commas, semicolons and white space. It ignores byte-order marks. A mark
-// can appear if the list comes from a UTF-16 file: some shells drop the zero bytes of such a file,
-// but keep its mark.
-func items(list string) []string {
-	list = strings.TrimPrefix(strings.TrimPrefix(list, "\xff\xfe"), "\xfe\xff")
-	return strings.FieldsFunc(list, func(r rune) bool {
-		return r == ',' || r == ';' || unicode.IsSpace(r) || r == '\ufeff' // a byte-order mark
-	})
-}
 
 // listFlag is a list of strings. The first use of the flag replaces the default.
 type listFlag struct {
@@ -34,7 +24,7 @@ type listFlag struct {
 }
 
 func (f *listFlag) Set(list string) error {
-	more := items(list)
+	more := cmdline.Items(list)
 	if len(more) == 0 {
 		return errors.New("the list is empty")
 	}
@@ -56,7 +46,7 @@ var errNotUTF8 = errors.New("this is no text in UTF-8: save the file as that, or
 var blanksAroundEqual = regexp.MustCompile(`\s*=\s*`)
 
 func (f *clusterFlag) Set(list string) error {
-	parts := items(blanksAroundEqual.ReplaceAllString(list, "="))
+	parts := cmdline.Items(blanksAroundEqual.ReplaceAllString(list, "="))
 	if len(parts) == 0 {
 		return errors.New("it names no member")
 	}

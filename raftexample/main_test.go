@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// terminal is a file that isTerminal treats as a terminal.
+// terminal is a file that cmdline.IsTerminal treats as a terminal.
 type terminal struct{ *os.File }
 
 func (terminal) Stat() (fs.FileInfo, error) { return os.Stat(os.DevNull) }

@@ -23,17 +23,44 @@ func LoadPair(certFile, keyFile string) (tls.Certificate, error) {
 	return files.pair(c)
 }
 
-// LoadAuthorities reads the certificates of authorities from a file.
-func LoadAuthorities(file string) (*x509.CertPool, error) {
+// LoadCertificates reads all certificates in a file, which must have at least one.
+func LoadCertificates(file string) ([]*x509.Certificate, error) {
 	data, err := os.ReadFile(file)
 	if err != nil {
 		return nil, err
 	}
-	all, err := authorities(file, data)
+	return authorities(file, data)
+}
+
+// LoadAuthorities reads the certificates of authorities from a file.
+func LoadAuthorities(file string) (*x509.CertPool, error) {
+	all, err := LoadCertificates(file)
 	if err != nil {
 		return nil, err
 	}
 	return poolOf(all), nil
+}
+
+// ClientConfig reads the files once, for an ordinary client such as one of HTTPS. Without CA, the
+// authorities of the system apply. Cert and Key may be empty. If all three are, the result is nil.
+func (f Files) ClientConfig() (config *tls.Config, err error) {
+	if f == (Files{}) {
+		return nil, nil
+	}
+	config = &tls.Config{MinVersion: tls.VersionTLS12}
+	if f.CA != "" {
+		if config.RootCAs, err = LoadAuthorities(f.CA); err != nil {
+			return nil, err
+		}
+	}
+	if f.Cert != "" || f.Key != "" {
+		pair, err := LoadPair(f.Cert, f.Key)
+		if err != nil {
+			return nil, err
+		}
+		config.Certificates = []tls.Certificate{pair}
+	}
+	return config, nil
 }
 
 func poolOf(authorities []*x509.Certificate) *x509.CertPool {

@@ -1,0 +1,175 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"time"
+
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/wholefile"
+)
+
+// stream is the name of the standard input or output.
+const stream = "-"
+
+func size(bytes int64) string { return advice.Size(uint64(bytes)) }
+
+var errNoBackup = errors.New("this is no backup of package replica. If it is compressed, unpack it")
+
+// scan reads a backup to its end, checks it, and describes it. verb is for the report of its progress.
+func (s *session) scan(r io.Reader, verb string) (string, error) {
+	p := s.startProgress(func(n int64) string { return verb + " " + size(n) })
+	b, err := snapshot.ReadBackup(io.Discard, io.TeeReader(r, p))
+	p.end()
+	switch {
+	case err != nil:
+		return "", err
+	case b == nil:
+		return "", errNoBackup
+	}
+	text := fmt.Sprintf("%s, index %d", size(p.bytes.Load()), b.Index)
+	if b.Group != 0 {
+		text += fmt.Sprintf(" of group %d", b.Group)
+	}
+	if b.Cluster != "" {
+		text += " of cluster " + b.Cluster
+	}
+	if !b.Taken.IsZero() {
+		text += ", taken " + b.Taken.Format(time.RFC3339)
+	}
+	return text, nil
+}
+
+func (s *session) backup(ctx context.Context, args []string) error {
+	path := args[0]
+	if s.check {
+		return s.checkBackup(path)
+	}
+	switch info, err := os.Stat(path); {
+	case path == stream && cmdline.IsTerminal(s.out):
+		return usagef("a backup is not for a terminal: name a file, or redirect the output")
+	case path == stream || err != nil:
+	case !info.Mode().IsRegular():
+		return usagef("%s is no regular file: name a file, or - for the standard output", path)
+	case !s.force:
+		return fmt.Errorf("%s exists: choose another name, or give --force", path)
+	}
+	a, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	var about string
+	download := func(w io.Writer) error {
+		ctx, cancel, parameters := s.limit(ctx)
+		defer cancel()
+		body, err := a.send(ctx, "backup", parameters, nil)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		about, err = s.scan(io.TeeReader(body, w), "received")
+		return err
+	}
+	report := s.printf
+	if path == stream {
+		report, err = s.notef, download(s.out)
+	} else {
+		err = wholefile.Write(path, 0o600, download)
+	}
+	if err != nil {
+		return fmt.Errorf("no backup from %s: %w", a.url, err)
+	}
+	report("%s: %s\n", path, about)
+	return nil
+}
+
+func (s *session) checkBackup(path string) error {
+	in := s.in
+	if path != stream {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		in = f
+	}
+	about, err := s.scan(in, "checked")
+	if err != nil {
+		return fmt.Errorf("%s: %w", path, err)
+	}
+	s.printf("%s is whole: %s\n", path, about)
+	return nil
+}
+
+// source is what restore sends.
+type source struct {
+	io.Reader
+	about string
+	size  int64 // 0 if it is not known
+}
+
+// examine checks a file, so that the user learns what it holds before confirming. A pipe can be read only once,
+// and is checked by the member alone.
+func (s *session) examine(f *os.File) (source, error) {
+	info, err := f.Stat()
+	switch {
+	case err != nil:
+		return source{}, err
+	case info.IsDir():
+		return source{}, errors.New("this is a directory, and no backup")
+	case !info.Mode().IsRegular():
+		return source{Reader: f, about: f.Name()}, nil
+	}
+	about, err := s.scan(io.NewSectionReader(f, 0, info.Size()), "checked")
+	if errors.Is(err, errNoBackup) && s.bare {
+		about, err = "a bare state of "+size(info.Size()), nil
+	} else if errors.Is(err, errNoBackup) {
+		err = fmt.Errorf("%w. If it holds the bare state of the machine, give --bare", err)
+	}
+	return source{f, fmt.Sprintf("%s (%s)", f.Name(), about), info.Size()}, err
+}
+
+func (s *session) restore(ctx context.Context, args []string) error {
+	from := source{Reader: s.in, about: "the standard input"}
+	if path := args[0]; path != stream {
+		f, err := os.Open(path)
+		if err != nil {
+			return err
+		}
+		defer f.Close()
+		if from, err = s.examine(f); err != nil {
+			return fmt.Errorf("%s: %w", path, err)
+		}
+	} else if !s.yes {
+		return usagef("the standard input holds the backup, so confirm with --yes")
+	}
+	a, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	target := "cluster " + a.Cluster
+	if a.Totals != nil {
+		return usagef("this is a Host with many groups: choose one with --group")
+	} else if a.Group != nil {
+		target = fmt.Sprintf("group %d, %s,", *a.Group, target)
+	}
+	s.notef("The state of %s at %s will be lost, and replaced by %s.\n", target, a.url.Host, from.about)
+	if err := s.confirm(ctx); err != nil {
+		return err
+	}
+	p := s.startProgress(func(n int64) string {
+		switch {
+		case from.size == 0:
+			return "sent " + size(n)
+		case n < from.size:
+			return fmt.Sprintf("sent %s of %s", size(n), size(from.size))
+		}
+		return fmt.Sprintf("sent %s; the members are taking the state", size(n))
+	})
+	return s.post(ctx, a, "restore", io.TeeReader(from, p), p)
+}

@@ -1,0 +1,240 @@
+package main
+
+import (
+	"context"
+	"crypto/x509"
+	"fmt"
+	"net"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/replica/certs"
+)
+
+// The directory of --dir holds the authority as ca.crt and ca.key, and a directory for each certificate, with
+// the files that certs.In names.
+
+func authorityName() string { return "raftctl authority of " + time.Now().UTC().Format(time.RFC3339) }
+
+func (s *session) openAuthority() (*certs.Authority, error) {
+	return certs.OpenAuthority(filepath.Join(s.dir, "ca.crt"), filepath.Join(s.dir, "ca.key"), authorityName())
+}
+
+// issued is a certificate in a directory below the authority.
+type issued struct {
+	dir string
+	*x509.Certificate
+}
+
+func readIssued(dir string) (issued, error) {
+	files := certs.In(dir)
+	all, err := certs.LoadCertificates(files.Cert) // not the key, so that renew mends a pair that a crash has left
+	if err != nil {
+		return issued{}, err
+	}
+	return issued{dir, all[0]}, nil
+}
+
+func (c issued) hosts() []string {
+	hosts := slices.Clone(c.DNSNames)
+	for _, ip := range c.IPAddresses {
+		hosts = append(hosts, ip.String())
+	}
+	return hosts
+}
+
+// existing returns the authority, which must exist, and its certificates.
+func (s *session) existing() (_ *certs.Authority, all []issued, _ error) {
+	if _, err := os.Stat(filepath.Join(s.dir, "ca.key")); err != nil {
+		return nil, nil, fmt.Errorf("%w: name the directory of the authority with --dir, or make one with \"raftctl certs issue HOST...\"", err)
+	}
+	entries, err := os.ReadDir(s.dir)
+	if err != nil {
+		return nil, nil, err
+	}
+	for _, entry := range entries {
+		dir := filepath.Join(s.dir, entry.Name())
+		if _, err := os.Stat(certs.In(dir).Cert); err != nil && (os.IsNotExist(err) || !entry.IsDir()) {
+			continue
+		}
+		c, err := readIssued(dir)
+		if err != nil {
+			return nil, nil, err
+		}
+		all = append(all, c)
+	}
+	a, err := s.openAuthority()
+	return a, all, err
+}
+
+var hostName = regexp.MustCompile(`^(\*\.)?\w[\w-]*(\.\w[\w-]*)*$`)
+
+// parseHosts returns the names and IP addresses in lists of hosts or addresses.
+func parseHosts(args []string) (hosts []string, _ error) {
+	for _, arg := range args {
+		for _, item := range cmdline.Items(arg) {
+			host := strings.Trim(item, `"'`)
+			if name, port, err := net.SplitHostPort(host); err == nil {
+				if _, err := strconv.ParseUint(port, 10, 16); err == nil {
+					host = name
+				}
+			}
+			if ip := net.ParseIP(strings.Trim(host, "[]")); ip != nil {
+				host = ip.String()
+			} else if host = strings.TrimSuffix(host, "."); !hostName.MatchString(host) {
+				return nil, usagef("%q is no host name, IP address or host:port", item)
+			}
+			hosts = append(hosts, strings.ToLower(host))
+		}
+	}
+	if len(hosts) == 0 {
+		return nil, usagef("the list of hosts is empty")
+	}
+	return hosts, nil
+}
+
+func (s *session) checkDays() error {
+	if s.days < 1 || s.days > 3650 {
+		return usagef("--days must be from 1 to 3650")
+	}
+	return nil
+}
+
+func (s *session) issue(_ context.Context, args []string) error {
+	hosts, err := parseHosts(args)
+	switch {
+	case err != nil:
+		return err
+	case s.checkDays() != nil:
+		return s.checkDays()
+	case !filepath.IsLocal(s.name) || filepath.Base(s.name) != s.name || s.name == ".":
+		return usagef("--name %q: this is no plain name for a directory", s.name)
+	}
+	dir := filepath.Join(s.dir, s.name)
+	if former, err := readIssued(dir); err == nil {
+		// A new authority would replace the certificate by one that no member accepts.
+		if _, _, err := s.existing(); err != nil {
+			return err
+		}
+		hosts = append(former.hosts(), hosts...)
+	} else if !os.IsNotExist(err) {
+		return err
+	}
+	a, err := s.openAuthority()
+	if err == nil {
+		err = s.write(a, dir, hosts)
+	}
+	if err == nil {
+		s.printf("Copy %s to the machines, for certs.Load. Keep %s off them.\n", dir, filepath.Join(s.dir, "ca.key"))
+	}
+	return err
+}
+
+// write writes the three files of a certificate.
+func (s *session) write(a *certs.Authority, dir string, hosts []string) error {
+	files := certs.In(dir)
+	if err := a.WriteTrusted(files.CA); err != nil {
+		return err
+	}
+	if err := a.Issue(files.Cert, files.Key, certs.ForHosts(filepath.Base(dir), hosts), time.Duration(s.days)*24*time.Hour); err != nil {
+		return err
+	}
+	c, err := readIssued(dir)
+	if err == nil {
+		s.printf("%s: until %s, for %s\n", dir, c.NotAfter.Format(time.DateOnly), strings.Join(c.hosts(), " "))
+	}
+	return err
+}
+
+func (s *session) renew(context.Context, []string) error {
+	if err := s.checkDays(); err != nil {
+		return err
+	}
+	a, all, err := s.existing()
+	if err != nil {
+		return err
+	}
+	if len(all) == 0 {
+		return fmt.Errorf("%s has no certificate: make one with \"raftctl certs issue HOST...\"", s.dir)
+	}
+	for _, c := range all {
+		if err := s.write(a, c.dir, c.hosts()); err != nil {
+			return err
+		}
+	}
+	s.printf("Copy the files to the machines. The members need no restart.\n")
+	return nil
+}
+
+func (s *session) rotate(context.Context, []string) error {
+	a, all, err := s.existing()
+	if err == nil {
+		err = a.Rotate(authorityName())
+	}
+	if err != nil {
+		return err
+	}
+	return s.spreadTrust(a, all, `A new authority is trusted, beside the former one. Copy the files to all machines, and only then run "raftctl certs renew".`)
+}
+
+func (s *session) dropFormer(context.Context, []string) error {
+	a, all, err := s.existing()
+	if err != nil {
+		return err
+	}
+	for _, c := range all {
+		if c.CheckSignatureFrom(a.Trusted()[0]) != nil {
+			return fmt.Errorf("a former authority has signed %s: first run \"raftctl certs renew\", and copy the files to all machines", c.dir)
+		}
+	}
+	if err := a.DropFormer(); err != nil {
+		return err
+	}
+	return s.spreadTrust(a, all, "Only the newest authority is trusted. Copy the files to all machines.")
+}
+
+func (s *session) spreadTrust(a *certs.Authority, all []issued, done string) error {
+	for _, c := range all {
+		if err := a.WriteTrusted(certs.In(c.dir).CA); err != nil {
+			return err
+		}
+	}
+	s.printf("%s\n", done)
+	return nil
+}
+
+func (s *session) listCerts(context.Context, []string) error {
+	a, all, err := s.existing()
+	if err != nil {
+		return err
+	}
+	var rows [][]any
+	status := 0
+	add := func(name string, c *x509.Certificate, about string) {
+		state := "valid"
+		if left := time.Until(c.NotAfter); left < 0 {
+			state, status = "expired", exitCritical
+		} else if left < c.NotAfter.Sub(c.NotBefore)/3 {
+			state, status = "expires soon", max(status, exitWarning)
+		}
+		rows = append(rows, []any{name, c.NotAfter.Format(time.DateOnly), state, about})
+	}
+	trusted := a.Trusted()
+	add("authority", trusted[0], "-")
+	for _, c := range trusted[1:] {
+		rows = append(rows, []any{"former authority", c.NotAfter.Format(time.DateOnly), "still trusted", "-"})
+	}
+	for _, c := range all {
+		add(c.dir, c.Certificate, strings.Join(c.hosts(), " "))
+	}
+	if s.table("CERTIFICATE\tUNTIL\tSTATE\tHOSTS", rows); status != 0 {
+		return &exit{status: status}
+	}
+	return nil
+}

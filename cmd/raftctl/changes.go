@@ -1,0 +1,99 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/url"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+func (s *session) add(ctx context.Context, args []string) error {
+	id, err := parseID(args[0])
+	if err != nil {
+		return err
+	}
+	return s.change(ctx, "add", admin.Change{ID: id, Address: args[1]})
+}
+
+func (s *session) replace(ctx context.Context, args []string) error {
+	id, err := parseID(args[1])
+	if err != nil {
+		return err
+	}
+	return s.change(ctx, "replace", admin.Change{Member: args[0], ID: id, Address: args[2]})
+}
+
+func (s *session) remove(ctx context.Context, args []string) error {
+	return s.change(ctx, "remove", admin.Change{Member: args[0]})
+}
+
+func (s *session) move(ctx context.Context, args []string) error {
+	return s.change(ctx, "move", admin.Change{Member: args[0], Address: args[1]})
+}
+
+func (s *session) lead(ctx context.Context, args []string) error {
+	return s.change(ctx, "lead", admin.Change{Member: strings.Join(args, "")})
+}
+
+func (s *session) verify(ctx context.Context, _ []string) error {
+	return s.change(ctx, "verify", admin.Change{})
+}
+
+func (s *session) snapshot(ctx context.Context, _ []string) error {
+	return s.change(ctx, "snapshot", admin.Change{})
+}
+
+func parseID(text string) (admin.ID, error) {
+	id, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
+	if err != nil || id == 0 {
+		return 0, usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0", text)
+	}
+	return admin.ID(id), nil
+}
+
+func (s *session) change(ctx context.Context, route string, c admin.Change) error {
+	c.NonVoter, c.Force = s.nonVoter, s.force
+	body, err := json.Marshal(c)
+	if err != nil {
+		return err
+	}
+	a, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	p := s.startProgress(func(int64) string { return "waiting for " + a.url.Host })
+	return s.post(ctx, a, route, bytes.NewReader(body), p)
+}
+
+// post makes a call that may change the cluster, ends p, and prints the result.
+func (s *session) post(ctx context.Context, a *answer, route string, body io.Reader, p *progress) error {
+	ctx, cancel, parameters := s.limit(ctx)
+	defer cancel()
+	var result admin.Result
+	err := a.call(ctx, route, parameters, body, &result)
+	p.end()
+	if _, answered := errors.AsType[*admin.Error](err); err != nil && !answered {
+		return &exit{exitUnknown, fmt.Sprintf("%s: %v", a.url, err)}
+	}
+	if err == nil {
+		s.printf("%s\n", result.Message)
+	}
+	return err
+}
+
+// limit applies --timeout to a call. The member gives up first, because its error says what it has waited for.
+func (s *session) limit(ctx context.Context) (context.Context, context.CancelFunc, url.Values) {
+	if s.timeout == 0 {
+		return ctx, func() {}, nil
+	}
+	ctx, cancel := context.WithTimeoutCause(ctx, s.timeout+2*time.Second, fmt.Errorf("no answer within %v", s.timeout))
+	return ctx, cancel, url.Values{"timeout": {s.timeout.String()}}
+}

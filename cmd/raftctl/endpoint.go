@@ -1,0 +1,177 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+// endpoint is the handler of one member or host.
+type endpoint struct {
+	url    *url.URL
+	client *http.Client
+	token  string
+}
+
+// send returns the body of a successful answer. With a body, the request is a POST.
+func (e *endpoint) send(ctx context.Context, route string, parameters url.Values, body io.Reader) (io.ReadCloser, error) {
+	u, query, method := e.url.JoinPath(route), e.url.Query(), http.MethodGet
+	for name, values := range parameters {
+		query[name] = values
+	}
+	if u.RawQuery = query.Encode(); body != nil {
+		method = http.MethodPost
+	}
+	request, err := http.NewRequestWithContext(ctx, method, u.String(), body)
+	if err != nil {
+		return nil, err
+	}
+	if e.token != "" {
+		request.Header.Set("Authorization", "Bearer "+e.token)
+	}
+	response, err := e.client.Do(request)
+	if err != nil {
+		return nil, fmt.Errorf("%w%s", errors.Unwrap(err), remedy(err)) // without the URL, which callers add
+	}
+	if response.StatusCode == http.StatusOK {
+		return response.Body, nil
+	}
+	defer response.Body.Close()
+	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // the status is the error
+	if refusal := new(admin.Error); json.Unmarshal(text, refusal) == nil && refusal.Code != "" && refusal.Message != "" {
+		return nil, e.explain(refusal)
+	}
+	if strings.Contains(string(text), "HTTP request to an HTTPS server") {
+		return nil, errors.New("the server has TLS: use https://, and give its authority with --ca")
+	}
+	return nil, fmt.Errorf("the answer is %q: %w", response.Status, errNoHandler)
+}
+
+var errNoHandler = errors.New("the URL must end with the path of admin.Handler, such as /raft/")
+
+// remedy returns what to add to the error of a connection.
+func remedy(err error) string {
+	_, unknown := errors.AsType[x509.UnknownAuthorityError](err)
+	_, wrongName := errors.AsType[x509.HostnameError](err)
+	switch text := err.Error(); {
+	case errors.Is(err, http.ErrSchemeMismatch):
+		return ": the server has no TLS, so use http://"
+	case unknown:
+		return ": give the authority of the server with --ca"
+	case wrongName:
+		return ": use a name that the certificate has, or add this one with \"raftctl certs issue\""
+	case strings.Contains(text, "remote error: tls: ") && strings.Contains(text, "certificate"):
+		return ": give --cert and --key, of an authority that the server knows. Or is this the port for the other members?"
+	}
+	return ""
+}
+
+// explain adds the flag that would help to a refusal.
+func (e *endpoint) explain(refusal *admin.Error) *admin.Error {
+	switch {
+	case refusal.Code == admin.CodeToken && e.token == "":
+		refusal.Message = "this needs the token: give --token-file, or set RAFTCTL_TOKEN"
+	case refusal.Code == admin.CodeInvalid:
+		refusal.Message = strings.Replace(refusal.Message, "the parameter group=N", "--group N", 1)
+	}
+	return refusal
+}
+
+// call sends a request, and decodes its answer.
+func (e *endpoint) call(ctx context.Context, route string, parameters url.Values, body io.Reader, result any) error {
+	answer, err := e.send(ctx, route, parameters, body)
+	if err != nil {
+		return err
+	}
+	defer answer.Close()
+	text, err := io.ReadAll(answer)
+	if err == nil && json.Unmarshal(text, result) != nil {
+		err = fmt.Errorf("the answer is not the expected JSON: %w", errNoHandler)
+	}
+	return err
+}
+
+// answer is the status that an endpoint has given.
+type answer struct {
+	*endpoint
+	admin.Status
+	err error
+}
+
+const (
+	// statusTimeout is how long an endpoint may take for its status, unless --timeout is set.
+	statusTimeout = 10 * time.Second
+	// stragglers is how long choose waits for the other endpoints once it has a useful answer.
+	stragglers = time.Second
+)
+
+// rank is higher for a member that is more useful. It is 0 after an error.
+func (a *answer) rank() int {
+	switch {
+	case a == nil || a.err != nil:
+		return 0
+	case len(a.Members) == 0:
+		return 1
+	case a.Leader == 0 && a.Totals == nil:
+		return 2
+	}
+	return 3
+}
+
+// choose asks all endpoints at once for their status, and returns the first of the most useful answers. So
+// a change goes to one member that works, and is never sent twice.
+func choose(ctx context.Context, all []*endpoint, timeout time.Duration) (*answer, error) {
+	timeout = cmp.Or(timeout, statusTimeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
+	defer cancel()
+	answers, arrived := make([]*answer, len(all)), make(chan *answer)
+	for i, e := range all {
+		a := &answer{endpoint: e}
+		answers[i] = a
+		go func() {
+			if a.err = e.call(ctx, "status", nil, nil, &a.Status); a.err == nil && a.Level == "" {
+				a.err = fmt.Errorf("the answer is no status: %w", errNoHandler)
+			}
+			arrived <- a
+		}()
+	}
+	for range all {
+		if (<-arrived).rank() > 1 {
+			defer time.AfterFunc(stragglers, cancel).Stop()
+		}
+	}
+	return best(answers)
+}
+
+func best(answers []*answer) (chosen *answer, _ error) {
+	var failures []error
+	var named *answer // the last one that has named its cluster
+	for _, a := range answers {
+		switch {
+		case a.err != nil:
+			failures = append(failures, fmt.Errorf("%s: %w", a.url, a.err))
+		case a.Cluster != "" && named != nil && a.Cluster != named.Cluster:
+			return nil, &exit{exitCritical, fmt.Sprintf("%s is in cluster %s, but %s is in cluster %s: correct the URLs, or stop the members of the cluster that should not run",
+				named.url, named.Cluster, a.url, a.Cluster)}
+		case a.Cluster != "":
+			named = a
+		}
+		if a.rank() > chosen.rank() {
+			chosen = a
+		}
+	}
+	if chosen == nil {
+		return nil, errors.Join(failures...)
+	}
+	return chosen, nil
+}

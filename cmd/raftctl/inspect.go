@@ -1,0 +1,200 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/textfile"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
+)
+
+// stored describes the log of one group in one directory. A list of them is the output of inspect --json.
+type stored struct {
+	Machine string   `json:"machine"`
+	Dir     string   `json:"dir"`
+	Group   admin.ID `json:"group"`
+	ID      admin.ID `json:"id"`
+	Cluster string   `json:"cluster"`
+	// Unusable says why no recovery can begin with this log.
+	Unusable string         `json:"unusable,omitempty"`
+	Log      admin.Log      `json:"log"`
+	Members  []storedMember `json:"members"`
+
+	// report is set if this comes from a file, and not from the directory itself.
+	report bool
+}
+
+type storedMember struct {
+	ID      admin.ID `json:"id"`
+	Address string   `json:"address"`
+	Voter   bool     `json:"voter"`
+}
+
+func (l *stored) place() string {
+	if l.report {
+		return l.Machine + ":" + l.Dir
+	}
+	return l.Dir
+}
+
+// readLogs returns what a directory holds, or what a file with the output of inspect --json says.
+func readLogs(path string) (logs []*stored, _ error) {
+	info, err := os.Stat(path)
+	if err != nil {
+		return nil, err
+	}
+	if !info.IsDir() {
+		return readReport(path)
+	}
+	if err := checkOwner(path, info); err != nil {
+		return nil, err
+	}
+	groups, err := replica.Inspect(path)
+	switch {
+	case errors.Is(err, raftlog.ErrLocked):
+		return nil, fmt.Errorf("%s is in use: stop its member, or ask it with \"raftctl status\"", path)
+	case errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%s is not the Config.Dir of a member: %w", path, err)
+	case err != nil:
+		return nil, fmt.Errorf("%s: %w", path, err)
+	case len(groups) == 0:
+		return nil, fmt.Errorf("%s holds no log, because its member has never taken part in a cluster", path)
+	}
+	machine, _ := os.Hostname() // only for people
+	for _, g := range groups {
+		l := &stored{Machine: machine, Dir: path, Group: admin.ID(g.Group), ID: admin.ID(g.ID), Cluster: g.Cluster, Unusable: g.Stopped, Log: admin.Log{
+			Term: g.Term, FirstIndex: g.FirstIndex, LastIndex: g.LastIndex, LastTerm: g.LastTerm, Committed: g.Committed, Snapshot: g.Snapshot,
+		}}
+		for _, m := range g.Members {
+			l.Members = append(l.Members, storedMember{admin.ID(m.ID), m.Address, m.Voter})
+		}
+		if !slices.ContainsFunc(l.Members, func(m storedMember) bool { return m.ID == l.ID }) {
+			l.Unusable = cmp.Or(l.Unusable, "it has never been added, or was removed")
+		}
+		logs = append(logs, l)
+	}
+	return logs, nil
+}
+
+func readReport(path string) (logs []*stored, _ error) {
+	text, err := textfile.Read(path)
+	if err != nil {
+		return nil, err
+	}
+	err = json.Unmarshal(text, &logs)
+	if err != nil || len(logs) == 0 || slices.ContainsFunc(logs, func(l *stored) bool { return l == nil || l.ID == 0 }) {
+		return nil, errors.Join(fmt.Errorf("%s is neither a directory nor the output of \"raftctl inspect --json\" with a log", path), err)
+	}
+	for _, l := range logs {
+		l.report = true
+	}
+	return logs, nil
+}
+
+// rivals are the logs of one group, the best for a recovery first.
+type rivals []*stored
+
+// gather returns the logs of each group that --group allows, by ascending group. It also returns those of
+// the other paths if some cannot be read.
+func (s *session) gather(paths []string) (all []rivals, err error) {
+	byGroup := map[admin.ID]rivals{}
+	for _, path := range paths {
+		logs, failure := readLogs(filepath.Clean(path))
+		err = errors.Join(err, failure)
+		for _, l := range logs {
+			if len(s.groups) == 0 || slices.Contains(s.groups, uint64(l.Group)) {
+				byGroup[l.Group] = append(byGroup[l.Group], l)
+			}
+		}
+	}
+	for _, group := range s.groups {
+		if byGroup[admin.ID(group)] == nil {
+			err = errors.Join(err, fmt.Errorf("no directory has a log of group %d", group))
+		}
+	}
+	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
+		all = append(all, slices.SortedFunc(slices.Values(byGroup[group]), compareLogs))
+	}
+	return all, err
+}
+
+// compareLogs orders the better log first. The id decides between equal ones, so that each machine chooses the same.
+func compareLogs(a, b *stored) int {
+	status := func(l *stored) replica.Status {
+		return replica.Status{LastTerm: l.Log.LastTerm, LastIndex: l.Log.LastIndex}
+	}
+	last := func(is bool) int { return map[bool]int{true: 1}[is] }
+	return cmp.Or(last(a.Unusable != "")-last(b.Unusable != ""), status(b).CompareLog(status(a)), cmp.Compare(a.ID, b.ID), last(a.report)-last(b.report))
+}
+
+// best returns the log to recover, or why there is none.
+func (r rivals) best() (*stored, error) {
+	var named *stored // the last one that has named its cluster
+	for _, l := range r {
+		if l.Cluster == "" {
+			continue
+		}
+		if named != nil && l.Cluster != named.Cluster {
+			return nil, fmt.Errorf("%s and %s belong to different clusters, so their logs cannot be compared. Has one of them been recovered already?", named.place(), l.place())
+		}
+		named = l
+	}
+	if r[0].Unusable != "" {
+		return nil, fmt.Errorf("%s cannot be recovered: %s", r[0].place(), r[0].Unusable)
+	}
+	return r[0], nil
+}
+
+func (s *session) inspect(_ context.Context, paths []string) error {
+	all, err := s.gather(paths)
+	switch {
+	case len(all) == 0:
+	case s.json:
+		err = errors.Join(err, s.printJSON(slices.Concat(all...)))
+	default:
+		s.printLogs(all)
+	}
+	return err
+}
+
+func (s *session) printLogs(all []rivals) {
+	var rows [][]any
+	var notes []string
+	for _, r := range all {
+		best, err := r.best()
+		if err != nil {
+			notes = append(notes, err.Error())
+		}
+		for _, l := range r {
+			note := orDash(l.Unusable)
+			if l == best && len(r) > 1 {
+				note = "best"
+			}
+			rows = append(rows, []any{l.place(), l.Group, l.ID, orDash(l.Cluster), l.Log.LastTerm, l.Log.LastIndex, l.Log.Committed, l.Log.Snapshot, note})
+		}
+		if best != nil && len(all) == 1 {
+			notes = append(notes, "The members are "+names(best.Members)+".")
+		}
+	}
+	s.table("DIRECTORY\tGROUP\tID\tCLUSTER\tLAST TERM\tLAST INDEX\tCOMMITTED\tSNAPSHOT\tNOTE", rows)
+	s.printList(notes)
+}
+
+func names(members []storedMember) string {
+	var all []string
+	for _, m := range members {
+		all = append(all, fmt.Sprintf("%s (id %d)", m.Address, m.ID))
+	}
+	slices.Sort(all)
+	return strings.Join(all, ", ")
+}

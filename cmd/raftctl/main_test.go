@@ -1,0 +1,169 @@
+package main
+
+import (
+	"context"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"testing"
+	"testing/fstest"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+const asProgram = "RAFTCTL_TEST_RUN_AS_PROGRAM"
+
+func TestMain(m *testing.M) {
+	if os.Getenv(asProgram) != "" {
+		main()
+	}
+	os.Exit(m.Run())
+}
+
+func must[T any](value T, err error) T {
+	if err != nil {
+		panic(err)
+	}
+	return value
+}
+
+// user runs commands with an environment and a standard input.
+type user struct {
+	t   *testing.T
+	env map[string]string
+	in  io.Reader
+}
+
+func (u user) run(line string) (status int, stdout, stderr string) {
+	var out, err strings.Builder
+	ctx, cancel := context.WithTimeout(u.t.Context(), time.Minute)
+	defer cancel()
+	s := &session{in: u.in, out: &out, err: &err, env: func(name string) string { return u.env[name] }}
+	return s.run(ctx, strings.Fields(line)), out.String(), err.String()
+}
+
+// expect runs a command, checks its exit status, and that its output matches each pattern. It returns the standard output.
+func (u user) expect(status int, line string, patterns ...string) string {
+	u.t.Helper()
+	got, stdout, stderr := u.run(line)
+	require.Equal(u.t, status, got, "raftctl %s\n%s%s", line, stdout, stderr)
+	for _, pattern := range patterns {
+		require.Regexp(u.t, pattern, stdout+stderr, line)
+	}
+	return stdout
+}
+
+// typing returns the same user at a terminal.
+func (u user) typing(text string) user {
+	u.in = terminal{Reader: strings.NewReader(text)}
+	return u
+}
+
+type terminal struct {
+	io.Reader
+	io.Writer
+}
+
+func (terminal) Stat() (fs.FileInfo, error) {
+	return fstest.MapFS{"tty": {Mode: fs.ModeDevice | fs.ModeCharDevice}}.Stat("tty")
+}
+
+func save(t *testing.T, path, text string) {
+	require.NoError(t, os.WriteFile(path, []byte(text), 0o600))
+}
+
+func utf16(text string) string {
+	return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00"
+}
+
+func TestHelp(t *testing.T) {
+	u := user{t: t}
+	overview := u.expect(0, "")
+	require.Equal(t, overview, u.expect(0, "--help"))
+	for _, c := range commands {
+		help := u.expect(0, "help "+c.name, "Usage: raftctl "+c.name)
+		assert.Equal(t, help, u.expect(0, c.name+" -h"))
+		assert.Contains(t, overview, c.summary)
+		for line := range strings.Lines(help + overview) {
+			assert.LessOrEqual(t, len(line), 90, line)
+		}
+	}
+}
+
+func TestWrongCommandLines(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for line, says := range map[string]string{
+		"stat":                                    `no command "stat"`,
+		"--json":                                  "command is missing",
+		"status":                                  "there is no URL",
+		"status now":                              `unexpected argument "now"`,
+		"status --yes":                            "status has no flag --yes",
+		"status --wait 5":                         "a unit",
+		"status --url ftp://127.0.0.1:1":          "is no URL",
+		"status --url http://me:pw@127.0.0.1:1":   "must not hold a user",
+		"status --url 127.0.0.1:1 --group 1,2":    "only one group",
+		"status --url 127.0.0.1:1 --url-file x":   "only one of them",
+		"status --url 127.0.0.1:1 --cert x":       "one needs the other",
+		"members add 4":                           "ADDRESS is missing",
+		"members add a.example:7000 4":            "is no ID",
+		"members delete 4":                        `unexpected argument "delete"`,
+		"backup .":                                "no regular file",
+		"restore -":                               "--yes",
+		"recover":                                 "DIR is missing",
+		"certs issue 1=a.example:7000":            "is no host name",
+		"certs issue https://a.example":           "is no host name",
+		"certs issue a.example --days 0":          "--days",
+		"certs issue a.example --name ../members": "no plain name",
+	} {
+		user{t: t}.expect(exitUsage, line, says, "raftctl help")
+	}
+	require.Empty(t, must(os.ReadDir(".")))
+}
+
+func TestTokenNeedsTLSBeyondLoopback(t *testing.T) {
+	for _, tt := range []struct {
+		url               string
+		insecure, refused bool
+	}{
+		{"http://a.example", false, true}, {"a.example:8000", false, true}, {"http://a.example", true, false},
+		{"https://a.example", false, false}, {"http://[::1]:8000", false, false}, {"localhost:8000", false, false},
+	} {
+		s := &session{env: func(string) string { return "" }, options: options{urls: []string{tt.url}, token: "secret", insecureToken: tt.insecure}}
+		_, err := s.endpoints() // connects to nothing
+		assert.Equal(t, tt.refused, err != nil, "%s: %v", tt.url, err)
+	}
+}
+
+func TestProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var log, screen strings.Builder
+		for _, w := range []io.Writer{&log, terminal{Writer: &screen}} {
+			p := (&session{err: w}).startProgress(size)
+			must(p.Write(make([]byte, 3<<20)))
+			time.Sleep(11 * time.Second)
+			p.end()
+		}
+		require.Regexp(t, `^3.* MB \(5s\)\n3.* MB \(10s\)\n$`, log.String())
+		require.Regexp(t, `^(\r3[^\r\n]* MB \(\d+s\) *){40,}\r +\r$`, screen.String())
+	})
+}
+
+func FuzzURLsAndHosts(f *testing.F) {
+	for _, seed := range []string{"https://a.example:8000/raft/?group=7#top", "[::1]:7000, *.b;c.", "a:b"} {
+		f.Add(seed)
+	}
+	f.Fuzz(func(t *testing.T, text string) {
+		if u, err := parseURL(text, false); err == nil {
+			require.Contains(t, []string{"http", "https"}, u.Scheme)
+			require.Nil(t, u.User)
+			require.Regexp(t, `^(group=\d+)?$`, u.RawQuery)
+		}
+		if hosts, err := parseHosts([]string{text}); err == nil {
+			require.Equal(t, hosts, must(parseHosts(hosts)))
+		}
+	})
+}

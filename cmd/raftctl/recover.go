@@ -1,0 +1,97 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/raft/raft/replica"
+)
+
+func (s *session) recover(ctx context.Context, paths []string) error {
+	all, err := s.gather(paths)
+	if err != nil {
+		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data are lost", err)
+	}
+	ofHost := slices.ContainsFunc(all, func(r rivals) bool { return r[0].Group != 0 })
+	if ofHost && len(s.groups) == 0 {
+		return usagef("these are directories of a Host: name the groups that have lost their majority with --group")
+	}
+	s.printLogs(all)
+	var here []*stored
+	var elsewhere error
+	for _, r := range all {
+		best, err := r.best()
+		if err != nil {
+			return err
+		}
+		s.printf("\n%s has the newest log%s.\n", best.place(), ofGroup(best, ofHost))
+		s.printList(r.risks())
+		if best.report {
+			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is %s: run recover on that machine", ofGroup(best, ofHost), best.place()))
+		} else {
+			here = append(here, best)
+		}
+	}
+	if len(here) == 0 {
+		return elsewhere
+	}
+	s.printf("\nNo other member can ever come back. Make sure that all are stopped, or there will be two clusters.\n")
+	if err := s.confirm(ctx); err != nil {
+		return err
+	}
+	for _, l := range here {
+		if err := recoverLog(l); err != nil {
+			return fmt.Errorf("%s: %w", l.Dir, err)
+		}
+		s.printf("%s is now the only member%s, with the id %d.\n", l.Dir, ofGroup(l, ofHost), l.ID)
+	}
+	s.printf("Start it. Then start the others with empty directories; unless they have Peers, give them new ids and add them.\n")
+	return elsewhere
+}
+
+func ofGroup(l *stored, ofHost bool) string {
+	if !ofHost {
+		return ""
+	}
+	return fmt.Sprintf(" of group %d", l.Group)
+}
+
+func recoverLog(l *stored) (err error) {
+	if l.Group == 0 {
+		if _, err = replica.Recover(l.Dir); !errors.Is(err, replica.ErrConfig) {
+			return err
+		}
+	}
+	_, err = replica.RecoverGroups(l.Dir, uint64(l.Group)) // a Host may have a group 0, too
+	return err
+}
+
+// risks says what a recovery of the best log loses, and what it adds.
+func (r rivals) risks() (risks []string) {
+	best, voters := r[0], 0
+	var missing []storedMember
+	for _, m := range best.Members {
+		if !m.Voter {
+			continue
+		}
+		if voters++; !slices.ContainsFunc(r, func(l *stored) bool { return l.ID == m.ID && l.Unusable == "" }) {
+			missing = append(missing, m)
+		}
+	}
+	// An answered command is stored by a majority. So it is in the newest log, unless the missing voters are a majority.
+	majority := voters/2 + 1
+	if len(missing) >= majority {
+		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. Only %s can have them.", best.Log.LastIndex, names(missing)))
+	} else {
+		risks = append(risks, "No answered command is lost, unless the members were being changed: each majority includes one of these logs.")
+	}
+	if voters-len(missing) >= majority {
+		risks = append(risks, fmt.Sprintf("These are %d of %d voters, and so a majority. If they can run at their addresses, start them: they need no recovery.", voters-len(missing), voters))
+	}
+	if best.Log.LastIndex > best.Log.Committed {
+		risks = append(risks, fmt.Sprintf("The entries from index %d to %d take effect, even if their callers got no answer.", best.Log.Committed+1, best.Log.LastIndex))
+	}
+	return risks
+}

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"net/url"
+	"strconv"
+	"time"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+// shownGroups is how many groups of a Host status lists without --all.
+const shownGroups = 20
+
+func (s *session) status(ctx context.Context, _ []string) error {
+	a, err := s.await(ctx)
+	if err != nil {
+		return err
+	}
+	all := admin.Groups{Status: a.Status}
+	var result any = a.Status
+	if a.Totals != nil {
+		if all.Groups, err = s.groupsOf(ctx, a); err != nil {
+			return fmt.Errorf("%s: %w", a.url, err)
+		}
+		result = all
+	}
+	if !s.json {
+		s.printStatus(&all)
+	} else if err := s.printJSON(result); err != nil {
+		return err
+	}
+	switch a.Level {
+	case admin.OK:
+		return nil
+	case admin.Warning:
+		return &exit{status: exitWarning}
+	}
+	return &exit{status: exitCritical}
+}
+
+// await returns the status as soon as all is well, or when --wait has passed.
+func (s *session) await(ctx context.Context) (*answer, error) {
+	all, err := s.endpoints()
+	if err != nil {
+		return nil, err
+	}
+	for end := time.Now().Add(s.wait); ; {
+		a, err := choose(ctx, all, s.timeout)
+		if err == nil && a.Level == admin.OK || !time.Now().Before(end) {
+			return a, err
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return a, err
+		}
+	}
+}
+
+func (s *session) groupsOf(ctx context.Context, a *answer) ([]admin.Group, error) {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.timeout, statusTimeout))
+	defer cancel()
+	limit := shownGroups
+	if s.all || s.json {
+		limit = math.MaxInt32 // in one request, because the order may change between two
+	}
+	var page admin.Groups
+	err := a.call(ctx, "groups", url.Values{"limit": {strconv.Itoa(limit)}}, nil, &page)
+	return page.Groups, err
+}
+
+func (s *session) printStatus(st *admin.Groups) {
+	s.printf("%s: %s\n", st.Level, st.Summary)
+	if len(st.Members) > 0 {
+		s.printf("\n")
+		s.printMembers(&st.Status)
+	}
+	var notes []string
+	for _, m := range st.Members {
+		for _, text := range append([]string{m.Problem}, m.Warnings...) {
+			if text != "" {
+				notes = append(notes, m.Address+": "+text)
+			}
+		}
+	}
+	s.printList(notes)
+	if len(st.Groups) > 0 {
+		var rows [][]any
+		for _, g := range st.Groups {
+			rows = append(rows, []any{g.Group, g.Level, orDash(g.Leader), g.Term, fmt.Sprintf("%d of %d", g.Working, g.Voters), g.Applied, orDash(g.Problem)})
+		}
+		s.printf("\n")
+		s.table("GROUP\tLEVEL\tLEADER\tTERM\tVOTERS UP\tAPPLIED\tPROBLEM", rows)
+		if more := st.Totals.Groups - len(rows); more > 0 {
+			s.printf("and %d more, which --all lists\n", more)
+		}
+	}
+	s.printList(st.Advice)
+}
+
+func (s *session) printList(lines []string) {
+	if len(lines) > 0 {
+		s.printf("\n")
+	}
+	for _, line := range lines {
+		s.printf("* %s\n", line)
+	}
+}
+
+func (s *session) printMembers(st *admin.Status) {
+	header := "ADDRESS\tID\tROLE\tSTATE\tTERM\tAPPLIED\tLAG"
+	if st.Totals != nil {
+		header = "ADDRESS\tID\tSTATE\tGROUPS\tLEADS"
+	}
+	var rows [][]any
+	for _, m := range st.Members {
+		var term, applied, lag any = "-", "-", "-"
+		if m.Log != nil {
+			term, applied = m.Log.Term, m.Log.Applied
+		}
+		if m.Lag != nil {
+			lag = *m.Lag
+		}
+		if st.Totals != nil {
+			rows = append(rows, []any{m.Address, m.ID, m.State, m.Groups, m.Leads})
+		} else {
+			rows = append(rows, []any{m.Address, m.ID, m.Role, m.State, term, applied, lag})
+		}
+	}
+	s.table(header, rows)
+}
+
+func orDash[T comparable](value T) any {
+	if value == *new(T) {
+		return "-"
+	}
+	return value
+}
+
+func (s *session) members(ctx context.Context, _ []string) error {
+	a, err := s.await(ctx)
+	switch {
+	case err != nil:
+		return err
+	case len(a.Members) == 0:
+		return fmt.Errorf("%s knows no members: %s", a.url, a.Summary)
+	case s.json:
+		return s.printJSON(a.Members)
+	}
+	s.printMembers(&a.Status)
+	return nil
+}

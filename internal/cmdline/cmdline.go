@@ -1,0 +1,46 @@
+// Package cmdline reads command lines as people type them, for raftctl and the key-value store.
+package cmdline
+
+import (
+	"flag"
+	"io/fs"
+	"strings"
+	"unicode"
+)
+
+// Parse parses flags at any position before --, and returns the other arguments.
+func Parse(set *flag.FlagSet, args []string) (rest []string, err error) {
+	for {
+		if err := set.Parse(args); err != nil {
+			return nil, err
+		}
+		behind := set.Args()
+		if len(behind) == 0 {
+			return rest, nil
+		}
+		if parsed := len(args) - len(behind); parsed > 0 && args[parsed-1] == "--" {
+			return append(rest, behind...), nil
+		}
+		rest, args = append(rest, behind[0]), behind[1:]
+	}
+}
+
+// Items splits a list at commas, semicolons and white space. It ignores byte-order marks. A mark
+// can appear if the list comes from a UTF-16 file: some shells drop the zero bytes of such a file,
+// but keep its mark.
+func Items(list string) []string {
+	list = strings.TrimPrefix(strings.TrimPrefix(list, "\xff\xfe"), "\xfe\xff")
+	return strings.FieldsFunc(list, func(r rune) bool {
+		return r == ',' || r == ';' || unicode.IsSpace(r) || r == '\ufeff' // a byte-order mark
+	})
+}
+
+// IsTerminal reports whether a stream is a terminal or another character device.
+func IsTerminal(stream any) bool {
+	f, ok := stream.(interface{ Stat() (fs.FileInfo, error) })
+	if !ok {
+		return false
+	}
+	info, err := f.Stat()
+	return err == nil && info.Mode()&fs.ModeCharDevice != 0
+}
