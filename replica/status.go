@@ -34,6 +34,8 @@ type Status struct {
 	// Warnings say what is wrong with this member itself, and what to do: a full or hanging disk, a stalled
 	// machine, a certificate that expires soon. The texts are for people, and may change.
 	Warnings []string
+	// HasPeers says that this member runs with Config.Peers.
+	HasPeers bool
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -103,7 +105,7 @@ func (h *Host) Status() []GroupStatus {
 func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, HasPeers: s.HasPeers,
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

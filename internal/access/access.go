@@ -14,17 +14,22 @@ import (
 	"unicode/utf8"
 )
 
+// maxTokenBytes is about what proxies allow for a header.
+const maxTokenBytes = 8 << 10
+
 // CleanToken returns a token without what editors and shells put around it: a byte-order mark, white
-// space, and a pair of quotation marks. The error says why the rest cannot be a token. It never quotes the token.
+// space, and pairs of quotation marks. The error says why the rest cannot be a token. It never quotes the token.
 func CleanToken(text string) (string, error) {
+	if len(text) > maxTokenBytes {
+		return "", fmt.Errorf("the token has more than %d bytes", maxTokenBytes)
+	}
 	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
 		return "", errors.New("the token is no text in UTF-8, but perhaps in UTF-16: save it as UTF-8")
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "\ufeff"))
 	for _, pair := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {
 		if rest, opens := strings.CutPrefix(token, pair[0]); opens && strings.HasSuffix(rest, pair[1]) {
-			token = strings.TrimSpace(strings.TrimSuffix(rest, pair[1]))
-			break
+			return CleanToken(strings.TrimSuffix(rest, pair[1])) // so that a second cleaning changes nothing
 		}
 	}
 	if token == "" {

@@ -178,7 +178,7 @@ func awaitNewcomer(ctx context.Context, m replica.AnyMember, c Change, former ui
 	defer cancel()
 	for {
 		s := m.Status()
-		if _, err := roster(s.Members).newcomer(c, former); err == nil || c.Address == "" || !drawn(s.ID) || !pause(ctx, 50*time.Millisecond) {
+		if _, err := roster(s.Members).newcomer(c, former); err == nil || c.Address == "" || !s.HasPeers || !pause(ctx, 50*time.Millisecond) {
 			return s.Members
 		}
 	}

@@ -141,7 +141,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	var warnings, spares = map[string]bool{}, []int(nil)
 	for _, s := range statuses {
 		g, t := assess(s)
-		if by[t] = append(by[t], g); t != stopped && t != waiting {
+		if by[t] = append(by[t], g); t == stopped || t == waiting {
+			spares = append(spares, 0) // the group lacks this host, and may need all others
+		} else {
 			spares = append(spares, g.spare())
 		}
 		for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings-min(len(warnings), maxWarnings))] {
@@ -166,7 +168,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
 		}
 	}
-	all.Summary = summarizeHost(*all.Totals, all.Spare, len(spares) > 0)
+	all.Summary = summarizeHost(*all.Totals, all.Spare)
 	all.Advice = adviceOnGroups(by, silent)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		all.Advice = append(all.Advice, "This host: "+warning)
@@ -196,7 +198,7 @@ func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
 	return members
 }
 
-func summarizeHost(t Totals, spare int, running bool) string {
+func summarizeHost(t Totals, spare int) string {
 	if t.Groups == 0 {
 		return "This host has no groups"
 	}
@@ -210,22 +212,22 @@ func summarizeHost(t Totals, spare int, running bool) string {
 	if t.OK == t.Groups {
 		summary += ", none in trouble"
 	}
-	if !running || spare < 0 {
+	if spare < 0 {
 		return summary
 	}
 	return summary + "; " + advice.MayFail("host", spare, t.OK < t.Groups)
 }
 
-// groupAdvice says what to do about each kind of trouble. The verbs take the number of groups, and one of them with its problem.
+// groupAdvice says what to do about each kind of trouble. The verb takes the groups.
 var groupAdvice = [none]string{
-	stopped: "Not running on this host: %s, such as group %d (%s). Start each again, or remove its data.",
-	noMajority: "Writes are refused in %s, such as group %d (%s). Start those hosts again with the data that they have: then nothing is lost. " +
+	stopped: "This host does not run %s. Start such a group again, or remove its data.",
+	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
 		"If their disks are gone for good, see “raftctl recover”.",
-	diverged: "The states differ in %s, such as group %d (%s). Find out where Apply depends on more than the state and the command, and then replace that member.",
-	noLeader: "Writes are refused in %s, such as group %d (%s). An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
-	waiting:  "This host does not take part yet in %s, such as group %d (%s).",
-	degraded: "A member is missing in %s, such as group %d (%s). Make sure that its host runs, and has started the group.",
-	lagging:  "A member lags in %s, such as group %d (%s). Restart no other host until it has caught up.",
+	diverged: "The states differ in %s. Find out where Apply depends on more than the state and the command, and then replace that member.",
+	noLeader: "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
+	waiting:  "This host does not take part yet in %s.",
+	degraded: "A member is missing in %s. Make sure that its host runs, and has started the group.",
+	lagging:  "A member lags in %s. Restart no other host until it has caught up.",
 }
 
 func adviceOnGroups(by [none + 1][]Group, silent []string) []string {
@@ -236,8 +238,16 @@ func adviceOnGroups(by [none + 1][]Group, silent []string) []string {
 			all = append(all, fmt.Sprintf("Start %s again. If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.", advice.Named("host", silent)))
 		case len(groups) > 0 && format != "":
 			problem := strings.TrimPrefix(strings.TrimPrefix(groups[0].Problem, "does not run on this host: "), "this host waits: ")
-			all = append(all, fmt.Sprintf(format, advice.Count(len(groups), "group"), groups[0].Group, problem))
+			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), problem)))
 		}
 	}
 	return all
+}
+
+// some names a number of groups by one of them.
+func some(n int, group uint64, problem string) string {
+	if n == 1 {
+		return fmt.Sprintf("group %d (%s)", group, problem)
+	}
+	return fmt.Sprintf("%s, such as group %d (%s)", advice.Count(n, "group"), group, problem)
 }

@@ -46,7 +46,10 @@ type Options struct {
 }
 
 // Target is a *replica.Member, a replica.AnyMember, or a *replica.Host.
-type Target interface{ Done() <-chan struct{} }
+type Target interface {
+	// Done returns a channel that is closed when the target has ended.
+	Done() <-chan struct{}
+}
 
 type handler struct {
 	member  replica.AnyMember // nil for a Host

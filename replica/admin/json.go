@@ -60,6 +60,8 @@ type Status struct {
 	// Totals is set if the Status describes all groups of a Host. Members are then the hosts of these groups,
 	// Spare is the lowest of any group, and the fields from Leader to Needed are 0.
 	Totals *Totals `json:"totals,omitempty"`
+	// HasPeers says that the asked member runs with Config.Peers, so a Change needs no ID.
+	HasPeers bool `json:"has_peers,omitempty"`
 	// Locked is the error that a change would get with the credentials of this request, or nil.
 	Locked *Error `json:"locked,omitempty"`
 }

@@ -210,16 +210,16 @@ func (w *warmup) note(groups []uint64, problems []string) string {
 	if w.caughtUp == nil {
 		w.caughtUp = map[uint64]bool{}
 	}
-	left, example := 0, ""
+	left, last := 0, 0
 	for i, group := range groups {
 		if problems[i] == "" {
 			w.caughtUp[group] = true
-		} else if left++; example == "" {
-			example = fmt.Sprintf("group %d: %s", group, problems[i])
+		} else {
+			left, last = left+1, i
 		}
 	}
 	if left > 0 {
-		return fmt.Sprintf("waiting for %s, such as %s", advice.Count(left, "group"), example)
+		return "waiting for " + some(left, groups[last], problems[last])
 	}
 	w.over, w.caughtUp = true, nil
 	return ""

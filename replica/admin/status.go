@@ -126,7 +126,7 @@ func whySilent(m replica.MemberStatus) string {
 }
 
 func (v *view) describe() Status {
-	s := Status{Asked: ID(v.own.ID), Cluster: v.own.Cluster, Term: v.term, Level: OK, Advice: []string{}, Members: []Member{}}
+	s := Status{Asked: ID(v.own.ID), Cluster: v.own.Cluster, HasPeers: v.own.HasPeers, Term: v.term, Level: OK, Advice: []string{}, Members: []Member{}}
 	if v.own.Waiting != "" || len(v.members) == 0 {
 		s.Level, s.Summary = Critical, "This member does not take part yet"
 		s.Advice = append(s.Advice, "This member waits: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
@@ -233,17 +233,14 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 	return RoleJoining
 }
 
-// drawn reports whether an id looks like one that Config.Peers has drawn.
-func drawn(id uint64) bool { return id >= 1e15 && id < 1e16 }
-
 func (v *view) remedies() advice.Remedies {
 	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
-	if drawn(v.own.ID) {
+	if v.own.HasPeers {
 		r.Replace = "If a disk is gone, start the member with an empty directory: with Config.Peers, it takes the place of the silent one."
 	}
 	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
-	r.Recover = fmt.Sprintf("If their disks are gone for good, stop all members, and run “raftctl recover” on the directory with the newest log; "+
-		"of the members that answer, %s has it. The latest commands may then be lost.", v.members.name(newest.ID))
+	r.Recover = fmt.Sprintf("If they run, ask them: they may go on without this member. If their disks are gone for good, stop all members, and run "+
+		"“raftctl recover” on the directory with the newest log; of the members that answer, %s has it. The latest commands may then be lost.", v.members.name(newest.ID))
 	return r
 }
 

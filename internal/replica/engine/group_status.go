@@ -20,6 +20,7 @@ type Status struct {
 	FirstIndex, LastIndex, LastTerm uint64
 	Restoring                       int64
 	Warnings                        []string
+	HasPeers                        bool
 	SnapshotSize                    int64 `json:"-"` // for replica.Metrics
 }
 
@@ -44,7 +45,7 @@ func (e *Engine) Status(g *Group) Status {
 	core := g.rn.BasicStatus()
 	s := Status{
 		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applying.applied),
-		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.belonging.cluster.String(),
+		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.belonging.cluster.String(), HasPeers: g.belonging.peers != nil,
 	}
 	s.LastTerm, _ = g.rn.Term(core.LastIndex)         // 0 if the log has failed, which ends the member
 	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet

@@ -31,9 +31,6 @@ const post = (what, route, body) => run(what, async () => (await call('POST', ro
 
 const addressOf = (id) => status.members.find((m) => m.id === id).address;
 
-// Members with Config.Peers draw ids of 16 digits.
-const drawsIDs = () => status.asked.length === 16 && status.group === undefined && !status.totals;
-
 let confirmed; // called with the Change when the dialog is submitted
 
 function askFirst({heading, text, button, newcomer}, then) {
@@ -43,7 +40,8 @@ function askFirst({heading, text, button, newcomer}, then) {
   $('confirm').textContent = button;
   $('confirm').classList.toggle('armed', !newcomer);
   $('newcomer').hidden = $('newcomer').disabled = !newcomer;
-  $('id').placeholder = drawsIDs() ? 'not needed' : '';
+  $('id').parentElement.hidden = Boolean(status.has_peers);
+  $('id').required = !status.has_peers;
   confirmed = then;
   $('dialog').showModal();
   $(newcomer ? 'address' : 'cancel').focus();
@@ -51,7 +49,7 @@ function askFirst({heading, text, button, newcomer}, then) {
 
 function howToStart() {
   if (status.totals) return 'Start the new host first, with a new id, an empty directory, Config.Join, and the same groups.';
-  if (drawsIDs()) return 'Start the new member with an empty directory, now or within a minute.';
+  if (status.has_peers) return 'Start the new member with an empty directory, now or within a minute.';
   return 'Start the new member with a new id, an empty directory and Config.Join, before or after this.';
 }
 

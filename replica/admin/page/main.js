@@ -43,7 +43,7 @@ function show(status) {
   showGroups(status);
   showTools(status);
   showLock(status.locked);
-  $('about').textContent = status.cluster ? `Cluster id ${status.cluster}` : '';
+  $('about').textContent = `As seen from ${own}${status.cluster ? ` · cluster id ${status.cluster}` : ''}`;
 }
 
 function showFailure(e) {

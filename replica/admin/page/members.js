@@ -33,7 +33,7 @@ function details(m, status, at) {
 function row(m, status, at) {
   const button = (action, label, disabled) => memberButton(action, m.id, m.address, label, disabled || Boolean(status.locked));
   const silent = m.state === 'silent';
-  const facts = [`id ${m.id}`, m.id === status.asked && 'serves this page', m.lag > 0 && m.state === 'up' && `${number(m.lag)} behind`];
+  const facts = [`id ${m.id}`, m.lag > 0 && m.state === 'up' && `${number(m.lag)} behind`];
   const first = m.role === 'non-voter' ? button('promote', 'Make voter', silent) : button('lead', 'Make leader', silent || m.role !== 'follower');
   const result = memberRow(m.id, m.role, [
     el('b', {}, m.address),

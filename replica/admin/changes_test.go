@@ -1,0 +1,127 @@
+package admin_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica/admin"
+)
+
+func TestChangesByAddressAndByID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		on := c.on(2)
+		role := func(server uint64) admin.Role { return memberAt(t, on.status(), c.Address(server)).Role }
+		c.Start(4)
+		on.post("add", admin.Change{ID: 4, Address: c.Address(4), NonVoter: true})
+		require.Equal(t, admin.RoleNonVoter, role(4))
+		on.post("add", admin.Change{Member: c.Address(4)})
+		require.Equal(t, admin.RoleFollower, role(4))
+		on.post("lead", admin.Change{Member: "4"})
+		require.Equal(t, admin.RoleLeader, role(4))
+		c.Kill(3)
+		time.Sleep(2 * time.Second)
+		on.post("lead", admin.Change{})
+		require.Contains(t, []admin.ID{1, 2}, on.status().Leader, "the best other voter")
+		c.Start(5)
+		on.post("replace", admin.Change{Member: " " + c.Address(3) + "\n", ID: 5, Address: c.Address(5)})
+		on.post("remove", admin.Change{Member: c.Address(4)})
+		require.Equal(t, []any{admin.OK, 3}, []any{on.status().Level, on.status().Voters})
+		require.Equal(t, "The states of the members are equal.", on.post("verify", admin.Change{}))
+		on.post("snapshot", admin.Change{})
+		require.NotZero(t, c.Member(2).Status().Snapshot)
+		on.post("move", admin.Change{Member: "5", Address: c.Address(6)})
+		require.Equal(t, admin.ID(5), memberAt(t, on.status(), c.Address(6)).ID)
+	})
+}
+
+func TestReplaceWithPeersNeedsNoID(t *testing.T) {
+	for name, server := range map[string]uint64{"same address": 3, "other address": 4} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := newCluster(t, rafttest.Peers(3))
+				former := admin.ID(c.Member(3).Status().ID)
+				c.Kill(3)
+				c.Wipe(3)
+				c.on(2).await("status", http.StatusOK, "start the member with an empty directory")
+				time.AfterFunc(5*time.Second, func() { c.Start(server) })
+				c.on(2).post("replace", admin.Change{Member: c.Address(3), Address: c.Address(server)})
+				s := c.on(2).status()
+				require.Equal(t, []any{admin.OK, 3}, []any{s.Level, len(s.Members)})
+				require.NotEqual(t, former, memberAt(t, s, c.Address(server)).ID)
+			})
+		})
+	}
+}
+
+func TestErrorsNameTheCause(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.Kill(3)
+		time.Sleep(2 * time.Second)
+		for _, test := range []struct {
+			request, body string
+			status        int
+			text          string
+		}{
+			{"GET remove", "", 405, "POST"},
+			{"POST status", "", 405, "GET"},
+			{"POST ", "", 405, "GET"},
+			{"HEAD backup", "", 405, "GET"},
+			{"GET nothing", "", 404, "no route"},
+			{"GET groups", "", 404, "not a Host"},
+			{"POST remove?group=2", `{"member": "3"}`, 404, "leave the group out"},
+			{"GET status?group=-1", "", 400, "whole number"},
+			{"POST remove", "", 400, `"member" is missing`},
+			{"POST remove", "member=3", 400, "must be JSON"},
+			{"POST remove", `{"member": "3", "forse": true}`, 400, "forse"},
+			{"POST remove", `{"member": "3"} {}`, 400, "follows"},
+			{"POST remove", `{"member": "3"`, 400, "must be JSON"},
+			{"POST remove", strings.Repeat(" ", 1<<17), 400, "more than"},
+			{"POST remove", `{"member": "elsewhere:1"}`, 404, c.Address(1)},
+			{"POST remove", `{"member": "2"}`, 409, "majority"},
+			{"POST add", `{"id": 1e3, "address": "a:1"}`, 400, "1e3 is no id"},
+			{"POST add", `{"id": 4}`, 400, `"address" is missing`},
+			{"POST add", `{"address": "a:1"}`, 400, "give its id"},
+			{"POST add?timeout=5", "", 400, "such as 30s"},
+			{"POST add?timeout=5s", fmt.Sprintf(`{"id": 4, "address": %q}`, c.Address(4)), 504, "has not caught up"},
+			{"POST lead", `{"member": "3"}`, 504, "does not lead"},
+			{"POST restore", "", 403, "Options.Restore"},
+		} {
+			method, route, _ := strings.Cut(test.request, " ")
+			e := decode[admin.Error](t, c.on(1).send(method, route, test.body), test.status)
+			require.Contains(t, e.Message, test.text, test.request)
+			require.Equal(t, test.status == 504, e.UnknownOutcome, test.request)
+		}
+		c.Kill(2)
+		for method, route := range map[string]string{http.MethodGet: "backup", http.MethodPost: "verify"} {
+			e := decode[admin.Error](t, c.on(1).send(method, route, ""), http.StatusServiceUnavailable)
+			require.Contains(t, e.Message, "gave up after 10s without a leader")
+		}
+	})
+}
+
+func FuzzID(f *testing.F) {
+	for _, seed := range []string{`1`, `"18446744073709551615"`, `"18446744073709551616"`, `-1`, `null`, `" 7 "`} {
+		f.Add([]byte(seed))
+	}
+	f.Fuzz(func(t *testing.T, data []byte) {
+		var id, again admin.ID
+		if json.Unmarshal(data, &id) != nil {
+			return
+		}
+		text, err := json.Marshal(id)
+		require.NoError(t, err)
+		require.Equal(t, fmt.Sprintf(`"%d"`, id), string(text))
+		require.NoError(t, json.Unmarshal(text, &again))
+		require.Equal(t, id, again)
+	})
+}
