@@ -15,11 +15,8 @@ import (
 	"github.com/raft/raft/internal/browser"
 )
 
-const token = "a-token-for-this-test"
-
 // An operator sees a killed member with its cause, replaces it, hands over, verifies, and takes a backup.
 func TestPageReplacesKilledMember(t *testing.T) {
-	t.Setenv("RAFT_TOKEN", token+"\r\n")
 	byKeys := func(p *browser.Page, id string) {
 		if p.Focused() != id {
 			p.TabTo(id)
@@ -66,7 +63,7 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 	dead := idOf(3)
 	require.Equal(t, "true", p.See(`document.getElementById('replace-`+dead+`').disabled`), "without the token")
 	use(p, "token")
-	p.Type(token)
+	p.Type(processes.Token)
 	use(p, "use-token")
 	p.Until(`document.getElementById('unlock').hidden`)
 

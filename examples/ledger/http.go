@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
 	"strconv"
 	"time"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 )
 
 func handler[M book](member *replica.Member[M, Transfer, string]) http.Handler {
@@ -36,36 +38,14 @@ func handler[M book](member *replica.Member[M, Transfer, string]) http.Handler {
 		err := member.Read(r.Context(), func(l M) { total = l.Total() })
 		answer(w, total, err)
 	})
-	mux.HandleFunc("PUT /members/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-		former, formerErr := strconv.ParseUint(r.FormValue("replaces"), 10, 64)
-		switch {
-		case err != nil:
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		case r.FormValue("replaces") == "":
-			err = member.Add(r.Context(), id, r.FormValue("address"))
-		case formerErr != nil:
-			http.Error(w, formerErr.Error(), http.StatusBadRequest)
-			return
-		default:
-			err = member.Replace(r.Context(), former, id, r.FormValue("address"))
-		}
-		answer(w, "done", err)
-	})
-	mux.HandleFunc("DELETE /members/{id}", func(w http.ResponseWriter, r *http.Request) {
-		id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-		if err != nil {
-			http.Error(w, err.Error(), http.StatusBadRequest)
-			return
-		}
-		answer(w, "done", member.Remove(r.Context(), id))
-	})
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	outer := http.NewServeMux()
+	outer.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN")}))
+	outer.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		mux.ServeHTTP(w, r.WithContext(ctx))
 	})
+	return outer
 }
 
 // requestTimeout is the longest time for a request. If there is no majority during that time, the

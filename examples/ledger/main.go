@@ -11,13 +11,11 @@
 //	curl -X POST 'http://127.0.0.1:8002/transfers?from=ann&to=bob&amount=7'
 //	curl http://127.0.0.1:8003/accounts/ann
 //
-// Add a fourth member, replace the first by a fifth, or remove one. Start the fifth like the
-// fourth:
+// http://127.0.0.1:8001/raft/ shows the cluster. If the members have a secret in the environment variable
+// RAFT_TOKEN, you can add, replace and remove members there, or with curl. This replaces the first by a fourth:
 //
 //	go run ./examples/ledger -id 4 -join -members 4=127.0.0.1:7004
-//	curl -X PUT 'http://127.0.0.1:8001/members/4?address=127.0.0.1:7004'
-//	curl -X PUT 'http://127.0.0.1:8002/members/5?address=127.0.0.1:7005&replaces=1'
-//	curl -X DELETE http://127.0.0.1:8002/members/4
+//	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "1", "id": 4, "address": "127.0.0.1:7004"}' http://127.0.0.1:8002/raft/replace
 //
 // With -disk, the balances are in a file instead of memory.
 package main

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/replica/admin"
 )
 
 func TestMain(m *testing.M) { processes.Main(m, main) }
@@ -83,11 +84,11 @@ func testBalances(t *testing.T, options []string) {
 		return err == nil && len(files) >= 2
 	}, time.Minute, 10*time.Millisecond, "the log was not compacted, so a new member would need no snapshot")
 	c.Start(4)
-	c.Must(ctx, http.MethodPut, 2, "members/4?address="+address(c, 4))
+	c.Change(ctx, 2, "add", admin.Change{ID: 4, Address: address(c, 4)})
 	c.Start(5)
-	c.Must(ctx, http.MethodPut, 3, "members/5?replaces=1&address="+address(c, 5))
+	c.Change(ctx, 3, "replace", admin.Change{Member: address(c, 1), ID: 5, Address: address(c, 5)})
 	c.Exited(1)
-	c.Must(ctx, http.MethodDelete, 5, "members/4")
+	c.Change(ctx, 5, "remove", admin.Change{Member: "4"})
 	c.Exited(4)
 	restart(2)
 	clients.Stop()

@@ -13,12 +13,12 @@
 //	curl http://127.0.0.1:8003/locks/printer
 //	curl -X POST "http://127.0.0.1:8003/locks/printer/release?token=$token"
 //
-// Take a backup, and restore it in this cluster or in a new one:
+// http://127.0.0.1:8001/raft/ shows the cluster. Take a backup, and restore it in this cluster or in a new one:
 //
-//	curl -f -o locks.backup http://127.0.0.1:8001/backup
-//	curl -T locks.backup http://127.0.0.1:8001/backup
+//	curl -f -o locks.backup http://127.0.0.1:8001/raft/backup
+//	curl -X POST -T locks.backup http://127.0.0.1:8001/raft/restore
 //
-// A member that has lost its directory only needs a restart. Stop no other member until its path /ready
+// A member that has lost its directory only needs a restart. Stop no other member until its path /raft/ready
 // answers 200. The directory deploy has files for Kubernetes and systemd.
 package main
 

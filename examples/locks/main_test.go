@@ -35,14 +35,14 @@ func TestLocksSurviveLostMembers(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	for id := 1; id <= 3; id++ {
-		c.Await(ctx, id, "ready")
+		c.Await(ctx, id, "raft/ready")
 	}
 	held, last := c.Must(ctx, http.MethodPost, 1, "locks/held/acquire?ttl=1h"), 0
 	for id := 1; id <= 3; id++ {
 		c.Kill(id)
 		require.NoError(t, os.RemoveAll(filepath.Join(dir, fmt.Sprint(id))))
 		c.Start(id)
-		c.Await(ctx, id, "ready")
+		c.Await(ctx, id, "raft/ready")
 		require.Equal(t, held, c.Must(ctx, http.MethodGet, id, "locks/held"))
 		token, err := strconv.Atoi(c.Must(ctx, http.MethodPost, id, "locks/abandoned/acquire?ttl=100ms&wait=1m"))
 		require.NoError(t, err)

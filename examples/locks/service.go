@@ -1,19 +1,19 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 	"unicode/utf8"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 )
 
 type service struct {
@@ -71,9 +71,8 @@ func (s service) routes() *http.ServeMux {
 	mux := http.NewServeMux()
 	mux.HandleFunc("POST /locks/{name}/{op}", s.change)
 	mux.HandleFunc("GET /locks/{name}", s.holder)
-	mux.HandleFunc("GET /ready", s.ready)
-	mux.HandleFunc("GET /backup", s.backup)
-	mux.HandleFunc("PUT /backup", s.restore)
+	// The port admits only holders of a certificate, or only this computer. So Authorize has nothing left to check.
+	mux.Handle("/raft/", admin.Handler(s.member, admin.Options{Authorize: func(*http.Request) error { return nil }, Restore: s.restore}))
 	return mux
 }
 
@@ -130,37 +129,17 @@ func (s service) holder(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprintln(w, token)
 }
 
-// ready succeeds if this member votes.
-func (s service) ready(w http.ResponseWriter, _ *http.Request) {
-	status := s.member.Status()
-	if !slices.ContainsFunc(status.Members, func(m replica.MemberStatus) bool { return m.ID == status.ID && m.Voter }) {
-		http.Error(w, cmp.Or(status.Waiting, "this member is catching up"), http.StatusServiceUnavailable)
-	}
-}
-
-// backup collects the whole backup first, so that the status can tell of an error.
-func (s service) backup(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), requestTime)
-	defer cancel()
-	var backup bytes.Buffer
-	if err := s.member.Backup(ctx, &backup); err != nil {
-		fail(w, err)
-		return
-	}
-	_, _ = backup.WriteTo(w) // Restore refuses a backup that was cut short
-}
-
 // restore replaces all locks. The backup does not know the tokens that were handed out after it. So
 // restore then skips to the time in microseconds, which no token has reached. Until it has answered,
 // keep the clients away.
-func (s service) restore(w http.ResponseWriter, r *http.Request) {
-	ctx, cancel := context.WithTimeout(r.Context(), time.Minute)
-	defer cancel()
-	if err := s.member.Restore(ctx, r.Body, NewLocks()); err != nil {
-		fail(w, err)
-	} else if _, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())}); err != nil {
-		http.Error(w, "restored, but tokens may repeat: restore again: "+err.Error(), http.StatusGatewayTimeout)
+func (s service) restore(ctx context.Context, _ uint64, backup io.Reader) error {
+	if err := s.member.Restore(ctx, backup, NewLocks()); err != nil {
+		return err
 	}
+	if _, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())}); err != nil {
+		return fmt.Errorf("restored, but tokens may repeat, so restore again (%v): %w", err, replica.ErrUnknownOutcome)
+	}
+	return nil
 }
 
 // fail answers 504 if the request may have taken effect, and otherwise 503.

@@ -33,10 +33,10 @@ func newCluster(t *testing.T) cluster {
 	return c
 }
 
-// ask sends a request such as "GET /backup" to a member.
+// ask sends a request such as "GET /raft/backup" to a member.
 func (c cluster) ask(id uint64, request, key string, body io.Reader) (status int, answer string) {
 	method, target, _ := strings.Cut(request, " ")
-	r, w := httptest.NewRequestWithContext(c.t.Context(), method, target, body), httptest.NewRecorder()
+	r, w := httptest.NewRequestWithContext(c.t.Context(), method, "http://localhost"+target, body), httptest.NewRecorder()
 	r.Header.Set("Idempotency-Key", key)
 	service{c.Member(id)}.routes().ServeHTTP(w, r)
 	return w.Code, w.Body.String()
@@ -96,13 +96,13 @@ func TestTokensGrowAfterARestore(t *testing.T) {
 		old := newCluster(t)
 		time.Sleep(10 * time.Second) // so that its log is longer than that of a new cluster
 		held := old.token(1, "POST /locks/a/acquire?ttl=1h", "")
-		_, backup := old.ask(2, "GET /backup", "", nil)
+		_, backup := old.ask(2, "GET /raft/backup", "", nil)
 		last := old.token(3, "POST /locks/b/acquire?ttl=1h", "")
 		for _, c := range []cluster{old, newCluster(t)} {
 			time.Sleep(time.Second)
-			status, answer := c.ask(1, "PUT /backup", "", strings.NewReader(backup[:len(backup)-1]))
-			require.Equal(t, http.StatusServiceUnavailable, status, answer)
-			status, answer = c.ask(1, "PUT /backup", "", strings.NewReader(backup))
+			status, answer := c.ask(1, "POST /raft/restore", "", strings.NewReader(backup[:len(backup)-1]))
+			require.Equal(t, http.StatusConflict, status, answer)
+			status, answer = c.ask(1, "POST /raft/restore", "", strings.NewReader(backup))
 			require.Equal(t, http.StatusOK, status, answer)
 			assert.Equal(t, held, c.token(2, "GET /locks/a", ""))
 			assert.Greater(t, c.token(3, "POST /locks/b/acquire?ttl=1s", ""), last)

@@ -56,7 +56,7 @@ func runChaosHost(args []string) {
 		}, chaosGroups)
 	}
 	if err == nil {
-		err = s.serve(context.Background(), args[3], func(id uint64) string { return hosts[id] })
+		err = s.serve(context.Background(), args[3])
 	}
 	fmt.Fprintln(os.Stderr, err)
 	os.Exit(1)

@@ -16,10 +16,11 @@
 // The first write to a group needs all three hosts. After that, you can stop any one of them. The
 // data are in the directory shards-data. To start afresh, stop all hosts and delete it.
 //
-// Replace a host, for example one whose disk was lost, by a new one:
+// Replace a host, for example one whose disk was lost, by a new one. Use the page, or curl. Both need the
+// secret that the hosts have in the environment variable RAFT_TOKEN:
 //
 //	go run ./examples/shards -id 4
-//	curl -X PUT 'http://127.0.0.1:8001/hosts/4?replaces=3'
+//	curl -H "Authorization: Bearer $RAFT_TOKEN" -d '{"member": "3", "id": 4, "address": "127.0.0.1:7004"}' http://127.0.0.1:8001/raft/replace
 //
 // There are no transactions across groups: a command changes one counter. The answer with all
 // counters does not show a single moment, because each group is read on its own. It may contain a
@@ -68,12 +69,12 @@ func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) e
 	if err != nil {
 		return err
 	}
-	return s.serve(ctx, fmt.Sprintf("127.0.0.1:%d", port+1000+int(id)), address)
+	return s.serve(ctx, fmt.Sprintf("127.0.0.1:%d", port+1000+int(id)))
 }
 
 // serve answers clients until ctx ends, or all groups on this host have ended.
-func (s *shards) serve(ctx context.Context, listen string, address func(host uint64) string) error {
-	server := &http.Server{Addr: listen, Handler: handler(s, address), ReadHeaderTimeout: 5 * time.Second}
+func (s *shards) serve(ctx context.Context, listen string) error {
+	server := &http.Server{Addr: listen, Handler: handler(s), ReadHeaderTimeout: 5 * time.Second}
 	log.Printf("see http://%s", server.Addr)
 	failed := make(chan error, 1)
 	go func() { failed <- server.ListenAndServe() }()

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/replica/admin"
 )
 
 func newCluster(t *testing.T, dir string) (c *processes.Cluster) {
@@ -41,9 +42,10 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 	}
 	c.Kill(3)
 	c.Start(4)
-	c.Must(ctx, http.MethodPut, 1, "hosts/4?replaces=3")
-	c.Must(ctx, http.MethodPut, 2, "hosts/4?replaces=3") // a repeated request succeeds
-	c.Kill(1)                                            // hosts 2 and 4 are a majority
+	change := admin.Change{Member: "3", ID: 4, Address: "127.0.0.1:" + strconv.Itoa(c.Port()+4)}
+	c.Change(ctx, 1, "replace", change)
+	c.Change(ctx, 2, "replace", change) // a repeated request succeeds
+	c.Kill(1)                           // hosts 2 and 4 are a majority
 	c.Await(ctx, 4, "counters")
 	c.Start(1)
 	c.Await(ctx, 1, "counters")
@@ -60,7 +62,9 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 	}
 	assert.Contains(t, metrics, "\nreplica_groups_running{member=\"4\"} 64\n")
 	assert.Less(t, strings.Count(metrics, "\n"), 100, "the number of metrics does not depend on the number of groups")
-	assert.Equal(t, groups, strings.Count(c.Must(ctx, http.MethodGet, 4, ""), "<li"))
+	assert.Contains(t, c.Must(ctx, http.MethodGet, 4, ""), "<title>")
+	for !strings.Contains(c.Must(ctx, http.MethodGet, 4, "raft/status"), "64 groups, none in trouble; 1 host may fail") { // fails when ctx ends
+	}
 
 	c.Start(3) // host 3 learns that it was replaced, and ends
 	assert.Zero(t, c.Exited(3))

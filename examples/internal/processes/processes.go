@@ -3,6 +3,7 @@ package processes
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -17,9 +18,14 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica/admin"
 )
 
 const runAsProgram = "EXAMPLE_TEST_RUN_AS_PROGRAM"
+
+// Token is the secret for package admin. Programs get it as an editor may save it.
+const Token = "a-token-for-these-tests"
 
 // Main is for TestMain. It runs the program if Command has started this process, and the tests
 // otherwise.
@@ -34,7 +40,7 @@ func Main(m *testing.M, program func()) {
 // Command returns the command that runs the program with these arguments.
 func Command(t *testing.T, args ...string) *exec.Cmd {
 	cmd := exec.Command(os.Args[0], args...)
-	cmd.Env = append(os.Environ(), runAsProgram+"=1")
+	cmd.Env = append(os.Environ(), runAsProgram+"=1", "RAFT_TOKEN="+Token+"\r\n")
 	cmd.Stderr = t.Output()
 	return cmd
 }
@@ -126,11 +132,26 @@ var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
 // Request sends a request to a member and returns the answer.
 func (c *Cluster) Request(ctx context.Context, method string, id int, path string) (status int, body string, err error) {
+	return c.send(ctx, method, id, path, "")
+}
+
+// Change asks a member for a change by package admin, which must succeed.
+func (c *Cluster) Change(ctx context.Context, id int, route string, change admin.Change) {
+	c.t.Helper()
+	content, err := json.Marshal(change)
+	require.NoError(c.t, err)
+	status, body, err := c.send(ctx, http.MethodPost, id, "raft/"+route, string(content))
+	require.NoError(c.t, err)
+	require.Equal(c.t, http.StatusOK, status, body)
+}
+
+func (c *Cluster) send(ctx context.Context, method string, id int, path, content string) (status int, body string, err error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/%s", c.port+1000+id, path)
-	req, err := http.NewRequestWithContext(ctx, method, url, nil)
+	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(content))
 	if err != nil {
 		return 0, "", err
 	}
+	req.Header.Set("Authorization", "Bearer "+Token)
 	resp, err := client.Do(req)
 	if err != nil {
 		return 0, "", err

@@ -17,7 +17,7 @@ spec:
   serviceName: locks
   replicas: 3
   podManagementPolicy: Parallel # the founding needs all members
-  minReadySeconds: 10 # time to catch up in an update. A probe of /ready would need a certificate
+  minReadySeconds: 10 # time to catch up in an update. A probe of /raft/ready would need a certificate
   selector:
     matchLabels: {app: locks}
   template:
