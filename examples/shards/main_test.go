@@ -61,7 +61,8 @@ func TestKilledAndReplacedHostsLoseNothing(t *testing.T) {
 		metrics = c.Must(ctx, http.MethodGet, 4, "metrics") // fails when ctx ends
 	}
 	assert.Contains(t, metrics, "\nreplica_groups_running{member=\"4\"} 64\n")
-	assert.Less(t, strings.Count(metrics, "\n"), 100, "the number of metrics does not depend on the number of groups")
+	series := strings.Count(metrics, "\nreplica_") - strings.Count(metrics, "_bucket{")
+	assert.Less(t, series, groups, "the number of metrics does not depend on the number of groups")
 	assert.Contains(t, c.Must(ctx, http.MethodGet, 4, ""), "<title>")
 	for !strings.Contains(c.Must(ctx, http.MethodGet, 4, "raft/status"), "64 groups, none in trouble; 1 host may fail") { // fails when ctx ends
 	}
