@@ -11,6 +11,7 @@ import (
 
 // Backup writes the state to w, with checksums, while commands go on. The state includes every command that was
 // answered before the call, on any member. After an error, discard what was written; Restore would refuse it.
+// The end of ctx does not interrupt a Write that blocks.
 func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 	return m.member.Backup(ctx, w)
 }
@@ -22,16 +23,32 @@ func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 // machine, and belongs to the caller again afterwards. Then the state passes through the log, and commands wait.
 // All members take it at the same index, or none does, whatever crashes. Restore returns when this member has it.
 //
-// The errors are like those of Do.
+// The errors are like those of Do. The end of ctx does not interrupt a Read that blocks.
 func (m *Member[M, C, R]) Restore(ctx context.Context, r io.Reader, scratch M) error {
 	switch own, other := reflect.ValueOf(m.typed.Machine), reflect.ValueOf(scratch); {
 	case !other.IsValid() || isReference(other) && other.IsNil():
 		return engine.NoEffect(errors.New("scratch is nil: give Restore a new machine"))
-	case isReference(own) && own.Type() == other.Type() && own.UnsafePointer() == other.UnsafePointer():
+	case own.Type() == other.Type() && sharesState(own, other):
 		return engine.NoEffect(errors.New("scratch is the machine of this member: give Restore a new one"))
 	}
 	typed := m.typed.With(scratch)
 	return m.member.Restore(ctx, r, &typed)
+}
+
+// sharesState reports whether two machines of one type refer to the same data, and to no other.
+func sharesState(a, b reflect.Value) bool {
+	if a.Kind() != reflect.Struct {
+		return isReference(a) && !a.IsNil() && a.UnsafePointer() == b.UnsafePointer()
+	}
+	shares := false
+	for i := range a.NumField() {
+		if x, y := a.Field(i), b.Field(i); sharesState(x, y) {
+			shares = true
+		} else if !x.IsZero() && (isReference(x) || !x.Comparable() || !x.Equal(y)) {
+			return false
+		}
+	}
+	return shares
 }
 
 // isReference reports whether copies of a machine share their state.

@@ -25,8 +25,8 @@ func (m *Member[M, C, R]) Leading(ctx context.Context) (context.Context, error) 
 func Term(ctx context.Context) uint64 { return host.Term(ctx) }
 
 // Changed returns a channel that is closed at the next change of the leader or of the members, as this
-// member sees them. Call Changed first and Status afterwards, so that no change is missed. The end of
-// this member counts as a change. From then on, Changed returns the channel of Done.
+// member sees them. Call Changed first and Status afterwards, so that no change is missed. A Restore may
+// close it, too. The end of this member counts as a change. From then on, Changed returns the channel of Done.
 func (m *Member[M, C, R]) Changed() <-chan struct{} {
 	if changed := m.member.Changed(); changed != nil {
 		return changed

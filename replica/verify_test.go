@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"fmt"
 	"io"
 	"maps"
@@ -123,16 +124,127 @@ func TestVerifyUsesTheDigestOfAMachine(t *testing.T) {
 	})
 }
 
-func TestStateFromBeforeOpenIsNotLostSilently(t *testing.T) {
-	for name, before := range map[string]Counters{"a new machine": {}, "a machine with data": {"old": 1}} {
+// heldUp is a machine whose Apply and snapshot writer can be held up.
+type heldUp struct {
+	Counters
+	apply, write chan struct{}
+}
+
+func (g heldUp) Apply(a Add) int {
+	if g.apply != nil {
+		<-g.apply
+	}
+	return g.Counters.Apply(a)
+}
+
+func (g heldUp) Snapshot() (func(io.Writer) error, error) {
+	write, err := g.Counters.Snapshot()
+	return func(w io.Writer) error {
+		if g.write != nil {
+			<-g.write
+		}
+		return write(w)
+	}, err
+}
+
+// The snapshot writer of member 3 hangs. The remedy is to replace that member.
+func TestHungDigestHoldsUpNoOtherMember(t *testing.T) {
+	for name, call := range map[string]func(*testing.T, *rafttest.Cluster[heldUp, Add, int]) error{
+		"Verify": func(t *testing.T, c *rafttest.Cluster[heldUp, Add, int]) error {
+			return c.Member(1).Verify(within(t, 2*time.Minute))
+		},
+		"Replace": func(t *testing.T, c *rafttest.Cluster[heldUp, Add, int]) error {
+			c.Start(4)
+			return c.Member(1).Replace(within(t, 2*time.Minute), 3, 4, c.Address(4))
+		},
+	} {
 		runInBubble(t, name, func(t *testing.T) {
-			var log logText
-			c := planCluster(t, 1, log.collects)
-			m, err := c.Open(1, func(string) Counters { return maps.Clone(before) })
-			require.NoError(t, err)
-			c.add(1, 1)
-			require.NoError(t, m.Add(t.Context(), 2, c.join(2, joins)))
-			assert.Equal(t, len(before) > 0, log.has("A machine may have had state before Open"))
+			hangs, started := make(chan struct{}), 0
+			defer close(hangs)
+			c := rafttest.NewCluster(t, 3, func(string) heldUp {
+				if started++; started == 3 {
+					return heldUp{Counters: Counters{}, write: hangs}
+				}
+				return heldUp{Counters: Counters{}}
+			}, func(cfg *replica.Config) { cfg.VerifyEvery = time.Second })
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			time.Sleep(2 * time.Second)
+			assert.NoError(t, call(t, c))
 		})
 	}
+}
+
+// hashed has a Digest that writes a hash.
+type hashed struct{ Counters }
+
+func (h hashed) Digest() (func(replica.DigestWriter) error, error) {
+	sum := sha256.Sum256(fmt.Append(nil, h.Counters))
+	return func(w replica.DigestWriter) error { _, err := w.Write(sum[:]); return err }, nil
+}
+
+// If a machine had state before Open, the members log an error when one is added.
+func TestStateFromBeforeOpenIsLoud(t *testing.T) {
+	const loud = "level=ERROR"
+	runInBubble(t, "new machines are quiet", func(t *testing.T) {
+		var log logText
+		c := newCluster(t, 3, log.collects)
+		c.add(1, 1)
+		require.NoError(t, c.Member(1).Add(t.Context(), 4, c.join(4, joins)))
+		assert.False(t, log.has(loud))
+	})
+	runInBubble(t, "the same size", func(t *testing.T) {
+		var log logText
+		c := planCluster(t, 1, log.collects)
+		m, err := c.Open(1, func(string) Counters { return Counters{"visits": 5} })
+		require.NoError(t, err)
+		c.add(1, 6)
+		require.NoError(t, m.Add(t.Context(), 2, c.join(2, joins)))
+		assert.True(t, c.visits(2) == 6 || log.has(loud), "member 2 votes with %d visits", c.visits(2))
+	})
+	runInBubble(t, "a Digest that writes a hash", func(t *testing.T) {
+		var log logText
+		before := Counters{"old": 1}
+		c := rafttest.NewCluster(t, 1, func(string) hashed { defer clear(before); return hashed{maps.Clone(before)} }, log.collects)
+		c.Start(2)
+		require.NoError(t, c.Member(1).Add(t.Context(), 2, c.Address(2)))
+		assert.True(t, log.has(loud))
+	})
+	runInBubble(t, "the leader shortens its log meanwhile", func(t *testing.T) {
+		var log logText
+		slow, started := make(chan struct{}), 0
+		c := rafttest.NewCluster(t, 1, func(string) heldUp {
+			if started++; started == 1 {
+				return heldUp{Counters: Counters{"old": 1}}
+			}
+			return heldUp{Counters: Counters{}, apply: slow}
+		}, log.collects)
+		m, added := c.Member(1), make(chan error)
+		_, err := m.Do(t.Context(), Add{"visits", 1})
+		require.NoError(t, err)
+		c.Start(2)
+		go func() { added <- m.Add(t.Context(), 2, c.Address(2)) }()
+		time.Sleep(time.Second)
+		for range 2 {
+			_, err := m.Do(t.Context(), Add{"visits", 1})
+			assert.NoError(t, err)
+			time.Sleep(time.Second)
+			assert.NoError(t, m.Snapshot(t.Context()))
+		}
+		close(slow)
+		require.NoError(t, <-added)
+		require.NoError(t, c.Member(2).Read(t.Context(), func(g heldUp) { assert.True(t, g.Counters["old"] == 1 || log.has(loud)) }))
+	})
+	runInBubble(t, "one founder of three has data", func(t *testing.T) {
+		var log logText
+		c := planCluster(t, 3, log.collects)
+		_, err := c.Open(1, func(string) Counters { return Counters{"old": 1} })
+		require.NoError(t, err)
+		c.Start(2)
+		c.Start(3)
+		require.NoError(t, c.Member(2).Lead(t.Context(), 2))
+		c.add(1, 1)
+		require.NoError(t, c.Member(2).Replace(t.Context(), 1, 4, c.join(4, joins)))
+		require.ErrorIs(t, c.ended(1), replica.ErrRemoved)
+		assert.True(t, log.has(loud), "the only copy of the data is gone")
+	})
 }

@@ -91,8 +91,8 @@ var tablePrograms = []Mutant{
 		Number: "225b", Name: "restore-is-denied", File: "internal/replica/engine/restores_sending.go",
 		Change:   "A restore whose last piece is overdue begins again, although it may have taken effect.",
 		Expected: rules(AppliedOnce),
-		Old:      `case first && now >= c.at+2*ElectionTicks:`,
-		New:      `case (first || true) && now >= c.at+2*ElectionTicks:`,
+		Old:      "case c.index != 0:\n		case first && now",
+		New:      "case now",
 	},
 	{
 		Number: "225c", Name: "restore-only-on-leader", File: "internal/replica/engine/restores.go",

@@ -177,6 +177,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	t.Digest = g.beginDigest(entries[len(entries)-1])
 	t.Save = g.saveSnapshot()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, t)
+	g.freeBroken()
 	return nil
 }
 
@@ -237,7 +238,7 @@ func (g *Group) reportApplied() {
 	restores := s.fetching != nil || len(g.applying.deferred) > 0 || len(s.restoring) > 0
 	if !restores && g.rn.BasicStatus().Applied >= g.applying.owesApplied {
 		g.applying.owesApplied = 0
-		g.sendNumbers(g.leader.id, wire.FrameApplied, wire.Numbers{g.rn.BasicStatus().Applied})
+		g.sendNumbers(g.leader.id, wire.FrameApplied, wire.Numbers{g.rn.BasicStatus().Applied, oneIf(g.counts.Received == 0)})
 	}
 }
 

@@ -62,6 +62,8 @@ func (g *Group) handle(f *wire.Frame) {
 		g.forwardedInOrder(f.Message)
 	case wire.FramePieces:
 		g.receivedPieces(f)
+	case wire.FrameRestoring:
+		g.keepHolding(n[0])
 	case wire.FrameVerify:
 		g.mark(wire.MarkDigests)
 	case wire.FrameDigest:
@@ -92,7 +94,9 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FrameAskApplied:
 		g.applying.askedFor(n[0])
 	case wire.FrameApplied:
-		g.promote(f.From)
+		if n[1] == 0 || !g.mustMeasure(f.From) {
+			g.promote(f.From)
+		}
 		g.noteRival(f.From, n[0])
 	case wire.FrameStalled:
 		g.toldStalled(f.From)

@@ -28,7 +28,7 @@ func (g *Group) askCandidates(caughtUp []uint64) {
 // promote proposes to turn a candidate into a voter or a non-voter, if it has caught up.
 func (g *Group) promote(id uint64) {
 	_, candidate := g.members.Candidates[id]
-	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) || g.isRestoring() || g.mustMeasure(id) {
+	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) || g.isRestoring() {
 		return
 	}
 	change, err := g.members.completion(id)

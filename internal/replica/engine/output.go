@@ -83,6 +83,8 @@ type Task struct {
 	Restore  *SnapshotInfo
 	Digest   *Digest
 	Assemble *Assembly
+	// Reserve, unless it is nil, says whether room on the disk is to be reserved for a restore. It is a task of its own.
+	Reserve *bool
 }
 
 // An effect is something rare that the host must do for the engine. The types are below.

@@ -21,12 +21,16 @@ import (
 type restores struct {
 	last uint64       // see Leadership.Restored
 	work *restoreWork // nil for most groups
+	// slow counts the first pieces in a row that have not come back in time, without a known reason.
+	slow uint8
 }
 
 type restoreWork struct {
-	run   *run    // the restore whose pieces are being committed, or nil
-	hold  *hold   // the restore whose pieces this leader appends, or nil
-	calls []*Call // the pieces that callers on this member wait for
+	run   *run         // the restore whose pieces are being committed, or nil
+	hold  *hold        // the restore whose pieces this leader appends, or nil
+	calls []*sentPiece // the pieces that callers on this member wait for
+	// broken: the task that is being made breaks a restore.
+	broken bool
 }
 
 // run is an unbroken series of committed pieces.
@@ -39,6 +43,7 @@ type run struct {
 	// while the host writes it, and written afterwards.
 	file             *SnapshotInfo
 	writing, written bool
+	reserved         bool // see Group.reserve
 }
 
 // Assembly is the task to copy the pieces from the index First up to Info.Index into a snapshot file. The
@@ -88,8 +93,21 @@ func (g *Group) mustAssemble(e *raftpb.Entry) bool {
 	}
 	g.logger.Info("restoring a backup", "index", e.Index, "bytes", r.bytes)
 	r.file = &SnapshotInfo{Index: e.Index, Term: e.Term, Members: g.members, at: g.retention.total + int64(len(e.Data))}
+	g.reserve(r, false)
 	g.assemble()
 	return true
+}
+
+// reserveAfter is the size from which a restore reserves room on the disk.
+const reserveAfter = 2 << 20
+
+// reserve makes or deletes the reserve for a restore. If the pieces fill the disk, no snapshot can free their room
+// until the entry that cancels the restore is stored. So the host deletes the reserve when the log is full.
+func (g *Group) reserve(r *run, wanted bool) {
+	if r.reserved != wanted {
+		r.reserved = wanted
+		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Reserve: &wanted})
+	}
 }
 
 func (g *Group) assemble() {
@@ -115,12 +133,14 @@ func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 }
 
 // followRestore is called with each committed entry of a task, if it is a piece or a restore may be running. It
-// returns the call that waits for the piece, or nil.
+// returns the call that waits for the machine to restore the state, or nil.
 func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	w := g.restores.getWork()
 	if r := w.run; r != nil && !r.continuesWith(e) {
 		w.run = nil
 		w.endPieces(r.id, func(*Call) error { return NoEffect(ErrInterrupted) })
+		w.broken = true
+		g.reserve(r, false)
 	}
 	if !wire.IsPiece(e) {
 		return nil
@@ -133,6 +153,9 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		w.run = &run{id: p.ID, before: SnapshotInfo{Index: e.Index - 1, Term: g.applying.term, Members: g.members, at: g.retention.total}}
 	}
 	w.run.next, w.run.bytes = w.run.next+1, w.run.bytes+int64(len(p.Data))
+	if w.run.bytes > reserveAfter && !p.Last {
+		g.reserve(w.run, true)
+	}
 	if p.Last {
 		t.Restore, w.run = w.run.file, nil
 		g.restores.last = p.ID
@@ -140,7 +163,22 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		g.viewChanged()
 		g.keepRestored(t.Restore)
 	}
-	return w.take(p)
+	c := w.take(p)
+	if c == nil || p.Last {
+		return c
+	}
+	g.restores.slow = 0
+	c.Finish(nil) // the machine has nothing to do with this piece, and may have a backlog
+	return nil
+}
+
+// freeBroken frees the room that a broken restore has taken, if the disk is full.
+func (g *Group) freeBroken() {
+	if w := g.restores.work; w != nil && w.broken {
+		if w.broken = false; g.engine.full != nil {
+			g.freeLog()
+		}
+	}
 }
 
 // dropRestore is called when a received snapshot replaces the state. It may include the running restore.

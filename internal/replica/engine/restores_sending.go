@@ -14,11 +14,25 @@ import (
 // restore that was broken cannot begin again, and has certainly no effect.
 
 const (
-	// A member waits pieceTicks for a piece to be committed, before it sends it again.
+	// A member waits pieceTicks for a piece to appear in its log, before it sends it again. For a first piece, it
+	// waits firstTicks, and twice as long after each failure, up to mostSlow times.
 	pieceTicks = 4 * ElectionTicks
-	// A leader cancels a restore if no piece has come for abandonedTicks.
-	abandonedTicks = 3 * pieceTicks
+	firstTicks = 2 * ElectionTicks
+	mostSlow   = 4
+	// A leader cancels a restore if it has not heard of it for abandonedTicks. A member that waits for a piece
+	// keeps the restore alive for patientTicks.
+	abandonedTicks = 3 * ElectionTicks
+	patientTicks   = 60 * ElectionTicks
 )
+
+// sentPiece is a piece for which a caller waits.
+type sentPiece struct {
+	*Call
+	wire.Piece
+	beganAt, sentAt uint64
+	lead            uint64 // the leader at the tick beganAt
+	index           uint64 // where the log of this member has the piece, or 0
+}
 
 // ErrInterrupted says that a restore must begin again, with another id.
 var ErrInterrupted = errors.New("the restore was interrupted")
@@ -36,7 +50,7 @@ func (g *Group) addPiece(c *Call) {
 		c.Fail(old)
 	case g.engine.full != nil:
 		c.Fail(g.engine.full)
-	case g.majorityFull():
+	case g.anyFull():
 		c.Fail(g.fullDisks())
 	case p.Number > 0 && (r == nil || r.id != p.ID):
 		c.Fail(ErrInterrupted)
@@ -44,7 +58,7 @@ func (g *Group) addPiece(c *Call) {
 		c.Finish(ErrAbandoned)
 	default:
 		w := g.restores.getWork()
-		w.calls, c.at = append(w.calls, c), g.engine.now
+		w.calls = append(w.calls, &sentPiece{Call: c, Piece: p, beganAt: g.engine.now, sentAt: g.engine.now, lead: g.leader.id})
 		g.sendPiece(c.Data)
 	}
 }
@@ -67,23 +81,37 @@ func (g *Group) sendPiece(data []byte) {
 	}
 }
 
+func (w *restoreWork) find(p wire.Piece) int {
+	return slices.IndexFunc(w.calls, func(c *sentPiece) bool { return c.ID == p.ID && c.Number == p.Number })
+}
+
+// noteStored is called with each entry that this member adds to its log.
+func (w *restoreWork) noteStored(e *raftpb.Entry) {
+	if !wire.IsPiece(e) {
+		return
+	}
+	if i := w.find(wire.ReadPiece(e.Data)); i >= 0 {
+		w.calls[i].index = e.Index
+	}
+}
+
 // take removes the call for a piece and returns it, or nil if there is none.
 func (w *restoreWork) take(p wire.Piece) *Call {
-	for i, c := range w.calls {
-		if own := wire.ReadPiece(c.Data); own.ID == p.ID && own.Number == p.Number {
-			w.calls = slices.Delete(w.calls, i, i+1)
-			return c
-		}
+	i := w.find(p)
+	if i < 0 {
+		return nil
 	}
-	return nil
+	c := w.calls[i].Call
+	w.calls = slices.Delete(w.calls, i, i+1)
+	return c
 }
 
 // endPieces finishes the calls for a restore.
 func (w *restoreWork) endPieces(id uint64, why func(*Call) error) {
-	w.calls = slices.DeleteFunc(w.calls, func(c *Call) bool {
-		ends := wire.ReadPiece(c.Data).ID == id
+	w.calls = slices.DeleteFunc(w.calls, func(c *sentPiece) bool {
+		ends := c.ID == id
 		if ends {
-			c.Finish(why(c))
+			c.Finish(why(c.Call))
 		}
 		return ends
 	})
@@ -99,20 +127,46 @@ func (r *restores) end(cause error) {
 }
 
 func (g *Group) tickPieces() {
-	w, now := g.restores.work, g.engine.now
-	w.calls = slices.DeleteFunc(w.calls, func(c *Call) bool {
-		switch first := wire.ReadPiece(c.Data).Number == 0; {
+	r, now := &g.restores, g.engine.now
+	r.work.calls = slices.DeleteFunc(r.work.calls, func(c *sentPiece) bool {
+		if c.index <= g.applying.index || c.index > g.rn.BasicStatus().LastIndex {
+			c.index = 0 // another leader has replaced that entry
+		}
+		if now%ElectionTicks == 0 && now < c.beganAt+patientTicks {
+			g.keepAlive(c.ID)
+		}
+		switch first := c.Number == 0; {
 		case c.dropAbandoned():
 			return true
-		case first && now >= c.at+2*ElectionTicks:
+		case c.index != 0:
+		case first && now >= c.sentAt+firstTicks<<r.slow:
+			if c.lead != raft.None && c.lead == g.leader.id && !g.isRestoring() {
+				r.slow = min(r.slow+1, mostSlow)
+			}
 			c.Finish(NoEffect(ErrInterrupted))
 			return true
-		case now >= c.at+pieceTicks:
-			c.at = now
-			g.sendPiece(c.Data)
+		case !first && now >= c.sentAt+pieceTicks:
+			c.sentAt = now
+			g.sendPiece(c.Call.Data)
 		}
 		return false
 	})
+}
+
+// keepAlive tells the leader that a restore goes on, although its next piece may take a while.
+func (g *Group) keepAlive(id uint64) {
+	if g.leader.isSelf {
+		g.keepHolding(id)
+	} else if g.leader.id != raft.None {
+		g.sendNumbers(g.leader.id, wire.FrameRestoring, wire.Numbers{id})
+	}
+}
+
+// keepHolding handles a FrameRestoring.
+func (g *Group) keepHolding(id uint64) {
+	if h := g.holding(); h != nil && h.id == id {
+		h.heardAt = g.engine.now
+	}
 }
 
 // hold is a restore whose pieces this leader appends.
@@ -166,7 +220,7 @@ func (g *Group) appendPiece(origin uint64, data []byte) {
 	if !cancels {
 		h.heardAt = g.engine.now
 	}
-	if !cancels && (p.Number != h.next || g.engine.full != nil) || g.rn.ProposeIn(s.Term, data) != nil {
+	if !cancels && (p.Number != h.next || g.anyFull()) || g.rn.ProposeIn(s.Term, data) != nil {
 		return
 	}
 	h.next, h.index, h.closed = h.next+1, s.LastIndex+1, p.Last || cancels
@@ -174,13 +228,13 @@ func (g *Group) appendPiece(origin uint64, data []byte) {
 	g.notices.noteUrgent(h.index)
 }
 
-// tickHold cancels a restore whose caller is gone.
+// tickHold cancels a restore that cannot go on.
 func (g *Group) tickHold() {
 	h, e := g.holding(), g.engine
 	switch {
 	case h == nil || h.closed:
-	case h.origin != e.self && !g.hears(h.origin), e.now >= h.heardAt+abandonedTicks:
-		g.logger.Warn("cancelling a restore, because its member sends no more", "id", h.origin)
+	case g.anyFull(), e.now >= h.heardAt+abandonedTicks:
+		g.logger.Warn("cancelling a restore, because its member sends no more, or a disk is full", "id", h.origin)
 		g.appendPiece(e.self, wire.Piece{ID: h.id, Number: wire.CancelPiece}.Encode())
 	case g.rn.BasicStatus().Commit < h.index:
 		h.heardAt = e.now

@@ -73,6 +73,11 @@ func (g *Group) fullDisks() error {
 	return fmt.Errorf("%w on members %v, or they lack file descriptors", ErrFull, slices.DeleteFunc(ids, func(id uint64) bool { return !g.isFull(id) }))
 }
 
+// anyFull reports whether the disk of a member is full.
+func (g *Group) anyFull() bool {
+	return slices.ContainsFunc(slices.Collect(maps.Keys(g.members.Addresses)), g.isFull)
+}
+
 // majorityFull reports whether so many disks are full that no majority could store a command.
 func (g *Group) majorityFull() bool {
 	if !g.engine.anyFull && g.engine.full == nil {

@@ -112,7 +112,9 @@ func (g *Group) present() *SnapshotInfo {
 // beginSnapshot begins a snapshot of the current state and returns its description.
 func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
-	s.logged = 0
+	if g.restores.running() == nil { // otherwise the pieces stay in the log
+		s.logged = 0
+	}
 	g.setSaving()
 	info := g.present()
 	info.Stateless = s.persistent

@@ -14,12 +14,16 @@ import (
 // index, and sends it to the others. Each compares what it gets, so all know who has diverged.
 //
 // A machine that had state before it was opened has state that is not in the log. A new member that applies the
-// log from its beginning would lack it. So it compares the size of its state with the leader's, before it gets
-// a vote. Unlike a digest, that needs no snapshots with equal bytes.
+// log from its beginning would lack it. So all members compare their states before it gets a vote. The program has
+// not asked for that, and its snapshots may write maps in any order. So these digests ignore the order of the bytes.
 
 const (
 	// A member counts as absent if it has said nothing about a marker for digestTicks.
 	digestTicks = 3 * ElectionTicks
+	// A member that still works on its digest counts as absent if it takes slowerDigest times as long as the
+	// fastest one, plus stallTicks. A promotion waits for at most measureTicks.
+	slowerDigest = 4
+	measureTicks = 60 * ElectionTicks
 	// mostDigests limits the digests that a member computes at a time. It skips further markers.
 	mostDigests = 2
 	// Without a digest, the size in a FrameDigest says why: the machine has failed, or the marker was skipped.
@@ -49,6 +53,7 @@ type round struct {
 	index, began uint64
 	marker       wire.Marker // 0 until this member has reached the marker
 	answers      map[uint64]digestAnswer
+	endsAt       uint64 // the tick at which the round ends at the latest, or 0 before the first digest
 }
 
 type digestAnswer struct {
@@ -62,6 +67,9 @@ type Digest struct {
 	Index  uint64
 	marker wire.Marker
 }
+
+// Unordered reports whether the digest must not depend on the order of the bytes.
+func (d *Digest) Unordered() bool { return d.marker == wire.MarkBytes }
 
 func (v *verifying) getWork() *verifyWork {
 	if v.work == nil {
@@ -79,7 +87,7 @@ func (v *verifying) hasDiverged(id uint64) bool { return v.work != nil && v.work
 // isMeasuring reports whether the machine writes a snapshot that the program has not asked for. Such a
 // program may rely on one snapshot at a time.
 func (v *verifying) isMeasuring() bool {
-	return v.work != nil && slices.ContainsFunc(v.work.computing, func(d Digest) bool { return d.marker == wire.MarkSizes })
+	return v.work != nil && slices.ContainsFunc(v.work.computing, func(d Digest) bool { return d.marker == wire.MarkBytes })
 }
 
 func (v *verifying) releaseMemory() {
@@ -120,7 +128,7 @@ func (g *Group) askForRound() {
 			g.sendNumbers(g.leader.id, wire.FrameVerify, wire.Numbers{})
 		}
 	case len(w.measuring) > 0:
-		g.mark(wire.MarkSizes)
+		g.mark(wire.MarkBytes)
 	default:
 		g.mark(wire.MarkDigests)
 	}
@@ -154,9 +162,9 @@ func (e *Engine) verifyInTurn() {
 	}
 }
 
-// mustMeasure reports whether a new member must compare its size with this leader's before its promotion.
+// mustMeasure reports whether a new member that has applied the whole log must wait for a round before its promotion.
 func (g *Group) mustMeasure(id uint64) bool {
-	if g.retention.begin.index > 0 || !g.engine.supports(id, wire.FeatureState) {
+	if _, candidate := g.members.Candidates[id]; !candidate || !g.leader.isSelf {
 		return false
 	}
 	w := g.verifying.getWork()
@@ -169,8 +177,8 @@ func (g *Group) mustMeasure(id uint64) bool {
 
 // beginDigest is called with the last entry of a task. If that is a marker, it may return the task for it.
 func (g *Group) beginDigest(e *raftpb.Entry) *Digest {
-	d, self := Digest{Index: e.Index, marker: wire.MarkerOf(e)}, g.engine.self
-	if d.marker == 0 || !slices.Contains(g.comparing(d.marker), self) {
+	d := Digest{Index: e.Index, marker: wire.MarkerOf(e)}
+	if d.marker == 0 || g.members.Addresses[g.engine.self] == "" {
 		return nil
 	}
 	r, w := g.roundAt(d.Index), g.verifying.work
@@ -180,7 +188,7 @@ func (g *Group) beginDigest(e *raftpb.Entry) *Digest {
 	r.marker = d.marker
 	// The round for a marker from before the start is probably over, and a machine on disk may have a later state.
 	replayed := d.Index <= g.applying.replayed.last
-	if replayed || len(w.computing) >= mostDigests || d.marker == wire.MarkSizes && g.snapshots.saving {
+	if replayed || len(w.computing) >= mostDigests || d.marker == wire.MarkBytes && g.snapshots.saving {
 		g.tellDigest(d, 0, digestSkipped)
 		return nil
 	}
@@ -189,12 +197,7 @@ func (g *Group) beginDigest(e *raftpb.Entry) *Digest {
 }
 
 // comparing returns the members that take part in a round.
-func (g *Group) comparing(m wire.Marker) []uint64 {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(g.members.Addresses)), func(id uint64) bool {
-		_, added := g.members.Candidates[id]
-		return m == wire.MarkSizes && !added && id != g.leader.id
-	})
-}
+func (g *Group) comparing() []uint64 { return slices.Sorted(maps.Keys(g.members.Addresses)) }
 
 // Digested handles the end of a Digest. sum is not 0.
 func (e *Engine) Digested(g *Group, d *Digest, sum, size uint64, err error) {
@@ -214,7 +217,7 @@ func (e *Engine) Digested(g *Group, d *Digest, sum, size uint64, err error) {
 // tellDigest sends a FrameDigest to all members of the round, including this one.
 func (g *Group) tellDigest(d Digest, sum, size uint64) {
 	n := wire.Numbers{d.Index, sum, size}
-	for _, id := range g.comparing(d.marker) {
+	for _, id := range g.comparing() {
 		if id != g.engine.self {
 			g.sendNumbers(id, wire.FrameDigest, n)
 		}
@@ -226,6 +229,9 @@ func (g *Group) tellDigest(d Digest, sum, size uint64) {
 func (g *Group) toldDigest(from uint64, n wire.Numbers) {
 	if r := g.roundAt(n[0]); r != nil && !r.answers[from].done {
 		r.answers[from] = digestAnswer{sum: n[1], size: n[2], done: n[1] != 0 || n[2] != 0, heardAt: g.engine.now}
+		if n[1] != 0 && r.endsAt == 0 {
+			r.endsAt = r.began + slowerDigest*(g.engine.now-r.began) + stallTicks
+		}
 		g.concludeIfComplete()
 	}
 }
@@ -265,8 +271,12 @@ func (g *Group) concludeIfComplete() {
 	if r == nil {
 		return
 	}
-	for _, id := range g.comparing(r.marker) {
-		if a := r.answers[id]; !a.done && g.engine.now < max(r.began, a.heardAt)+digestTicks {
+	e, promotes := g.engine, r.marker == wire.MarkBytes
+	late := r.endsAt != 0 && e.now >= r.endsAt || promotes && e.now >= r.began+measureTicks
+	for _, id := range g.comparing() {
+		a := r.answers[id]
+		down := id != e.self && (e.lacks(id, wire.FeatureState) || promotes && g.leader.isSelf && !g.hears(id))
+		if !late && !a.done && !down && e.now < max(r.began, a.heardAt)+digestTicks {
 			return
 		}
 	}
@@ -280,15 +290,15 @@ func (g *Group) conclude() {
 	switch r.marker {
 	case wire.MarkDigests:
 		g.compareDigests(r)
-	case wire.MarkSizes:
-		g.compareSizes(r)
+	case wire.MarkBytes:
+		g.compareBytes(r)
 	}
 }
 
 // compareDigests notes which members have diverged, and answers the calls that have waited for this round.
 func (g *Group) compareDigests(r *round) {
 	w, groups, absent := g.verifying.work, [][]uint64(nil), []uint64(nil)
-	for _, id := range g.comparing(r.marker) {
+	for _, id := range g.comparing() {
 		sum := r.answers[id].sum
 		switch i := slices.IndexFunc(groups, func(ids []uint64) bool { return r.answers[ids[0]].sum == sum }); {
 		case sum == 0:
@@ -341,12 +351,12 @@ func (w *verifyWork) noteDiverged(groups [][]uint64, index uint64) error {
 
 const digesterAdvice = "If equal states can give different snapshots, implement replica.Digester"
 
-// compareSizes logs if a new member lacks state of its leader. Then the promotions go on.
-func (g *Group) compareSizes(r *round) {
+// compareBytes logs if a member has another state than the leader. Then the promotions go on.
+func (g *Group) compareBytes(r *round) {
 	w, lead := g.verifying.work, r.answers[g.leader.id]
-	for _, id := range g.comparing(r.marker) {
-		if a := r.answers[id]; a.sum != 0 && lead.sum != 0 && a.size != lead.size {
-			g.logger.Error("a new member has another state than the leader, after the same commands. A machine may have had state before Open, "+
+	for _, id := range g.comparing() {
+		if a := r.answers[id]; a.sum != 0 && lead.sum != 0 && a.sum != lead.sum {
+			g.logger.Error("a member has another state than the leader, after the same commands. A machine may have had state before Open, "+
 				"which no other member gets: take a Backup on a member that has all data, and Restore it. "+digesterAdvice,
 				"id", id, "bytes", a.size, "leader", g.leader.id, "leader_bytes", lead.size)
 		}

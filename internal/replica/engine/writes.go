@@ -51,6 +51,8 @@ func (g *Group) save(rd *raft.Ready) error {
 	for _, e := range rd.Entries {
 		if e.Type != raftpb.EntryNormal {
 			g.notices.noteUrgent(e.Index)
+		} else if g.restores.work != nil {
+			g.restores.work.noteStored(e)
 		}
 	}
 	if len(rd.Entries) > 0 {

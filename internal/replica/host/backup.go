@@ -9,8 +9,10 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -100,6 +102,7 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 		state.release(err)
 		to.CloseWithError(err)
 	}()
+	defer from.Close() // w may panic
 	_, err = io.Copy(io.MultiWriter(w, m.newProgress("writing a backup", 0)), from)
 	from.CloseWithError(err)
 	select {
@@ -111,31 +114,52 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 
 // Restore implements replica.Member.Restore.
 func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) error {
-	if err := m.whyStopped(ctx); err != nil {
-		return engine.NoEffect(err)
+	spool, remove, err := m.newSpool()
+	if err == nil {
+		defer remove()
+		err = m.checkBackup(ctx, r, spool, scratch)
 	}
-	spool, err := m.runner.files.NewSpool()
+	if oserr.NoRoom(err) {
+		err = fmt.Errorf("%w: a restore needs room for three times the state on this member: %w", engine.ErrFull, err)
+	}
 	if err != nil {
-		return engine.NoEffect(err)
-	}
-	defer spool.Close() // if this fails, the next start deletes the file
-	if err := m.checkBackup(ctx, r, spool, scratch); err != nil {
-		return engine.NoEffect(err)
+		return engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
 	}
 	for {
 		if err := m.catchUp(ctx); err != nil {
 			return engine.NoEffect(err)
 		}
 		id := max(1, rand.Uint64())
-		err := m.sendState(ctx, id, spool)
+		sent, err := m.sendState(ctx, id, spool)
 		if err != nil {
 			m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
 		}
 		if !errors.Is(err, engine.ErrInterrupted) {
 			return err
 		}
-		m.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
+		if sent > 0 { // otherwise it may only wait for another restore
+			m.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
+		}
 	}
+}
+
+// newSpool makes a spool that is removed when the member ends, at the latest: the caller's reader may block.
+func (m *Member) newSpool() (_ *snapshot.Spool, remove func(), _ error) {
+	running, release, err := m.use(context.Background())
+	if err != nil {
+		return nil, nil, err
+	}
+	spool, err := m.runner.files.NewSpool()
+	if err != nil {
+		release()
+		return nil, nil, err
+	}
+	remove = sync.OnceFunc(func() {
+		_ = spool.Close() // if this fails, the next start deletes the file
+		release()
+	})
+	context.AfterFunc(running, remove)
+	return spool, remove, nil
 }
 
 // checkBackup copies the state in a backup to the spool, and lets the scratch machine restore it.
@@ -165,31 +189,47 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	}
 }
 
-// sendState makes one attempt to pass a state through the log. The first and the last piece hold no data.
-func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool) error {
+// sendState makes one attempt to pass a state through the log, and counts the committed pieces. The first and the
+// last piece hold no data.
+func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool) (sent uint64, _ error) {
 	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(pieceSize, spool.Size()+1))
 	p := wire.Piece{ID: id}
 	for !p.Last {
 		c := engine.NewPiece(p)
 		if err := m.Do(ctx, c); err != nil {
-			return engine.WithoutEffect(err)
+			return p.Number, engine.WithoutEffect(err)
 		} else if c.Err != nil {
-			return engine.WithoutEffect(c.Err)
+			return p.Number, engine.WithoutEffect(c.Err)
 		}
 		n, err := io.ReadFull(state, buf)
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			return engine.NoEffect(err)
+			return p.Number, engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
 		}
 		p = wire.Piece{ID: id, Number: p.Number + 1, Last: n == 0, Data: buf[:n]}
 	}
+	return p.Number, m.sendLastPiece(ctx, p)
+}
+
+func (m *Member) sendLastPiece(ctx context.Context, p wire.Piece) error {
 	c := engine.NewPiece(p)
-	if err := m.Do(ctx, c); err != nil {
-		if view, _ := m.now(); view.Leads.Restored != id || !errors.Is(err, engine.ErrDeposed) {
-			return err
-		}
-		<-c.Done // this very restore has ended ctx, which is one of Leading
+	err := m.Do(ctx, c)
+	if err == nil {
+		return c.Err
 	}
-	return c.Err
+	if view, _ := m.now(); view.Leads.Restored != p.ID || !errors.Is(err, engine.ErrDeposed) {
+		return err
+	}
+	// This very restore has ended ctx, which is one of Leading. Only its deadline still counts.
+	var late <-chan time.Time
+	if deadline, has := ctx.Deadline(); has {
+		late = time.After(time.Until(deadline))
+	}
+	select {
+	case <-c.Done:
+		return c.Err
+	case <-late:
+		return engine.UnknownOutcome(&waitError{cause: context.DeadlineExceeded, why: m.explain()})
+	}
 }
 
 // progress counts the bytes of long work, and logs them every progressPause.

@@ -162,7 +162,7 @@ func (r *Runner) nextChange() <-chan struct{} {
 }
 
 func onlyReads(t *engine.Task) bool {
-	return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil && t.Assemble == nil
+	return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil && t.Assemble == nil && t.Reserve == nil
 }
 
 // answersOf returns the number of calls that the task finishes.
@@ -269,6 +269,9 @@ func (r *Runner) try(t *engine.Task) error {
 	t.Reads = nil
 	if t.Digest != nil {
 		r.digest(t.Group, t.Digest)
+	}
+	if t.Reserve != nil {
+		r.files.Reserve(*t.Reserve)
 	}
 	if t.Assemble != nil {
 		r.assemble(t.Group, t.Assemble)

@@ -96,16 +96,22 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 	}
 	write, err := r.copyState(source)
 	r.spawn(func() {
-		hash, size := sha256.New(), uint64(0)
+		hash, size, counts := sha256.New(), uint64(0), [256]uint64{}
 		if err == nil {
 			err = snapshot.CallWrite(write, writerFunc(func(b []byte) (int, error) {
 				if err := r.stopped(); err != nil {
 					return 0, err
 				}
-				size += uint64(len(b))
-				return hash.Write(b)
+				if size += uint64(len(b)); !d.Unordered() {
+					return hash.Write(b)
+				}
+				for _, c := range b {
+					counts[c]++
+				}
+				return len(b), nil
 			}))
 		}
+		_ = binary.Write(hash, binary.LittleEndian, counts) // a hash takes all bytes
 		sum := max(1, binary.LittleEndian.Uint64(hash.Sum(nil)))
 		r.event(func(e *engine.Engine) { e.Digested(g, d, sum, size, err) })
 	})

@@ -2,6 +2,7 @@ package snapshot
 
 import (
 	"bufio"
+	"cmp"
 	"crypto/rand"
 	"errors"
 	"fmt"
@@ -67,7 +68,7 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	return b, err
 }
 
-// resembles reports whether the text differs from a magic in at most two bytes.
+// resembles reports whether the text differs from a magic in at most one byte.
 func resembles(text, magic string) bool {
 	same := 0
 	for i := range len(text) {
@@ -75,7 +76,7 @@ func resembles(text, magic string) bool {
 			same++
 		}
 	}
-	return same >= len(magic)-2
+	return same >= len(magic)-1
 }
 
 func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
@@ -150,4 +151,29 @@ func (r *spoolReader) Read(b []byte) (int, error) {
 		err = errors.New("the disk has damaged the copy of the backup")
 	}
 	return n, err
+}
+
+// reserveSize is enough for the next file of the log, the pieces that are under way, and a small snapshot.
+const reserveSize = 16 << 20
+
+// Reserve makes or deletes a file that only takes up room. RemoveParts deletes it, too. Errors are ignored: a disk
+// without room for it will soon refuse the restore, and a file that is left does no harm.
+func (d *Dir) Reserve(wanted bool) {
+	name := filepath.Join(d.path, "reserve"+PartialSuffix)
+	if !wanted {
+		_ = d.fs.Remove(name)
+		return
+	}
+	f, err := d.create(name)
+	if err != nil {
+		return
+	}
+	block := make([]byte, snapshotBlock)
+	_, _ = rand.Read(block) // a file system may compress zeros
+	for at := int64(0); at < reserveSize && err == nil; at += snapshotBlock {
+		_, err = f.WriteAt(block, at)
+	}
+	if cmp.Or(err, f.Close()) != nil {
+		_ = d.fs.Remove(name)
+	}
 }

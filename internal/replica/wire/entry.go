@@ -57,13 +57,13 @@ type Marker byte
 const (
 	// MarkDigests: all members compare digests.
 	MarkDigests Marker = iota + 1
-	// MarkSizes: the leader and the new members compare the sizes of their states.
-	MarkSizes
+	// MarkBytes: all members compare which bytes their snapshots have, in any order.
+	MarkBytes
 )
 
 // MarkerOf returns the marker in an entry, or 0.
 func MarkerOf(e *raftpb.Entry) Marker {
-	if len(e.Data) != 1 || e.Type != raftpb.EntryNormal || Marker(e.Data[0]) > MarkSizes {
+	if len(e.Data) != 1 || e.Type != raftpb.EntryNormal || Marker(e.Data[0]) > MarkBytes {
 		return 0
 	}
 	return Marker(e.Data[0])

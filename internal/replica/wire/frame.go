@@ -112,7 +112,7 @@ const (
 	// FrameAskApplied asks a member for a FrameApplied. Numbers: a log index.
 	FrameAskApplied
 	// FrameApplied: the sender's state machine has applied the log up to the index that was asked for.
-	// Numbers: the index that it has reached.
+	// Numbers: the index that it has reached, and 1 if it may have applied the log from its beginning.
 	FrameApplied
 	// FrameStalled: the sender's state machine has stalled, so the sender should not lead.
 	FrameStalled
@@ -133,8 +133,10 @@ const (
 	FrameAskStatus
 	// FrameStatus holds that id and the status of the sender, as JSON.
 	FrameStatus
+	// FrameRestoring: the sender goes on with a restore. Numbers: the id of its pieces.
+	FrameRestoring
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameStatus
+	LastFrameKind = FrameRestoring
 
 	withCluster = 0x80
 )
