@@ -83,7 +83,7 @@ func (r rivals) risks() (risks []string) {
 	// An answered command is stored by a majority. So it is in the newest log, unless the missing voters are a majority.
 	majority := voters/2 + 1
 	if len(missing) >= majority {
-		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. Only %s can have them.", best.Log.LastIndex, names(missing)))
+		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. Only the missing members can have them: %s.", best.Log.LastIndex, names(missing)))
 	} else {
 		risks = append(risks, "No answered command is lost, unless the members were being changed: each majority includes one of these logs.")
 	}
@@ -91,7 +91,7 @@ func (r rivals) risks() (risks []string) {
 		risks = append(risks, fmt.Sprintf("These are %d of %d voters, and so a majority. If they can run at their addresses, start them: they need no recovery.", voters-len(missing), voters))
 	}
 	if best.Log.LastIndex > best.Log.Committed {
-		risks = append(risks, fmt.Sprintf("The entries from index %d to %d take effect, even if their callers got no answer.", best.Log.Committed+1, best.Log.LastIndex))
+		risks = append(risks, fmt.Sprintf("The commands that this log has after index %d take effect, even if their callers got no answer.", best.Log.Committed))
 	}
 	return risks
 }

@@ -13,11 +13,13 @@
 // A member whose directory is deleted gets the counters back from the others when it starts again.
 //
 // http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
-// with a secret in the environment variable RAFT_TOKEN.
+// with a secret in the environment variable RAFT_TOKEN. docs/replica/operating.md runs this program on three machines.
 package main
 
 import (
+	"cmp"
 	"context"
+	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"flag"
@@ -29,11 +31,13 @@ import (
 	"os"
 	"os/signal"
 	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
+	"github.com/raft/raft/replica/certs"
 )
 
 // Add is the command: it adds to a counter.
@@ -68,25 +72,38 @@ func main() {
 	port := flag.Int("port", 7000, "member n listens for the other members on this `port` + n, and for clients on the port 1000 above")
 	dir := flag.String("dir", "counters-data", "the `directory` for the data of all members")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")
+	address := flag.String("address", "", "on a machine of its own: the `address` at which the other members reach this one. -dir is then for this member alone")
+	peers := flag.String("peers", "", "with -address: the `addresses` of all members, with commas")
+	clients := flag.String("http", "", "the `address` for clients and operators (default: see -port)")
+	certificates := flag.String("tls", "", "the `directory` with the files of raftctl certs, for members and clients")
 	flag.Parse()
+	cfg := replica.Config{Dir: *dir, Address: *address, Peers: strings.Split(*peers, ","), SnapshotBytes: *snapshot, VerifyEvery: time.Hour}
+	local := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", *port+n) }
+	if *address == "" && *peers == "" {
+		cfg.Dir, cfg.Address, cfg.Peers = fmt.Sprintf("%s/%d", *dir, *id), local(int(*id)), []string{local(1), local(2), local(3)}
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := run(ctx, *id, *port, *dir, *snapshot); err != nil {
+	if err := run(ctx, cfg, cmp.Or(*clients, local(1000+int(*id))), *certificates); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) error {
-	address := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", port+n) }
-	peers := []string{address(1), address(2), address(3)}
-	cfg := replica.Config{Dir: fmt.Sprintf("%s/%d", dir, id), Address: address(int(id)), Peers: peers, SnapshotBytes: snapshot}
+func run(ctx context.Context, cfg replica.Config, clients, certificates string) (err error) {
+	server := &http.Server{Addr: clients, ReadHeaderTimeout: 5 * time.Second}
+	scheme, serve := "http", server.ListenAndServe
+	if certificates != "" {
+		if cfg.TLS, err = certs.Load(certificates); err != nil {
+			return err
+		}
+		server.TLSConfig = &tls.Config{GetCertificate: cfg.TLS.GetCertificate} // clients need no certificates
+		scheme, serve = "https", func() error { return server.ListenAndServeTLS("", "") }
+	}
 	member, err := replica.Open(ctx, cfg, Counters{})
 	if err != nil {
 		return err
 	}
-	server := &http.Server{
-		Addr: fmt.Sprintf("127.0.0.1:%d", port+1000+int(id)), Handler: handler(member), ReadHeaderTimeout: 5 * time.Second,
-	}
+	server.Handler = handler(member)
 	go func() {
 		select {
 		case <-ctx.Done():
@@ -94,8 +111,8 @@ func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) e
 		}
 		_ = server.Close()
 	}()
-	log.Printf("to count, type: curl -X POST 'http://%s/visits?by=2'", server.Addr)
-	if err := server.ListenAndServe(); !errors.Is(err, http.ErrServerClosed) {
+	log.Printf("to count, type: curl -X POST '%s://%s/visits?by=2'", scheme, server.Addr)
+	if err := serve(); !errors.Is(err, http.ErrServerClosed) {
 		return errors.Join(err, member.Close())
 	}
 	return member.Close()
@@ -103,7 +120,8 @@ func run(ctx context.Context, id uint64, port int, dir string, snapshot int64) e
 
 func handler(member *replica.Member[Counters, Add, int]) http.Handler {
 	mux := http.NewServeMux()
-	mux.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN")}))
+	restore := func(ctx context.Context, _ uint64, r io.Reader) error { return member.Restore(ctx, r, Counters{}) }
+	mux.Handle("/raft/", admin.Handler(member, admin.Options{Token: os.Getenv("RAFT_TOKEN"), Restore: restore}))
 	mux.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
 		by, err := strconv.Atoi(r.FormValue("by"))
 		if err != nil {

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/replica/certs"
+)
+
+// standIns take the place of programs that the guide needs. A machine is a directory below $MACHINES,
+// which is also its home.
+var standIns = map[string]string{
+	"go":       `[ "$1" = install ] && shift && mkdir -p "$GOBIN" && for p; do cp "$BUILT/$(basename "$p" @main)" "$GOBIN"; done`,
+	"ssh":      `[ "$1" != -t ] || shift; export HOME=$MACHINES/$1; mkdir -p "$HOME" && cd && exec sh -c "$2"`,
+	"scp":      `for to; do :; done; while [ $# -gt 1 ]; do cp "$1" "$MACHINES/${to%%:*}/${to#*:}/" || exit; shift; done`,
+	"loginctl": `[ "$*" = enable-linger ]`,
+	"kubectl":  `for arg; do case $arg in --from-file=*) [ -d "${arg#*=}" ] || exit;; esac; done`,
+	// This one starts the program as the unit says.
+	"systemctl": `set -e
+setting() { sed -n "s|%h|$HOME|g; s/^$1=//p" "$HOME/unit"; }
+case $2 in enable) exec cp "$3" "$HOME/unit";; esac
+case $2 in stop|restart) [ ! -e "$HOME/pid" ] || kill "$(cat "$HOME/pid")"; while [ -e "$HOME/pid" ]; do sleep 0.02; done;; esac
+case $2 in start|restart)
+	set -a; . "$(setting EnvironmentFile)"; cd "$(setting WorkingDirectory)"
+	(eval "exec $(setting ExecStart)" & echo $! >"$HOME/pid"; wait; rm "$HOME/pid") >>"$HOME/log" 2>&1 &
+	until [ -s "$HOME/pid" ]; do sleep 0.02; done;;
+esac`,
+}
+
+const guideFunctions = `
+# visits adds to the counter on a machine, and checks the result.
+visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -X POST "https://$1:8000/visits?by=$2")" = "$3" ]; }
+lose() { kill -9 "$(cat "$MACHINES/$1/pid")"; while [ -e "$MACHINES/$1/pid" ]; do sleep 0.02; done; rm -r "$MACHINES/$1/counters"; }
+voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|follower) +up ')" = "$1" ]; }
+`
+
+// guideSteps has, for each block of the guide, how it begins, and what happens or must hold after it.
+var guideSteps = []struct{ begins, then string }{
+	{"HOSTS=", ""},
+	{"go install", `visits 10.0.0.3 1 3; voters 3; [ -z "$(find "$MACHINES" -name ca.key)" ]`},
+	{"raftctl certs issue --dir", ""},
+	{"raftctl status", ""},
+	{"raftctl backup", "visits 10.0.0.2 10 13"},
+	{"raftctl restore", "visits 10.0.0.1 1 4; raftctl members --json >before"},
+	{"ssh 10.0.0.2", `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]; lose 10.0.0.3`},
+	{"raftctl members remove", `voters 3; visits 10.0.0.4 1 6; cat "$MACHINES"/*/pid >before`},
+	{"for host", `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
+	{"spread()", `cmp certs/members/tls.crt "$MACHINES/10.0.0.4/counters/tls/tls.crt"; cp certs/ca.crt former.crt`},
+	{"raftctl certs rotate", `cat "$MACHINES"/*/pid | cmp - pids
+		if raftctl status --ca former.crt; then false; fi
+		deploy 10.0.0.2; raftctl status --url https://10.0.0.2:8000/raft/ --wait 1m
+		visits 10.0.0.1 1 8; lose 10.0.0.2; lose 10.0.0.4
+		until raftctl status --wait 1ms | grep ^critical; do sleep 0.1; done`},
+	{"ssh 10.0.0.1", ""},
+	{"for host in 10.0.0.2", "voters 3; visits 10.0.0.4 1 9; raftctl verify"},
+}
+
+// The test runs all commands of the guide in one shell, with real members at loopback addresses.
+func TestGuide(t *testing.T) {
+	if _, err := exec.LookPath("curl"); err != nil {
+		ci.Missing(t, err)
+	}
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/replica/operating.md"))), -1)
+	require.Len(t, blocks, len(guideSteps))
+	script := "set -ex" + guideFunctions
+	for i, step := range guideSteps {
+		require.True(t, strings.HasPrefix(blocks[i][1], step.begins), blocks[i][1])
+		script += blocks[i][1] + "[ $? = 0 ]\n" + step.then + "\n" // set -e ignores a failure before &&
+	}
+	script = strings.ReplaceAll(script, "10.0.0.", fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)))
+
+	dir, built, machines := t.TempDir(), t.TempDir(), t.TempDir()
+	out, err := exec.Command("go", "build", "-o", built, "../../examples/counters").CombinedOutput()
+	require.NoError(t, err, string(out))
+	write := func(name, text string) {
+		require.NoError(t, os.WriteFile(filepath.Join(built, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700))
+	}
+	for name, text := range standIns {
+		write(name, text)
+	}
+	// There is no terminal to confirm on, and a busy machine may cause a warning that passes.
+	write("raftctl", fmt.Sprintf(`case $* in restore*|recover*) set -- "$@" --yes;; status) set -- status --wait 1m;; esac
+%s=1 exec '%s' "$@"`, asProgram, must(os.Executable())))
+
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	shell, output := exec.CommandContext(ctx, "bash", "-c", script), must(os.Create(filepath.Join(machines, "log")))
+	defer output.Close()
+	shell.Dir, shell.Stdout, shell.Stderr, shell.SysProcAttr = dir, output, output, &syscall.SysProcAttr{Setpgid: true}
+	shell.Env = []string{"PATH=" + built + ":" + os.Getenv("PATH"), "BUILT=" + built, "MACHINES=" + machines, "GORACE=atexit_sleep_ms=0"}
+	require.NoError(t, shell.Start())
+	err = shell.Wait()
+	_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the members, if there are any
+	for _, log := range append(must(filepath.Glob(machines+"/*/log")), output.Name()) {
+		t.Logf("%s:\n%s", log, must(os.ReadFile(log)))
+	}
+	require.NoError(t, err)
+
+	secret := must(certs.Load(filepath.Join(dir, "locks-certs", "members")))
+	_, peers, _ := strings.Cut(string(must(os.ReadFile("../../examples/locks/deploy/statefulset.yml"))), "-peers=")
+	for _, host := range must(parseHosts(strings.Fields(peers)[:1])) {
+		require.NoError(t, must(secret.GetCertificate(nil)).Leaf.VerifyHostname(host))
+	}
+}
