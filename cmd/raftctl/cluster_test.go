@@ -11,6 +11,7 @@ import (
 	"net/http/httptest"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -174,6 +175,19 @@ func TestAnswersCannotControlTheTerminal(t *testing.T) {
 		_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Summary: "\x1b[2J", Members: []admin.Member{{Address: "\x1b[2J%d"}}})
 	}))
 	require.NotContains(t, user{t: t}.expect(0, "status --url "+url, `\[2J%d`), "\x1b")
+}
+
+func TestStatusWaitsForMemberThatJoins(t *testing.T) {
+	var asked atomic.Int32
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		role := admin.RoleJoining
+		if asked.Add(1) > 2 {
+			role = admin.RoleFollower
+		}
+		_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Members: []admin.Member{{Role: role}}})
+	}))
+	user{t: t}.expect(exitWarning, "status --url "+url, "still joining")
+	user{t: t}.expect(0, "status --wait 1m --url "+url, "follower")
 }
 
 func TestBackupAndRestore(t *testing.T) {

@@ -30,7 +30,7 @@ const aboutMember = "MEMBER is the address or the id of a member."
 
 var commands = []*command{
 	{"status", "", "json wait all" + remoteFlags, (*session).status, "who leads, who lags or is silent, and what to do",
-		"One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning, and 5 if it is critical."},
+		"One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning or while a member joins,\nand 5 if it is critical."},
 	{"members", "", "json" + remoteFlags, (*session).members, "list the members", ""},
 	{"members list", "", "json" + remoteFlags, (*session).members, "", ""},
 	{"members add", "ID ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",

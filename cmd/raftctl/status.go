@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 
@@ -33,13 +34,20 @@ func (s *session) status(ctx context.Context, _ []string) error {
 	} else if err := s.printJSON(result); err != nil {
 		return err
 	}
-	switch a.Level {
-	case admin.OK:
+	switch {
+	case a.settled():
 		return nil
-	case admin.Warning:
+	case a.Level == admin.OK:
+		return &exit{exitWarning, "a member is still joining, and does not vote yet"}
+	case a.Level == admin.Warning:
 		return &exit{status: exitWarning}
 	}
 	return &exit{status: exitCritical}
+}
+
+// settled reports whether all is well, and no member is still joining. Only then may a script stop the next member.
+func (a *answer) settled() bool {
+	return a.Level == admin.OK && !slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.Role == admin.RoleJoining })
 }
 
 // await returns the status as soon as all is well, or when --wait has passed.
@@ -50,7 +58,7 @@ func (s *session) await(ctx context.Context) (*answer, error) {
 	}
 	for end := time.Now().Add(s.wait); ; {
 		a, err := choose(ctx, all, s.timeout)
-		if err == nil && a.Level == admin.OK || !time.Now().Before(end) {
+		if err == nil && a.settled() || !time.Now().Before(end) {
 			return a, err
 		}
 		select {
