@@ -10,18 +10,31 @@ import (
 
 // AnyMember has those methods of a Member that do not depend on its state machine.
 type AnyMember interface {
+	// Status is Member.Status.
 	Status() Status
+	// Survey is Member.Survey.
 	Survey(ctx context.Context) []Status
+	// Metrics is Member.Metrics.
 	Metrics() Metrics
+	// Add is Member.Add.
 	Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error
+	// Replace is Member.Replace.
 	Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error
+	// Remove is Member.Remove.
 	Remove(ctx context.Context, id uint64, options ...ChangeOption) error
+	// Move is Member.Move.
 	Move(ctx context.Context, id uint64, address string) error
+	// Lead is Member.Lead.
 	Lead(ctx context.Context, id uint64) error
+	// Backup is Member.Backup.
 	Backup(ctx context.Context, w io.Writer) error
+	// Snapshot is Member.Snapshot.
 	Snapshot(ctx context.Context) error
+	// Verify is Member.Verify.
 	Verify(ctx context.Context) error
+	// Done is Member.Done.
 	Done() <-chan struct{}
+	// Err is Member.Err.
 	Err() error
 }
 
