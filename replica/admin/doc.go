@@ -33,11 +33,11 @@
 // an [Error]. On a Host, the parameter group=N chooses the group. Without it, status, health, ready,
 // metrics and replace apply to the whole host.
 //
-// The parameter timeout=90s limits a call. The default is 15 seconds for remove, move and lead.
-// The others take as long as the size of the state requires, whatever ReadTimeout and WriteTimeout
-// the server has. But they give up after 10 seconds without a leader, and a transfer after 5 minutes
-// without progress. If a backup fails after its first byte, the connection is broken off, and the
-// cause is logged.
+// The parameter timeout=90s limits a call. The default is 15 seconds for remove, move and lead, and an
+// hour for replacing a host. The others take as long as the size of the state requires. But they give up
+// after 10 seconds without a leader, and a transfer after 5 minutes without progress. The server's
+// ReadTimeout and WriteTimeout do not apply, provided that any wrapper of the ResponseWriter has the
+// method Unwrap. If a backup fails after its first byte, the connection is broken off, and the cause is logged.
 //
 // # Health and readiness
 //
@@ -62,4 +62,6 @@
 // Options.Token, or the consent of Options.Authorize. Requests that other sites cause in a browser
 // are refused. Serve the handler with TLS if others can read the network: the token and the backups
 // pass through it.
+//
+// For a backup from the page, the browser must stay with one member: a load balancer must not spread its requests.
 package admin

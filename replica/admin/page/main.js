@@ -7,16 +7,21 @@ import {showMembers} from './members.js';
 import {groupsForm, part, showGroups} from './groups.js';
 import {actionForms, showTools} from './actions.js';
 
-let isHost = false;
+let mayBeHost = true;
 let shownAt = null; // when the Status on the page has arrived
 let latest = 0; // the number of the latest request
 
 async function load() {
   const signal = AbortSignal.timeout(3000);
-  if (isHost && chosenGroup() === null) return call('GET', 'groups', {parameters: part, signal});
-  const status = await call('GET', 'status', {signal});
-  isHost = Boolean(status.totals) || status.group !== undefined;
-  return status.totals ? load() : status;
+  if (mayBeHost && chosenGroup() === null) {
+    try {
+      return await call('GET', 'groups', {parameters: part, signal});
+    } catch (e) {
+      if (e.cause?.code !== 'not-found') throw e;
+      mayBeHost = false;
+    }
+  }
+  return call('GET', 'status', {signal});
 }
 
 // showLock shows why nothing can be changed, and asks for the token if that helps.
