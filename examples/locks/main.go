@@ -39,6 +39,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"
 )
 
@@ -48,6 +49,7 @@ func main() {
 	listen := flag.String("listen", "", "the `address` to listen on (default: -address)")
 	dir := flag.String("dir", "", "the `directory` for the data of this member (default: one below locks-data)")
 	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. Any holder of a certificate of ca.crt may do everything")
+	probes := flag.String("probes", "", "a second `address` to listen on, for /raft/health and /raft/ready without a certificate")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -56,12 +58,12 @@ func main() {
 		Address: *address,
 		Peers:   strings.Split(*peers, ","),
 	}
-	if err := run(ctx, cfg, cmp.Or(*listen, *address), *certificates); err != nil {
+	if err := run(ctx, cfg, cmp.Or(*listen, *address), *probes, *certificates); err != nil {
 		log.Fatal(err)
 	}
 }
 
-func run(ctx context.Context, cfg replica.Config, listen, certificates string) error {
+func run(ctx context.Context, cfg replica.Config, listen, probes, certificates string) error {
 	l, config, err := openPort(listen, certificates)
 	if err != nil {
 		return err
@@ -79,8 +81,13 @@ func run(ctx context.Context, cfg replica.Config, listen, certificates string) e
 	mux.Handle("GET /peer", peers)
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	defer server.Close() // after the member, which needs the port to hand its leadership over
-	failed := make(chan error, 1)
+	failed := make(chan error, 2)
 	go func() { failed <- server.Serve(l) }()
+	if probes != "" { // a private handler without a token answers only probes
+		open := &http.Server{Addr: probes, Handler: admin.Handler(member, admin.Options{Private: true}), ReadHeaderTimeout: 5 * time.Second}
+		defer open.Close()
+		go func() { failed <- open.ListenAndServe() }()
+	}
 	select {
 	case <-ctx.Done():
 	case <-member.Done():

@@ -53,6 +53,28 @@ func TestLocksSurviveLostMembers(t *testing.T) {
 	c.Must(ctx, http.MethodPost, 2, "locks/held/release?token="+held)
 }
 
+func TestProbesNeedNoCertificate(t *testing.T) {
+	var c *processes.Cluster
+	c = processes.New(t, func(int) []string {
+		address, probes := fmt.Sprintf("127.0.0.1:%d", c.Port()+1), fmt.Sprintf("127.0.0.1:%d", c.Port()+1001)
+		return []string{"-address", address, "-peers", address, "-dir", t.TempDir(), "-tls", newCertificates(t), "-probes", probes}
+	})
+	c.Start(1)
+	text, err := os.ReadFile(filepath.Join("deploy", "statefulset.yml"))
+	require.NoError(t, err)
+	paths := regexp.MustCompile(`httpGet: \{path: /([\w/]+)`).FindAllStringSubmatch(string(text), -1)
+	require.Len(t, paths, 3)
+	for _, path := range paths {
+		c.Await(t.Context(), 1, path[1])
+	}
+	for _, path := range []string{"raft/status", "raft/backup"} {
+		status, _, err := c.Request(t.Context(), http.MethodGet, 1, path)
+		require.NoError(t, err)
+		assert.Equal(t, http.StatusForbidden, status, path)
+	}
+	c.Stop(1)
+}
+
 func TestPortBeyondLoopbackNeedsTLS(t *testing.T) {
 	_, _, err := openPort(":0", "")
 	assert.ErrorContains(t, err, "set -tls")
@@ -100,11 +122,11 @@ func TestDeploymentsUseKnownFlags(t *testing.T) {
 	help.Stderr = nil
 	usage, err := help.CombinedOutput()
 	require.NoError(t, err)
-	for _, name := range []string{"locks.service", "statefulset.yml"} {
+	for name, count := range map[string]int{"locks.service": 5, "statefulset.yml": 6} {
 		text, err := os.ReadFile(filepath.Join("deploy", name))
 		require.NoError(t, err)
 		flags := regexp.MustCompile(` -[a-z]+`).FindAllString(string(text), -1)
-		assert.Len(t, flags, 5, name)
+		assert.Len(t, flags, count, name)
 		for _, flag := range flags {
 			assert.Contains(t, string(usage), flag+" ", name)
 		}

@@ -17,7 +17,6 @@ spec:
   serviceName: locks
   replicas: 3
   podManagementPolicy: Parallel # the founding needs all members
-  minReadySeconds: 10 # time to catch up in an update. A probe of /raft/ready would need a certificate
   selector:
     matchLabels: {app: locks}
   template:
@@ -44,7 +43,17 @@ spec:
             - -listen=:8000
             - -dir=/data/locks
             - -tls=/tls
-          ports: [{name: https, containerPort: 8000}]
+            - -probes=:8080
+          ports: [{name: https, containerPort: 8000}, {name: probes, containerPort: 8080}]
+          startupProbe: # a restart first reads the log
+            httpGet: {path: /raft/health, port: probes}
+            periodSeconds: 2
+            failureThreshold: 300
+          livenessProbe:
+            httpGet: {path: /raft/health, port: probes}
+          readinessProbe: # an update waits until the restarted member has caught up and votes
+            httpGet: {path: /raft/ready, port: probes}
+            periodSeconds: 2
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tls, mountPath: /tls, readOnly: true}
