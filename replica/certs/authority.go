@@ -130,8 +130,11 @@ func ForHosts(name string, hosts []string) *x509.Certificate {
 }
 
 // Issue creates a key, signs a certificate for it, and replaces both files. The certificate ends after
-// life, or with the authority if that is earlier.
+// life, or with the authority if that is earlier. An authority that has expired signs nothing.
 func (a *Authority) Issue(certFile, keyFile string, template *x509.Certificate, life time.Duration) error {
+	if time.Now().After(a.cert.NotAfter) {
+		return fmt.Errorf("the authority has expired on %s: first replace it, as with \"raftctl certs rotate\"", a.cert.NotAfter.Format(time.DateOnly))
+	}
 	cert, key, err := sign(template, earlier(time.Now().Add(life), a.cert.NotAfter), a.cert, a.key)
 	if err != nil {
 		return err

@@ -228,3 +228,12 @@ func FuzzLoadAuthorities(f *testing.F) {
 		}
 	})
 }
+
+func TestRenewalWithoutLogger(t *testing.T) {
+	a := must(authorityIn(t.TempDir()))
+	dir := issue(t, a, t.TempDir(), time.Hour)
+	config := must(certs.In(dir).Load(nil))
+	former := must(config.GetCertificate(nil)).Leaf
+	issue(t, a, dir, 2*time.Hour)
+	require.True(t, must(config.GetCertificate(nil)).Leaf.NotAfter.After(former.NotAfter))
+}

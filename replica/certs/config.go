@@ -34,7 +34,7 @@ func Load(dir string) (*tls.Config, error) {
 //
 // Each new connection uses the current files, so certificate and authorities can be replaced without a
 // restart. While the files are damaged or do not belong together, the last good ones stay in use, and
-// log gets an error. An expired certificate is no error of Load: the member reports it.
+// log gets an error; nil means slog.Default(). An expired certificate is no error of Load: the member reports it.
 //
 // For a server whose clients have no certificates, use &tls.Config{GetCertificate: config.GetCertificate}.
 func (f Files) Load(log *slog.Logger) (*tls.Config, error) {

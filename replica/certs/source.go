@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -113,7 +114,7 @@ func open(files Files, log *slog.Logger, check func(*credentials) error) (*Sourc
 	if files.Cert == "" || files.Key == "" {
 		return nil, errors.New("TLS needs a certificate and its key")
 	}
-	s := &Source{files: files, log: log, check: check}
+	s := &Source{files: files, log: cmp.Or(log, slog.Default()), check: check}
 	var err error
 	if s.seen, err = files.read(); err != nil {
 		return nil, err
