@@ -14,6 +14,8 @@ type Cluster struct {
 	Voters int
 	// Silent are the voters that do not answer. Full are those that answer, but have no room for values.
 	Silent, Full []string
+	// LogFull says that the Full voters have no room for any command.
+	LogFull bool
 }
 
 // Needed returns the size of a majority.
@@ -37,7 +39,9 @@ func (c Cluster) Summary() string {
 		return "No leader" + away
 	}
 	leads := fmt.Sprintf("Member %s leads in term %d%s", c.Leader, c.Term, away)
-	if c.Spare() < 0 {
+	if c.Spare() < 0 && c.LogFull {
+		return leads + "; commands are refused"
+	} else if c.Spare() < 0 {
 		return leads + "; values are refused"
 	}
 	return leads + "; " + MayFail("member", c.Spare(), len(c.Silent)+len(c.Full) > 0)
@@ -71,7 +75,9 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 	case len(c.Silent) > 0:
 		advice = append(advice, fmt.Sprintf("Start %s again. %s", Named("member", c.Silent), r.Replace))
 	}
-	if c.Spare() < 0 {
+	if c.Spare() < 0 && c.LogFull {
+		advice = append(advice, fmt.Sprintf("Commands are refused until there is room on %s: the other voters are no majority.", Named("member", c.Full)))
+	} else if c.Spare() < 0 {
 		advice = append(advice, fmt.Sprintf("No member writes values: the disks of %s are nearly full, and the others are no majority.", Named("member", c.Full)))
 	}
 	return advice

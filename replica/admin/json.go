@@ -51,6 +51,7 @@ type Status struct {
 	Leader ID     `json:"leader"`
 	Term   uint64 `json:"term"`
 	// Working of the Voters answer, and Needed are a majority. Spare more may fail; it is negative without a majority.
+	// A voter with a full disk counts as failed for Spare.
 	Voters  int `json:"voters"`
 	Working int `json:"working"`
 	Needed  int `json:"needed"`

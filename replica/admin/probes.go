@@ -126,6 +126,9 @@ func leaderCommitted(ctx context.Context, m replica.AnyMember, own replica.Statu
 	defer cancel()
 	for _, r := range m.Survey(ctx) {
 		if r.ID == own.Leader && r.Leader == r.ID {
+			if self, _ := roster(r.Members).byID(own.ID); self.Diverged { // a restart makes this member forget it
+				return 0, "this member had another state than most members at the last comparison: replace it, or verify again"
+			}
 			return r.Committed, ""
 		} else if r.ID == own.Leader {
 			return 0, "the leader has stepped down"

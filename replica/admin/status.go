@@ -131,7 +131,7 @@ func (v *view) describe() Status {
 		s.Level, s.Summary = Critical, "This member does not take part yet"
 		s.Advice = append(s.Advice, "This member waits: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
 	}
-	majority := advice.Cluster{Term: v.term}
+	majority := advice.Cluster{Term: v.term, LogFull: true}
 	for _, known := range sortedByAddress(v.members) {
 		m := v.member(known)
 		if s.Members = append(s.Members, m); !known.Voter {
@@ -139,31 +139,49 @@ func (v *view) describe() Status {
 		}
 		if majority.Voters++; m.State == StateSilent || m.State == StateWaiting {
 			majority.Silent = append(majority.Silent, v.members.name(known.ID))
+		} else if slices.ContainsFunc(m.Warnings, saysFull) {
+			majority.Full = append(majority.Full, v.members.name(known.ID))
 		}
 	}
 	s.Voters, s.Working, s.Needed, s.Spare = majority.Voters, majority.Working(), majority.Needed(), majority.Spare()
 	if s.Level == Critical {
 		return s
 	}
-	if v.leader != 0 && s.Spare >= 0 {
+	if v.leader != 0 && s.Working >= s.Needed {
 		s.Leader, majority.Leader = ID(v.leader), v.members.name(v.leader)
 	}
 	s.Summary = majority.Summary()
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
+	undecided := noStatePrevails(s.Members)
+	if undecided {
+		s.Advice = append(s.Advice, "The states differ, and no majority has the same one, so replace no member yet. If equal states can give different snapshots, "+
+			"implement replica.Digester. Otherwise find out where Apply depends on more than the state and the command, and restore a state that you trust.")
+	}
 	for i, m := range s.Members {
 		if m.Role == RoleLeader && s.Leader == 0 {
 			s.Members[i].Role = RoleFollower // it is about to step down
 		}
-		if s.Advice = append(s.Advice, adviceOn(m, v.members.name(uint64(m.ID)))...); m.State == StateDiverged {
+		if s.Advice = append(s.Advice, adviceOn(m, v.members.name(uint64(m.ID)), undecided)...); m.State == StateDiverged {
 			s.Level, s.Summary = Critical, majority.Summary()+"; the states differ"
 		}
 	}
-	if s.Leader == 0 {
+	if s.Leader == 0 || s.Spare < 0 {
 		s.Level = Critical
 	} else if s.Level == OK && len(s.Advice) > 0 {
 		s.Level = Warning
 	}
 	return s
+}
+
+// saysFull reports whether a warning is that of a log that cannot grow, for lack of room or of file descriptors.
+func saysFull(warning string) bool { return strings.Contains(warning, "this member refuses commands") }
+
+// noStatePrevails reports whether all voters that answer have diverged. A comparison without a majority marks them all.
+func noStatePrevails(members []Member) bool {
+	return slices.ContainsFunc(members, func(m Member) bool { return m.State == StateDiverged && m.Role != RoleNonVoter }) &&
+		!slices.ContainsFunc(members, func(m Member) bool {
+			return (m.Role == RoleLeader || m.Role == RoleFollower) && m.State != StateDiverged && m.State != StateSilent
+		})
 }
 
 func sortedByAddress(r roster) roster {
@@ -244,10 +262,10 @@ func (v *view) remedies() advice.Remedies {
 	return r
 }
 
-// adviceOn says what to do about one member, apart from its effect on the majority.
-func adviceOn(m Member, name string) (all []string) {
+// adviceOn says what to do about one member, apart from its effect on the majority. undecided is noStatePrevails.
+func adviceOn(m Member, name string, undecided bool) (all []string) {
 	switch {
-	case m.State == StateDiverged:
+	case m.State == StateDiverged && !undecided:
 		all = append(all, fmt.Sprintf("Member %s has another state than most members. Keep a copy of its directory, find out where Apply depends on "+
 			"more than the state and the command, and then replace the member.", name))
 	case m.State == StateWaiting:

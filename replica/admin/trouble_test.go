@@ -1,0 +1,107 @@
+package admin_test
+
+import (
+	"errors"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/admin"
+)
+
+// A member forgets the last comparison when it restarts, but its snapshot keeps the wrong state.
+func TestDivergedMemberStaysUnreadyAfterRestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.machine(3).Total++
+		require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
+		require.NoError(t, c.Member(3).Snapshot(t.Context()))
+		require.NoError(t, c.Stop(3))
+		c.Start(3)
+		time.Sleep(3 * time.Second)
+		require.Equal(t, admin.StateDiverged, memberAt(t, c.on(3).status(), c.Address(3)).State)
+		require.Contains(t, c.on(3).get("ready").Body.String(), "another state")
+
+		c.machine(3).Total--
+		require.NoError(t, c.Member(1).Verify(t.Context()))
+		c.on(3).await("ready", http.StatusOK, "ok")
+	})
+}
+
+func TestAdviceReplacesNoMemberIfAllStatesDiffer(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.machine(2).Total++
+		c.machine(3).Total--
+		require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
+		s := c.on(1).status()
+		require.Equal(t, admin.Critical, s.Level)
+		require.Len(t, s.Advice, 1)
+		require.Contains(t, s.Advice[0], "replica.Digester")
+	})
+}
+
+// fill fills the disk of a member.
+func fill(t *testing.T, n *rafttest.Network, server uint64) {
+	f, err := n.Disk(server).Open(filepath.Join(n.Dir(server), "ballast"), true)
+	require.NoError(t, err)
+	for offset := int64(0); err == nil; offset += 4096 {
+		_, err = f.WriteAt(make([]byte, 4096), offset)
+	}
+	require.ErrorIs(t, err, syscall.ENOSPC)
+	require.NoError(t, f.Close())
+}
+
+// sink is a state machine that ignores large commands.
+type sink struct{ sum }
+
+func (*sink) Apply([]byte) int { return 0 }
+
+func TestStatusCountsFullDisks(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		full    []uint64
+		level   admin.Level
+		summary string
+	}{
+		{"one", []uint64{3}, admin.Warning, "no other member may fail"},
+		{"a majority", []uint64{2, 3}, admin.Critical, "commands are refused"},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := rafttest.NewCluster(t, 3, func(string) *sink { return &sink{} })
+				for _, server := range test.full {
+					require.NoError(t, c.Stop(server))
+					c.Disk(server).Capacity = 16 << 20
+					c.Start(server)
+				}
+				require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+				time.Sleep(time.Second)
+				for _, server := range test.full {
+					fill(t, c.Network, server)
+				}
+				for i := 0; !c.Member(3).Metrics().LogFull || len(test.full) > 1 && !c.Member(2).Metrics().LogFull; i++ {
+					time.Sleep(10 * time.Millisecond)
+					_, err := c.Member(1).Do(t.Context(), make([]byte, 32<<10))
+					require.True(t, i < 2000 && (err == nil || errors.Is(err, replica.ErrFull)), "command %d: %v", i, err)
+				}
+				time.Sleep(300 * time.Millisecond)
+				_, err := c.Member(1).Do(t.Context(), nil)
+				require.Equal(t, test.level == admin.Critical, errors.Is(err, replica.ErrFull), err)
+				s := client{t, admin.Handler(c.Member(1), withToken)}.status()
+				require.Equal(t, test.level, s.Level, "%+v", s)
+				require.Contains(t, s.Summary, test.summary)
+				require.Contains(t, strings.Join(s.Advice, " "), "make room")
+				require.NotZero(t, s.Leader)
+			})
+		})
+	}
+}
