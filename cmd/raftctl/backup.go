@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +65,9 @@ func (s *session) backup(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if a.diverged() {
+		s.notef("The member at %s has another state than others, and so will this backup.\n", a.url.Host)
+	}
 	var about string
 	download := func(w io.Writer) error {
 		ctx, cancel, parameters := s.limit(ctx)
@@ -106,6 +111,21 @@ func (s *session) checkBackup(path string) error {
 	return nil
 }
 
+var errNotBare = fmt.Errorf("%w. If it holds the bare state of the machine, give --bare", errNoBackup)
+
+// requireBackup checks that a stream begins like a backup. The member would take any other bytes for a bare state.
+func requireBackup(r io.Reader) (io.Reader, error) {
+	in := bufio.NewReader(r)
+	first, err := in.Peek(64)
+	if err != nil && err != io.EOF {
+		return nil, err
+	}
+	if b, err := snapshot.ReadBackup(io.Discard, bytes.NewReader(first)); b == nil && err == nil {
+		return nil, errNotBare
+	}
+	return in, nil
+}
+
 // source is what restore sends.
 type source struct {
 	io.Reader
@@ -114,7 +134,7 @@ type source struct {
 }
 
 // examine checks a file, so that the user learns what it holds before confirming. A pipe can be read only once,
-// and is checked by the member alone.
+// so the member checks all but its beginning.
 func (s *session) examine(f *os.File) (source, error) {
 	info, err := f.Stat()
 	switch {
@@ -129,7 +149,7 @@ func (s *session) examine(f *os.File) (source, error) {
 	if errors.Is(err, errNoBackup) && s.bare {
 		about, err = "a bare state of "+size(info.Size()), nil
 	} else if errors.Is(err, errNoBackup) {
-		err = fmt.Errorf("%w. If it holds the bare state of the machine, give --bare", err)
+		err = errNotBare
 	}
 	return source{f, fmt.Sprintf("%s (%s)", f.Name(), about), info.Size()}, err
 }
@@ -147,6 +167,12 @@ func (s *session) restore(ctx context.Context, args []string) error {
 		}
 	} else if !s.yes {
 		return usagef("the standard input holds the backup, so confirm with --yes")
+	}
+	if from.size == 0 && !s.bare {
+		var err error
+		if from.Reader, err = requireBackup(from.Reader); err != nil {
+			return fmt.Errorf("%s: %w", from.about, err)
+		}
 	}
 	a, err := s.connect(ctx)
 	if err != nil {

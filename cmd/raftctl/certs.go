@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/x509"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -117,11 +118,13 @@ func (s *session) issue(_ context.Context, args []string) error {
 		return usagef("--name %q: this is no plain name for a directory", s.name)
 	}
 	dir := filepath.Join(s.dir, s.name)
-	if former, err := readIssued(dir); err == nil {
-		// A new authority would replace the certificate by one that no member accepts.
+	// No member would accept a certificate of a new authority.
+	if others, _ := fs.Glob(os.DirFS(s.dir), "*/tls.crt"); len(others) > 0 {
 		if _, _, err := s.existing(); err != nil {
 			return err
 		}
+	}
+	if former, err := readIssued(dir); err == nil {
 		hosts = append(former.hosts(), hosts...)
 	} else if !os.IsNotExist(err) {
 		return err

@@ -10,6 +10,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
@@ -124,8 +125,15 @@ func (a *answer) rank() int {
 		return 1
 	case a.Leader == 0 && a.Totals == nil:
 		return 2
+	case a.diverged():
+		return 3
 	}
-	return 3
+	return 4
+}
+
+// diverged reports whether the member that has answered has another state than the others.
+func (a *answer) diverged() bool {
+	return slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.ID == a.Asked && m.State == admin.StateDiverged })
 }
 
 // choose asks all endpoints at once for their status, and returns the first of the most useful answers. So

@@ -17,6 +17,7 @@ import (
 	"io"
 	"os"
 	"os/signal"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -153,16 +154,26 @@ func (s *session) table(header string, rows [][]any) {
 	w := tabwriter.NewWriter(s.out, 0, 0, 2, ' ', 0)
 	writef(w, "%s\n", header)
 	for _, row := range rows {
-		writef(w, strings.Repeat("%v\t", len(row)-1)+"%v\n", row...)
+		cells := make([]string, len(row))
+		for i, cell := range row {
+			cells[i] = strings.Join(strings.Fields(fmt.Sprint(cell)), " ") // a tab or a line end would begin a cell or a row
+		}
+		writef(w, "%s\n", strings.Join(cells, "\t"))
 	}
 	_ = w.Flush() // like printf
 }
 
 func (s *session) printJSON(value any) error {
-	e := json.NewEncoder(s.out)
-	e.SetIndent("", "  ")
-	return e.Encode(value)
+	text, err := json.MarshalIndent(value, "", "  ")
+	if err != nil {
+		return err
+	}
+	_, err = fmt.Fprintf(s.out, "%s\n", rawControls.ReplaceAllFunc(text, func(c []byte) []byte { return fmt.Appendf(nil, `\u%04x`, c[len(c)-1]) }))
+	return err
 }
+
+// rawControls matches the control characters that package json does not escape. The last byte of each is its code.
+var rawControls = regexp.MustCompile(`[\x{7f}-\x{9f}]`)
 
 // confirm returns nil if --yes is set, or if the user types yes.
 func (s *session) confirm(ctx context.Context) error {

@@ -1,0 +1,71 @@
+package main
+
+import (
+	"encoding/json"
+	"net/http"
+	"os"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+// A download that has failed leaves an error in JSON, which many machines would read as an empty state.
+func TestRestoreFromPipeNeedsBackupOrBare(t *testing.T) {
+	n, u := startCluster(t, 1)
+	n[1].add(t, 7)
+	u.in = strings.NewReader(`{"error": "this needs the token", "code": "token"}`)
+	u.expect(exitFailed, "restore - --yes", "no backup", "--bare")
+	require.Equal(t, 7, n[1].add(t, 0))
+	u.in = strings.NewReader(`{"N":3}`)
+	u.expect(0, "restore - --yes --bare")
+	require.Equal(t, 3, n[1].add(t, 0))
+}
+
+func TestBackupAvoidsDivergedMember(t *testing.T) {
+	n, u := startCluster(t, 3)
+	n[1].add(t, 7)
+	require.NoError(t, n[1].Read(t.Context(), func(s *sum) { s.N++ })) // a program's mistake
+	u.expect(exitCritical, "verify")
+	require.Contains(t, u.expect(0, "backup -"), `"N":7`)
+	require.Contains(t, u.expect(0, "backup - --url "+n[1].url, "another state"), `"N":8`)
+}
+
+func TestAnswersCannotForgeRowsOrControlTheTerminalInJSON(t *testing.T) {
+	const address = "a\nb\t\u009b2J\x7f"
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Members: []admin.Member{{Address: address}}})
+	}))
+	require.Equal(t, 2, strings.Count(user{t: t}.expect(0, "members --url "+url), "\n"))
+	text := user{t: t}.expect(0, "members --json --url "+url)
+	require.False(t, strings.ContainsAny(text, "\u009b\x7f"), "%q", text)
+	var members []admin.Member
+	require.NoError(t, json.Unmarshal([]byte(text), &members))
+	require.Equal(t, address, members[0].Address)
+}
+
+func TestNewNameMakesNoSecondAuthority(t *testing.T) {
+	t.Chdir(t.TempDir())
+	user{t: t}.expect(0, "certs issue a.example")
+	require.NoError(t, os.Remove("certs/ca.key"))
+	require.NoError(t, os.Remove("certs/ca.crt"))
+	user{t: t}.expect(exitFailed, "certs issue b.example --name b", "ca.key")
+	require.NoFileExists(t, "certs/ca.crt")
+}
+
+func TestExpiredAuthorityRenewsNothing(t *testing.T) {
+	t.Chdir(t.TempDir())
+	synctest.Test(t, func(t *testing.T) {
+		u := user{t: t}
+		u.expect(0, "certs issue a.example")
+		time.Sleep(11 * 365 * 24 * time.Hour)
+		u.expect(exitFailed, "certs renew", "authority has expired", "rotate")
+		u.expect(0, "certs rotate")
+		u.expect(0, "certs renew")
+		u.expect(0, "certs")
+	})
+}
