@@ -34,6 +34,8 @@ type Status struct {
 	// Warnings say what is wrong with this member itself, and what to do: a full or hanging disk, a stalled
 	// machine, a certificate that expires soon. The texts are for people, and may change.
 	Warnings []string
+	// Removed: the cluster has removed this member, which will end with ErrRemoved in a moment.
+	Removed bool
 	// HasPeers says that this member runs with Config.Peers.
 	HasPeers bool
 }
@@ -69,6 +71,8 @@ type MemberStatus struct {
 	// Silent is for how long nothing has arrived from the host of this member, or 0 if that is less than 20
 	// ticks. Unlike Active, all members know it.
 	Silent time.Duration
+	// Full: the log of this member cannot grow, as far as is known. See ErrFull.
+	Full bool
 }
 
 // Status returns the current status. After this member has ended, only ID is set.
@@ -105,7 +109,7 @@ func (h *Host) Status() []GroupStatus {
 func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
-		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, HasPeers: s.HasPeers,
+		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, Removed: s.Removed, HasPeers: s.HasPeers,
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

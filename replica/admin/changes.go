@@ -276,6 +276,11 @@ func move(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 	if c.Address == "" {
 		return "", errorf(CodeInvalid, `the field "address" is missing: give the new address of the member`)
 	}
+	for _, other := range members {
+		if other.ID != id && other.Address == strings.TrimSpace(c.Address) && reachable(other) {
+			return "", errorf(CodeInvalid, "member %d runs at %s: choose another address, or stop that member first", other.ID, other.Address)
+		}
+	}
 	return fmt.Sprintf("Member %s has the address %s now: restart it with that address.", members.name(id), c.Address), m.Move(ctx, id, c.Address)
 }
 

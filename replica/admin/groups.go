@@ -68,6 +68,7 @@ type trouble int
 const (
 	stopped trouble = iota
 	noMajority
+	noRoom
 	diverged
 	noLeader
 	// The group still answers commands, as far as the host knows.
@@ -91,7 +92,7 @@ func (t trouble) level() Level {
 // assess describes a group from the status of its member on this host.
 func assess(s replica.GroupStatus) (Group, trouble) {
 	g := Group{Group: ID(s.Group), Leader: ID(s.Leader), Term: s.Term, Committed: s.Committed, Applied: s.Applied}
-	var silent, different, behind []string
+	var silent, full, different, behind []string
 	for _, m := range s.Members {
 		// Only the leader hears from all members. It also notices if their host runs, but not this group.
 		up := m.ID == s.ID || reachable(m) && (m.Active || s.Leader != s.ID)
@@ -102,6 +103,9 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 			silent = append(silent, m.Address)
 		} else if m.Voter {
 			g.Working++
+		}
+		if up && m.Voter && m.Full {
+			full = append(full, m.Address)
 		}
 		if m.Diverged {
 			different = append(different, m.Address)
@@ -114,10 +118,14 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 	switch {
 	case s.Stopped != "":
 		t, g.Problem = stopped, "does not run on this host: "+s.Stopped
+	case s.Removed:
+		t, g.Problem = stopped, "does not run on this host: "+replica.ErrRemoved.Error()
 	case s.Waiting != "":
 		t, g.Problem = waiting, "this host waits: "+s.Waiting
 	case g.Voters > 0 && g.spare() < 0:
 		t, g.Problem = noMajority, "no majority: no answer from "+strings.Join(silent, ", ")
+	case len(full) > 0 && g.spare() < len(full):
+		t, g.Problem = noRoom, "full disks on "+strings.Join(full, ", ")
 	case len(different) > 0:
 		t, g.Problem = diverged, "another state on "+strings.Join(different, ", ")
 	case s.Leader == 0:
@@ -126,6 +134,8 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		t, g.Problem = degraded, "no answer from "+strings.Join(silent, ", ")
 	case len(s.Warnings) > 0:
 		t, g.Problem = warned, s.Warnings[0]
+	case len(full) > 0:
+		t, g.Problem = warned, "a full disk on "+strings.Join(full, ", ")
 	case len(behind) > 0:
 		t, g.Problem = lagging, "far behind on "+strings.Join(behind, ", ")
 	}
@@ -223,6 +233,7 @@ var groupAdvice = [none]string{
 	stopped: "This host does not run %s. Start such a group again, or remove its data.",
 	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
 		"If their disks are gone for good, see “raftctl recover”.",
+	noRoom:   "Writes are refused in %s. Make room on those disks.",
 	diverged: "The states differ in %s. Find out where Apply depends on more than the state and the command, and then replace that member.",
 	noLeader: "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
 	waiting:  "This host does not take part yet in %s.",

@@ -54,7 +54,11 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 	defer cancel()
 	reports := m.Survey(ctx)
 	own := m.Status()
-	if why := ended(m); why != "" {
+	why := ended(m)
+	if own.Removed {
+		why = replica.ErrRemoved.Error()
+	}
+	if why != "" {
 		return Status{
 			Asked: ID(own.ID), Level: Critical, Summary: "This member has ended", Members: []Member{},
 			Advice: []string{"This member has ended: " + why + ". Ask another member about the cluster."},
@@ -139,7 +143,7 @@ func (v *view) describe() Status {
 		}
 		if majority.Voters++; m.State == StateSilent || m.State == StateWaiting {
 			majority.Silent = append(majority.Silent, v.members.name(known.ID))
-		} else if slices.ContainsFunc(m.Warnings, saysFull) {
+		} else if known.Full {
 			majority.Full = append(majority.Full, v.members.name(known.ID))
 		}
 	}
@@ -172,9 +176,6 @@ func (v *view) describe() Status {
 	}
 	return s
 }
-
-// saysFull reports whether a warning is that of a log that cannot grow, for lack of room or of file descriptors.
-func saysFull(warning string) bool { return strings.Contains(warning, "this member refuses commands") }
 
 // noStatePrevails reports whether all voters that answer have diverged. A comparison without a majority marks them all.
 func noStatePrevails(members []Member) bool {

@@ -1,7 +1,10 @@
 package admin_test
 
 import (
+	"context"
 	"errors"
+	"fmt"
+	"io"
 	"net/http"
 	"path/filepath"
 	"strings"
@@ -104,4 +107,64 @@ func TestStatusCountsFullDisks(t *testing.T) {
 			})
 		})
 	}
+}
+
+// curl -o saves the refusal of a backup like a backup.
+func TestRestoreRefusesSavedError(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		saved := client{t, admin.Handler(c.Member(1), admin.Options{})}.get("backup").Body.String()
+		options := withToken
+		options.Restore = func(ctx context.Context, _ uint64, r io.Reader) error { return c.Member(1).Restore(ctx, r, newSum("")) }
+		client{t, admin.Handler(c.Member(1), options)}.send(http.MethodPost, "restore", saved)
+		require.Equal(t, 1, c.do(0))
+	})
+}
+
+func TestMoveRefusesAddressOfRunningMember(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		w := c.on(1).send(http.MethodPost, "move", fmt.Sprintf(`{"member": "3", "address": %q}`, c.Address(2)))
+		time.Sleep(5 * time.Second)
+		require.NotEqual(t, http.StatusOK, w.Code, "%+v", c.on(1).status().Summary)
+	})
+}
+
+func TestRemovedMemberAdvisesNoRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.on(1).post("remove", admin.Change{Member: "3"})
+		for range 10 {
+			time.Sleep(500 * time.Millisecond)
+			require.NotContains(t, strings.Join(c.on(3).status().Advice, " "), "raftctl recover")
+		}
+	})
+}
+
+func TestHostIsCriticalIfMostDisksAreFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := rafttest.NewNetwork(t, 3)
+		var hosts []*replica.Host
+		var members []*replica.Member[*sink, []byte, int]
+		for id := uint64(1); id <= 3; id++ {
+			network.Disk(id).Capacity = 16 << 20
+			host := network.StartHost(id, func(cfg *replica.Config) { cfg.Logger = quiet })
+			m, err := replica.Start(t.Context(), host, replica.Group{ID: 1}, &sink{})
+			require.NoError(t, err)
+			hosts, members = append(hosts, host), append(members, m)
+		}
+		time.Sleep(5 * time.Second)
+		require.NoError(t, members[0].Lead(t.Context(), 1))
+		time.Sleep(time.Second)
+		fill(t, network, 2)
+		fill(t, network, 3)
+		var err error
+		for i := 0; i < 2000 && err == nil; i++ {
+			time.Sleep(10 * time.Millisecond)
+			_, err = members[0].Do(t.Context(), make([]byte, 32<<10))
+		}
+		require.ErrorIs(t, err, replica.ErrFull)
+		s := client{t, admin.Handler(hosts[0], withToken)}.status()
+		require.Equal(t, admin.Critical, s.Level, s.Summary)
+	})
 }

@@ -20,6 +20,7 @@ type Status struct {
 	FirstIndex, LastIndex, LastTerm uint64
 	Restoring                       int64
 	Warnings                        []string
+	Removed                         bool
 	HasPeers                        bool
 	SnapshotSize                    int64 `json:"-"` // for replica.Metrics
 }
@@ -35,6 +36,7 @@ type MemberStatus struct {
 	LastError string
 	Diverged  bool
 	Silent    time.Duration
+	Full      bool
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -60,12 +62,12 @@ func (e *Engine) Status(g *Group) Status {
 	for i := range s.Members {
 		m := &s.Members[i]
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
-		m.Diverged = g.verifying.hasDiverged(m.ID)
+		m.Diverged, m.Full = g.verifying.hasDiverged(m.ID), g.isFull(m.ID)
 		if m.ID != e.self {
 			m.LastError, m.Silent = e.remotes.contacts.of(m.ID).Trouble, e.silence(m.ID)
 		}
 	}
-	s.Waiting, s.Warnings = g.waitsFor(), g.warnings()
+	s.Waiting, s.Warnings, s.Removed = g.waitsFor(), g.warnings(), g.isRemoved()
 	if r := g.restores.running(); r != nil {
 		s.Restoring = r.bytes
 	}
