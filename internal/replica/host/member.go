@@ -46,7 +46,7 @@ const slowEnd = 5 * time.Second
 // finish waits until all work of an ended group is done, and all reads of its state machine have
 // returned.
 func (m *Member) finish() {
-	if fetch := m.runner.fetch; fetch.cancel != nil {
+	if fetch := m.runner.fetch; fetch != nil {
 		fetch.cancel()
 	}
 	slow := time.AfterFunc(slowEnd, func() {

@@ -17,10 +17,10 @@ type Runner struct {
 	mu      sync.Mutex
 	tasks   []engine.Task
 	running bool
-	// ended is set when the member has ended. The tasks that are left then fail with this error.
-	ended atomic.Pointer[error]
 	// doing is the activity of the runner, for error messages.
 	doing atomic.Int32
+	// ended is set when the member has ended. The tasks that are left then fail with this error.
+	ended atomic.Pointer[error]
 
 	machine   AnyMachine
 	disk      Persistent // the state machine if it keeps its state on disk, or else nil
@@ -47,14 +47,14 @@ type Runner struct {
 	files *snapshot.Dir
 	// event calls a method of the engine.
 	event func(func(*engine.Engine))
-	// idle receives a signal when running becomes false.
-	idle sync.Cond
-	// spawn runs a slow function. Outside simulations, it is background.Go.
-	spawn      func(func())
+	// idle is closed when running becomes false. It is nil if no goroutine waits for that.
+	idle chan struct{}
+	// simulated is RunnerHooks.Spawn.
+	simulated  func(func())
 	background sync.WaitGroup
 	// fetch is the latest transfer of a snapshot to this member. While the group runs, only the
 	// worker may use this field.
-	fetch fetching
+	fetch *fetching
 }
 
 // RunnerHooks connect a runner with its engine.
@@ -69,8 +69,15 @@ type RunnerHooks struct {
 
 // Connect must be called before the first task.
 func (r *Runner) Connect(hooks RunnerHooks) {
-	if r.event, r.report = hooks.Event, hooks.Report; hooks.Spawn != nil {
-		r.spawn = hooks.Spawn
+	r.event, r.report, r.simulated = hooks.Event, hooks.Report, hooks.Spawn
+}
+
+// spawn runs a slow function.
+func (r *Runner) spawn(f func()) {
+	if r.simulated != nil {
+		r.simulated(f)
+	} else {
+		r.background.Go(f)
 	}
 }
 
@@ -81,10 +88,7 @@ func (r *Runner) Files() *snapshot.Dir { return r.files }
 func (r *Runner) DiskIndex() uint64 { return r.diskIndex }
 
 func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
-	r := &Runner{machine: machine, disk: machine.Persistent(), files: files}
-	r.idle.L = &r.mu
-	r.spawn = r.background.Go
-	return r
+	return &Runner{machine: machine, disk: machine.Persistent(), files: files}
 }
 
 // RunnerOf returns the runner of a group that OpenGroup has made.
@@ -189,8 +193,10 @@ func (r *Runner) Run() {
 		r.mu.Lock()
 		tasks, r.tasks = r.tasks, tasks[:0]
 		if len(tasks) == 0 {
-			r.running = false
-			r.idle.Broadcast()
+			if r.running = false; r.idle != nil {
+				close(r.idle)
+				r.idle = nil
+			}
 			r.mu.Unlock()
 			return
 		}
@@ -221,7 +227,13 @@ func (r *Runner) failReads(why error) {
 func (r *Runner) wait() {
 	r.mu.Lock()
 	for r.running {
-		r.idle.Wait()
+		if r.idle == nil {
+			r.idle = make(chan struct{})
+		}
+		idle := r.idle
+		r.mu.Unlock()
+		<-idle
+		r.mu.Lock()
 	}
 	r.mu.Unlock()
 	r.background.Wait()

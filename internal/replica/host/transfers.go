@@ -22,15 +22,15 @@ func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
 	ctx, cancel := context.WithCancel(h.fetches.context(h.ctx))
 	r := RunnerOf(e.Group)
 	former := r.fetch
-	if former.cancel != nil {
+	if former != nil {
 		former.cancel()
 	}
 	done := make(chan struct{})
-	r.fetch = fetching{cancel: cancel, done: done}
+	r.fetch = &fetching{cancel: cancel, done: done}
 	r.background.Go(func() {
 		defer close(done)
 		defer cancel()
-		if former.done != nil {
+		if former != nil {
 			<-former.done // the former transfer may have the same file open
 		}
 		select {

@@ -30,7 +30,7 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 
 		stopped := false
 		former := fetching{cancel: func() { stopped = true }, done: make(chan struct{})}
-		r.fetch = former
+		r.fetch = &former
 		h := &Host{ctx: t.Context(), logger: quiet, receiving: make(chan struct{}, 1)}
 		h.fetch(&worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
 		synctest.Wait()
