@@ -3,6 +3,7 @@ package host
 import (
 	"fmt"
 	"runtime/debug"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -201,11 +202,38 @@ func (r *Runner) Run() {
 			return
 		}
 		r.mu.Unlock()
-		for i := range tasks {
-			r.do(&tasks[i])
+		for rest := tasks; len(rest) > 0; {
+			n := 1
+			if r.disk != nil {
+				n = merge(rest)
+			}
+			r.do(&rest[0])
+			rest = rest[n:]
 		}
 		clear(tasks)
 	}
+}
+
+// merge adds the following tasks to the first one, as far as they can share a Commit. It returns how many tasks the
+// first one then stands for. The engine limits the bytes of all tasks together.
+func merge(tasks []engine.Task) (n int) {
+	t := &tasks[0]
+	endsAtItsIndex := func() bool { return t.Digest != nil || t.Save != nil || t.Assemble != nil }
+	for n = 1; n < len(tasks) && len(t.Entries) > 0 && !endsAtItsIndex() && tasks[n].Restore == nil; n++ {
+		next := &tasks[n]
+		if n == 1 {
+			t.Entries = slices.Clip(t.Entries) // package raft owns the array
+		}
+		t.Calls = append(padded(t.Calls, len(t.Entries)), padded(next.Calls, len(next.Entries))...)
+		t.Entries, t.Reads = append(t.Entries, next.Entries...), append(t.Reads, next.Reads...)
+		t.Digest, t.Save, t.Assemble = next.Digest, next.Save, next.Assemble
+	}
+	return n
+}
+
+// padded returns Task.Calls with one element for each entry.
+func padded(calls []*engine.Call, entries int) []*engine.Call {
+	return append(calls, make([]*engine.Call, entries-len(calls))...)
 }
 
 // ReleaseMemory implements engine.Runner.

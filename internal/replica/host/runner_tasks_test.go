@@ -3,6 +3,7 @@ package host
 import (
 	"errors"
 	"io"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -197,5 +198,38 @@ func TestRestoreFailsIfCommitFails(t *testing.T) {
 		r.perform(engine.Task{Restore: saveAt(t, files, 9, false)})
 		assert.ErrorIs(t, r.readErr, broken)
 		assert.Empty(t, r.reports)
+	}
+}
+
+// notingSum notes its commits.
+type notingSum struct {
+	diskSum
+	commits []uint64
+}
+
+func (s *notingSum) Commit(index uint64) error { s.commits = append(s.commits, index); return nil }
+
+func TestWaitingTasksShareACommit(t *testing.T) {
+	machine := &notingSum{}
+	r := connected(typed(machine), testFiles(t))
+	foreign, digested := commands(3, 4), commands(6, 6)
+	foreign.Calls, digested.Digest = nil, &engine.Digest{Index: 6}
+	read := &engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}
+	calls := []*engine.Call{read}
+	for _, task := range []engine.Task{commands(1, 2), foreign, {Reads: calls}, commands(5, 5), digested, commands(7, 7), commands(8, 9)} {
+		for i, c := range task.Calls {
+			index := task.Entries[i].Index
+			c.Result = new(uint64)
+			defer func() { assert.Equal(t, &index, c.Result) }()
+		}
+		calls = append(slices.Clip(calls), task.Calls...)
+		r.Submit(task)
+	}
+	r.Run()
+	r.wait()
+	assert.Equal(t, []uint64{6, 9}, machine.commits, "a digest needs the state at its index")
+	for _, c := range calls {
+		require.Len(t, c.Done, 1)
+		require.NoError(t, c.Err)
 	}
 }
