@@ -57,6 +57,7 @@ type Engine struct {
 	nextLogAt uint64
 	out       Output
 	surveys   []*Survey
+	gone      idSet // see Engine.Gone
 	// tickLength and warnings are Config.Tick and Config.Warnings.
 	tickLength time.Duration
 	warnings   func() []string
@@ -122,6 +123,7 @@ func (e *Engine) Step(in *Input) *Output {
 		event(e)
 	}
 	e.deliver(in.Frames)
+	e.succeedGone()
 	for i, c := range in.Calls {
 		if next := prefetch.Ahead(in.Calls, i); next != nil {
 			prefetch.Object(next.Group)

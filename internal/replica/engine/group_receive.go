@@ -98,6 +98,8 @@ func (g *Group) handle(f *wire.Frame) {
 			g.promote(f.From)
 		}
 		g.noteRival(f.From, n[0])
+	case wire.FrameOrphaned:
+		g.toldOrphaned(f.From, n)
 	case wire.FrameStalled:
 		g.toldStalled(f.From)
 	case wire.FrameAwaits:

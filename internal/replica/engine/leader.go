@@ -20,6 +20,7 @@ type leader struct {
 	// committedBefore is a recent commit index, renewed every ElectionTicks ticks. A member counts
 	// as caught up if it has stored the log up to this index.
 	committedBefore uint64
+	succession      *succession // nil unless a leader seems to be gone
 }
 
 // expect is called when this member begins to take part. The time without a leader counts from now.
@@ -32,6 +33,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 		if leads {
 			g.leader.term = g.rn.BasicStatus().Term
 			g.counts.Elections++
+			g.notices.noteUrgent(g.rn.BasicStatus().LastIndex) // its commit shows the followers which proposals are lost
 		} else {
 			g.leader.term = 0
 			g.reads.deposed()
@@ -43,7 +45,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 	if s.Lead != g.leader.id {
 		g.leader.id, g.leader.since = s.Lead, g.engine.now
 		if g.leader.id != raft.None {
-			g.leader.campaignAt = 0
+			g.leader.campaignAt, g.leader.succession = 0, nil
 		}
 		g.viewChanged()
 		g.tellStall()

@@ -13,7 +13,7 @@ import (
 // a new commit index. Followers also learn the index from the next entries or heartbeat, so the
 // notice is usually omitted. It is sent in four cases:
 //   - Many entries are committed together.
-//   - An urgent entry is committed: a change of the members, or a command forwarded by a follower.
+//   - An urgent entry is committed: the first of a term, a change of the members, or a command forwarded by a follower.
 //   - A follower's read needs a notice that was omitted (see tellReader).
 //   - A caller on a follower waits for a change of the state (see askForNotice).
 type notices struct {

@@ -53,14 +53,9 @@ func (e *Engine) silenced(host uint64) {
 			g.wake()
 		}
 		// Ask package raft: g.leader.id is out of date if this step brought a message from a new leader.
-		if g.rn.BasicStatus().Lead != host {
-			continue
+		if g.rn.BasicStatus().Lead == host {
+			g.loseLeader(host)
 		}
-		g.wake()
-		_ = g.rn.ForgetLeader() // ignore an error here: Group.settle gets it, too, and ends the group
-		e.touch(g)
-		heirs := slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool { return id == host })
-		g.campaignIfFirst(heirs)
 	}
 }
 

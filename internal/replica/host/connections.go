@@ -36,6 +36,7 @@ func (h *Host) connect(l net.Listener) {
 				h.event(func(e *engine.Engine) { e.Identified(address, there) })
 			},
 			Mistaken: func(why error) { h.event(func(e *engine.Engine) { e.Mistaken(why) }) },
+			Gone:     func(id uint64) { h.event(func(e *engine.Engine) { e.Gone(id) }) },
 			Lost:     func(id uint64) { h.event(func(e *engine.Engine) { e.Unreachable(id) }) },
 		},
 	})

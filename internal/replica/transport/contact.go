@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -38,6 +39,22 @@ type contact struct {
 	calls   int
 	greeted bool
 	copies  copies
+	// broke: the other host has closed the connection. refuses: it has accepted no new one since. gone gets
+	// the conclusion.
+	broke, refuses bool
+	gone           func(host uint64)
+}
+
+// noteGone reports once that the process of the other host has ended: its connections have broken, and it accepts
+// no new one. By then, its last frames were delivered.
+func (c *contact) noteGone() {
+	c.mu.Lock()
+	gone := c.broke && c.refuses && c.calls == 0
+	c.broke = c.broke && !gone
+	c.mu.Unlock()
+	if gone && c.gone != nil {
+		c.gone(c.id)
+	}
 }
 
 // outage describes a time without a connection.
@@ -102,7 +119,7 @@ func (c *contact) working() string {
 func (c *contact) connected(address string, answer *wire.Answer) {
 	c.mu.Lock()
 	ended := c.outage
-	c.address, c.answer, c.outage = address, answer, outage{}
+	c.address, c.answer, c.outage, c.broke = address, answer, outage{}, false
 	c.mu.Unlock()
 	if len(ended.warned) > 0 {
 		c.logger.Info("a member is reachable again", "address", address, "after", time.Since(ended.since).Round(time.Millisecond))
@@ -115,15 +132,23 @@ func (c *contact) disconnected(err error) {
 	c.mu.Lock()
 	address := c.address
 	c.address, c.answer, c.greeted = "", nil, false
+	c.broke, c.refuses = isBreak(err), false
 	c.mu.Unlock()
 	if isTimeout(err) {
 		c.failed(cause{address: address, err: fmt.Errorf("it has been silent for %v", wire.SilenceTimeout), remedy: remedySilent})
 	}
 }
 
+// isBreak reports whether the other host, and not this one, has ended a connection with this error.
+func isBreak(err error) bool {
+	return !isTimeout(err) && !errors.Is(err, errUnused) && !errors.Is(err, errMoved)
+}
+
 // failed notes a cause, and logs it if it is the first of its kind in this outage.
 func (c *contact) failed(why cause) {
+	defer c.noteGone()
 	c.mu.Lock()
+	c.refuses = c.refuses || why.mayPass()
 	o, all := &c.outage, c.addresses.all()
 	if o.since.IsZero() {
 		o.since = time.Now()
@@ -186,8 +211,9 @@ func (c *contact) called() (ended func()) {
 	c.calls, c.greeted = c.calls+1, true
 	return func() {
 		c.mu.Lock()
-		defer c.mu.Unlock()
 		c.calls--
+		c.mu.Unlock()
+		c.noteGone()
 	}
 }
 

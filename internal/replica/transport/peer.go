@@ -187,7 +187,7 @@ func (p *peer) releaseMemory() {
 // run connects to the host and sends frames, until ctx ends.
 func (p *peer) run(ctx context.Context) {
 	defer p.connector.stop()
-	pause, sends, neededAt := minPause, uint64(0), time.Now()
+	pause, sends, neededAt, probed := minPause, uint64(0), time.Now(), time.Time{}
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -198,6 +198,7 @@ func (p *peer) run(ctx context.Context) {
 			sends, neededAt = n, time.Now()
 		}
 		conn, there, err := p.connect(ctx)
+		probes := false
 		if err == nil {
 			pause = minPause
 			err = p.use(ctx, conn, there.Features)
@@ -207,6 +208,7 @@ func (p *peer) run(ctx context.Context) {
 			if errors.Is(err, errUnused) {
 				continue // the connection was idle, so no frames were lost
 			}
+			probes = p.reports() && isBreak(err) && time.Since(probed) >= maxPause
 		}
 		if ctx.Err() != nil {
 			return
@@ -214,6 +216,11 @@ func (p *peer) run(ctx context.Context) {
 		p.logger.Debug("no connection", "err", err)
 		p.take() // drop the waiting frames: they would be too old for the next connection
 		p.lost()
+		if probes { // find out at once whether the other process has ended
+			probed = time.Now()
+			notify.Send(p.wake)
+			continue
+		}
 		if errors.Is(err, errMoved) {
 			notify.Send(p.wake) // Engine.Dialed repeats the introductions
 		} else if p.connector.awaitsAny() && time.Since(neededAt) < patientAttempt {

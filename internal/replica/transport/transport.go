@@ -51,6 +51,8 @@ type Events struct {
 	Mistaken func(why error)
 	// Lost: frames for a host may have been lost.
 	Lost func(host uint64)
+	// Gone: the process of a host seems to have ended.
+	Gone func(host uint64)
 	// Serve answers a host that has connected to receive a snapshot.
 	Serve func(conn net.Conn, g *wire.Greeting) error
 	// Failed: the listener accepts no more connections.
@@ -137,7 +139,7 @@ func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
 		}
 		return
 	}
-	c := &contact{id: id, logger: t.cfg.Logger.With("peer", id)}
+	c := &contact{id: id, gone: t.cfg.Events.Gone, logger: t.cfg.Logger.With("peer", id)}
 	change(&c.addresses)
 	added, sends := maps.Clone(peers), &atomic.Uint64{} // others may be reading the old map
 	for l := range wire.Lanes {

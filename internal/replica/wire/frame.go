@@ -135,8 +135,11 @@ const (
 	FrameStatus
 	// FrameRestoring: the sender goes on with a restore. Numbers: the id of its pieces.
 	FrameRestoring
+	// FrameOrphaned: the process of the sender's leader has ended. Numbers: the term, and the term and index of
+	// the sender's last entry.
+	FrameOrphaned
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameRestoring
+	LastFrameKind = FrameOrphaned
 
 	withCluster = 0x80
 )

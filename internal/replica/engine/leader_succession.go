@@ -1,0 +1,97 @@
+package engine
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// When the process of a leader ends, its followers see that on their connections, and need no timeout. Each forgets the
+// leader, and tells the others how long its log is. When all have done so, the one with the longest log campaigns: all can
+// vote for it, and none competes. If a report is missing, the first voter campaigns after successionTicks.
+//
+// This only makes an election faster. A member that still hears the leader refuses its pre-vote, as always.
+
+// succession holds the reports of the voters that have lost the leader of a term.
+type succession struct {
+	term    uint64
+	gone    uint64 // the former leader, or 0 while this member has not lost it
+	reports map[uint64]logEnd
+}
+
+type logEnd struct{ term, index uint64 }
+
+// Gone is called when the process of a host seems to have ended. It takes effect after the frames of this step,
+// which may be the last ones from that host.
+func (e *Engine) Gone(host uint64) { e.gone.add(host) }
+
+// succeedGone begins elections in the groups whose leaders are gone.
+func (e *Engine) succeedGone() {
+	for _, host := range e.gone {
+		for _, g := range e.order {
+			if s := g.rn.BasicStatus(); s.Lead == host && g.belonging.started {
+				g.loseLeader(host)
+				g.reportOrphaned(host)
+			}
+		}
+	}
+	e.gone = nil
+}
+
+// loseLeader makes this member forget a leader that seems to be down.
+func (g *Group) loseLeader(host uint64) {
+	g.wake()
+	_ = g.rn.ForgetLeader() // ignore an error here: Group.settle gets it, too, and ends the group
+	g.engine.touch(g)
+	g.campaignIfFirst(g.heirsOf(host))
+}
+
+func (g *Group) heirsOf(leader uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool { return id == leader })
+}
+
+func (g *Group) reportOrphaned(leader uint64) {
+	s := g.rn.BasicStatus()
+	lastTerm, err := g.rn.Term(s.LastIndex)
+	if err != nil || !g.votes() {
+		return
+	}
+	report := wire.Numbers{s.Term, lastTerm, s.LastIndex}
+	for _, id := range g.heirsOf(leader) {
+		if id != g.engine.self {
+			g.sendNumbers(id, wire.FrameOrphaned, report)
+		}
+	}
+	g.successionIn(s.Term).gone = leader
+	g.toldOrphaned(g.engine.self, report)
+}
+
+func (g *Group) successionIn(term uint64) *succession {
+	if s := g.leader.succession; s == nil || s.term != term {
+		g.leader.succession = &succession{term: term, reports: map[uint64]logEnd{}}
+	}
+	return g.leader.succession
+}
+
+// toldOrphaned handles a FrameOrphaned.
+func (g *Group) toldOrphaned(from uint64, n wire.Numbers) {
+	now := g.rn.BasicStatus()
+	if n[0] != now.Term {
+		return
+	}
+	s := g.successionIn(now.Term)
+	s.reports[from] = logEnd{term: n[1], index: n[2]}
+	heirs := g.heirsOf(s.gone)
+	if s.gone == raft.None || now.Lead != raft.None || len(heirs) == 0 || slices.ContainsFunc(heirs, func(id uint64) bool { return s.reports[id] == logEnd{} }) {
+		return
+	}
+	first := int(g.id % uint64(len(heirs))) // of equal logs, the choice of campaignIfFirst wins
+	best := slices.MaxFunc(slices.Concat(heirs[first:], heirs[:first]), func(a, b uint64) int {
+		return cmp.Or(cmp.Compare(s.reports[a].term, s.reports[b].term), cmp.Compare(s.reports[a].index, s.reports[b].index))
+	})
+	if g.leader.campaignAt = 0; best == g.engine.self {
+		_ = g.rn.Campaign() // after a refusal, the election timeout applies
+	}
+}
