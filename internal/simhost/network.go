@@ -72,6 +72,9 @@ func (h *Host) Lost(to uint64) {
 	h.event(func(e *engine.Engine) { e.Unreachable(to) })
 }
 
+// Gone tells the host that the process of another one seems to have ended.
+func (h *Host) Gone(id uint64) { h.event(func(e *engine.Engine) { e.Gone(id) }) }
+
 // send does the same as peer.run. It returns false if the frames are lost.
 func (h *Host) send(to wire.Route, frames []byte) (Frames, bool) {
 	p := h.peers[to.Host]

@@ -41,6 +41,7 @@ func (r *machineRun) performEvent(e machineEvent) {
 	case eventBreak:
 		if other != nil && other != h {
 			r.breakConnections(h, other)
+			r.seemsGone(h, other) // a false alarm
 		}
 	default:
 		g := r.inSlot(e.group)

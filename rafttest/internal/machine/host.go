@@ -147,6 +147,9 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	h.sim, h.startAt, h.off, h.powerIn, h.incoming = nil, r.now+down, false, -1, nil
 	for _, other := range r.hosts {
 		r.breakConnections(h, other)
+		if !power {
+			r.seemsGone(h, other)
+		}
 	}
 	if !power {
 		h.fs.Kill()

@@ -90,6 +90,13 @@ func (r *machineRun) breakConnections(a, b *machineHost) {
 	}
 }
 
+// seemsGone usually lets a host conclude that the process of another one has ended.
+func (r *machineRun) seemsGone(gone, to *machineHost) {
+	if to.sim != nil && to.version != simhost.Earlier && r.plan.noise(uint64(r.now), to.id, 40)%4 > 0 {
+		to.sim.Gone(gone.id)
+	}
+}
+
 func (r *machineRun) isCut(a, b uint64) bool {
 	return r.now < r.cut[[2]uint64{min(a, b), max(a, b)}]
 }
