@@ -219,7 +219,7 @@ func (r *Runner) Run() {
 func merge(tasks []engine.Task) (n int) {
 	t := &tasks[0]
 	endsAtItsIndex := func() bool { return t.Digest != nil || t.Save != nil || t.Assemble != nil }
-	for n = 1; n < len(tasks) && len(t.Entries) > 0 && !endsAtItsIndex() && tasks[n].Restore == nil; n++ {
+	for n = 1; n < len(tasks) && len(t.Entries) > 0 && !endsAtItsIndex() && tasks[n].Restore == nil && tasks[n].Reserve == nil; n++ {
 		next := &tasks[n]
 		if n == 1 {
 			t.Entries = slices.Clip(t.Entries) // package raft owns the array
