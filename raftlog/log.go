@@ -354,7 +354,7 @@ func severalGroups(batches []*Batch) bool {
 }
 
 // maxKeptFrame is the size of the largest buffer that is kept for the next frame.
-const maxKeptFrame = 4 << 20
+const maxKeptFrame = 32 << 20
 
 // ReleaseMemory releases the memory that is kept for the next write. Call it now and then, so that
 // an idle log takes little memory. During a write it does nothing, so it never waits for the disk.

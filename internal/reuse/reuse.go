@@ -22,3 +22,14 @@ func Slice[S ~[]E, E any](s S) S {
 	}
 	return s[:0]
 }
+
+// MaxBuffer is the size up to which Buffer keeps bytes. It is enough for all proposals of a member.
+const MaxBuffer = 32 << 20
+
+// Buffer is like Slice, for bytes that pass in large amounts. Its caller must free the result now and then.
+func Buffer(b []byte) []byte {
+	if cap(b) > MaxBuffer {
+		return nil
+	}
+	return b[:0]
+}

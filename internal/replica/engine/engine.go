@@ -166,7 +166,7 @@ func (e *Engine) written(b *Batch) {
 		buf := e.out.Frames.to(f.Route)
 		*buf = append(*buf, f.Bytes...)
 	}
-	if b.Size() > reuse.MaxKept {
+	if b.Size() > reuse.MaxBuffer {
 		return
 	}
 	b.Reset()
@@ -218,6 +218,7 @@ func (e *Engine) tick() {
 	if e.now%ReleaseTicks == 0 {
 		e.forgetNeighbours()
 		e.releaseMemory()
+		e.out.Frames.releaseMemory()
 	}
 	e.skipStuck()
 	e.verifyInTurn()

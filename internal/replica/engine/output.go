@@ -45,7 +45,16 @@ func (f *framesByRoute) to(r wire.Route) *[]byte {
 
 func (f framesByRoute) reset() {
 	for i := range f {
-		f[i].Bytes = reuse.Slice(f[i].Bytes)
+		f[i].Bytes = reuse.Buffer(f[i].Bytes)
+	}
+}
+
+// releaseMemory frees the large buffers that hold no frames.
+func (f framesByRoute) releaseMemory() {
+	for i := range f {
+		if len(f[i].Bytes) == 0 {
+			f[i].Bytes = reuse.Slice(f[i].Bytes)
+		}
 	}
 }
 

@@ -173,7 +173,7 @@ func (p *peer) connected(conn net.Conn) {
 func (p *peer) sent(buf []byte) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.spare, p.sending = reuse.Slice(buf), false
+	p.spare, p.sending = reuse.Buffer(buf), false
 }
 
 func (p *peer) releaseMemory() {

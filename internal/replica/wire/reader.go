@@ -6,6 +6,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
+	"slices"
+	"sync"
 
 	"google.golang.org/protobuf/encoding/protowire"
 
@@ -149,10 +151,16 @@ func (c *Reader) Next() (Frame, error) {
 	return f, err
 }
 
+// largeFrames holds buffers for frames that do not fit into that of their connection.
+var largeFrames = sync.Pool{New: func() any { return new([]byte) }}
+
 // content reads a frame of this size, and decodes what follows its head.
 func (c *Reader) content(f *Frame, size, head int) error {
 	if size > c.r.Size() {
-		b := make([]byte, size)
+		kept := largeFrames.Get().(*[]byte)
+		defer largeFrames.Put(kept)
+		*kept = slices.Grow((*kept)[:0], size)
+		b := (*kept)[:size]
 		if _, err := io.ReadFull(c.r, b); err != nil {
 			return err
 		}
