@@ -5,7 +5,6 @@ go 1.26.0
 require (
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.8.0
-	github.com/hashicorp/raft-boltdb/v2 v2.3.1
 	github.com/hashicorp/raft-wal v0.4.0
 	github.com/lni/dragonboat/v4 v4.0.0-20240618143154-6a1623140f27
 	github.com/raft/raft v0.0.0
@@ -29,7 +28,6 @@ require (
 	github.com/armon/go-metrics v0.4.1 // indirect
 	github.com/benbjohnson/immutable v0.4.0 // indirect
 	github.com/beorn7/perks v1.0.1 // indirect
-	github.com/boltdb/bolt v1.3.1 // indirect
 	github.com/cenkalti/backoff/v5 v5.0.3 // indirect
 	github.com/cespare/xxhash/v2 v2.3.0 // indirect
 	github.com/cockroachdb/crlib v0.0.0-20241112164430-1264a2edc35b // indirect
@@ -127,7 +125,7 @@ require (
 )
 
 replace (
-	// raft-boltdb imports a package that later versions of go-metrics do not have.
+	// Later versions of go-metrics would raise the Prometheus modules of the whole workspace.
 	github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.5.4
 	github.com/raft/raft => ../
 	github.com/raft/raft/raftexample => ../raftexample

@@ -4,9 +4,14 @@
 //
 //	go run ./compare -only core,node -rounds 7
 //
-// Below internal, package inmem measures consensus alone, durable writes to disk, and store the
-// key-value store and etcd. Package measure runs the rounds, and makes the tables and the plot. Package
-// mixed tests clusters of this library and etcd's raft together.
+// With -manual, it measures only the cases that the manual shows, and writes their table and plot:
+//
+//	go run ./compare -manual docs/comparison.md -rounds 3
+//
+// Below internal, package inmem measures consensus alone, durable replicated state machines with a
+// log on disk, and store the key-value store and etcd. Package child gives each of their members a
+// process. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
+// clusters of this library and etcd's raft together.
 package main
 
 import (
@@ -16,11 +21,13 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"regexp"
 	"runtime/pprof"
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/durable"
 	"github.com/raft/raft/compare/internal/inmem"
 	"github.com/raft/raft/compare/internal/measure"
@@ -32,7 +39,6 @@ var others = []string{
 	"go.etcd.io/raft/v3",
 	"github.com/hashicorp/raft",
 	"github.com/hashicorp/raft-wal",
-	"github.com/hashicorp/raft-boltdb/v2",
 	"github.com/lni/dragonboat/v4",
 	"go.etcd.io/etcd/server/v3",
 }
@@ -46,23 +52,23 @@ type kind struct {
 	settings string
 }
 
-// kinds returns all kinds of work. Those that write to disk use directories below dir. If separate
-// is true, some measurements run in their own processes.
-func kinds(dir string, separate bool) []kind {
+// kinds returns all kinds of work. Those that write to disk use directories below dir. The
+// plot of the manual shows the first table of the first kind.
+func kinds(dir string) []kind {
 	// The notes below the tables name dir, because the results depend on its file system. For example,
 	// a sync costs nothing on a file system in memory.
 	below := "; data below " + dir
 	return []kind{
+		{"durable", durable.OneGroup(dir), durable.Settings() + below},
+		{"restart", durable.Restarts(dir), durable.Settings() + below},
+		{"groups", durable.Groups(dir), durable.GroupSettings() + below},
+		{"store", store.Requests(dir), store.Settings() + below},
 		{"core", inmem.Core, inmem.Settings()},
 		{"node", inmem.Node, inmem.Settings()},
 		{"reads", inmem.Reads, inmem.Settings()},
 		{"idle", inmem.Idle, inmem.Settings()},
 		{"repair", inmem.Repair, inmem.Settings()},
 		{"encoding", inmem.Encoding, inmem.Settings()},
-		{"durable", durable.Writes(dir), durable.Settings() + below},
-		{"restart", durable.Restarts(dir), durable.Settings() + below},
-		{"groups", durable.Groups(dir, separate), durable.GroupSettings() + below},
-		{"store", store.Requests(dir), store.Settings() + below},
 	}
 }
 
@@ -75,14 +81,16 @@ type options struct {
 	dir    string
 	run    string
 	alone  bool
-	// cpuprofile is the file for a CPU profile of all measurements.
+	// manual is the page whose table and plot are written.
+	manual string
+	// cpuprofile is the file for a CPU profile of this process. Those of members are beside it.
 	cpuprofile string
 }
 
 const maxScale = 1000
 
 func main() {
-	durable.RunChild()
+	child.Serve(&durable.Member{}, store.Server{})
 	if err := run(os.Args[1:], os.Stdout, os.Stderr); err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
@@ -114,9 +122,11 @@ func run(args []string, out, progress io.Writer) error {
 	}
 	var profile bytes.Buffer
 	if o.cpuprofile != "" {
-		if err := pprof.StartCPUProfile(&profile); err != nil {
+		name, err := filepath.Abs(o.cpuprofile)
+		if err := errors.Join(err, os.Setenv(child.ProfileVariable, name), pprof.StartCPUProfile(&profile)); err != nil {
 			return err
 		}
+		defer os.Unsetenv(child.ProfileVariable)
 	}
 	results, rounds, failure := measure.Run(cases, o.rounds, progress)
 	pprof.StopCPUProfile()
@@ -135,10 +145,12 @@ func run(args []string, out, progress io.Writer) error {
 		failure,
 		writeFile(o.json, func(w io.Writer) error { return measure.WriteJSON(w, machine, rounds, results) }),
 		writeFile(o.plot, func(w io.Writer) error { return measure.WritePlot(w, results) }),
+		o.writeManual(machine, rounds, results),
 	)
 }
 
-// choose returns the cases that match -run. With -alone, it omits the other libraries.
+// choose returns the cases that match -run. With -alone, it omits the other libraries. With
+// -manual, it omits all that the manual does not show.
 func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error) {
 	pattern, err := regexp.Compile(o.run)
 	if err != nil {
@@ -147,6 +159,12 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 	for _, c := range cases {
 		if !pattern.MatchString(c.Group + ": " + c.Name) {
 			continue
+		}
+		if o.manual != "" {
+			if len(c.Headlines) == 0 {
+				continue
+			}
+			c.Sides = slices.DeleteFunc(c.Sides, func(s measure.Side) bool { return s.Variant })
 		}
 		if o.alone {
 			c.Sides = c.Sides[:1]
@@ -179,6 +197,11 @@ func (o options) checkFiles(cases []measure.Case) error {
 	} else if !info.IsDir() {
 		return fmt.Errorf("-dir %s: it is no directory", o.dir)
 	}
+	if o.manual != "" {
+		if _, err := readManual(o.manual); err != nil {
+			return err
+		}
+	}
 	switch {
 	case o.plot == "":
 	case !strings.HasSuffix(o.plot, ".svg"):
@@ -203,7 +226,7 @@ func (o options) checkFiles(cases []measure.Case) error {
 
 func kindNames() string {
 	var names []string
-	for _, k := range kinds("", false) {
+	for _, k := range kinds("") {
 		names = append(names, k.name)
 	}
 	return strings.Join(names, ", ")
@@ -217,9 +240,10 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.Float64Var(&o.scale, "scale", 1, "how much of the full work is done: 0.1 is a tenth")
 	flags.StringVar(&o.json, "json", "", "a file for all figures of all rounds")
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where data directories are made, on a disk: in memory, syncing costs nothing")
-	flags.StringVar(&o.run, "run", "", "a regular expression: only cases with a matching title are measured, such as '512 groups, 64 clients'")
+	flags.StringVar(&o.run, "run", "", "a regular expression: only cases with a matching title are measured, such as 'apart-1x64|size-'")
 	flags.BoolVar(&o.alone, "alone", false, "measure this library alone")
-	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile of all that is measured")
+	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
+	flags.StringVar(&o.manual, "manual", "", "a page, such as docs/comparison.md: measure the cases that it shows, and write its table and its plot")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		flags.SetOutput(usage)
@@ -231,6 +255,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("%q is no flag; to measure one kind of work, use -only", flags.Arg(0))
+	case o.manual != "" && (o.only != "" || o.run != "" || o.alone):
+		return o, errors.New("-manual chooses the cases and the libraries itself: omit -only, -run and -alone")
 	case o.rounds < 1:
 		return o, fmt.Errorf("-rounds %d: at least one is needed", o.rounds)
 	case !(o.scale > 0 && o.scale <= maxScale):
@@ -241,7 +267,7 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 
 // kinds returns the kinds of work that -only names. If it names none, kinds returns all.
 func (o options) kinds() ([]kind, error) {
-	all := kinds(o.dir, o.cpuprofile == "")
+	all := kinds(o.dir)
 	asked := strings.FieldsFunc(o.only, func(r rune) bool { return r == ',' || r == ' ' })
 	for _, name := range asked {
 		if !slices.ContainsFunc(all, func(k kind) bool { return k.name == name }) {

@@ -24,7 +24,7 @@ var onDisk = []string{"durable", "restart", "groups", "store"}
 // Each kind of work that needs no disk is done once, at a small scale. measure.Run returns an error
 // if the libraries do different work.
 func TestLibrariesDoTheSameWork(t *testing.T) {
-	for _, k := range kinds(t.TempDir(), false) {
+	for _, k := range kinds(t.TempDir()) {
 		t.Run(k.name, func(t *testing.T) {
 			if slices.Contains(onDisk, k.name) {
 				require.NotEmpty(t, k.cases(1))
@@ -85,7 +85,7 @@ func TestRunWritesTablesAndFiles(t *testing.T) {
 
 func TestInvalidFlags(t *testing.T) {
 	for args, says := range map[string]string{
-		"-only Core":                       "the kinds of work are core, node",
+		"-only Core":                       "the kinds of work are durable, restart",
 		"-rounds 0":                        "at least one",
 		"-scale 0":                         "positive",
 		"-scale NaN":                       "positive",
@@ -97,6 +97,9 @@ func TestInvalidFlags(t *testing.T) {
 		"-json /no/such/file":              "/no/such/file",
 		"-plot plot.png":                   ".svg",
 		"-only core,encoding -plot /a.svg": "-only node",
+		"-manual /no/such.md":              "-manual: ",
+		"-manual main.go":                  "it needs the lines",
+		"-manual page.md -alone":           "omit -only",
 		"-run (":                           "-run: ",
 		"-only core -run idle":             "it matches no case",
 		"-cpuprofile /no/such/file":        "/no/such/file",
@@ -122,4 +125,51 @@ func TestAloneMeasuresOnlyThisLibrary(t *testing.T) {
 	info, err := os.Stat(profile)
 	require.NoError(t, err)
 	assert.NotZero(t, info.Size())
+}
+
+func TestManualIsWrittenBetweenMarkers(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "page.md")
+	require.NoError(t, os.WriteFile(name, []byte("before\n"+beginMarker+"old\n"+endMarker+"after\n"), 0o644))
+	side := measure.Side{Library: "ours", Run: func() (measure.Sample, error) {
+		return measure.Sample{Figures: []measure.Figure{{Name: measure.Throughput, Value: 70}}}, nil
+	}}
+	o := options{manual: name, scale: 1}
+	shown, sides := []measure.Headline{{Figure: measure.Throughput, Text: "shown"}}, []measure.Side{side}
+	cases, err := o.choose([]measure.Case{
+		{Group: "left out", Sides: sides, Concurrency: 1},
+		{Group: "first", Sides: sides, Concurrency: 1, Headlines: shown},
+		{Group: "second", Sides: sides, Concurrency: 1, Headlines: shown},
+	})
+	require.NoError(t, err)
+	results, _, err := measure.Run(cases, 1, io.Discard)
+	require.NoError(t, err)
+	require.NoError(t, o.writeManual(measure.Machine{}, 1, results))
+
+	p, err := readManual(name)
+	require.NoError(t, err)
+	assert.Equal(t, "before\n", p.before)
+	assert.Equal(t, "after\n", p.after)
+	assert.NotContains(t, p.generated, "old")
+	assert.Equal(t, 2, strings.Count(p.generated, "| shown | 70 |"))
+	assert.Contains(t, p.generated, "(page.svg)")
+	plot, err := os.ReadFile(filepath.Join(filepath.Dir(name), "page.svg"))
+	require.NoError(t, err)
+	assert.Contains(t, string(plot), ">first<")
+	assert.NotContains(t, string(plot), ">second<")
+}
+
+func TestManualShowsAFullRun(t *testing.T) {
+	const remedy = "run: go run ./compare -manual docs/comparison.md -rounds 3"
+	p, err := readManual(filepath.Join("..", "docs", "comparison.md"))
+	require.NoError(t, err)
+	require.Contains(t, p.generated, "Medians of", remedy)
+	assert.NotContains(t, p.generated, "of the full one", remedy)
+	assert.NotContains(t, p.generated, "has failed", remedy)
+	for _, k := range kinds("") {
+		for _, c := range k.cases(1) {
+			for _, h := range c.Headlines {
+				assert.Contains(t, p.generated, "| "+h.Text+" |", remedy)
+			}
+		}
+	}
 }

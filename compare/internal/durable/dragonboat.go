@@ -3,125 +3,171 @@ package durable
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
+	"os"
+	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/client"
 	"github.com/lni/dragonboat/v4/config"
 	"github.com/lni/dragonboat/v4/logger"
-	"github.com/lni/dragonboat/v4/statemachine"
+	"github.com/lni/dragonboat/v4/plugin/tan"
+	sm "github.com/lni/dragonboat/v4/statemachine"
 )
 
-// quiet turns off dragonboat's logs, which are global.
-var quiet = sync.OnceFunc(func() {
-	for _, name := range []string{"raft", "rsm", "transport", "grpc", "dragonboat", "raftpb", "config", "logdb", "settings", "utils", "tan"} {
+type dragonNode struct {
+	cfg      Config
+	host     *dragonboat.NodeHost
+	sessions []*client.Session
+}
+
+var quietDragonboat = sync.OnceFunc(func() {
+	for _, name := range []string{"raft", "rsm", "transport", "grpc", "dragonboat", "raftpb", "config", "logdb", "settings", "utils", "tan", "pebblekv", "registry"} {
 		logger.GetLogger(name).SetLevel(logger.CRITICAL)
 	}
 })
 
-type dragonHost struct {
-	host *dragonboat.NodeHost
-	cfg  hostConfig
-}
+const (
+	// From manyGroups on, dragonboat gets its soft settings, and dragonLongTick instead of dragonTick.
+	// It sends heartbeats for each group in each tick.
+	manyGroups                 = 64
+	dragonTick, dragonLongTick = 50, 200 // ms
+)
 
-// dragonExpert returns the settings with which dragonboat was fastest on two cores. If there are
-// several groups, the log has one shard instead of 16, so that the writes of all groups share a
-// sync. That shard gets the memory of all 16.
-//
-// Dragonboat's other log, plugin/tan, is not used: it syncs a file for each group, and is slower.
-func dragonExpert(groups int) config.ExpertConfig {
-	engine, log := config.GetDefaultEngineConfig(), config.GetSmallMemLogDBConfig()
-	if groups == 1 {
-		return config.ExpertConfig{Engine: engine, LogDB: log}
+// openDragonboat uses the settings with which dragonboat was fastest on two cores. Its log tan syncs
+// a file for each group, so several groups use Pebble. With one shard, they share each sync.
+func openDragonboat(cfg Config) (node, error) {
+	quietDragonboat()
+	c := config.NodeHostConfig{
+		NodeHostDir: cfg.Dir, RTTMillisecond: dragonTick, RaftAddress: cfg.Members[cfg.ID], ListenAddress: cfg.Listen,
+		Expert: config.ExpertConfig{Engine: config.GetDefaultEngineConfig(), LogDB: config.GetSmallMemLogDBConfig()},
 	}
-	engine.ExecShards, engine.CommitShards, engine.ApplyShards = 1, 1, 1
-	log.KVWriteBufferSize *= log.Shards
-	log.Shards = 1
-	return config.ExpertConfig{Engine: engine, LogDB: log}
-}
-
-func openDragonHost(cfg hostConfig) (host, error) {
-	quiet()
-	h, err := dragonboat.NewNodeHost(config.NodeHostConfig{
-		NodeHostDir: cfg.Dir, RTTMillisecond: 50, RaftAddress: cfg.Addresses[cfg.ID], Expert: dragonExpert(cfg.Groups),
-	})
-	if err != nil {
-		return nil, err
+	e := &c.Expert
+	e.Engine.ExecShards, e.Engine.CommitShards, e.Engine.ApplyShards, e.LogDB.Shards = 1, 1, 1, 1
+	e.LogDB.KVWriteBufferSize, e.LogDB.KVLRUCacheSize = 16<<20, 0
+	switch {
+	case cfg.Groups == 1:
+		e.LogDBFactory = tan.Factory
+	case cfg.Groups < manyGroups:
+		e.Engine.ApplyShards = uint64(cfg.Groups) // so that a slow machine delays no other group
+	default:
+		c.RTTMillisecond = dragonLongTick
 	}
-	return &dragonHost{host: h, cfg: cfg}, nil
+	host, err := dragonboat.NewNodeHost(c)
+	return &dragonNode{cfg: cfg, host: host, sessions: make([]*client.Session, cfg.Groups+1)}, err
 }
 
-func (h *dragonHost) start(group uint64, c counter) error {
-	create := func(uint64, uint64) statemachine.IStateMachine { return countingMachine{c} }
-	return h.host.StartReplica(h.cfg.Addresses, false, create, config.Config{
-		ReplicaID: h.cfg.ID, ShardID: group, ElectionRTT: 10, HeartbeatRTT: 1, CheckQuorum: true, PreVote: true, Quiesce: h.cfg.Quiesce,
-	})
+// writeSoftSettings writes the settings that help with many groups. Dragonboat reads them from its
+// working directory at the start of the process.
+func writeSoftSettings(dir string) error {
+	const settings = `{"InMemEntrySliceSize": 32, "MinEntrySliceFreeSize": 8, "StreamConnections": 1, "PendingProposalShards": 1}`
+	return os.WriteFile(filepath.Join(dir, "dragonboat-soft-settings.json"), []byte(settings), 0o644)
 }
 
-func (h *dragonHost) write(ctx context.Context, group uint64, data []byte) error {
-	_, err := h.host.SyncPropose(ctx, h.host.GetNoOPSession(group), data)
-	if errors.Is(err, dragonboat.ErrShardNotReady) {
-		return errors.Join(errDropped, err)
+func (n *dragonNode) start(group int, s *state) error {
+	c := config.Config{
+		ReplicaID: n.cfg.ID, ShardID: uint64(group), CheckQuorum: true, PreVote: true, ElectionRTT: 10, HeartbeatRTT: 1,
+		SnapshotEntries: uint64(n.cfg.SnapshotAfter), CompactionOverhead: 1024,
+	}
+	n.sessions[group] = n.host.GetNoOPSession(uint64(group))
+	machine := &dragonMachine{state: s}
+	if s.file != nil {
+		return n.host.StartOnDiskReplica(n.cfg.Members, false, func(uint64, uint64) sm.IOnDiskStateMachine { return dragonOnDisk{machine} }, c)
+	}
+	// A concurrent machine can apply commands while its snapshot is written.
+	return n.host.StartConcurrentReplica(n.cfg.Members, false, func(uint64, uint64) sm.IConcurrentStateMachine { return machine }, c)
+}
+
+func dragonError(err error) error {
+	if errors.Is(err, dragonboat.ErrShardNotReady) || errors.Is(err, dragonboat.ErrSystemBusy) {
+		return errNotTaken
 	}
 	return err
 }
 
-// pause waits before a request is repeated. It returns an error if ctx has ended.
-func pause(ctx context.Context) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(5 * time.Millisecond):
+func (n *dragonNode) write(ctx context.Context, group int, command []byte) error {
+	_, err := n.host.SyncPropose(ctx, n.sessions[group], command)
+	return dragonError(err)
+}
+
+func (n *dragonNode) submit(_ context.Context, command []byte) func() error {
+	request, err := n.host.Propose(n.sessions[1], command, 30*time.Second)
+	return func() error {
+		if err != nil {
+			return err
+		}
+		defer request.Release()
+		if result := <-request.AppliedC(); !result.Completed() {
+			return fmt.Errorf("not completed: %+v", result)
+		}
 		return nil
 	}
 }
 
-// readAttempt is the timeout of one attempt to read. A group without a leader does not answer.
-const readAttempt = 200 * time.Millisecond
-
-// read does a linearizable read. It retries, because reads fail just after a group has started.
-func (h *dragonHost) read(ctx context.Context, group uint64) error {
-	for {
-		attempt, cancel := context.WithTimeout(ctx, readAttempt)
-		_, err := h.host.SyncRead(attempt, group, nil)
-		cancel()
-		if !dragonboat.IsTempError(err) && !errors.Is(err, context.DeadlineExceeded) {
-			return err
-		}
-		if ended := pause(ctx); ended != nil {
-			return errors.Join(err, ended)
-		}
-	}
+func (n *dragonNode) read(ctx context.Context, group int, f func()) error {
+	_, err := n.host.SyncRead(ctx, uint64(group), f)
+	return dragonError(err)
 }
 
-func (h *dragonHost) leader(group uint64) uint64 {
-	if id, _, ok, err := h.host.GetLeaderID(group); err == nil && ok {
+func (n *dragonNode) leader(group int) uint64 {
+	if id, _, ok, err := n.host.GetLeaderID(uint64(group)); ok && err == nil {
 		return id
 	}
 	return 0
 }
 
-func (h *dragonHost) stop() error {
-	h.host.Close()
+func (n *dragonNode) close() error {
+	n.host.Close()
 	return nil
 }
 
-type countingMachine struct{ counter counter }
-
-func (m countingMachine) Update(e statemachine.Entry) (statemachine.Result, error) {
-	m.counter.Add(e.Cmd)
-	return statemachine.Result{}, nil
+type dragonMachine struct {
+	mu sync.RWMutex
+	*state
 }
 
-func (m countingMachine) Lookup(any) (any, error) { return nil, nil }
-
-func (m countingMachine) SaveSnapshot(io.Writer, statemachine.ISnapshotFileCollection, <-chan struct{}) error {
-	return errors.ErrUnsupported
+func (m *dragonMachine) Update(entries []sm.Entry) ([]sm.Entry, error) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for i := range entries {
+		m.apply(entries[i].Cmd)
+	}
+	return entries, m.commit(entries[len(entries)-1].Index)
 }
 
-func (m countingMachine) RecoverFromSnapshot(io.Reader, []statemachine.SnapshotFile, <-chan struct{}) error {
-	return errors.ErrUnsupported
+func (m *dragonMachine) Lookup(f any) (any, error) {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	f.(func())()
+	return nil, nil
 }
 
-func (m countingMachine) Close() error { return nil }
+func (m *dragonMachine) PrepareSnapshot() (any, error) { return m.snapshot(), nil }
+
+func (m *dragonMachine) SaveSnapshot(write any, w io.Writer, _ sm.ISnapshotFileCollection, _ <-chan struct{}) error {
+	return write.(func(io.Writer) error)(w)
+}
+
+func (m *dragonMachine) RecoverFromSnapshot(r io.Reader, _ []sm.SnapshotFile, _ <-chan struct{}) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.restore(r)
+}
+
+func (m *dragonMachine) Close() error { return nil }
+
+type dragonOnDisk struct{ *dragonMachine }
+
+func (m dragonOnDisk) Open(<-chan struct{}) (uint64, error) { return 0, nil }
+func (m dragonOnDisk) Sync() error                          { return nil }
+
+func (m dragonOnDisk) SaveSnapshot(write any, w io.Writer, stop <-chan struct{}) error {
+	return m.dragonMachine.SaveSnapshot(write, w, nil, stop)
+}
+
+func (m dragonOnDisk) RecoverFromSnapshot(r io.Reader, stop <-chan struct{}) error {
+	return m.dragonMachine.RecoverFromSnapshot(r, nil, stop)
+}

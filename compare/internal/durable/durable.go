@@ -1,12 +1,14 @@
-// Package durable measures replicated writes to disk with several libraries. Three members on
-// loopback TCP sync every write, each to its own storage. Their state machines only count commands.
+// Package durable measures package replica, hashicorp/raft and dragonboat in the same scenarios.
+// Three members on loopback TCP sync every write, each to its own storage. Each member has a
+// process of its own, in which its clients run, too. The state machines only count commands.
+//
+// The parent process runs a scenario: see cluster.go, scenarios.go and groups.go. A child runs a
+// member and its clients: see member.go and clients.go.
 package durable
 
 import (
-	"context"
-	"errors"
 	"fmt"
-	"path/filepath"
+	"time"
 
 	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
@@ -14,130 +16,114 @@ import (
 
 // The names of the libraries in the tables.
 const (
-	Ours          = "this library"
-	HashicorpWAL  = "hashicorp/raft, raft-wal"
-	HashicorpBolt = "hashicorp/raft, raft-boltdb"
-	Dragonboat    = "dragonboat"
+	Ours       = "this library"
+	Hashicorp  = "hashicorp/raft"
+	Dragonboat = "dragonboat"
 )
 
-// valueSize is the size of a written value in bytes.
-const valueSize = 256
+const (
+	members = 3
+	// valueSize is the usual size of a command in bytes.
+	valueSize = 256
+	ms        = time.Millisecond
+)
 
-const members = 3
+var (
+	all        = []string{Ours, Hashicorp, Dragonboat}
+	withGroups = []string{Ours, Dragonboat}
+	alone      = []string{Ours}
+)
 
-type cluster interface {
-	// write returns nil when data is applied on the leader.
-	write(ctx context.Context, data []byte) error
-	// restart restarts a cluster of one member. The new counter counts the commands that this
-	// member applies from then on.
-	restart(counter *load.Counter) error
-	stop() error
+// scenario is a measure.Case without its sides.
+type scenario struct {
+	measure.Case
+	libraries []string
+	run       func(*cluster)
 }
 
-// counter counts the commands that a state machine applies.
-type counter interface{ Add(data []byte) }
-
-// library is one of the compared libraries. start starts a cluster that keeps its files below dir.
-type library struct {
-	name  string
-	start func(dir string, counters []*load.Counter) (cluster, error)
-}
-
-var libraries = []library{
-	ourHosts.oneGroup(hostConfig{}),
-	{HashicorpWAL, startHashicorp(openWAL)},
-	{HashicorpBolt, startHashicorp(openBolt)},
-	dragonHosts.oneGroup(hostConfig{}),
-}
-
-// Settings describes the settings of the libraries.
-func Settings() string {
-	return fmt.Sprintf("Durable: package replica with its defaults, snapshots included; "+
-		"hashicorp/raft with BatchApplyCh, MaxAppendEntries %d and a LogCache of %d, no snapshots; "+
-		"dragonboat with GetSmallMemLogDBConfig, pre-vote and check-quorum, no snapshots", hashicorpBatch, hashicorpCache)
-}
-
-// Writes measures writes of 256 bytes by 1, 64 and 512 clients. The members' files are below dir.
-func Writes(dir string) func(measure.Scale) []measure.Case {
-	return func(scale measure.Scale) (cases []measure.Case) {
-		for _, w := range []struct {
-			clients, writes int
-			goals           []measure.Goal
-		}{
-			{1, 1_000, []measure.Goal{{Figure: load.P50, Against: HashicorpWAL, Ratio: 1.25}}},
-			{64, 50_000, []measure.Goal{
-				{Figure: measure.Throughput, Against: HashicorpWAL, Ratio: 4}, {Figure: measure.Throughput, Against: Dragonboat, Ratio: 2},
-			}},
-			{512, 150_000, []measure.Goal{
-				{Figure: measure.Throughput, Against: HashicorpWAL, Ratio: 4}, {Figure: measure.Throughput, Against: Dragonboat, Ratio: 3},
-			}},
-		} {
-			warmUp, writes := scale.Of(warmUpWrites), max(scale.Of(w.writes), 8)
-			c := measure.Case{
-				Group: "Durable: a write of 256 B, 3 members on loopback, synced",
-				Name:  measure.Count(w.clients, "client", "clients"), Concurrency: w.clients, Goals: w.goals,
-			}
-			for _, lib := range libraries {
-				c.Sides = append(c.Sides, measure.OnDisk(lib.name, dir, func(dir string) (measure.Sample, error) {
-					return lib.run(dir, w.clients, warmUp, writes)
-				}))
-			}
-			cases = append(cases, c)
+// cases returns the scenarios as cases of one table. The members keep their files below dir.
+func cases(dir string, scale measure.Scale, table string, scenarios ...scenario) (cases []measure.Case) {
+	for _, s := range scenarios {
+		s.Group = table
+		for _, library := range s.libraries {
+			side := measure.OnDisk(library, dir, func(dir string) (measure.Sample, error) {
+				return runScenario(s.run, library, dir, scale)
+			})
+			side.MayFail = library != Ours
+			s.Sides = append(s.Sides, side)
 		}
-		return cases
+		cases = append(cases, s.Case)
+	}
+	return cases
+}
+
+// describe returns a scenario with one headline. If ratio is not 0, it is the goal for the figure
+// against the best other library.
+func describe(name, about, figure string, ratio float64, libraries []string, run func(*cluster)) scenario {
+	s := scenario{Case: measure.Case{Name: name + ": " + about}, libraries: libraries, run: run}
+	s.Headlines = []measure.Headline{{Figure: figure, Text: fmt.Sprintf("%s (`%s`)", about, name)}}
+	if ratio > 0 {
+		s.Goals = []measure.Goal{{Figure: figure, Against: measure.Best, Ratio: ratio}}
+	}
+	return s
+}
+
+// and adds a headline for another figure.
+func (s scenario) and(figure, text string) scenario {
+	s.Headlines = append(s.Headlines, measure.Headline{Figure: figure, Text: "… " + text})
+	return s
+}
+
+// atMost adds a limit for a figure as a goal.
+func (s scenario) atMost(figure string, limit float64) scenario {
+	s.Goals = append(s.Goals, measure.Goal{Figure: figure, AtMost: limit})
+	return s
+}
+
+// Settings describes the settings of the libraries for one group.
+func Settings() string {
+	return fmt.Sprintf("One group: package replica with its defaults, snapshots included; "+
+		"hashicorp/raft with raft-wal, BatchApplyCh, MaxAppendEntries %d, a LogCache of %d, and MaxRPCsInFlight %d at 40 ms; "+
+		"dragonboat with tan, and one shard of each kind; all with elections after 500 ms", hashicorpBatch, hashicorpCache, hashicorpInFlight)
+}
+
+// OneGroup returns the cases with one group. The members keep their files below dir.
+func OneGroup(dir string) func(measure.Scale) []measure.Case {
+	const far = 40 * ms
+	return func(scale measure.Scale) []measure.Case {
+		var writes []scenario
+		for _, w := range []struct {
+			clients int
+			goal    float64
+		}{{1, 0}, {64, 2.5}, {512, 2}} {
+			s := describe(fmt.Sprint("apart-1x", w.clients), "writes of "+measure.Count(w.clients, "client", "clients"),
+				measure.Throughput, w.goal, all, apart(1, w.clients))
+			s.Concurrency = w.clients
+			writes = append(writes, s)
+		}
+		return append(cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced", writes...),
+			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
+				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, 1.5, all, ordered(0)),
+				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, 0.97, all, ordered(far)),
+				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, 1.2, all, large(1<<20, 16)),
+				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)).
+					and(atRate+load.P50, "median latency at 5,000 writes a second"),
+				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", "read on a follower", 0, all, latency(far)).
+					and("write on the leader", "a write on the leader").
+					atMost("read on a follower", 1.05),
+				describe("kill-equal", "pause when the leader's process is killed", longestGap, 10, all, failover),
+				describe("catchup-log", "a follower catches up with 100,000 writes", caughtUp, 0, all, catchUp).
+					and(leaderGrowth, "growth of the leader's memory meanwhile").atMost(leaderGrowth, 32),
+			)...)
 	}
 }
 
-func (lib library) run(dir string, clients, warmUp, writes int) (measure.Sample, error) {
-	least, err := measureFloor(filepath.Join(dir, "floor"))
-	if err != nil {
-		return measure.Sample{}, err
+// Restarts returns a case in which a member applies a long log again.
+func Restarts(dir string) func(measure.Scale) []measure.Case {
+	return func(scale measure.Scale) []measure.Case {
+		return cases(dir, scale, "Restart: until everything is applied again", scenario{
+			Case: measure.Case{Name: "grow-log-1000k: a follower with a log of 1,000,000 writes"}, libraries: all, run: restartWithLog,
+		})
 	}
-	counters := make([]*load.Counter, members)
-	for i := range counters {
-		counters[i] = load.NewCounter(warmUp + writes)
-	}
-	c, err := lib.start(dir, counters)
-	if err != nil {
-		return measure.Sample{}, err
-	}
-	figures, err := writeAll(c, clients, warmUp, writes)
-	work, agreeErr := load.Agreed(counters...)
-	if err = errors.Join(err, agreeErr, c.stop()); err != nil {
-		return measure.Sample{}, err
-	}
-	if clients == 1 {
-		figures = append(figures, least.figures(figures)...)
-	}
-	return measure.Sample{Work: work, Figures: figures}, nil
 }
-
-// warmUpWrites is the number of writes before a measurement. These writes open all connections,
-// and let libraries create the files that they reuse.
-const warmUpWrites = 240_000
-
-const warmUpClients = 512
-
-// writeAll first makes warmUp unmeasured writes. Then it measures writes by concurrent clients.
-func writeAll(c cluster, clients, warmUp, writes int) ([]measure.Figure, error) {
-	data := measure.Payloads(warmUp+writes, valueSize)
-	write := func(from int) func(context.Context, int, int) error {
-		return func(ctx context.Context, _, i int) error { return c.write(ctx, data[from+i]) }
-	}
-	if _, err := load.Run(min(warmUpClients, warmUp), warmUp, write(0)); err != nil {
-		return nil, err
-	}
-	var figures []measure.Figure
-	written := measure.Written()
-	costs, err := measure.Cost(writes, func() (err error) {
-		figures, err = load.Run(clients, writes, write(warmUp))
-		return err
-	})
-	written = measure.Written() - written
-	return append(figures, measure.Find(costs, measure.CPU), measure.Figure{
-		Name: writtenPerByte, Value: float64(written) / float64(members*writes*valueSize),
-	}), err
-}
-
-// writtenPerByte names a figure: the bytes that a member writes to its disk per byte of a value.
-const writtenPerByte = "written to disk per byte"

@@ -1,113 +1,89 @@
 package durable
 
 import (
+	"encoding/binary"
 	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"golang.org/x/sync/errgroup"
 
+	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
 	"github.com/raft/raft/internal/race"
 )
 
 func TestMain(m *testing.M) {
-	RunChild()
+	child.Serve(&Member{})
 	os.Exit(m.Run())
 }
 
-func TestLibrariesApplyTheSameWrites(t *testing.T) {
-	works := make([]measure.Work, len(libraries))
-	t.Run("libraries", func(t *testing.T) {
-		for i, lib := range libraries {
-			t.Run(lib.name, func(t *testing.T) {
-				t.Parallel()
-				sample, err := lib.run(t.TempDir(), 8, 8, 64)
-				require.NoError(t, err)
-				assert.NotEmpty(t, sample.Figures)
-				works[i] = sample.Work
-			})
-		}
-	})
-	for _, w := range works {
-		assert.EqualValues(t, 72, w.Done)
-		assert.Equal(t, works[0], w)
-	}
-}
-
-func TestOneClientIsComparedWithFloor(t *testing.T) {
-	sample, err := libraries[0].run(t.TempDir(), 1, 1, 8)
-	require.NoError(t, err)
-	assert.Positive(t, measure.Find(sample.Figures, overFloor).Value)
-}
-
-// compared returns all libraries. Under the race detector, it returns only the first one, which is
-// this library. The others would take very long, and their races do not matter here.
-func compared[T any](all []T) []T {
-	if race.Enabled {
-		return all[:1]
-	}
-	return all
-}
-
-func TestRestartAppliesLogAgain(t *testing.T) {
-	for _, c := range Restarts(t.TempDir())(measure.Scale(0.001)) {
-		for _, side := range compared(c.Sides) {
-			t.Run(side.Library, func(t *testing.T) {
-				t.Parallel()
-				sample, err := side.Run()
-				require.NoError(t, err)
-				require.EqualValues(t, 262, sample.Work.Done)
-			})
-		}
-	}
-}
-
-func TestHostsWithManyGroups(t *testing.T) {
-	const groups = 5
-	for _, lib := range compared(hostLibraries) {
-		for name, run := range map[string]func(string) (measure.Sample, error){
-			"writes":  func(dir string) (measure.Sample, error) { return lib.writes(dir, groups, 4, 8, 64) },
-			"idle":    func(dir string) (measure.Sample, error) { return lib.idle(dir, groups, 0.1) },
-			"kill":    func(dir string) (measure.Sample, error) { return lib.killed(dir, groups, 0.01) },
-			"restart": func(dir string) (measure.Sample, error) { return lib.restarted(dir, groups) },
-		} {
-			t.Run(lib.name+" "+name, func(t *testing.T) {
-				t.Parallel()
-				sample, err := run(t.TempDir())
-				require.NoError(t, err)
-				want := groups
-				if name == "writes" {
-					want = 72
-				}
-				assert.EqualValues(t, want, sample.Work.Done)
-				assert.NotEmpty(t, sample.Figures)
-			})
-		}
-	}
-}
-
-func TestMeasureInSeparateProcess(t *testing.T) {
+// Each kind of scenario runs once with this library. The others run in those that use another part
+// of their interfaces. Under the race detector they would take very long, and their races do not matter.
+func TestScenariosYieldTheirHeadlines(t *testing.T) {
+	const scale = 0.001
 	dir := t.TempDir()
-	for _, side := range compared(Groups(dir, true)(0.0001)[0].Sides) {
-		for range 2 {
-			sample, err := side.Run()
-			require.NoError(t, err)
-			assert.EqualValues(t, 24+8, sample.Work.Done)
-			assert.Positive(t, measure.Find(sample.Figures, measure.Throughput).Value)
+	cases := slices.Concat(OneGroup(dir)(scale), Restarts(dir)(scale), Groups(dir)(scale))
+	var running errgroup.Group
+	running.SetLimit(4) // more than t.Parallel allows on two cores: they mostly wait for elections
+	for name, libraries := range map[string][]string{
+		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
+		"size-64k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
+	} {
+		c := cases[slices.IndexFunc(cases, func(c measure.Case) bool { return strings.HasPrefix(c.Name, name+":") })]
+		for _, side := range c.Sides {
+			if !slices.Contains(libraries, side.Library) || race.Enabled && side.Library != Ours {
+				continue
+			}
+			running.Go(func() error {
+				t.Run(name+" "+side.Library, func(t *testing.T) { expectHeadlines(t, c, side) })
+				return nil
+			})
 		}
 	}
-	_, err := apart(groupSide{Parent: dir, Library: "another"})()
-	assert.Error(t, err)
+	require.NoError(t, running.Wait())
 	left, err := os.ReadDir(dir)
 	require.NoError(t, err)
 	assert.Empty(t, left)
 }
 
-func TestGroupOfValue(t *testing.T) {
-	var counted []uint64
-	for _, data := range measure.Payloads(4, valueSize) {
-		counted = append(counted, groupOf(data, 3))
+func expectHeadlines(t *testing.T, c measure.Case, side measure.Side) {
+	sample, err := side.Run()
+	require.NoError(t, err)
+	var names []string
+	for _, f := range sample.Figures {
+		names = append(names, f.Name)
 	}
-	assert.Equal(t, []uint64{1, 2, 3, 1}, counted)
+	require.NotEmpty(t, names)
+	for _, h := range c.Headlines {
+		// Only Linux reports the growth, and hashicorp/raft takes no requests on a follower.
+		if h.Figure != leaderGrowth && (side.Library != Hashicorp || !strings.HasSuffix(h.Figure, "on a follower")) {
+			assert.Contains(t, names, h.Figure)
+		}
+	}
+}
+
+func TestFailureEndsScenario(t *testing.T) {
+	_, err := runScenario(failover, Ours, filepath.Join(t.TempDir(), "missing"), 1)
+	assert.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestStateCountsDisorder(t *testing.T) {
+	s := &state{cfg: &Config{}}
+	for _, position := range []uint64{0, 1, 2, 0, 4, 5, 5} {
+		s.apply(binary.BigEndian.AppendUint64(nil, position))
+	}
+	assert.EqualValues(t, 7, s.applied.Load())
+	assert.EqualValues(t, 2, s.disorder.Load())
+}
+
+func TestProxyDelays(t *testing.T) {
+	took, err := realRoundTrip(5 * time.Millisecond)
+	require.NoError(t, err)
+	assert.GreaterOrEqual(t, took, 5*time.Millisecond)
 }

@@ -5,198 +5,158 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
+	"net"
+	"strconv"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
-	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	wal "github.com/hashicorp/raft-wal"
-	"github.com/hashicorp/raft-wal/metadb"
-
-	"github.com/raft/raft/compare/internal/load"
 )
 
-// logStore stores the log and the hard state of one member.
-type logStore interface {
-	raft.LogStore
-	raft.StableStore
-	io.Closer
-}
-
-func openWAL(dir string) (logStore, error) {
-	meta := &metadb.BoltMetaDB{}
-	log, err := wal.Open(dir, wal.WithLogger(hclog.NewNullLogger()), wal.WithMetaStore(meta))
-	return walStore{WAL: log, meta: meta}, err
-}
-
-// walStore is a WAL whose Close also closes the metadata store. WAL.Close alone leaves that store
-// locked.
-type walStore struct {
-	*wal.WAL
-	meta *metadb.BoltMetaDB
-}
-
-func (s walStore) Close() error { return errors.Join(s.WAL.Close(), s.meta.Close()) }
-
-func openBolt(dir string) (logStore, error) {
-	return boltdb.NewBoltStore(filepath.Join(dir, "raft.db"))
+type hashicorpNode struct {
+	cfg  Config
+	raft *raft.Raft
+	fsm  *hashicorpFSM
 }
 
 const (
-	// hashicorpBatch is the largest number of entries that are applied or sent together.
-	hashicorpBatch = 512
-	// hashicorpCache is the number of entries in the cache of the log.
-	hashicorpCache = 4096
+	hashicorpBatch = 1024 // MaxAppendEntries, the largest value that is allowed
+	hashicorpCache = 4096 // entries
+	// hashicorpInFlight is what the documentation of MaxRPCsInFlight suggests for long round trips.
+	hashicorpInFlight = 130
 )
 
-type hashicorp struct {
-	dir        string
-	open       func(dir string) (logStore, error)
-	servers    []raft.Server
-	members    []*raft.Raft
-	transports []*raft.NetworkTransport
-	stores     []logStore
-	leader     *raft.Raft
+func openHashicorp(cfg Config) (node, error) { return &hashicorpNode{cfg: cfg}, nil }
+
+func (n *hashicorpNode) config() *raft.Config {
+	c := raft.DefaultConfig()
+	c.LocalID, c.Logger, c.NoLegacyTelemetry = raft.ServerID(fmt.Sprint(n.cfg.ID)), hclog.NewNullLogger(), true
+	c.BatchApplyCh, c.MaxAppendEntries = true, hashicorpBatch
+	c.HeartbeatTimeout, c.ElectionTimeout = 500*ms, 500*ms
+	c.SnapshotThreshold, c.TrailingLogs = 1<<40, 1024
+	if n.cfg.SnapshotAfter > 0 {
+		c.SnapshotThreshold, c.SnapshotInterval = uint64(n.cfg.SnapshotAfter), 50*ms
+	}
+	return c
 }
 
-// startHashicorp returns a function that starts a cluster of hashicorp/raft. Each member opens its
-// log with the function open. Entries are applied in batches, as the library's documentation
-// recommends for throughput. A cache holds the recent entries, so replication need not read them
-// from the log.
-func startHashicorp(open func(dir string) (logStore, error)) func(string, []*load.Counter) (cluster, error) {
-	return func(dir string, counters []*load.Counter) (cluster, error) {
-		c := &hashicorp{dir: dir, open: open}
-		if err := c.start(counters); err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-		return c, nil
+func (n *hashicorpNode) listen(logger hclog.Logger) (raft.Transport, error) {
+	advertised, err := net.ResolveTCPAddr("tcp", n.cfg.Members[n.cfg.ID])
+	if err != nil {
+		return nil, err
 	}
+	c := &raft.NetworkTransportConfig{Logger: logger, MaxPool: 3, MaxRPCsInFlight: 2, Timeout: 10 * time.Second}
+	if n.cfg.Far {
+		c.MaxRPCsInFlight = hashicorpInFlight
+	}
+	return raft.NewTCPTransportWithConfig(n.cfg.Listen, advertised, c)
 }
 
-// start starts the members, or restarts them, and waits for a leader.
-func (c *hashicorp) start(counters []*load.Counter) error {
-	isNew := len(c.servers) == 0
-	c.members, c.transports, c.stores = nil, nil, nil
-	for i := range counters {
-		address := "127.0.0.1:0"
-		if !isNew {
-			address = string(c.servers[i].Address)
-		}
-		transport, err := raft.NewTCPTransportWithLogger(address, nil, 3, 10*time.Second, hclog.NewNullLogger())
-		if err != nil {
-			return err
-		}
-		c.transports = append(c.transports, transport)
-		if isNew {
-			own := transport.LocalAddr()
-			c.servers = append(c.servers, raft.Server{ID: raft.ServerID(own), Address: own})
-		}
-	}
-	for i, counter := range counters {
-		if err := c.startMember(i, counter, isNew); err != nil {
-			return err
-		}
-	}
-	return c.waitLeader()
-}
-
-func (c *hashicorp) restart(counter *load.Counter) error {
-	if err := c.stop(); err != nil {
-		return err
-	}
-	return c.start([]*load.Counter{counter})
-}
-
-func (c *hashicorp) startMember(i int, counter *load.Counter, isNew bool) error {
-	dir := filepath.Join(c.dir, fmt.Sprint(i))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return err
-	}
-	store, err := c.open(dir)
+func (n *hashicorpNode) start(_ int, s *state) error {
+	c := n.config()
+	transport, err := n.listen(c.Logger)
 	if err != nil {
 		return err
 	}
-	c.stores = append(c.stores, store)
-	cache, err := raft.NewLogCache(hashicorpCache, store)
+	store, err := wal.Open(n.cfg.Dir, wal.WithLogger(c.Logger))
 	if err != nil {
 		return err
 	}
-	cfg := raft.DefaultConfig()
-	cfg.LocalID = c.servers[i].ID
-	cfg.Logger = hclog.NewNullLogger()
-	cfg.BatchApplyCh = true
-	cfg.MaxAppendEntries = hashicorpBatch
-	cfg.NoLegacyTelemetry = true
-	snapshots := raft.NewInmemSnapshotStore()
-	if isNew {
-		err = raft.BootstrapCluster(cfg, cache, store, snapshots, c.transports[i], raft.Configuration{Servers: c.servers})
-		if err != nil {
-			return err
-		}
-	}
-	// The member takes no snapshots during a measurement.
-	cfg.SnapshotThreshold = 1 << 40
-	member, err := raft.NewRaft(cfg, countingFSM{counter}, cache, store, snapshots, c.transports[i])
+	log, err := raft.NewLogCache(hashicorpCache, store)
 	if err != nil {
 		return err
 	}
-	c.members = append(c.members, member)
-	return nil
+	snapshots, err := raft.NewFileSnapshotStoreWithLogger(n.cfg.Dir, 2, c.Logger)
+	if err != nil {
+		return err
+	}
+	var founders raft.Configuration
+	for id := uint64(1); id <= members; id++ {
+		founders.Servers = append(founders.Servers, raft.Server{ID: raft.ServerID(fmt.Sprint(id)), Address: raft.ServerAddress(n.cfg.Members[id])})
+	}
+	err = raft.BootstrapCluster(c, log, store, snapshots, transport, founders)
+	if err != nil && !errors.Is(err, raft.ErrCantBootstrap) { // it cannot after a restart
+		return err
+	}
+	n.fsm = &hashicorpFSM{state: s}
+	n.raft, err = raft.NewRaft(c, n.fsm, log, store, snapshots, transport)
+	return err
 }
 
-// waitLeader waits until there is a leader and a majority confirms it.
-func (c *hashicorp) waitLeader() error {
-	deadline := time.Now().Add(load.Patience)
-	for ; time.Now().Before(deadline); time.Sleep(10 * time.Millisecond) {
-		for _, m := range c.members {
-			if m.State() == raft.Leader && m.VerifyLeader().Error() == nil {
-				c.leader = m
-				return nil
-			}
-		}
-	}
-	return errors.New("no leader")
-}
-
-func (c *hashicorp) write(ctx context.Context, data []byte) error {
-	deadline, _ := ctx.Deadline()
-	return c.leader.Apply(data, time.Until(deadline)).Error()
-}
-
-func (c *hashicorp) stop() (err error) {
-	for _, m := range c.members {
-		err = errors.Join(err, m.Shutdown().Error())
-	}
-	for _, t := range c.transports {
-		err = errors.Join(err, t.Close())
-	}
-	for _, s := range c.stores {
-		err = errors.Join(err, s.Close())
+func hashicorpError(err error) error {
+	if errors.Is(err, raft.ErrNotLeader) || errors.Is(err, raft.ErrLeadershipTransferInProgress) {
+		return errNotTaken
 	}
 	return err
 }
 
-// countingFSM is a state machine that counts commands. It accepts them in batches.
-type countingFSM struct{ counter *load.Counter }
+func (n *hashicorpNode) write(_ context.Context, _ int, command []byte) error {
+	return hashicorpError(n.raft.Apply(command, 0).Error())
+}
 
-var _ raft.BatchingFSM = countingFSM{}
+func (n *hashicorpNode) submit(_ context.Context, command []byte) func() error {
+	return n.raft.Apply(command, 0).Error
+}
 
-func (f countingFSM) Apply(l *raft.Log) any {
-	f.counter.Add(l.Data)
+// read works only on the leader, which has applied all writes that it has answered.
+func (n *hashicorpNode) read(_ context.Context, _ int, f func()) error {
+	if err := n.raft.VerifyLeader().Error(); err != nil {
+		return hashicorpError(err)
+	}
+	n.fsm.mu.RLock()
+	defer n.fsm.mu.RUnlock()
+	f()
 	return nil
 }
 
-func (f countingFSM) ApplyBatch(logs []*raft.Log) []any {
+func (n *hashicorpNode) leader(int) uint64 {
+	_, id := n.raft.LeaderWithID()
+	leader, _ := strconv.ParseUint(string(id), 10, 64)
+	return leader
+}
+
+func (n *hashicorpNode) close() error { return n.raft.Shutdown().Error() }
+
+type hashicorpFSM struct {
+	mu sync.RWMutex
+	*state
+}
+
+func (f *hashicorpFSM) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
+
+func (f *hashicorpFSM) ApplyBatch(logs []*raft.Log) []any {
+	f.mu.Lock()
+	defer f.mu.Unlock()
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
-			f.counter.Add(l.Data)
+			f.apply(l.Data)
 		}
+	}
+	if err := f.commit(logs[len(logs)-1].Index); err != nil {
+		panic(err) // an FSM has no other way to fail
 	}
 	return make([]any, len(logs))
 }
 
-func (f countingFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.ErrUnsupported }
+func (f *hashicorpFSM) Snapshot() (raft.FSMSnapshot, error) {
+	return hashicorpSnapshot(f.snapshot()), nil
+}
 
-func (f countingFSM) Restore(io.ReadCloser) error { return errors.ErrUnsupported }
+func (f *hashicorpFSM) Restore(r io.ReadCloser) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.restore(r)
+}
+
+type hashicorpSnapshot func(io.Writer) error
+
+func (s hashicorpSnapshot) Persist(sink raft.SnapshotSink) error {
+	if err := s(sink); err != nil {
+		return errors.Join(err, sink.Cancel())
+	}
+	return sink.Close()
+}
+
+func (hashicorpSnapshot) Release() {}

@@ -2,77 +2,83 @@ package durable
 
 import (
 	"context"
-	"errors"
 	"io"
 	"log/slog"
 
 	"github.com/raft/raft/replica"
 )
 
-// member is a member of package replica.
-type member = replica.Member[*machine, []byte, struct{}]
+type ourMachine = replica.Machine[[]byte, struct{}]
 
-// ourHost is a host of package replica. Only SnapshotBytes and Quiesce may differ from the default
-// settings.
-type ourHost struct {
+type ourNode struct {
 	cfg     replica.Config
-	host    *replica.Host // nil if there is only one group: then replica.Open makes its own host
-	members []*member     // indexed by the number of the group
+	host    *replica.Host // nil for a single group
+	members []*replica.Member[ourMachine, []byte, struct{}]
 }
 
-func openOurHost(cfg hostConfig) (host, error) {
-	h := &ourHost{members: make([]*member, cfg.Groups+1), cfg: replica.Config{
-		ID: cfg.ID, Dir: cfg.Dir, Members: cfg.Addresses, Logger: slog.New(slog.DiscardHandler),
-		SnapshotBytes: cfg.SnapshotBytes, Quiesce: cfg.Groups > 1,
+// openOurs uses the default settings, and Quiesce if there are several groups.
+func openOurs(cfg Config) (node, error) {
+	n := &ourNode{members: make([]*replica.Member[ourMachine, []byte, struct{}], cfg.Groups+1), cfg: replica.Config{
+		ID: cfg.ID, Dir: cfg.Dir, Members: cfg.Members, Listen: cfg.Listen, Logger: slog.New(slog.DiscardHandler),
+		Quiesce: cfg.Groups > 1, SnapshotBytes: int64(cfg.SnapshotAfter) * (valueSize + 16),
 	}}
-	if cfg.Groups == 1 {
-		return h, nil
-	}
 	var err error
-	h.host, err = replica.NewHost(h.cfg)
-	return h, err
+	if cfg.Groups > 1 {
+		n.host, err = replica.NewHost(n.cfg)
+	}
+	return n, err
 }
 
-func (h *ourHost) start(group uint64, c counter) (err error) {
-	if h.host == nil {
-		h.members[group], err = replica.Open(context.Background(), h.cfg, &machine{c})
+func (n *ourNode) start(group int, s *state) (err error) {
+	var machine ourMachine = inMemory{s}
+	if s.file != nil {
+		machine = persistent{inMemory{s}}
+	}
+	if n.host == nil {
+		n.members[group], err = replica.Open(context.Background(), n.cfg, machine)
 	} else {
-		h.members[group], err = replica.Start(context.Background(), h.host, replica.Group{ID: group}, &machine{c})
+		n.members[group], err = replica.Start(context.Background(), n.host, replica.Group{ID: uint64(group)}, machine)
 	}
 	return err
 }
 
-func (h *ourHost) write(ctx context.Context, group uint64, data []byte) error {
-	_, err := h.members[group].Do(ctx, data)
+func (n *ourNode) write(ctx context.Context, group int, command []byte) error {
+	_, err := n.members[group].Do(ctx, command)
 	return err
 }
 
-func (h *ourHost) read(ctx context.Context, group uint64) error {
-	return h.members[group].Read(ctx, func(*machine) {})
-}
-
-func (h *ourHost) leader(group uint64) uint64 { return h.members[group].Status().Leader }
-
-func (h *ourHost) stop() error {
-	switch {
-	case h.host != nil:
-		return h.host.Close()
-	case h.members[1] != nil:
-		return h.members[1].Close()
+func (n *ourNode) submit(ctx context.Context, command []byte) func() error {
+	future := n.members[1].Submit(ctx, command)
+	return func() error {
+		_, err := future.Result()
+		return err
 	}
-	return nil
 }
 
-// machine counts commands. Its snapshots are empty, because no member needs one.
-type machine struct{ counter counter }
+func (n *ourNode) read(ctx context.Context, group int, f func()) error {
+	return n.members[group].Read(ctx, func(ourMachine) { f() })
+}
 
-func (m *machine) Apply(command []byte) struct{} {
-	m.counter.Add(command)
+func (n *ourNode) leader(group int) uint64 { return n.members[group].Status().Leader }
+
+func (n *ourNode) close() error {
+	if n.host != nil {
+		return n.host.Close()
+	}
+	return n.members[1].Close()
+}
+
+type inMemory struct{ *state }
+
+func (m inMemory) Apply(command []byte) struct{} {
+	m.apply(command)
 	return struct{}{}
 }
+func (m inMemory) Snapshot() (func(io.Writer) error, error) { return m.snapshot(), nil }
+func (m inMemory) Restore(r io.Reader) error                { return m.restore(r) }
 
-func (m *machine) Snapshot() (func(io.Writer) error, error) {
-	return func(io.Writer) error { return nil }, nil
-}
+type persistent struct{ inMemory }
 
-func (m *machine) Restore(io.Reader) error { return errors.ErrUnsupported }
+func (m persistent) Applied() (uint64, error)  { return 0, nil }
+func (m persistent) Commit(index uint64) error { return m.commit(index) }
+func (m persistent) Sync() error               { return nil }

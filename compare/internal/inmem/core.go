@@ -33,6 +33,7 @@ func Core(scale measure.Scale) (cases []measure.Case) {
 					c.Goals = []measure.Goal{
 						{Figure: measure.Time, Against: Etcd, Ratio: 5}, {Figure: measure.Allocations, AtMost: most},
 					}
+					c.Headlines = []measure.Headline{{Figure: measure.Time, Text: fmt.Sprintf("the core in memory: a proposal, %d at a time", at)}}
 				}
 				cases = append(cases, c)
 			}

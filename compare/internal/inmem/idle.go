@@ -21,8 +21,9 @@ func Idle(scale measure.Scale) []measure.Case {
 	return []measure.Case{
 		{
 			Group: idleGroup, Name: "memory of one member, of " + measure.Number(groups) + " groups",
-			Sides: sidesOf(func(lib library) (measure.Sample, error) { return lib.memory(groups) }),
-			Goals: []measure.Goal{{Figure: memberBytes, AtMost: 1024}},
+			Sides:     sidesOf(func(lib library) (measure.Sample, error) { return lib.memory(groups) }),
+			Goals:     []measure.Goal{{Figure: memberBytes, AtMost: 1024}},
+			Headlines: []measure.Headline{{Figure: memberBytes, Text: "… memory of an idle member"}},
 		},
 		{
 			Group: idleGroup, Name: "tick of a follower",
@@ -34,7 +35,8 @@ func Idle(scale measure.Scale) []measure.Case {
 		},
 		{
 			Group: idleGroup, Name: "tick of a leader, no heartbeat due",
-			Sides: sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, 0, ticks, false) }),
+			Sides:     sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, 0, ticks, false) }),
+			Headlines: []measure.Headline{{Figure: measure.Time, Text: "… tick of a leader without a heartbeat to send"}},
 		},
 		{
 			Group: idleGroup, Name: "round of heartbeats",

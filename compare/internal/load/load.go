@@ -60,15 +60,14 @@ func Run(clients, n int, request func(ctx context.Context, client, i int) error)
 	slices.Sort(latencies)
 	return []measure.Figure{
 		{Name: measure.Throughput, Unit: "/s", More: true, Value: float64(n) / elapsed.Seconds()},
-		{Name: P50, Unit: "µs", Value: percentile(latencies, 50)},
-		{Name: P99, Unit: "µs", Value: percentile(latencies, 99)},
+		{Name: P50, Unit: "µs", Value: float64(Percentile(latencies, 50)) / 1e3},
+		{Name: P99, Unit: "µs", Value: float64(Percentile(latencies, 99)) / 1e3},
 	}, nil
 }
 
-// percentile returns a percentile of the sorted latencies, in µs.
-func percentile(sorted []time.Duration, p int) float64 {
-	i := max(0, (len(sorted)*p+99)/100-1)
-	return float64(sorted[i]) / float64(time.Microsecond)
+// Percentile returns a percentile of the sorted latencies. There must be at least one.
+func Percentile(sorted []time.Duration, p int) time.Duration {
+	return sorted[max(0, (len(sorted)*p+99)/100-1)]
 }
 
 // Counter counts the commands that a member has applied, and computes a digest of them. The

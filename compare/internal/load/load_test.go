@@ -40,9 +40,9 @@ func TestPercentiles(t *testing.T) {
 	for i := range 200 {
 		sorted = append(sorted, time.Duration(i+1)*time.Microsecond)
 	}
-	assert.Equal(t, 100.0, percentile(sorted, 50))
-	assert.Equal(t, 198.0, percentile(sorted, 99))
-	assert.Equal(t, 1.0, percentile(sorted[:1], 99))
+	assert.Equal(t, 100*time.Microsecond, Percentile(sorted, 50))
+	assert.Equal(t, 198*time.Microsecond, Percentile(sorted, 99))
+	assert.Equal(t, 1*time.Microsecond, Percentile(sorted[:1], 99))
 }
 
 func TestAgreedIgnoresCommandOrder(t *testing.T) {

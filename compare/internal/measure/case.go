@@ -17,15 +17,23 @@ type Case struct {
 	Sides []Side
 	// Goals are the aims for the figures of this library.
 	Goals []Goal
+	// Headlines are the rows of the case in the summary. Most cases have none.
+	Headlines []Headline
 }
+
+// Headline is a row of the summary: the name of a figure, and a text that explains it.
+type Headline struct{ Figure, Text string }
 
 // Side is one library in a Case.
 type Side struct {
 	Library string
 	// Run performs the whole work once. Each call is independent of earlier ones.
 	Run func() (Sample, error)
-	// If MayFail is set, a failure of this library appears in the table, and the measurement goes on.
+	// If MayFail is set, a run that fails is repeated once. A second failure appears in the table, and
+	// the measurement goes on.
 	MayFail bool
+	// Variant marks another use of the first library. It does not count as another library.
+	Variant bool
 }
 
 // Sample is the result of one run.
@@ -35,7 +43,7 @@ type Sample struct {
 }
 
 // Work describes the work of a run. The figures of a Case can be compared only if Work is the same
-// for all sides.
+// for all sides. Work is zero if a run lasts for a fixed time; such a run checks its work itself.
 type Work struct {
 	// Done is the number of completed operations, and Bytes the size of their data.
 	Done, Bytes uint64
@@ -76,10 +84,13 @@ func Find(figures []Figure, name string) Figure {
 // Goal is an aim for a figure of this library: a limit, or a ratio to another library's figure.
 type Goal struct {
 	Figure string
-	// Against is the name of the other library in the same run. It is empty if the goal is a limit.
+	// Against is the name of the other library in the same run, or Best. It is empty if the goal is a limit.
 	Against string
 	// Ratio is how many times better this library should be than the other one.
 	Ratio float64
 	// AtMost is an upper limit, which may be 0. AtLeast is a lower limit. Set only one of them.
 	AtMost, AtLeast float64
 }
+
+// Best stands for the other library with the best median.
+const Best = "the best other"

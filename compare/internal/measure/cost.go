@@ -20,10 +20,10 @@ func Cost(n int, work func() error) ([]Figure, error) {
 	runtime.GC()
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	cpu, start := processorTime(), time.Now()
+	cpu, start := ProcessorTime(), time.Now()
 	err := work()
 	elapsed := time.Since(start)
-	cpu = processorTime() - cpu
+	cpu = ProcessorTime() - cpu
 	runtime.ReadMemStats(&after)
 	each := func(total float64) float64 { return total / float64(n) }
 	return []Figure{

@@ -4,5 +4,5 @@ package measure
 
 import "time"
 
-// processorTime returns 0, because it is unknown on this system.
-func processorTime() time.Duration { return 0 }
+// ProcessorTime returns 0, because it is unknown on this system.
+func ProcessorTime() time.Duration { return 0 }

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// processorTime returns the time that the process has spent on processors.
-func processorTime() time.Duration {
+// ProcessorTime returns the time that the process has spent on processors.
+func ProcessorTime() time.Duration {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
 		return 0

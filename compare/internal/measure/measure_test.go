@@ -80,6 +80,49 @@ func TestTableShowsFailedLibrary(t *testing.T) {
 	assert.Contains(t, b.String(), `"error": "too | many"`)
 }
 
+func TestSummaryComparesWithBestOther(t *testing.T) {
+	speed, time := Figure{Name: Throughput, More: true}, Figure{Name: Time}
+	variant := fixed("variant", speed, 99, 99)
+	variant.Variant = true
+	failing := Side{Library: "c", MayFail: true, Run: func() (Sample, error) { return Sample{}, errors.New("broken") }}
+	for _, tt := range []struct {
+		name, figure string
+		sides        []Side
+		want         string
+		reached      bool
+	}{
+		{"more is better", Throughput, []Side{fixed("ours", speed, 20, 40), fixed("a", speed, 5, 5), fixed("b", speed, 10, 10), variant},
+			"30 (20–40) | 10 | b | 3× (2–4)", true},
+		{"a loss is bold", Time, []Side{fixed("ours", time, 10, 10), fixed("a", time, 5, 5), fixed("b", time, 30, 30)},
+			"10 | 5 | a | **0.50×**", false},
+		{"a failure is named", Time, []Side{fixed("ours", time, 1, 1), fixed("a", time, 5, 5), failing}, "1 | 5 | a (c has failed) | 5×", true},
+		{"alone", Time, []Side{fixed("ours", time, 1, 1)}, "1 |  |  | ", false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			results, _, err := Run([]Case{{Sides: tt.sides, Headlines: []Headline{{Figure: tt.figure, Text: "row"}}}}, 2, io.Discard)
+			require.NoError(t, err)
+			assert.Contains(t, Summary(results), "\n| row | "+tt.want+" |\n")
+			reached, _ := results[0].Reached(Goal{Figure: tt.figure, Against: Best, Ratio: 2})
+			assert.Equal(t, tt.reached, reached)
+		})
+	}
+}
+
+func TestRunRepeatsFailedRunOfOtherLibrary(t *testing.T) {
+	calls := 0
+	flaky := Side{Library: "other", MayFail: true, Run: func() (Sample, error) {
+		if calls++; calls == 1 {
+			return Sample{}, errors.New("lost")
+		}
+		return Sample{Figures: []Figure{{Name: Time, Value: 7}}}, nil
+	}}
+	var progress bytes.Buffer
+	results, _, err := Run([]Case{{Sides: []Side{flaky}}}, 1, &progress)
+	require.NoError(t, err)
+	assert.Equal(t, 7.0, results[0].Sides[0].Series(Time).Median())
+	assert.Contains(t, progress.String(), "other has failed, and runs again: lost")
+}
+
 func TestRunRefusesDifferentWork(t *testing.T) {
 	side := func(library string, data string) Side {
 		return Side{Library: library, Run: func() (Sample, error) {

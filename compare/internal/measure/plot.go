@@ -66,8 +66,9 @@ func (p *panel) write(b *strings.Builder) {
 	for _, r := range p.cases {
 		maxX = max(maxX, float64(r.Case.Concurrency))
 		for _, side := range r.Sides {
-			median := side.Series(Throughput).Median()
-			minY, maxY = min(minY, median), max(maxY, median)
+			if median := side.Series(Throughput).Median(); !math.IsNaN(median) {
+				minY, maxY = min(minY, median), max(maxY, median)
+			}
 		}
 	}
 	low, high := math.Floor(math.Log10(minY)), math.Ceil(math.Log10(maxY))

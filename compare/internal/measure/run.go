@@ -44,7 +44,7 @@ func Run(cases []Case, rounds int, progress io.Writer) (results []Result, comple
 	for round := range rounds {
 		for i := range results {
 			fmt.Fprintf(progress, "round %d of %d: %s: %s\n", round+1, rounds, cases[i].Group, cases[i].Name)
-			if err := results[i].round(round); err != nil {
+			if err := results[i].round(round, progress); err != nil {
 				for k := range results {
 					results[k].cut(round)
 				}
@@ -75,7 +75,7 @@ func turn(k, round, n int) int {
 	return (round + k) % n
 }
 
-func (r *Result) round(round int) error {
+func (r *Result) round(round int, progress io.Writer) error {
 	sides := r.Case.Sides
 	for k := range sides {
 		i := turn(k, round, len(sides))
@@ -84,6 +84,10 @@ func (r *Result) round(round int) error {
 			continue
 		}
 		sample, err := sides[i].Run()
+		if err != nil && sides[i].MayFail {
+			fmt.Fprintf(progress, "%s has failed, and runs again: %v\n", sides[i].Library, err)
+			sample, err = sides[i].Run()
+		}
 		if err != nil && sides[i].MayFail {
 			r.Sides[i].Failure, r.Sides[i].Figures = err.Error(), nil
 			continue

@@ -55,6 +55,22 @@ func (r *Result) Reached(g Goal) (reached bool, value float64) {
 		}
 		return value <= g.AtMost, value
 	}
-	value = Ratio(ours, r.side(g.Against).Series(g.Figure))
+	other := r.side(g.Against)
+	if g.Against == Best {
+		other = r.best(g.Figure)
+	}
+	value = Ratio(ours, other.Series(g.Figure))
 	return value >= g.Ratio, value
+}
+
+// best returns the other library with the best median of a figure. It is empty if none has the figure.
+func (r *Result) best(figure string) *SideResult {
+	best := &SideResult{}
+	for i := 1; i < len(r.Sides); i++ {
+		s := r.Sides[i].Series(figure)
+		if s != nil && !r.Case.Sides[i].Variant && (best.Library == "" || Ratio(s, best.Series(figure)) > 1) {
+			best = &r.Sides[i]
+		}
+	}
+	return best
 }

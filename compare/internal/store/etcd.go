@@ -5,43 +5,26 @@ import (
 	"errors"
 	"fmt"
 	"net/url"
-	"path/filepath"
 	"strings"
-	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
 	"go.uber.org/zap"
-
-	"github.com/raft/raft/compare/internal/load"
 )
 
 type etcd struct {
-	members []*embed.Etcd
+	servers
 	clients []*clientv3.Client
 }
 
 func startEtcd(dir string, clients int) (cluster, error) {
-	c := &etcd{}
-	peers, err := freeURLs(members)
+	s, err := startServers(dir, "Server.Etcd")
 	if err != nil {
 		return nil, err
 	}
-	var all []string
-	for i, u := range peers {
-		all = append(all, fmt.Sprintf("m%d=%s", i, u.String()))
-	}
-	for i := range members {
-		if err := c.startMember(filepath.Join(dir, fmt.Sprint(i)), i, peers[i], strings.Join(all, ",")); err != nil {
-			return nil, errors.Join(err, c.stop())
-		}
-	}
-	leader, err := c.waitLeader()
-	if err != nil {
-		return nil, errors.Join(err, c.stop())
-	}
+	c := &etcd{servers: s}
 	for range (clients + sharing - 1) / sharing {
-		client, err := clientv3.New(clientv3.Config{Endpoints: []string{leader}, Logger: zap.NewNop()})
+		client, err := clientv3.New(clientv3.Config{Endpoints: []string{c.leader}, Logger: zap.NewNop()})
 		if err != nil {
 			return nil, errors.Join(err, c.stop())
 		}
@@ -50,44 +33,29 @@ func startEtcd(dir string, clients int) (cluster, error) {
 	return c, nil
 }
 
-func (c *etcd) startMember(dir string, i int, peer url.URL, all string) error {
-	addresses, err := freeURLs(1)
-	if err != nil {
-		return err
+// Etcd starts a member of etcd.
+func (Server) Etcd(c Config, leads *bool) error {
+	var all []string
+	for i, address := range c.Peers {
+		all = append(all, fmt.Sprintf("m%d=http://%s", i, address))
 	}
+	peer, client := []url.URL{{Scheme: "http", Host: c.Peers[c.Index]}}, []url.URL{{Scheme: "http", Host: c.Client}}
 	cfg := embed.NewConfig()
-	cfg.Name, cfg.Dir = fmt.Sprintf("m%d", i), dir
-	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = []url.URL{peer}, []url.URL{peer}
-	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = addresses, addresses
-	cfg.InitialCluster = all
+	cfg.Name, cfg.Dir, cfg.InitialCluster = fmt.Sprintf("m%d", c.Index), c.Dir, strings.Join(all, ",")
+	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peer, peer
+	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
 	m, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return err
 	}
-	c.members = append(c.members, m)
-	return nil
-}
-
-// waitLeader waits until all members are ready, and returns the endpoint of the leader.
-func (c *etcd) waitLeader() (endpoint string, err error) {
-	deadline := time.After(load.Patience)
-	for _, m := range c.members {
-		select {
-		case <-m.Server.ReadyNotify():
-		case err := <-m.Err():
-			return "", err
-		case <-deadline:
-			return "", errors.New("a member is not ready")
-		}
+	select {
+	case <-m.Server.ReadyNotify():
+		*leads = m.Server.Leader() == m.Server.MemberID()
+		return nil
+	case err := <-m.Err():
+		return err
 	}
-	leader := c.members[0].Server.Leader()
-	for _, m := range c.members {
-		if m.Server.MemberID() == leader {
-			return m.Config().AdvertiseClientUrls[0].String(), nil
-		}
-	}
-	return "", errors.New("no leader")
 }
 
 func (c *etcd) client(i int) *clientv3.Client { return c.clients[i%len(c.clients)] }
@@ -127,16 +95,6 @@ func (c *etcd) stop() (err error) {
 	for _, client := range c.clients {
 		err = errors.Join(err, client.Close())
 	}
-	for _, m := range c.members {
-		m.Close()
-	}
+	c.servers.stop()
 	return err
-}
-
-func freeURLs(n int) (urls []url.URL, err error) {
-	addresses, err := load.FreeAddresses(n)
-	for _, a := range addresses {
-		urls = append(urls, url.URL{Scheme: "http", Host: a})
-	}
-	return urls, err
 }

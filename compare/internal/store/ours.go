@@ -6,14 +6,8 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
-	"path/filepath"
-	"sync"
 
-	"golang.org/x/sync/errgroup"
-
-	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/member"
@@ -21,11 +15,10 @@ import (
 )
 
 type ours struct {
-	members []*member.Member
+	servers
 	// clients are shared by the callers. If there are none, each caller sends its own requests.
 	clients []*client.Client
 	http    *http.Client
-	leader  string
 }
 
 // startOurs starts a cluster of raftexample. The callers share a few instances of client.Client.
@@ -50,39 +43,29 @@ func startOurs(dir string, clients int) (cluster, error) {
 // startOursAlone starts members whose clients do not combine operations. Each client has its own
 // connection, because an HTTP/1.1 connection carries only one request at a time.
 func startOursAlone(dir string, clients int) (cluster, error) {
-	c := &ours{http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients, DisableCompression: true}}}
-	all := make([]raftnode.Member, members)
-	listeners := make([]net.Listener, members)
-	for i := range all {
-		var err error
-		if listeners[i], err = net.Listen("tcp", "127.0.0.1:0"); err != nil {
-			return nil, err
-		}
-		all[i] = raftnode.Member{ID: uint64(i + 1), URL: "http://" + listeners[i].Addr().String()}
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), load.Patience)
-	defer cancel()
-	c.members = make([]*member.Member, members)
-	group, starting := errgroup.WithContext(ctx)
-	for i, m := range all {
-		group.Go(func() (err error) {
-			c.members[i], err = member.Start(starting, member.Config{
-				ID: m.ID, Dir: filepath.Join(dir, fmt.Sprint(m.ID)), Cluster: all,
-				ClientAddr: "127.0.0.1:0", PeerListener: listeners[i],
-				MemTableBytes: writeBuffer,
-			})
-			return err
-		})
-	}
-	if err := group.Wait(); err != nil {
-		return nil, errors.Join(err, c.stop())
-	}
-	leader, err := c.members[0].WaitLeader(ctx)
+	s, err := startServers(dir, "Server.Ours")
 	if err != nil {
-		return nil, errors.Join(err, c.stop())
+		return nil, err
 	}
-	c.leader = "http://" + c.members[leader-1].ClientAddr()
-	return c, nil
+	return &ours{servers: s, http: &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: clients, DisableCompression: true}}}, nil
+}
+
+// Ours starts a member of raftexample.
+func (Server) Ours(cfg Config, leads *bool) error {
+	var all []raftnode.Member
+	for i, address := range cfg.Peers {
+		all = append(all, raftnode.Member{ID: uint64(i + 1), URL: "http://" + address})
+	}
+	id := all[cfg.Index].ID
+	m, err := member.Start(context.Background(), member.Config{
+		ID: id, Dir: cfg.Dir, Cluster: all, ClientAddr: cfg.Client, MemTableBytes: writeBuffer,
+	})
+	if err != nil {
+		return err
+	}
+	leader, err := m.WaitLeader(context.Background())
+	*leads = leader == id
+	return err
 }
 
 func (c *ours) put(ctx context.Context, i int, key string, value []byte) error {
@@ -131,13 +114,6 @@ func (c *ours) each(ctx context.Context, visit func(value []byte)) error {
 
 func (c *ours) stop() error {
 	c.http.CloseIdleConnections()
-	errs := make([]error, len(c.members))
-	var group sync.WaitGroup
-	for i, m := range c.members {
-		if m != nil {
-			group.Go(func() { errs[i] = m.Close() })
-		}
-	}
-	group.Wait()
-	return errors.Join(errs...)
+	c.servers.stop()
+	return nil
 }

@@ -1,5 +1,6 @@
 // Package store measures replicated key-value stores with their clients: raftexample over HTTP,
-// etcd over gRPC. Three members in this process sync every write. All clients use the leader.
+// etcd over gRPC. Three members, each in a process of its own, sync every write. The clients run in
+// this process, and all use the leader.
 package store
 
 import (
@@ -8,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
 )
@@ -40,6 +42,8 @@ type cluster interface {
 	get(ctx context.Context, client int, key string) ([]byte, error)
 	// each calls visit for every stored value.
 	each(ctx context.Context, visit func(value []byte)) error
+	// used returns the usage of the members' processes.
+	used(ctx context.Context) (child.Usage, error)
 	stop() error
 }
 
@@ -65,26 +69,33 @@ func Requests(dir string) func(measure.Scale) []measure.Case {
 			name  string
 			run   func(c cluster, clients, requests int) (measure.Sample, error)
 			sizes [3]int
+			// headline is the number of clients in the summary.
+			headline int
 		}{
-			{"writes", writes, [3]int{500, 10_000, 20_000}},
-			{"reads", reads, [3]int{5_000, 20_000, 20_000}},
+			{"writes", writes, [3]int{500, 20_000, 20_000}, 64},
+			{"reads", reads, [3]int{5_000, 20_000, 50_000}, 512},
 		} {
 			for k, clients := range []int{1, 64, 512} {
 				requests := max(scale.Of(kind.sizes[k]), 8)
 				c := measure.Case{
-					Group: "Store: one request with a value of 256 B through the client protocol, 3 members on loopback, synced",
+					Group: "Store: one request with a value of 256 B through the client protocol, 3 members with a process each, synced",
 					Name:  kind.name + ", " + measure.Count(clients, "client", "clients"), Concurrency: clients,
 				}
 				for _, p := range products {
 					if p.name == EtcdBatched && clients == 1 {
 						continue // a single client has nothing to combine
 					}
-					c.Sides = append(c.Sides, measure.OnDisk(p.name, dir, func(dir string) (measure.Sample, error) {
+					side := measure.OnDisk(p.name, dir, func(dir string) (measure.Sample, error) {
 						return p.run(dir, clients, requests, kind.run)
-					}))
+					})
+					side.Variant = p.name == OursAlone
+					c.Sides = append(c.Sides, side)
 				}
 				if clients > 1 {
 					c.Goals = []measure.Goal{{Figure: measure.Throughput, Against: Etcd, Ratio: 2}}
+				}
+				if clients == kind.headline {
+					c.Headlines = []measure.Headline{{Figure: measure.Throughput, Text: "the key-value store: " + c.Name}}
 				}
 				cases = append(cases, c)
 			}
@@ -102,6 +113,22 @@ func (p product) run(dir string, clients, requests int, work func(cluster, int, 
 	return sample, errors.Join(err, c.stop())
 }
 
+// timed is load.Run with one more figure: the processor time of the members for a request.
+func timed(c cluster, clients, requests int, request func(context.Context, int, int) error) ([]measure.Figure, error) {
+	before, err := c.used(context.Background())
+	if err != nil {
+		return nil, err
+	}
+	figures, err := load.Run(clients, requests, request)
+	if err != nil {
+		return nil, err
+	}
+	after, err := c.used(context.Background())
+	return append(figures, measure.Figure{
+		Name: "processor time, all members", Unit: "µs", Value: float64(after.ProcessorTime-before.ProcessorTime) / 1e3 / float64(requests),
+	}), err
+}
+
 func key(i int) string { return fmt.Sprintf("key-%08d", i) }
 
 // writes measures write requests, after a few unmeasured ones that open the connections. The Work in
@@ -117,7 +144,7 @@ func writes(c cluster, clients, requests int) (measure.Sample, error) {
 	if _, err := load.Run(clients, warmUp, put(0)); err != nil {
 		return measure.Sample{}, err
 	}
-	figures, err := load.Run(clients, requests, put(warmUp))
+	figures, err := timed(c, clients, requests, put(warmUp))
 	if err != nil {
 		return measure.Sample{}, err
 	}
@@ -151,6 +178,6 @@ func reads(c cluster, clients, requests int) (measure.Sample, error) {
 	if _, err := load.Run(clients, min(clients, requests), get); err != nil {
 		return measure.Sample{}, err
 	}
-	figures, err := load.Run(clients, requests, get)
+	figures, err := timed(c, clients, requests, get)
 	return measure.Sample{Work: measure.Work{Done: uint64(requests), Bytes: uint64(requests) * valueSize}, Figures: figures}, err
 }

@@ -1,13 +1,20 @@
 package store
 
 import (
+	"os"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
 )
+
+func TestMain(m *testing.M) {
+	child.Serve(Server{})
+	os.Exit(m.Run())
+}
 
 func TestStoresHoldTheSameState(t *testing.T) {
 	works := make([]measure.Work, len(products))
@@ -21,7 +28,7 @@ func TestStoresHoldTheSameState(t *testing.T) {
 					return writes(c, clients, requests)
 				})
 				require.NoError(t, err)
-				assert.Len(t, sample.Figures, 3)
+				assert.Len(t, sample.Figures, 4)
 				works[i] = sample.Work
 			})
 		}

@@ -1,0 +1,216 @@
+package durable
+
+import (
+	"cmp"
+	"context"
+	"encoding/binary"
+	"errors"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/compare/internal/load"
+	"github.com/raft/raft/compare/internal/measure"
+)
+
+// Load describes clients in the process of a member. One of Clients, Rate and Ordered is set.
+type Load struct {
+	Member uint64
+	// Clients each send one request after the other, and wait for Pause in between.
+	Clients int
+	Pause   time.Duration
+	// Rate is the number of requests a second. They do not wait for each other, and the latency of each
+	// counts from the time at which it was due.
+	Rate int
+	// Ordered is the number of writes that a single goroutine has under way.
+	Ordered int
+
+	// The load ends after For, or after Count requests of Clients.
+	For   time.Duration
+	Count int
+
+	// Size is the size of a command. Default valueSize.
+	Size int
+	// If Read is set, the requests are reads, and each stays in the machine for ReadTime.
+	Read     bool
+	ReadTime time.Duration
+	// Requests go to the groups First to Last in turn. Default: all groups. With ToLeaders, each goes
+	// to the group's leader, which must be in this process.
+	First, Last int
+	ToLeaders   bool
+	// With OwnGroups, only the groups that the member leads are used, by their share of Clients.
+	OwnGroups bool
+	// Attempt is the timeout of a request. If it is set, errors are counted and do not end the load.
+	Attempt time.Duration
+}
+
+// Outcome is the result of a Load. The rate and the latencies are those of the successful requests.
+type Outcome struct {
+	Done, Failed uint64
+	PerSecond    float64
+	P50, P99     time.Duration
+}
+
+// loadRun is a Load in progress.
+type loadRun struct {
+	Load
+	members [members + 1]*member
+	command []byte
+	groups  []int
+	leaders []atomic.Uint64 // the last known leader of each group
+	ctx     context.Context
+	fail    context.CancelCauseFunc
+	end     time.Time
+
+	failed    atomic.Uint64
+	mu        sync.Mutex
+	latencies []time.Duration
+}
+
+func (l Load) run(members [members + 1]*member) (Outcome, error) {
+	l.First, l.Last, l.For = max(1, l.First), cmp.Or(l.Last, members[l.Member].cfg.Groups), cmp.Or(l.For, load.Patience)
+	r := &loadRun{Load: l, members: members, command: measure.Payloads(1, cmp.Or(l.Size, valueSize))[0], leaders: make([]atomic.Uint64, l.Last+1)}
+	for group := l.First; group <= l.Last; group++ {
+		if !l.OwnGroups || members[l.Member].leader(group) == l.Member {
+			r.groups = append(r.groups, group)
+		}
+	}
+	r.Clients = l.Clients * len(r.groups) / (l.Last - l.First + 1)
+	ctx, cancel := context.WithTimeout(context.Background(), l.For+15*time.Second)
+	defer cancel()
+	r.ctx, r.fail = context.WithCancelCause(ctx)
+	begun := time.Now()
+	r.end = begun.Add(l.For)
+	switch {
+	case l.Rate > 0:
+		r.atRate(begun)
+	case l.Ordered > 0:
+		r.ordered()
+	default:
+		r.clients()
+	}
+	o := Outcome{Done: uint64(len(r.latencies)), Failed: r.failed.Load()}
+	if o.Done > 0 {
+		o.PerSecond = float64(o.Done) / time.Since(begun).Seconds()
+		slices.Sort(r.latencies)
+		o.P50, o.P99 = load.Percentile(r.latencies, 50), load.Percentile(r.latencies, 99)
+	}
+	return o, context.Cause(r.ctx)
+}
+
+func (r *loadRun) record(latencies ...time.Duration) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.latencies = append(r.latencies, latencies...)
+}
+
+// request makes request number n, and reports whether it has succeeded.
+func (r *loadRun) request(ctx context.Context, n int) bool {
+	if r.Attempt > 0 {
+		var cancel func()
+		ctx, cancel = context.WithTimeout(ctx, r.Attempt)
+		defer cancel()
+	}
+	group := r.groups[n%len(r.groups)]
+	for again := false; ; again = true {
+		var err error
+		if m := r.target(group, again); r.Read {
+			err = m.read(ctx, group, func() { time.Sleep(r.ReadTime) })
+		} else {
+			err = m.write(ctx, group, r.command)
+		}
+		switch {
+		case err == nil:
+			return true
+		case errors.Is(err, errNotTaken) && ctx.Err() == nil:
+			time.Sleep(ms)
+			continue
+		case r.Attempt == 0:
+			r.fail(err)
+		case !errors.Is(err, errNotTaken):
+			r.failed.Add(1)
+			time.Sleep(ms)
+		}
+		return false
+	}
+}
+
+// target returns the member for a request. With ToLeaders, it asks for the leader if a request is
+// repeated, and now and then, because leaders may move to balance the hosts.
+func (r *loadRun) target(group int, again bool) *member {
+	m := r.members[r.Member]
+	if !r.ToLeaders {
+		return m
+	}
+	leader := &r.leaders[group]
+	if again || leader.Load() == 0 || r.Last > 1 && rand.IntN(32) == 0 {
+		leader.Store(m.leader(group))
+	}
+	return cmp.Or(r.members[leader.Load()], m)
+}
+
+func (r *loadRun) clients() {
+	var clients sync.WaitGroup
+	for client := range r.Clients {
+		clients.Go(func() {
+			ctx, cancel := context.WithCancel(r.ctx) // each client has its own, as in real programs
+			defer cancel()
+			var own []time.Duration
+			for n := client; ctx.Err() == nil && (r.Count == 0 || n < r.Count); n += r.Clients {
+				begun := time.Now()
+				if begun.After(r.end) && n > 0 {
+					break
+				}
+				if r.request(ctx, n) {
+					own = append(own, time.Since(begun))
+				}
+				time.Sleep(r.Pause)
+			}
+			r.record(own...)
+		})
+	}
+	clients.Wait()
+}
+
+func (r *loadRun) atRate(begun time.Time) {
+	var requests sync.WaitGroup
+	for n := 0; r.ctx.Err() == nil; n++ {
+		due := begun.Add(time.Duration(n) * time.Second / time.Duration(r.Rate))
+		if due.After(r.end) {
+			break
+		}
+		time.Sleep(time.Until(due))
+		requests.Go(func() {
+			if r.request(r.ctx, n) {
+				r.record(time.Since(due))
+			}
+		})
+	}
+	requests.Wait()
+}
+
+func (r *loadRun) ordered() {
+	type submitted struct {
+		at   time.Time
+		wait func() error
+	}
+	var queue []submitted
+	finish := func() {
+		if err := queue[0].wait(); err != nil {
+			r.fail(err)
+		}
+		r.latencies, queue = append(r.latencies, time.Since(queue[0].at)), queue[1:]
+	}
+	for position, now := uint64(1), time.Now(); (position == 1 || now.Before(r.end)) && r.ctx.Err() == nil; position, now = position+1, time.Now() {
+		command := slices.Clone(r.command)
+		binary.BigEndian.PutUint64(command, position)
+		if queue = append(queue, submitted{now, r.members[r.Member].submit(r.ctx, command)}); len(queue) == r.Ordered {
+			finish()
+		}
+	}
+	for len(queue) > 0 {
+		finish()
+	}
+}

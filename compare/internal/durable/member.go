@@ -1,0 +1,159 @@
+package durable
+
+import (
+	"context"
+	"errors"
+	"os"
+	"sync"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/raft/raft/compare/internal/measure"
+)
+
+// Config describes a member of all groups.
+type Config struct {
+	Library string
+	ID      uint64
+	Dir     string
+	Listen  string
+	Members map[uint64]string
+	Groups  int
+	// Far is set if round trips are long.
+	Far bool
+	// SnapshotAfter is the number of commands of valueSize after which a snapshot is due. With 0,
+	// package replica keeps its default, and the others take no snapshots.
+	SnapshotAfter int
+	// If CommitTime is not 0, the machine syncs a file for each commit, and then waits that long.
+	CommitTime time.Duration
+	// Gaps makes the machine record the longest time between two commands.
+	Gaps bool
+}
+
+// node is a library's member of all groups. Groups are numbered from 1.
+type node interface {
+	start(group int, s *state) error
+	// write returns nil when the command is applied on this member.
+	write(ctx context.Context, group int, command []byte) error
+	// submit begins a write to group 1. Commands take effect in the order of the calls.
+	submit(ctx context.Context, command []byte) (wait func() error)
+	// read calls f during a linearizable read.
+	read(ctx context.Context, group int, f func()) error
+	// leader returns the id of the group's leader, or 0 if this member knows none.
+	leader(group int) uint64
+	close() error
+}
+
+// errNotTaken means that a member has not accepted a request, because it has no leader or is busy.
+var errNotTaken = errors.New("not taken")
+
+var openers = map[string]func(Config) (node, error){Ours: openOurs, Hashicorp: openHashicorp, Dragonboat: openDragonboat}
+
+// Member is the service of a child that runs members. Most methods take the id of a member.
+type Member struct {
+	mu      sync.Mutex
+	members [members + 1]*member // by id
+}
+
+type member struct {
+	node
+	cfg    Config
+	states []state // by group
+	// empty is the memory of the process before the library was opened.
+	empty uint64
+}
+
+func (m *Member) all() [members + 1]*member {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.members
+}
+
+// Open starts a member of each group.
+func (m *Member) Open(cfg Config, _ *bool) (err error) {
+	if err := os.MkdirAll(cfg.Dir, 0o755); err != nil {
+		return err
+	}
+	n := &member{cfg: cfg, states: make([]state, cfg.Groups+1)}
+	n.empty = measure.Memory()
+	if n.node, err = openers[cfg.Library](cfg); err != nil {
+		return err
+	}
+	var starting errgroup.Group
+	starting.SetLimit(64)
+	for group := 1; group <= cfg.Groups; group++ {
+		starting.Go(func() error {
+			if err := n.states[group].open(&n.cfg); err != nil {
+				return err
+			}
+			return n.start(group, &n.states[group])
+		})
+	}
+	err = starting.Wait()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.members[cfg.ID] = n
+	return err
+}
+
+// Status describes a member.
+type Status struct {
+	// Applied counts the commands of all groups, and Led the groups that the member leads.
+	Applied, Led uint64
+	// The other fields describe group 1. See state.
+	Leader, Disorder, Commits uint64
+	LongestGap                time.Duration
+}
+
+// Status describes a member.
+func (m *Member) Status(id uint64, s *Status) error {
+	n := m.all()[id]
+	for group := 1; group <= n.cfg.Groups; group++ {
+		s.Applied += n.states[group].applied.Load()
+		if n.leader(group) == id {
+			s.Led++
+		}
+	}
+	first := &n.states[1]
+	s.Leader, s.Disorder, s.Commits = n.leader(1), first.disorder.Load(), first.commits.Load()
+	s.LongestGap = time.Duration(first.longestGap.Load())
+	return nil
+}
+
+// Leaders is the argument of AwaitLeaders.
+type Leaders struct{ Member, Dead uint64 }
+
+// AwaitLeaders returns when a member knows a leader for each group, other than the dead member.
+func (m *Member) AwaitLeaders(l Leaders, _ *bool) error {
+	n := m.all()[l.Member]
+	for group := 1; group <= n.cfg.Groups; {
+		if leader := n.leader(group); leader != 0 && leader != l.Dead {
+			group++
+		} else {
+			time.Sleep(5 * ms)
+		}
+	}
+	return nil
+}
+
+// ResetGap forgets the longest gap.
+func (m *Member) ResetGap(id uint64, _ *bool) error {
+	m.all()[id].states[1].longestGap.Store(0)
+	return nil
+}
+
+// Memory returns by how many bytes the heap and the stacks have grown since Open.
+func (m *Member) Memory(id uint64, bytes *float64) error {
+	*bytes = float64(measure.Memory()) - float64(m.all()[id].empty)
+	return nil
+}
+
+// Close ends a member in an orderly way.
+func (m *Member) Close(id uint64, _ *bool) error { return m.all()[id].close() }
+
+// Load runs clients.
+func (m *Member) Load(l Load, o *Outcome) (err error) {
+	*o, err = l.run(m.all())
+	return err
+}

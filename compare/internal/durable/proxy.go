@@ -1,0 +1,183 @@
+package durable
+
+import (
+	"io"
+	"net"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/compare/internal/load"
+)
+
+// window limits the bytes that are under way in one direction of a connection, as the send buffer
+// of TCP does (4 MiB is the default maximum of Linux).
+const window = 4 << 20
+
+const pieceSize = 256 << 10
+
+// proxy forwards connections to one member. It delays each byte by half a round trip, and goes on
+// reading meanwhile.
+type proxy struct {
+	listener net.Listener
+	target   string
+	delay    atomic.Int64 // one way, in nanoseconds
+	rate     atomic.Int64 // bytes a second in each direction, for all connections together; 0: no limit
+	in, out  wire
+}
+
+// wire is one direction of a link.
+type wire struct {
+	mu   sync.Mutex
+	free time.Time
+}
+
+// carry returns the time at which the last of n bytes has left.
+func (w *wire) carry(n int, rate int64) time.Time {
+	now := time.Now()
+	if rate == 0 {
+		return now
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.free.Before(now) {
+		w.free = now
+	}
+	w.free = w.free.Add(time.Duration(int64(n) * int64(time.Second) / rate))
+	return w.free
+}
+
+func newProxy(target string, roundTrip time.Duration) (*proxy, error) {
+	listener, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return nil, err
+	}
+	p := &proxy{listener: listener, target: target}
+	p.set(roundTrip, 0)
+	go func() {
+		for {
+			conn, err := p.listener.Accept()
+			if err != nil {
+				return
+			}
+			go p.serve(conn)
+		}
+	}()
+	return p, nil
+}
+
+func (p *proxy) set(roundTrip time.Duration, rate int64) {
+	p.delay.Store(int64(roundTrip / 2))
+	p.rate.Store(rate)
+}
+
+func (p *proxy) address() string { return p.listener.Addr().String() }
+
+func (p *proxy) serve(client net.Conn) {
+	defer client.Close()
+	time.Sleep(2 * time.Duration(p.delay.Load())) // the handshake of TCP
+	server, err := net.Dial("tcp", p.target)
+	if err != nil {
+		return
+	}
+	defer server.Close()
+	var both sync.WaitGroup
+	both.Go(func() { p.forward(server, client, &p.in) })
+	both.Go(func() { p.forward(client, server, &p.out) })
+	both.Wait()
+}
+
+type piece struct {
+	data []byte
+	due  time.Time
+}
+
+var pieces = sync.Pool{New: func() any { return new([pieceSize]byte) }}
+
+func (p *proxy) forward(to, from net.Conn, w *wire) {
+	queue := make(chan piece, 1<<14)
+	var underWay atomic.Int64
+	room := make(chan struct{}, 1)
+	go func() {
+		defer close(queue)
+		buf := pieces.Get().(*[pieceSize]byte)
+		for {
+			for underWay.Load() >= window {
+				<-room
+			}
+			rate, most := p.rate.Load(), int64(pieceSize)
+			if rate > 0 {
+				most = min(most, max(1500, rate/1000)) // so connections share the wire in turns of 1 ms
+			}
+			n, err := from.Read(buf[:most])
+			if err != nil {
+				return
+			}
+			left := w.carry(n, rate)
+			data := buf[:n]
+			if n < pieceSize/8 {
+				data = append([]byte(nil), data...)
+			} else {
+				buf = pieces.Get().(*[pieceSize]byte)
+			}
+			underWay.Add(int64(n))
+			queue <- piece{data, left.Add(time.Duration(p.delay.Load()))}
+			time.Sleep(time.Until(left) - 2*time.Millisecond)
+		}
+	}()
+	for next := range queue {
+		sleepUntil(next.due)
+		if _, err := to.Write(next.data); err != nil {
+			from.Close()
+		}
+		if cap(next.data) == pieceSize {
+			pieces.Put((*[pieceSize]byte)(next.data[:pieceSize]))
+		}
+		underWay.Add(-int64(len(next.data)))
+		select {
+		case room <- struct{}{}:
+		default:
+		}
+	}
+	to.Close()
+}
+
+// realRoundTrip measures the median round trip through a proxy.
+func realRoundTrip(roundTrip time.Duration) (time.Duration, error) {
+	echo, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		return 0, err
+	}
+	defer echo.Close()
+	go func() {
+		if conn, err := echo.Accept(); err == nil {
+			_, _ = io.Copy(conn, conn) // until the other side closes the connection
+			conn.Close()
+		}
+	}()
+	p, err := newProxy(echo.Addr().String(), roundTrip)
+	if err != nil {
+		return 0, err
+	}
+	defer p.listener.Close()
+	conn, err := net.Dial("tcp", p.address())
+	if err != nil {
+		return 0, err
+	}
+	defer conn.Close()
+	message, times := make([]byte, valueSize), make([]time.Duration, 4)
+	for i := range times {
+		begun := time.Now()
+		if _, err := conn.Write(message); err != nil {
+			return 0, err
+		}
+		if _, err := io.ReadFull(conn, message); err != nil {
+			return 0, err
+		}
+		times[i] = time.Since(begun)
+	}
+	times = times[1:] // the first includes the handshake
+	slices.Sort(times)
+	return load.Percentile(times, 50), nil
+}

@@ -1,0 +1,185 @@
+package durable
+
+import (
+	"math/rand/v2"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/measure"
+)
+
+// The names of figures.
+const (
+	bandwidth      = "bandwidth"
+	processorTime  = "processor time of a write, all members"
+	writtenPerByte = "written to disk per byte"
+	atRate         = "at 5,000 a second, "
+	longestGap     = "longest gap"
+	caughtUp       = "until it has caught up"
+	leaderGrowth   = "growth of the leader"
+)
+
+// apart measures clients that each make one write after the other. They are spread over the
+// processes as the leaders are.
+func apart(groups, clients int) func(*cluster) {
+	return func(c *cluster) {
+		c.start(setup{Config: Config{Groups: groups}})
+		each(func(id uint64) {
+			c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
+		})
+		var o [members + 1]Outcome
+		before := c.used(1, 2, 3)
+		each(func(id uint64) {
+			o[id] = c.load(id, Load{Clients: clients, For: c.scaled(2 * time.Second), OwnGroups: true})
+		})
+		after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
+		c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
+		c.reportLatency("", o[c.leader])
+		c.report(processorTime, "µs", float64(after.ProcessorTime-before.ProcessorTime)/1e3/writes)
+		c.report(writtenPerByte, "", (after.Written-before.Written)/(members*writes*valueSize))
+	}
+}
+
+// ordered measures one goroutine that has up to 1,024 writes under way.
+func ordered(roundTrip time.Duration) func(*cluster) {
+	return func(c *cluster) {
+		c.start(setup{roundTrip: roundTrip})
+		c.warmUp()
+		c.reportRate(measure.Throughput, "/s", c.load(c.leader, Load{Ordered: 1024, For: c.scaled(time.Second)}).PerSecond)
+	}
+}
+
+// large measures commands of a size in bytes.
+func large(size, clients int) func(*cluster) {
+	return func(c *cluster) {
+		c.start(setup{})
+		c.load(c.leader, Load{Clients: clients, Size: size, For: c.scaled(500 * ms)})
+		before := c.used(c.leader)
+		o := c.load(c.leader, Load{Clients: clients, Size: size, For: c.scaled(2 * time.Second)})
+		after := c.used(c.leader)
+		c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
+		c.reportLatency("", o)
+		c.report("peak memory of the leader", "MB", after.Peak/1e6)
+		c.report(writtenPerByte, "", (after.Written-before.Written)/float64(o.Done)/float64(size))
+	}
+}
+
+// onDisk measures machines that sync a file in each commit, and then take commitTime more.
+func onDisk(commitTime time.Duration) func(*cluster) {
+	return func(c *cluster) {
+		c.start(setup{Config: Config{CommitTime: commitTime}})
+		c.warmUp()
+		before := c.status(c.leader).Commits
+		o := c.load(c.leader, Load{Clients: 64, For: c.scaled(time.Second)})
+		c.reportRate(measure.Throughput, "/s", o.PerSecond)
+		c.reportRate("commands in a commit", "", float64(o.Done)/float64(c.status(c.leader).Commits-before))
+		c.reportLatency(atRate, c.load(c.leader, Load{Rate: 5000, For: c.scaled(1500 * ms)}))
+	}
+}
+
+// latency measures the median request of one client, in round trips through a proxy.
+func latency(roundTrip time.Duration) func(*cluster) {
+	return func(c *cluster) {
+		c.start(setup{roundTrip: roundTrip})
+		c.warmUp()
+		unit, err := realRoundTrip(roundTrip)
+		c.check(err)
+		for _, kind := range []string{"write", "read"} {
+			l := Load{Clients: 1, Pause: ms, Read: kind == "read", For: c.scaled(250*ms + 10*roundTrip)}
+			c.report(kind+" on the leader", "round trips", float64(c.load(c.leader, l).P50)/float64(unit))
+			if c.library != Hashicorp { // its followers take no requests
+				c.report(kind+" on a follower", "round trips", float64(c.load(c.follower, l).P50)/float64(unit))
+			}
+		}
+	}
+}
+
+// failover kills the leader while each member has a client. The gap is the longest time in which a
+// surviving member has applied no command.
+func failover(c *cluster) {
+	c.start(setup{Config: Config{Gaps: true}})
+	c.warmUp()
+	l := Load{Clients: 1, Pause: ms, For: 250 * ms, Attempt: 5 * time.Second}
+	if c.library != Ours {
+		l.Attempt = 100 * ms // the client must notice a lost request itself
+	}
+	var ended atomic.Bool
+	var failed atomic.Uint64
+	client := func(id uint64) {
+		for l := l; c.ctx.Err() == nil && !ended.Load(); {
+			if id != c.leader {
+				failed.Add(c.load(id, l).Failed)
+				continue
+			}
+			l.Member = id
+			if _, err := child.Call[Outcome](c.ctx, c.processes[id], "Member.Load", l); err != nil {
+				return // the leader is killed
+			}
+		}
+	}
+	together(func() { each(client) }, func() {
+		defer ended.Store(true)
+		c.sleep(300 * ms)
+		call[bool](c, c.follower, "Member.ResetGap", c.follower)
+		call[bool](c, c.second, "Member.ResetGap", c.second)
+		c.sleep(rand.N(50 * ms)) // any time between two heartbeats
+		c.kill(c.leader)
+		c.sleep(150 * ms)
+		c.await(c.follower, c.status(c.follower).Applied+20)
+	})
+	c.reportTime(longestGap, min(c.status(c.follower).LongestGap, c.status(c.second).LongestGap))
+	c.report("writes with an unknown outcome", "", float64(failed.Load()))
+}
+
+// catchUp restarts a follower that has missed 100,000 writes, while 2,000 more come each second. The
+// links have round trips of 40 ms, and carry 125 MB/s.
+func catchUp(c *cluster) {
+	c.start(setup{Config: Config{SnapshotAfter: 1e6}, roundTrip: 40 * ms})
+	link := func(roundTrip time.Duration, rate int64) {
+		for _, p := range c.proxies {
+			p.set(roundTrip, rate)
+		}
+	}
+	link(0, 0) // for a quick preparation
+	c.load(c.leader, Load{Clients: 8, Count: 100})
+	c.kill(c.follower)
+	back := time.Now().Add(c.scaled(2 * time.Second))
+	c.load(c.leader, Load{Clients: 512, Count: c.scale.Of(100_000)})
+	link(40*ms, 125e6)
+	c.sleep(time.Until(back))
+	knowsPeak := call[bool](c, c.leader, "Self.ResetPeak", true)
+	resident := c.used(c.leader).Resident
+	var ended atomic.Bool
+	var worst time.Duration
+	together(func() {
+		defer ended.Store(true)
+		c.restart(c.follower)
+		begun := time.Now()
+		c.until(func() bool { return c.status(c.follower).Applied+500 >= c.status(c.leader).Applied })
+		c.reportTime(caughtUp, time.Since(begun))
+	}, func() {
+		for done := false; !done; done = ended.Load() {
+			worst = max(worst, c.load(c.leader, Load{Rate: 2000, For: c.scaled(time.Second)}).P99)
+		}
+	})
+	c.reportTime("p99 of writes in the worst second", worst)
+	if knowsPeak {
+		c.report(leaderGrowth, "MB", (c.used(c.leader).Peak-resident)/1e6)
+	}
+}
+
+// restartWithLog closes a follower with a long log, and measures the time until it has applied the
+// log again. The operating system still has the files in memory.
+func restartWithLog(c *cluster) {
+	c.start(setup{Config: Config{SnapshotAfter: 1e8}})
+	c.load(c.leader, Load{Clients: 1024, Count: c.scale.Of(1_000_000)})
+	c.await(c.follower, c.written.Load())
+	call[bool](c, c.follower, "Member.Close", c.follower)
+	c.kill(c.follower)
+	begun := time.Now()
+	c.restart(c.follower)
+	c.await(c.follower, c.written.Load())
+	c.reportTime("duration", time.Since(begun))
+	c.report("peak memory", "MB", c.used(c.follower).Peak/1e6)
+}

@@ -1,0 +1,76 @@
+package durable
+
+import (
+	"encoding/binary"
+	"io"
+	"os"
+	"sync/atomic"
+	"time"
+)
+
+// state is the state machine of all libraries. It counts commands. The first eight bytes of a command
+// are its position among ordered commands, or 0.
+type state struct {
+	cfg  *Config
+	file *os.File // nil if the state is in memory
+
+	position  uint64
+	appliedAt time.Time
+
+	// disorder counts the ordered commands that did not follow their predecessor.
+	applied, disorder, commits atomic.Uint64
+	longestGap                 atomic.Int64
+}
+
+func (s *state) open(cfg *Config) (err error) {
+	if s.cfg = cfg; cfg.CommitTime > 0 {
+		s.file, err = os.Create(cfg.Dir + ".state")
+	}
+	return err
+}
+
+func (s *state) apply(command []byte) {
+	if position := binary.BigEndian.Uint64(command); position > 0 {
+		if position != s.position+1 {
+			s.disorder.Add(1)
+		}
+		s.position = position
+	}
+	if s.cfg.Gaps {
+		now := time.Now()
+		if !s.appliedAt.IsZero() {
+			s.longestGap.Store(max(s.longestGap.Load(), int64(now.Sub(s.appliedAt))))
+		}
+		s.appliedAt = now
+	}
+	s.applied.Add(1)
+}
+
+// commit stands for the transaction of a database.
+func (s *state) commit(index uint64) error {
+	if s.file == nil {
+		return nil
+	}
+	s.commits.Add(1)
+	if _, err := s.file.WriteAt(binary.BigEndian.AppendUint64(nil, index), 0); err != nil {
+		return err
+	}
+	defer time.Sleep(s.cfg.CommitTime)
+	return syncData(s.file)
+}
+
+// snapshot returns a function that writes the current state.
+func (s *state) snapshot() func(io.Writer) error {
+	saved := [2]uint64{s.applied.Load(), s.position}
+	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, saved) }
+}
+
+func (s *state) restore(r io.Reader) error {
+	var saved [2]uint64
+	if err := binary.Read(r, binary.BigEndian, &saved); err != nil {
+		return err
+	}
+	s.applied.Store(saved[0])
+	s.position = saved[1]
+	return nil
+}

@@ -1,0 +1,55 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/compare/internal/measure"
+)
+
+// These lines enclose the part of the manual that -manual writes.
+const (
+	beginMarker = "<!-- begin of the part that compare -manual writes -->\n"
+	endMarker   = "<!-- end of the part that compare -manual writes -->\n"
+)
+
+// page is a page of the manual, cut at its markers.
+type page struct{ before, generated, after string }
+
+func readManual(name string) (p page, _ error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return p, fmt.Errorf("-manual: %w", err)
+	}
+	before, rest, begins := strings.Cut(string(text), beginMarker)
+	generated, after, ends := strings.Cut(rest, endMarker)
+	if !begins || !ends {
+		return p, fmt.Errorf("-manual %s: it needs the lines %q and %q, in this order", name, beginMarker, endMarker)
+	}
+	return page{before, generated, after}, nil
+}
+
+// writeManual writes the summary into the page of -manual, and the plot into a file beside it. The
+// plot shows the first table.
+func (o options) writeManual(m measure.Machine, rounds int, results []measure.Result) error {
+	if o.manual == "" {
+		return nil
+	}
+	p, err := readManual(o.manual)
+	if err != nil {
+		return err
+	}
+	plot := strings.TrimSuffix(o.manual, filepath.Ext(o.manual)) + ".svg"
+	plotted := slices.DeleteFunc(slices.Clone(results), func(r measure.Result) bool { return r.Case.Group != results[0].Case.Group })
+	if err := writeFile(plot, func(w io.Writer) error { return measure.WritePlot(w, plotted) }); err != nil {
+		return err
+	}
+	m.Settings = nil // the page describes them
+	p.generated = fmt.Sprintf("\n%s\n![writes a second against the number of clients](%s)\n\n%s\n%v\n\n",
+		measure.Summary(results), filepath.Base(plot), o.extent(rounds), m)
+	return os.WriteFile(o.manual, []byte(p.before+beginMarker+p.generated+endMarker+p.after), 0o644)
+}
