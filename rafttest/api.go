@@ -242,6 +242,7 @@ const (
 	LeaseExclusivity       = cluster.LeaseExclusivity
 	ReadsAreFresh          = cluster.ReadsAreFresh
 	ReadsAreAnsweredOnce   = cluster.ReadsAreAnsweredOnce
+	ReadsAreConfirmed      = cluster.ReadsAreConfirmed
 	ReadKeysAreNew         = cluster.ReadKeysAreNew
 	Linearizability        = cluster.Linearizability
 	LeaderIsFollowed       = cluster.LeaderIsFollowed

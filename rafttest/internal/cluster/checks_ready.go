@@ -147,6 +147,7 @@ func (c *Cluster) checkSent(m *Member, msg *raftpb.Message) {
 		m.heartbeatAnswered(msg)
 	case raftpb.MsgReadIndexResp:
 		*m.timing.remoteReads(msg.Term)--
+		c.checkReadConfirmed(m, msg)
 	}
 }
 

@@ -38,6 +38,8 @@ type timing struct {
 	votedAt uint64
 	// windows are the unanswered appends of this leader, by receiver.
 	windows []window
+
+	confirmations confirmations
 }
 
 // remoteReads returns the counter of other members' reads that wait for the leader of this term.

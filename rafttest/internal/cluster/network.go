@@ -83,6 +83,7 @@ func (c *Cluster) deliver(a *Action, p *Packet) bool {
 	}
 	msg := c.Setup.carried(p.Message)
 	c.beforeStep(m, msg)
+	c.noteConfirmation(m, msg)
 	c.stepped, c.arrived = msg, p.origin
 	err := m.Node.Step(msg)
 	c.noteError(m, err)

@@ -53,6 +53,9 @@ const (
 	LeaseExclusivity Rule = "lease exclusivity"
 	// ReadsAreFresh: a read sees all entries committed before its request (thesis §6.4).
 	ReadsAreFresh Rule = "reads are fresh"
+	// ReadsAreConfirmed: without a lease, a leader answers another member's read only if a quorum
+	// confirms that it leads: itself, that member, and those that have answered a heartbeat since.
+	ReadsAreConfirmed Rule = "reads are confirmed"
 	// ReadsAreAnsweredOnce: every answer to a read belongs to a read that waits for it.
 	ReadsAreAnsweredOnce Rule = "reads are answered once"
 	// ReadKeysAreNew: a member never uses the same key for two read requests, not even if it was

@@ -102,6 +102,7 @@ var (
 	PreVotePurityChecked            = situation("pre-vote purity was checked")
 	LeaseExclusivityChecked         = situation("lease exclusivity was checked")
 	ReadsAreFreshChecked            = situation("reads are fresh was checked")
+	ReadsAreConfirmedChecked        = situation("reads are confirmed was checked")
 	LimitsChecked                   = situation("limits were checked")
 	InvariantsChecked               = situation("invariants were checked")
 	BoundProposalsChecked           = situation("bound proposals were checked")
