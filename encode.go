@@ -338,6 +338,7 @@ func (e *encoder) readList(r *raft, list []read) {
 		}
 		e.readKey(x.key, x.from)
 		e.number(x.epoch)
+		e.flag(x.confirmed)
 	}
 }
 

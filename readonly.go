@@ -12,7 +12,8 @@ import (
 //
 // On the leader, a read waits until an entry of this term is committed. The commit index at that
 // time becomes the read's index. Then the read waits until a quorum has answered a heartbeat round
-// that began after the read. On a follower, a read waits for the leader's answer.
+// that began after the read. On a follower, a read waits for the leader's answer. It needs no round
+// if the leader and that follower are a quorum.
 type reads struct {
 	nextID uint64
 	states batch[ReadState]
@@ -87,6 +88,8 @@ type read struct {
 	from  uint64
 	key   []byte
 	epoch uint64
+	// confirmed is set if the read needs no round: see confirmsLeader.
+	confirmed bool
 }
 
 type readRound struct {
@@ -134,8 +137,20 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	if r.reads.waiting() >= r.cfg.MaxPendingReads {
 		return r.refuseRead(m)
 	}
-	r.ensureReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch})
+	r.ensureReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch, confirmed: r.confirmsLeader(m)})
 	return nil
+}
+
+// confirmsLeader reports whether the read request m can take the place of a heartbeat round. Its
+// sender accepts the answer only while it is in this term. So if the sender and this leader are a
+// quorum, no later leader was elected before the read began. docs/reads.md, "In one round trip",
+// has the proof.
+func (r *raft) confirmsLeader(m *raftpb.Message) bool {
+	pr := r.leader.table.Get(m.From)
+	if pr == nil || m.Index < min(pr.Match, r.log.committed) {
+		return false // the sender may have lost its disk, and its votes with it: a heartbeat would stop it
+	}
+	return r.leader.table.IsQuorum(r.id, m.From)
 }
 
 // ownRead reports whether m is a read request that this member itself has sent. This can happen if
@@ -158,8 +173,8 @@ func (r *raft) refuseRead(m *raftpb.Message) error {
 	return nil
 }
 
-// flushReads handles newly arrived reads. A leader answers them at once if it has a lease, or else
-// begins a heartbeat round for them. A follower sends them to the leader.
+// flushReads handles newly arrived reads. A leader answers them at once if it has a lease or they
+// are confirmed, or else begins a heartbeat round for them. A follower sends them to the leader.
 func (r *raft) flushReads() {
 	if r.reads == nil || len(r.reads.arrived) == 0 {
 		return
@@ -181,6 +196,9 @@ func (r *raft) flushReads() {
 			r.answer(batch)
 			return
 		}
+		if batch.reads = r.answerConfirmed(batch); len(batch.reads) == 0 {
+			return
+		}
 		r.beginRound()
 		batch.round = r.reads.round
 		r.reads.rounds = append(r.reads.rounds, batch)
@@ -189,6 +207,16 @@ func (r *raft) flushReads() {
 			r.broadcastHeartbeat()
 		}
 	}
+}
+
+// answerConfirmed answers the reads that need no round, and returns the others.
+func (r *raft) answerConfirmed(batch readRound) (others []read) {
+	return slices.DeleteFunc(batch.reads, func(x read) bool {
+		if x.confirmed {
+			r.answer(readRound{index: batch.index, reads: []read{x}})
+		}
+		return x.confirmed
+	})
 }
 
 // beginRound begins a heartbeat round. This leader's own answer counts at once.
@@ -311,7 +339,7 @@ func (r *raft) askLeader(all ...askedReads) {
 	r.reads.sequence++
 	key := readKey(r.id, r.incarnation, r.reads.sequence, r.term, r.membershipTag())
 	m := r.newMessage(raftpb.MsgReadIndex, r.lead)
-	m.Term, m.Epoch, m.Entries = 0, r.leaderEpoch, []*raftpb.Entry{{Data: key}}
+	m.Term, m.Index, m.Epoch, m.Entries = 0, r.log.last(), r.leaderEpoch, []*raftpb.Entry{{Data: key}}
 	for _, a := range all {
 		if len(a.keys) == maxReadKeys {
 			a.keys = slices.Delete(a.keys, 0, 1)

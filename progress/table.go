@@ -89,6 +89,16 @@ func (t Table) QuorumActive(self uint64) bool {
 	}) > 0
 }
 
+// IsQuorum reports whether the members a and b alone are a quorum.
+func (t Table) IsQuorum(a, b uint64) bool {
+	return t.quorumOf(func(p *Progress) uint64 {
+		if p.ID == a || p.ID == b {
+			return 1
+		}
+		return 0
+	}) > 0
+}
+
 // ForgetActivity clears RecentActive for all members, so QuorumActive counts only later messages.
 func (t Table) ForgetActivity() {
 	for i := range t {

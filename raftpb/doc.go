@@ -46,7 +46,8 @@
 //	MsgCheckQuorum      local; none
 //	MsgTransferLeader   from: the target of the transfer
 //	MsgTimeoutNow       epoch
-//	MsgReadIndex        no term; entries[0].data: the id of the read; epoch
+//	MsgReadIndex        no term; entries[0].data: the id of the read; epoch;
+//	                    index: the sender's last entry (0 from etcd's raft)
 //	MsgReadIndexResp    index: the commit index that the read must see;
 //	                    entries[0].data: the id of the read;
 //	                    reject: the read gets no index, and must be repeated; epoch

@@ -173,6 +173,17 @@ func TestUpgradeFromEarlierVersion(t *testing.T) {
 		c.swap(1, current)
 		require.Equal(t, id, c.requireOneID())
 	})
+	t.Run("reads on leaders and followers of both versions", func(t *testing.T) {
+		c := newProcesses(t, earlier, current, current)
+		for _, leader := range []uint64{1, 2} {
+			require.Equal(t, "ok", c.ask(leader, "lead", leader))
+			for reader := range c.running {
+				c.count++
+				require.Equal(t, fmt.Sprint(c.count), c.ask(leader, "do"))
+				require.Equal(t, fmt.Sprint(c.count), c.ask(reader, "read"))
+			}
+		}
+	})
 	t.Run("changes of the members meanwhile", func(t *testing.T) {
 		c := newProcesses(t, earlier, current, earlier)
 		c.write(1)

@@ -1,5 +1,8 @@
 package mutants
 
+// readsInChanges are faults with which reads meet many configurations.
+const readsInChanges = "change=20"
+
 // tableReads are mutants with faults in linearizable reads.
 var tableReads = []Mutant{
 	{
@@ -54,5 +57,67 @@ var tableReads = []Mutant{
 		Expected: rules(Linearizability),
 		Old:      `case r.cfg.LeaseReads && !transfer && r.hearsLeader():`,
 		New:      `case false:`,
+	},
+	{
+		Number: "240", Name: "any-two-voters-confirm-a-read", File: "readonly.go", Members: 5,
+		Change:   "A leader answers the read of any voter without a round, although the other voters can elect a leader.",
+		Expected: rules(Linearizability),
+		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
+		New:      `return r.conf.IsVoter(r.id) && !pr.Learner() && !r.conf.Joint()`,
+	},
+	{
+		Number: "241", Name: "learner-confirms-a-read", File: "readonly.go", Members: 3, Faults: readsInChanges,
+		Change:   "A leader of three voters answers the read of a learner without a round.",
+		Expected: rules(Linearizability),
+		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
+		New:      `return r.conf.IsVoter(r.id) && len(r.conf.Voters) <= 3 && !r.conf.Joint()`,
+	},
+	{
+		Number: "242", Name: "one-half-confirms-a-read", File: "readonly.go", Members: 3, Faults: readsInChanges,
+		Change:   "In a joint configuration, a read needs no round if leader and follower are a majority of the incoming voters.",
+		Expected: rules(Linearizability),
+		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
+		New:      `return slices.Contains(r.conf.Voters, r.id) && pr.Incoming && len(r.conf.Voters) <= 3`,
+	},
+	{
+		Number: "243", Name: "leader-without-vote-confirms-a-read", File: "readonly.go", Members: 4, Faults: readsInChanges,
+		Change:   "A leader that has lost its vote still counts itself, and answers the read of one of three voters without a round.",
+		Expected: rules(Linearizability),
+		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
+		New:      `return !pr.Learner() && len(r.conf.Voters) <= 3 && !r.conf.Joint()`,
+	},
+	{
+		Number: "244", Name: "confirmed-read-before-commit-in-term", File: "readonly.go", Members: 3,
+		Change:   "A new leader answers a read that needs no round before it has committed an entry of its term.",
+		Expected: rules(Linearizability),
+		Old:      "\tcase r.state == StateLeader && r.committedInTerm():\n",
+		New: "\tcase r.state == StateLeader && !r.committedInTerm():\n" +
+			"\t\tr.reads.arrived = r.answerConfirmed(readRound{index: r.log.committed, reads: r.reads.arrived})\n" +
+			"\tcase r.state == StateLeader:\n",
+	},
+	{
+		Number: "245", Name: "read-answer-of-an-earlier-term", File: "raft.go", Members: 3,
+		Change: "A follower accepts the answer to a read from the leader of an earlier term, although it may have elected the next " +
+			"one. To get such answers, it asks all members, which alone would do no harm.",
+		Expected: rules(Linearizability),
+		Old:      "\tcase raftpb.MsgVote:\n\t\treply = raftpb.MsgVoteResp\n",
+		New:      "\tcase raftpb.MsgReadIndexResp:\n\t\treturn r.readAnswered(m)\n\tcase raftpb.MsgVote:\n\t\treply = raftpb.MsgVoteResp\n",
+		Also: []Replacement{
+			{
+				File: "readonly.go",
+				Old:  "r.clock.now+r.readRetryTicks())\n\tr.send(m)\n",
+				New: `r.clock.now+r.readRetryTicks())
+	r.send(m)
+	for _, id := range r.conf.Members() {
+		if id != r.id && id != r.lead {
+			own := []*raftpb.Entry{{Data: append(slices.Clone(key), byte(id))}}
+			r.send(&raftpb.Message{Type: m.Type, From: r.id, To: id, Index: m.Index, Epoch: m.Epoch, Entries: own})
+		}
+	}
+`,
+			},
+			{File: "readonly.go", Old: `bytes.Equal(k, key)`, New: `bytes.HasPrefix(key, k)`},
+			{File: "readonly.go", Old: `if first < 0 {`, New: `if first < 0 || (m.Reject && m.From != r.lead) {`},
+		},
 	},
 }

@@ -1,0 +1,77 @@
+package replica_test
+
+import (
+	"context"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// oneWay is the delay of the links of slowLinks. A round trip is shorter than a tick.
+const oneWay = tick / 7
+
+// slowLinks delays all that a member sends by oneWay.
+func slowLinks(cfg *replica.Config) {
+	dial := cfg.Dial
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) { return delayed(dial(ctx, address)) }
+	cfg.Listener = slowListener{cfg.Listener}
+}
+
+type slowListener struct{ net.Listener }
+
+func (l slowListener) Accept() (net.Conn, error) { return delayed(l.Listener.Accept()) }
+
+func delayed(conn net.Conn, err error) (net.Conn, error) {
+	if err == nil {
+		conn.(interface{ Delay(time.Duration) }).Delay(oneWay)
+	}
+	return conn, err
+}
+
+// Each read follows a command, whose commit notice the leader omits. The pauses let the read arrive
+// before and after the heartbeats that make up for the notice, and while the group rests.
+func TestReadRoundTrips(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		voters  int
+		quiesce bool
+		trips   float64 // of a read on a follower
+	}{
+		{"two voters", 2, false, 1},
+		{"three voters", 3, false, 1},
+		{"three voters that rest", 3, true, 1},
+		{"five voters", 5, false, 2},
+	} {
+		runInBubble(t, tt.name, func(t *testing.T) {
+			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })
+			sum := 1
+			c.add(1, sum)
+			read := func(id uint64) (trips float64) {
+				start := time.Now()
+				require.NoError(t, c.Member(id).Read(within(t, time.Minute), func(c Counters) { assert.Equal(t, sum, c["visits"]) }))
+				return float64(time.Since(start)) / float64(2*oneWay)
+			}
+			for id := range c.running {
+				read(id) // the first read stores an incarnation
+			}
+			leader := c.Leader()
+			for _, pause := range []time.Duration{0, oneWay, 1 * tick, 3 * tick, 7 * tick, 9 * tick, 12 * tick, 100 * tick} {
+				for id := range c.running {
+					sum++
+					c.add(leader, sum)
+					time.Sleep(pause)
+					want := tt.trips
+					if id == leader {
+						want = 1
+					}
+					assert.Equal(t, want, read(id), "member %d, %v after a command on %d", id, pause, leader)
+				}
+			}
+		})
+	}
+}
