@@ -209,14 +209,20 @@ func (r *raft) flushReads() {
 	}
 }
 
-// answerConfirmed answers the reads that need no round, and returns the others.
+// answerConfirmed answers the reads that need no round, and returns the others. It does not change the
+// array of the batch, which a clone of this member may share.
 func (r *raft) answerConfirmed(batch readRound) (others []read) {
-	return slices.DeleteFunc(batch.reads, func(x read) bool {
+	if !slices.ContainsFunc(batch.reads, func(x read) bool { return x.confirmed }) {
+		return batch.reads
+	}
+	for i, x := range batch.reads {
 		if x.confirmed {
-			r.answer(readRound{index: batch.index, reads: []read{x}})
+			r.answer(readRound{index: batch.index, reads: batch.reads[i : i+1]})
+		} else {
+			others = append(others, x)
 		}
-		return x.confirmed
-	})
+	}
+	return others
 }
 
 // beginRound begins a heartbeat round. This leader's own answer counts at once.

@@ -32,7 +32,7 @@ func model(t *testing.T, name string) Model {
 // statesOf is the expected number of states of each model. If a change of the protocol changes
 // these numbers, check that this was intended.
 var statesOf = map[string]uint64{
-	"election": 52_753, "replication": 15_617, "durability": 29_909, "snapshot": 189_248, "members": 46_866, "joint": 13_865, "read": 298_529,
+	"election": 52_753, "replication": 15_617, "durability": 29_909, "snapshot": 189_248, "members": 46_866, "joint": 13_865, "read": 109_008,
 	"lease": 239_653,
 }
 
