@@ -62,12 +62,12 @@ func TestClusterOutsideSynctest(t *testing.T) {
 
 func TestClusterEndsALeader(t *testing.T) {
 	for _, tt := range []struct {
-		name      string
-		end       func(*totals, uint64)
-		handsOver bool
+		name  string
+		end   func(*totals, uint64)
+		quick bool // no timeout is needed
 	}{
 		{"Stop", func(c *totals, id uint64) { assert.NoError(t, c.Stop(id)) }, true},
-		{"Kill", (*totals).Kill, false},
+		{"Kill", (*totals).Kill, true},
 		{"Crash", (*totals).Crash, false},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
@@ -79,7 +79,7 @@ func TestClusterEndsALeader(t *testing.T) {
 				assert.False(t, c.Running(old))
 				operations := c.Disk(old).Ops()
 				assert.NotEqual(t, old, c.Leader())
-				assert.Equal(t, tt.handsOver, time.Since(before) < 200*time.Millisecond, "a new leader after %v", time.Since(before))
+				assert.Equal(t, tt.quick, time.Since(before) < 200*time.Millisecond, "a new leader after %v", time.Since(before))
 				_, err := c.Member(old).Do(t.Context(), 1)
 				assert.ErrorIs(t, err, replica.ErrNoEffect)
 				assert.Equal(t, operations, c.Disk(old).Ops())

@@ -154,8 +154,8 @@ var tableReplica = []Mutant{
 		Number: "55", Name: "no-successor-of-a-silent-leader", File: "internal/replica/engine/rest.go",
 		Change:   "If a host is silent, the groups that rest under its leaders elect no other leaders.",
 		Expected: rules(Recovery),
-		Old:      `if g.rn.BasicStatus().Lead != host {`,
-		New:      `if g.rn.BasicStatus().Lead != host || g.rest.resting {`,
+		Old:      `if g.rn.BasicStatus().Lead == host {`,
+		New:      `if g.rn.BasicStatus().Lead == host && !g.rest.resting {`,
 	},
 	{
 		Number: "55b", Name: "resting-leader-never-steps-down", File: "internal/replica/engine/rest.go",

@@ -147,7 +147,7 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	h.sim, h.startAt, h.off, h.powerIn, h.incoming = nil, r.now+down, false, -1, nil
 	for _, other := range r.hosts {
 		r.breakConnections(h, other)
-		if !power {
+		if !power && down != noTimeout { // the checks at the end of a run need hosts that only fall silent
 			r.seemsGone(h, other)
 		}
 	}
