@@ -18,6 +18,65 @@ type submitted struct {
 	mu    sync.Mutex
 	bytes int
 	room  chan struct{} // closed when bytes has fallen; nil if no caller waits
+	watch *watch        // that of the latest submission, or nil
+}
+
+// watch ends submissions when their context ends. Those that follow each other usually have the same context, and
+// one watch for all is much cheaper than one for each. submitted.mu guards it.
+type watch struct {
+	done <-chan struct{}
+	stop func() bool
+	// first begins the list of unfinished submissions, the newest first.
+	first *Submission
+}
+
+// add puts a submission on the watch for its context. The mutex must be held.
+func (s *submitted) add(c *Submission) {
+	w := s.watch
+	if done := c.ctx.Done(); w == nil || w.done != done {
+		w = &watch{done: done}
+		w.stop, s.watch = context.AfterFunc(c.ctx, func() { s.abandon(w) }), w
+	}
+	if c.watch, c.next = w, w.first; w.first != nil {
+		w.first.previous = c
+	}
+	w.first = c
+}
+
+// remove undoes add. The mutex must be held.
+func (s *submitted) remove(c *Submission) {
+	w := c.watch
+	if c.previous != nil {
+		c.previous.next = c.next
+	} else {
+		w.first = c.next
+	}
+	if c.next != nil {
+		c.next.previous = c.previous
+	}
+	if c.watch, c.previous, c.next = nil, nil, nil; w.first == nil {
+		if w.stop(); s.watch == w {
+			s.watch = nil
+		}
+	}
+}
+
+// abandon ends the submissions of a watch whose context has ended.
+func (s *submitted) abandon(w *watch) {
+	var all []*Submission
+	s.mu.Lock()
+	for w.first != nil {
+		all = append(all, w.first)
+		s.remove(w.first)
+	}
+	s.mu.Unlock()
+	if len(all) == 0 {
+		return
+	}
+	why := all[0].member.explain()
+	for _, c := range all {
+		c.End(c.call.Abandon(&waitError{cause: c.GaveUp(), why: why}))
+	}
 }
 
 func (s *submitted) any() bool {
@@ -26,12 +85,14 @@ func (s *submitted) any() bool {
 	return s.bytes > 0
 }
 
-// enter adds n bytes. It returns false if ctx ends or `ended` is closed before there is room.
-func (s *submitted) enter(ctx context.Context, ended <-chan struct{}, n int) bool {
+// enter adds a submission. It returns false if its context or its member ends before there is room.
+func (s *submitted) enter(c *Submission) bool {
 	for {
 		s.mu.Lock()
 		if s.bytes < mostSubmitted {
-			s.bytes += n
+			if s.bytes += len(c.call.Data); c.ctx.Done() != nil {
+				s.add(c)
+			}
 			s.mu.Unlock()
 			return true
 		}
@@ -42,18 +103,21 @@ func (s *submitted) enter(ctx context.Context, ended <-chan struct{}, n int) boo
 		s.mu.Unlock()
 		select {
 		case <-room:
-		case <-ctx.Done():
+		case <-c.ctx.Done():
 			return false
-		case <-ended:
+		case <-c.member.ended:
 			return false
 		}
 	}
 }
 
-func (s *submitted) leave(n int) {
+func (s *submitted) leave(c *Submission) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.bytes -= n; s.room != nil && s.bytes < mostSubmitted {
+	if c.watch != nil {
+		s.remove(c)
+	}
+	if s.bytes -= len(c.call.Data); s.room != nil && s.bytes < mostSubmitted {
 		close(s.room)
 		s.room = nil
 	}
@@ -64,9 +128,11 @@ type Submission struct {
 	call   engine.Call
 	member *Member
 	ctx    context.Context
-	stop   func() bool // ends the watch on ctx; nil if ctx never ends
-	count  func(error)
-	over   atomic.Bool
+	// watch is nil if ctx never ends, or has ended. previous and next are neighbours in its list.
+	watch          *watch
+	previous, next *Submission
+	count          func(error)
+	over           atomic.Bool
 	// Err may be read when Done is closed.
 	Done chan struct{}
 	Err  error
@@ -96,13 +162,13 @@ func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result 
 		s.End(engine.NoEffect(err))
 		return
 	}
-	if !m.submitted.Load().enter(ctx, m.ended, len(data)) {
+	if !m.submitted.Load().enter(s) {
 		m.slots.Leave()
 		s.End(engine.NoEffect(m.whyNoRoom(ctx, fmt.Sprint(mostSubmitted>>20, " MiB of commands"))))
 		return
 	}
 	if ctx.Done() != nil {
-		c.Caller, s.stop = s, context.AfterFunc(ctx, s.abandon)
+		c.Caller = s
 	}
 	if !m.worker.call(m.group, c) {
 		c.Fail(m.err)
@@ -112,23 +178,12 @@ func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result 
 // GaveUp implements engine.Call.Caller.
 func (s *Submission) GaveUp() error { return s.member.whyEnded(s.ctx) }
 
-// abandon is called when the context has ended.
-func (s *Submission) abandon() {
-	cause := &waitError{cause: s.GaveUp()}
-	err := s.call.Abandon(cause)
-	cause.why = s.member.explain()
-	s.End(err)
-}
-
 // Leave is called when the engine has finished the call.
 func (s *Submission) Leave() {
-	s.member.submitted.Load().leave(len(s.call.Data))
+	s.member.submitted.Load().leave(s)
 	s.member.slots.Leave()
-	s.call.Data = nil // a program may keep its futures
-	if s.stop != nil {
-		s.stop()
-	}
-	if s.call.Err != engine.ErrAbandoned { // otherwise abandon ends s
+	s.call.Data = nil                      // a program may keep its futures
+	if s.call.Err != engine.ErrAbandoned { // otherwise submitted.abandon ends s
 		s.End(s.call.Err)
 	}
 }
