@@ -248,6 +248,8 @@ func TestRecoverChoosesTheNewestLog(t *testing.T) {
 	save(t, "two.json", utf16(u.expect(0, "inspect d2 --json")))
 	u.expect(exitFailed, "recover d1 two.json --yes", ":d2: run recover on that machine")
 	save(t, "one.json", u.expect(0, "inspect d1 --json"))
+	require.NotContains(t, u.expect(0, "inspect d1 one.json two.json"), ":d1")
+	u.typing("\n").expect(exitFailed, "recover d2 d3", "is as new|d3 has the newest")
 	save(t, "empty.json", "[null]")
 	u.expect(exitFailed, "inspect empty.json", "neither a directory nor")
 	u.expect(0, "recover one.json d2 --yes", "No answer.* is lost", "2 of 3 voters", "d2 is now the only member")

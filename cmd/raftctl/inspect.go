@@ -123,7 +123,10 @@ func (s *session) gather(paths []string) (all []rivals, err error) {
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(byGroup)) {
-		all = append(all, slices.SortedFunc(slices.Values(byGroup[group]), compareLogs))
+		logs := slices.SortedFunc(slices.Values(byGroup[group]), compareLogs)
+		all = append(all, slices.CompactFunc(logs, func(a, b *stored) bool { // a directory, and the report on it
+			return a.report != b.report && a.ID == b.ID && a.Cluster == b.Cluster && a.Log == b.Log
+		}))
 	}
 	return all, err
 }

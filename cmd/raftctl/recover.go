@@ -27,6 +27,9 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 			return err
 		}
 		s.printf("\n%s has the newest log%s.\n", best.place(), ofGroup(best, ofHost))
+		if len(r) > 1 && r[1].Unusable == "" && r[1].Log.LastTerm == best.Log.LastTerm && r[1].Log.LastIndex == best.Log.LastIndex {
+			s.printf("%s is as new. The lower id wins, so that only one of them is recovered.\n", r[1].place())
+		}
 		s.printList(r.risks())
 		if best.report {
 			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is %s: run recover on that machine", ofGroup(best, ofHost), best.place()))
