@@ -73,6 +73,8 @@ type MemberStatus struct {
 	Silent time.Duration
 	// Full: the log of this member cannot grow, as far as is known. See ErrFull.
 	Full bool
+	// Outdated: this member is known to run an earlier version, which does not answer Survey.
+	Outdated bool
 }
 
 // Status returns the current status. After this member has ended, only ID is set.

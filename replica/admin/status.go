@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/replica"
 )
 
@@ -198,12 +199,15 @@ func (v *view) member(known replica.MemberStatus) Member {
 	for _, r := range v.reports {
 		by, _ := roster(r.Members).byID(known.ID)
 		seen.LastError, seen.Silent, seen.Diverged = cmp.Or(seen.LastError, by.LastError), cmp.Or(seen.Silent, by.Silent), seen.Diverged || by.Diverged
+		seen.Outdated = seen.Outdated || by.Outdated
 	}
 	if said == nil && v.heardBy(known.ID) == nil {
 		m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(seen), seen.Silent.Seconds()
 		return m
 	}
-	if said != nil {
+	if said == nil && !seen.Outdated {
+		m.Warnings = []string{"it has not answered the member that was asked. It may have just failed or started, or only that connection fails: ask again"}
+	} else if said != nil {
 		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
 		m.Log = &Log{
 			Term: said.Term, FirstIndex: said.FirstIndex, LastIndex: said.LastIndex, LastTerm: said.LastTerm,
@@ -255,7 +259,13 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 func (v *view) remedies() advice.Remedies {
 	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
 	if v.own.HasPeers {
-		r.Replace = "If a disk is gone, start the member with an empty directory: with Config.Peers, it takes the place of the silent one."
+		r.Replace = "If a disk is gone, start the member with an empty directory: it takes the place of the silent one."
+	}
+	r.Replace = "If it runs, remove the cause that is named for it. " + r.Replace
+	if slices.ContainsFunc(v.own.Members, func(m replica.MemberStatus) bool { return strings.HasSuffix(m.LastError, wire.OtherDirText) }) {
+		r.Recover = "But a member that runs refuses this one, so the cluster probably goes on without it. Recover nothing here: " +
+			"that would make a second cluster. Ask the other members, and replace this one."
+		return r
 	}
 	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
 	r.Recover = fmt.Sprintf("If they run, ask them: they may go on without this member. If their disks are gone for good, stop all members, and run "+

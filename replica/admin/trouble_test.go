@@ -168,3 +168,38 @@ func TestHostIsCriticalIfMostDisksAreFull(t *testing.T) {
 		require.Equal(t, admin.Critical, s.Level, s.Summary)
 	})
 }
+
+// A script that restarts one member after the other relies on the level.
+func TestStatusIsNotOKRightAfterAFailure(t *testing.T) {
+	for name, fault := range map[string]func(cluster, uint64){"kill": cluster.Kill, "cut off": func(c cluster, id uint64) { c.CutOff(id) }} {
+		for _, victim := range []uint64{1, 3} {
+			t.Run(fmt.Sprint(name, " ", victim), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newCluster(t)
+					fault(c, victim)
+					for range 5 {
+						s := c.on(2).status()
+						require.NotEqual(t, admin.OK, s.Level, "%+v", s)
+					}
+				})
+			})
+		}
+	}
+}
+
+func TestExpelledMemberAdvisesNoRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for server := range uint64(3) {
+			c.Kill(server + 1)
+		}
+		_, err := replica.Recover(c.Dir(1))
+		require.NoError(t, err)
+		c.Start(1)
+		c.Start(2)
+		time.Sleep(5 * time.Second)
+		advice := strings.Join(c.on(2).status().Advice, " ")
+		require.Contains(t, advice, "second cluster")
+		require.NotContains(t, advice, "raftctl recover")
+	})
+}

@@ -37,6 +37,7 @@ type MemberStatus struct {
 	Diverged  bool
 	Silent    time.Duration
 	Full      bool
+	Outdated  bool
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -65,6 +66,7 @@ func (e *Engine) Status(g *Group) Status {
 		m.Diverged, m.Full = g.verifying.hasDiverged(m.ID), g.isFull(m.ID)
 		if m.ID != e.self {
 			m.LastError, m.Silent = e.remotes.contacts.of(m.ID).Trouble, e.silence(m.ID)
+			m.Outdated = e.lacks(m.ID, wire.FeatureStatus)
 		}
 	}
 	s.Waiting, s.Warnings, s.Removed = g.waitsFor(), g.warnings(), g.isRemoved()

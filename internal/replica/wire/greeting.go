@@ -225,6 +225,9 @@ func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
 	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features)}
 }
 
+// OtherDirText ends the refusal of a host whose id belongs to another directory, or was expelled by a recovery.
+const OtherDirText = "is known by the data of another directory"
+
 // Answer accepts or refuses a connection. If the other host expects another directory here, mistaken
 // says so.
 func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
@@ -243,7 +246,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		a.Refused = "it is for another directory than the one at this address"
 	}
 	if stored := h.DirOf(g.From); stored != "" && stored != g.DirID {
-		a.Refused, a.OtherDir = fmt.Sprintf("member %d is known by the data of another directory", g.From), true
+		a.Refused, a.OtherDir = fmt.Sprintf("member %d %s", g.From, OtherDirText), true
 		mistaken = nil // this host knows the real member with that id
 	}
 	if a.Refused == "" {
