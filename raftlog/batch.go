@@ -60,7 +60,7 @@ func (b *Batch) Save(g *Group, snap *raftpb.Snapshot, entries []*raftpb.Entry, h
 	}
 	g.tail = tail
 	for len(entries) > 0 {
-		n := sameTerm(entries)
+		n := inOneRecord(entries)
 		last := entries[n-1]
 		b.mustAdd(g, &record{
 			kind: kindEntries, at: entryID{term: last.Term, index: entries[0].Index}, last: last.Index, entries: entries[:n:n],
@@ -99,11 +99,15 @@ func (t groupTail) after(snap *raftpb.Snapshot, entries []*raftpb.Entry) (groupT
 	return t, nil
 }
 
-// sameTerm returns how many entries at the start of the slice have the term of the first one.
-func sameTerm(entries []*raftpb.Entry) int {
-	n := 1
-	for n < len(entries) && entries[n].Term == entries[0].Term {
-		n++
+// largeRecord is the size of the data from which a record takes no further entry. To read one entry, the log must
+// read and check its whole record.
+const largeRecord = 256 << 10
+
+// inOneRecord returns how many entries at the start of the slice share a record. They have the same term.
+func inOneRecord(entries []*raftpb.Entry) int {
+	n, size := 1, len(entries[0].Data)
+	for ; n < len(entries) && entries[n].Term == entries[0].Term && size < largeRecord; n++ {
+		size += len(entries[n].Data)
 	}
 	return n
 }
