@@ -163,7 +163,7 @@ func (w *worker) perform(out *engine.Output) {
 	}
 	for i := range out.Frames {
 		if f := &out.Frames[i]; len(f.Bytes) > 0 {
-			w.host.transport.Send(f.Route, f.Bytes)
+			f.Bytes = w.host.transport.Send(f.Route, f.Bytes)
 		}
 	}
 	for _, b := range out.Batches {

@@ -129,6 +129,23 @@ func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 // lost tells the engines that frames may have been lost.
 func (p *peer) lost() { p.events.Lost(p.route.Host) }
 
+// hand is like send, but avoids the copy of many frames: it keeps their buffer, and returns another one.
+func (p *peer) hand(frames []byte) (empty []byte) {
+	if len(frames) > maxDirect && len(frames) <= wire.MaxQueued {
+		p.mu.Lock()
+		if len(p.buf) == 0 {
+			p.sends.Add(1)
+			empty, p.buf = p.buf, frames
+			p.mu.Unlock()
+			notify.Send(p.wake)
+			return empty
+		}
+		p.mu.Unlock()
+	}
+	p.send(frames)
+	return frames[:0]
+}
+
 // send sends the frames, or queues a copy of them.
 func (p *peer) send(frames []byte) {
 	p.mu.Lock()

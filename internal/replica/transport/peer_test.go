@@ -35,12 +35,13 @@ func TestFrameOrder(t *testing.T) {
 	for i := range uint64(1 << 20) {
 		sent = binary.LittleEndian.AppendUint64(sent, i)
 	}
+	var buf []byte
 	for rest, i := sent, 0; len(rest) > 0; i++ {
 		size := min(1000, len(rest))
-		if i%1000 == 999 {
+		if i%1000 == 0 {
 			size = min(2*maxDirect, len(rest))
 		}
-		p.send(rest[:size])
+		buf = p.hand(append(buf, rest[:size]...))
 		rest = rest[size:]
 	}
 	received := make([]byte, len(sent))

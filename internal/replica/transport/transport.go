@@ -104,11 +104,13 @@ func (t *Transport) Run() {
 	t.running.Wait()
 }
 
-// Send sends frames to another host. It drops them if the host's address is not known.
-func (t *Transport) Send(to wire.Route, frames []byte) {
+// Send sends frames to another host. It drops them if the host's address is not known. It may keep the slice, so
+// the caller must put its next frames into the result.
+func (t *Transport) Send(to wire.Route, frames []byte) (empty []byte) {
 	if p := (*t.peers.Load())[to]; p != nil {
-		p.send(frames)
+		return p.hand(frames)
 	}
+	return frames[:0]
 }
 
 // Reach stores addresses from a Config or a log: see Addresses.Name.

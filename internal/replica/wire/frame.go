@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/raft/raft/raftpb"
 )
@@ -187,7 +188,8 @@ func appendHead(b []byte, to Target, kind Kind, content int) []byte {
 
 // AppendMessage appends a frame with a Raft message.
 func AppendMessage(b []byte, to Target, kind Kind, m *raftpb.Message) ([]byte, error) {
-	return raftpb.AppendMessage(appendHead(b, to, kind, raftpb.MessageSize(m)), m)
+	size := raftpb.MessageSize(m)
+	return raftpb.AppendMessage(slices.Grow(appendHead(b, to, kind, size), size), m)
 }
 
 // AppendNumbers appends a frame with numbers.
