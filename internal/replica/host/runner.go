@@ -3,10 +3,10 @@ package host
 import (
 	"fmt"
 	"runtime/debug"
-	"slices"
 	"sync"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -24,8 +24,8 @@ type Runner struct {
 	ended atomic.Pointer[error]
 
 	machine   AnyMachine
-	disk      Persistent // the state machine if it keeps its state on disk, or else nil
-	diskIndex uint64     // the last entry that the state on disk included when this member started
+	disk      *diskMachine // nil unless the state machine keeps its state on disk
+	diskIndex uint64       // the last entry that the state on disk included when this member started
 	// report tells the engine which entries were applied.
 	report func(engine.Applied)
 	// Only the goroutine that performs tasks changes these two fields.
@@ -89,7 +89,11 @@ func (r *Runner) Files() *snapshot.Dir { return r.files }
 func (r *Runner) DiskIndex() uint64 { return r.diskIndex }
 
 func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
-	return &Runner{machine: machine, disk: machine.Persistent(), files: files}
+	r := &Runner{machine: machine, files: files}
+	if p := machine.Persistent(); p != nil {
+		r.disk = &diskMachine{Persistent: p, arrived: make(chan struct{}, 1)}
+	}
+	return r
 }
 
 // RunnerOf returns the runner of a group that OpenGroup has made.
@@ -105,7 +109,9 @@ func (r *Runner) Submit(t engine.Task) (mustRun bool) {
 		return false
 	}
 	defer r.mu.Unlock()
-	r.tasks = append(r.tasks, t)
+	if r.tasks = append(r.tasks, t); r.disk != nil {
+		notify.Send(r.disk.arrived)
+	}
 	mustRun, r.running = !r.running, true
 	return mustRun
 }
@@ -191,6 +197,9 @@ func finishAll(calls []*engine.Call) {
 func (r *Runner) Run() {
 	var tasks []engine.Task
 	for {
+		if r.disk != nil {
+			r.gather()
+		}
 		r.mu.Lock()
 		tasks, r.tasks = r.tasks, tasks[:0]
 		if len(tasks) == 0 {
@@ -212,28 +221,6 @@ func (r *Runner) Run() {
 		}
 		clear(tasks)
 	}
-}
-
-// merge adds the following tasks to the first one, as far as they can share a Commit. It returns how many tasks the
-// first one then stands for. The engine limits the bytes of all tasks together.
-func merge(tasks []engine.Task) (n int) {
-	t := &tasks[0]
-	endsAtItsIndex := func() bool { return t.Digest != nil || t.Save != nil || t.Assemble != nil }
-	for n = 1; n < len(tasks) && len(t.Entries) > 0 && !endsAtItsIndex() && tasks[n].Restore == nil && tasks[n].Reserve == nil; n++ {
-		next := &tasks[n]
-		if n == 1 {
-			t.Entries = slices.Clip(t.Entries) // package raft owns the array
-		}
-		t.Calls = append(padded(t.Calls, len(t.Entries)), padded(next.Calls, len(next.Entries))...)
-		t.Entries, t.Reads = append(t.Entries, next.Entries...), append(t.Reads, next.Reads...)
-		t.Digest, t.Save, t.Assemble = next.Digest, next.Save, next.Assemble
-	}
-	return n
-}
-
-// padded returns Task.Calls with one element for each entry.
-func padded(calls []*engine.Call, entries int) []*engine.Call {
-	return append(calls, make([]*engine.Call, entries-len(calls))...)
 }
 
 // ReleaseMemory implements engine.Runner.
@@ -381,7 +368,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		return nil
 	}
 	r.doing.Store(doingCommit)
-	if err := r.disk.Commit(e.Index); err != nil {
+	if err := r.disk.commit(e.Index); err != nil {
 		return fmt.Errorf("replica: committing up to index %d: %w", e.Index, err)
 	}
 	return nil

@@ -68,7 +68,9 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	w, r := h.worker(id), RunnerOf(g)
 	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), slots: NewLimit(MaxCalls), ended: ended, done: make(chan struct{})}
 	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
-	m.runner = r
+	if m.runner = r; r.disk != nil {
+		r.disk.slots = m.slots
+	}
 	started(m)
 	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
 	if id == 0 {

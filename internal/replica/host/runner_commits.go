@@ -1,0 +1,84 @@
+package host
+
+import (
+	"runtime"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// diskMachine is a state machine that keeps its state on disk. Its commits are slow, so many commands share one.
+type diskMachine struct {
+	Persistent
+	// slots counts the calls of the member. It is nil in a simulation.
+	slots *Limit
+	// arrived gets a signal for each task.
+	arrived chan struct{}
+	// took is the duration of the last commit.
+	took time.Duration
+}
+
+func (d *diskMachine) commit(index uint64) error {
+	began := time.Now()
+	defer func() { d.took = time.Since(began) }()
+	return d.Commit(index)
+}
+
+// slowCommit is the duration of a commit from which Runner.gather waits. Timers are too coarse for less.
+const slowCommit = time.Millisecond
+
+// gather delays a slow commit by at most half its duration, if many calls of this member are about to miss it. Otherwise
+// callers that call again at once would form two groups, and each would wait for the commit of the other.
+func (r *Runner) gather() {
+	d := r.disk
+	if d.slots == nil || d.took < slowCommit {
+		return
+	}
+	runtime.Gosched() // the callers that have just got an answer call again
+	all, here := int(d.slots.wanted.Load()), r.waitingCalls()
+	if missing := all - here; here == 0 || 2*missing < here {
+		return
+	}
+	timeout := time.NewTimer(d.took / 2)
+	defer timeout.Stop()
+	for r.waitingCalls() < all {
+		select {
+		case <-d.arrived:
+		case <-timeout.C:
+			return
+		}
+	}
+}
+
+// waitingCalls returns the number of calls that the waiting tasks finish.
+func (r *Runner) waitingCalls() (n int) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for i := range r.tasks {
+		n += answersOf(&r.tasks[i])
+	}
+	return n
+}
+
+// merge adds the following tasks to the first one, as far as they can share a Commit. It returns how many tasks the
+// first one then stands for. The engine limits the bytes of all tasks together.
+func merge(tasks []engine.Task) (n int) {
+	t := &tasks[0]
+	endsAtItsIndex := func() bool { return t.Digest != nil || t.Save != nil || t.Assemble != nil }
+	for n = 1; n < len(tasks) && len(t.Entries) > 0 && !endsAtItsIndex() && tasks[n].Restore == nil && tasks[n].Reserve == nil; n++ {
+		next := &tasks[n]
+		if n == 1 {
+			t.Entries = slices.Clip(t.Entries) // package raft owns the array
+		}
+		t.Calls = append(padded(t.Calls, len(t.Entries)), padded(next.Calls, len(next.Entries))...)
+		t.Entries, t.Reads = append(t.Entries, next.Entries...), append(t.Reads, next.Reads...)
+		t.Digest, t.Save, t.Assemble = next.Digest, next.Save, next.Assemble
+	}
+	return n
+}
+
+// padded returns Task.Calls with one element for each entry.
+func padded(calls []*engine.Call, entries int) []*engine.Call {
+	return append(calls, make([]*engine.Call, entries-len(calls))...)
+}
