@@ -46,6 +46,10 @@ const (
 	leastProposed      = 256 << 10
 )
 
+// A leader gains nothing by proposing more than mostInFlight, and would have to read the entries back from its log. It
+// also waits while mostUnsynced bytes are on their way to its disk, so that a write fits into a file of the log.
+const mostUnsynced = 3 << 20
+
 // propose proposes waiting calls, as far as the limits allow.
 func (g *Group) propose() {
 	e, q := g.engine, &g.calls
@@ -54,6 +58,9 @@ func (g *Group) propose() {
 		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
 		if q.order != nil {
 			q.order.checked = g.leader.isSelf || e.supports(g.leader.id, wire.FeatureOrder)
+		}
+		if g.leader.isSelf {
+			left = min(left, mostInFlight-q.bytes, mostUnsynced-g.writes.unsynced)
 		}
 		q.propose(g.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)))
 		e.proposed, q.counted = e.proposed+q.bytes-q.counted, q.bytes

@@ -158,7 +158,7 @@ func (e *Engine) touch(g *Group) {
 // waited for that. It keeps the batch for reuse, unless the batch is large.
 func (e *Engine) written(b *Batch) {
 	for _, a := range b.acks {
-		if a.g.durable(a.mark); a.g.writes.waitsForDisk {
+		if a.g.durable(a.mark, a.bytes); a.g.writes.waitsForDisk {
 			e.touch(a.g)
 		}
 	}

@@ -76,8 +76,9 @@ type Batch struct {
 // ack says what a batch holds for one group: when the batch is durable, so are the group's writes up
 // to this mark (raft.Ready.Mark).
 type ack struct {
-	g    *Group
-	mark uint64
+	g     *Group
+	mark  uint64
+	bytes int // the size of the entries in the write with this mark
 }
 
 // Task is work for the state machine of a group, in this order: restore a snapshot, apply the entries, answer

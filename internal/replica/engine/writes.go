@@ -21,6 +21,7 @@ type writes struct {
 	termAndVote     termAndVote
 	writingAt       uint64 // the tick at which the write in progress began
 	wroteAt         uint64 // the tick at which this member last got new entries
+	unsynced        int    // the bytes of the entries that are not durable yet
 	// waitsForDisk: some work of this member must wait until the write in progress is durable.
 	waitsForDisk bool
 }
@@ -48,7 +49,9 @@ func (g *Group) save(rd *raft.Ready) error {
 		} // otherwise Group.durable advances durableMark when the write in progress ends
 		return nil
 	}
+	bytes := 0
 	for _, e := range rd.Entries {
+		bytes += len(e.Data)
 		if e.Type != raftpb.EntryNormal {
 			g.notices.noteUrgent(e.Index)
 		} else if g.restores.work != nil {
@@ -70,7 +73,7 @@ func (g *Group) save(rd *raft.Ready) error {
 	if delayed := g.delaySync(rd); !delayed {
 		b.Urgent = true
 	}
-	b.acks = append(b.acks, ack{g: g, mark: rd.Mark})
+	b.acks, g.writes.unsynced = append(b.acks, ack{g: g, mark: rd.Mark, bytes: bytes}), g.writes.unsynced+bytes
 	for _, m := range g.rn.TakeAcks() {
 		if err := g.encode(&b.answers, wire.FrameMessage, m); err != nil {
 			return err
@@ -79,8 +82,9 @@ func (g *Group) save(rd *raft.Ready) error {
 	return nil
 }
 
-// durable is called when the group's writes up to the given mark are durable.
-func (g *Group) durable(mark uint64) {
+// durable is called when the group's writes up to the given mark are durable. The last of them had that many bytes.
+func (g *Group) durable(mark uint64, bytes int) {
+	g.writes.unsynced -= bytes
 	g.writes.writingAt = g.engine.now
 	if mark == g.writes.writingMark {
 		g.writes.writingMark = 0
@@ -100,7 +104,7 @@ func (g *Group) acknowledgeWrites() error {
 
 // noteWaitForDisk decides whether the end of the write in progress gives the group work.
 func (g *Group) noteWaitForDisk() {
-	g.writes.waitsForDisk = g.writes.writingMark != 0 && (len(g.applying.deferred) > 0 || g.rn.NeedsAckAppend())
+	g.writes.waitsForDisk = g.writes.writingMark != 0 && (len(g.applying.deferred) > 0 || g.leader.isSelf && len(g.calls.waiting) > 0 || g.rn.NeedsAckAppend())
 }
 
 func (w *writes) releaseMemory() {
