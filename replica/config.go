@@ -82,7 +82,7 @@ type Config struct {
 
 	// Quiesce lets a group rest while it has nothing to do: it sends no heartbeats until there is
 	// work. So thousands of idle groups cost next to nothing. But some things take longer. If a
-	// host fails, its groups get new leaders after 15 to 45 ticks instead of 10 to 20. The last
+	// host falls silent, its groups get new leaders after 15 to 45 ticks instead of 10 to 20. The last
 	// commands before a rest may reach the followers' state machines up to 15 ticks after the
 	// leader's. Quiesce must be the same on each host.
 	Quiesce bool

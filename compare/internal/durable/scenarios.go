@@ -165,7 +165,7 @@ func catchUp(c *cluster) {
 	})
 	c.reportTime("p99 of writes in the worst second", worst)
 	if knowsPeak {
-		c.report(leaderGrowth, "MB", (c.used(c.leader).Peak-resident)/1e6)
+		c.report(leaderGrowth, "MB", max(0, c.used(c.leader).Peak-resident)/1e6)
 	}
 }
 

@@ -87,7 +87,7 @@ func (p *panel) write(b *strings.Builder) {
 	for i, library := range librariesOf(p.cases) {
 		p.writeLine(b, library, colours[i%len(colours)], i, x, y)
 	}
-	fmt.Fprintf(b, "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\">at a time</text>\n", panelWidth/2, panelHeight+38)
+	fmt.Fprintf(b, "<text x=\"%d\" y=\"%d\" text-anchor=\"middle\">clients, each with one request at a time (both axes are logarithmic)</text>\n", panelWidth/2, panelHeight+38)
 }
 
 func (p *panel) writeLine(b *strings.Builder, library, colour string, i int, x func(int) float64, y func(float64) float64) {

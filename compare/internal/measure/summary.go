@@ -15,7 +15,7 @@ func Summary(results []Result) string {
 			best := r.best(h.Figure)
 			ours, theirs := r.Sides[0].Series(h.Figure), best.Series(h.Figure)
 			ratio := times(ours, theirs)
-			if Ratio(ours, theirs) < 1 {
+			if Ratio(ours, theirs) < 0.995 { // below 1 also when it is rounded
 				ratio = "**" + ratio + "**"
 			}
 			which := best.Library
