@@ -94,3 +94,66 @@ func TestLeaderStaysIfOneMemberTakesItForGone(t *testing.T) {
 		})
 	}
 }
+
+// between lets b control the connections between two members.
+func (b *breakable) between(x, y uint64) func(*replica.Config) {
+	return func(cfg *replica.Config) {
+		dial, id := cfg.Dial, cfg.ID
+		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			if id == x && address == fmt.Sprint("member-", y) || id == y && address == fmt.Sprint("member-", x) {
+				return b.keep(dial(ctx, address))
+			}
+			return dial(ctx, address)
+		}
+	}
+}
+
+// failsOverFast kills the leader, which must be member 1. It checks that a command on another member
+// then needs less than an election timeout.
+func (c *cluster) failsOverFast(id uint64) {
+	c.t.Helper()
+	require.EqualValues(c.t, 1, c.Leader())
+	killed := time.Now()
+	c.Kill(1)
+	delete(c.running, 1)
+	_, err := c.Member(id).Do(within(c.t, time.Minute), Add{"other", 1})
+	require.NoError(c.t, err)
+	assert.Less(c.t, time.Since(killed), 9*tick)
+}
+
+// The member that is down sends no report, and may be the first choice among the voters.
+func TestFailoverIsFastWhileAnotherMemberIsDown(t *testing.T) {
+	for down := uint64(2); down <= 5; down++ {
+		runInBubble(t, fmt.Sprint("member ", down), func(t *testing.T) {
+			c := newCluster(t, 5)
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			c.stop(down)
+			time.Sleep(2 * time.Second)
+			c.add(1, 1)
+			time.Sleep(2 * tick)
+			c.failsOverFast(2 + down%4)
+		})
+	}
+}
+
+// A member has once taken the healthy leader for gone. Its report from that time must not make a second member campaign.
+func TestFailoverIsFastAfterAFalseAlarm(t *testing.T) {
+	for _, lonely := range []uint64{2, 3} {
+		runInBubble(t, fmt.Sprint("member ", lonely), func(t *testing.T) {
+			var link breakable
+			c := newCluster(t, 3, slowLinks, link.between(1, lonely))
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			c.add(lonely, 1)
+			time.Sleep(2 * time.Second)
+			link.setBroken(true)
+			time.Sleep(tick)
+			link.setBroken(false)
+			time.Sleep(2 * time.Second)
+			c.add(lonely, 2)
+			time.Sleep(2 * time.Second)
+			term := c.Member(2).Status().Term
+			c.failsOverFast(2)
+			assert.Equal(t, term+1, c.Member(2).Status().Term)
+		})
+	}
+}

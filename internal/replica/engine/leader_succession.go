@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/raft/raft"
@@ -9,7 +10,7 @@ import (
 )
 
 // When the process of a leader ends, its followers see that on their connections, and need no timeout. Each forgets the
-// leader, and tells the others how long its log is. When all have done so, the one with the longest log campaigns: all can
+// leader, and tells the others how long its log is. When all that run have done so, the one with the longest log campaigns: all can
 // vote for it, and none competes. If a report is missing, the first voter campaigns after successionTicks.
 //
 // This only makes an election faster. A member that still hears the leader refuses its pre-vote, as always.
@@ -21,7 +22,11 @@ type succession struct {
 	reports map[uint64]logEnd
 }
 
-type logEnd struct{ term, index uint64 }
+// logEnd is a report, and the tick of its arrival.
+type logEnd struct{ term, index, at uint64 }
+
+// reportTicks is how long a report counts. Its sender may have been wrong, and its log may grow again.
+const reportTicks = ElectionTicks / 2
 
 // Gone is called when the process of a host seems to have ended. It takes effect after the frames of this step,
 // which may be the last ones from that host.
@@ -48,8 +53,12 @@ func (g *Group) loseLeader(host uint64) {
 	g.campaignIfFirst(g.heirsOf(host))
 }
 
+// heirsOf returns the voters other than the leader that are not known to be down.
 func (g *Group) heirsOf(leader uint64) []uint64 {
-	return slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool { return id == leader })
+	return slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool {
+		n := g.engine.neighbour[id]
+		return id == leader || n != nil && (n.silent || n.cutOff)
+	})
 }
 
 func (g *Group) reportOrphaned(leader uint64) {
@@ -59,8 +68,8 @@ func (g *Group) reportOrphaned(leader uint64) {
 		return
 	}
 	report := wire.Numbers{s.Term, lastTerm, s.LastIndex}
-	for _, id := range g.heirsOf(leader) {
-		if id != g.engine.self {
+	for _, id := range g.members.Conf.GetVoters() {
+		if id != g.engine.self && id != leader {
 			g.sendNumbers(id, wire.FrameOrphaned, report)
 		}
 	}
@@ -82,7 +91,8 @@ func (g *Group) toldOrphaned(from uint64, n wire.Numbers) {
 		return
 	}
 	s := g.successionIn(now.Term)
-	s.reports[from] = logEnd{term: n[1], index: n[2]}
+	maps.DeleteFunc(s.reports, func(_ uint64, r logEnd) bool { return g.engine.now > r.at+reportTicks })
+	s.reports[from] = logEnd{term: n[1], index: n[2], at: g.engine.now}
 	heirs := g.heirsOf(s.gone)
 	if s.gone == raft.None || now.Lead != raft.None || len(heirs) == 0 || slices.ContainsFunc(heirs, func(id uint64) bool { return s.reports[id] == logEnd{} }) {
 		return
