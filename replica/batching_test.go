@@ -14,29 +14,14 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// slowDatabase takes commitTime for each commit.
-type slowDatabase struct {
-	paddedOnDisk
-	commits *atomic.Int64
-}
-
 const commitTime = 10 * time.Millisecond
-
-func (d *slowDatabase) Commit(index uint64) error {
-	time.Sleep(commitTime)
-	d.commits.Add(1)
-	return d.paddedOnDisk.Commit(index)
-}
 
 func TestCallersShareASlowCommit(t *testing.T) {
 	const calls = 50
 	for name, clients := range map[string]int{"a lone caller does not wait": 1, "two groups become one": 16} {
 		runInBubble(t, name, func(t *testing.T) {
-			var commits atomic.Int64
-			m := rafttest.NewCluster(t, 1, func(string) *slowDatabase { return &slowDatabase{commits: &commits} }).Member(1)
-			_, err := m.Do(t.Context(), nil)
-			require.NoError(t, err)
-			before, began := commits.Load(), time.Now()
+			m, d := afterCommitOf(t, commitTime)
+			before, began := d.commits.Load(), time.Now()
 			var all sync.WaitGroup
 			for client := range clients {
 				all.Go(func() {
@@ -51,7 +36,7 @@ func TestCallersShareASlowCommit(t *testing.T) {
 			if clients == 1 {
 				require.Equal(t, calls*commitTime, time.Since(began))
 			}
-			require.Less(t, commits.Load()-before, int64(calls*3/2))
+			require.Less(t, d.commits.Load()-before, int64(calls*3/2))
 		})
 	}
 }
@@ -76,4 +61,65 @@ func TestLeaderWritesABurstInPieces(t *testing.T) {
 		require.GreaterOrEqual(t, m.Metrics().LogWrites-before, uint64(10))
 		require.Less(t, time.Since(began), tick, "no piece waits for a tick")
 	})
+}
+
+// timedDatabase takes as long for a commit as the test says.
+type timedDatabase struct {
+	paddedOnDisk
+	takes   atomic.Int64 // a time.Duration
+	commits atomic.Int64
+}
+
+func (d *timedDatabase) Commit(index uint64) error {
+	time.Sleep(time.Duration(d.takes.Load()))
+	d.commits.Add(1)
+	return d.paddedOnDisk.Commit(index)
+}
+
+// afterCommitOf starts a single member, whose last commit has taken this long.
+func afterCommitOf(t *testing.T, took time.Duration) (*replica.Member[*timedDatabase, []byte, uint64], *timedDatabase) {
+	d := &timedDatabase{}
+	d.takes.Store(int64(took))
+	m := rafttest.NewCluster(t, 1, func(string) *timedDatabase { return d }).Member(1)
+	_, err := m.Do(t.Context(), nil)
+	require.NoError(t, err)
+	return m, d
+}
+
+// submitMiB submits n commands of 1 MiB, and returns the future of the last one.
+func submitMiB(t *testing.T, m *replica.Member[*timedDatabase, []byte, uint64], n int) (last *replica.Future[uint64]) {
+	for range n {
+		last = m.Submit(t.Context(), make([]byte, mib))
+	}
+	return last
+}
+
+// A commit covers at most 4 MiB, so the further calls cannot arrive before it.
+func TestFullCommitDoesNotWaitForCalls(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m, d := afterCommitOf(t, commitTime)
+		before, began := d.commits.Load(), time.Now()
+		_, err := submitMiB(t, m, 48).Result()
+		require.NoError(t, err)
+		busy := time.Duration(d.commits.Load()-before) * commitTime
+		require.LessOrEqual(t, time.Since(began), busy+commitTime)
+	})
+}
+
+// One commit has hung long ago. The machine is fast again, and no method of it runs during Close.
+func TestHungCommitDoesNotDelayLaterOnes(t *testing.T) {
+	for range 5 { // in some runs, a commit begins before the other commands are submitted
+		synctest.Test(t, func(t *testing.T) {
+			m, d := afterCommitOf(t, 20*time.Second)
+			d.takes.Store(0)
+			time.Sleep(time.Minute)
+			for range 100 {
+				m.Submit(t.Context(), make([]byte, 64*kib))
+			}
+			synctest.Wait()
+			began := time.Now()
+			require.NoError(t, m.Close())
+			require.Less(t, time.Since(began), time.Second)
+		})
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftpb"
 )
 
 // diskMachine is a state machine that keeps its state on disk. Its commits are slow, so many commands share one.
@@ -13,6 +14,8 @@ type diskMachine struct {
 	Persistent
 	// slots counts the calls of the member. It is nil in a simulation.
 	slots *Limit
+	// plenty is the size of entries from which a commit waits for no more. The engine limits what it hands out.
+	plenty int
 	// arrived gets a signal for each task.
 	arrived chan struct{}
 	// took is the duration of the last commit.
@@ -25,8 +28,12 @@ func (d *diskMachine) commit(index uint64) error {
 	return d.Commit(index)
 }
 
-// slowCommit is the duration of a commit from which Runner.gather waits. Timers are too coarse for less.
-const slowCommit = time.Millisecond
+const (
+	// slowCommit is the duration of a commit from which Runner.gather waits. Timers are too coarse for less.
+	slowCommit = time.Millisecond
+	// mostGathering limits that wait, because the last commit may have hung.
+	mostGathering = 10 * time.Millisecond
+)
 
 // gather delays a slow commit by at most half its duration, if many calls of this member are about to miss it. Otherwise
 // callers that call again at once would form two groups, and each would wait for the commit of the other.
@@ -36,13 +43,14 @@ func (r *Runner) gather() {
 		return
 	}
 	runtime.Gosched() // the callers that have just got an answer call again
-	all, here := int(d.slots.wanted.Load()), r.waitingCalls()
+	all := int(d.slots.wanted.Load())
+	here, bytes := r.waiting()
 	if missing := all - here; here == 0 || 2*missing < here {
 		return
 	}
-	timeout := time.NewTimer(d.took / 2)
+	timeout := time.NewTimer(min(d.took/2, mostGathering))
 	defer timeout.Stop()
-	for r.waitingCalls() < all {
+	for ; here < all && bytes < d.plenty; here, bytes = r.waiting() {
 		select {
 		case <-d.arrived:
 		case <-timeout.C:
@@ -51,14 +59,14 @@ func (r *Runner) gather() {
 	}
 }
 
-// waitingCalls returns the number of calls that the waiting tasks finish.
-func (r *Runner) waitingCalls() (n int) {
+// waiting returns the number of calls that the waiting tasks finish, and the size of their entries.
+func (r *Runner) waiting() (calls, bytes int) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for i := range r.tasks {
-		n += answersOf(&r.tasks[i])
+		calls, bytes = calls+answersOf(&r.tasks[i]), bytes+raftpb.EntriesSize(r.tasks[i].Entries)
 	}
-	return n
+	return calls, bytes
 }
 
 // merge adds the following tasks to the first one, as far as they can share a Commit. It returns how many tasks the

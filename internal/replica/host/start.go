@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -69,7 +70,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), slots: NewLimit(MaxCalls), ended: ended, done: make(chan struct{})}
 	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
 	if m.runner = r; r.disk != nil {
-		r.disk.slots = m.slots
+		r.disk.slots, r.disk.plenty = m.slots, int(cmp.Or(applying/2, 1<<20))
 	}
 	started(m)
 	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
