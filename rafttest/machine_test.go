@@ -221,6 +221,11 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 816 remove 3 3 85
 839 do 1 56 40
 872 kill 1 2 15`},
+		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
+100 kill 3 2 1675
+200 remove 1 3 200
+400 replace 2 4 1
+800 demote 4 2 200`},
 		"a removed member knows only a former id of the cluster": {false, `seed 618417, 3 members, snapshots after 1035 bytes, 4 groups, from an earlier version
 139 upgrade 1 4 72
 179 add 2 3 1 group 4

@@ -142,7 +142,7 @@ func (g *machineGroup) atRest() bool {
 }
 
 // canAsk reports whether a removed member can learn that it was removed. For that, it must know an address
-// at which a current member listens. And the cluster must have kept its id, which it loses if only members
+// at which a current voter listens. And the cluster must have kept its id, which it loses if only members
 // of an earlier version are left.
 func (g *machineGroup) canAsk(m *machineMember, now simhost.View) bool {
 	r, removed := m.host.run, m.sim.View()
@@ -150,7 +150,7 @@ func (g *machineGroup) canAsk(m *machineMember, now simhost.View) bool {
 		return false
 	}
 	for id, address := range removed.Members {
-		if _, is := now.Members[id]; is && portOf(address) >= r.host(id).port {
+		if slices.Contains(now.Voters, id) && portOf(address) >= r.host(id).port {
 			return true
 		}
 	}
