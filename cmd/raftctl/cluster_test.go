@@ -270,6 +270,30 @@ func TestOrderOfLogs(t *testing.T) {
 	}
 }
 
+// The state of a Host may change between the request for its status and the one for its groups.
+func TestStatusOfHostShowsOneMoment(t *testing.T) {
+	for _, tt := range []struct {
+		first, second admin.Level
+		status        int
+	}{
+		{admin.Critical, admin.OK, 0},
+		{admin.OK, admin.Critical, exitCritical},
+	} {
+		url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			level := tt.first
+			if strings.HasSuffix(r.URL.Path, "/groups") {
+				level = tt.second
+			}
+			w.Header().Set("Content-Type", "application/json")
+			_ = json.NewEncoder(w).Encode(admin.Groups{
+				Status: admin.Status{Level: level, Totals: &admin.Totals{Groups: 1}},
+				Groups: []admin.Group{{Group: 7, Level: level}},
+			})
+		}))
+		user{t: t}.expect(tt.status, "status --url "+url, "^"+string(tt.second)+":", `\n7 +`+string(tt.second))
+	}
+}
+
 func TestHost(t *testing.T) {
 	t.Chdir(t.TempDir())
 	var hosts []*replica.Host
@@ -283,14 +307,15 @@ func TestHost(t *testing.T) {
 		hosts, urls = append(hosts, h), append(urls, serve(t, admin.Handler(h, admin.Options{Token: token, Logger: quiet})))
 	}
 	u := operator(t, urls)
-	u.expect(0, "status", "GROUPS +LEADS", `\n19 +ok .* 2 of 2`, "and 2 more")
-	u.expect(0, "status --all", `\n21 +ok`)
+	// The hosts hand groups over to balance their leaders, and such a group has no leader for a moment.
+	u.expect(0, "status --wait 50s", "GROUPS +LEADS", `\n19 +ok .* 2 of 2`, "and 2 more")
+	u.expect(0, "status --wait 50s --all", `\n21 +ok`)
 	var groups admin.Groups
-	require.NoError(t, json.Unmarshal([]byte(u.expect(0, "status --json")), &groups))
+	require.NoError(t, json.Unmarshal([]byte(u.expect(0, "status --wait 50s --json")), &groups))
 	require.Len(t, groups.Groups, shownGroups+2)
 	u.expect(exitFailed, "lead 1", "--group N")
-	u.expect(0, "lead 2 --group 7")
-	u.expect(0, "status --group 7", " 2 +leader")
+	u.expect(0, "lead 2 --group 21", "leads")
+	u.expect(0, "status --wait 50s --group 21", " leader +up")
 	u.expect(0, "backup seven --group 7", "of group 7")
 
 	for _, h := range hosts {

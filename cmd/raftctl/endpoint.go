@@ -106,7 +106,8 @@ func (e *endpoint) call(ctx context.Context, route string, parameters url.Values
 type answer struct {
 	*endpoint
 	admin.Status
-	err error
+	groups []admin.Group // only of a Host, see addGroups
+	err    error
 }
 
 const (

@@ -21,12 +21,9 @@ func (s *session) status(ctx context.Context, _ []string) error {
 	if err != nil {
 		return err
 	}
-	all := admin.Groups{Status: a.Status}
+	all := admin.Groups{Status: a.Status, Groups: a.groups}
 	var result any = a.Status
 	if a.Totals != nil {
-		if all.Groups, err = s.groupsOf(ctx, a); err != nil {
-			return fmt.Errorf("%s: %w", a.url, err)
-		}
 		result = all
 	}
 	if !s.json {
@@ -58,6 +55,9 @@ func (s *session) await(ctx context.Context) (*answer, error) {
 	}
 	for end := time.Now().Add(s.wait); ; {
 		a, err := choose(ctx, all, s.timeout)
+		if err == nil && a.Totals != nil {
+			err = s.addGroups(ctx, a)
+		}
 		if err == nil && a.settled() || !time.Now().Before(end) {
 			return a, err
 		}
@@ -69,7 +69,8 @@ func (s *session) await(ctx context.Context) (*answer, error) {
 	}
 }
 
-func (s *session) groupsOf(ctx context.Context, a *answer) ([]admin.Group, error) {
+// addGroups asks a Host for its groups. It also takes the status from that answer, so that both show the same moment.
+func (s *session) addGroups(ctx context.Context, a *answer) error {
 	ctx, cancel := context.WithTimeout(ctx, cmp.Or(s.timeout, statusTimeout))
 	defer cancel()
 	limit := shownGroups
@@ -77,8 +78,11 @@ func (s *session) groupsOf(ctx context.Context, a *answer) ([]admin.Group, error
 		limit = math.MaxInt32 // in one request, because the order may change between two
 	}
 	var page admin.Groups
-	err := a.call(ctx, "groups", url.Values{"limit": {strconv.Itoa(limit)}}, nil, &page)
-	return page.Groups, err
+	if err := a.call(ctx, "groups", url.Values{"limit": {strconv.Itoa(limit)}}, nil, &page); err != nil {
+		return fmt.Errorf("%s: %w", a.url, err)
+	}
+	a.Status, a.groups = page.Status, page.Groups
+	return nil
 }
 
 func (s *session) printStatus(st *admin.Groups) {
