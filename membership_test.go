@@ -202,6 +202,7 @@ func TestMembershipConfigSettled(t *testing.T) {
 		require.True(t, settled(l, 1, 2, 3))
 		require.NoError(t, l.ProposeConfChange(changeOf(single(removeMember, 4))))
 		require.False(t, l.Status().ConfigSettled, "a change is pending")
+		require.Equal(t, uint64(2), l.Status().PendingConfIndex)
 		require.False(t, settled(l, 2, 2, 3), "only the leader knows that the change is committed")
 		require.NoError(t, l.Propose(nil))
 		require.True(t, settled(l, 3, 2))

@@ -30,6 +30,9 @@ type BasicStatus struct {
 	// ConfigSettled is false in a joint configuration, and becomes false when this leader accepts
 	// another change.
 	ConfigSettled bool
+	// PendingConfIndex is, on a leader, the highest index that may hold a configuration change. Until
+	// that index is applied, the configuration may be out of date, and the leader accepts no change.
+	PendingConfIndex uint64
 	// Lease is true if this leader would answer a read at once, by its lease (Config.LeaseReads).
 	Lease bool
 }
@@ -72,21 +75,26 @@ type PeerStatus struct {
 }
 
 func (r *raft) basicStatus() BasicStatus {
+	var pendingConf uint64
+	if r.state == StateLeader {
+		pendingConf = r.leader.pendingConf
+	}
 	return BasicStatus{
-		ID:             r.id,
-		RaftState:      r.state,
-		Term:           r.term,
-		Vote:           r.vote,
-		Lead:           r.lead,
-		Commit:         r.log.committed,
-		Applied:        r.log.applied,
-		FirstIndex:     r.log.firstIndex(),
-		LastIndex:      r.log.last(),
-		Durable:        r.log.durable,
-		LeadTransferee: r.transfer.to(),
-		ConfigVersion:  uint64(r.confVersion),
-		ConfigSettled:  r.state == StateLeader && r.configSettled() && !r.changesConfig(),
-		Lease:          r.failed == nil && r.state == StateLeader && r.committedInTerm() && r.leaseHolds(),
+		ID:               r.id,
+		RaftState:        r.state,
+		Term:             r.term,
+		Vote:             r.vote,
+		Lead:             r.lead,
+		Commit:           r.log.committed,
+		Applied:          r.log.applied,
+		FirstIndex:       r.log.firstIndex(),
+		LastIndex:        r.log.last(),
+		Durable:          r.log.durable,
+		LeadTransferee:   r.transfer.to(),
+		ConfigVersion:    uint64(r.confVersion),
+		ConfigSettled:    r.state == StateLeader && r.configSettled() && !r.changesConfig(),
+		PendingConfIndex: pendingConf,
+		Lease:            r.failed == nil && r.state == StateLeader && r.committedInTerm() && r.leaseHolds(),
 	}
 }
 
