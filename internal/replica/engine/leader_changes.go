@@ -85,6 +85,9 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 		}
 		return accepted // the leader will check the change
 	}
+	if g.applying.index < g.rn.BasicStatus().PendingConfIndex {
+		return tryAgain // g.members may lack a change that a follower has already applied and answered
+	}
 	if !g.belonging.addressCompared && len(g.members.Addresses) == 1 {
 		return tryAgain // a new member must not get an address that followAddress is about to correct
 	}

@@ -62,6 +62,34 @@ func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
 	}
 }
 
+// A follower may apply a change before the leader does, and its caller may then ask for the next one.
+func TestMembershipLeaderRefusesNothingByOutdatedMembers(t *testing.T) {
+	m := startEngineMember(t, map[uint64]string{1: "a:1"}, nil)
+	for range 20 {
+		m.in.Ticked = true
+		m.step()
+		m.write()
+	}
+	add, err := NewChange(raftpb.ConfChangeAddLearnerNode, 2, Candidate(2, "a:2", 0))
+	require.NoError(t, err)
+	move, err := NewChange(raftpb.ConfChangeUpdateNode, 2, ChangeDetails{Addresses: map[uint64]string{2: "b:2"}})
+	require.NoError(t, err)
+	require.Equal(t, RefusedUnknown, m.g.judge(move.change))
+
+	m.event(func(e *Engine) {
+		require.Equal(t, accepted, m.g.proposeOwn(add.change))
+		e.touch(m.g)
+	})
+	m.step()
+	m.write()
+	m.step()
+	require.Greater(t, m.g.rn.BasicStatus().Commit, m.g.Handed(), "the change waits until the commit index is durable")
+	assert.Equal(t, tryAgain, m.g.judge(move.change))
+	m.settle()
+	assert.Equal(t, accepted, m.g.judge(move.change))
+	assert.Equal(t, RefusedKnown, m.g.judge(add.change))
+}
+
 func TestLeaderJudgesForwardedProposals(t *testing.T) {
 	command, unreadable := &raftpb.Entry{}, &raftpb.Entry{Type: raftpb.EntryConfChangeV2, Data: []byte{0xff}}
 	for name, tt := range map[string]struct {
