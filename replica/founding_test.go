@@ -165,7 +165,10 @@ func TestLoneFounderThatHasLostItsDiskEnds(t *testing.T) {
 			c.add(2, 1)
 			c.stop(1)
 			c.Wipe(1)
+			c.CutOff(1) // otherwise it may be refused before it has a log to recover
 			c.Start(1, func(cfg *replica.Config) { cfg.Join = join })
+			time.Sleep(time.Second)
+			c.Heal()
 			require.ErrorIs(t, c.ended(1), replica.ErrIdentity)
 			c.add(2, 2)
 			if join {
