@@ -106,8 +106,22 @@ func TestLeadSoonAfterAnElection(t *testing.T) {
 			require.NoError(t, c.Member(leader).Lead(t.Context(), leader%3+1))
 			start := time.Now()
 			require.NoError(t, c.Member(leader).Lead(t.Context(), (leader+1)%3+1))
-			require.Less(t, time.Since(start), tick)
+			require.LessOrEqual(t, time.Since(start), tick, "Lead may have to ask a second time")
 		}
+	})
+}
+
+func TestLeadOnMemberThatHasMissedTheAddition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		ctx := within(t, time.Minute)
+		require.NoError(t, c.Member(1).Lead(ctx, 1))
+		c.add(3, 1)
+		address := c.join(4)
+		c.CutOff(3)
+		require.NoError(t, c.Member(1).Add(ctx, 4, address))
+		c.Heal()
+		require.NoError(t, c.Member(3).Lead(ctx, 4))
 	})
 }
 

@@ -56,8 +56,8 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 
 // Lead implements replica.Member.Lead.
 func (m *Member) Lead(ctx context.Context, id uint64) error {
-	if view, _ := m.now(); view.Members.NonVoter(id) && view.Lead != 0 {
-		_ = m.catchUp(ctx) // it may have just been promoted. After an error, the view is the best there is
+	if view, _ := m.now(); !m.has(id) || view.Members.NonVoter(id) && view.Lead != 0 {
+		_ = m.catchUp(ctx) // it may have just been added or promoted. After an error, the view is the best there is
 	}
 	for {
 		view, changed := m.now()
