@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net/url"
 	"strings"
+	"time"
 
 	clientv3 "go.etcd.io/etcd/client/v3"
 	"go.etcd.io/etcd/server/v3/embed"
@@ -45,6 +46,7 @@ func (Server) Etcd(c Config, leads *bool) error {
 	cfg.ListenPeerUrls, cfg.AdvertisePeerUrls = peer, peer
 	cfg.ListenClientUrls, cfg.AdvertiseClientUrls = client, client
 	cfg.ZapLoggerBuilder = embed.NewZapLoggerBuilder(zap.NewNop())
+	cfg.BackendBatchInterval, cfg.BackendBatchLimit = time.Second, 100_000 // fewer commits of its database; its log still syncs each write
 	m, err := embed.StartEtcd(cfg)
 	if err != nil {
 		return err
