@@ -526,6 +526,14 @@ func (l *raftLog) handOut(ents []*raftpb.Entry) {
 	l.release(min(l.applyingIndex, l.durable))
 }
 
+// releaseIfBehind releases the durable entries of a large tail if many more must be applied before them, as after
+// a restart. They would only take memory meanwhile.
+func (l *raftLog) releaseIfBehind() {
+	if l.bytes > maxTailBytes/8 && l.applyingIndex+4*uint64(len(l.entries)) < l.offset {
+		l.release(l.durable)
+	}
+}
+
 // handOutSnapshot records that the snapshot was handed out to be written and applied.
 func (l *raftLog) handOutSnapshot() {
 	l.snapshotHanded = true

@@ -29,6 +29,8 @@ type unstable struct {
 const (
 	// smallTail is how many released entries may stay in the array before the array is replaced.
 	smallTail = 16
+	// Entries of hugeEntry bytes do not stay in the array at all.
+	hugeEntry = 256 << 10
 	// If the entries in memory need more than maxTailBytes, the durable ones are released.
 	maxTailBytes = 8 << 20
 )
@@ -103,7 +105,7 @@ func (u *unstable) release(index uint64) {
 	if index < u.offset {
 		return
 	}
-	n := int(index - u.offset + 1)
+	n, before := int(index-u.offset+1), u.bytes
 	if n == len(u.entries) {
 		u.bytes = 0
 	} else {
@@ -111,8 +113,8 @@ func (u *unstable) release(index uint64) {
 	}
 	u.entries, u.offset = u.entries[n:], index+1
 	u.released += uint32(n)
-	if int(u.released) > max(smallTail, len(u.entries)) {
-		// Released entries fill most of the array. Copy the others, so that the array can be freed.
+	if int(u.released) > max(smallTail, len(u.entries)) || before-u.bytes >= uint64(n)*hugeEntry {
+		// Released entries fill most of the array, or hold much data. Copy the others, so that the array can be freed.
 		u.entries, u.released = append([]*raftpb.Entry(nil), u.entries...), 0
 	}
 }

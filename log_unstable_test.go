@@ -156,6 +156,25 @@ func TestLogTailFreesManyDurableEntries(t *testing.T) {
 	require.Equal(t, l.last()+1, l.offset)
 }
 
+func TestLogTailIsReleasedWhileApplyingIsFarBehind(t *testing.T) {
+	for name, tt := range map[string]struct {
+		applying uint64
+		size     int
+		offset   uint64
+	}{
+		"far behind":           {0, maxTailBytes / 4, 22},
+		"almost there":         {15, maxTailBytes / 4, 21},
+		"far behind but small": {0, 100, 21},
+	} {
+		t.Run(name, func(t *testing.T) {
+			l := raftLog{unstable: unstable{offset: 21, durable: 21}, applyingIndex: tt.applying}
+			l.unstable.append(&raftpb.Entry{Index: 21, Data: make([]byte, tt.size)}, &raftpb.Entry{Index: 22})
+			l.releaseIfBehind()
+			require.Equal(t, tt.offset, l.offset)
+		})
+	}
+}
+
 func TestLogTailKeepsSmallDurableEntries(t *testing.T) {
 	l, _ := emptyLog(t)
 	l.append(run(1, 1, 1, 1)...)
@@ -207,4 +226,15 @@ func TestLogLimitsEntriesToApply(t *testing.T) {
 		l.durableTo(6)
 		require.Equal(t, []entryID{{1, 6}}, handOut(l, NoLimit))
 	})
+}
+
+func TestUnstableKeepsNoReleasedHugeEntry(t *testing.T) {
+	u := unstable{offset: 1}
+	huge := &raftpb.Entry{Index: 1, Data: make([]byte, hugeEntry)}
+	released := weak.Make(huge)
+	u.append(huge, &raftpb.Entry{Index: 2})
+	u.release(1)
+	runtime.GC()
+	require.Nil(t, released.Value())
+	require.Equal(t, uint64(2), u.entries[0].Index)
 }

@@ -184,6 +184,7 @@ func (r *raft) ackAppend(mark uint64) error {
 		r.log.snapshotDurable(done.snapshot)
 	}
 	r.log.durableTo(done.last)
+	r.log.releaseIfBehind()
 	r.out.release(r.log.durable)
 	switch {
 	case r.state == StateLeader:
