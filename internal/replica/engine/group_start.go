@@ -33,7 +33,7 @@ const mostUncommitted = 7 * (mostProposed + wire.MaxCommand)
 
 // These limits bound the memory of a member that catches up.
 const (
-	mostInFlight = 6 << 20 // the bytes that a leader sends a follower before an answer
+	mostInFlight = 4 << 20 // the bytes that a leader sends a follower before an answer
 	mostApplying = 4 << 20
 )
 
