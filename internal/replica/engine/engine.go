@@ -166,7 +166,7 @@ func (e *Engine) written(b *Batch) {
 		buf := e.out.Frames.to(f.Route)
 		*buf = append(*buf, f.Bytes...)
 	}
-	if b.Size() > reuse.MaxBuffer {
+	if b.Size() > reuse.MaxBuffer || b.frugal {
 		return
 	}
 	b.Reset()

@@ -19,10 +19,16 @@ type Output struct {
 	Tasks []Task
 	// Effects are other, rare things to do.
 	Effects []Effect
+	// Frugal: the step has sent pieces of a restore. Their memory counts more than their speed, so
+	// large buffers are not kept for reuse.
+	Frugal bool
 }
 
 func (o *Output) reset() {
-	o.Frames.reset()
+	if o.Frames.reset(); o.Frugal {
+		o.Frames.releaseMemory()
+	}
+	o.Frugal = false
 	o.Batches, o.Tasks, o.Effects = reuse.Emptied(o.Batches), reuse.Emptied(o.Tasks), reuse.Emptied(o.Effects)
 }
 
@@ -71,6 +77,8 @@ type Batch struct {
 	Refused bool
 	// Urgent: the batch must be written at once.
 	Urgent bool
+	// frugal: the batch holds pieces of a restore, and is not reused. See Output.Frugal.
+	frugal bool
 }
 
 // ack says what a batch holds for one group: when the batch is durable, so are the group's writes up

@@ -145,6 +145,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if !wire.IsPiece(e) {
 		return nil
 	}
+	g.log.ReleaseMemory() // pieces would fill its cache
 	p := wire.ReadPiece(e.Data)
 	if w.run == nil {
 		if p.Number != 0 || p.Last {

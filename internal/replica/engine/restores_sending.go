@@ -245,6 +245,7 @@ func (g *Group) tickHold() {
 func (g *Group) sendPieces(m *raftpb.Message) error {
 	e := g.engine
 	if !e.lacks(m.To, wire.FeatureState) {
+		e.out.Frugal = true
 		return g.sendMessage(wire.FramePieces, m)
 	}
 	if e.now >= e.nextLogAt {

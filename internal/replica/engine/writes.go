@@ -1,10 +1,13 @@
 package engine
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -64,6 +67,9 @@ func (g *Group) save(rd *raft.Ready) error {
 	b := g.engine.batch()
 	if err := b.Save(g.log, rd.Snapshot, rd.Entries, g.writes.hard); err != nil {
 		return err
+	}
+	if bytes > reuse.MaxKept && slices.ContainsFunc(rd.Entries, wire.IsPiece) {
+		b.frugal = true
 	}
 	g.writes.hard = nil
 	if g.writes.writingMark == 0 {

@@ -166,6 +166,9 @@ func (w *worker) perform(out *engine.Output) {
 			f.Bytes = w.host.transport.Send(f.Route, f.Bytes)
 		}
 	}
+	if out.Frugal {
+		w.host.transport.ReleaseMemory()
+	}
 	for _, b := range out.Batches {
 		if b.Done == nil {
 			b.Done = func(err error) { w.written(b, err) }
