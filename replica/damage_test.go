@@ -41,8 +41,10 @@ func TestDamagedGroupDoesNotStart(t *testing.T) {
 		const groups = 20
 		h.startEach(groups, 1, 2, 3)
 		h.addEach(groups, 1, 1)
+		time.Sleep(time.Second) // otherwise the delayed writes of other groups may join that of group 7
 		_, err := h.members[3][7].Do(within(t, 20*time.Second), Add{"only in group 7", 1})
 		require.NoError(t, err)
+		time.Sleep(time.Second)
 		h.addEach(groups, 3, 2) // so that host 3 has the whole log
 		h.close(3)
 		h.damage(3, "only in group 7")
