@@ -55,7 +55,7 @@ func TestPageKeepsBinaryValues(t *testing.T) {
 				kv.key.value = 'text';
 				await press('read');
 				kv.key.value = key;
-				said.push((await press('read')).includes('type a new value'), kv.value.value, await press('write'));
+				said.push((await press('read')).replace(/.*type a new value.*/, 'true'), kv.value.value, await press('write'));
 			}
 		}
 		kv.key.value = 'text';
