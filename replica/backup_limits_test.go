@@ -117,6 +117,10 @@ func TestRestoreThatDoesNotFit(t *testing.T) {
 			time.Sleep(10 * time.Second)
 			for id := range uint64(3) {
 				_, err = c.Member(id+1).Do(within(t, 5*time.Second), Add{"visits", 1})
+				if errors.Is(err, replica.ErrFull) { // a disk that was almost full fills up only now, and is freed then
+					time.Sleep(3 * time.Second)
+					_, err = c.Member(id+1).Do(within(t, 5*time.Second), Add{"visits", 1})
+				}
 				assert.NoError(t, err, "member %d", id+1)
 			}
 		})
