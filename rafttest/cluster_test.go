@@ -74,6 +74,7 @@ func TestClusterEndsALeader(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				c := rafttest.NewCluster(t, 3, newTotal)
 				addOne(t, c.Member(1), 1)
+				time.Sleep(time.Second) // a member that has not heard of the leader yet cannot notice its end
 				old, before := c.Leader(), time.Now()
 				tt.end(c, old)
 				assert.False(t, c.Running(old))
