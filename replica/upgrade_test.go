@@ -21,15 +21,18 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// earlierCommit is the last commit whose members have no cluster ids.
-const earlierCommit = "8806283"
+// The released commits that have package replica.
+const (
+	commitWithoutClusterIDs = "8806283"
+	commitWithPeers         = "127d18f5"
+)
 
-// buildMembers builds the program testdata/member with the library of earlierCommit, and with this one.
-func buildMembers(t *testing.T) (earlier, current string) {
+// buildMembers builds the program testdata/member with the library of an earlier commit, and with this one.
+func buildMembers(t *testing.T, commit string) (earlier, current string) {
 	dir := t.TempDir()
-	data, err := exec.Command("git", "-C", "..", "archive", "--format=zip", earlierCommit).Output()
+	data, err := exec.Command("git", "-C", "..", "archive", "--format=zip", commit).Output()
 	if err != nil {
-		ci.Missing(t, "git does not have commit ", earlierCommit, ": ", err)
+		ci.Missing(t, "git does not have commit ", commit, ": ", err)
 	}
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	require.NoError(t, err)
@@ -52,6 +55,8 @@ type processes struct {
 	members map[uint64]string
 	running map[uint64]*process
 	count   int
+	// peers says that the members use Config.Peers. They draw their ids, so the keys above are only their numbers.
+	peers bool
 }
 
 type process struct {
@@ -61,7 +66,11 @@ type process struct {
 }
 
 func newProcesses(t testing.TB, programs ...string) *processes {
-	c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{}, running: map[uint64]*process{}}
+	return startProcesses(t, false, programs...)
+}
+
+func startProcesses(t testing.TB, peers bool, programs ...string) *processes {
+	c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{}, running: map[uint64]*process{}, peers: peers}
 	for i := range programs {
 		c.members[uint64(i+1)] = freeAddress(t)
 	}
@@ -80,6 +89,9 @@ func (c *processes) start(id uint64, program string) {
 	members, err := json.Marshal(c.members)
 	require.NoError(c.t, err)
 	cmd := exec.Command(program, fmt.Sprint(id), filepath.Join(c.dir, fmt.Sprint(id)), string(members))
+	if c.peers {
+		cmd.Args = append(cmd.Args, "peers")
+	}
 	cmd.Stderr = c.t.Output()
 	in, err := cmd.StdinPipe()
 	require.NoError(c.t, err)
@@ -123,8 +135,24 @@ func (c *processes) swap(id uint64, program string) {
 	c.start(id, program)
 	c.write(other)
 	require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
-	require.Equal(c.t, "ok", c.ask(id, "lead", id))
+	c.lead(id)
 	c.write(other)
+}
+
+func (c *processes) lead(id uint64) {
+	c.t.Helper()
+	require.Equal(c.t, "ok", c.ask(id, "lead", c.ask(id, "id")))
+}
+
+// rewind restores on one member the backup of another, and so takes back the commands in between.
+func (c *processes) rewind(from, on uint64) {
+	c.t.Helper()
+	require.Equal(c.t, "ok", c.ask(from, "backup"))
+	require.Equal(c.t, fmt.Sprint(c.count+1), c.ask(from, "do"))
+	require.Equal(c.t, "ok", c.ask(on, "restore"))
+	for id := range c.running {
+		require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
+	}
 }
 
 func (c *processes) add(by, id uint64, program string) {
@@ -158,7 +186,7 @@ func (c *processes) requireOneID() (id string) {
 func TestUpgradeFromEarlierVersion(t *testing.T) {
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	earlier, current := buildMembers(t)
+	earlier, current := buildMembers(t, commitWithoutClusterIDs)
 	t.Run("one by one, and back", func(t *testing.T) {
 		c := newProcesses(t, earlier, earlier, earlier)
 		c.write(1)
@@ -244,4 +272,39 @@ func TestUpgradeFromEarlierVersion(t *testing.T) {
 		c.start(1, current)
 		require.Contains(t, c.ask(1, "end"), "by the data of another directory")
 	})
+}
+
+func TestUpgradeFromVersionWithPeers(t *testing.T) {
+	race.Skip(t) // the members are other processes
+	t.Parallel()
+	earlier, current := buildMembers(t, commitWithPeers)
+	for name, peers := range map[string]bool{"Members": false, "Peers": true} {
+		t.Run(name+"/one by one, and back", func(t *testing.T) {
+			c := startProcesses(t, peers, earlier, earlier, earlier)
+			c.write(1)
+			cluster, first := c.requireOneID(), c.ask(1, "id")
+			c.swap(1, current)
+			c.swap(1, earlier)
+			c.swap(1, current)
+			c.swap(2, current)
+			c.swap(3, current)
+			c.swap(1, earlier)
+			c.swap(1, current)
+			require.Equal(t, cluster, c.requireOneID())
+			require.Equal(t, first, c.ask(1, "id"))
+		})
+		t.Run(name+"/restore and verify with leaders and callers of both versions", func(t *testing.T) {
+			c := startProcesses(t, peers, earlier, current, current)
+			c.write(1)
+			for _, leader := range []uint64{1, 2} {
+				for _, caller := range []uint64{1, 3} {
+					c.lead(leader)
+					c.rewind(4-caller, caller)
+					c.write(caller)
+					require.Equal(t, "ok", c.ask(caller, "verify"))
+				}
+			}
+			c.swap(3, earlier)
+		})
+	}
 }

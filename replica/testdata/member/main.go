@@ -1,16 +1,23 @@
 // Member runs one member of a counter, for tests with several versions of the library. Its arguments
-// are an id, a directory, and the members as JSON. It answers each line of its input with one line.
+// are an id, a directory, and the members as JSON. With a fourth one, it uses the addresses of the
+// members as Peers, and draws its id. It answers each line of its input with one line.
+//
+// It must build with every released version. So it finds later fields and methods at run time.
 package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
 	"log"
+	"maps"
 	"os"
+	"path/filepath"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -37,6 +44,12 @@ func main() {
 	if err := json.Unmarshal([]byte(os.Args[3]), &cfg.Members); err != nil {
 		log.Fatal(err)
 	}
+	if len(os.Args) > 4 {
+		fields := reflect.ValueOf(&cfg).Elem()
+		fields.FieldByName("Address").SetString(cfg.Members[cfg.ID])
+		fields.FieldByName("Peers").Set(reflect.ValueOf(slices.Sorted(maps.Values(cfg.Members))))
+		cfg.ID, cfg.Members = 0, nil
+	}
 	m, err := replica.Open(context.Background(), cfg, &Counter{})
 	if err != nil {
 		log.Fatal(err)
@@ -52,6 +65,16 @@ func main() {
 		log.Print(err)
 	}
 }
+
+// laterCalls are the methods that commit 8806283 lacks.
+type laterCalls interface {
+	Backup(context.Context, io.Writer) error
+	Restore(context.Context, io.Reader, *Counter) error
+	Verify(context.Context) error
+}
+
+// backupFile lies beside the directories of the members, which share it.
+func backupFile() string { return filepath.Join(filepath.Dir(os.Args[2]), "backup") }
 
 func perform(m *replica.Member[*Counter, Add, int], words []string) (result any, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), 30*time.Second)
@@ -69,6 +92,22 @@ func perform(m *replica.Member[*Counter, Add, int], words []string) (result any,
 		return "ok", m.Remove(ctx, id)
 	case "lead":
 		return "ok", m.Lead(ctx, id)
+	case "id":
+		return m.Status().ID, nil
+	case "backup":
+		var backup bytes.Buffer
+		if err := any(m).(laterCalls).Backup(ctx, &backup); err != nil {
+			return nil, err
+		}
+		return "ok", os.WriteFile(backupFile(), backup.Bytes(), 0o600)
+	case "restore":
+		backup, err := os.ReadFile(backupFile())
+		if err != nil {
+			return nil, err
+		}
+		return "ok", any(m).(laterCalls).Restore(ctx, bytes.NewReader(backup), &Counter{})
+	case "verify":
+		return "ok", any(m).(laterCalls).Verify(ctx)
 	case "end":
 		select {
 		case <-m.Done():

@@ -1,0 +1,99 @@
+package replica_test
+
+import (
+	"archive/zip"
+	"context"
+	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// Commit 127d18f5 wrote the files of these tests. Never regenerate them.
+
+// openStored opens the members a, b and c of a cluster in the directories of these names below dir.
+func openStored(t *testing.T, dir string, peers bool) (members []*counterMember) {
+	names, listeners := []string{"a", "b", "c"}, map[string]net.Listener{}
+	for _, name := range names {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		require.NoError(t, err)
+		listeners[name] = l
+	}
+	dial := func(ctx context.Context, name string) (net.Conn, error) {
+		return new(net.Dialer).DialContext(ctx, "tcp", listeners[name].Addr().String())
+	}
+	for i, name := range names {
+		cfg := replica.Config{
+			Dir: filepath.Join(dir, name), Listener: listeners[name], Dial: dial, Plaintext: true,
+			Tick: 2 * tick, Logger: slog.New(slog.NewTextHandler(t.Output(), nil)),
+		}
+		if peers {
+			cfg.Address, cfg.Peers = name, names
+		} else {
+			cfg.ID, cfg.Members = uint64(i+1), map[uint64]string{1: "a", 2: "b", 3: "c"}
+		}
+		m, err := replica.Open(t.Context(), cfg, Counters{})
+		require.NoError(t, err)
+		t.Cleanup(func() { _ = m.Close() })
+		members = append(members, m)
+	}
+	return members
+}
+
+// Both clusters have this history: 20 visits, a snapshot, 20 visits, a restore of {"restored": 7, "visits": 1000},
+// and 5 visits. Member c stopped before the restore, so it gets the restore from the logs of the others.
+func TestFormatOfReleasedClustersOpens(t *testing.T) {
+	t.Parallel()
+	for name, tt := range map[string]struct {
+		cluster string
+		ids     []uint64
+	}{
+		"members": {"035403d45bcd713a", []uint64{1, 2, 3}},
+		"peers":   {"5d71e8f527b24a3d", []uint64{7617177609506924, 7163367920792334, 5568587955205290}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			archive, err := zip.OpenReader(filepath.Join("testdata", "127d18f5.zip"))
+			require.NoError(t, err)
+			defer archive.Close()
+			dir, ctx := t.TempDir(), within(t, time.Minute)
+			require.NoError(t, os.CopyFS(dir, archive))
+			for restarts := range 2 {
+				members := openStored(t, filepath.Join(dir, name), name == "peers")
+				for i, m := range members {
+					require.NoError(t, m.Read(ctx, func(c Counters) {
+						require.Equal(t, Counters{"restored": 7, "visits": 1005 + restarts}, c)
+					}))
+					status := m.Status()
+					require.Equal(t, tt.cluster, status.Cluster)
+					require.Equal(t, tt.ids[i], status.ID)
+					require.Len(t, status.Members, 3)
+				}
+				_, err := members[2].Do(ctx, Add{Key: "visits", By: 1})
+				require.NoError(t, err)
+				for _, m := range members {
+					require.NoError(t, m.Close())
+				}
+			}
+		})
+	}
+}
+
+func TestFormatOfReleasedBackupIsRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		backup, err := os.Open(filepath.Join("testdata", "backup-127d18f5"))
+		require.NoError(t, err)
+		defer backup.Close()
+		m := newCluster(t, 1).Member(1)
+		require.NoError(t, m.Restore(t.Context(), backup, Counters{}))
+		require.NoError(t, m.Read(t.Context(), func(c Counters) {
+			require.Equal(t, Counters{"restored": 7, "visits": 1005}, c)
+		}))
+	})
+}
