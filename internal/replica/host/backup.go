@@ -1,25 +1,15 @@
 package host
 
 import (
-	"bufio"
 	"cmp"
 	"context"
-	"errors"
-	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
-	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
-	"github.com/raft/raft/internal/replica/wire"
 )
-
-// pieceSize is the number of bytes of a state in one entry of the log.
-const pieceSize = 1 << 20
 
 // Snapshot implements replica.Member.Snapshot.
 func (m *Member) Snapshot(ctx context.Context) error { return m.afterRead(ctx, engine.CallSnapshot) }
@@ -110,126 +100,6 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 	case <-ctx.Done():
 	}
 	return err
-}
-
-// Restore implements replica.Member.Restore.
-func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) error {
-	spool, remove, err := m.newSpool()
-	if err == nil {
-		defer remove()
-		err = m.checkBackup(ctx, r, spool, scratch)
-	}
-	if oserr.NoRoom(err) {
-		err = fmt.Errorf("%w: a restore needs room for three times the state on this member: %w", engine.ErrFull, err)
-	}
-	if err != nil {
-		return engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
-	}
-	for {
-		if err := m.catchUp(ctx); err != nil {
-			return engine.NoEffect(err)
-		}
-		id := max(1, rand.Uint64())
-		sent, err := m.sendState(ctx, id, spool)
-		if err != nil {
-			m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
-		}
-		if !errors.Is(err, engine.ErrInterrupted) {
-			return err
-		}
-		if sent > 0 { // otherwise it may only wait for another restore
-			m.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
-		}
-	}
-}
-
-// newSpool makes a spool that is removed when the member ends, at the latest: the caller's reader may block.
-func (m *Member) newSpool() (_ *snapshot.Spool, remove func(), _ error) {
-	running, release, err := m.use(context.Background())
-	if err != nil {
-		return nil, nil, err
-	}
-	spool, err := m.runner.files.NewSpool()
-	if err != nil {
-		release()
-		return nil, nil, err
-	}
-	remove = sync.OnceFunc(func() {
-		_ = spool.Close() // if this fails, the next start deletes the file
-		release()
-	})
-	context.AfterFunc(running, remove)
-	return spool, remove, nil
-}
-
-// checkBackup copies the state in a backup to the spool, and lets the scratch machine restore it.
-func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.Spool, scratch AnyMachine) error {
-	watch := func(r io.Reader, what string, total int64) io.Reader {
-		progress := m.newProgress(what, total)
-		return io.TeeReader(r, writerFunc(func(b []byte) (int, error) {
-			if err := m.whyStopped(ctx); err != nil {
-				return 0, err
-			}
-			return progress.Write(b)
-		}))
-	}
-	about, err := snapshot.ReadBackup(spool, watch(r, "reading a backup", 0))
-	if err != nil {
-		return err
-	}
-	state := bufio.NewReaderSize(watch(spool.Open(), "checking a backup", spool.Size()), 64<<10)
-	err = replaceState(scratch, max(1, cmp.Or(about, &snapshot.Backup{}).Index), 0, func() error { return scratch.Restore(state) })
-	switch {
-	case err == nil || m.whyStopped(ctx) != nil:
-		return m.whyStopped(ctx)
-	case about == nil:
-		return fmt.Errorf("this is no backup, and the machine refuses it as a snapshot of its own (if it is compressed, unpack it): %w", err)
-	default:
-		return fmt.Errorf("the machine refuses the state in this backup: %w", err)
-	}
-}
-
-// sendState makes one attempt to pass a state through the log, and counts the committed pieces. The first and the
-// last piece hold no data.
-func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool) (sent uint64, _ error) {
-	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(pieceSize, spool.Size()+1))
-	p := wire.Piece{ID: id}
-	for !p.Last {
-		c := engine.NewPiece(p)
-		if err := m.Do(ctx, c); err != nil {
-			return p.Number, engine.WithoutEffect(err)
-		} else if c.Err != nil {
-			return p.Number, engine.WithoutEffect(c.Err)
-		}
-		n, err := io.ReadFull(state, buf)
-		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			return p.Number, engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
-		}
-		p = wire.Piece{ID: id, Number: p.Number + 1, Last: n == 0, Data: buf[:n]}
-	}
-	return p.Number, m.sendLastPiece(ctx, p)
-}
-
-func (m *Member) sendLastPiece(ctx context.Context, p wire.Piece) error {
-	c := engine.NewPiece(p)
-	err := m.Do(ctx, c)
-	if err == nil {
-		return c.Err
-	}
-	if view, _ := m.now(); view.Leads.Restored != p.ID || !errors.Is(err, engine.ErrDeposed) {
-		return err
-	}
-	// This very restore has ended ctx, which is one of Leading. Only its deadline still counts.
-	var late <-chan time.Time
-	if deadline, has := ctx.Deadline(); has {
-		late = time.After(time.Until(deadline))
-	}
-	select {
-	case <-c.Done:
-		return c.Err
-	case <-late:
-		return engine.UnknownOutcome(&waitError{cause: context.DeadlineExceeded, why: m.explain()})
-	}
 }
 
 // progress counts the bytes of long work, and logs them every progressPause.
