@@ -169,7 +169,8 @@ func (t *Tester) experiments() []experiment {
 	}
 	list = append(list, experiment{run: t.roundTrip}, experiment{run: t.writeLate}, experiment{run: t.restoreOverState}, experiment{run: t.restoreEarlyState})
 	if t.persistent {
-		list = append(list, experiment{run: t.crashAfterSync}, experiment{run: t.crashAfterCommit}, experiment{run: t.crashAfterApply})
+		list = append(list, experiment{run: t.crashAfterSync}, experiment{run: t.crashAfterCommit}, experiment{run: t.crashAfterApply},
+			experiment{run: t.crashAfterRestore})
 	}
 	if t.habits.digests {
 		list = append(list, experiment{run: t.digestOne, needsNoCommand: true}, experiment{run: t.digestsAgree}, experiment{run: t.digestLate})

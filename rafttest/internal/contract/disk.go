@@ -54,7 +54,16 @@ func (t *Tester) crashAfterApply(s script) []finding {
 // restart kills a machine, and opens its files again. The new machine may have lost the commits
 // since the last Sync, but its state must be the one that belongs to its index.
 func (t *Tester) restart(s script, k crash) []finding {
-	c := t.open(t.kill(s, k))
+	c := t.open(t.kill(func(c *instance) {
+		c.applyAll(s.commands[:k.synced])
+		if k.synced > 0 {
+			c.call(diskFails, "Sync", c.disk().Sync)
+		}
+		c.applyAll(s.commands[k.synced:k.committed])
+		for _, cmd := range s.commands[k.committed:k.applied] {
+			c.apply(cmd)
+		}
+	}))
 	defer c.close()
 	var index uint64
 	c.applied = k.applied
@@ -74,25 +83,64 @@ func (t *Tester) restart(s script, k crash) []finding {
 	return findings(list, k.blame, k.applied, "in "+who)
 }
 
+// crashAfterRestore kills a machine between Restore and its Commit. As with a backup, the snapshot was taken at another
+// index than the one at which it is restored. The new machine must report the index 0, and then restore the snapshot
+// again. It may also have the whole old state or the whole new one, with the index of that state.
+func (t *Tester) crashAfterRestore(s script) []finding {
+	all, cut := len(s.commands), min(max(s.cut, 1), len(s.commands))
+	source := t.start(s.commands[:cut]...)
+	defer source.close()
+	taken := source.snapshot()
+	var before, after int // the indexes of the two states
+	c := t.open(t.kill(func(c *instance) {
+		c.applyAll(s.commands)
+		if all > 0 {
+			c.call(diskFails, "Sync", c.disk().Sync)
+		}
+		before = c.index()
+		c.skipped += gap
+		c.beginRestore(taken)
+		after, c.pending = c.index(), true
+	}))
+	defer c.close()
+	var index uint64
+	c.call(diskFails, "Applied", func() (err error) { index, err = c.disk().Applied(); return err })
+	who := fmt.Sprintf("a machine at the index %d that restores a snapshot for the index %d, crashes before Commit, and then reports the index %d", before, after, index)
+	var model *instance
+	switch int(index) {
+	case 0:
+		c.skipped += gap
+		c.restore(taken)
+		return nil // restoreOverState has checked that no old state remains
+	case before:
+		model = t.start(s.commands...)
+	case after:
+		model = t.startFrom(taken)
+	default:
+		stop(restoreKeepsIndex, all, "there is %s", who)
+	}
+	defer model.close()
+	c.applied, c.skipped = model.applied, int(index)-model.applied
+	model.skipped = c.skipped
+	list := t.compare(model.snapshot(), c.snapshot(), sameMeaning)
+	if example := c.behavesLike(model, s.commands[cut:min(cut+4, all)]); example != "" {
+		stop(restoreKeepsIndex, all, "%s, %s%s", who, example, firstOf(list))
+	}
+	return findings(list, restoreKeepsIndex, all, "in "+who)
+}
+
 // kill runs a machine up to a crash, and returns a directory with the files of that moment.
 //
 // The machine itself goes on to Commit and Close. Close may write what a crash would lose, or wait
 // for an open transaction, so it cannot stand for the crash.
-func (t *Tester) kill(s script, k crash) (dir string) {
+func (t *Tester) kill(run func(*instance)) (dir string) {
 	c := t.start()
 	defer c.close()
 	var opened files
 	if t.closes {
 		opened = readFiles(c.dir)
 	}
-	c.applyAll(s.commands[:k.synced])
-	if k.synced > 0 {
-		c.call(diskFails, "Sync", c.disk().Sync)
-	}
-	c.applyAll(s.commands[k.synced:k.committed])
-	for _, cmd := range s.commands[k.committed:k.applied] {
-		c.apply(cmd)
-	}
+	run(c)
 	image := readFiles(c.dir)
 	if t.habits.background && !image.equal(readFiles(c.dir)) {
 		image = nil // the files changed while they were read

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"encoding/gob"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"testing"
@@ -133,6 +134,64 @@ func TestCrashesOfPersistentMachines(t *testing.T) {
 		t.Run(name+" with Close", func(t *testing.T) {
 			t.Parallel()
 			check(t, trySeed(t, Subject[*lockedDepot, order, string]{New: tt.plan.openLocked, Command: randomOrder}))
+		})
+	}
+}
+
+// restoringDepot writes its goods in Restore, too.
+type restoringDepot struct {
+	*depot
+	// skipsZero: Commit(0) does nothing. copiesIndex: the index is a part of the snapshot.
+	skipsZero, copiesIndex bool
+}
+
+func (d restoringDepot) Commit(index uint64) error {
+	if index == 0 && d.skipsZero {
+		return nil
+	}
+	return d.depot.Commit(index)
+}
+
+func (d restoringDepot) Snapshot() (func(io.Writer) error, error) {
+	write, err := d.depot.Snapshot()
+	var index uint64
+	if d.copiesIndex {
+		index = d.index
+	}
+	return func(w io.Writer) error { return cmp.Or(binary.Write(w, binary.BigEndian, index), write(w)) }, err
+}
+
+func (d restoringDepot) Restore(r io.Reader) error {
+	var index uint64
+	err := cmp.Or(binary.Read(r, binary.BigEndian, &index), d.depot.Restore(r))
+	if d.copiesIndex {
+		d.index = index
+	}
+	d.store("Restore")
+	return err
+}
+
+func TestCrashBetweenRestoreAndCommit(t *testing.T) {
+	inRestore, inCommit := plan{goodsIn: "Restore", indexIn: "Restore", alsoIn: "Commit"}, plan{alsoIn: "Commit"}
+	for name, tt := range map[string]struct {
+		plan    plan
+		machine restoringDepot
+		wrong   bool
+	}{
+		"the index 0":                      {inRestore, restoringDepot{}, false},
+		"the old index with the old state": {inCommit, restoringDepot{skipsZero: true}, false},
+		"the old index with the new state": {inRestore, restoringDepot{skipsZero: true}, true},
+		"the index in the snapshot":        {inRestore, restoringDepot{copiesIndex: true}, true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			open := func(dir string) restoringDepot { m := tt.machine; m.depot = tt.plan.open(dir); return m }
+			v := trySeed(t, Subject[restoringDepot, order, string]{New: open, Command: randomOrder})
+			if tt.wrong {
+				assertCause(t, v, restoreKeepsIndex, "crashes before Commit")
+			} else {
+				assert.Nil(t, v)
+			}
 		})
 	}
 }

@@ -75,6 +75,8 @@ var (
 		"write both in Commit, in one transaction"}
 	applyStores = cause{OfDisk, "Apply writes to the disk, so a crash before Commit makes its command run twice: " +
 		"keep the changes in memory or in an open transaction until Commit"}
+	restoreKeepsIndex = cause{OfDisk, "After a crash between Restore and Commit, Applied returns an index that does not belong to the state: " +
+		"store the index 0 in Commit(0), even if nothing was applied, and do not take an index from the snapshot in Restore"}
 )
 
 // finding is a difference between copies of the machine, with its cause.

@@ -189,12 +189,17 @@ func (c *instance) beginSnapshot() func() snapshot {
 func (c *instance) snapshot() snapshot { return c.beginSnapshot()() }
 
 func (c *instance) restore(s snapshot) {
+	c.beginRestore(s)
+	c.commit(max(c.index(), 1))
+}
+
+// beginRestore makes the calls of a restore, except for the last Commit.
+func (c *instance) beginRestore(s snapshot) {
 	c.flush()
 	c.commit(0)
 	c.applied = s.applied
 	c.at(snapshotFails, c.index())
 	c.call(snapshotFails, "Restore", func() error { return c.machine.Restore(bytes.NewReader(s.data)) })
-	c.commit(max(c.index(), 1))
 }
 
 // behavesLike applies commands to both copies, and describes the first read or result in which c
