@@ -110,6 +110,8 @@ const (
 	OneHistory Rule = machine.OneHistory
 	// Roles: a member votes or does not, as it was last asked to, and no non-voter is elected.
 	Roles Rule = machine.Roles
+	// TableOfCalls: a member calls its machine only in the order, and with the overlaps, that replica.Machine allows.
+	TableOfCalls Rule = machine.TableOfCalls
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = machine.Recovers
 )

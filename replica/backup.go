@@ -11,7 +11,8 @@ import (
 
 // Backup writes the state to w, with checksums, while commands go on. The state includes every command that was
 // answered before the call, on any member. After an error, discard what was written; Restore would refuse it.
-// The end of ctx does not interrupt a Write that blocks.
+// Backup fails if a restore, or a snapshot from the leader, replaces the state meanwhile. Neither that nor the end of
+// ctx interrupts a Write that blocks.
 func (m *Member[M, C, R]) Backup(ctx context.Context, w io.Writer) error {
 	return m.member.Backup(ctx, w)
 }

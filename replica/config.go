@@ -16,7 +16,8 @@ type Config struct {
 	ID uint64
 
 	// Dir is the directory for everything that this member stores. Open creates it if
-	// necessary. No other process may use it.
+	// necessary. No other process may use it. Your program may keep its own files there, except for
+	// the names log, snapshots, identity.* and replica.*.
 	Dir string
 
 	// Members are the addresses (host:port) of the founders of the cluster, by id. All founders

@@ -5,6 +5,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -97,4 +98,40 @@ func TestConfigDirIsUsedByOneMember(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, m.Close())
 	}
+}
+
+// The manual names the reserved files of Dir. All others belong to the program.
+func TestDatabaseMayLieInDir(t *testing.T) {
+	dir := t.TempDir()
+	cfg := replica.Config{ID: 1, Dir: dir, Members: map[uint64]string{1: "127.0.0.1:0"}, Logger: slog.New(slog.DiscardHandler)}
+	own := []string{"registry.json", "state.tmp", "state.log", "state.snap", "db"}
+	require.NoError(t, os.MkdirAll(filepath.Join(dir, "db", "log"), 0o700))
+	for _, name := range own[1:4] {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte("data"), 0o600))
+	}
+	former := ""
+	for _, value := range []string{"first start", "after Recover"} {
+		registry, err := OpenRegistry(filepath.Join(dir, own[0]))
+		require.NoError(t, err)
+		m, err := replica.Open(t.Context(), cfg, registry)
+		require.NoError(t, err)
+		got, err := m.Do(within(t, time.Minute), Set{"key", value})
+		require.NoError(t, err)
+		assert.Equal(t, former, got)
+		former = value
+		require.NoError(t, errors.Join(m.Snapshot(within(t, time.Minute)), m.Close()))
+		_, err = replica.Inspect(dir)
+		require.NoError(t, err)
+		_, err = replica.Recover(dir)
+		require.NoError(t, err)
+	}
+	entries, err := os.ReadDir(dir)
+	require.NoError(t, err)
+	var left []string
+	for _, e := range entries {
+		if name := e.Name(); name != "log" && name != "snapshots" && !strings.HasPrefix(name, "identity.") && !strings.HasPrefix(name, "replica.") {
+			left = append(left, name)
+		}
+	}
+	assert.ElementsMatch(t, own, left)
 }

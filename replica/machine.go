@@ -15,17 +15,21 @@ import (
 // order of a map. To refuse a command, return a result that says so, such as an error in R. Do
 // not panic: a panic stops the member.
 //
-// While Apply, Restore or Persistent.Commit runs, nothing else uses the machine, except for
-// Persistent.Sync. Functions given to Member.Read only read, so several of them may run at the same
-// time, and together with Snapshot.
+// Restore runs alone. Beside Apply and Persistent.Commit, only Persistent.Sync and the functions of
+// Snapshot and Digest may run. Functions given to Member.Read only read, so several of them may run at
+// the same time, and together with Snapshot. docs/replica/machine.md has the table of all calls.
+//
+// The member never closes its machine. Do that when Member.Close has returned, or Open has failed.
 type Machine[C, R any] interface {
-	// Apply executes a command. It must not change the command's data: if the command is a []byte, it
-	// shares its memory with the log.
+	// Apply executes a command. It may keep the command's data, but must not change them: a []byte
+	// may share its memory with the log.
 	Apply(C) R
 
 	// Snapshot returns a function that writes the current state. Apply may be called while that
 	// function runs. So Snapshot must copy everything that Apply may change. The function is always called,
-	// once, so it may end a transaction. With Member.Backup or Member.Verify, several may run at a time.
+	// once, so it may release a lock or end a transaction, even one for which other methods wait. With
+	// Member.Backup or Member.Verify, several may run at a time. Restore waits for them, and may let their
+	// writers fail.
 	Snapshot() (func(io.Writer) error, error)
 
 	// Restore replaces the whole state. Its input was written by a function that Snapshot returned.
@@ -40,19 +44,25 @@ type Machine[C, R any] interface {
 // Commit makes the changes of Apply visible on disk, all at once. A crash may undo the latest
 // commits, but none that a Sync has made durable. If a crash undoes a commit, it also undoes all
 // later ones.
+//
+// No read and no Snapshot comes between Apply and Commit. If the database fails in Apply, keep that
+// error and return it from Commit, which ends the member. The database may lie in Config.Dir.
 type Persistent interface {
 	// Applied returns the index of the last Commit on disk, or 0 for none. Open calls it once.
 	Applied() (uint64, error)
 
 	// Commit stores everything that was applied since the last Commit, together with the index, in
-	// one transaction. Callers get the results of their commands only after that.
+	// one transaction. Callers get the results of their commands only after that. Commit may also
+	// come without any Apply.
 	//
 	// Restore is called between two commits: first Commit(0), then Restore, then Commit with
-	// the index of the snapshot. So if a crash interrupts Restore, Applied must return 0.
+	// the index of the snapshot. So after a crash between them, Applied must return 0, unless the
+	// old state is still whole. Restore must not take an index from the snapshot.
 	Commit(index uint64) error
 
 	// Sync makes everything durable that was committed before the call. It is called before old
-	// entries are removed from the log. Other methods may run at the same time.
+	// entries are removed from the log. Other methods may run at the same time, except for Restore and
+	// its two commits.
 	Sync() error
 }
 

@@ -66,6 +66,7 @@ const (
 	AppliedOnce        = "applied once"
 	OneHistory         = "one history"
 	Roles              = "roles"
+	TableOfCalls       = "table of calls"
 	Recovery           = "recovery"
 )
 
@@ -89,7 +90,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		tablePrograms, tablePeers, tableEpochs, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tablePrograms, tablePeers, tableEpochs, tableCalls, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.

@@ -31,6 +31,7 @@ var rules = []string{
 	mutants.PreVotePurity, mutants.Liveness, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
 	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
+	mutants.TableOfCalls,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {
@@ -65,7 +66,7 @@ func TestMutantNumbers(t *testing.T) {
 		rows[strings.TrimRight(m.Number, "abcde")] = true
 	}
 	numbered := 0
-	for _, row := range []int{1, 200, 220, 240} { // each block of numbers has no gaps
+	for _, row := range []int{1, 200, 220, 240, 350} { // each block of numbers has no gaps
 		for ; rows[strconv.Itoa(row)]; row++ {
 			numbered++
 		}

@@ -8,7 +8,7 @@ import "slices"
 //	RAFTTEST_MUTANTS=. go test ./internal/mutants -run TestFaultsCatch -v -timeout 1h
 //
 // They are not part of All, and have no Expected rules.
-func OfHosts() []Mutant { return slices.Clone(tableHost) }
+func OfHosts() []Mutant { return slices.Concat(tableHost, tableCallsOfHosts) }
 
 var tableHost = []Mutant{
 	{
@@ -24,8 +24,8 @@ var tableHost = []Mutant{
 	{
 		Number: "F3", Name: "restore-without-commit-0", File: "internal/replica/host/machine.go",
 		Change: "Restore is called without Commit(0). After a crash, a half restored state has a valid index.",
-		Old:    "disk.Commit(0); err != nil {",
-		New:    "error(nil); err != nil {",
+		Old:    "return disk.Commit(0) }",
+		New:    "return nil }",
 	},
 	{
 		Number: "F4", Name: "age-counts-from-the-answer", File: "replica/replica.go",
@@ -95,8 +95,8 @@ var tableHost = []Mutant{
 	{
 		Number: "F15", Name: "machine-not-synced", File: "internal/replica/host/runner_snapshots.go",
 		Change: "The log is compacted although the Sync of a Persistent machine has failed.",
-		Old:    "err = syncMachine(r.disk)",
-		New:    "_ = syncMachine(r.disk)",
+		Old:    `return call("Sync", r.disk.Sync)`,
+		New:    "_ = r.disk.Sync()\n\treturn nil",
 	},
 	{
 		Number: "F16", Name: "failed-write-counts-as-durable", File: "internal/replica/host/worker.go",

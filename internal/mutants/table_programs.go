@@ -133,8 +133,8 @@ var tablePrograms = []Mutant{
 		Number: "227b", Name: "digest-is-taken-late", File: "internal/replica/host/runner_snapshots.go",
 		Change:   "The state is copied for a digest while further commands are applied.",
 		Expected: rules(NoFalseAlarm),
-		Old:      "	write, err := r.copyState(source)\n	r.spawn(func() {\n",
-		New:      "	r.spawn(func() {\n		write, err := r.copyState(source)\n",
+		Old:      "	err := r.copyState(j, source)\n	r.spawn(func() {\n",
+		New:      "	r.spawn(func() {\n		err := r.copyState(j, source)\n",
 	},
 	{
 		Number: "228a", Name: "old-snapshot-answers", File: "internal/replica/engine/snapshots.go",

@@ -174,7 +174,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	}
 	m := &Member{
 		machine: machine, log: h.log.Group(o.Group), host: h, worker: w, release: release,
-		observed: &observedMachine{AnyMachine: machine.Hosted(), synced: o.Synced}, slots: host.NewLimit(host.MaxCalls),
+		observed: observe(machine.Hosted(), o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	m.group, err = host.OpenGroup(context.Background(), engine.GroupConfig{
@@ -189,7 +189,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	m.runner.Connect(host.RunnerHooks{
 		Event:  w.event,
 		Report: func(a engine.Applied) { w.in.Applied = append(w.in.Applied, a) },
-		Spawn:  func(f func()) { m.tidy = append(m.tidy, func() error { f(); return nil }) },
+		Jobs:   &host.SimulatedJobs{Spawn: m.spawn, Await: m.await},
 	})
 	h.members[m.group] = m
 	h.reach(o.Members, false)
@@ -317,7 +317,7 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		h.members[e.Group].wanted = &e
 	case engine.DropSnapshots:
 		m := h.members[e.Group]
-		m.tidy = append(m.tidy, func() error { return m.runner.Files().KeepOnly(e.Keep) })
+		m.tidy = append(m.tidy, tidyJob{drop: &e})
 	case engine.GroupEnded:
 		m := h.members[e.Group]
 		m.err, m.lastWrite = e.Err, h.submitted

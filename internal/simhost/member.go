@@ -101,7 +101,7 @@ type Member struct {
 
 	mustRun bool         // the runner has tasks
 	given   []givenEntry // the entries in the runner's tasks
-	tidy    []func() error
+	tidy    []tidyJob
 
 	handed  []Entry
 	applied uint64
@@ -159,7 +159,11 @@ func (m *Member) Run(k Kind) error {
 	if k == Tidy {
 		job := m.tidy[0]
 		m.tidy = m.tidy[1:]
-		return job()
+		if job.drop != nil {
+			return m.runner.Files().KeepOnly(job.drop.Keep)
+		}
+		m.observed.perform(&job)
+		return nil
 	}
 	m.mustRun = false
 	m.runner.Run()
@@ -221,9 +225,6 @@ func (m *Member) tickStopping() bool {
 	return true
 }
 
-// Machine returns the user's state machine, without any wrapper.
-func (m *Member) Machine() any { return m.machine.Machine() }
-
 // Close closes the state machine. It does not change the disk.
 func (m *Member) Close() { m.machine.Close() }
 
@@ -233,6 +234,7 @@ func (m *Member) Ended() error {
 		return nil
 	}
 	m.release()
+	m.observed.calls.Close()
 	return m.err
 }
 
@@ -303,41 +305,4 @@ func (m *Member) receive(wanted *engine.SnapshotInfo, data []byte) (*engine.Snap
 		return nil, err
 	}
 	return files.Accept(partial, wanted)
-}
-
-// observedMachine records which commands the state machine has executed. It tells them apart by the
-// pointers to their results.
-type observedMachine struct {
-	host.AnyMachine
-	ran []any
-	// synced is called after each Sync of a state machine that keeps its state on disk.
-	synced func()
-}
-
-func (m *observedMachine) Persistent() host.Persistent {
-	if disk := m.AnyMachine.Persistent(); disk != nil {
-		return observedDisk{Persistent: disk, synced: m.synced}
-	}
-	return nil
-}
-
-type observedDisk struct {
-	host.Persistent
-	synced func()
-}
-
-func (d observedDisk) Sync() error {
-	err := d.Persistent.Sync()
-	if err == nil {
-		d.synced()
-	}
-	return err
-}
-
-func (m *observedMachine) Apply(command []byte, strict bool, result any) error {
-	err := m.AnyMachine.Apply(command, strict, result)
-	if err == nil {
-		m.ran = append(m.ran, result)
-	}
-	return err
 }

@@ -2,11 +2,9 @@ package simhost
 
 import (
 	"errors"
-	"io"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/replicasim"
 )
 
 // This file has the calls about a whole state. Each of them makes several calls of the engine.
@@ -90,15 +88,6 @@ func (r *restore) failed(c *engine.Call, err error) error {
 		return engine.WithoutEffect(err)
 	}
 	return err
-}
-
-// Digester writes each digest at once. A run has only one goroutine, so it would hang if Apply waited for that.
-func (m *observedMachine) Digester() func() (func(io.Writer) error, error) {
-	digest := m.AnyMachine.Digester()
-	if digest == nil {
-		return nil
-	}
-	return func() (func(io.Writer) error, error) { return replicasim.Eagerly(digest()) }
 }
 
 // noteVersion records which version a host has shown, in a sign of life or in a greeting.

@@ -23,6 +23,9 @@ var (
 // ErrSnapshotDamaged says that a snapshot file cannot be used.
 var ErrSnapshotDamaged = errors.New("replica: the snapshot is damaged")
 
+// ErrReplaced says that a copy of the state was given up for a restore, or for a snapshot from the leader.
+var ErrReplaced = errors.New("replica: the state of this member is being replaced, by a restore or by a snapshot from the leader")
+
 // ErrSnapshotNotStored says that the own disk has failed to take a received snapshot.
 var ErrSnapshotNotStored = errors.New("replica: storing a received snapshot")
 

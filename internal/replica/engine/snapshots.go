@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"errors"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -210,6 +211,9 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	}
 	g.endSaving()
 	e.touch(g)
+	if errors.Is(err, ErrReplaced) {
+		return // the file of the new state takes the place of this snapshot
+	}
 	if !info.Stateless {
 		g.snapshots.tried(e.now, err)
 	}

@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"time"
@@ -69,27 +70,29 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	r, state, about := m.runner, &stateCopy{}, snapshot.Backup{Cluster: status.Cluster, Group: m.group.ID()}
-	var failed error
-	err = m.See(ctx, func() {
-		r.taking.Lock()
-		defer r.taking.Unlock()
-		about.Index, about.Taken = r.index, time.Now()
-		state.write, failed = TakeSnapshot(r.machine)
-	})
-	if err = cmp.Or(err, failed); err != nil {
+	about := snapshot.Backup{Cluster: status.Cluster, Group: m.group.ID()}
+	j, err := m.copyForBackup(ctx, &about)
+	if err != nil {
 		release()
 		return err
 	}
-	// The pipe lets the member end while w blocks.
+	// The pipe lets the member end, or restore a snapshot, while w blocks.
 	from, to := io.Pipe()
 	context.AfterFunc(ctx, func() { to.CloseWithError(m.whyStopped(ctx)) })
+	go func() {
+		if m.restoreWaitsFor(ctx, j) {
+			to.CloseWithError(errBackupInterrupted)
+		}
+	}()
 	written := make(chan struct{})
 	go func() {
 		defer close(written)
 		defer release()
-		err := snapshot.WriteBackup(to, about, state.to)
-		state.release(err)
+		err := snapshot.WriteBackup(to, about, j.writeTo)
+		if err != nil && j.interrupted() != nil {
+			err = errBackupInterrupted
+		}
+		j.end(err)
 		to.CloseWithError(err)
 	}()
 	defer from.Close() // w may panic
@@ -100,6 +103,53 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 	case <-ctx.Done():
 	}
 	return err
+}
+
+var errBackupInterrupted = fmt.Errorf("%w, so this backup has failed: take another one", engine.ErrReplaced)
+
+// copyForBackup calls Snapshot, and notes the index and the time of that state. The caller must end the job.
+func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *job, failed error) {
+	r := m.runner
+	err := m.See(ctx, func() {
+		if j, failed = r.gate.beginJob(); failed != nil {
+			failed = errBackupInterrupted
+			return
+		}
+		about.Index, about.Taken = r.index, time.Now()
+		if failed = j.copy(ctx, r.machine.Snapshot); failed != nil {
+			j.end(failed)
+		}
+	})
+	if failed != nil {
+		return nil, cmp.Or(m.whyStopped(ctx), failed)
+	}
+	return j, err
+}
+
+// A backup fails if the machine applies nothing for backupPatience while a restore passes through the log.
+const backupPatience = time.Second
+
+// restoreWaitsFor returns true as soon as a backup holds up a restore, or false when ctx ends. If Commit waits for a
+// lock that the backup holds, the restore never gets as far as the gate. So this also watches the machine's progress.
+func (m *Member) restoreWaitsFor(ctx context.Context, j *job) bool {
+	ticker := time.NewTicker(backupPatience)
+	defer ticker.Stop()
+	for busy, applied := false, uint64(0); ; {
+		select {
+		case <-ctx.Done():
+			return false
+		case <-j.interrupt:
+			return true
+		case <-ticker.C:
+		}
+		status, _ := m.Status()
+		wasBusy := busy
+		busy = m.runner.activity() != "" && (status.Restoring > 0 || m.restoring.Load() > 0)
+		if wasBusy && busy && status.Applied == applied {
+			return true
+		}
+		applied = status.Applied
+	}
 }
 
 // progress counts the bytes of long work, and logs them every progressPause.

@@ -156,36 +156,41 @@ func restoreSnapshot(stopped func() error, files *snapshot.Dir, info *engine.Sna
 }
 
 // replaceState makes the calls that must surround a Restore. The given function calls Restore.
-func replaceState(machine AnyMachine, index, term uint64, restore func() error) (err error) {
-	defer func() {
-		if reason := recover(); reason != nil {
-			err = fmt.Errorf("replica: restoring the snapshot at %d panicked: %v\n%s", index, reason, debug.Stack())
-		}
-	}()
+func replaceState(machine AnyMachine, index, term uint64, restore func() error) error {
 	disk := machine.Persistent()
 	if disk != nil {
-		if err := disk.Commit(0); err != nil {
+		if err := call("Commit", func() error { return disk.Commit(0) }); err != nil {
 			return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
 		}
 	}
-	machine.At(index, term)
-	if err := restore(); err != nil || disk == nil {
+	if err := call("At", func() error { machine.At(index, term); return nil }); err != nil {
+		return fmt.Errorf("replica: preparing to restore a snapshot: %w", err)
+	}
+	if err := call(fmt.Sprintf("replica: restoring the snapshot at %d", index), restore); err != nil || disk == nil {
 		return err
 	}
-	if err := disk.Commit(index); err != nil {
+	if err := call("Commit", func() error { return disk.Commit(index) }); err != nil {
 		return fmt.Errorf("replica: committing the snapshot at %d: %w", index, err)
 	}
 	return nil
 }
 
-// syncMachine calls Sync. It returns a panic as an error, so that the other groups go on.
-func syncMachine(disk Persistent) (err error) {
+// call calls a method of a machine. It returns a panic as an error that names the method, so that the other groups go on.
+func call(method string, f func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("replica: Sync panicked: %v", reason)
+			err = panicError(method, reason)
 		}
 	}()
-	return disk.Sync()
+	return f()
+}
+
+// panicError describes the current panic, with its stack. Call it in the deferred function.
+func panicError(method string, reason any) error {
+	if err, ok := reason.(error); ok {
+		return fmt.Errorf("%s panicked: %w\n%s", method, err, debug.Stack())
+	}
+	return fmt.Errorf("%s panicked: %v\n%s", method, reason, debug.Stack())
 }
 
 var errNoSnapshot = errors.New("replica: Snapshot returned no function")
@@ -193,7 +198,7 @@ var errNoSnapshot = errors.New("replica: Snapshot returned no function")
 // TakeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
 func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) { return take(m.Snapshot) }
 
-// take calls Snapshot or Digest.
+// take calls Snapshot or Digest. It returns either a function or an error.
 func take(snapshot func() (func(io.Writer) error, error)) (write func(io.Writer) error, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
@@ -201,8 +206,17 @@ func take(snapshot func() (func(io.Writer) error, error)) (write func(io.Writer)
 		}
 	}()
 	write, err = snapshot()
-	if err == nil && write == nil {
-		err = errNoSnapshot
+	switch {
+	case write == nil:
+		return nil, cmp.Or(err, errNoSnapshot)
+	case err != nil:
+		release(write, err)
+		return nil, err
 	}
-	return write, err
+	return write, nil
+}
+
+// release calls a function of Snapshot or Digest with a writer that fails, because the function may hold a transaction.
+func release(write func(io.Writer) error, why error) {
+	_ = snapshot.CallWrite(write, writerFunc(func([]byte) (int, error) { return 0, why })) // it can only repeat why
 }

@@ -29,6 +29,8 @@ type Member struct {
 	slots *Limit
 	// submitted is nil until the first call of Submit.
 	submitted atomic.Pointer[submitted]
+	// restoring counts the calls of Restore that have checked their input.
+	restoring atomic.Int32
 	// The mutex of the host guards view, changed and leading.
 	view    engine.View   // the current leader and members
 	changed chan struct{} // closed when the view changes; nil if no caller waits
@@ -151,10 +153,10 @@ func (m *Member) whyNoRoom(ctx context.Context, others string) error {
 // is being changed. No command is applied while f runs.
 func (m *Member) See(ctx context.Context, f func()) error {
 	r := m.runner
-	if !r.stateMu.rLock(ctx) {
+	if !r.gate.rLock(ctx) {
 		return &waitError{cause: m.whyEnded(ctx), why: "the state machine of this member " + cmp.Or(r.activity(), "was being changed")}
 	}
-	defer r.stateMu.rUnlock()
+	defer r.gate.rUnlock()
 	if r.readErr != nil {
 		return r.readErr
 	}

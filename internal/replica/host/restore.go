@@ -33,6 +33,8 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 	if err != nil {
 		return engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
 	}
+	m.restoring.Add(1)
+	defer m.restoring.Add(-1)
 	for {
 		if err := m.catchUp(ctx); err != nil {
 			return engine.NoEffect(err)

@@ -32,16 +32,13 @@ type Runner struct {
 	err        error // why the state machine cannot be used any more
 	unreported int   // the bytes applied since the last urgent report
 
-	// stateMu is write-locked while the state machine changes, and read-locked while callers read
-	// it.
-	stateMu stateLock
+	// gate keeps the calls of the state machine apart.
+	gate gate
 	// readErr is the error that reads return once the state machine has failed or the member has
-	// ended. stateMu guards it.
+	// ended. The state lock guards it.
 	readErr error
-	// index is the last entry that the state includes. stateMu guards it.
+	// index is the last entry that the state includes. The state lock guards it.
 	index uint64
-	// taking is held during a call of Snapshot or Digest.
-	taking sync.Mutex
 	// next is the result of nextChange, or nil if no caller waits.
 	next atomic.Pointer[chan struct{}]
 
@@ -50,8 +47,8 @@ type Runner struct {
 	event func(func(*engine.Engine))
 	// idle is closed when running becomes false. It is nil if no goroutine waits for that.
 	idle chan struct{}
-	// simulated is RunnerHooks.Spawn.
-	simulated  func(func())
+	// simulated is RunnerHooks.Jobs.
+	simulated  *SimulatedJobs
 	background sync.WaitGroup
 	// fetch is the latest transfer of a snapshot to this member. While the group runs, only the
 	// worker may use this field.
@@ -64,19 +61,27 @@ type RunnerHooks struct {
 	Event func(func(*engine.Engine))
 	// Report tells the engine which entries were applied.
 	Report func(engine.Applied)
-	// Spawn runs a slow function. If it is nil, each gets a goroutine.
+	// Jobs runs the slow functions. If it is nil, each gets a goroutine.
+	Jobs *SimulatedJobs
+}
+
+// SimulatedJobs runs the slow functions of a runner on the runner's own goroutine.
+type SimulatedJobs struct {
+	// Spawn keeps a function for later.
 	Spawn func(func())
+	// Await calls the oldest of these functions, because the runner waits for them.
+	Await func()
 }
 
 // Connect must be called before the first task.
 func (r *Runner) Connect(hooks RunnerHooks) {
-	r.event, r.report, r.simulated = hooks.Event, hooks.Report, hooks.Spawn
+	r.event, r.report, r.simulated = hooks.Event, hooks.Report, hooks.Jobs
 }
 
 // spawn runs a slow function.
 func (r *Runner) spawn(f func()) {
 	if r.simulated != nil {
-		r.simulated(f)
+		r.simulated.Spawn(f)
 	} else {
 		r.background.Go(f)
 	}
@@ -109,6 +114,9 @@ func (r *Runner) Submit(t engine.Task) (mustRun bool) {
 		return false
 	}
 	defer r.mu.Unlock()
+	if t.Restore != nil {
+		r.gate.expectRestore()
+	}
 	if r.tasks = append(r.tasks, t); r.disk != nil {
 		notify.Send(r.disk.arrived)
 	}
@@ -135,6 +143,7 @@ const (
 	doingCommit
 	doingSnapshot
 	doingRestore
+	doingWaitForJobs
 )
 
 // activity says what the state machine is doing at the moment, or "".
@@ -142,6 +151,7 @@ func (r *Runner) activity() string {
 	return [...]string{
 		doingWait: "waits for a function that was given to Read or ReadStale", doingApply: "is in Apply",
 		doingCommit: "is in Commit", doingSnapshot: "is in Snapshot", doingRestore: "is in Restore",
+		doingWaitForJobs: "must restore a snapshot, but waits for Sync or for a function of Snapshot or Digest",
 	}[r.doing.Load()]
 }
 
@@ -149,7 +159,7 @@ func (r *Runner) activity() string {
 // changed afterwards.
 func (r *Runner) change(doing int32) {
 	r.doing.Store(doingWait)
-	r.stateMu.lock()
+	r.gate.lock()
 	r.doing.Store(doing)
 }
 
@@ -159,7 +169,7 @@ func (r *Runner) changed() {
 		r.next.Store(nil)
 		close(*next)
 	}
-	r.stateMu.unlock()
+	r.gate.unlock()
 }
 
 // nextChange returns a channel that is closed at the next change of the state. The caller must hold the
@@ -234,8 +244,8 @@ func (r *Runner) ReleaseMemory() {
 
 // failReads waits until all running reads of the state have ended. Later reads return this error.
 func (r *Runner) failReads(why error) {
-	r.stateMu.lock()
-	defer r.stateMu.unlock()
+	r.gate.lock()
+	defer r.gate.unlock()
 	r.readErr = why
 }
 
@@ -334,10 +344,12 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 	r.change(doingApply)
 	defer r.changed()
 	var e *raftpb.Entry
-	applied := 0
+	applied, inApply := 0, false
 	defer func() {
-		if reason := recover(); reason != nil {
+		if reason := recover(); reason != nil && inApply {
 			err = r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: reason, Stack: debug.Stack()})
+		} else if reason != nil {
+			err = fmt.Errorf("replica: at index %d: %w", e.Index, panicError("At", reason))
 		}
 		r.readErr = err
 		if r.disk == nil || err == nil {
@@ -355,7 +367,9 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 			result = t.Calls[i].Result
 		}
 		if wire.IsCommand(e) && e.Index > r.diskIndex {
+			inApply = false
 			r.machine.At(e.Index, e.Term)
+			inApply = true
 			if err := r.machine.Apply(wire.CommandIn(e), wire.ReadTag(e.Data).Strict(), result); err != nil {
 				return r.machine.Failed(Failure{Index: e.Index, Command: wire.CommandIn(e), Reason: err})
 			}

@@ -25,7 +25,7 @@ type diskMachine struct {
 func (d *diskMachine) commit(index uint64) error {
 	began := time.Now()
 	defer func() { d.took = time.Since(began) }()
-	return d.Commit(index)
+	return call("Commit", func() error { return d.Commit(index) })
 }
 
 const (

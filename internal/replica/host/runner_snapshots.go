@@ -1,6 +1,7 @@
 package host
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"io"
@@ -11,7 +12,13 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
+// restore replaces the state, as soon as all jobs have ended. Submit has interrupted them.
 func (r *Runner) restore(info *engine.SnapshotInfo) error {
+	defer r.gate.restored()
+	r.awaitJobs()
+	if err := r.stopped(); err != nil {
+		return err
+	}
 	r.change(doingRestore)
 	defer r.changed()
 	if r.index = info.Index; r.disk != nil {
@@ -21,72 +28,70 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 	return r.readErr
 }
 
-// A member warns if Persistent.Sync takes longer than slowSync.
-const slowSync = 30 * time.Second
-
-// save takes a snapshot, and writes it in the background while more commands are applied. If the
-// machine keeps its state on disk, the snapshot may omit the state. So save first syncs such a
-// machine.
-func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
-	write := func(io.Writer) error { return nil }
-	if !info.Stateless {
-		var err error
-		if write, err = r.copyState(r.machine.Snapshot); err != nil {
-			r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
-			return
+// awaitJobs waits until no job runs. Reads go on meanwhile.
+func (r *Runner) awaitJobs() {
+	r.doing.Store(doingWaitForJobs)
+	defer r.doing.Store(doingNothing)
+	for changed := r.gate.runningJobs(); changed != nil; changed = r.gate.runningJobs() {
+		if r.simulated != nil {
+			r.simulated.Await()
+		} else {
+			<-changed
 		}
 	}
+}
+
+// save takes a snapshot, and writes it in the background while more commands are applied.
+func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
+	j, err := r.gate.beginJob()
+	if err == nil && !info.Stateless {
+		if err = r.copyState(j, r.machine.Snapshot); err != nil {
+			j.end(err)
+		}
+	}
+	if err != nil {
+		r.event(func(e *engine.Engine) { e.Saved(g, info, err) })
+		return
+	}
 	r.spawn(func() {
-		saved, err, write := info, error(nil), &stateCopy{write: write}
-		if r.disk != nil {
-			slow := time.AfterFunc(slowSync, func() {
-				g.Logger().Warn("Sync of the state machine has not returned: the log grows, and lagging members get no snapshot from this one. "+
-					"If that lasts, restart this member", "after", slowSync)
-			})
-			err = syncMachine(r.disk)
-			slow.Stop()
-		}
-		if err == nil {
-			saved, err = r.files.Save(info, write.to)
-		}
+		// Sync comes after the function, which may hold a lock that Sync needs. It comes before the file
+		// gets its name, because the log is cut then.
+		saved, err := r.files.Save(info, func(w io.Writer) error {
+			if err := j.writeTo(w); err != nil {
+				return err
+			}
+			return r.sync(g)
+		})
 		if err != nil {
 			saved = info
-			write.release(err)
 		}
+		j.end(err)
 		r.event(func(e *engine.Engine) { e.Saved(g, saved, err) })
 	})
 }
 
-// copyState calls Snapshot or Digest. No state lock is needed: only the calling goroutine changes the state.
-func (r *Runner) copyState(snapshot func() (func(io.Writer) error, error)) (func(io.Writer) error, error) {
+// A member warns if Persistent.Sync takes longer than slowSync.
+const slowSync = 30 * time.Second
+
+// sync makes the state durable, if the machine keeps it on disk.
+func (r *Runner) sync(g *engine.Group) error {
+	if r.disk == nil {
+		return nil
+	}
+	slow := time.AfterFunc(slowSync, func() {
+		g.Logger().Warn("Sync of the state machine has not returned: the log grows, and lagging members get no snapshot from this one. "+
+			"If that lasts, restart this member", "after", slowSync)
+	})
+	defer slow.Stop()
+	return call("Sync", r.disk.Sync)
+}
+
+// copyState calls Snapshot or Digest for a job. No state lock is needed: only the calling goroutine changes the state.
+func (r *Runner) copyState(j *job, snapshot func() (func(io.Writer) error, error)) error {
 	r.doing.Store(doingSnapshot)
 	defer r.doing.Store(doingNothing)
-	r.taking.Lock()
-	defer r.taking.Unlock()
-	return take(snapshot)
+	return j.copy(context.Background(), snapshot)
 }
-
-// stateCopy is a function that Snapshot has returned. It must be called, because it may hold a transaction.
-type stateCopy struct {
-	write  func(io.Writer) error
-	called bool
-}
-
-func (c *stateCopy) to(w io.Writer) error {
-	c.called = true
-	return c.write(w)
-}
-
-// release calls the function with a writer that fails, unless it was called.
-func (c *stateCopy) release(why error) {
-	if !c.called {
-		_ = snapshot.CallWrite(c.to, writerFunc(func([]byte) (int, error) { return 0, why })) // it can only repeat why
-	}
-}
-
-type writerFunc func([]byte) (int, error)
-
-func (f writerFunc) Write(b []byte) (int, error) { return f(b) }
 
 // digest copies the state, and computes its digest in the background.
 func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
@@ -94,11 +99,12 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 	if source == nil {
 		source = r.machine.Snapshot
 	}
-	write, err := r.copyState(source)
+	j := r.gate.beginWholeJob() // the other members compare their states at this index
+	err := r.copyState(j, source)
 	r.spawn(func() {
 		hash, size, counts := sha256.New(), uint64(0), [256]uint64{}
 		if err == nil {
-			err = snapshot.CallWrite(write, writerFunc(func(b []byte) (int, error) {
+			err = snapshot.CallWrite(j.writeTo, writerFunc(func(b []byte) (int, error) {
 				if err := r.stopped(); err != nil {
 					return 0, err
 				}
@@ -111,6 +117,7 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 				return len(b), nil
 			}))
 		}
+		j.end(err)
 		_ = binary.Write(hash, binary.LittleEndian, counts) // a hash takes all bytes
 		sum := max(1, binary.LittleEndian.Uint64(hash.Sum(nil)))
 		r.event(func(e *engine.Engine) { e.Digested(g, d, sum, size, err) })

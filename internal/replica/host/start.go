@@ -133,7 +133,8 @@ func checkSnapshots(cfg engine.GroupConfig, files *snapshot.Dir) error {
 // last of these snapshots are applied later.
 func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
 	if r.disk != nil {
-		applied, err := r.disk.Applied()
+		var applied uint64
+		err := call("Applied", func() (err error) { applied, err = r.disk.Applied(); return err })
 		if err != nil {
 			return nil, fmt.Errorf("replica: reading the applied index of the machine: %w", err)
 		}

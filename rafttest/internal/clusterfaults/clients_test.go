@@ -39,6 +39,28 @@ func (r *run) client(number uint64, random *rand.Rand) {
 	}
 }
 
+// backUp takes backups of random members, with a slow reader, until the run ends. Faults may fail them.
+func (r *run) backUp(random *rand.Rand) {
+	for ; r.ctx.Err() == nil; sleep(r.ctx, time.Duration(random.IntN(1000))*time.Millisecond) {
+		r.mu.Lock()
+		s := pick(random, r.servers...)
+		r.mu.Unlock()
+		if m := s.member(random.IntN(len(r.histories))); m != nil {
+			ctx, cancel := context.WithTimeout(r.ctx, 2*time.Second)
+			_ = m.Backup(ctx, slowWriter(pick(random, 0, 20*time.Millisecond, 200*time.Millisecond)))
+			cancel()
+		}
+	}
+}
+
+// slowWriter needs its time for each write.
+type slowWriter time.Duration
+
+func (w slowWriter) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(w))
+	return len(b), nil
+}
+
 // insist repeats a command and a read on a member until both are answered, or ctx ends.
 func (r *run) insist(ctx context.Context, s *server, group int) {
 	for _, kind := range []callKind{kindDo, kindRead} {

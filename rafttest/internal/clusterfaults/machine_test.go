@@ -15,12 +15,14 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// machine is a *list or a *storedList. A command is an id of 8 bytes, followed by padding. Its result
+// machine is a *list or a *storedList, inside a strict one. A command is an id of 8 bytes, followed by padding. Its result
 // is the number of commands so far.
 type machine interface {
 	replica.Machine[[]byte, int]
 	// read returns the number of commands so far.
 	read() int
+	// close is called when the member is done.
+	close()
 }
 
 type member = replica.Member[machine, []byte, int]

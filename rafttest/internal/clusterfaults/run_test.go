@@ -48,6 +48,8 @@ type settings struct {
 	Groups     int
 	Persistent bool
 	Quiesce    bool
+	// Locks: the machines hold a lock from Snapshot until its function has run.
+	Locks bool
 	// Windows: the disks refuse to rename, replace or delete open files.
 	Windows bool
 	Latency time.Duration
@@ -58,7 +60,7 @@ type settings struct {
 
 func drawSettings(seed uint64, random *rand.Rand) settings {
 	s := settings{
-		Persistent: seed%2 == 0, Windows: seed%4 < 2, Quiesce: random.IntN(3) == 0, CommandBytes: 100,
+		Persistent: seed%2 == 0, Windows: seed%4 < 2, Locks: seed%7 < 3, Quiesce: random.IntN(3) == 0, CommandBytes: 100,
 		Latency: pick(random, 0, time.Millisecond, 5*time.Millisecond),
 	}
 	if seed%5 == 0 {
@@ -129,6 +131,8 @@ func (r *run) run() {
 		random := r.newRandom()
 		r.background.Go(func() { r.client(uint64(client), random) })
 	}
+	backups := rand.New(rand.NewPCG(r.seed, 2))
+	r.background.Go(func() { r.backUp(backups) })
 	for round := 0; round < rounds && r.ctx.Err() == nil; round++ {
 		done := r.operate(round)
 		r.storm()
@@ -243,6 +247,7 @@ func (r *run) finish() {
 	for id := range r.lastID {
 		r.net.Kill(id + 1)
 	}
+	synctest.Wait() // for closeAfter
 	for group, h := range r.histories {
 		if err := h.check(); err != nil {
 			r.failf("group %d: %v", group, err)

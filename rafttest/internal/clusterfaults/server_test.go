@@ -80,9 +80,9 @@ func (s *server) member(group int) (m *member) {
 func (s *server) newMachine(group int) machine {
 	l := list{server: s, history: s.run.histories[group]}
 	if s.run.Persistent {
-		return openStoredList(l, s.databases[group])
+		return strictOnDisk(openStoredList(l, s.databases[group]))
 	}
-	return &l
+	return strictInMemory(&l)
 }
 
 func (s *server) configure(cfg *replica.Config) {
@@ -100,7 +100,9 @@ func (s *server) start() error {
 	s.locked(func() { s.hurt, s.exhaustedUntil = s.off, time.Time{} })
 	err := r.net.Run(s.id, func(cfg replica.Config) (io.Closer, error) {
 		if r.Groups == 0 {
-			m, err := replica.Open(context.Background(), cfg, s.newMachine(0))
+			machine := s.newMachine(0)
+			m, err := replica.Open(context.Background(), cfg, machine)
+			closeAfter(m, machine)
 			members = append(members, m)
 			return m, err
 		}
@@ -109,7 +111,9 @@ func (s *server) start() error {
 			return nil, err
 		}
 		for group := range r.Groups {
-			m, err := replica.Start(context.Background(), host, replica.Group{ID: uint64(group)}, s.newMachine(group))
+			machine := s.newMachine(group)
+			m, err := replica.Start(context.Background(), host, replica.Group{ID: uint64(group)}, machine)
+			closeAfter(m, machine)
 			if err != nil {
 				return nil, errors.Join(err, host.Close())
 			}

@@ -31,6 +31,7 @@ const (
 	AppliedOnce     cluster.Rule = "applied once"
 	OneHistory      cluster.Rule = "one history"
 	Roles           cluster.Rule = "roles"
+	TableOfCalls    cluster.Rule = "table of calls"
 	Recovers        cluster.Rule = "recovery"
 )
 

@@ -145,9 +145,12 @@ func (t *Test) copyDir(from string) string {
 	return dir
 }
 
-// checkEnded fails the run if a member has ended, although it was neither removed nor told to stop.
+// checkEnded fails the run if a member has misused its machine, or has ended although it was neither removed nor told to stop.
 func (r *machineRun) checkEnded(m *machineMember) {
 	err := m.sim.Ended()
+	if misuse := m.sim.Misuse(); misuse != nil {
+		r.fail(TableOfCalls, "on %v, %v", m, misuse)
+	}
 	if err == nil {
 		return
 	}

@@ -255,7 +255,9 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 		t.r.fail(Recovers, "%v", err)
 		return
 	}
-	if have := t.r.see(m.sim.Machine()); !contract.Equal(want, have) {
+	var have any
+	m.sim.See(func(machine any) { have = t.r.see(machine) })
+	if !contract.Equal(want, have) {
 		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
 	}
 }

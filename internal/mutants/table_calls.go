@@ -1,0 +1,65 @@
+package mutants
+
+const (
+	gateFile      = "internal/replica/host/gate.go"
+	snapshotsFile = "internal/replica/host/runner_snapshots.go"
+	// syncAfterFunction and syncBeforeFunction are the right and a wrong order in a job.
+	syncAfterFunction  = "			if err := j.writeTo(w); err != nil {\n				return err\n			}\n			return r.sync(g)\n"
+	syncBeforeFunction = "			if err := r.sync(g); err != nil {\n				return err\n			}\n			return j.writeTo(w)\n"
+)
+
+// tableCalls are mutants that break the table of a machine's calls.
+var tableCalls = []Mutant{
+	{
+		Number: "350", Name: "restore-beside-a-snapshot", File: snapshotsFile,
+		Change:   "Restore does not wait for Sync and the functions of Snapshot and Digest. A copy may hold two states mixed.",
+		Expected: rules(TableOfCalls),
+		Old:      "	r.awaitJobs()\n",
+	},
+	{
+		Number: "351", Name: "sync-before-the-function", File: snapshotsFile,
+		Change:   "Sync is called between Snapshot and its function. A machine that holds a lock until then hangs.",
+		Expected: rules(TableOfCalls),
+		Old:      syncAfterFunction,
+		New:      syncBeforeFunction,
+	},
+	{
+		Number: "352", Name: "function-is-not-called", File: gateFile,
+		Change:   "If a snapshot file cannot be created, the function of Snapshot is never called, and keeps its transaction.",
+		Expected: rules(TableOfCalls),
+		Old:      "		release(j.write, why)\n",
+	},
+	{
+		Number: "353", Name: "batch-without-commit", File: "internal/replica/host/runner.go",
+		Change:   "A batch that ends in a snapshot is not committed before Snapshot is called.",
+		Expected: rules(TableOfCalls),
+		Old:      "r.disk == nil || e.Index <= r.diskIndex {",
+		New:      "r.disk == nil || e.Index <= r.diskIndex || t.Save != nil {",
+	},
+}
+
+// tableCallsOfHosts are like tableCalls, for real hosts.
+var tableCallsOfHosts = []Mutant{
+	{
+		Number: "F40", Name: "host-restores-beside-a-snapshot", File: snapshotsFile,
+		Change: "Restore does not wait for Sync and the functions of Snapshot.",
+		Old:    "	r.awaitJobs()\n",
+	},
+	{
+		Number: "F41", Name: "host-syncs-before-the-function", File: snapshotsFile,
+		Change: "Sync is called between Snapshot and its function. A machine that holds a lock until then hangs.",
+		Old:    syncAfterFunction,
+		New:    syncBeforeFunction,
+	},
+	{
+		Number: "F42", Name: "host-copies-twice-at-a-time", File: gateFile,
+		Change: "A backup calls Snapshot while the runner does.",
+		Old:    "	for g.work.copying {",
+		New:    "	for false {",
+	},
+	{
+		Number: "F43", Name: "host-does-not-call-the-function", File: gateFile,
+		Change: "If a snapshot or a backup fails early, the function of Snapshot is never called.",
+		Old:    "		release(j.write, why)\n",
+	},
+}
