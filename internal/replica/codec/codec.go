@@ -106,6 +106,9 @@ func (c Codec[C]) Decode(data []byte, strict bool) (C, error) {
 	return c.format.decode(data, strict)
 }
 
+// SharesData reports whether a decoded command may refer to the data that Decode was given.
+func (c Codec[C]) SharesData() bool { return c.format == nil || c.format.binary }
+
 func (f *format[C]) encode(room int, c C) (data []byte, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {

@@ -1,6 +1,8 @@
 package host
 
 import (
+	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -119,8 +121,15 @@ func (t *Typed[M, C, R]) Failed(f Failure) error {
 	return fmt.Errorf("applying command %.200q at index %d: %v", f.Command, f.Index, f.Reason)
 }
 
+// The entries of one message, or of one read of the log, share an array of a few MiB at most. A machine that keeps a
+// command would hold all of that. So it gets a copy of each command that has less than largeCommand bytes.
+const largeCommand = 1 << 20
+
 // Apply implements AnyMachine.
 func (t *Typed[M, C, R]) Apply(command []byte, strict bool, result any) error {
+	if t.codec.SharesData() && len(command) < largeCommand {
+		command = bytes.Clone(command)
+	}
 	c, err := t.codec.Decode(command, strict)
 	if err != nil {
 		return fmt.Errorf("replica: decoding a command: %w", err)

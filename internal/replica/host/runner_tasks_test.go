@@ -233,3 +233,37 @@ func TestWaitingTasksShareACommit(t *testing.T) {
 		require.NoError(t, c.Err)
 	}
 }
+
+// keepingSum keeps its last command.
+type keepingSum struct {
+	sum
+	kept []byte
+}
+
+func (s *keepingSum) Apply(c []byte) uint64 { s.kept = c; return 0 }
+
+// The entries of a message, or of a read of the log, share one array.
+func TestCommandHasItsOwnMemory(t *testing.T) {
+	array, machine := make([]byte, 1<<10), &keepingSum{}
+	connected(typed(machine), nil).perform(engine.Task{Entries: []*raftpb.Entry{{Index: 1, Data: array[:wire.TagSize+1]}}})
+	require.Len(t, machine.kept, 1)
+	assert.NotSame(t, &array[wire.TagSize], &machine.kept[0])
+}
+
+// The file would have right checksums, but only a part of the state.
+func TestSnapshotThatIgnoresItsInterruptionGetsNoFile(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		files, proceed := testFiles(t), make(chan struct{})
+		r := connected(typed(&snapshottingSum{snapshot: func() (func(io.Writer) error, error) {
+			return func(w io.Writer) error { <-proceed; _, _ = w.Write([]byte("state")); return nil }, nil
+		}}), files)
+		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &engine.Membership{}}})
+		require.True(t, r.Submit(engine.Task{Restore: saveAt(t, files, 9, false)}))
+		close(proceed)
+		r.Run()
+		r.wait()
+		saved, err := files.List("")
+		require.NoError(t, err)
+		assert.Equal(t, []string{files.Name(9, 1)}, saved)
+	})
+}
