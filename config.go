@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"math"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/applylimit"
 )
 
 // None is not the id of any member. It stands for "no member".
@@ -213,6 +215,18 @@ func (c *Config) options() *options {
 	}
 	lastOptions.Store(&o)
 	return &o
+}
+
+func init() {
+	applylimit.Set = func(node any, bytes uint64) {
+		r := node.(*RawNode).raft
+		o := *r.cfg
+		o.MaxCommittedSizePerReady = bytes
+		r.cfg = &o
+		if last := lastOptions.Load(); *last == o {
+			r.cfg = last
+		}
+	}
 }
 
 // silent is the logger for members without a Logger.

@@ -67,6 +67,7 @@ type Host struct {
 	identity  *host.Identity
 	greeter   *wire.Greeter
 	version   Version
+	many      bool // Options.Many
 	dial      func(address string) *Host
 	peers     map[uint64]*peer
 	reader    *bufio.Reader
@@ -117,7 +118,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	}
 	h = &Host{
 		machines: machines, fs: o.FS, log: log, neighbour: idleGroup{Neighbour: o.Neighbour, log: log},
-		members: map[*engine.Group]*Member{}, version: o.Version, dial: o.Dial, peers: map[uint64]*peer{}, listed: o.Peers,
+		members: map[*engine.Group]*Member{}, version: o.Version, dial: o.Dial, peers: map[uint64]*peer{}, listed: o.Peers, many: o.Many,
 	}
 	if h.identity, err = host.OpenIdentity(o.FS, ".", host.IdentityRecord{ID: o.ID, DirID: o.DirID}, log); err != nil {
 		return nil, err
@@ -178,7 +179,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	m.group, err = host.OpenGroup(context.Background(), engine.GroupConfig{
-		Self: h.greeter.Self.ID, ID: o.Group, Log: m.log, Interval: o.SnapshotBytes, Random: o.Random, Logger: quiet, CoreLogger: quiet,
+		Self: h.greeter.Self.ID, ID: o.Group, Log: m.log, Interval: o.SnapshotBytes, Many: h.many, Random: o.Random, Logger: quiet, CoreLogger: quiet,
 	}, files, m.observed)
 	if err != nil {
 		machine.Close()

@@ -53,6 +53,8 @@ type Engine struct {
 	full                        error  // why the log cannot grow, or nil
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
 	anyFull                     bool   // another host has a full disk
+	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
+	borrowers []*Group
 	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
 	nextLogAt uint64
 	out       Output

@@ -148,6 +148,7 @@ func (g *Group) process() error {
 			g.reads.ask(g.rn)
 		}
 		g.askForRound()
+		g.borrowLimit()
 		if !g.rn.HasReady() && !g.campaignIfAlone() {
 			break
 		}
@@ -290,6 +291,7 @@ func (g *Group) end(err error) {
 	}
 	g.err = err
 	g.endSaving()
+	g.returnLimit()
 	g.endCalls(err)
 	g.reads.end(err)
 	g.restores.end(err)

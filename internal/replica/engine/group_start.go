@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"cmp"
 	"log/slog"
 	"math/rand/v2"
 
@@ -20,10 +19,10 @@ type GroupConfig struct {
 	Interval   int64  // bytes of log between two snapshots
 	Persistent bool   // the state machine keeps its state on disk
 	StateAt    uint64 // the index of the last entry that the state on disk includes
-	// Applying limits the bytes of entries that are being applied. 0 means the default.
-	Applying uint64
-	Random   *rand.Rand
-	Runner   Runner
+	// Many is Config.Many of the engine that will run the group.
+	Many   bool
+	Random *rand.Rand
+	Runner Runner
 	// Logger adds the member's id to each line. CoreLogger does not, because package raft adds the id.
 	Logger, CoreLogger *slog.Logger
 }
@@ -31,11 +30,8 @@ type GroupConfig struct {
 // mostUncommitted is enough for the proposals of seven members, each with the largest commands.
 const mostUncommitted = 7 * (mostProposed + wire.MaxCommand)
 
-// These limits bound the memory of a member that catches up.
-const (
-	mostInFlight = 4 << 20 // the bytes that a leader sends a follower before an answer
-	mostApplying = 4 << 20
-)
+// mostInFlight limits the bytes that a leader sends a follower before an answer, and so the memory of a member that catches up.
+const mostInFlight = 4 << 20
 
 // NewGroup makes a member. It does nothing until Engine.Admit is called.
 func NewGroup(cfg GroupConfig) (*Group, error) {
@@ -62,7 +58,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
-		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: cmp.Or(cfg.Applying, mostApplying),
+		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),
 		MaxInflightBytes:   mostInFlight,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})

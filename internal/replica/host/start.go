@@ -1,7 +1,6 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,10 +11,6 @@ import (
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
-
-// maxApplyingPerGroup limits the bytes of entries that each group of a Host applies at a time. This
-// saves memory after a restart, when all groups may have much to apply at once.
-const maxApplyingPerGroup = 4 * reportEvery
 
 // start starts a member of a group from the data of this host. It restores the newest snapshot.
 // The log is applied afterwards.
@@ -54,12 +49,8 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	}
 	ended := make(chan struct{})
 	files.Pace(h.writing, h.sending, ended)
-	applying := uint64(0)
-	if h.many {
-		applying = maxApplyingPerGroup
-	}
 	g, err := OpenGroup(ctx, engine.GroupConfig{
-		Self: h.cfg.ID, ID: id, Log: h.log.Group(id), Interval: h.cfg.SnapshotBytes, Applying: applying,
+		Self: h.cfg.ID, ID: id, Log: h.log.Group(id), Interval: h.cfg.SnapshotBytes, Many: h.many,
 		Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
 		Logger: ofGroup(h.logger, id), CoreLogger: ofGroup(h.cfg.Logger, id),
 	}, files, machine)
@@ -70,7 +61,10 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), slots: NewLimit(MaxCalls), ended: ended, done: make(chan struct{})}
 	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
 	if m.runner = r; r.disk != nil {
-		r.disk.slots, r.disk.plenty = m.slots, int(cmp.Or(applying/2, 1<<20))
+		r.disk.slots, r.disk.plenty = m.slots, 1<<20
+		if h.many {
+			r.disk.plenty = engine.MostApplyingOfMany / 2
+		}
 	}
 	started(m)
 	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
