@@ -211,6 +211,9 @@ func (w *writer) change(b *raftlog.Batch, id uint64) {
 // of the records in the interrupted batch.
 func (w *writer) reopen(fs *memfs.FS) {
 	log := openLog(w.t, fs)
+	if w.log != nil {
+		require.GreaterOrEqual(w.t, log.Stats().Synced, w.log.Stats().Synced, "a crash must not look like an older copy")
+	}
 	w.log = log
 	if w.next == nil {
 		w.next = w.saved // the crash came before the log was created
@@ -257,7 +260,10 @@ func TestPowerFailureAtEveryOperation(t *testing.T) {
 		fs.PowerFailure(rng, float64(number%4)/3)
 		fs.Fault = nil
 		w.reopen(fs)
+		before := w.log.Stats()
 		require.NoError(t, w.step())
+		after := w.log.Stats()
+		require.Equal(t, after.Writes > before.Writes, after.Synced > before.Synced)
 		fs.PowerFailure(nil, 0)
 		w.reopen(fs)
 	}

@@ -326,6 +326,7 @@ func (l *Log) writeFrame(batches []*Batch) error {
 		l.stats.size.Add(f.end - f.size)
 		f.size = f.end
 	}
+	l.noteSynced()
 	for _, b := range all {
 		at = l.publish(b, at)
 	}

@@ -44,6 +44,7 @@ func Open(dir string, opts Options) (*Log, error) {
 		return nil, errors.Join(err, l.files.close(), lock.Close())
 	}
 	l.measure()
+	l.noteSynced()
 	return l, nil
 }
 

@@ -16,10 +16,14 @@ type Stats struct {
 	Waiting time.Duration
 	// Size is the size of the log's files in bytes, without spare files.
 	Size int64
+	// Synced says how far the durable records reach. It grows with each write, and no restart or crash lowers
+	// it. So a value that is lower than an earlier one shows an older copy of the log. It is no size.
+	Synced uint64
 }
 
 type stats struct {
 	writes, bytes atomic.Uint64
+	synced        atomic.Uint64
 	time, size    atomic.Int64
 	begun         atomic.Pointer[time.Time] // when the current write began, or nil
 }
@@ -44,12 +48,21 @@ func (l *Log) measure() {
 	l.stats.size.Store(size)
 }
 
+// noteSynced updates Stats.Synced. All frames of the current file must be durable.
+func (l *Log) noteSynced() {
+	f := l.files.current()
+	l.stats.synced.Store(uint64(f.number)<<32 | uint64(f.end))
+}
+
 // stop resets Stats.Waiting to 0, without counting a write.
 func (s *stats) stop() { s.begun.Store(nil) }
 
 // Stats returns the current counters. It does not wait for a write.
 func (l *Log) Stats() Stats {
-	s := Stats{Writes: l.stats.writes.Load(), Bytes: l.stats.bytes.Load(), Time: time.Duration(l.stats.time.Load()), Size: l.stats.size.Load()}
+	s := Stats{
+		Writes: l.stats.writes.Load(), Bytes: l.stats.bytes.Load(), Time: time.Duration(l.stats.time.Load()),
+		Size: l.stats.size.Load(), Synced: l.stats.synced.Load(),
+	}
 	if begun := l.stats.begun.Load(); begun != nil {
 		s.Waiting = time.Since(*begun)
 	}
