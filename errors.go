@@ -199,3 +199,13 @@ func (e *DataLossError) Error() string {
 
 // Is matches ErrDataLoss.
 func (e *DataLossError) Is(target error) bool { return target == ErrDataLoss }
+
+// contradiction is a DataLossError with other advice, because this member may be the one that is intact.
+type contradiction struct{ loss *DataLossError }
+
+func (c contradiction) Error() string {
+	return fmt.Sprintf("%v: %s; two histories exist, and either may hold answered commands: keep the data of all members until you have chosen one",
+		ErrDataLoss, c.loss.Reason)
+}
+
+func (c contradiction) Unwrap() error { return c.loss }

@@ -141,13 +141,11 @@ func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
 			var log logText
 			c := newCluster(t, 3, log.collects)
 			c.add(3, 1)
-			c.stop(3)
+			time.Sleep(time.Second) // the copy lacks no write, so it does not end by itself
 			files, err := c.Disk(3).List(filepath.Join(c.Dir(3), "log"))
 			require.NoError(t, err)
 			copyFiles(t, c.Disk(3), c.Disk(9), c.Dir(3), c.Dir(9), "identity.json")
 			copyFiles(t, c.Disk(3), c.Disk(9), filepath.Join(c.Dir(3), "log"), filepath.Join(c.Dir(9), "log"), files...)
-			c.Start(3)
-			c.add(3, 2)
 			var twin *counterMember
 			require.NoError(t, c.Run(9, func(cfg replica.Config) (_ io.Closer, err error) {
 				cfg.ID, cfg.Members = 3, map[uint64]string{1: c.Address(1), 2: c.Address(2), 3: address}
@@ -158,9 +156,11 @@ func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
 			err = twin.Read(within(t, 3*time.Second), func(Counters) {})
 			require.ErrorContains(t, err, "two processes run as member 3, with copies of one directory: keep the one at member-3")
 			assert.NotContains(t, err.Error(), "Move")
-			c.add(3, 3)
+			c.add(3, 2)
 			c.stop(3)
 			require.Error(t, twin.Read(within(t, time.Minute), func(Counters) {}), "the copy has taken over")
+			c.Kill(9)
+			delete(c.running, 9)
 			assert.NotContains(t, log.String(), "Move")
 		})
 	}

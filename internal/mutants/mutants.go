@@ -90,7 +90,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		tablePrograms, tablePeers, tableEpochs, tableCalls, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tablePrograms, tablePeers, tableLosses, tableEpochs, tableCalls, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.

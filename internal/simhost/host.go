@@ -22,6 +22,8 @@ type Options struct {
 	ID uint64
 	// DirID is the directory id that the host gets if its disk is empty.
 	DirID string
+	// Run must be new for each start.
+	Run string
 	// Address is where the host says that it listens.
 	Address string
 	// Peers is replica.Config.Peers, sorted. The host then runs one group, whose Members name only itself.
@@ -65,13 +67,14 @@ type Host struct {
 	log       *raftlog.Log
 	placement *host.Placement
 	identity  *host.Identity
+	witness   *host.Witness
 	greeter   *wire.Greeter
 	version   Version
 	many      bool // Options.Many
 	dial      func(address string) *Host
 	peers     map[uint64]*peer
 	reader    *bufio.Reader
-	atTick    []func() // the ends of the effects SaveDirs and Identify, which wait for the next tick
+	atTick    []func() // the ends of the effects SaveDirs, StoreLoss and Identify, which wait for the next tick
 	listed    []string // Options.Peers
 	workers   []*worker
 	load      engine.Load // shared by all workers
@@ -124,8 +127,17 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 		return nil, err
 	}
 	h.greeter = &wire.Greeter{Self: wire.Remote{ID: o.ID, DirID: h.identity.Get().DirID, Priority: o.Priority, Address: o.Address}, DirOf: h.identity.DirOf, Peers: len(o.Peers) > 0}
+	if h.witness, err = host.OpenWitness(h.identity); err != nil {
+		return nil, err
+	}
+	if err := h.identity.Get().CheckHost(); err != nil {
+		return nil, err
+	}
+	var synced func() uint64
 	if o.Version != Earlier {
-		h.greeter.Self.Features = wire.AllFeatures
+		h.greeter.Self.Features, h.greeter.Run = wire.AllFeatures, o.Run
+		h.greeter.Extents = h.witness.Extents(log, func(proof error) { h.event(func(e *engine.Engine) { e.WentBack(proof) }) })
+		synced = h.greeter.Extents.Synced
 	}
 	if err := h.neighbour.check(); err != nil {
 		return nil, err
@@ -136,7 +148,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	workers := max(o.Workers, 1)
 	for i := range workers {
 		e := engine.New(engine.Config{
-			Self: h.greeter.Self, Dirs: h.identity.DirOf, Rests: o.Rests, Many: o.Many, Worker: uint64(i), Workers: uint64(workers), Load: &h.load,
+			Self: h.greeter.Self, Dirs: h.identity.DirOf, Synced: synced, Rests: o.Rests, Many: o.Many, Worker: uint64(i), Workers: uint64(workers), Load: &h.load,
 			VerifyTicks:   o.VerifyTicks,
 			MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 			LeastRetained: 1, // so that the few simulated commands reach the limit
@@ -162,7 +174,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 		}
 	}()
 	w := h.worker(o.Group)
-	if err := errors.Join(h.placement.CheckSettled(o.Group, &w.refused), h.placement.CheckKnown(o.Group)); err != nil {
+	if err := errors.Join(h.placement.CheckSettled(o.Group, &w.refused), h.placement.CheckKnown(o.Group), h.identity.Get().CheckGroup(o.Group)); err != nil {
 		return nil, err
 	}
 	files, err := snapshot.OpenDir(h.fs, snapshot.Path(".", o.Group), o.Group)
@@ -245,7 +257,13 @@ func (h *Host) Tick() {
 		h.waited, h.measured = 0, 0
 	}
 	h.watchRoom()
+	if h.ticks%host.WitnessTicks == 0 {
+		_ = h.witness.Save() // the next attempt follows
+	}
 }
+
+// Synced returns how far the synced data of this host reach.
+func (h *Host) Synced() uint64 { return h.log.Stats().Synced }
 
 // watchRoom does the same as Host.watchRoom.
 func (h *Host) watchRoom() {
@@ -309,6 +327,13 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		h.atTick = append(h.atTick, func() {
 			err := h.identity.Note(e.Dirs)
 			w.event(func(en *engine.Engine) { en.DirsSaved(e.Dirs, err) })
+		})
+	case engine.Witnessed:
+		h.witness.Note(e.Host, e.Extent)
+	case engine.StoreLoss:
+		h.atTick = append(h.atTick, func() {
+			err := h.identity.StoreLoss(e)
+			w.event(func(en *engine.Engine) { en.LossStored(e, err) })
 		})
 	case engine.Identify:
 		h.identify(e.Address)

@@ -255,6 +255,12 @@ func (m *Member) View() View {
 	return v
 }
 
+// Vote returns the durable term of this member, and whom it has voted for in that term, or 0.
+func (m *Member) Vote() (term, vote uint64) {
+	hs, _, _ := m.log.InitialState() // an error ends the member
+	return hs.GetTerm(), hs.GetVote()
+}
+
 // Wanted returns the snapshot that this member wants to receive, or nil.
 func (m *Member) Wanted() *Snapshot {
 	w := m.wanted

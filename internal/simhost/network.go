@@ -112,7 +112,7 @@ func (h *Host) connect(id uint64, address string, claimed bool) *link {
 	if answer.OtherDir {
 		h.event(func(e *engine.Engine) { e.Refused(id, address, errors.New(answer.Refused)) })
 	}
-	if answer.Refused != "" {
+	if answer.Refused != "" || h.greeter.CheckAnswer(id, &answer) != nil {
 		return nil
 	}
 	there := h.greeter.Answerer(id, &answer)

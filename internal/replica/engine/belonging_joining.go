@@ -47,6 +47,8 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 	switch {
 	case err != nil:
 		e.Remove(g, err)
+	case e.losses.stored:
+		e.end(g, e.losses.host)
 	case record != nil && record.Refused != "":
 		e.Remove(g, record.refusal())
 	case record != nil:

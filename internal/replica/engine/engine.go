@@ -27,8 +27,9 @@ type Engine struct {
 	neighbours []*neighbour
 	// regrouped is set when groups or their members change. forgetNeighbours then checks again which
 	// hosts share a group with this one.
-	regrouped bool
-	neighbour map[uint64]*neighbour // the neighbours by id
+	regrouped    bool
+	newNeighbour bool                  // a neighbour has had no sign of life yet
+	neighbour    map[uint64]*neighbour // the neighbours by id
 	// many is set on a Host, whose engines balance leadership with other hosts (leader_balance.go).
 	many bool
 	// dialable reports whether other hosts can connect to an address.
@@ -40,6 +41,8 @@ type Engine struct {
 	// priorities holds the Config.Priority of each host.
 	priorities map[uint64]int
 	remotes    remotes
+	extents    extents
+	losses     losses
 	dirty      []*Group
 	receivers  []*Group // in Engine.deliver: the group of each frame, or nil
 	// memberships lets groups with the same members share one copy of the list.
@@ -70,6 +73,8 @@ type Config struct {
 	Self wire.Remote
 	// Dirs returns the durable directory id of another host, or "".
 	Dirs func(host uint64) string
+	// Synced returns how far the synced data of this host reach. If it is nil, the engine ignores extents.
+	Synced func() uint64
 	// Dialable reports whether other hosts can connect to an address. If it is nil, they always can.
 	Dialable func(address string) bool
 	// Contact describes the connections to a host. It changes only the texts of errors and log lines,
@@ -99,6 +104,8 @@ func New(cfg Config) *Engine {
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks, tickLength: cfg.Tick, warnings: cfg.Warnings,
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
+		losses:  losses{groups: map[*Group]error{}},
+		extents: extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
 	}
 	e.stalledSnapshots = e.snapshots
@@ -145,6 +152,11 @@ func (e *Engine) Step(in *Input) *Output {
 		g.settle()
 	}
 	e.dirty = reuse.Emptied(e.dirty)
+	if e.newNeighbour {
+		e.sayAlive() // connects at once, because a restarted member waits for that
+	} else if e.extents.due(e.now) {
+		e.tellExtent()
+	}
 	return &e.out
 }
 
@@ -206,7 +218,9 @@ func (e *Engine) deliver(frames []wire.Frame) {
 			(*next).prefetchNode()
 		}
 		f := &frames[i]
-		if e.alive(f); g != nil && f.Kind != wire.FrameAlive {
+		if e.alive(f); f.Kind == wire.FrameExtent {
+			e.toldExtent(f)
+		} else if g != nil && f.Kind != wire.FrameAlive && e.losses.of(g) == nil {
 			g.received(f)
 			e.touch(g)
 		}
@@ -246,11 +260,19 @@ func (e *Engine) add(g *Group) {
 	e.touch(g)
 }
 
-// Remove ends a group, and finishes its calls with err.
+// Remove ends a group, and finishes its calls with err. If that is a loss of data, the group only halts, and
+// ends when the loss is stored (losses.go).
 func (e *Engine) Remove(g *Group, err error) {
-	if e.groups[g.id] != g {
-		return
+	switch {
+	case e.groups[g.id] != g:
+	case mustBeStored(g, err):
+		e.halt(g, ExplainLoss("member", err))
+	default:
+		e.end(g, cmp.Or(e.losses.of(g), err))
 	}
+}
+
+func (e *Engine) end(g *Group, err error) {
 	e.regrouped = true
 	delete(e.groups, g.id)
 	e.order = slices.DeleteFunc(e.order, func(other *Group) bool { return other == g })

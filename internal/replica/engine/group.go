@@ -121,7 +121,7 @@ func (g *Group) begin(c *Call) {
 
 // settle handles all pending Readys and calls. Then it decides when the group needs its next tick.
 func (g *Group) settle() {
-	if g.err != nil || !g.belonging.started {
+	if g.err != nil || !g.belonging.started || g.engine.losses.of(g) != nil {
 		return
 	}
 	if err := g.process(); err != nil {
@@ -229,6 +229,9 @@ func (g *Group) acknowledge() error {
 }
 
 func (g *Group) tick() {
+	if g.engine.losses.of(g) != nil {
+		return
+	}
 	// periodic is true once every ElectionTicks ticks.
 	periodic := g.engine.now%ElectionTicks == 0
 	if g.belonging.joining != nil && periodic {

@@ -114,6 +114,8 @@ func (g *Group) handle(f *wire.Frame) {
 func (g *Group) step(f *wire.Frame) {
 	m := f.Message
 	switch {
+	case isOfElection(m) && g.awaitsWitnesses():
+		return
 	case m.Type == raftpb.MsgSnap && !g.haveSnapshot(f):
 		return
 	case m.Type == raftpb.MsgApp && !g.storable(m):

@@ -57,7 +57,7 @@ func (g *Group) tickLeader(periodic bool) {
 	if periodic {
 		g.leader.committedBefore = g.rn.BasicStatus().Commit
 	}
-	if g.leader.campaignAt != 0 && g.engine.now >= g.leader.campaignAt {
+	if g.leader.campaignAt != 0 && g.engine.now >= g.leader.campaignAt && !g.awaitsWitnesses() {
 		g.leader.campaignAt = 0
 		_ = g.rn.Campaign() // a refusal does no harm: another member may lead already
 	}
@@ -75,7 +75,7 @@ func (g *Group) campaignIfFirst(voters []uint64) {
 // campaignIfAlone makes the only voter campaign without a timeout. It reports whether it has done so.
 func (g *Group) campaignIfAlone() bool {
 	conf := g.members.Conf
-	if g.leader.id != raft.None || len(conf.GetVoters()) != 1 || len(conf.GetVotersOutgoing()) > 0 || !g.votes() {
+	if g.leader.id != raft.None || len(conf.GetVoters()) != 1 || len(conf.GetVotersOutgoing()) > 0 || !g.votes() || g.awaitsWitnesses() {
 		return false
 	}
 	return g.rn.BasicStatus().RaftState == raft.StateFollower && g.rn.Campaign() == nil // refused until all changes are applied

@@ -107,7 +107,7 @@ func (e *Engine) watch(id uint64) *neighbour {
 	if n == nil && id != e.self {
 		n = &neighbour{id: id, heard: e.now, shares: true}
 		e.neighbour[id], e.neighbours = n, append(e.neighbours, n)
-		e.regrouped = true
+		e.regrouped, e.newNeighbour = true, true
 	}
 	return n
 }
@@ -115,9 +115,11 @@ func (e *Engine) watch(id uint64) *neighbour {
 // sayAlive sends a sign of life to all neighbours. An engine without groups sends none. Its groups
 // may have ended because the log has failed, and the other hosts learn of that from the silence.
 func (e *Engine) sayAlive() {
+	e.newNeighbour = false
 	if len(e.groups) == 0 {
 		return
 	}
+	e.tellExtent()
 	own, full := e.load.get(), oneIf(e.full != nil)*aliveFull
 	for _, n := range e.neighbours {
 		buf := e.out.Frames.to(wire.Route{Host: n.id})

@@ -121,6 +121,16 @@ type (
 	Identify struct{ Address string }
 	// SaveDirs: store the directory ids of these hosts, then call Engine.DirsSaved.
 	SaveDirs struct{ Dirs map[uint64]string }
+	// Witnessed: remember how far the synced data of a host reach.
+	Witnessed struct {
+		Host   uint64
+		Extent wire.Extent
+	}
+	// StoreLoss: store that a group must not run again, then call Engine.LossStored. Without a Group, no group may.
+	StoreLoss struct {
+		Group *Group
+		Why   error
+	}
 	// FetchSnapshot: copy a snapshot file from a host, then call Engine.Fetched.
 	FetchSnapshot struct {
 		Group   *Group
@@ -144,6 +154,8 @@ func (ViewChanged) isEffect()   {}
 func (HostsNamed) isEffect()    {}
 func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
+func (Witnessed) isEffect()     {}
+func (StoreLoss) isEffect()     {}
 func (FetchSnapshot) isEffect() {}
 func (DropSnapshots) isEffect() {}
 func (GroupEnded) isEffect()    {}

@@ -22,6 +22,7 @@ func (h *Host) connect(l net.Listener) {
 		Self:     wire.Remote{ID: cfg.ID, DirID: h.identity.Get().DirID, Features: wire.AllFeatures, Priority: cfg.Priority, Address: cfg.Members[cfg.ID]},
 		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(), Peers: cfg.hasPeers(),
 	}
+	h.greeter.Extents = h.witness.Extents(h.log, h.wentBack)
 	h.transport = transport.New(h.ctx, transport.Config{
 		Greeter: h.greeter, Listener: l, Dial: cfg.Dial, TLS: cfg.TLS, VerifyMember: cfg.VerifyMember, Logger: h.logger,
 		Usable: func(address string) bool { return cfg.checkAddress(address) == "" }, Dialable: cfg.isDialable,

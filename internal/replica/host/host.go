@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -29,6 +31,8 @@ type Host struct {
 	cancel context.CancelFunc
 
 	identity  *Identity
+	witness   *Witness
+	witnessed chan struct{} // receives a signal when the witness has something new to store
 	log       *raftlog.Log
 	writer    *raftlog.Writer
 	workers   []*worker
@@ -117,6 +121,10 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
 	}
+	witness, err := OpenWitness(me)
+	if err = cmp.Or(me.Get().CheckHost(), err); err != nil {
+		return nil, errors.Join(err, log.Close())
+	}
 	placed, err := OpenPlacement(log, files, cfg.Dir)
 	if err != nil {
 		return nil, errors.Join(err, log.Close())
@@ -127,7 +135,7 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	}
 	h = &Host{
 		cfg: cfg, logger: cfg.Logger.With("member", cfg.ID), log: log, writer: raftlog.NewWriter(log), groups: map[uint64]*Member{}, placement: placed, endings: map[uint64]error{}, maybeFull: make(chan struct{}, 1),
-		identity: me, lines: lines, Syncs: syncs,
+		identity: me, witness: witness, witnessed: make(chan struct{}, 1), lines: lines, Syncs: syncs,
 	}
 	h.many, h.receiving = many, make(chan struct{}, mostReceived)
 	h.started, h.needsTicks = time.Now(), make(chan struct{}, 1)
@@ -153,6 +161,7 @@ func (h *Host) run() {
 	h.running.Go(h.transport.Run)
 	h.running.Go(h.tick)
 	h.running.Go(h.watchRoom)
+	h.running.Go(h.saveWitness)
 	if h.cfg.TLS != nil {
 		h.running.Go(h.watchCertificate)
 	}
@@ -194,6 +203,11 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 		h.transport.Identify(e.Address)
 	case engine.SaveDirs:
 		h.running.Go(func() { h.saveDirs(w, e.Dirs) })
+	case engine.Witnessed:
+		h.witness.Note(e.Host, e.Extent)
+		notify.Send(h.witnessed)
+	case engine.StoreLoss:
+		h.storeLoss(w, e)
 	case engine.FetchSnapshot:
 		h.fetch(w, e)
 	case engine.DropSnapshots:

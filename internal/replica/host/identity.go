@@ -47,6 +47,7 @@ type IdentityRecord struct {
 	Founders map[uint64]string `json:",omitempty"`
 	// DirIDs are the directory ids of the other members, as far as this one knows them.
 	DirIDs map[uint64]string `json:"Lives"`
+	Losses
 }
 
 // OpenIdentity reads the identity of a member. If the directory has none, OpenIdentity stores the

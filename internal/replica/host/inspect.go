@@ -28,6 +28,9 @@ func Inspect(dir string) (all []GroupStatus, err error) {
 
 func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	s := engine.Status{ID: me.Get().ID}
+	if err := me.Get().of(log.ID()); err != nil {
+		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
+	}
 	hs, _, err := log.InitialState()
 	if err != nil {
 		return s, err

@@ -132,7 +132,13 @@ func recoverGroup(me *Identity, log *raftlog.Log, number uint64, alone bool) (*R
 	if err != nil {
 		return nil, err
 	}
-	return result, log.Write(&b)
+	if err := log.Write(&b); err != nil {
+		return nil, err
+	}
+	if me.Get().of(number) != nil { // last, so that a crash cannot let it vote in its former cluster
+		err = me.update(func(r *IdentityRecord) { r.forgive(number, alone) })
+	}
+	return result, err
 }
 
 // readPiece limits the bytes of entries that lastMembership holds at a time.

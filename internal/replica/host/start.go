@@ -35,6 +35,9 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	if err := errors.Join(h.placement.CheckSettled(id, &h.worker(id).refused), h.placement.CheckKnown(id)); err != nil {
 		return nil, err
 	}
+	if err := h.identity.Get().CheckGroup(id); err != nil {
+		return nil, err
+	}
 	if last, err := h.log.Group(id).LastIndex(); err != nil {
 		return nil, engine.ExplainLoss("member", err)
 	} else if problem := h.cfg.checkFounders(members, how.Join); last == 0 && problem != "" {

@@ -80,6 +80,9 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 			return nil, nil, err
 		}
 	}
+	if err := d.CheckAnswer(to, answer); err != nil {
+		return nil, nil, err
+	}
 	return answer, conn, nil
 }
 

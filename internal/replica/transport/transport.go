@@ -169,13 +169,14 @@ func (t *Transport) Contact(id uint64) engine.Contact {
 }
 
 // Verify is called when directory ids were stored. It ends connections that lead to other directories,
-// and uses the addresses in earlier greetings from these directories.
+// and now believes the earlier greetings from these directories.
 func (t *Transport) Verify() {
 	for _, p := range *t.peers.Load() {
 		p.verify()
 	}
 	for _, g := range t.listener.greetings() {
-		if g.Lane == wire.LaneControl { // a connection of another lane may be left over from an earlier address
+		_ = t.cfg.Greeter.CheckGreeting(g) // the greeter tells the host, which then ends
+		if g.Lane == wire.LaneControl {    // a connection of another lane may be left over from an earlier address
 			t.announce(g)
 		}
 	}

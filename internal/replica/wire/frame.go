@@ -139,6 +139,10 @@ const (
 	// FrameOrphaned: the process of the sender's leader has ended. Numbers: the term, and the term and index of
 	// the sender's last entry.
 	FrameOrphaned
+	// FrameExtent belongs to no group. Numbers: how far the synced data of the sender reach (extent.go).
+	FrameExtent
+	// FrameRecovered: the sender has left the cluster of the receiver by Recover, and goes on as another one.
+	FrameRecovered
 	// LastFrameKind is the last kind that this version knows.
 	LastFrameKind = FrameOrphaned
 

@@ -103,7 +103,9 @@ type Greeting struct {
 	// Run is Greeter.Run. Earlier versions leave it out.
 	Run string `json:",omitempty"`
 	// ToDirID is the directory id that the sender has stored for the receiver, if any.
-	ToDirID  string    `json:"ToLife,omitempty"`
+	ToDirID string `json:"ToLife,omitempty"`
+	// Heard is the most that the sender has heard of that directory (extent.go).
+	Heard    Extent    `json:",omitzero"`
 	Features []string  `json:",omitempty"`
 	Settings *Settings `json:",omitempty"`
 	// Priority is Config.Priority.
@@ -125,6 +127,8 @@ type Answer struct {
 	// connects. Both serve to explain mistakes, and may be empty.
 	Run     string `json:",omitempty"`
 	KnownAs string `json:",omitempty"`
+	// Heard is the most that the answering host has heard of the directory in the greeting (extent.go).
+	Heard Extent `json:",omitzero"`
 
 	Refused string `json:",omitempty"`
 	// OtherDir: the connection is refused, because the answering host has stored a different
@@ -203,6 +207,8 @@ type Greeter struct {
 	DirOf func(host uint64) string
 	// Peers is set with Config.Peers. This host may then have taken the address of a member that has lost its disk.
 	Peers bool
+	// Extents is nil if the host neither notices older copies of directories, nor helps others to.
+	Extents *Extents
 }
 
 // ForPredecessor reports whether a greeting seems to be meant for a member that had this address before.
@@ -212,17 +218,18 @@ func (h *Greeter) ForPredecessor(g *Greeting) bool { return h.Peers && g.To != 0
 func (h *Greeter) Greet(to uint64, g Greeting) *Greeting {
 	g.Version, g.From, g.To, g.DirID, g.Address, g.Priority = ProtocolVersion, h.Self.ID, to, h.Self.DirID, h.Self.Address, h.Self.Priority
 	g.ToDirID, g.Features, g.Settings, g.Run = h.DirOf(to), h.Self.Features.Names(), &h.Settings, h.Run
+	g.Heard = h.heardOf(to)
 	return &g
 }
 
 // Sender describes the host that has sent a greeting.
 func (h *Greeter) Sender(g *Greeting) *Remote {
-	return &Remote{ID: g.From, DirID: g.DirID, Features: h.Self.Features.shared(g.Features), Priority: g.Priority, Address: g.Address}
+	return &Remote{ID: g.From, DirID: g.DirID, Features: h.Self.Features.shared(g.Features), Priority: g.Priority, Address: g.Address, Run: g.Run}
 }
 
 // Answerer describes the host that has answered a greeting.
 func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
-	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features)}
+	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features), Run: a.Run}
 }
 
 // OtherDirText ends the refusal of a host whose id belongs to another directory, or was expelled by a recovery.
@@ -249,10 +256,15 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		a.Refused, a.OtherDir = fmt.Sprintf("member %d %s", g.From, OtherDirText), true
 		mistaken = nil // this host knows the real member with that id
 	}
-	if a.Refused == "" {
-		a.DirID, a.Run = h.Self.DirID, h.Run
+	if a.Refused != "" {
+		return a, mistaken
 	}
-	return a, mistaken
+	if err := h.CheckGreeting(g); err != nil {
+		a.Refused = err.Error()
+		return a, nil
+	}
+	a.DirID, a.Run, a.Heard = h.Self.DirID, h.Run, h.heardOf(g.From)
+	return a, nil
 }
 
 // refuse returns why a greeting is not valid on this host, or "".
@@ -286,6 +298,7 @@ type Remote struct {
 	Features Features // those that both hosts know
 	Priority int
 	Address  string // where its greeting says that it listens
+	Run      string // its Greeter.Run, or ""
 }
 
 // IsNot reports whether the host is known to have another directory than this stored one.

@@ -33,6 +33,10 @@ func (r *machineRun) performEvent(e machineEvent) {
 		r.wipe(h, e.length)
 	case eventDamage:
 		r.damage(h, e.other, e.length)
+	case eventImage:
+		r.takeImage(h, e.length)
+	case eventRevert:
+		r.revert(h, e.other, e.length)
 	case eventUpgrade:
 		r.upgrade(h, e.length)
 	case eventCut:

@@ -29,6 +29,7 @@ type machineHost struct {
 	incoming  []*machineLink // the frames on their way to this host
 	fs        *memfs.FS
 	neighbour simhost.Neighbour
+	image     *image // the latest copy of the disk, or nil
 	// powerIn is the number of disk operations until the power fails, or -1 if it does not fail.
 	powerIn int
 	off     bool // the power has failed
@@ -98,7 +99,8 @@ func (r *machineRun) start(h *machineHost) {
 func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 	o := simhost.Options{
 		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
-		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
+		Run: fmt.Sprint(h.lives),
+		FS:  h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {
 				to.active = true

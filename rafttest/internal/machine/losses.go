@@ -44,9 +44,12 @@ func (r *machineRun) mayLose(h *machineHost) bool {
 
 // wipe gives a host an empty disk. It starts again with the same id.
 func (r *machineRun) wipe(h *machineHost, down int) {
-	if !r.mayLose(h) {
-		return
+	if r.mayLose(h) {
+		r.lose(h, down)
 	}
+}
+
+func (r *machineRun) lose(h *machineHost, down int) {
 	for _, m := range h.members {
 		noise := r.plan.noise(h.id, m.group.id, 14)
 		l := &loss{begun: m.begun, alone: m.founder && len(m.group.founders) == 1 && noise%3 > 0, givenUp: m.gone || m.removed}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"os"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/simhost"
 	"github.com/raft/raft/replica"
 )
@@ -159,6 +160,8 @@ func (r *machineRun) checkEnded(m *machineMember) {
 		m.gone = true
 	case errors.Is(err, replica.ErrIdentity) && m.lost != nil:
 		r.refused(m)
+	case errors.Is(err, raft.ErrDataLoss) && m.host.image.runs():
+		m.startAt = noTimeout
 	case !errors.Is(err, replica.ErrClosed) || !m.stopped:
 		r.fail(Recovers, "%v has ended: %v", m, err)
 	}

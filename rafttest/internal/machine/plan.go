@@ -92,6 +92,7 @@ func newPlan(seed uint64) *machinePlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
+	defer p.addImages()
 	defer p.addPrograms()
 	if p.noise(20)%25 == 0 {
 		return newLonePlan(p, rng)
@@ -348,7 +349,7 @@ func parsePlan(text string) (*machinePlan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rafttest: a line of the schedule is %q: %w", line, err)
 		}
-		if known := slices.Concat(eventKinds, programKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, programKinds, imageKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: the schedule has the unknown event %q; known are %v", e.what, known)
 		}
 		p.events = append(p.events, e)
@@ -359,7 +360,7 @@ func parsePlan(text string) (*machinePlan, error) {
 // lossless reports whether the plan's faults only cause delays. If so, every client must get a result.
 func (p *machinePlan) lossless() bool {
 	return !p.earlier && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign,
-		eventObserver, eventDemote, eventPromote)
+		eventObserver, eventDemote, eventPromote, eventImage)
 }
 
 // has reports whether the plan has an event of one of these kinds.

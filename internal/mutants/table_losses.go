@@ -1,0 +1,33 @@
+package mutants
+
+// tableLosses are mutants of the rules that notice an older copy of a directory.
+var tableLosses = []Mutant{
+	{
+		Number: "210a", Name: "restarted-member-votes-at-once", File: "internal/replica/engine/extents.go",
+		Change:   "A restarted member votes before it has heard the others. An older copy of a directory helps to elect a leader.",
+		Expected: rules(OneHistory),
+		Old:      "		if !e.hasCompared(id) {",
+		New:      "		if !e.hasCompared(id) && false {",
+	},
+	{
+		Number: "210b", Name: "witness-forgets-at-a-restart", File: "internal/replica/host/witness.go",
+		Change:   "A host does not read what it has heard of the others in earlier runs.",
+		Expected: rules(Recovery, OneHistory),
+		Old:      "	w.decode(data)\n",
+		New:      "	w.decode(data[:0])\n",
+	},
+	{
+		Number: "210c", Name: "loss-is-not-stored", File: "internal/replica/host/losses.go",
+		Change:   "A member that has ended on an older copy starts again.",
+		Expected: rules(OneHistory),
+		Old:      "r.Older, r.Recovered = e.Why.Error(), nil",
+		New:      "r.Recovered = nil",
+	},
+	{
+		Number: "210d", Name: "extent-beyond-the-sync", File: "internal/replica/engine/extents.go",
+		Change:   "A host tells of more than it has synced, so a crash looks like an older copy.",
+		Expected: rules(Recovery),
+		Old:      "wire.Numbers{x.told})",
+		New:      "wire.Numbers{x.told + 1})",
+	},
+}

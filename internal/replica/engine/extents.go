@@ -1,0 +1,76 @@
+package engine
+
+import (
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
+)
+
+// Hosts tell each other how far their synced data reach, and compare that when they connect (extent.go in package
+// wire). This file does the telling, and keeps a restarted member out of elections until it has been compared.
+
+// extents is what an engine has told and heard.
+type extents struct {
+	synced func() uint64 // Config.Synced, or nil
+	// told is the last extent that was sent. The next one may follow at the tick dueAt.
+	told, dueAt uint64
+	heard       map[uint64]uint64 // the most that each host has told
+}
+
+// due reports whether the neighbours should hear of new writes now. That happens at most once a tick.
+func (x *extents) due(now uint64) bool {
+	return now >= x.dueAt && x.synced != nil && x.synced() > x.told
+}
+
+// tellExtent sends all neighbours a FrameExtent.
+func (e *Engine) tellExtent() {
+	x := &e.extents
+	if x.synced == nil || len(e.groups) == 0 || e.losses.host != nil {
+		return
+	}
+	x.told, x.dueAt = x.synced(), e.now+1
+	for _, n := range e.neighbours {
+		buf := e.out.Frames.to(wire.Route{Host: n.id})
+		*buf = wire.AppendNumbers(*buf, wire.Target{}, wire.FrameExtent, wire.Numbers{x.told})
+	}
+}
+
+// toldExtent handles a FrameExtent. It believes only the process that answers the connections of this host. Otherwise
+// a copy that was started by mistake could make the real member look outdated.
+func (e *Engine) toldExtent(f *wire.Frame) {
+	there := e.remotes.dialed[f.From]
+	if e.extents.synced == nil || !f.Known || there == nil || there.Run != f.Remote.Run || f.Numbers[0] <= e.extents.heard[f.From] {
+		return
+	}
+	e.extents.heard[f.From] = f.Numbers[0]
+	e.out.Effects = append(e.out.Effects, Witnessed{Host: f.From, Extent: f.Extent()})
+}
+
+// hasCompared reports whether this host has had a connection with a member since its start.
+func (e *Engine) hasCompared(id uint64) bool {
+	_, greeted := e.remotes.features[id]
+	there := e.remotes.dialed[id]
+	return greeted || there != nil && !there.IsNot(e.dirOf(id))
+}
+
+// awaitsWitnesses reports whether this member must neither vote nor campaign yet, because it may run on an older copy
+// of its directory. That lasts until it has heard all members in its log, but at most an election timeout.
+func (g *Group) awaitsWitnesses() bool {
+	e, stored := g.engine, g.applying.replayed.last
+	if e.now >= g.belonging.beganAt+ElectionTicks || stored == 0 || e.extents.synced == nil {
+		return false
+	}
+	if len(g.members.Addresses) == 0 || g.applying.index < min(stored, g.rn.BasicStatus().Commit) {
+		return true // it does not know all members yet
+	}
+	for id := range g.members.Addresses {
+		if !e.hasCompared(id) {
+			return true
+		}
+	}
+	return false
+}
+
+// isOfElection reports whether a message can make its receiver vote or lead.
+func isOfElection(m *raftpb.Message) bool {
+	return m.Type == raftpb.MsgPreVote || m.Type == raftpb.MsgVote || m.Type == raftpb.MsgPreVoteResp || m.Type == raftpb.MsgTimeoutNow
+}

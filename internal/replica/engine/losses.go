@@ -1,0 +1,81 @@
+package engine
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/raft/raft"
+)
+
+// A member that finds its data wrong halts at once: it takes no frames and no ticks, and its calls wait. It ends
+// only when the host has stored the loss, because a program may exit at the first error that it sees.
+
+// losses are the reasons for which members of an engine have halted.
+type losses struct {
+	host   error            // all members have halted
+	stored bool             // the host has tried to store that reason
+	groups map[*Group]error // the members whose own loss is being stored
+}
+
+// of returns why a member has halted, or nil.
+func (l *losses) of(g *Group) error {
+	if len(l.groups) == 0 {
+		return l.host
+	}
+	return cmp.Or(l.groups[g], l.host)
+}
+
+// mustBeStored reports whether an error is a loss of data that a restart could forget. The log itself stores
+// that a group is damaged.
+func mustBeStored(g *Group, err error) bool {
+	return errors.Is(err, raft.ErrDataLoss) && g.log.Err() == nil
+}
+
+func (e *Engine) halt(g *Group, why error) {
+	if e.losses.of(g) == nil {
+		e.losses.groups[g] = why
+		e.out.Effects = append(e.out.Effects, StoreLoss{Group: g, Why: why})
+	}
+}
+
+// WentBack halts all members, because the directory of this host is an older copy.
+func (e *Engine) WentBack(proof error) {
+	if e.losses.host == nil {
+		e.losses.host = fmt.Errorf("%w: %w, so it may have forgotten votes and commands. %s", raft.ErrDataLoss, proof, olderAdvice)
+		e.out.Effects = append(e.out.Effects, StoreLoss{Why: e.losses.host})
+	}
+}
+
+// LossStored handles the end of an effect StoreLoss.
+func (e *Engine) LossStored(loss StoreLoss, err error) {
+	why, ending := loss.Why, []*Group{loss.Group}
+	if err != nil {
+		why = fmt.Errorf("%w. Do not start it again with this directory, although storing this error has failed: %w", why, err)
+	}
+	if loss.Group == nil {
+		e.losses.stored, ending = true, slices.Clone(e.order)
+	}
+	for _, g := range ending {
+		if g.err == nil {
+			e.end(g, why)
+		}
+	}
+	delete(e.losses.groups, loss.Group)
+}
+
+const (
+	replaceAdvice = "move its directory aside, and replace it by a new member"
+	olderAdvice   = "If the newer directory still exists, put that back. Otherwise " + replaceAdvice + ". If no majority is left without it, see Recover"
+)
+
+// StoredLoss is the error with which a member has ended in an earlier run.
+type StoredLoss string
+
+func (l StoredLoss) Error() string {
+	return "replica: this directory has ended a member before, and cannot be used: " + string(l)
+}
+
+// Is matches raft.ErrDataLoss.
+func (StoredLoss) Is(target error) bool { return target == raft.ErrDataLoss }

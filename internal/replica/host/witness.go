@@ -1,0 +1,153 @@
+package host
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io/fs"
+	"maps"
+	"math"
+	"path/filepath"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
+)
+
+// Witness remembers the most that a host has heard of the directory of each other one (extent.go in package wire).
+//
+// To forget an extent only lets an older copy go unnoticed, but a wrong one would end a healthy member. So the file is
+// simply overwritten, and a record counts only with its checksum. That also covers the ids of both directories.
+type Witness struct {
+	identity *Identity
+	path     string
+
+	mu      sync.Mutex
+	heard   map[uint64]wire.Extent
+	changed bool // since the last Save
+
+	named bool // the name of the file is durable. Only Save uses this field
+}
+
+// A record holds the id of a host, Extent.Run and Extent.Synced (8 bytes each, little-endian), and a checksum in 8
+// bytes. No record crosses a sector.
+const witnessRecord = 32
+
+// WitnessTicks is the least time between two writes of the file.
+const WitnessTicks = engine.ElectionTicks
+
+// OpenWitness reads what a host has heard in earlier runs.
+func OpenWitness(me *Identity) (*Witness, error) {
+	w := &Witness{identity: me, path: filepath.Join(filepath.Dir(me.path), "witness"), heard: map[uint64]wire.Extent{}}
+	data, err := disk.ReadFile(me.fs, w.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("replica: %w", err)
+	}
+	w.decode(data)
+	return w, nil
+}
+
+func (w *Witness) decode(data []byte) {
+	for ; len(data) >= witnessRecord; data = data[witnessRecord:] {
+		number := func(i int) uint64 { return binary.LittleEndian.Uint64(data[8*i:]) }
+		host, extent := number(0), wire.Extent{Run: number(1), Synced: number(2)}
+		if slices.Equal(w.appendRecord(nil, host, extent), data[:witnessRecord]) {
+			w.Note(host, extent)
+		}
+	}
+	w.changed = false
+}
+
+func (w *Witness) appendRecord(b []byte, host uint64, e wire.Extent) []byte {
+	start := len(b)
+	for _, n := range []uint64{host, e.Run, e.Synced} {
+		b = binary.LittleEndian.AppendUint64(b, n)
+	}
+	sum := crc32.ChecksumIEEE(slices.Concat(b[start:], []byte(w.identity.Get().DirID), []byte(w.identity.DirOf(host))))
+	return binary.LittleEndian.AppendUint64(b, uint64(sum))
+}
+
+// Note remembers an extent of a host, unless it has heard of more.
+func (w *Witness) Note(host uint64, e wire.Extent) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if e.Synced > w.heard[host].Synced {
+		w.heard[host], w.changed = e, true
+	}
+}
+
+// HeardOf returns the most that was heard of a host, or zero.
+func (w *Witness) HeardOf(host uint64) wire.Extent {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.heard[host]
+}
+
+// Extents returns what the greeter of a host with this log needs. Call it before the log is written.
+func (w *Witness) Extents(log *raftlog.Log, wentBack func(proof error)) *wire.Extents {
+	synced := func() uint64 { return log.Stats().Synced }
+	x := &wire.Extents{Synced: synced, AtStart: synced(), HeardOf: w.HeardOf, WentBack: wentBack}
+	if w.identity.Get().Older != "" {
+		x.AtStart = math.MaxUint64 // that loss is known, and only recovered groups run
+	}
+	return x
+}
+
+// Save makes all extents durable. Only one goroutine may call it.
+func (w *Witness) Save() error {
+	w.mu.Lock()
+	heard, changed := maps.Clone(w.heard), w.changed
+	w.changed = false
+	w.mu.Unlock()
+	if !changed {
+		return nil
+	}
+	var data []byte
+	for _, host := range slices.Sorted(maps.Keys(heard)) {
+		data = w.appendRecord(data, host, heard[host])
+	}
+	err := w.write(data)
+	if err != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.changed = true
+	}
+	return err
+}
+
+func (w *Witness) write(data []byte) error {
+	f, err := w.identity.fs.Open(w.path, true)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, 0)
+	if err = errors.Join(err, f.Sync(), f.Close()); err == nil && !w.named {
+		err = w.identity.fs.SyncDir(filepath.Dir(w.path))
+		w.named = err == nil
+	}
+	return err
+}
+
+// saveWitness stores new extents, until the host has ended. A failure is no reason to stop: the log reports a disk
+// that is full or broken, and the next extent causes another attempt.
+func (h *Host) saveWitness() {
+	for ended := false; !ended; {
+		select {
+		case <-h.ctx.Done():
+			ended = true
+		case <-h.witnessed:
+		}
+		if err := h.witness.Save(); err != nil {
+			h.logger.Debug("storing how far the other members were has failed", "err", err)
+		}
+		select {
+		case <-h.ctx.Done():
+		case <-time.After(WitnessTicks * h.cfg.Tick):
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package wire
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+)
+
+// A directory can go back in time, as with a restored image of a virtual machine. Its member has then forgotten
+// votes and commands. So hosts tell each other how far their synced data reach (FrameExtent), and each greeting
+// and each answer repeats the most that its sender has heard of the receiver.
+//
+// The invariant: no connection between two members carries a frame before both have compared their directories
+// with what the other one has heard.
+
+// Extent says how far the synced data of a directory have reached in one run of its host.
+type Extent struct {
+	Run    uint64 // a hash of Greeter.Run
+	Synced uint64 // raftlog.Stats.Synced
+}
+
+func hashRun(run string) uint64 {
+	sum := sha256.Sum256([]byte(run))
+	return binary.LittleEndian.Uint64(sum[:])
+}
+
+// Extent returns the extent in a FrameExtent.
+func (f *Frame) Extent() Extent { return Extent{Run: hashRun(f.Remote.Run), Synced: f.Numbers[0]} }
+
+// Extents is what a Greeter needs to notice that its directory has gone back.
+type Extents struct {
+	// Synced returns how far the synced data of this host reach. AtStart is its result before the first write.
+	Synced  func() uint64
+	AtStart uint64
+	// HeardOf returns the most that this host has heard of another one's directory, or zero.
+	HeardOf func(host uint64) Extent
+	// WentBack is called with each proof that the directory of this host has gone back.
+	WentBack func(proof error)
+}
+
+func (h *Greeter) heardOf(host uint64) Extent {
+	if h.Extents == nil {
+		return Extent{}
+	}
+	return h.Extents.HeardOf(host)
+}
+
+// CheckGreeting compares the directory of this host with what the sender of a greeting has heard of it.
+func (h *Greeter) CheckGreeting(g *Greeting) error { return h.compare(g.From, g.DirID, g.Heard) }
+
+// CheckAnswer is like CheckGreeting, for the answer of a host.
+func (h *Greeter) CheckAnswer(from uint64, a *Answer) error { return h.compare(from, a.DirID, a.Heard) }
+
+// compare believes only hosts with the stored directory id. It has no false alarms, because a host has synced what
+// it tells, and the other one has heard that before it repeats it.
+func (h *Greeter) compare(host uint64, dirID string, heard Extent) error {
+	if h.Extents == nil || heard.Synced == 0 || dirID == "" || h.DirOf(host) != dirID {
+		return nil
+	}
+	own := h.Extents.AtStart // what this run has written since does not make up for a loss
+	if heard.Run == hashRun(h.Run) {
+		own = h.Extents.Synced() // an image may include the running process
+	}
+	if heard.Synced <= own {
+		return nil
+	}
+	proof := fmt.Errorf("member %d runs on an older copy of its directory: member %d has heard of later writes", h.Self.ID, host)
+	h.Extents.WentBack(proof)
+	return proof
+}

@@ -1,0 +1,263 @@
+package replica_test
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+// imageOf copies the directory of a member that has no snapshots. The result ends the member, and puts the copy back.
+func imageOf(t *testing.T, n *rafttest.Network, id uint64) (revert func()) {
+	image := n.Disk(id).Clone()
+	names, err := image.List(filepath.Join(n.Dir(id), "log"))
+	require.NoError(t, err)
+	for i := range names {
+		names[i] = filepath.Join("log", names[i])
+	}
+	return func() {
+		n.Wipe(id)
+		for _, name := range append(names, "identity.json", "witness") {
+			path := filepath.Join(n.Dir(id), name)
+			data, err := disk.ReadFile(image, path)
+			require.NoError(t, err)
+			f, err := n.Disk(id).Open(path, true)
+			require.NoError(t, err)
+			_, err = f.WriteAt(data, 0)
+			require.NoError(t, err)
+			require.NoError(t, f.Sync())
+			require.NoError(t, f.Close())
+			require.NoError(t, n.Disk(id).SyncDir(filepath.Dir(path)))
+		}
+	}
+}
+
+// withImage returns a cluster in which only members 1 and 3 have the second command. Member 1 leads. revert puts
+// the directory of the given member back to the time before that command.
+func withImage(t *testing.T, id uint64, configure ...func(*replica.Config)) (c *cluster, revert func()) {
+	c = newCluster(t, 3, configure...)
+	require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+	c.add(1, 1)
+	time.Sleep(time.Second)
+	revert = imageOf(t, c.Network, id)
+	c.stop(2)
+	c.add(1, 2)
+	time.Sleep(time.Second)
+	return c, revert
+}
+
+func (c *cluster) requireRefused(id uint64, reason string) {
+	c.t.Helper()
+	c.Crash(id)
+	_, err := c.Open(id, newCounters)
+	delete(c.running, id)
+	require.ErrorIs(c.t, err, raft.ErrDataLoss)
+	require.ErrorContains(c.t, err, reason)
+}
+
+func TestOlderCopyOfADirectoryEnds(t *testing.T) {
+	quiesce := func(cfg *replica.Config) { cfg.Quiesce = true }
+	for _, test := range []struct {
+		name           string
+		older, witness uint64
+		meanwhile      func(c *cluster, witness uint64)
+		late           time.Duration // from the start of the copy until that of a witness that is down
+		configure      func(*replica.Config)
+	}{
+		{name: "a follower", older: 3, witness: 1},
+		{name: "the leader", older: 1, witness: 3},
+		{name: "in a group that rests", older: 1, witness: 3, configure: quiesce},
+		{name: "the witness was closed", older: 1, witness: 3, meanwhile: (*cluster).stop},
+		{name: "the witness had a power cut", older: 1, witness: 3, meanwhile: (*cluster).Crash},
+		{name: "the witness starts a moment later", older: 1, witness: 3, meanwhile: (*cluster).stop, late: 8 * tick},
+	} {
+		runInBubble(t, test.name, func(t *testing.T) {
+			if test.configure == nil {
+				test.configure = func(*replica.Config) {}
+			}
+			c, revert := withImage(t, test.older, test.configure)
+			if test.meanwhile != nil {
+				test.meanwhile(c, test.witness)
+			}
+			revert()
+			c.Start(2)
+			c.Start(test.older)
+			if time.Sleep(test.late); test.meanwhile != nil {
+				c.Start(test.witness)
+			}
+			err := c.ended(test.older)
+			require.ErrorIs(t, err, raft.ErrDataLoss)
+			require.ErrorContains(t, err, "older copy")
+			c.add(2, 3)
+
+			c.stop(test.witness)
+			c.stop(2)
+			c.requireRefused(test.older, "move its directory aside")
+		})
+	}
+}
+
+// The copy grows beyond what its witness has heard, while that is down.
+func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+		time.Sleep(time.Second)
+		revert := imageOf(t, c.Network, 2)
+		c.add(1, 1)
+		time.Sleep(time.Second)
+		c.stop(1)
+		c.stop(3)
+		require.NoError(t, c.Disk(3).Remove(filepath.Join(c.Dir(3), "witness")))
+		revert()
+		c.Start(2)
+		c.Start(3)
+		for i := range 20 {
+			c.add(2, 2+i)
+		}
+		c.Start(1)
+		require.ErrorContains(t, c.ended(2), "member 1 has heard of later writes")
+		c.add(1, 22)
+	})
+}
+
+func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
+	runInBubble(t, "the newer directory is put back", func(t *testing.T) {
+		c, revert := withImage(t, 3)
+		c.stop(3)
+		putBack := imageOf(t, c.Network, 3)
+		revert()
+		c.Start(3)
+		require.ErrorIs(t, c.ended(3), raft.ErrDataLoss)
+		putBack()
+		c.Start(3)
+		c.add(3, 3)
+	})
+	runInBubble(t, "no other directory is left", func(t *testing.T) {
+		c, revert := withImage(t, 3)
+		revert()
+		c.Start(3)
+		require.ErrorIs(t, c.ended(3), raft.ErrDataLoss)
+		c.stop(1)
+		c.requireRefused(3, "older copy")
+		groups, err := replica.Inspect(c.Dir(3))
+		require.NoError(t, err)
+		require.Contains(t, strings.Join(groups[0].Warnings, " "), "older copy")
+		_, err = replica.Recover(c.Dir(3))
+		require.NoError(t, err)
+		c.Start(3)
+		c.add(3, 2)
+	})
+}
+
+func TestOlderCopyOfAHostRunsOnlyRecoveredGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, 3)
+		h.startEach(2, 1, 2, 3)
+		h.addEach(2, 3, 1)
+		time.Sleep(time.Second)
+		revert := imageOf(t, h.Network, 3)
+		h.add(3, 1, 2)
+		time.Sleep(time.Second)
+		revert()
+		h.open(3)
+		h.start(2, 3)
+		require.ErrorIs(t, ended(t, h.members[3][2]), raft.ErrDataLoss, "group 2 has lost nothing, but nothing shows that")
+		h.close(3)
+		_, err := replica.NewHost(replica.Config{ID: 3, Dir: h.Dir(3), Members: map[uint64]string{3: "127.0.0.1:0"}})
+		require.ErrorIs(t, err, raft.ErrDataLoss)
+
+		_, err = replica.RecoverGroups(h.Dir(3), 2)
+		require.NoError(t, err)
+		h.open(3)
+		h.start(2, 3)
+		h.add(3, 2, 2)
+		for _, group := range []uint64{1, 7} {
+			_, err = replica.Start(t.Context(), h.hosts[3], replica.Group{ID: group}, Counters{})
+			assert.ErrorIs(t, err, raft.ErrDataLoss, "group %d", group)
+		}
+		require.ErrorContains(t, ended(t, h.members[1][2]), "Keep its data")
+	})
+}
+
+func TestLossThatTheLeaderShowsIsStored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+		time.Sleep(time.Second + tick/2)
+		c.stop(2)
+		c.add(1, 1)
+		synctest.Wait()
+		revert := imageOf(t, c.Network, 3)
+		c.add(1, 2) // within the same tick, so member 3 tells nothing of this write
+		revert()
+		c.Start(3)
+		require.ErrorContains(t, c.ended(3), "knows that this member held entry")
+		c.stop(1)
+		c.requireRefused(3, "knows that this member held entry")
+	})
+}
+
+// The only witness was down for too long. Its history is as good as that of the others.
+func TestMemberThatTheLeaderContradictsIsNotToldToGiveWay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, revert := withImage(t, 1)
+		c.add(1, 3) // member 3 stores that the second command is committed
+		c.stop(3)
+		revert()
+		c.Start(1)
+		c.Start(2)
+		require.NoError(t, c.Member(2).Lead(within(t, time.Minute), 2))
+		for i := range 5 {
+			c.add(2, 2+i)
+		}
+		c.stop(1)
+		c.Start(1)
+		c.add(1, 7)
+		c.Start(3)
+		err := c.ended(3)
+		require.ErrorIs(t, err, raft.ErrDataLoss)
+		require.ErrorContains(t, err, "two histories exist")
+		require.NotContains(t, err.Error(), "replace")
+		c.requireRefused(3, "two histories exist")
+	})
+}
+
+func TestRestartWaitsForASilentMemberAtMostAnElectionTimeout(t *testing.T) {
+	for name, test := range map[string]struct {
+		members     []uint64
+		least, most time.Duration
+	}{
+		"all run":     {members: []uint64{1, 2, 3}, most: 4 * tick},
+		"one is down": {members: []uint64{1, 2}, least: 9 * tick, most: 13 * tick},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.add(1, 1)
+			time.Sleep(time.Second)
+			for id := range uint64(3) {
+				require.NoError(t, c.Member(id+1).Snapshot(t.Context())) // with that, the first voter campaigns at once
+			}
+			for id := range uint64(3) {
+				c.Crash(id + 1)
+				delete(c.running, id+1)
+			}
+			began := time.Now()
+			for _, id := range test.members {
+				c.Start(id)
+			}
+			c.add(1, 2)
+			assert.GreaterOrEqual(t, time.Since(began), test.least)
+			assert.LessOrEqual(t, time.Since(began), test.most)
+		})
+	}
+}
