@@ -39,11 +39,14 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.gauge("groups_degraded", "Groups on this host that have a member on a silent host.", m.Degraded)
 	p.gauge("groups_resting", "Groups on this host that rest.", m.Resting)
 	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
+	p.gauge("split", splitHelp, oneIf(m.Split > 0))
 	for _, peer := range m.Peers() {
 		p.addPeer(peer, true)
 	}
 	return p.write(w)
 }
+
+const splitHelp = "1 if a recovered member and its former cluster both run."
 
 // addCommon adds the metrics that a member and a host have in common.
 func (p *page) addCommon(m *Metrics, backlog uint64) {
@@ -87,6 +90,7 @@ func (p *page) addStatus(s *Status) {
 			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match)}, leads)
 		}
 	}
+	p.gauge("split", splitHelp, oneIf(s.Split != ""))
 	p.gauge("voters", "The members that vote.", voters)
 	p.gauge("voters_up", "The voters that answer, including this member.", votersUp)
 	p.gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))

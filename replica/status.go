@@ -20,6 +20,10 @@ type Status struct {
 	// Waiting says why this new member does not take part yet, and what to do. It is empty once the
 	// member takes part. The text is for people, and may change.
 	Waiting string
+	// Split says that two clusters exist, and what to do: a member on which Recover was called has just met
+	// its former cluster. Both sides may be answering commands. It is empty a few seconds after one side has
+	// stopped. The text is for people, and may change.
+	Split string
 	// Members are all members by ascending id, or none before this member has heard of a cluster.
 	Members []MemberStatus
 	// The following fields are log indexes. 0 means none.
@@ -110,7 +114,7 @@ func (h *Host) Status() []GroupStatus {
 
 func statusOf(s engine.Status) Status {
 	status := Status{
-		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
+		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Split: s.Split, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, Removed: s.Removed, HasPeers: s.HasPeers,
 	}
 	for _, m := range s.Members {

@@ -67,6 +67,7 @@ type trouble int
 
 const (
 	stopped trouble = iota
+	split
 	noMajority
 	noRoom
 	diverged
@@ -120,6 +121,8 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		t, g.Problem = stopped, "does not run on this host: "+s.Stopped
 	case s.Removed:
 		t, g.Problem = stopped, "does not run on this host: "+replica.ErrRemoved.Error()
+	case s.Split != "":
+		t, g.Problem = split, s.Split
 	case s.Waiting != "":
 		t, g.Problem = waiting, "this host waits: "+s.Waiting
 	case g.Voters > 0 && g.spare() < 0:
@@ -231,6 +234,7 @@ func summarizeHost(t Totals, spare int) string {
 // groupAdvice says what to do about each kind of trouble. The verb takes the groups.
 var groupAdvice = [none]string{
 	stopped: "This host does not run %s. Start such a group again, or remove its data.",
+	split:   "Decide at once on %s.",
 	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
 		"If their disks are gone for good, see “raftctl recover”.",
 	noRoom:   "Writes are refused in %s. Make room on those disks.",

@@ -65,7 +65,17 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 			Advice: []string{"This member has ended: " + why + ". Ask another member about the cluster."},
 		}
 	}
-	return newView(own, reports).describe()
+	v := newView(own, reports)
+	return v.withSplit(v.describe())
+}
+
+// withSplit replaces all advice if two clusters exist. The usual remedies would make one side give way.
+func (v *view) withSplit(s Status) Status {
+	if at := slices.IndexFunc(v.reports, func(r replica.Status) bool { return r.Split != "" }); at >= 0 {
+		s.Level, s.Summary = Critical, "Two clusters exist. In this one: "+s.Summary
+		s.Advice = []string{fmt.Sprintf("Member %s says: %s.", v.members.name(v.reports[at].ID), v.reports[at].Split)}
+	}
+	return s
 }
 
 // view holds what the members have reported.

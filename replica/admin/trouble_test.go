@@ -199,7 +199,7 @@ func TestExpelledMemberAdvisesNoRecovery(t *testing.T) {
 		c.Start(2)
 		time.Sleep(5 * time.Second)
 		advice := strings.Join(c.on(2).status().Advice, " ")
-		require.Contains(t, advice, "second cluster")
+		require.Contains(t, advice, "two clusters exist")
 		require.NotContains(t, advice, "raftctl recover")
 	})
 }

@@ -31,6 +31,7 @@ type belonging struct {
 	removedAt uint64
 	// started is set once this member takes part in the group. A new member must be admitted first.
 	started         bool
+	expelled        bool // a recovery has removed this member
 	foundedAlone    bool // this member has founded the group alone since it was started, and is its only voter
 	membersCompared bool // compareMembers has run, or is not needed
 	addressCompared bool // followAddress has run
@@ -41,7 +42,7 @@ func (b *belonging) membersChanged(m *Membership) {
 }
 
 func (b *belonging) releaseMemory() {
-	if d := b.doubted; d != nil && len(d.checked)+len(d.named)+len(d.foreign)+len(d.expelled) == 0 {
+	if d := b.doubted; d != nil && len(d.checked)+len(d.named)+len(d.foreign)+len(d.expelled) == 0 && d.former == 0 {
 		b.doubted = nil
 	}
 }
@@ -52,8 +53,9 @@ type doubts struct {
 	checked idSet // hosts whose welcome has described this cluster
 	named   idSet // the members according to another member, which may know more than this one
 	foreign idSet // members that are being added, but belong to another cluster
-	// expelled are the members that Recover has removed.
+	// expelled are the members that Recover has removed. former is the id that their cluster has.
 	expelled idSet
+	former   wire.ClusterID
 	// withoutID are the members that have told this leader that the cluster has no id.
 	withoutID idSet
 	// asked are the hosts that Group.askBack has asked at the tick askedAt.
@@ -92,7 +94,11 @@ func (g *Group) believes(f *wire.Frame) bool {
 		return true
 	}
 	if told := g.tellRemoved(f); g.ofOtherCluster(f) {
-		if !told {
+		switch {
+		case told:
+		case f.Cluster == g.doubts().former:
+			g.tellRecovered(f)
+		default:
 			g.reportForeign(f.From, "cluster", f.Cluster.String(), "own", g.belonging.cluster.String())
 		}
 		return false

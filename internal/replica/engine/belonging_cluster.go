@@ -66,6 +66,8 @@ type groupRecord struct {
 	Expelled []uint64 `json:",omitempty"`
 	// Recovered: Recover was called on this member's directory.
 	Recovered bool `json:",omitempty"`
+	// Former is the id of the cluster from before that recovery, or 0.
+	Former wire.ClusterID `json:",omitempty"`
 	// Refused says why this member must not run again: see Group.disown.
 	Refused string `json:",omitempty"`
 }

@@ -53,8 +53,8 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 		e.Remove(g, record.refusal())
 	case record != nil:
 		g.belonging.cluster, g.belonging.key = record.Cluster, cmp.Or(record.Key, g.belonging.key)
-		if len(record.Expelled) > 0 {
-			g.doubts().expelled = record.Expelled
+		if record.Recovered || len(record.Expelled) > 0 {
+			g.doubts().expelled, g.doubts().former = record.Expelled, record.Former
 		}
 		e.begin(g, record.Founders)
 	case how.Former != nil:

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -33,7 +34,7 @@ func (g *Group) tellRemoved(f *wire.Frame) bool {
 		return false
 	case g.belonging.doubted != nil && g.belonging.doubted.expelled.has(f.From) && f.Known:
 		buf := g.engine.out.Frames.to(wire.Route{Host: f.From})
-		*buf = wire.AppendNumbers(*buf, wire.Target{Group: g.id, Cluster: f.Cluster}, wire.FrameRemoved, wire.Numbers{}) // it still has the former id
+		*buf = wire.AppendNumbers(*buf, wire.Target{Group: g.id, Cluster: f.Cluster}, wire.FrameRemoved, wire.Numbers{byRecovery}) // it still has the former id
 	case spent && g.votes() && !g.ofOtherCluster(f):
 		g.sendNumbers(f.From, wire.FrameRemoved, wire.Numbers{})
 	default:
@@ -42,8 +43,15 @@ func (g *Group) tellRemoved(f *wire.Frame) bool {
 	return true
 }
 
+// byRecovery is the number in a FrameRemoved for a member that Recover has removed.
+const byRecovery = 1
+
+// errExpelled ends such a member.
+var errExpelled = fmt.Errorf("%w by a recovery on another host. Keep its data: they may hold answered commands that the recovered group lacks", ErrRemoved)
+
 // toldRemoved handles a FrameRemoved.
-func (g *Group) toldRemoved(by uint64) {
+func (g *Group) toldRemoved(by uint64, expelled bool) {
+	g.belonging.expelled = g.belonging.expelled || expelled
 	if g.belonging.removedAt == 0 {
 		g.logger.Warn("this member was removed from the cluster", "by", by)
 		g.belonging.removedAt = g.engine.now + 1
@@ -55,8 +63,10 @@ func (g *Group) toldRemoved(by uint64) {
 func (g *Group) leave(periodic bool) {
 	g.calls.refuse(ErrRemoved)
 	g.reads.end(ErrRemoved)
-	switch {
-	case g.belonging.removedAt > 0 && g.engine.now >= g.belonging.removedAt+lingerTicks:
+	switch ends := g.belonging.removedAt > 0 && g.engine.now >= g.belonging.removedAt+lingerTicks; {
+	case ends && g.belonging.expelled:
+		g.engine.Remove(g, errExpelled)
+	case ends:
 		g.engine.Remove(g, ErrRemoved)
 	case g.belonging.removedAt == 0 && periodic:
 		g.askIfRemoved()

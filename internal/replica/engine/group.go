@@ -46,6 +46,7 @@ type Group struct {
 	retention retention // how much log is kept
 	restores  restores  // the backup that passes through the log
 	verifying verifying // whether the states of the members are equal
+	split     *split    // nil unless this member has met the other side of a recovery
 	counts    Counts
 }
 

@@ -30,6 +30,9 @@ func (g *Group) received(f *wire.Frame) {
 		return
 	case !g.believes(f):
 		return
+	case f.Kind == wire.FrameRecovered:
+		g.meet(f.From, false)
+		return
 	case f.Kind == wire.FrameAskStatus:
 		g.askedForStatus(f)
 		return
@@ -105,7 +108,7 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FrameAwaits:
 		g.askedForNotice(f.From, n[0])
 	case wire.FrameRemoved:
-		g.toldRemoved(f.From)
+		g.toldRemoved(f.From, n[0] == byRecovery)
 	}
 }
 

@@ -14,7 +14,7 @@ import (
 // Status has the fields of replica.Status, which describes them.
 type Status struct {
 	ID, Leader, Term                uint64
-	Cluster, Waiting                string
+	Cluster, Waiting, Split         string
 	Members                         []MemberStatus
 	Committed, Applied, Snapshot    uint64
 	FirstIndex, LastIndex, LastTerm uint64
@@ -69,7 +69,7 @@ func (e *Engine) Status(g *Group) Status {
 			m.Outdated = e.lacks(m.ID, wire.FeatureStatus)
 		}
 	}
-	s.Waiting, s.Warnings, s.Removed = g.waitsFor(), g.warnings(), g.isRemoved()
+	s.Waiting, s.Split, s.Warnings, s.Removed = g.waitsFor(), g.Split(), g.warnings(), g.isRemoved()
 	if r := g.restores.running(); r != nil {
 		s.Restoring = r.bytes
 	}
@@ -135,6 +135,7 @@ type Summary struct {
 	Leads             bool
 	Resting, Degraded bool
 	Diverged          bool // a present member has diverged
+	Split             bool // see Group.Split
 	Counts            Counts
 }
 
@@ -142,7 +143,7 @@ type Summary struct {
 func (g *Group) Summary() Summary {
 	return Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.cluster, Leads: g.leader.isSelf,
-		Resting: g.rest.resting, Degraded: g.degraded(), Counts: g.counts,
+		Resting: g.rest.resting, Degraded: g.degraded(), Split: g.split != nil && g.Split() != "", Counts: g.counts,
 		Diverged: g.verifying.work != nil && slices.ContainsFunc(g.verifying.work.diverged, func(id uint64) bool { return g.members.Addresses[id] != "" }),
 	}
 }
@@ -182,6 +183,9 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 		if cause := g.waitsFor(); cause != "" {
 			why += ": " + cause
 		}
+		return why
+	}
+	if why := g.Split(); why != "" && g.leader.id == raft.None {
 		return why
 	}
 	var reasons []string

@@ -54,6 +54,7 @@ func AddRecovered(b *raftlog.Batch, log *raftlog.Group, self uint64, address str
 	}
 	if former != nil {
 		r.Expelled = append(r.Expelled, former.Expelled...) // Recover may be repeated after an error
+		r.Former = former.Cluster
 	}
 	return r.addTo(b, log)
 }

@@ -36,6 +36,9 @@ func (h *Host) connect(l net.Listener) {
 			Identified: func(address string, there engine.Identity) {
 				h.event(func(e *engine.Engine) { e.Identified(address, there) })
 			},
+			MetAfterRecovery: func(id uint64, recovered bool) {
+				h.event(func(e *engine.Engine) { e.MetAfterRecovery(id, recovered) })
+			},
 			Mistaken: func(why error) { h.event(func(e *engine.Engine) { e.Mistaken(why) }) },
 			Gone:     func(id uint64) { h.event(func(e *engine.Engine) { e.Gone(id) }) },
 			Lost:     func(id uint64) { h.event(func(e *engine.Engine) { e.Unreachable(id) }) },

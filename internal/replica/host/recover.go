@@ -14,6 +14,7 @@ import (
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
@@ -118,7 +119,7 @@ func recoverGroup(me *Identity, log *raftlog.Log, number uint64, alone bool) (*R
 	if alone {
 		err = me.update(func(r *IdentityRecord) {
 			for _, other := range others {
-				r.DirIDs[other] = "refused since a recovery"
+				r.DirIDs[other] = wire.ExpelledDirID
 			}
 		})
 	}

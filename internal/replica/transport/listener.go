@@ -38,7 +38,7 @@ type listener struct {
 	// rejected is called when TLS has not accepted the certificate of a host that connects.
 	rejected func(remote net.Addr, err error)
 	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
-	refused func(g *wire.Greeting, why string, mistaken error)
+	refused func(g *wire.Greeting, a *wire.Answer, mistaken error)
 	// serve answers a connection that is not for frames.
 	serve func(conn net.Conn, g *wire.Greeting) error
 
@@ -142,7 +142,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		l.amend(&g, &answer)
 	}
 	if answer.Refused != "" {
-		l.refused(&g, answer.Refused, mistaken)
+		l.refused(&g, &answer, mistaken)
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
 	}
 	if g.Purpose != wire.PurposeFrames {

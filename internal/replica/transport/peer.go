@@ -103,6 +103,9 @@ func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 	if answer != nil && answer.OtherDir {
 		p.events.Refused(p.route.Host, address, err)
 	}
+	if answer != nil && answer.Recovered {
+		p.events.MetAfterRecovery(p.route.Host, false)
+	}
 	if err != nil {
 		p.contact.change(func(a *Addresses) { a.Failed(address) })
 		if p.reports() && ctx.Err() == nil {

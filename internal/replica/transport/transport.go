@@ -49,6 +49,8 @@ type Events struct {
 	Refused func(by uint64, address string, why error)
 	// Mistaken: a host that has connected expects another directory at this address.
 	Mistaken func(why error)
+	// MetAfterRecovery: a connection was refused, because this host or the other one was recovered.
+	MetAfterRecovery func(host uint64, recovered bool)
 	// Lost: frames for a host may have been lost.
 	Lost func(host uint64)
 	// Gone: the process of a host seems to have ended.
@@ -268,7 +270,10 @@ func (t *Transport) rejected(remote net.Addr, err error) {
 }
 
 // refused is called when this host refuses a connection.
-func (t *Transport) refused(g *wire.Greeting, why string, mistaken error) {
+func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
+	if a.Recovered {
+		t.cfg.Events.MetAfterRecovery(g.From, true)
+	}
 	text := "refusing a connection"
 	if mistaken != nil {
 		text = "another cluster has a member with this id and address. If this member has lost its disk, or has been recovered, " +
@@ -279,7 +284,7 @@ func (t *Transport) refused(g *wire.Greeting, why string, mistaken error) {
 		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)
 		return
 	}
-	t.Warn(text, "peer", g.From, "address", g.Address, "why", why)
+	t.Warn(text, "peer", g.From, "address", g.Address, "why", a.Refused)
 }
 
 // A host logs the same warning once every warnPause, and at most mostWarnings different ones.

@@ -91,7 +91,7 @@ const (
 	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal, the member
 	// that it concerns or 0.
 	FrameDropped
-	// FrameRemoved: the receiver was removed from the cluster.
+	// FrameRemoved: the receiver was removed from the cluster. Numbers: 1 if a recovery has done that.
 	FrameRemoved
 	_ // reserved: earlier versions send this kind when their disk is full or has room again
 	// FrameIntroduction asks for a FrameWelcome. A new member sends it to be admitted
@@ -144,7 +144,7 @@ const (
 	// FrameRecovered: the sender has left the cluster of the receiver by Recover, and goes on as another one.
 	FrameRecovered
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameOrphaned
+	LastFrameKind = FrameRecovered
 
 	withCluster = 0x80
 )

@@ -134,6 +134,8 @@ type Answer struct {
 	// OtherDir: the connection is refused, because the answering host has stored a different
 	// directory id for the connecting host.
 	OtherDir bool `json:"OtherLife,omitempty"`
+	// Recovered comes with OtherDir if Recover has made the answering host leave the cluster of the connecting one.
+	Recovered bool `json:",omitempty"`
 	// Successor: the connection is refused, because a new member with Peers has taken the address.
 	Successor bool `json:",omitempty"`
 	// Snapshot is set for PurposeSnapshot.
@@ -235,6 +237,9 @@ func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
 // OtherDirText ends the refusal of a host whose id belongs to another directory, or was expelled by a recovery.
 const OtherDirText = "is known by the data of another directory"
 
+// ExpelledDirID is stored as the directory id of the members that Recover has removed. No directory has it.
+const ExpelledDirID = "refused since a recovery"
+
 // Answer accepts or refuses a connection. If the other host expects another directory here, mistaken
 // says so.
 func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
@@ -254,7 +259,8 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 	}
 	if stored := h.DirOf(g.From); stored != "" && stored != g.DirID {
 		a.Refused, a.OtherDir = fmt.Sprintf("member %d %s", g.From, OtherDirText), true
-		mistaken = nil // this host knows the real member with that id
+		a.Recovered = stored == ExpelledDirID && g.ToDirID == h.Self.DirID // a new member with that id knows no directory
+		mistaken = nil                                                     // this host knows the real member with that id
 	}
 	if a.Refused != "" {
 		return a, mistaken

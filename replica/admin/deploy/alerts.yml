@@ -33,6 +33,10 @@ groups:
         expr: max by (job) (replica_groups_diverged) > 0
         labels: {severity: page}
         annotations: {summary: "In at least {{ $value }} groups of {{ $labels.job }}, the members have different states"}
+      - alert: ReplicaTwoClusters
+        expr: max by (job) (replica_split) > 0
+        labels: {severity: page}
+        annotations: {summary: "A recovered member of {{ $labels.job }} and its former cluster both run: stop one side, and keep its directories"}
       - alert: ReplicaDiskFull
         expr: replica_log_full == 1
         for: 30s
