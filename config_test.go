@@ -212,7 +212,7 @@ func TestErrorMatchesItsSentinel(t *testing.T) {
 		{&raft.MalformedError{Type: 3, From: 2, Reason: "why"}, "raft: malformed message: MsgApp from 2: why"},
 		{&raft.MalformedError{Type: 99, From: 2, Reason: "why"}, "raft: malformed message: 99 from 2: why"},
 		{&raft.DataLossError{Reason: "why"},
-			"raft: data loss: why; replace this member with an empty one under a new id"},
+			"raft: data loss: why; move its data aside, and replace this member by one with a new id"},
 	}
 	for reason, text := range map[raft.DropReason]string{
 		raft.DropNoLeader:           "no leader is known",

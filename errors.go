@@ -194,7 +194,7 @@ type DataLossError struct {
 }
 
 func (e *DataLossError) Error() string {
-	return fmt.Sprintf("%v: %s; replace this member with an empty one under a new id", ErrDataLoss, e.Reason)
+	return fmt.Sprintf("%v: %s; move its data aside, and replace this member by one with a new id", ErrDataLoss, e.Reason)
 }
 
 // Is matches ErrDataLoss.

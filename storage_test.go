@@ -65,7 +65,7 @@ func TestStorageErrorAtStart(t *testing.T) {
 		require.ErrorIs(t, err, raft.ErrDataLoss)
 		require.NotErrorIs(t, err, raft.ErrConfig)
 		require.ErrorContains(t, err, "the stored commit index 13 lies beyond the last stored entry 12")
-		require.ErrorContains(t, err, "replace this member with an empty one under a new id")
+		require.ErrorContains(t, err, "move its data aside, and replace this member by one with a new id")
 		var loss *raft.DataLossError
 		require.ErrorAs(t, err, &loss)
 	})

@@ -23,7 +23,9 @@ type Recovery struct {
 //
 // Stop the other old members before you call Recover. If a majority of them still works, there will
 // be two clusters. The old members can never come back, because the recovered member refuses their
-// connections.
+// connections. While they try, both sides report that in Status.Split.
+//
+// Recover also accepts a directory that Open refuses, because its member has ended on an older copy.
 //
 // For the directory of a Host, the error matches ErrConfig: use RecoverGroups.
 func Recover(dir string) (r *Recovery, err error) {
@@ -47,7 +49,8 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 // has never taken part in a cluster.
 //
 // Each Status holds what is stored: it has no Leader and no Applied, and its Members include changes
-// that may not be committed. Stopped is empty, unless the data of that group are damaged. The error
+// that may not be committed. Warnings holds the error with which the member has ended after a loss of data,
+// if that keeps it from starting. Stopped is empty, unless the data of that group are damaged. The error
 // matches raft.ErrDataLoss if the whole log is damaged, and raftlog.ErrLocked if the directory is in use.
 func Inspect(dir string) (all []GroupStatus, err error) {
 	groups, err := host.Inspect(dir)

@@ -34,7 +34,7 @@ var commands = []*command{
 	{"members", "", "json" + remoteFlags, (*session).members, "list the members", ""},
 	{"members list", "", "json" + remoteFlags, (*session).members, "", ""},
 	{"members add", "ID ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",
-		"Start it with that ID, Join and an empty directory. The command ends when it has\ncaught up. A member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter."},
+		"Start it with that ID, Join and a new directory. The command ends when it has\ncaught up. A member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter."},
 	{"members replace", "MEMBER ID ADDRESS", "non-voter force" + remoteFlags, (*session).replace, "add a member in place of another",
 		aboutMember + " Start the new one as for add.\nOn a Host without --group, this applies to all groups of the host that is asked:\nrepeat it with the URL of each other host."},
 	{"members remove", "MEMBER", "force" + remoteFlags, (*session).remove, "remove a member for good", aboutMember},

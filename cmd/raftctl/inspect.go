@@ -26,9 +26,11 @@ type stored struct {
 	ID      admin.ID `json:"id"`
 	Cluster string   `json:"cluster"`
 	// Unusable says why no recovery can begin with this log.
-	Unusable string         `json:"unusable,omitempty"`
-	Log      admin.Log      `json:"log"`
-	Members  []storedMember `json:"members"`
+	Unusable string `json:"unusable,omitempty"`
+	// Incomplete: the member has found that this log may lack commands that it had stored.
+	Incomplete bool           `json:"incomplete,omitempty"`
+	Log        admin.Log      `json:"log"`
+	Members    []storedMember `json:"members"`
 
 	// report is set if this comes from a file, and not from the directory itself.
 	report bool
@@ -75,6 +77,7 @@ func readLogs(path string) (logs []*stored, _ error) {
 		l := &stored{Machine: machine, Dir: path, Group: admin.ID(g.Group), ID: admin.ID(g.ID), Cluster: g.Cluster, Unusable: g.Stopped, Log: admin.Log{
 			Term: g.Term, FirstIndex: g.FirstIndex, LastIndex: g.LastIndex, LastTerm: g.LastTerm, Committed: g.Committed, Snapshot: g.Snapshot,
 		}}
+		l.Incomplete = len(g.Warnings) > 0
 		for _, m := range g.Members {
 			l.Members = append(l.Members, storedMember{admin.ID(m.ID), m.Address, m.Voter})
 		}
@@ -182,6 +185,9 @@ func (s *session) printLogs(all []rivals) {
 			note := orDash(l.Unusable)
 			if l == best && len(r) > 1 {
 				note = "best"
+			}
+			if l.Incomplete {
+				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + "has ended with a loss of data"
 			}
 			rows = append(rows, []any{l.place(), l.Group, l.ID, orDash(l.Cluster), l.Log.LastTerm, l.Log.LastIndex, l.Log.Committed, l.Log.Snapshot, note})
 		}

@@ -69,3 +69,12 @@ func TestExpiredAuthorityRenewsNothing(t *testing.T) {
 		u.expect(0, "certs")
 	})
 }
+
+func TestRecoverCountsAnOlderCopyAsMissing(t *testing.T) {
+	members := []storedMember{{1, "a", true}, {2, "b", true}, {3, "c", true}}
+	logs := rivals{{ID: 1, Members: members}, {ID: 2, Members: members}}
+	require.Contains(t, logs.risks()[0], "No answered command is lost")
+	logs[1].Incomplete = true
+	require.Contains(t, logs.risks()[0], "are lost, even if they were answered")
+	require.NotContains(t, strings.Join(logs.risks(), " "), "need no recovery")
+}

@@ -50,7 +50,7 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 		}
 		s.printf("%s is now the only member%s, with the id %d.\n", l.Dir, ofGroup(l, ofHost), l.ID)
 	}
-	s.printf("Start it. Then start the others with empty directories; unless they have Peers, give them new ids and add them.\n")
+	s.printf("Start it. Move the directories of the others aside, and start them; unless they have Peers, give them new ids and add them.\n")
 	return elsewhere
 }
 
@@ -79,7 +79,7 @@ func (r rivals) risks() (risks []string) {
 		if !m.Voter {
 			continue
 		}
-		if voters++; !slices.ContainsFunc(r, func(l *stored) bool { return l.ID == m.ID && l.Unusable == "" }) {
+		if voters++; !slices.ContainsFunc(r, func(l *stored) bool { return l.ID == m.ID && l.Unusable == "" && !l.Incomplete }) {
 			missing = append(missing, m)
 		}
 	}

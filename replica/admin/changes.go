@@ -164,7 +164,7 @@ func (r roster) newcomer(c Change, former uint64) (uint64, error) {
 			return m.ID, nil
 		}
 	}
-	return 0, errorf(CodeInvalid, "no new member at %s has asked to be added. If it has Config.Peers, start it with an empty directory. "+
+	return 0, errorf(CodeInvalid, "no new member at %s has asked to be added. If it has Config.Peers, start it with a new directory. "+
 		"Otherwise give its id, too", c.Address)
 }
 

@@ -51,7 +51,7 @@ func TestReplaceWithPeersNeedsNoID(t *testing.T) {
 				former := admin.ID(c.Member(3).Status().ID)
 				c.Kill(3)
 				c.Wipe(3)
-				c.on(2).await("status", http.StatusOK, "start the member with an empty directory")
+				c.on(2).await("status", http.StatusOK, "start the member on a new one")
 				time.AfterFunc(5*time.Second, func() { c.Start(server) })
 				c.on(2).post("replace", admin.Change{Member: c.Address(3), Address: c.Address(server)})
 				s := c.on(2).status()

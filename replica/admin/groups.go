@@ -233,7 +233,7 @@ func summarizeHost(t Totals, spare int) string {
 
 // groupAdvice says what to do about each kind of trouble. The verb takes the groups.
 var groupAdvice = [none]string{
-	stopped: "This host does not run %s. Start such a group again, or remove its data.",
+	stopped: "This host does not run %s. Start such a group again, unless it was moved or given up.",
 	split:   "Decide at once on %s.",
 	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
 		"If their disks are gone for good, see “raftctl recover”.",

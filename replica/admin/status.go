@@ -269,7 +269,7 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 func (v *view) remedies() advice.Remedies {
 	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
 	if v.own.HasPeers {
-		r.Replace = "If a disk is gone, start the member with an empty directory: it takes the place of the silent one."
+		r.Replace = "If a disk is gone, start the member on a new one: it takes the place of the silent one."
 	}
 	r.Replace = "If it runs, remove the cause that is named for it. " + r.Replace
 	if slices.ContainsFunc(v.own.Members, func(m replica.MemberStatus) bool { return strings.HasSuffix(m.LastError, wire.OtherDirText) }) {

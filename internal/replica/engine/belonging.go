@@ -228,7 +228,7 @@ func (g *Group) reportForeign(id uint64, details ...any) {
 }
 
 // ForeignAdvice says what to do about a member that is being added, but belongs to another cluster.
-const ForeignAdvice = "Remove it, and add one with a new id, an empty directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
+const ForeignAdvice = "Remove it, and add one with a new id, a new directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
 
 // askUnchecked introduces this member to each member whose directory it does not know, and to those
 // that are being added. So this host stores their directory ids, or learns of a foreign one.

@@ -185,7 +185,7 @@ func (g *Group) disown(why error) {
 }
 
 func (r *groupRecord) refusal() error {
-	return fmt.Errorf("%w: it has founded a cluster alone, but %s. If that member is left over from another cluster, stop it. Then delete this directory, or call Recover on it to keep its commands", ErrIdentity, r.Refused)
+	return fmt.Errorf("%w: it has founded a cluster alone, but %s. If that member is left over from another cluster, stop it. Then move this directory aside, or call Recover on it to keep its commands", ErrIdentity, r.Refused)
 }
 
 // A claim is the statement of another host that it expects another directory at this address. Either

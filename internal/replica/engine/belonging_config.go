@@ -95,7 +95,7 @@ func (g *Group) compareMembers() {
 	}
 	if len(strangers) > 0 {
 		g.logger.Warn("Members in the Config names members that the cluster does not have. This has no effect, because the log counts: "+
-			"add them with Add, or delete the directories of all members to begin a new cluster",
+			"add them with Add, or move the directories of all members aside to begin a new cluster",
 			"unknown", slices.Sorted(maps.Keys(strangers)), "members", slices.Sorted(maps.Keys(g.members.Addresses)))
 	}
 }

@@ -51,7 +51,7 @@ func (r refusal) Error() string {
 	case refusedFull:
 		return ErrFull.Error()
 	case refusedLast:
-		return "this is the last voter of the cluster; to give the cluster up, close this member and delete its directory"
+		return "this is the last voter of the cluster; to give the cluster up, close this member"
 	case refusedAddress:
 		return "another member has this address; Replace puts the new member in its place"
 	default:

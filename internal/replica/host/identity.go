@@ -65,7 +65,7 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	case err != nil:
 		return nil, err
 	case i.Get().ID != fresh.ID:
-		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs an empty directory", engine.ErrConfig, dir, i.Get().ID, fresh.ID)
+		return nil, fmt.Errorf("%w: Dir: %s holds the data of member %d, not %d: a new member needs a directory of its own", engine.ErrConfig, dir, i.Get().ID, fresh.ID)
 	}
 	if err := i.checkOwns(log); err != nil {
 		return nil, err

@@ -118,7 +118,7 @@ func checkSnapshots(cfg engine.GroupConfig, files *snapshot.Dir) error {
 	}
 	names, err := files.List(snapshot.Suffix)
 	if len(names) > 0 {
-		return fmt.Errorf("%w: Dir: %s holds snapshots, but their log is gone: put it back, or replace this member. To begin a new cluster, delete the whole directory", engine.ErrConfig, files.Path())
+		return fmt.Errorf("%w: Dir: %s holds snapshots, but their log is gone: put it back, or replace this member. To begin a new cluster, move the whole directory aside", engine.ErrConfig, files.Path())
 	}
 	return err
 }
@@ -140,7 +140,7 @@ func (r *Runner) begin(ctx context.Context, usable []*engine.SnapshotInfo, log *
 			return nil, err
 		} else if applied > last {
 			return nil, fmt.Errorf("%w: the machine has applied the log up to %d, but the log ends at %d, so they do not belong together: "+
-				"give a new member an empty machine; if this member has run before, put its directory back, or replace it", engine.ErrConfig, applied, last)
+				"move the data of the machine aside if this member is new; if this member has run before, put its directory back, or replace it", engine.ErrConfig, applied, last)
 		}
 		reached := slices.DeleteFunc(slices.Clone(usable), func(info *engine.SnapshotInfo) bool { return info.Index > applied })
 		first, err := log.FirstIndex()

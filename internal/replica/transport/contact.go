@@ -247,7 +247,7 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 		c.copies.refused = g.Run
 		c.addresses.retract(g.Address)
 		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
-			"two processes run as member %d, with copies of one directory: keep the one at %s, stop the other, and delete its copy", c.id, c.address)}
+			"two processes run as member %d, with copies of one directory: keep the one at %s, stop the other, and move its copy aside", c.id, c.address)}
 	case stored && g.Run != "" && g.Run == c.copies.refused && !slices.Contains(c.addresses.list, g.Address):
 		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
 			"two processes have run as member %d, and this one has an outdated copy of the directory: stop it, and start the other again", c.id)}

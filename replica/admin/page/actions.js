@@ -48,9 +48,9 @@ function askFirst({heading, text, button, newcomer}, then) {
 }
 
 function howToStart() {
-  if (status.totals) return 'Start the new host first, with a new id, an empty directory, Config.Join, and the same groups.';
-  if (status.has_peers) return 'Start the new member with an empty directory, now or within a minute.';
-  return 'Start the new member with a new id, an empty directory and Config.Join, before or after this.';
+  if (status.totals) return 'Start the new host first, with a new id, a new directory, Config.Join, and the same groups.';
+  if (status.has_peers) return 'Start the new member with a new directory, now or within a minute.';
+  return 'Start the new member with a new id, a new directory and Config.Join, before or after this.';
 }
 
 function add() {
