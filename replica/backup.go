@@ -63,8 +63,12 @@ func isReference(machine reflect.Value) bool {
 func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.Snapshot(ctx) }
 
 // Verify compares the states of all members at one index, while commands go on. If they differ, the error matches
-// ErrDiverged and names the members. Each member also logs that, and shows it in its Status and Metrics.
+// ErrDiverged and names the members. Each member also logs that, and shows it in its Status and Metrics. A member
+// that differs from most others neither leads nor sends snapshots while another can.
 //
-// It compares hashes of the snapshots' bytes; see Digester if these may differ for equal states. A member that is down or
-// lags is left out after 30 ticks. If that leaves nothing to compare, the error says so. See also Config.VerifyEvery.
+// Without a Digester, Verify compares the bytes of snapshots, which may differ for equal states. With one, a
+// difference is certain, and the member that differs is no longer ready.
+//
+// Verify also fails if a member cannot read its state, if only some members have a Digester, or if there is nothing to
+// compare. It leaves out a member that is down, or takes far longer than the fastest. See also Config.VerifyEvery.
 func (m *Member[M, C, R]) Verify(ctx context.Context) error { return m.member.Verify(ctx) }

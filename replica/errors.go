@@ -23,7 +23,8 @@ var (
 	ErrFull = raftlog.ErrFull
 	// ErrDeposed: the call has a context of Member.Leading, and that leadership has ended.
 	ErrDeposed = engine.ErrDeposed
-	// ErrDiverged: Member.Verify has found members whose states differ. The message names them.
+	// ErrDiverged: Member.Verify has found members whose states differ or, without a Digester, whose snapshots do.
+	// The message names them.
 	ErrDiverged = engine.ErrDiverged
 	// ErrClosed: Member.Close or Host.Close was called.
 	ErrClosed = engine.ErrClosed

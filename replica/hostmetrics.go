@@ -22,7 +22,8 @@ type HostMetrics struct {
 	// nothing has arrived for 20 ticks. Resting is the number of groups that rest (Config.Quiesce).
 	Degraded, Resting int
 	// Diverged is the number of running groups whose members have different states: see Member.Verify.
-	Diverged int
+	// Differing is the number of those in which only the bytes are known to differ: see MemberStatus.Differs.
+	Diverged, Differing int
 	// Split is the number of running groups that have met the other side of a recovery: see Status.Split.
 	Split int
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
@@ -70,7 +71,7 @@ func (h *Host) Metrics() HostMetrics {
 	commands, reads := histogramOf(&h.host.commands), histogramOf(&h.host.reads)
 	m := HostMetrics{
 		ID: h.host.ID(), Running: t.Running, Stopped: t.Stopped, Leading: t.Leading, Leaderless: t.Leaderless, Degraded: t.Degraded, Resting: t.Resting, Diverged: t.Diverged,
-		Split: t.Split, Commands: commands.Count, Reads: reads.Count, Failed: h.host.failed.Load(),
+		Differing: t.Differing, Split: t.Split, Commands: commands.Count, Reads: reads.Count, Failed: h.host.failed.Load(),
 		Elections: t.Counts.Elections, SnapshotsSaved: t.Counts.Saved, SnapshotsSent: t.Counts.Sent, SnapshotsReceived: t.Counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: h.host.Log().Full() != nil,
 		Backlog: t.Backlog.Unapplied, LogSize: log.Size, SnapshotSize: t.Backlog.SnapshotSize, CertificateEnd: h.host.CertificateEnd(),

@@ -79,10 +79,12 @@ type Positioned interface {
 	At(Position)
 }
 
-// Digester is implemented by a Machine whose snapshots of equal states may have different bytes, as
-// package gob gives for a map. Member.Verify then compares digests in place of snapshots.
+// Digester is implemented by a Machine that can tell whether states are equal. Snapshots cannot: maps, compression
+// and database pages give equal states different bytes. Member.Verify then compares digests, and so do the
+// members before a new one gets its vote.
 type Digester interface {
-	// Digest is like Machine.Snapshot, but the function must write the same bytes for equal states.
+	// Digest is like Machine.Snapshot, but the function must write the same bytes for equal states,
+	// also in other versions of the program.
 	Digest() (func(DigestWriter) error, error)
 }
 

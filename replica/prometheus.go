@@ -39,6 +39,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.gauge("groups_degraded", "Groups on this host that have a member on a silent host.", m.Degraded)
 	p.gauge("groups_resting", "Groups on this host that rest.", m.Resting)
 	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
+	p.gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
 	p.gauge("split", splitHelp, oneIf(m.Split > 0))
 	for _, peer := range m.Peers() {
 		p.addPeer(peer, true)
@@ -81,11 +82,12 @@ func (p *page) addStatus(s *Status) {
 	p.gauge("applied_index", "The last command that the machine has applied.", s.Applied)
 	p.gauge("last_index", "The end of the log.", s.LastIndex)
 	p.gauge("snapshot_index", "The last command in the newest snapshot.", s.Snapshot)
-	voters, votersUp, diverged := 0, 0, false
+	voters, votersUp, diverged, differs := 0, 0, false, false
 	for _, m := range s.Members {
 		// Only a leader hears from each member. The others know at least whether its host is up.
 		up := m.Silent == 0 && m.LastError == "" && (m.Active || !leads)
-		voters, votersUp, diverged = voters+oneIf(m.Voter), votersUp+oneIf(m.Voter && up), diverged || m.Diverged
+		voters, votersUp = voters+oneIf(m.Voter), votersUp+oneIf(m.Voter && up)
+		diverged, differs = diverged || m.Diverged, differs || m.Differs
 		if m.ID != s.ID {
 			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match)}, leads)
 		}
@@ -94,6 +96,7 @@ func (p *page) addStatus(s *Status) {
 	p.gauge("voters", "The members that vote.", voters)
 	p.gauge("voters_up", "The voters that answer, including this member.", votersUp)
 	p.gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
+	p.gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
 }
 
 func (p *page) addPeer(peer PeerMetrics, knowsLag bool) {

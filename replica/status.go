@@ -69,8 +69,8 @@ type MemberStatus struct {
 	// LastError says why the member on which Status was called cannot connect to the member described
 	// here, and what to do. It is empty while the connection works. The text is for people, and may change.
 	LastError string
-	// Diverged: the last comparison (Member.Verify) in which this member took part found another state on it
-	// than on most members. It is false after a restart of the member on which Status was called.
+	// Diverged: the last comparison (Member.Verify) in which this member took part found another state on it than
+	// on most members. Only a Digester can show that; without one, see Differs. Both end when the state is replaced.
 	Diverged bool
 	// Silent is for how long nothing has arrived from the host of this member, or 0 if that is less than 20
 	// ticks. Unlike Active, all members know it.
@@ -79,6 +79,9 @@ type MemberStatus struct {
 	Full bool
 	// Outdated: this member is known to run an earlier version, which does not answer Survey.
 	Outdated bool
+	// Differs: at the last comparison, the snapshot of this member had other bytes than those of most members.
+	// Its state may be equal all the same: see Digester.
+	Differs bool
 }
 
 // Status returns the current status. After this member has ended, only ID is set.

@@ -308,3 +308,20 @@ func TestUpgradeFromVersionWithPeers(t *testing.T) {
 		})
 	}
 }
+
+// Members of commitWithPeers take different bytes for different states, and turn unready.
+func TestUpgradeRaisesNoAlarmForOtherBytes(t *testing.T) {
+	race.Skip(t) // the members are other processes
+	t.Parallel()
+	earlier, current := buildMembers(t, commitWithPeers)
+	c := newProcesses(t, earlier, current, current)
+	c.write(1)
+	c.lead(1)
+	c.add(1, 4, current) // its marker must not hold up the promotion
+	require.Equal(t, "ok", c.ask(1, "spoil"))
+	require.Contains(t, c.ask(2, "verify"), "members [1] have other bytes")
+	require.Contains(t, c.ask(1, "verify"), "no states were compared")
+	for id := range c.running {
+		require.NotContains(t, c.ask(id, "status"), `"Diverged":true`)
+	}
+}

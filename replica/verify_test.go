@@ -1,8 +1,10 @@
 package replica_test
 
 import (
+	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -23,26 +25,30 @@ func (c *cluster) spoil(id uint64, by int) {
 	require.NoError(c.t, c.Member(id).Read(c.t.Context(), func(c Counters) { c["visits"] += by }))
 }
 
-func divergedMembers(s replica.Status) (ids []uint64) {
+// marked returns the members that are Diverged, and those that only differ in their bytes.
+func marked(s replica.Status) (diverged, differing []uint64) {
 	for _, m := range s.Members {
 		if m.Diverged {
-			ids = append(ids, m.ID)
+			diverged = append(diverged, m.ID)
+		}
+		if m.Differs {
+			differing = append(differing, m.ID)
 		}
 	}
-	return ids
+	return diverged, differing
 }
 
-func TestVerifyNamesDivergedMembers(t *testing.T) {
+func TestVerifyNamesMembersWhoseBytesDiffer(t *testing.T) {
 	for name, tt := range map[string]struct {
-		spoiled, down, diverged []uint64
-		message                 string
+		spoiled, down, differing []uint64
+		message                  string
 	}{
 		"all are equal":     {},
 		"one is down":       {down: []uint64{3}},
-		"one differs":       {spoiled: []uint64{3}, diverged: []uint64{3}, message: "members [3] have another state than members [1 2]"},
-		"the caller":        {spoiled: []uint64{2}, diverged: []uint64{2}, message: "members [2] have another state than members [1 3]"},
-		"one against one":   {spoiled: []uint64{1}, down: []uint64{3}, diverged: []uint64{1, 2}, message: "[[1] [2]]"},
-		"each has its own ": {spoiled: []uint64{1, 2}, diverged: []uint64{1, 2, 3}, message: "implement replica.Digester"},
+		"one differs":       {spoiled: []uint64{3}, differing: []uint64{3}, message: "members [3] have other bytes in their snapshots than members [1 2]"},
+		"the caller":        {spoiled: []uint64{2}, differing: []uint64{2}, message: "members [2] have other bytes"},
+		"one against one":   {spoiled: []uint64{1}, down: []uint64{3}, differing: []uint64{1, 2}, message: "[[1] [2]]"},
+		"each has its own ": {spoiled: []uint64{1, 2}, differing: []uint64{1, 2, 3}, message: "replica.Digester"},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText
@@ -62,11 +68,151 @@ func TestVerifyNamesDivergedMembers(t *testing.T) {
 				require.ErrorContains(t, err, tt.message)
 			}
 			time.Sleep(10 * tick)
-			assert.Equal(t, tt.message != "", log.has("level=ERROR"))
+			assert.False(t, log.has("level=ERROR"))
+			assert.Equal(t, tt.message != "", log.has("Digester"))
 			var text strings.Builder
 			require.NoError(t, c.Member(1).Metrics().WritePrometheus(&text))
-			assert.Equal(t, tt.message != "", strings.Contains(text.String(), `replica_diverged{member="1"} 1`))
-			assert.Equal(t, tt.diverged, divergedMembers(c.Member(1).Status()))
+			assert.Contains(t, text.String(), `replica_diverged{member="1"} 0`)
+			assert.Equal(t, tt.message != "", strings.Contains(text.String(), `replica_differs{member="1"} 1`))
+			diverged, differing := marked(c.Member(1).Status())
+			assert.Empty(t, diverged)
+			assert.Equal(t, tt.differing, differing)
+		})
+	}
+}
+
+func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
+	begin := func(t *testing.T) *cluster {
+		c := newCluster(t, 3, func(cfg *replica.Config) {
+			if cfg.SnapshotBytes = 1000; cfg.ID == 1 {
+				cfg.Priority = 1
+			}
+		})
+		c.add(1, 1)
+		time.Sleep(30 * tick)
+		require.EqualValues(t, 1, c.Leader())
+		c.spoil(1, 1000)
+		require.NoError(t, c.Member(1).Snapshot(t.Context()))
+		require.ErrorIs(t, c.Member(2).Verify(t.Context()), replica.ErrDiverged)
+		time.Sleep(30 * tick)
+		require.NotEqualValues(t, 1, c.Leader())
+		return c
+	}
+	commands := func(c *cluster, id uint64) {
+		for range 200 {
+			_, err := c.Member(id).Do(c.t.Context(), Add{"other", 1})
+			require.NoError(c.t, err)
+		}
+	}
+	runInBubble(t, "while all restart in turn", func(t *testing.T) {
+		c := begin(t)
+		for id := range uint64(3) {
+			c.stop(id + 1)
+			c.Start(id + 1)
+			time.Sleep(60 * tick)
+		}
+		before := c.Member(2).Status()
+		time.Sleep(100 * tick)
+		assert.NotEqualValues(t, 1, c.Leader())
+		assert.Equal(t, before.Term, c.Member(2).Status().Term)
+	})
+	runInBubble(t, "a member that lags gets the state of most", func(t *testing.T) {
+		c := begin(t)
+		c.stop(3)
+		time.Sleep(400 * tick)
+		commands(c, 2)
+		c.Start(3)
+		require.NoError(t, c.Member(2).Lead(t.Context(), 1))
+		assert.Equal(t, 1, c.visits(3))
+		assert.NotZero(t, c.Member(3).Metrics().SnapshotsReceived)
+	})
+	runInBubble(t, "unless no other can lead", func(t *testing.T) {
+		c := begin(t)
+		c.stop(3)
+		time.Sleep(400 * tick)
+		commands(c, 2)
+		c.stop(2)
+		c.Start(3)
+		assert.Equal(t, 1001, c.visits(3))
+	})
+	for name, mend := range map[string]func(c *cluster){
+		"a later round": func(c *cluster) {
+			c.spoil(1, -1000)
+			require.NoError(c.t, c.Member(3).Verify(c.t.Context()))
+		},
+		"a restore": func(c *cluster) {
+			require.NoError(c.t, c.Member(2).Restore(c.t.Context(), bytes.NewReader(backupOf(c.t, c.Member(2))), Counters{}))
+		},
+		"a received snapshot": func(c *cluster) {
+			c.stop(1)
+			time.Sleep(400 * tick)
+			commands(c, 2)
+			c.Start(1)
+		},
+	} {
+		runInBubble(t, "until "+name, func(t *testing.T) {
+			c := begin(t)
+			mend(c)
+			time.Sleep(100 * tick)
+			assert.EqualValues(t, 1, c.Leader())
+			for id := range uint64(3) {
+				_, differing := marked(c.Member(id + 1).Status())
+				assert.Empty(t, differing)
+			}
+		})
+	}
+}
+
+// ailing is a machine whose Snapshot is slow, or fails.
+type ailing struct {
+	Counters
+	copying, writing time.Duration
+	failure          error
+}
+
+func (a ailing) Snapshot() (func(io.Writer) error, error) {
+	time.Sleep(a.copying)
+	write, _ := a.Counters.Snapshot()
+	return func(w io.Writer) error { time.Sleep(a.writing); return write(w) }, a.failure
+}
+
+// newAiling starts three members. Those from the id `first` on are like the given one.
+func newAiling(t *testing.T, first int, like ailing) *rafttest.Cluster[ailing, Add, int] {
+	started := 0
+	c := rafttest.NewCluster(t, 3, func(string) (a ailing) {
+		if started++; started >= first {
+			a = like
+		}
+		a.Counters = Counters{}
+		return a
+	})
+	require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+	return c
+}
+
+func TestVerifyFailsIfAMemberCannotReadItsState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newAiling(t, 3, ailing{copying: time.Second, failure: errors.New("a page is torn")})
+		for id := range uint64(3) {
+			err := c.Member(id + 1).Verify(t.Context())
+			require.ErrorContains(t, err, "member 3 cannot read its state: a page is torn")
+			require.NotErrorIs(t, err, replica.ErrDiverged)
+		}
+		require.Contains(t, fmt.Sprint(c.Member(3).Status().Warnings), "a page is torn")
+	})
+}
+
+func TestVerifyWaitsForSlowCopiesUnderCommands(t *testing.T) {
+	for name, first := range map[string]int{"all are slow": 1, "one is slow": 3} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newAiling(t, first, ailing{copying: 8 * time.Second})
+			require.NoError(t, c.Member(3).Read(t.Context(), func(a ailing) { a.Counters["stray"] = 1 }))
+			verified := make(chan error, 1)
+			go func() { verified <- c.Member(2).Verify(t.Context()) }()
+			for ; len(verified) == 0; time.Sleep(tick) {
+				c.Member(1).Submit(t.Context(), Add{"visits", 1})
+			}
+			require.ErrorContains(t, <-verified, "members [3] have other bytes")
 		})
 	}
 }
@@ -76,11 +222,11 @@ func TestVerifyEveryNoticesAndForgets(t *testing.T) {
 		h := newHosts(t, 3, func(cfg *replica.Config) { cfg.Quiesce, cfg.VerifyEvery = true, 10*time.Second })
 		h.startEach(5, 1, 2, 3)
 		h.addEach(5, 1, 1)
-		for _, tt := range []struct{ by, diverged int }{{0, 0}, {1, 1}, {-1, 0}} {
+		for _, tt := range []struct{ by, differing int }{{0, 0}, {1, 1}, {-1, 0}} {
 			require.NoError(t, h.members[2][4].Read(t.Context(), func(c Counters) { c["visits"] += tt.by }))
 			time.Sleep(11 * time.Second)
 			m := h.hosts[1].Metrics()
-			assert.Equal(t, tt.diverged, m.Diverged)
+			assert.Equal(t, []int{tt.differing, 0}, []int{m.Differing, m.Diverged})
 			assert.GreaterOrEqual(t, m.Resting, 4)
 		}
 	})
@@ -121,6 +267,8 @@ func TestVerifyUsesTheDigestOfAMachine(t *testing.T) {
 		require.NoError(t, c.Member(1).Verify(t.Context()))
 		require.NoError(t, c.Member(2).Read(t.Context(), func(s shuffled) { s.Counters["visits"]++ }))
 		require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
+		diverged, differing := marked(c.Member(1).Status())
+		assert.Equal(t, [][]uint64{{2}, nil}, [][]uint64{diverged, differing})
 	})
 }
 
@@ -182,24 +330,30 @@ func (h hashed) Digest() (func(replica.DigestWriter) error, error) {
 	return func(w replica.DigestWriter) error { _, err := w.Write(sum[:]); return err }, nil
 }
 
-// If a machine had state before Open, the members log an error when one is added.
+// heldUpAndHashed is a heldUp with a Digester.
+type heldUpAndHashed struct{ heldUp }
+
+func (h heldUpAndHashed) Digest() (func(replica.DigestWriter) error, error) {
+	return hashed{h.Counters}.Digest()
+}
+
+// If a machine with a Digester had state before Open, the members log an error when one is added.
 func TestStateFromBeforeOpenIsLoud(t *testing.T) {
 	const loud = "level=ERROR"
 	runInBubble(t, "new machines are quiet", func(t *testing.T) {
 		var log logText
-		c := newCluster(t, 3, log.collects)
-		c.add(1, 1)
-		require.NoError(t, c.Member(1).Add(t.Context(), 4, c.join(4, joins)))
+		c := rafttest.NewCluster(t, 3, func(string) shuffled { return shuffled{Counters{}} }, log.collects)
+		c.Start(4)
+		require.NoError(t, c.Member(1).Add(t.Context(), 4, c.Address(4)))
 		assert.False(t, log.has(loud))
 	})
-	runInBubble(t, "the same size", func(t *testing.T) {
+	runInBubble(t, "bytes alone show nothing", func(t *testing.T) {
+		type bytesOnly struct{ replica.Machine[Add, int] }
 		var log logText
-		c := planCluster(t, 1, log.collects)
-		m, err := c.Open(1, func(string) Counters { return Counters{"visits": 5} })
-		require.NoError(t, err)
-		c.add(1, 6)
-		require.NoError(t, m.Add(t.Context(), 2, c.join(2, joins)))
-		assert.True(t, c.visits(2) == 6 || log.has(loud), "member 2 votes with %d visits", c.visits(2))
+		c := rafttest.NewCluster(t, 3, func(string) bytesOnly { return bytesOnly{shuffled{Counters{}}} }, log.collects)
+		c.Start(4)
+		require.NoError(t, c.Member(1).Add(t.Context(), 4, c.Address(4)))
+		assert.False(t, log.has(loud) || log.has("Digester"))
 	})
 	runInBubble(t, "a Digest that writes a hash", func(t *testing.T) {
 		var log logText
@@ -212,11 +366,11 @@ func TestStateFromBeforeOpenIsLoud(t *testing.T) {
 	runInBubble(t, "the leader shortens its log meanwhile", func(t *testing.T) {
 		var log logText
 		slow, started := make(chan struct{}), 0
-		c := rafttest.NewCluster(t, 1, func(string) heldUp {
+		c := rafttest.NewCluster(t, 1, func(string) heldUpAndHashed {
 			if started++; started == 1 {
-				return heldUp{Counters: Counters{"old": 1}}
+				return heldUpAndHashed{heldUp{Counters: Counters{"old": 1}}}
 			}
-			return heldUp{Counters: Counters{}, apply: slow}
+			return heldUpAndHashed{heldUp{Counters: Counters{}, apply: slow}}
 		}, log.collects)
 		m, added := c.Member(1), make(chan error)
 		_, err := m.Do(t.Context(), Add{"visits", 1})
@@ -232,19 +386,15 @@ func TestStateFromBeforeOpenIsLoud(t *testing.T) {
 		}
 		close(slow)
 		require.NoError(t, <-added)
-		require.NoError(t, c.Member(2).Read(t.Context(), func(g heldUp) { assert.True(t, g.Counters["old"] == 1 || log.has(loud)) }))
+		require.NoError(t, c.Member(2).Read(t.Context(), func(g heldUpAndHashed) { assert.True(t, g.Counters["old"] == 1 || log.has(loud)) }))
 	})
 	runInBubble(t, "one founder of three has data", func(t *testing.T) {
 		var log logText
-		c := planCluster(t, 3, log.collects)
-		_, err := c.Open(1, func(string) Counters { return Counters{"old": 1} })
-		require.NoError(t, err)
-		c.Start(2)
-		c.Start(3)
+		before := Counters{"old": 1}
+		c := rafttest.NewCluster(t, 3, func(string) hashed { defer clear(before); return hashed{maps.Clone(before)} }, log.collects)
 		require.NoError(t, c.Member(2).Lead(t.Context(), 2))
-		c.add(1, 1)
-		require.NoError(t, c.Member(2).Replace(t.Context(), 1, 4, c.join(4, joins)))
-		require.ErrorIs(t, c.ended(1), replica.ErrRemoved)
+		c.Start(4)
+		require.NoError(t, c.Member(2).Replace(t.Context(), 1, 4, c.Address(4)))
 		assert.True(t, log.has(loud), "the only copy of the data is gone")
 	})
 }

@@ -65,8 +65,8 @@ func (s *session) backup(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	if a.diverged() {
-		s.notef("The member at %s has another state than others, and so will this backup.\n", a.url.Host)
+	if a.differs() {
+		s.notef("The member at %s differed from others at the last comparison, so this backup may hold another state than theirs.\n", a.url.Host)
 	}
 	var about string
 	download := func(w io.Writer) error {

@@ -130,7 +130,7 @@ func TestMembersAndStatus(t *testing.T) {
 	u.expect(0, "verify", "equal")
 	require.NoError(t, n[4].Read(t.Context(), func(s *sum) { s.N++ })) // a program's mistake
 	u.expect(exitCritical, "verify", n[4].address)
-	u.expect(exitCritical, "status", ` 4 +follower +diverged`)
+	u.expect(exitWarning, "status", "other bytes on member "+n[4].address, "Digester")
 }
 
 func TestURLsAndTokens(t *testing.T) {

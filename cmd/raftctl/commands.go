@@ -41,7 +41,7 @@ var commands = []*command{
 	{"members move", "MEMBER ADDRESS", remoteFlags, (*session).move, "give a member a new address",
 		aboutMember + " Then restart it with the new address."},
 	{"lead", "[MEMBER]", remoteFlags, (*session).lead, "hand leadership over", aboutMember + " Default: the best follower."},
-	{"verify", "", remoteFlags, (*session).verify, "compare the states of the members", "The exit status is 5 if they differ."},
+	{"verify", "", remoteFlags, (*session).verify, "compare the states of the members", "The exit status is 5 if they differ. Without a replica.Digester, the bytes of snapshots\nare compared, which may differ for equal states."},
 	{"snapshot", "", remoteFlags, (*session).snapshot, "let one member take a snapshot", "Give only the URL of that member."},
 	{"backup", "FILE", "check force" + remoteFlags, (*session).backup, "save the state, or --check a backup",
 		"Commands go on meanwhile. FILE appears only when it is complete and checked.\nFILE - is the standard output, or with --check the standard input."},

@@ -126,15 +126,15 @@ func (a *answer) rank() int {
 		return 1
 	case a.Leader == 0 && a.Totals == nil:
 		return 2
-	case a.diverged():
+	case a.differs():
 		return 3
 	}
 	return 4
 }
 
-// diverged reports whether the member that has answered has another state than the others.
-func (a *answer) diverged() bool {
-	return slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.ID == a.Asked && m.State == admin.StateDiverged })
+// differs reports whether the member that has answered may have another state than the others.
+func (a *answer) differs() bool {
+	return slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.ID == a.Asked && (m.State == admin.StateDiverged || m.Differs) })
 }
 
 // choose asks all endpoints at once for their status, and returns the first of the most useful answers. So

@@ -126,7 +126,7 @@ var tablePrograms = []Mutant{
 		Number: "227a", Name: "digest-of-later-state", File: "internal/replica/engine/verifying.go",
 		Change:   "After a restart, a machine on disk gives the digest of a later state than that at the marker.",
 		Expected: rules(NoFalseAlarm),
-		Old:      `replayed := d.Index <= g.applying.replayed.last`,
+		Old:      `replayed := e.Index <= g.applying.replayed.last`,
 		New:      `replayed := false`,
 	},
 	{

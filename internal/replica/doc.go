@@ -5,6 +5,7 @@
 //	transport  connections, TLS, lanes
 //	snapshot   snapshot files, and their transfer
 //	engine     decides, without a clock, a file, a socket or a goroutine
+//	comparison decides whose states differ, in the same way
 //	wire       frames, greetings, tags: bytes only
 //	codec      commands to bytes and back
 //	disk       the file system of a directory

@@ -305,7 +305,11 @@ func lead(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 func successor(s Status) (uint64, error) {
 	var best *Member
 	for _, m := range s.Members {
-		if m.Role == RoleFollower && m.State == StateUp && (best == nil || m.Lag != nil && (best.Lag == nil || *m.Lag < *best.Lag)) {
+		switch {
+		case m.Role != RoleFollower || m.State != StateUp:
+		case best == nil || best.Differs && !m.Differs:
+			best = &m
+		case m.Differs == best.Differs && m.Lag != nil && (best.Lag == nil || *m.Lag < *best.Lag):
 			best = &m
 		}
 	}
@@ -328,7 +332,7 @@ func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) 
 	s, done := survey(ctx, m), "The states of the members are equal."
 	for _, member := range s.Members {
 		switch {
-		case err != nil && member.State == StateDiverged:
+		case err != nil && (member.State == StateDiverged || member.Differs):
 			err = fmt.Errorf("%w; member %d is at %s", err, member.ID, member.Address)
 		case member.State != StateUp:
 			done += fmt.Sprintf(" Member %s is %s, and may have been left out.", member.Address, member.State)

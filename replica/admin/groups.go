@@ -77,6 +77,7 @@ const (
 	degraded
 	warned
 	lagging
+	differing
 	none
 )
 
@@ -93,7 +94,7 @@ func (t trouble) level() Level {
 // assess describes a group from the status of its member on this host.
 func assess(s replica.GroupStatus) (Group, trouble) {
 	g := Group{Group: ID(s.Group), Leader: ID(s.Leader), Term: s.Term, Committed: s.Committed, Applied: s.Applied}
-	var silent, full, different, behind []string
+	var silent, full, different, otherBytes, behind []string
 	for _, m := range s.Members {
 		// Only the leader hears from all members. It also notices if their host runs, but not this group.
 		up := m.ID == s.ID || reachable(m) && (m.Active || s.Leader != s.ID)
@@ -110,6 +111,8 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		}
 		if m.Diverged {
 			different = append(different, m.Address)
+		} else if m.Differs {
+			otherBytes = append(otherBytes, m.Address)
 		}
 		if up && s.Leader == s.ID && m.Match+lagLimit < s.Committed || m.ID == s.ID && s.Applied+lagLimit < s.Committed {
 			behind = append(behind, m.Address)
@@ -141,6 +144,8 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		t, g.Problem = warned, "a full disk on "+strings.Join(full, ", ")
 	case len(behind) > 0:
 		t, g.Problem = lagging, "far behind on "+strings.Join(behind, ", ")
+	case len(otherBytes) > 0:
+		t, g.Problem = differing, "other bytes on "+strings.Join(otherBytes, ", ")
 	}
 	g.Level = t.level()
 	return g, t
@@ -237,12 +242,13 @@ var groupAdvice = [none]string{
 	split:   "Decide at once on %s.",
 	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
 		"If their disks are gone for good, see “raftctl recover”.",
-	noRoom:   "Writes are refused in %s. Make room on those disks.",
-	diverged: "The states differ in %s. Find out where Apply depends on more than the state and the command, and then replace that member.",
-	noLeader: "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
-	waiting:  "This host does not take part yet in %s.",
-	degraded: "A member is missing in %s. Make sure that its host runs, and has started the group.",
-	lagging:  "A member lags in %s. Restart no other host until it has caught up.",
+	noRoom:    "Writes are refused in %s. Make room on those disks.",
+	diverged:  "The states differ in %s. Find out where Apply depends on more than the state and the command. The status of the group says whether to replace a member.",
+	noLeader:  "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
+	waiting:   "This host does not take part yet in %s.",
+	degraded:  "A member is missing in %s. Make sure that its host runs, and has started the group.",
+	lagging:   "A member lags in %s. Restart no other host until it has caught up.",
+	differing: "The snapshots differ in %s. " + bothCauses,
 }
 
 func adviceOnGroups(by [none + 1][]Group, silent []string) []string {

@@ -48,6 +48,11 @@ func (s *sum) Snapshot() (func(io.Writer) error, error) {
 
 func (s *sum) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(s) }
 
+func (s *sum) Digest() (func(replica.DigestWriter) error, error) {
+	write, err := s.Snapshot()
+	return func(w replica.DigestWriter) error { return write(w) }, err
+}
+
 type cluster struct {
 	*rafttest.Cluster[*sum, int, int]
 	t *testing.T

@@ -99,6 +99,8 @@ type Member struct {
 	State   State  `json:"state"`
 	// Problem explains a State other than StateUp.
 	Problem string `json:"problem,omitempty"`
+	// Differs is replica.MemberStatus.Differs.
+	Differs bool `json:"differs,omitempty"`
 	// Warnings are replica.Status.Warnings, and connections of this member that fail.
 	Warnings []string `json:"warnings,omitempty"`
 	// SilentSeconds is for how long the member has been silent, or 0 if that is not known.
@@ -197,6 +199,6 @@ const (
 	CodeNotFound    Code = "not-found"   // 404: there is no such route, group or member
 	CodeMethod      Code = "method"      // 405: the route has another method
 	CodeRefused     Code = "refused"     // 409: the cluster refuses the call
-	CodeDiverged    Code = "diverged"    // 409: verify has found different states
+	CodeDiverged    Code = "diverged"    // 409: verify has found different states, or snapshots
 	CodeUnavailable Code = "unavailable" // 503: time is up, or the member has ended. 504 with UnknownOutcome
 )

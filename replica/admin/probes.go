@@ -126,7 +126,7 @@ func leaderCommitted(ctx context.Context, m replica.AnyMember, own replica.Statu
 	defer cancel()
 	for _, r := range m.Survey(ctx) {
 		if r.ID == own.Leader && r.Leader == r.ID {
-			if self, _ := roster(r.Members).byID(own.ID); self.Diverged { // a restart makes this member forget it
+			if self, _ := roster(r.Members).byID(own.ID); self.Diverged { // after a restart, this member may not know it yet
 				return 0, "this member had another state than most members at the last comparison: replace it, or verify again"
 			}
 			return r.Committed, ""

@@ -169,16 +169,23 @@ func (v *view) describe() Status {
 	s.Advice = append(s.Advice, majority.Advice(v.remedies())...)
 	undecided := noStatePrevails(s.Members)
 	if undecided {
-		s.Advice = append(s.Advice, "The states differ, and no majority has the same one, so replace no member yet. If equal states can give different snapshots, "+
-			"implement replica.Digester. Otherwise find out where Apply depends on more than the state and the command, and restore a state that you trust.")
+		s.Advice = append(s.Advice, "The states differ, and no majority has the same one, so replace no member yet. Check that replica.Digester gives equal states "+
+			"the same bytes. Then find out where Apply depends on more than the state and the command, and restore a state that you trust.")
 	}
+	var differing []string
 	for i, m := range s.Members {
+		if m.Differs {
+			differing = append(differing, v.members.name(uint64(m.ID)))
+		}
 		if m.Role == RoleLeader && s.Leader == 0 {
 			s.Members[i].Role = RoleFollower // it is about to step down
 		}
 		if s.Advice = append(s.Advice, adviceOn(m, v.members.name(uint64(m.ID)), undecided)...); m.State == StateDiverged {
 			s.Level, s.Summary = Critical, majority.Summary()+"; the states differ"
 		}
+	}
+	if len(differing) > 0 {
+		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
 	}
 	if s.Leader == 0 || s.Spare < 0 {
 		s.Level = Critical
@@ -187,6 +194,10 @@ func (v *view) describe() Status {
 	}
 	return s
 }
+
+// bothCauses explains replica.MemberStatus.Differs.
+const bothCauses = "Either Apply depends on more than the state and the command. Or equal states give different bytes, as with maps, " +
+	"compression, database pages or another version. A replica.Digester on all members tells which."
 
 // noStatePrevails reports whether all voters that answer have diverged. A comparison without a majority marks them all.
 func noStatePrevails(members []Member) bool {
@@ -209,8 +220,9 @@ func (v *view) member(known replica.MemberStatus) Member {
 	for _, r := range v.reports {
 		by, _ := roster(r.Members).byID(known.ID)
 		seen.LastError, seen.Silent, seen.Diverged = cmp.Or(seen.LastError, by.LastError), cmp.Or(seen.Silent, by.Silent), seen.Diverged || by.Diverged
-		seen.Outdated = seen.Outdated || by.Outdated
+		seen.Outdated, seen.Differs = seen.Outdated || by.Outdated, seen.Differs || by.Differs
 	}
+	m.Differs = seen.Differs && !seen.Diverged
 	if said == nil && v.heardBy(known.ID) == nil {
 		m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(seen), seen.Silent.Seconds()
 		return m

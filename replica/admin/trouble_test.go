@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -50,6 +51,36 @@ func TestAdviceReplacesNoMemberIfAllStatesDiffer(t *testing.T) {
 		require.Len(t, s.Advice, 1)
 		require.Contains(t, s.Advice[0], "replica.Digester")
 	})
+}
+
+// plain is a sum without a Digester.
+type plain struct{ replica.Machine[int, int] }
+
+func TestDifferentBytesAloneAreNoEmergency(t *testing.T) {
+	for name, totals := range map[string][]int{"one differs": {0, 0, 1}, "all differ": {1, 2, 3}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := rafttest.NewCluster(t, 3, func(string) plain { return plain{newSum("")} })
+				for i, total := range totals {
+					require.NoError(t, c.Member(uint64(i+1)).Read(t.Context(), func(p plain) { p.Machine.(*sum).Total = total }))
+				}
+				require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
+				time.Sleep(3 * time.Second)
+				get := func(route string) *httptest.ResponseRecorder {
+					w := httptest.NewRecorder()
+					admin.Handler(c.Member(3), admin.Options{}).ServeHTTP(w, httptest.NewRequest(http.MethodGet, "http://localhost/raft/"+route, nil))
+					return w
+				}
+				require.Equal(t, "ok\n", get("ready").Body.String())
+				s := decode[admin.Status](t, get("status"), http.StatusOK)
+				require.Equal(t, admin.Warning, s.Level)
+				require.True(t, memberAt(t, s, c.Address(3)).Differs)
+				require.Len(t, s.Advice, 1)
+				require.Contains(t, s.Advice[0], "replica.Digester")
+				require.NotRegexp(t, "(?i)replace|restore", s.Advice[0])
+			})
+		})
+	}
 }
 
 // fill fills the disk of a member.

@@ -174,6 +174,9 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	g.followAddress()
 	g.calls.retry()
 	g.calls.checkFence(g.applying.index)
+	if t.Restore != nil {
+		g.stateRestored(t.Restore.Index)
+	}
 	t.Digest = g.beginDigest(entries[len(entries)-1])
 	t.Save = g.saveSnapshot()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, t)
@@ -223,6 +226,7 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.viewChanged()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Restore: info})
 	g.keepInstalled(info)
+	g.stateReceived(info.Index)
 }
 
 // askedFor handles a FrameAskApplied. The first index counts: a slow machine would never reach an index

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -15,7 +16,7 @@ var (
 	ErrIdentity       = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
 	ErrFull           = raftlog.ErrFull
 	ErrDeposed        = errors.New("replica: the leadership of this member has ended")
-	ErrDiverged       = errors.New("replica: the states of the members differ")
+	ErrDiverged       = comparison.ErrDiverged
 	ErrClosed         = errors.New("replica: closed")
 	ErrConfig         = errors.New("replica: invalid config")
 )

@@ -299,6 +299,6 @@ func (g *Group) end(err error) {
 	g.endCalls(err)
 	g.reads.end(err)
 	g.restores.end(err)
-	g.verifying.end(err)
+	g.verifying.answer(math.MaxUint64, err)
 	g.snapshots.answer(math.MaxUint64, err)
 }

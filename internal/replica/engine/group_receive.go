@@ -39,6 +39,9 @@ func (g *Group) received(f *wire.Frame) {
 	case f.Kind == wire.FrameStatus:
 		g.toldStatus(f)
 		return
+	case f.Kind == wire.FrameReport || f.Kind == wire.FrameDigest:
+		g.toldReport(f)
+		return
 	}
 	switch {
 	case !wakes(f):
@@ -69,8 +72,6 @@ func (g *Group) handle(f *wire.Frame) {
 		g.keepHolding(n[0])
 	case wire.FrameVerify:
 		g.mark(wire.MarkDigests)
-	case wire.FrameDigest:
-		g.toldDigest(f.From, n)
 	case wire.FrameFence:
 		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == n[0] {
 			g.sendNumbers(f.From, wire.FrameFenced, wire.Numbers{n[0], n[1], s.LastIndex})
@@ -97,9 +98,7 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FrameAskApplied:
 		g.applying.askedFor(n[0])
 	case wire.FrameApplied:
-		if n[1] == 0 || !g.mustMeasure(f.From) {
-			g.promote(f.From)
-		}
+		g.vetAndPromote(f.From, n[1] != 0)
 		g.noteRival(f.From, n[0])
 	case wire.FrameOrphaned:
 		g.toldOrphaned(f.From, n)

@@ -18,6 +18,7 @@ type GroupConfig struct {
 	Snapshots  []*SnapshotInfo
 	Interval   int64  // bytes of log between two snapshots
 	Persistent bool   // the state machine keeps its state on disk
+	Digester   bool   // the state machine is a replica.Digester
 	StateAt    uint64 // the index of the last entry that the state on disk includes
 	// Many is Config.Many of the engine that will run the group.
 	Many   bool
@@ -55,6 +56,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		applying:  applying{index: from.Index, term: from.Term, replayed: replay{last: last}},
 		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
+		verifying: verifying{digester: cfg.Digester},
 	}
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -38,6 +39,7 @@ type MemberStatus struct {
 	Silent    time.Duration
 	Full      bool
 	Outdated  bool
+	Differs   bool
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -63,7 +65,8 @@ func (e *Engine) Status(g *Group) Status {
 	for i := range s.Members {
 		m := &s.Members[i]
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
-		m.Diverged, m.Full = g.verifying.hasDiverged(m.ID), g.isFull(m.ID)
+		mark := g.verifying.finding(m.ID).Mark
+		m.Diverged, m.Differs, m.Full = mark == comparison.Diverged, mark == comparison.Differs, g.isFull(m.ID)
 		if m.ID != e.self {
 			m.LastError, m.Silent = e.remotes.contacts.of(m.ID).Trouble, e.silence(m.ID)
 			m.Outdated = e.lacks(m.ID, wire.FeatureStatus)
@@ -89,6 +92,9 @@ func (g *Group) warnings() (all []string) {
 	}
 	if g.snapshots.failures > 0 {
 		all = append(all, "it has failed to store a snapshot: its log names the cause")
+	}
+	if w := g.verifying.work; w != nil && w.Failure() != "" {
+		all = append(all, "it could not read its state for the last comparison: "+w.Failure())
 	}
 	if e.warnings != nil {
 		all = append(all, e.warnings()...)
@@ -134,7 +140,7 @@ type Summary struct {
 	Cluster           wire.ClusterID
 	Leads             bool
 	Resting, Degraded bool
-	Diverged          bool // a present member has diverged
+	Diverged, Differs bool // these fields of a MemberStatus are set
 	Split             bool // see Group.Split
 	Counts            Counts
 }
@@ -144,7 +150,7 @@ func (g *Group) Summary() Summary {
 	return Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.cluster, Leads: g.leader.isSelf,
 		Resting: g.rest.resting, Degraded: g.degraded(), Split: g.split != nil && g.Split() != "", Counts: g.counts,
-		Diverged: g.verifying.work != nil && slices.ContainsFunc(g.verifying.work.diverged, func(id uint64) bool { return g.members.Addresses[id] != "" }),
+		Diverged: g.hasMark(comparison.Diverged), Differs: g.hasMark(comparison.Differs),
 	}
 }
 

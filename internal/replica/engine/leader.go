@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/wire"
 )
 
 // leader is what a member knows of the leadership of its group.
@@ -49,6 +50,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 		}
 		g.viewChanged()
 		g.tellStall()
+		g.repeatReports()
 	}
 }
 
@@ -92,9 +94,16 @@ func (g *Group) caughtUp() (ids []uint64) {
 	return ids
 }
 
-// mayLead reports whether another member is a good leader: a voter that is not about to be replaced,
-// with room on its disk and a state machine that keeps up.
+// mayLead reports whether another member is a good leader. One whose state differs from that of most
+// members is so only if no other can lead.
 func (g *Group) mayLead(id uint64) bool {
+	better := func(other uint64) bool { return g.isFit(other) && !g.isOutvoted(other) && !g.engine.closes(other) }
+	return g.isFit(id) && (!g.isOutvoted(id) || !slices.ContainsFunc(append(g.caughtUp(), g.engine.self), better))
+}
+
+// isFit reports whether a member is a voter that is not about to be replaced, with room on its disk and a
+// state machine that keeps up.
+func (g *Group) isFit(id uint64) bool {
 	return slices.Contains(g.members.Conf.GetVoters(), id) && !g.members.replaces(id) && !g.isFull(id) && !g.isStalled(id)
 }
 
@@ -107,11 +116,13 @@ func (g *Group) prefer(caughtUp []uint64) {
 }
 
 // preferred returns the member that should lead: this leader, unless another one has a higher
-// priority, or this leader's disk is full.
+// priority, or this leader's disk is full, or its state differs.
 func (g *Group) preferred(caughtUp []uint64) uint64 {
 	best := g.engine.self
 	for _, id := range caughtUp {
-		preferred := g.engine.priorities[id] > g.engine.priorities[best] || best == g.engine.self && g.engine.full != nil
+		// An earlier version does not know whose state differs, and might hand back.
+		sounder := g.isOutvoted(best) && !g.isOutvoted(id) && g.engine.supports(id, wire.FeatureReport)
+		preferred := g.engine.priorities[id] > g.engine.priorities[best] || best == g.engine.self && g.engine.full != nil || sounder
 		if preferred && g.mayLead(id) && !g.engine.closes(id) {
 			best = id
 		}

@@ -97,7 +97,7 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 
 // maySave reports whether a snapshot may begin now. If other groups keep it from that, the group is queued.
 func (g *Group) maySave() bool {
-	return !g.snapshots.saving && !g.verifying.isMeasuring() && !g.mustQueue()
+	return !g.snapshots.saving && !g.mustQueue()
 }
 
 // present describes the state after all entries that were given to the state machine. While a restore passes

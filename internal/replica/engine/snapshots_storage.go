@@ -33,6 +33,9 @@ func (s *groupStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, err
 
 // Snapshot implements raft.Storage. It only describes the snapshot: the receiver fetches the file.
 func (s *groupStorage) Snapshot() (*raftpb.Snapshot, error) {
+	if s.group.withholdsSnapshots() {
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
 	newest := s.group.snapshots.newestWhole()
 	if newest == nil || newest.Index < s.group.retention.begin.index {
 		s.group.snapshots.wanted = true

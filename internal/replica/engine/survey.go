@@ -64,6 +64,12 @@ func (g *Group) toldStatus(f *wire.Frame) {
 	if json.Unmarshal(f.Data, &answer) != nil || answer.Status.ID != f.From {
 		return
 	}
+	if g.engine.lacks(f.From, wire.FeatureReport) { // it takes different bytes for different states
+		for i := range answer.Status.Members {
+			m := &answer.Status.Members[i]
+			m.Differs, m.Diverged = m.Diverged, false
+		}
+	}
 	for _, s := range g.engine.surveys {
 		if s.ID != answer.Survey || s.group != g {
 			continue

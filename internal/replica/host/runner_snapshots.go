@@ -93,6 +93,9 @@ func (r *Runner) copyState(j *job, snapshot func() (func(io.Writer) error, error
 	return j.copy(context.Background(), snapshot)
 }
 
+// digestPadding zeros follow the state in its hash. All versions must get the same sum.
+const digestPadding = 2048
+
 // digest copies the state, and computes its digest in the background.
 func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 	source := r.machine.Digester()
@@ -102,25 +105,19 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 	j := r.gate.beginWholeJob() // the other members compare their states at this index
 	err := r.copyState(j, source)
 	r.spawn(func() {
-		hash, size, counts := sha256.New(), uint64(0), [256]uint64{}
+		hash := sha256.New()
 		if err == nil {
 			err = snapshot.CallWrite(j.writeTo, writerFunc(func(b []byte) (int, error) {
 				if err := r.stopped(); err != nil {
 					return 0, err
 				}
-				if size += uint64(len(b)); !d.Unordered() {
-					return hash.Write(b)
-				}
-				for _, c := range b {
-					counts[c]++
-				}
-				return len(b), nil
+				return hash.Write(b)
 			}))
 		}
 		j.end(err)
-		_ = binary.Write(hash, binary.LittleEndian, counts) // a hash takes all bytes
+		hash.Write(make([]byte, digestPadding))
 		sum := max(1, binary.LittleEndian.Uint64(hash.Sum(nil)))
-		r.event(func(e *engine.Engine) { e.Digested(g, d, sum, size, err) })
+		r.event(func(e *engine.Engine) { e.Digested(g, d, sum, err) })
 	})
 }
 

@@ -103,6 +103,7 @@ func OpenGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir,
 		return nil, err
 	}
 	cfg.Runner, cfg.Persistent, cfg.StateAt = r, r.disk != nil, r.diskIndex
+	cfg.Digester = machine.Digester() != nil
 	return engine.NewGroup(cfg)
 }
 

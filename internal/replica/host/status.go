@@ -116,7 +116,7 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 
 // Totals counts the groups of a host. replica.HostMetrics describes the fields.
 type Totals struct {
-	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged, Split int
+	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged, Differing, Split int
 	// Counts include the groups that have ended.
 	Counts engine.Counts
 	// Backlog sums up the running groups. Up says for each other host whether it is up.
@@ -157,6 +157,9 @@ func (h *Host) Totals() (t Totals) {
 		}
 		if g.Diverged {
 			t.Diverged++
+		}
+		if g.Differs {
+			t.Differing++
 		}
 		if g.Split {
 			t.Split++

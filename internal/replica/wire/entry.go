@@ -50,20 +50,21 @@ func ReadPiece(data []byte) Piece {
 	return Piece{ID: binary.LittleEndian.Uint64(data[TagSize:]), Number: number &^ lastPiece, Last: number&lastPiece != 0, Data: data[PieceHeader:]}
 }
 
-// A Marker is an entry of one byte, at which members compare their states (verifying.go in package engine).
-// Earlier versions skip it.
+// A Marker is an entry of one byte, at which members compare their states (package comparison).
+// Hosts without FeatureState skip it.
 type Marker byte
 
 const (
 	// MarkDigests: all members compare digests.
 	MarkDigests Marker = iota + 1
-	// MarkBytes: all members compare which bytes their snapshots have, in any order.
-	MarkBytes
+	// MarkAddition: a new member is about to be promoted. Only members with a Digester compare. Hosts without
+	// FeatureReport hash in another way at this marker, so their sums do not count.
+	MarkAddition
 )
 
 // MarkerOf returns the marker in an entry, or 0.
 func MarkerOf(e *raftpb.Entry) Marker {
-	if len(e.Data) != 1 || e.Type != raftpb.EntryNormal || Marker(e.Data[0]) > MarkBytes {
+	if len(e.Data) != 1 || e.Type != raftpb.EntryNormal || Marker(e.Data[0]) > MarkAddition {
 		return 0
 	}
 	return Marker(e.Data[0])

@@ -27,7 +27,7 @@ type Frame struct {
 	// Message is set for the kinds that hold one, but only if the sender is known.
 	Message *raftpb.Message
 	Numbers Numbers // for kinds that have neither a message nor data
-	Data    []byte  // for FrameIntroduction, FrameWelcome and FrameStatus
+	Data    []byte  // for FrameIntroduction, FrameWelcome, FrameStatus and FrameReport
 }
 
 // Target says which group a frame is for. cluster is 0 if the sender has no id for the group.
@@ -127,8 +127,7 @@ const (
 	FramePieces
 	// FrameVerify asks the leader to append a MarkDigests.
 	FrameVerify
-	// FrameDigest tells how far the sender has got with a Marker. Numbers: the marker's index, the digest
-	// of the state or 0, and its size. Without a digest, a size above 0 says that none will come.
+	// FrameDigest stands for a FrameReport if a host lacks FeatureReport. Numbers: see comparison.Report.Numbers.
 	FrameDigest
 	// FrameAskStatus asks for a FrameStatus. Numbers: an id of the request.
 	FrameAskStatus
@@ -143,8 +142,10 @@ const (
 	FrameExtent
 	// FrameRecovered: the sender has left the cluster of the receiver by Recover, and goes on as another one.
 	FrameRecovered
+	// FrameReport holds a comparison.Report, as JSON.
+	FrameReport
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameRecovered
+	LastFrameKind = FrameReport
 
 	withCluster = 0x80
 )

@@ -44,13 +44,15 @@ const (
 	FeatureState
 	// FeatureStatus: the host answers a FrameAskStatus.
 	FeatureStatus
+	// FeatureReport: the host reads a FrameReport, and does not take different bytes for different states.
+	FeatureReport
 
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState | FeatureStatus
+	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState | FeatureStatus | FeatureReport
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state", "status"}
+var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state", "status", "report"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

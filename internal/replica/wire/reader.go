@@ -69,7 +69,7 @@ func (f *Frame) decodeContent(b []byte, ms *messages) error {
 		if err := raftpb.UnmarshalMessage(b, f.Message); err != nil {
 			return fmt.Errorf("%w: %w", errFrame, err)
 		}
-	case f.Kind == FrameIntroduction || f.Kind == FrameWelcome || f.Kind == FrameStatus:
+	case f.Kind == FrameIntroduction || f.Kind == FrameWelcome || f.Kind == FrameStatus || f.Kind == FrameReport:
 		f.Data = bytes.Clone(b)
 	default:
 		for i := range f.Numbers {

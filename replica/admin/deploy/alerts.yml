@@ -25,7 +25,7 @@ groups:
         labels: {severity: page}
         annotations: {summary: "{{ $value }} groups on {{ $labels.instance }} have no leader, and answer no commands there"}
       - alert: ReplicaDiverged
-        # Only a comparison finds this: set Config.VerifyEvery, or run "raftctl verify".
+        # Only a comparison with a replica.Digester finds this: set Config.VerifyEvery, or run "raftctl verify".
         expr: max by (job, group) (replica_diverged) > 0
         labels: {severity: page}
         annotations: {summary: "The members of {{ $labels.job }} have different states: mend the machine, and replace the diverged members"}
@@ -62,6 +62,12 @@ groups:
         for: 5m
         labels: {severity: warn}
         annotations: {summary: "{{ $value }} groups have data on {{ $labels.instance }}, but do not run"}
+      - alert: ReplicaSnapshotsDiffer
+        # A rolling update may change the bytes for a while.
+        expr: max by (job) (replica_differs or replica_groups_differing) > 0
+        for: 2h
+        labels: {severity: warn}
+        annotations: {summary: "The snapshots of {{ $labels.job }} have different bytes. The states may be equal: a replica.Digester tells"}
       - alert: ReplicaLeaderUnstable
         expr: sum by (job, group) (increase(replica_elections_won_total[15m]) and replica_term) > 5
         labels: {severity: warn}

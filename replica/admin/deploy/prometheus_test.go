@@ -48,6 +48,11 @@ func (c *careless) Snapshot() (func(io.Writer) error, error) {
 	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, nil
 }
 
+func (c *careless) Digest() (func(replica.DigestWriter) error, error) {
+	write, err := c.Snapshot()
+	return func(w replica.DigestWriter) error { return write(w) }, err
+}
+
 // serve runs a member, and a Host with one group, until its standard input ends. Each byte there is a
 // command for both. It inherits the listeners for both, and one for HTTPS.
 func serve(id uint64, dir string, members, hosts []string) {

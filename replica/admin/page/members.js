@@ -26,6 +26,7 @@ function details(m, status, at) {
   if (m.state === 'silent') return [note(m.problem, 'bad'), m.groups ? note(`has a member in ${number(m.groups)} groups`) : null];
   const all = status.totals ? share(m, status.totals) : m.log ? logBar(m.log, at) : [note('gives no report, but other members hear from it')];
   if (m.problem) all.push(note(m.problem, m.state === 'diverged' ? 'bad' : 'warning'));
+  if (m.differs) all.push(note('its snapshot had other bytes at the last comparison; its state may be equal', 'warning'));
   if (m.log?.restoring_bytes) all.push(note(`has got ${size(m.log.restoring_bytes)} of a backup that is being restored`));
   return [...all, ...(m.warnings ?? []).map((text) => note(text, 'warning'))];
 }

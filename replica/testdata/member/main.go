@@ -108,6 +108,11 @@ func perform(m *replica.Member[*Counter, Add, int], words []string) (result any,
 		return "ok", any(m).(laterCalls).Restore(ctx, bytes.NewReader(backup), &Counter{})
 	case "verify":
 		return "ok", any(m).(laterCalls).Verify(ctx)
+	case "spoil":
+		return "ok", m.Read(ctx, func(c *Counter) { c.N += 1000 })
+	case "status":
+		status, err := json.Marshal(m.Status())
+		return string(status), err
 	case "end":
 		select {
 		case <-m.Done():
