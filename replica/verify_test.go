@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -213,6 +214,33 @@ func TestVerifyWaitsForSlowCopiesUnderCommands(t *testing.T) {
 				c.Member(1).Submit(t.Context(), Add{"visits", 1})
 			}
 			require.ErrorContains(t, <-verified, "members [3] have other bytes")
+		})
+	}
+}
+
+type slowDiscard struct{}
+
+func (slowDiscard) Write(b []byte) (int, error) { time.Sleep(2 * time.Second); return len(b), nil }
+
+func TestCallsAboutTheStateSayWhatTheyWaitFor(t *testing.T) {
+	type member = *replica.Member[ailing, Add, int]
+	for name, tt := range map[string]struct {
+		machine ailing
+		call    func(member, context.Context) error
+		want    string
+	}{
+		"Snapshot writes": {ailing{writing: 5 * time.Second}, member.Snapshot, "is still being written"},
+		"Snapshot copies": {ailing{copying: 5 * time.Second}, member.Snapshot, "is in Snapshot"},
+		"Verify":          {ailing{writing: 5 * time.Second}, member.Verify, "waits for members [2 3] to read their states"},
+		"Backup":          {ailing{writing: 5 * time.Second}, func(m member, ctx context.Context) error { return m.Backup(ctx, io.Discard) }, "for the state machine"},
+		"Backup's writer": {ailing{}, func(m member, ctx context.Context) error { return m.Backup(ctx, slowDiscard{}) }, "for its writer"},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			err := tt.call(newAiling(t, 2, tt.machine).Member(2), within(t, time.Second))
+			assert.ErrorIs(t, err, context.DeadlineExceeded)
+			assert.ErrorContains(t, err, tt.want)
+			assert.NotContains(t, fmt.Sprint(err), "leads")
+			time.Sleep(10 * time.Second) // for the machines
 		})
 	}
 }

@@ -29,4 +29,4 @@ func (m *Member) Pose(id uint64, address string) error {
 }
 
 // Explain says what keeps the member from answering calls. Call it only after a Step.
-func (m *Member) Explain() string { return m.group.Explain(0, "") }
+func (m *Member) Explain() string { return m.group.Explain(engine.CallCommand, 0, "") }

@@ -178,9 +178,9 @@ func (c *Counts) Add(other Counts) {
 	c.Received += other.Received
 }
 
-// Explain returns what prevents this member from answering calls, or "" if it knows of nothing.
+// Explain returns what prevents this member from answering a call of this kind, or "" if it knows of nothing.
 // activity says what its state machine is doing, or is empty.
-func (g *Group) Explain(tick time.Duration, activity string) string {
+func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) string {
 	if g.err != nil {
 		return "this member has ended"
 	}
@@ -194,7 +194,13 @@ func (g *Group) Explain(tick time.Duration, activity string) string {
 	if why := g.Split(); why != "" && g.leader.id == raft.None {
 		return why
 	}
+	if kind == CallSnapshot { // it needs no other member
+		return g.explainSnapshot(tick, activity)
+	}
 	var reasons []string
+	if w := g.verifying.work; kind == CallVerify && w != nil && w.Busy() {
+		reasons = append(reasons, w.Explain(g.comparisonView()))
+	}
 	since := func(at uint64) time.Duration { return time.Duration(g.engine.now-at) * tick }
 	if g.leader.id == raft.None {
 		reasons = append(reasons, fmt.Sprintf("no leader for %v", since(g.leader.since)))

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -160,6 +161,20 @@ func (g *Group) saveAsked() {
 	if s.answer(cmp.Or(s.newest(), &SnapshotInfo{}).Index, nil); s.asked != nil && g.maySave() {
 		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
 	}
+}
+
+// explainSnapshot says what a CallSnapshot waits for.
+func (g *Group) explainSnapshot(tick time.Duration, activity string) string {
+	why := "the snapshot of this member is still being written or synced"
+	if g.snapshots.queued && !g.snapshots.saving {
+		why = "the snapshot waits for those of other groups on this host"
+	}
+	if stall := g.explainStall(tick, activity); stall != "" {
+		return why + ", and " + stall
+	} else if activity != "" {
+		return why + ", and the state machine " + activity
+	}
+	return why
 }
 
 // answer finishes the calls for which a snapshot at this index is new enough.

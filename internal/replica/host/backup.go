@@ -3,6 +3,7 @@ package host
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -96,7 +97,7 @@ func (m *Member) Backup(ctx context.Context, w io.Writer) error {
 		to.CloseWithError(err)
 	}()
 	defer from.Close() // w may panic
-	_, err = io.Copy(io.MultiWriter(w, m.newProgress("writing a backup", 0)), from)
+	err = copyBackup(ctx, io.MultiWriter(w, m.newProgress("writing a backup", 0)), from)
 	from.CloseWithError(err)
 	select {
 	case <-written:
@@ -120,7 +121,9 @@ func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *
 			j.end(failed)
 		}
 	})
-	if failed != nil {
+	if failed != nil && ctx.Err() != nil {
+		return nil, &waitError{cause: m.whyStopped(ctx), why: "the backup has waited for a call of Snapshot or Digest"}
+	} else if failed != nil {
 		return nil, cmp.Or(m.whyStopped(ctx), failed)
 	}
 	return j, err
@@ -176,4 +179,21 @@ func (p *progress) Write(b []byte) (int, error) {
 		}
 	}
 	return len(b), nil
+}
+
+// copyBackup copies a backup. If ctx ends meanwhile, the error says which side took most of the time.
+func copyBackup(ctx context.Context, w io.Writer, from io.Reader) error {
+	began, writing := time.Now(), time.Duration(0)
+	_, err := io.Copy(writerFunc(func(b []byte) (int, error) {
+		at := time.Now()
+		defer func() { writing += time.Since(at) }()
+		return w.Write(b)
+	}), from)
+	switch {
+	case ctx.Err() == nil || !errors.Is(err, ctx.Err()):
+		return err
+	case writing > time.Since(began)/2:
+		return &waitError{cause: err, why: "the backup has mostly waited for its writer"}
+	}
+	return &waitError{cause: err, why: "the backup has mostly waited for the state machine to write its snapshot"}
 }

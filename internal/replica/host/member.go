@@ -87,9 +87,12 @@ func (e *waitError) Unwrap() error { return e.cause }
 const explainTimeout = 20 * time.Millisecond
 
 // explain returns why calls take long, as far as this member knows.
-func (m *Member) explain() string {
+func (m *Member) explain() string { return m.explainCall(engine.CallCommand) }
+
+// explainCall returns why a call of this kind takes long.
+func (m *Member) explainCall(kind engine.CallKind) string {
 	answer := make(chan string, 1)
-	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(m.host.cfg.Tick, m.runner.activity()) })
+	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) })
 	if !asked {
 		return "this member has ended"
 	}
@@ -129,7 +132,7 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 		}
 	default:
 	}
-	cause.why = m.explain()
+	cause.why = m.explainCall(c.Kind)
 	return err
 }
 
