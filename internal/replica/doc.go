@@ -6,6 +6,7 @@
 //	snapshot   snapshot files, and their transfer
 //	engine     decides, without a clock, a file, a socket or a goroutine
 //	comparison decides whose states differ, in the same way
+//	restore    decides how a state passes through the log, as purely as the engine
 //	wire       frames, greetings, tags: bytes only
 //	codec      commands to bytes and back
 //	disk       the file system of a directory

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -104,7 +105,8 @@ func (g *Group) commitDeferred() error {
 // commit gives committed entries to the state machine. It defers those that must wait for the file of a restore.
 func (g *Group) commit(entries []*raftpb.Entry) error {
 	for len(entries) > 0 && g.err == nil {
-		if g.mustAssemble(entries[0]) {
+		if g.restores.needsAssembly(entries[0]) {
+			g.beginAssembly(entries[0])
 			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
 			break
 		}
@@ -122,7 +124,7 @@ func (g *Group) commit(entries []*raftpb.Entry) error {
 func inOneTask(entries []*raftpb.Entry) int {
 	n, marked := len(entries), 0
 	for i, e := range entries {
-		if i > 0 && isLastPiece(e) {
+		if i > 0 && restore.IsLast(e) {
 			n = i
 			break
 		} else if wire.MarkerOf(e) != 0 {

@@ -140,7 +140,7 @@ func (g *Group) step(f *wire.Frame) {
 // forwarded proposes entries that a follower has forwarded, and reports whether that has worked.
 func (g *Group) forwarded(m *raftpb.Message) bool {
 	err := g.judgeForwarded(m)
-	if err == nil && g.holding() != nil {
+	if err == nil && g.holdsForwarded() {
 		err = tryAgain
 	}
 	if err == nil {

@@ -73,8 +73,8 @@ func (e *Engine) Status(g *Group) Status {
 		}
 	}
 	s.Waiting, s.Split, s.Warnings, s.Removed = g.waitsFor(), g.Split(), g.warnings(), g.isRemoved()
-	if r := g.restores.running(); r != nil {
-		s.Restoring = r.bytes
+	if g.restores.running() {
+		s.Restoring = g.restores.work.assembler.Bytes()
 	}
 	return s
 }

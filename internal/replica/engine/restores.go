@@ -3,47 +3,30 @@ package engine
 import (
 	"fmt"
 
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
 
-// A restore replaces the state of all members. The new state passes through the log, in pieces:
-//   - The restore takes effect at its last piece, if all its pieces are there, in order, with no other entry
-//     between them. So each member decides alike, from its log alone. A change of leaders breaks a restore.
-//   - The leader holds commands back meanwhile (restores_sending.go). That only keeps them from breaking it.
-//   - Until the last piece, the state is that from before the first one. Snapshots are taken for that index.
-//     So no snapshot separates the pieces, and each member has all of them or none.
-//   - At the last piece, a member first copies the pieces to a snapshot file. Then its machine restores that,
-//     like a snapshot from the leader. So a crash leaves a state that is whole.
+// Package restore decides how a state passes through the log. This file drives its Assembler, and
+// restores_sending.go its Sender and its Hold.
 
 // restores is what a member knows of states that pass through the log.
 type restores struct {
 	last uint64       // see Leadership.Restored
 	work *restoreWork // nil for most groups
-	// slow counts the first pieces in a row that have not come back in time, without a known reason.
-	slow uint8
+	slow uint8        // see restore.Sender.Step
 }
 
 type restoreWork struct {
-	run   *run         // the restore whose pieces are being committed, or nil
-	hold  *hold        // the restore whose pieces this leader appends, or nil
-	calls []*sentPiece // the pieces that callers on this member wait for
+	sender    restore.Sender[*Call]
+	hold      restore.Hold
+	assembler restore.Assembler[SnapshotInfo]
+	reserved  bool // what the host was last told in Task.Reserve
 	// broken: the task that is being made breaks a restore.
 	broken bool
-}
-
-// run is an unbroken series of committed pieces.
-type run struct {
-	id, next uint64
-	bytes    int64
-	// before describes the state before the first piece.
-	before SnapshotInfo
-	// When the last piece is committed, file describes the snapshot that the pieces make. writing is set
-	// while the host writes it, and written afterwards.
-	file             *SnapshotInfo
-	writing, written bool
-	reserved         bool // see Group.reserve
 }
 
 // Assembly is the task to copy the pieces from the index First up to Info.Index into a snapshot file. The
@@ -54,111 +37,100 @@ type Assembly struct {
 	Info  *SnapshotInfo
 }
 
-func (r *restores) getWork() *restoreWork {
+// begin is called before a machine of a restore is given work.
+func (r *restores) begin() {
 	if r.work == nil {
 		r.work = &restoreWork{}
 	}
-	return r.work
 }
 
-// running returns the restore that has begun in the entries that the machine has got, or nil.
-func (r *restores) running() *run {
-	if r.work == nil {
-		return nil
-	}
-	return r.work.run
-}
+// running reports whether a restore has begun in the entries that the machine has got.
+func (r *restores) running() bool { return r.work != nil && r.work.assembler.Busy() }
 
 // assembling reports whether further entries must wait for the file of a restore.
-func (r *restores) assembling() bool {
-	run := r.running()
-	return run != nil && run.file != nil && !run.written
+func (r *restores) assembling() bool { return r.work != nil && r.work.assembler.Blocks() }
+
+func (w *restoreWork) busy(v restore.View) bool {
+	return w.sender.Busy() || w.hold.Busy(v) || w.assembler.Busy()
 }
 
-func (r *run) continuesWith(e *raftpb.Entry) bool {
-	if !wire.IsPiece(e) {
-		return false
+func (g *Group) restoreView() restore.View {
+	s := g.rn.BasicStatus()
+	return restore.View{
+		Now: g.engine.now, Term: s.Term, Leader: s.Lead, Leads: s.RaftState == raft.StateLeader,
+		Last: s.LastIndex, Commit: s.Commit, Handed: g.applying.index,
 	}
-	p := wire.ReadPiece(e.Data)
-	return p.ID == r.id && p.Number == r.next
 }
 
-func isLastPiece(e *raftpb.Entry) bool { return wire.IsPiece(e) && wire.ReadPiece(e.Data).Last }
-
-// mustAssemble reports whether the next entry completes a restore whose file is not written yet.
-func (g *Group) mustAssemble(e *raftpb.Entry) bool {
-	r := g.restores.running()
-	if r == nil || r.written || !isLastPiece(e) || !r.continuesWith(e) {
-		return false
-	}
-	g.logger.Info("restoring a backup", "index", e.Index, "bytes", r.bytes)
-	r.file = &SnapshotInfo{Index: e.Index, Term: e.Term, Members: g.members, at: g.retention.total + int64(len(e.Data))}
-	g.reserve(r, false)
-	g.assemble()
-	return true
+// needsAssembly reports whether the next entry completes a restore whose file is not written yet.
+func (r *restores) needsAssembly(e *raftpb.Entry) bool {
+	return r.work != nil && r.work.assembler.NeedsFile(e)
 }
 
-// reserveAfter is the size from which a restore reserves room on the disk.
-const reserveAfter = 2 << 20
+// beginAssembly is called with the last piece of a restore.
+func (g *Group) beginAssembly(e *raftpb.Entry) {
+	g.logger.Info("restoring a backup", "index", e.Index, "bytes", g.restores.work.assembler.Bytes())
+	g.assemble(&SnapshotInfo{Index: e.Index, Term: e.Term, Members: g.members, at: g.retention.total + int64(len(e.Data))})
+}
 
-// reserve makes or deletes the reserve for a restore. If the pieces fill the disk, no snapshot can free their room
-// until the entry that cancels the restore is stored. So the host deletes the reserve when the log is full.
-func (g *Group) reserve(r *run, wanted bool) {
-	if r.reserved != wanted {
-		r.reserved = wanted
+func (g *Group) assemble(file *SnapshotInfo) {
+	a := &g.restores.work.assembler
+	a.Write(file)
+	g.adjustReserve()
+	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Assemble: &Assembly{Log: g.log, First: a.Before().Index + 1, Info: file}})
+}
+
+// adjustReserve lets the host reserve the room that the assembler wants.
+func (g *Group) adjustReserve() {
+	w := g.restores.work
+	if wanted := w.assembler.Reserve(); w.reserved != wanted {
+		w.reserved = wanted
 		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Reserve: &wanted})
 	}
-}
-
-func (g *Group) assemble() {
-	r := g.restores.running()
-	r.writing = true
-	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Assemble: &Assembly{Log: g.log, First: r.before.Index + 1, Info: r.file}})
 }
 
 // Assembled handles the end of an Assembly. After a failure, this member applies nothing until another
 // attempt has succeeded, or until it gets a later snapshot.
 func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
-	r := g.restores.running()
-	if g.err != nil || r == nil || r.file != wanted {
+	w := g.restores.work
+	if g.err != nil || w == nil || w.assembler.File() != wanted {
 		return
 	}
 	e.touch(g)
-	r.writing = false
-	if g.snapshots.tried(e.now, err); err != nil {
-		g.logger.Error("storing a restored state failed, so this member applies nothing until another attempt succeeds", "index", wanted.Index, "bytes", r.bytes, "err", err)
+	g.snapshots.tried(e.now, err)
+	if err == nil {
+		w.assembler.Wrote(file)
 		return
 	}
-	r.file, r.written = file, true
+	w.assembler.Failed(g.snapshots.retryAt)
+	g.logger.Error("storing a restored state failed, so this member applies nothing until another attempt succeeds",
+		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }
 
 // followRestore is called with each committed entry of a task, if it is a piece or a restore may be running. It
 // returns the call that waits for the machine to restore the state, or nil.
 func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
-	w := g.restores.getWork()
-	if r := w.run; r != nil && !r.continuesWith(e) {
-		w.run = nil
-		w.endPieces(r.id, func(*Call) error { return NoEffect(ErrInterrupted) })
+	g.restores.begin()
+	w := g.restores.work
+	if w.assembler.BrokenBy(e) {
+		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return NoEffect(ErrInterrupted) })
+		w.assembler.End()
 		w.broken = true
-		g.reserve(r, false)
+		g.adjustReserve()
 	}
 	if !wire.IsPiece(e) {
 		return nil
 	}
 	g.log.ReleaseMemory() // pieces would fill its cache
 	p := wire.ReadPiece(e.Data)
-	if w.run == nil {
-		if p.Number != 0 || p.Last {
-			return nil
-		}
-		w.run = &run{id: p.ID, before: SnapshotInfo{Index: e.Index - 1, Term: g.applying.term, Members: g.members, at: g.retention.total}}
+	counts := w.assembler.Add(p, SnapshotInfo{Index: e.Index - 1, Term: g.applying.term, Members: g.members, at: g.retention.total})
+	if !counts {
+		return nil
 	}
-	w.run.next, w.run.bytes = w.run.next+1, w.run.bytes+int64(len(p.Data))
-	if w.run.bytes > reserveAfter && !p.Last {
-		g.reserve(w.run, true)
-	}
+	g.adjustReserve()
 	if p.Last {
-		t.Restore, w.run = w.run.file, nil
+		t.Restore = w.assembler.File()
+		w.assembler.End()
 		g.restores.last = p.ID
 		g.calls.refuseSome(ErrDeposed, func(c *Call) bool { return c.Leads.Term != 0 })
 		g.viewChanged()
@@ -175,52 +147,55 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 
 // freeBroken frees the room that a broken restore has taken, if the disk is full.
 func (g *Group) freeBroken() {
-	if w := g.restores.work; w != nil && w.broken {
-		if w.broken = false; g.engine.full != nil {
-			g.freeLog()
-		}
+	w := g.restores.work
+	if w == nil || !w.broken {
+		return
+	}
+	w.broken = false
+	if g.engine.full != nil {
+		g.freeLog()
 	}
 }
 
 // dropRestore is called when a received snapshot replaces the state. It may include the running restore.
 func (g *Group) dropRestore() {
-	w := g.restores.work
-	if w == nil || w.run == nil {
+	if !g.restores.running() {
 		return
 	}
-	w.endPieces(w.run.id, func(c *Call) error {
-		if wire.ReadPiece(c.Data).Last {
+	w := g.restores.work
+	w.endPieces(w.assembler.ID(), func(p wire.Piece) error {
+		if p.Last {
 			return UnknownOutcome(errSnapshot)
 		}
 		return NoEffect(ErrInterrupted)
 	})
-	w.run = nil
+	w.assembler.End()
 }
 
-// tickRestores repeats what has failed or may be lost, and ends what has stalled.
+// tickRestores does what is due, and frees the machines when none is busy.
 func (g *Group) tickRestores() {
 	w := g.restores.work
 	if w == nil {
 		return
 	}
-	if g.restores.assembling() && !w.run.writing && g.engine.now >= g.snapshots.retryAt {
-		g.assemble()
+	if g.engine.now >= w.assembler.Due() {
+		g.assemble(w.assembler.File())
 	}
-	g.tickPieces()
+	g.tickSender()
 	g.tickHold()
-	if w.run == nil && w.hold == nil && len(w.calls) == 0 {
+	if !w.busy(g.restoreView()) {
 		g.restores.work = nil
 	}
 }
 
 // explainRestore says why commands wait, if a restore is the reason.
 func (g *Group) explainRestore() string {
-	switch r := g.restores.running(); {
-	case r == nil:
+	if !g.restores.running() {
 		return ""
-	case g.restores.assembling() && !r.writing:
-		return fmt.Sprintf("this member cannot store a restored state of %d bytes: its log names the cause", r.bytes)
-	default:
-		return fmt.Sprintf("a backup is being restored, of which %d bytes have arrived", r.bytes)
 	}
+	a := &g.restores.work.assembler
+	if a.Due() != restore.Never {
+		return fmt.Sprintf("this member cannot store a restored state of %d bytes: its log names the cause", a.Bytes())
+	}
+	return fmt.Sprintf("a backup is being restored, of which %d bytes have arrived", a.Bytes())
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -14,10 +15,12 @@ func TestSnapshotEndsTheCallsOfARestore(t *testing.T) {
 	for last, want := range map[bool]error{false: ErrNoEffect, true: ErrUnknownOutcome} {
 		p := wire.Piece{ID: 7, Number: 2, Last: last}
 		c := NewPiece(p)
-		g := &Group{restores: restores{work: &restoreWork{run: &run{id: 7, next: 2}, calls: []*sentPiece{{Call: c, Piece: p}}}}}
+		g := &Group{restores: restores{work: &restoreWork{}}}
+		g.restores.work.assembler.Add(wire.Piece{ID: 7}, SnapshotInfo{})
+		g.restores.work.sender.Add(c, p, restore.View{})
 		g.dropRestore()
 		assert.ErrorIs(t, c.Err, want)
 		assert.Equal(t, !last, errors.Is(c.Err, ErrInterrupted), "only then may Restore begin again")
-		assert.Nil(t, g.restores.running())
+		assert.False(t, g.restores.running())
 	}
 }

@@ -90,7 +90,7 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 	if last := s.newest(); last != nil {
 		limit = max(limit, last.Size)
 	}
-	if s.logged < limit || g.restores.running() != nil || !g.maySave() {
+	if s.logged < limit || g.restores.running() || !g.maySave() {
 		return nil
 	}
 	return g.beginSnapshot()
@@ -104,9 +104,8 @@ func (g *Group) maySave() bool {
 // present describes the state after all entries that were given to the state machine. While a restore passes
 // through the log, that is the state before its first piece.
 func (g *Group) present() *SnapshotInfo {
-	if r := g.restores.running(); r != nil {
-		before := r.before
-		return &before
+	if g.restores.running() {
+		return new(g.restores.work.assembler.Before())
 	}
 	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 }
@@ -114,7 +113,7 @@ func (g *Group) present() *SnapshotInfo {
 // beginSnapshot begins a snapshot of the current state and returns its description.
 func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
-	if g.restores.running() == nil { // otherwise the pieces stay in the log
+	if !g.restores.running() { // otherwise the pieces stay in the log
 		s.logged = 0
 	}
 	g.setSaving()

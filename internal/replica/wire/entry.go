@@ -8,7 +8,7 @@ import (
 
 // Beside commands and changes of the members, a log holds two kinds of entries. Both need FeatureState.
 
-// A Piece is a part of a state that replaces the present one (restores.go in package engine). Its entry
+// A Piece is a part of a state that replaces the present one (package restore). Its entry
 // holds pieceTag, the ID and the Number (8 bytes each, little-endian), and the Data. The last piece has
 // the bit lastPiece in its number. Earlier versions would take a piece for a command, and must not get one.
 type Piece struct {
