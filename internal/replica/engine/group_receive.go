@@ -79,6 +79,7 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FrameFenced:
 		g.calls.fenced(n[0], n[1], n[2])
 		g.calls.checkFence(g.applying.index)
+		g.pieceFenced(n[0], n[1], n[2])
 	case wire.FrameFetching:
 		g.snapshots.alive(f.From, g.engine.now)
 	case wire.FrameFetchFailed:

@@ -17,7 +17,6 @@ import (
 type restores struct {
 	last uint64       // see Leadership.Restored
 	work *restoreWork // nil for most groups
-	slow uint8        // see restore.Sender.Step
 }
 
 type restoreWork struct {
@@ -140,7 +139,6 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if c == nil || p.Last {
 		return c
 	}
-	g.restores.slow = 0
 	c.Finish(nil) // the machine has nothing to do with this piece, and may have a backlog
 	return nil
 }

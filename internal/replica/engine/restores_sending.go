@@ -6,6 +6,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -34,7 +35,7 @@ func (g *Group) addPiece(c *Call) {
 		c.Finish(ErrAbandoned)
 	default:
 		w.sender.Add(c, p, g.restoreView())
-		g.sendPiece(c.Data)
+		g.stepSender()
 	}
 }
 
@@ -53,13 +54,6 @@ func (g *Group) sendPiece(data []byte) {
 	} else if lead != raft.None {
 		m := &raftpb.Message{Type: raftpb.MsgProp, From: self, To: lead, Entries: []*raftpb.Entry{{Data: data}}}
 		_ = g.sendMessage(wire.FramePieces, m) // like a lost frame
-	}
-}
-
-// noteStored is called with each entry that this member adds to its log.
-func (w *restoreWork) noteStored(e *raftpb.Entry) {
-	if wire.IsPiece(e) {
-		w.sender.Stored(wire.ReadPiece(e.Data), e.Index)
 	}
 }
 
@@ -101,10 +95,12 @@ func (g *Group) stepSender() {
 	if v.Now < s.Due(v) {
 		return
 	}
-	for _, a := range s.Step(v, &g.restores.slow, g.isRestoring()) {
+	for _, a := range s.Step(v) {
 		switch a.Kind {
 		case restore.Send:
 			g.sendPiece(a.Call.Data)
+		case restore.Ask:
+			g.askAfterPiece(a.Fence, v)
 		case restore.KeepAlive:
 			g.keepAlive(a.ID, v)
 		case restore.GiveUp:
@@ -113,10 +109,25 @@ func (g *Group) stepSender() {
 	}
 }
 
+func (g *Group) askAfterPiece(fence uint64, v restore.View) {
+	if v.Leads {
+		g.pieceFenced(v.Term, fence, v.Last)
+	} else {
+		g.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, fence})
+	}
+}
+
+// pieceFenced handles a FrameFenced.
+func (g *Group) pieceFenced(term, fence, last uint64) {
+	if w := g.restores.work; w != nil {
+		w.sender.Fenced(term, fence, last, g.restoreView())
+	}
+}
+
 func (g *Group) keepAlive(id uint64, v restore.View) {
 	if v.Leads {
 		g.keepHolding(id)
-	} else if v.Leader != raft.None {
+	} else {
 		g.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{id})
 	}
 }
@@ -134,10 +145,11 @@ func (g *Group) holdsForwarded() bool {
 	return w != nil && w.hold.Busy(g.restoreView())
 }
 
-// isRestoring reports whether this member must propose nothing, because of a restore.
+// isRestoring reports whether this member must propose nothing, because of a restore. That begins with its own
+// first piece: the leader would refuse later commands, but the next piece would wait behind them on the link.
 func (g *Group) isRestoring() bool {
 	w := g.restores.work
-	return w != nil && (w.hold.Busy(g.restoreView()) || w.assembler.Busy())
+	return w != nil && w.busy(g.restoreView())
 }
 
 // receivedPieces handles a FramePieces.
@@ -177,11 +189,21 @@ func (g *Group) tickHold() {
 	}
 }
 
-// sendPieces sends an append that holds pieces.
+// probes reports whether this leader searches for the end of a follower's log.
+func (g *Group) probes(id uint64) (probing bool) {
+	g.rn.WithProgress(func(p raft.PeerStatus) { probing = probing || p.ID == id && p.State == progress.Probe })
+	return probing
+}
+
+// sendPieces sends an append that holds pieces. A probe goes without them: it is repeated at each heartbeat until it
+// is answered, and the copies would pile up on a slow link.
 func (g *Group) sendPieces(m *raftpb.Message) error {
 	e := g.engine
 	if !e.lacks(m.To, wire.FeatureState) {
 		e.out.Frugal = true
+		if g.probes(m.To) {
+			m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit, Epoch: m.Epoch}
+		}
 		return g.sendMessage(wire.FramePieces, m)
 	}
 	if e.now >= e.nextLogAt {

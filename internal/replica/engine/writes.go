@@ -57,8 +57,6 @@ func (g *Group) save(rd *raft.Ready) error {
 		bytes += len(e.Data)
 		if e.Type != raftpb.EntryNormal {
 			g.notices.noteUrgent(e.Index)
-		} else if g.restores.work != nil {
-			g.restores.work.noteStored(e)
 		}
 	}
 	if len(rd.Entries) > 0 {

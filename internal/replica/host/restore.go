@@ -13,12 +13,10 @@ import (
 
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 )
-
-// pieceSize is the number of bytes of a state in one entry of the log.
-const pieceSize = 1 << 20
 
 // Restore implements replica.Member.Restore.
 func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) error {
@@ -35,12 +33,13 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 	}
 	m.restoring.Add(1)
 	defer m.restoring.Add(-1)
+	sizer := restore.NewSizer(m.host.cfg.Tick)
 	for {
 		if err := m.catchUp(ctx); err != nil {
 			return engine.NoEffect(err)
 		}
 		id := max(1, rand.Uint64())
-		sent, err := m.sendState(ctx, id, spool)
+		sent, err := m.sendState(ctx, id, spool, sizer)
 		if err != nil {
 			m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
 		}
@@ -101,17 +100,19 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 
 // sendState makes one attempt to pass a state through the log, and counts the committed pieces. The first and the
 // last piece hold no data.
-func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool) (sent uint64, _ error) {
-	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(pieceSize, spool.Size()+1))
+func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool, sizer *restore.Sizer) (sent uint64, _ error) {
+	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(restore.MaxPiece, spool.Size()+1))
 	p := wire.Piece{ID: id}
 	for !p.Last {
-		c := engine.NewPiece(p)
+		c, began := engine.NewPiece(p), time.Now()
 		if err := m.Do(ctx, c); err != nil {
 			return p.Number, engine.WithoutEffect(err)
-		} else if c.Err != nil {
+		}
+		sizer.Took(p.Number, time.Since(began))
+		if c.Err != nil {
 			return p.Number, engine.WithoutEffect(c.Err)
 		}
-		n, err := io.ReadFull(state, buf)
+		n, err := io.ReadFull(state, buf[:min(len(buf), sizer.Size())])
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
 			return p.Number, engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
 		}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -125,7 +126,7 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 func (r *Runner) assemble(g *engine.Group, a *engine.Assembly) {
 	write := func(w io.Writer) error {
 		for next := a.First; next <= a.Info.Index; {
-			entries, err := a.Log.Entries(next, a.Info.Index+1, pieceSize)
+			entries, err := a.Log.Entries(next, a.Info.Index+1, restore.MaxPiece)
 			if err != nil {
 				return err
 			}

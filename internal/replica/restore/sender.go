@@ -6,39 +6,41 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
-const (
-	// A member waits pieceTicks for a piece to appear in its log, before it sends it again. For a first piece, it
-	// waits firstTicks, and twice as long after each failure, up to mostSlow times.
-	pieceTicks = 4 * roundTicks
-	firstTicks = 2 * roundTicks
-	mostSlow   = 4
-	// A member that waits for a piece keeps the restore alive for patientTicks.
-	patientTicks = 60 * roundTicks
-)
+// A member stops keeping a restore alive if nothing has advanced for patientTicks. So a member whose disk or machine
+// hangs, or whose large frames are dropped, does not hold the commands of all others back for ever.
+const patientTicks = 60 * roundTicks
 
 // Sender sends the leader the pieces for which callers wait. C is the call of a piece. The zero value sends nothing.
 //
-// A caller gives it the next piece when the former one is committed. The Sender may repeat a piece, and the leader
-// appends only the next one. But it never repeats the first piece. So a restore that was broken cannot begin again,
-// and has certainly no effect.
+// A caller gives it the next piece when the former one is committed. If a piece is late, the Sender asks the leader for
+// its last index, in a FrameFence. That never overtakes the piece. So the piece is in the log up to that index, or lost.
+// Only a lost piece is repeated, however slow the link is.
+//
+// The leader appends only the next piece, and the first one is never repeated. So a restore that was broken cannot
+// begin again, and has certainly no effect.
 type Sender[C any] struct {
 	waiting []*sent[C]
 }
 
 // sent is a piece for which a caller waits.
 type sent[C any] struct {
-	call            C
-	piece           wire.Piece
-	beganAt, sentAt uint64
-	lead            uint64 // the leader at the tick beganAt
-	index           uint64 // where the log of this member has the piece, or 0
+	call  C
+	piece wire.Piece
+	// copies counts how often the piece was sent. term is that of the latest copy.
+	copies, term uint64
+	// leaderLast is the leader's answer to a fence after the latest copy, or 0.
+	leaderLast uint64
+	checkAt    uint64 // the tick of the next fence and sign of life
+	// advancedAt is the last tick at which the log had grown. Then it was handed out up to the index handed.
+	advancedAt, handed uint64
 }
 
 // Action is something that the member must do for a piece.
 type Action[C any] struct {
 	Kind ActionKind
 	Call C
-	ID   uint64 // of the restore
+	// ID is that of the restore, and Fence that of the request of an Ask.
+	ID, Fence uint64
 }
 
 // ActionKind says what to do.
@@ -47,6 +49,8 @@ type ActionKind uint8
 const (
 	// Send the piece to the leader.
 	Send ActionKind = iota + 1
+	// Ask the leader for its last index, behind the piece. Its answer goes to Sender.Fenced.
+	Ask
 	// KeepAlive tells the leader that the restore goes on, although its next piece may take a while.
 	KeepAlive
 	// GiveUp ends the call: the restore must begin again, with another id. The Sender has forgotten the piece.
@@ -56,54 +60,92 @@ const (
 // Busy reports whether a caller waits for a piece.
 func (s *Sender[C]) Busy() bool { return len(s.waiting) > 0 }
 
-// Due returns the tick at which Step must be called.
+// Due returns the tick from which Step has something to do.
 func (s *Sender[C]) Due(v View) uint64 {
-	if !s.Busy() {
-		return Never
-	}
-	return v.Now
-}
-
-// Add takes a piece that has just been sent.
-func (s *Sender[C]) Add(call C, p wire.Piece, v View) {
-	s.waiting = append(s.waiting, &sent[C]{call: call, piece: p, beganAt: v.Now, sentAt: v.Now, lead: v.Leader})
-}
-
-// Stored is called when the log of this member gets a piece.
-func (s *Sender[C]) Stored(p wire.Piece, index uint64) {
+	due := uint64(Never)
 	for _, w := range s.waiting {
-		if w.piece.ID == p.ID && w.piece.Number == p.Number {
-			w.index = index
-		}
+		due = min(due, w.due(v))
 	}
+	return due
 }
 
-// Step returns what to do now. slow counts the first pieces in a row that have not come back in time, without a known
-// reason. Another restore that is under way is such a reason.
-func (s *Sender[C]) Step(v View, slow *uint8, underWay bool) (actions []Action[C]) {
+func (w *sent[C]) due(v View) uint64 {
+	switch {
+	case w.isOver(v):
+		return v.Now
+	case v.Leader == 0:
+		return Never
+	case w.copies == 0, w.isLost(v):
+		return v.Now
+	}
+	return w.checkAt
+}
+
+func (w *sent[C]) isLost(v View) bool { return w.leaderLast > 0 && v.Handed >= w.leaderLast }
+
+// isOver reports whether a first piece cannot begin a restore any more. After the first piece, the Assembler decides.
+func (w *sent[C]) isOver(v View) bool {
+	return w.piece.Number == 0 && w.copies > 0 && (w.isLost(v) || v.Term != w.term)
+}
+
+// fence identifies the requests after the latest copy. They all have the same id, so that an answer counts however
+// long it takes. The id of the piece is random.
+func (w *sent[C]) fence() uint64 { return w.piece.ID + w.piece.Number<<16 + w.copies<<48 }
+
+// Add takes a piece. The next Step sends it, if a leader is known.
+func (s *Sender[C]) Add(call C, p wire.Piece, v View) {
+	s.waiting = append(s.waiting, &sent[C]{call: call, piece: p, advancedAt: v.Now, handed: v.Handed})
+}
+
+// Step returns what to do now.
+func (s *Sender[C]) Step(v View) (actions []Action[C]) {
 	s.waiting = slices.DeleteFunc(s.waiting, func(w *sent[C]) bool {
-		do := func(kind ActionKind) { actions = append(actions, Action[C]{Kind: kind, Call: w.call, ID: w.piece.ID}) }
-		if w.index <= v.Handed || w.index > v.Last {
-			w.index = 0 // another leader has replaced that entry
+		if v.Now < w.due(v) {
+			return false
 		}
-		if v.Now%roundTicks == 0 && v.Now < w.beganAt+patientTicks {
-			do(KeepAlive)
+		kinds := w.step(v)
+		for _, kind := range kinds {
+			actions = append(actions, Action[C]{Kind: kind, Call: w.call, ID: w.piece.ID, Fence: w.fence()})
 		}
-		switch first := w.piece.Number == 0; {
-		case w.index != 0:
-		case first && v.Now >= w.sentAt+firstTicks<<*slow:
-			if w.lead != 0 && w.lead == v.Leader && !underWay {
-				*slow = min(*slow+1, mostSlow)
-			}
-			do(GiveUp)
-			return true
-		case !first && v.Now >= w.sentAt+pieceTicks:
-			w.sentAt = v.Now
-			do(Send)
-		}
-		return false
+		return slices.Contains(kinds, GiveUp)
 	})
 	return actions
+}
+
+func (w *sent[C]) step(v View) (kinds []ActionKind) {
+	if v.Handed > w.handed {
+		w.advancedAt, w.handed = v.Now, v.Handed
+	}
+	w.checkAt = v.Now + roundTicks
+	switch {
+	case w.isOver(v):
+		return []ActionKind{GiveUp}
+	case w.copies == 0:
+		w.copies, w.term = 1, v.Term
+		return []ActionKind{Send}
+	case w.isLost(v):
+		w.copies, w.term, w.leaderLast = w.copies+1, v.Term, 0
+		kinds = append(kinds, Send)
+	case w.leaderLast == 0:
+		kinds = append(kinds, Ask)
+	}
+	if v.Now < w.advancedAt+patientTicks {
+		kinds = append(kinds, KeepAlive)
+	}
+	return kinds
+}
+
+// Fenced takes the answer to an Ask: the leader of a term has its log up to the index last.
+func (s *Sender[C]) Fenced(term, fence, last uint64, v View) {
+	for _, w := range s.waiting {
+		if w.fence() != fence || w.term != term || w.leaderLast > 0 {
+			continue
+		}
+		w.leaderLast = last
+		if last > v.Handed { // the piece may have got halfway
+			w.advancedAt = v.Now
+		}
+	}
 }
 
 // Remove forgets the chosen pieces, and returns their calls.

@@ -79,7 +79,7 @@ type Kind byte
 const (
 	// FrameMessage holds a Raft message.
 	FrameMessage Kind = iota + 1
-	// FrameFence asks the leader for its last log index. Numbers: the term, an id of the request.
+	// FrameFence asks the leader for its last log index, behind proposals or a piece. Numbers: the term, an id of the request.
 	FrameFence
 	// FrameFenced answers a FrameFence. Numbers: the term, the id of the request, the last index.
 	FrameFenced

@@ -1,0 +1,136 @@
+package replica_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// links shapes the connections of a cluster, from the call of begin on.
+type links struct {
+	rate  int           // the bytes per second of a connection, or 0 for no limit
+	delay time.Duration // each way
+	only  uint64        // if not 0, only the connections from and to this member are shaped
+	// breakEvery breaks the connection that carries each such number of bytes.
+	breakEvery int64
+	// dropsLarge: a write of more than 1 KiB breaks its connection.
+	dropsLarge bool
+
+	address string // of the member `only`
+	on      atomic.Bool
+	sent    atomic.Int64
+}
+
+type shapedConn struct {
+	net.Conn
+	*links
+}
+
+func (c shapedConn) Write(b []byte) (int, error) {
+	if !c.on.Load() {
+		return c.Conn.Write(b)
+	}
+	if c.rate > 0 {
+		time.Sleep(time.Duration(len(b)) * time.Second / time.Duration(c.rate))
+	}
+	sent := c.sent.Add(int64(len(b)))
+	if c.breakEvery > 0 && sent%c.breakEvery < int64(len(b)) || c.dropsLarge && len(b) > 1<<10 {
+		_ = c.Close()
+	}
+	return c.Conn.Write(b)
+}
+
+// begin returns three members, of which member 1 leads.
+func (l *links) begin(t *testing.T) *cluster {
+	c := planCluster(t, 3, func(cfg *replica.Config) {
+		dial, from := cfg.Dial, cfg.ID
+		cfg.Tick = 50 * time.Millisecond
+		cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+			conn, err := dial(ctx, address)
+			if err != nil || l.only != 0 && from != l.only && address != l.address {
+				return conn, err
+			}
+			if l.delay > 0 {
+				conn = newDistantConn(conn, &l.on, l.delay)
+			}
+			return shapedConn{conn, l}, nil
+		}
+	})
+	if l.only != 0 {
+		l.address = c.Address(l.only)
+	}
+	for id := range uint64(3) {
+		c.Start(id + 1)
+	}
+	require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+	c.add(2, 1)
+	l.on.Store(true)
+	t.Cleanup(func() { l.on.Store(false); time.Sleep(time.Minute) }) // lets the writes end
+	return c
+}
+
+func stateOfKiB(visits, kib int) *strings.Reader {
+	return strings.NewReader(fmt.Sprintf(`{"visits": %d, %q: 1}`, visits, strings.Repeat("k", kib<<10)))
+}
+
+// Member 2 restores. Each byte must reach the leader, and from there both followers.
+func TestRestoreEndsOnAnyLink(t *testing.T) {
+	for name, tt := range map[string]struct {
+		links  *links
+		kib    int
+		within time.Duration
+		copies float64 // how often the state may cross the shaped links
+	}{
+		"400 kB/s":                    {&links{rate: 400e3}, 3 << 10, 25 * time.Second, 3.1},
+		"10 kB/s":                     {&links{rate: 10e3}, 256, 90 * time.Second, 4},
+		"long round trips":            {&links{delay: 200 * time.Millisecond}, 4 << 10, 15 * time.Second, 3.1},
+		"slow for the caller":         {&links{rate: 30e3, only: 2}, 1 << 10, 90 * time.Second, 2.2},
+		"slow for the other follower": {&links{rate: 200e3, only: 3}, 3 << 10, time.Second, 1.1},
+		"connections break":           {&links{rate: 400e3, breakEvery: 1500 << 10}, 3 << 10, 40 * time.Second, 5},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := tt.links.begin(t)
+			require.NoError(t, c.Member(2).Restore(within(t, tt.within), stateOfKiB(7, tt.kib), Counters{}))
+			assert.Equal(t, []int{7, 7}, []int{c.visits(1), c.visits(3)})
+			assert.Less(t, float64(tt.links.sent.Load())/float64(tt.kib<<10), tt.copies)
+		})
+	}
+}
+
+func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
+	for name, tt := range map[string]struct {
+		links   *links
+		givesUp bool
+		within  time.Duration
+	}{
+		"the caller gives up on a slow link": {&links{rate: 30e3}, true, 5 * time.Second},
+		"no piece gets through":              {&links{dropsLarge: true, only: 2}, false, 30 * time.Second},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := tt.links.begin(t)
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			result := make(chan error, 1)
+			go func() { result <- c.Member(2).Restore(ctx, bytes.NewReader(stateOfSize(7, 2)), Counters{}) }()
+			time.Sleep(10 * time.Second)
+			if tt.givesUp {
+				cancel()
+			}
+			sum, err := c.Member(3).Do(within(t, tt.within), Add{"visits", 1})
+			require.NoError(t, err)
+			assert.Equal(t, 2, sum)
+			cancel()
+			assert.ErrorIs(t, <-result, replica.ErrNoEffect)
+		})
+	}
+}
