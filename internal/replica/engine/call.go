@@ -23,6 +23,8 @@ type Call struct {
 	Leads Leadership
 	// Ordered: this command must not overtake earlier ordered commands (calls_order.go).
 	Ordered bool
+	// Managing: this read prepares a backup, a change of the members or the like. The engine treats it as any other.
+	Managing bool
 	// Caller, if set, is asked before each proposal. So no command is proposed after one that has failed for
 	// the same reason.
 	Caller interface{ GaveUp() error }

@@ -6,7 +6,7 @@ import (
 )
 
 // A limit restricts how many calls run at the same time. As long as there is a free place, taking
-// it costs only one atomic addition.
+// it costs only one atomic addition. A nil limit lets all calls in.
 type Limit struct {
 	places int64
 	// wanted counts callers that have a place and callers that wait for one.
@@ -23,7 +23,7 @@ func NewLimit(places int) *Limit {
 // Enter takes a place. If none is free, it waits for one. It returns false if ctx ends or `ended` is
 // closed before that.
 func (l *Limit) Enter(ctx context.Context, ended <-chan struct{}) bool {
-	if l.wanted.Add(1) <= l.places {
+	if l == nil || l.wanted.Add(1) <= l.places {
 		return true
 	}
 	select {
@@ -46,7 +46,7 @@ func (l *Limit) Enter(ctx context.Context, ended <-chan struct{}) bool {
 
 // Leave gives a place back. It never blocks.
 func (l *Limit) Leave() {
-	if l.wanted.Add(-1) >= l.places {
+	if l != nil && l.wanted.Add(-1) >= l.places {
 		l.granted <- struct{}{}
 	}
 }

@@ -232,7 +232,7 @@ func (m *Member) isForeignCandidate(id uint64) bool {
 
 // catchUp waits until this member has applied all earlier changes of the members.
 func (m *Member) catchUp(ctx context.Context) error {
-	read := &engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}
+	read := &engine.Call{Kind: engine.CallRead, Managing: true, Done: make(chan struct{}, 1)}
 	if err := m.Do(ctx, read); err != nil {
 		return err
 	}

@@ -25,8 +25,8 @@ type Member struct {
 	runner *Runner
 	// Owner is the replica.Member.
 	Owner any
-	// slots limits the number of calls that run at the same time.
-	slots *Limit
+	// slots limits the commands and reads that run at the same time, and managing the other calls.
+	slots, managing *Limit
 	// submitted is nil until the first call of Submit.
 	submitted atomic.Pointer[submitted]
 	// restoring counts the calls of Restore that have checked their input.
@@ -113,9 +113,9 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 	if s := m.submitted.Load(); s != nil && c.Kind == engine.CallCommand {
 		c.Ordered = s.any()
 	}
-	c.Slots = m.slots
+	c.Slots = m.slotsFor(c)
 	if !m.worker.call(m.group, c) {
-		m.slots.Leave()
+		c.Slots.Leave()
 		return c.Abandon(m.err)
 	}
 	select {
@@ -138,10 +138,22 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 
 // enter binds a call to its context's leadership, and takes a slot for it.
 func (m *Member) enter(ctx context.Context, c *engine.Call) error {
-	if err := m.bind(ctx, c); err != nil || m.slots.Enter(ctx, m.ended) {
+	if err := m.bind(ctx, c); err != nil || m.slotsFor(c).Enter(ctx, m.ended) {
 		return err
 	}
 	return m.whyNoRoom(ctx, fmt.Sprint(MaxCalls, " calls"))
+}
+
+// slotsFor returns the limit for a call. Commands that wait may take all their slots, and must not keep out a call
+// that would let them go on. Most calls wait for a restore, so its one piece at a time needs no slot at all.
+func (m *Member) slotsFor(c *engine.Call) *Limit {
+	switch {
+	case c.Kind == engine.CallCommand, c.Kind == engine.CallRead && !c.Managing:
+		return m.slots
+	case c.Kind == engine.CallPiece:
+		return nil
+	}
+	return m.managing
 }
 
 // whyNoRoom returns the error of a call that has waited for others, until ctx or this member has ended.

@@ -61,7 +61,8 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		return nil, err
 	}
 	w, r := h.worker(id), RunnerOf(g)
-	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), slots: NewLimit(MaxCalls), ended: ended, done: make(chan struct{})}
+	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), ended: ended, done: make(chan struct{})}
+	m.slots, m.managing = NewLimit(MaxCalls), NewLimit(MaxCalls)
 	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
 	if m.runner = r; r.disk != nil {
 		r.disk.slots, r.disk.plenty = m.slots, 1<<20
