@@ -95,7 +95,7 @@ type Config struct {
 	SnapshotBytes int64
 
 	// SnapshotRate limits how many bytes per second are written to snapshots, and how many are sent
-	// to other members. It must be at least 1 MiB, or 0 for no limit.
+	// to other members. It must be at least 1 MiB, or 0 for no limit. It does not slow Member.Restore.
 	SnapshotRate int64
 	// VerifyEvery, if set, makes the leader compare the states of all members at this interval, as
 	// Member.Verify does. Each comparison costs each member about as much as a snapshot.

@@ -10,6 +10,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
 )
 
 // fillSlots submits more commands than a member runs at a time, until stop is called.
@@ -44,4 +46,17 @@ func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
 			assert.Equal(t, 7, c.visits(3))
 		})
 	}
+}
+
+func TestSnapshotRateDoesNotSlowARestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotRate = 1 << 20 })
+		c.add(1, 1)
+		soon := within(t, time.Second)
+		require.NoError(t, c.Member(1).Restore(soon, stateOfKiB(7, 4<<10), Counters{}))
+		for id := range uint64(3) {
+			_, err := c.Member(id+1).Do(soon, Add{"visits", 1})
+			assert.NoError(t, err)
+		}
+	})
 }

@@ -140,7 +140,7 @@ func (r *Runner) assemble(g *engine.Group, a *engine.Assembly) {
 		return nil
 	}
 	r.spawn(func() {
-		file, err := r.files.Save(a.Info, write)
+		file, err := r.files.SaveAtOnce(a.Info, write)
 		r.event(func(e *engine.Engine) { e.Assembled(g, a.Info, file, err) })
 	})
 }

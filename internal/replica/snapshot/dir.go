@@ -146,6 +146,15 @@ func (d *Dir) Name(index, term uint64) string {
 
 // Save writes a snapshot. It returns a copy of info, with the field size set to the file's size.
 func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (*engine.SnapshotInfo, error) {
+	return d.save(info, d.writing, write)
+}
+
+// SaveAtOnce is like Save, but ignores the limit on the rate. It is for a file that all calls wait for.
+func (d *Dir) SaveAtOnce(info *engine.SnapshotInfo, write func(io.Writer) error) (*engine.SnapshotInfo, error) {
+	return d.save(info, nil, write)
+}
+
+func (d *Dir) save(info *engine.SnapshotInfo, pacer *Pacer, write func(io.Writer) error) (*engine.SnapshotInfo, error) {
 	header, err := newSnapshotHeader(d.group, info, rand.Text())
 	if err != nil {
 		return nil, err
@@ -156,7 +165,7 @@ func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (*eng
 	if err != nil {
 		return nil, err
 	}
-	size, err := d.fill(f, header, write)
+	size, err := d.fill(f, header, pacer, write)
 	// Close before publish: Windows cannot rename an open file.
 	if failed := f.Close(); failed != nil {
 		err = errors.Join(err, fmt.Errorf("replica: %w", failed))
@@ -176,8 +185,8 @@ func (d *Dir) Save(info *engine.SnapshotInfo, write func(io.Writer) error) (*eng
 }
 
 // fill writes the content of a snapshot file, and makes it durable.
-func (d *Dir) fill(f raftlog.File, header *snapshotHeader, write func(io.Writer) error) (size int64, err error) {
-	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: d.writing, ended: d.ended}, sync: f.Sync}, snapshotMagic, header)
+func (d *Dir) fill(f raftlog.File, header *snapshotHeader, pacer *Pacer, write func(io.Writer) error) (size int64, err error) {
+	w, err := newSnapshotWriter(&steadyWriter{w: pacedWriter{Writer: io.NewOffsetWriter(f, 0), pacer: pacer, ended: d.ended}, sync: f.Sync}, snapshotMagic, header)
 	if err != nil {
 		return 0, err
 	}
