@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -27,6 +28,7 @@ type Writer struct {
 type submitted struct {
 	batch *Batch
 	done  func(error)
+	alone bool
 }
 
 // NewWriter starts the goroutine of a Writer. Close ends it.
@@ -42,23 +44,33 @@ func NewWriter(log *Log) *Writer {
 // the write, the Writer's goroutine calls done(nil) if the batch is durable, and done(err) if not.
 // done must be quick, because the next write waits for it. The batch may be used again once done is
 // called.
-func (w *Writer) Submit(b *Batch, done func(error)) { w.submit(b, done, true) }
+func (w *Writer) Submit(b *Batch, done func(error)) {
+	w.submit(submitted{batch: b, done: done}, true)
+}
+
+// SubmitAlone is like Submit, but the batch gets a write of its own. A write never spans two files. So large batches
+// that are written together can leave up to half of each file unused.
+func (w *Writer) SubmitAlone(b *Batch, done func(error)) {
+	w.submit(submitted{batch: b, done: done, alone: true}, true)
+}
 
 // maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
 const maxSubmitDelay = 2 * time.Millisecond
 
 // SubmitLater is like Submit, but the write is delayed until the next Submit, by at most 2 ms.
-func (w *Writer) SubmitLater(b *Batch, done func(error)) { w.submit(b, done, false) }
+func (w *Writer) SubmitLater(b *Batch, done func(error)) {
+	w.submit(submitted{batch: b, done: done}, false)
+}
 
-func (w *Writer) submit(b *Batch, done func(error), writeNow bool) {
+func (w *Writer) submit(s submitted, writeNow bool) {
 	w.mu.Lock()
 	if w.closed {
 		w.mu.Unlock()
-		done(ErrClosed)
+		s.done(ErrClosed)
 		return
 	}
 	defer w.mu.Unlock()
-	w.waiting = append(w.waiting, submitted{batch: b, done: done})
+	w.waiting = append(w.waiting, s)
 	w.writeNow = w.writeNow || writeNow
 	if w.writeNow {
 		w.wake.Signal()
@@ -125,7 +137,7 @@ func (w *Writer) confirmLater() {
 	}
 }
 
-// next waits until there are batches to write, and returns all of them. After Close, it returns the
+// next waits until there are batches to write, and returns those of the next write. After Close, it returns the
 // remaining batches, and nothing in later calls. The Writer reuses the given slice as its queue.
 func (w *Writer) next(spare []submitted) []submitted {
 	w.mu.Lock()
@@ -133,7 +145,11 @@ func (w *Writer) next(spare []submitted) []submitted {
 	for !w.closed && !w.writeNow {
 		w.wake.Wait()
 	}
-	work := w.waiting
-	w.waiting, w.writeNow = spare, false
-	return work
+	work, n := w.waiting, len(w.waiting)
+	if i := slices.IndexFunc(work, func(s submitted) bool { return s.alone }); i >= 0 {
+		n = max(i, 1)
+	}
+	w.waiting, w.writeNow = append(spare, work[n:]...), n < len(work)
+	clear(work[n:])
+	return work[:n]
 }

@@ -5,6 +5,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftlog"
@@ -44,5 +45,25 @@ func TestSubmitLaterWaitsForOtherBatches(t *testing.T) {
 		writer.Close()
 		require.Len(t, written, 3, "Close waits for no timer")
 		time.Sleep(time.Second) // longer than confirmAfter, so that the last timer ends too
+	})
+}
+
+func TestSubmitAloneSharesNoWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs, log := newLog(t)
+		writer := raftlog.NewWriter(log)
+		var order, ops []int
+		for i, submit := range []func(*raftlog.Batch, func(error)){writer.SubmitLater, writer.SubmitLater, writer.SubmitAlone, writer.SubmitAlone, writer.SubmitLater} {
+			b := &raftlog.Batch{}
+			require.NoError(t, b.Save(log.Group(1), nil, nil, &raftpb.HardState{Term: 1}))
+			submit(b, func(err error) {
+				assert.NoError(t, err)
+				order, ops = append(order, i), append(ops, fs.Ops())
+			})
+		}
+		writer.Close()
+		require.Equal(t, []int{0, 1, 2, 3, 4}, order)
+		require.True(t, ops[1] < ops[2] && ops[2] < ops[3] && ops[3] < ops[4], "operations of the disk so far: %v", ops)
+		time.Sleep(time.Second) // longer than confirmAfter
 	})
 }

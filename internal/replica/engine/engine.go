@@ -180,7 +180,7 @@ func (e *Engine) written(b *Batch) {
 		buf := e.out.Frames.to(f.Route)
 		*buf = append(*buf, f.Bytes...)
 	}
-	if b.Size() > reuse.MaxBuffer || b.frugal {
+	if b.Size() > reuse.MaxBuffer || b.Piece {
 		return
 	}
 	b.Reset()
@@ -196,7 +196,7 @@ const largeBatch = 64 << 20
 
 // batch returns the batch for the next records of this step.
 func (e *Engine) batch() *Batch {
-	if n := len(e.out.Batches); n > 0 && e.out.Batches[n-1].Size() < largeBatch {
+	if n := len(e.out.Batches); n > 0 && e.out.Batches[n-1].Size() < largeBatch && !e.out.Batches[n-1].Piece {
 		return e.out.Batches[n-1]
 	}
 	b, _ := e.batches.Get().(*Batch)

@@ -77,8 +77,9 @@ type Batch struct {
 	Refused bool
 	// Urgent: the batch must be written at once.
 	Urgent bool
-	// frugal: the batch holds pieces of a restore, and is not reused. See Output.Frugal.
-	frugal bool
+	// Piece: the batch holds a piece of a restore. It must be written at once and alone, so that pieces fill
+	// the files of the log. It is not reused: see Output.Frugal.
+	Piece bool
 }
 
 // ack says what a batch holds for one group: when the batch is durable, so are the group's writes up
@@ -101,8 +102,8 @@ type Task struct {
 	Restore  *SnapshotInfo
 	Digest   *Digest
 	Assemble *Assembly
-	// Reserve, unless it is nil, says whether room on the disk is to be reserved for a restore. It is a task of its own.
-	Reserve *bool
+	// Reserve, unless it is nil, is the number of bytes to reserve on the disk for a restore. It is a task of its own.
+	Reserve *int64
 }
 
 // An effect is something rare that the host must do for the engine. The types are below.

@@ -23,7 +23,7 @@ type restoreWork struct {
 	sender    restore.Sender[*Call]
 	hold      restore.Hold
 	assembler restore.Assembler[SnapshotInfo]
-	reserved  bool // what the host was last told in Task.Reserve
+	reserved  int64 // what the host was last told in Task.Reserve
 	// broken: the task that is being made breaks a restore.
 	broken bool
 }
@@ -126,6 +126,9 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if !counts {
 		return nil
 	}
+	if p.Number == 0 {
+		g.compact() // see Group.isShortOfRoom
+	}
 	g.adjustReserve()
 	if p.Last {
 		t.Restore = w.assembler.File()
@@ -168,6 +171,7 @@ func (g *Group) dropRestore() {
 		return NoEffect(ErrInterrupted)
 	})
 	w.assembler.End()
+	g.adjustReserve()
 }
 
 // tickRestores does what is due, and frees the machines when none is busy.

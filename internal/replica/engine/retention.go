@@ -96,7 +96,7 @@ func (g *Group) mostRetained() int64 {
 
 // cutLog removes the part of the log that neither this member nor a follower needs.
 func (g *Group) cutLog() {
-	r, own := &g.retention, g.snapshots.restartsFrom(g.engine.full != nil)
+	r, own := &g.retention, g.snapshots.restartsFrom(g.isShortOfRoom())
 	upTo, lagging := own, g.needsBefore(own)
 	r.held = nil
 	for _, n := range lagging {

@@ -250,17 +250,21 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	g.compact()
 }
 
+// isShortOfRoom reports whether this member must do without its older snapshot, and the log since then. After an earlier
+// restore, these hold two states that a further one has no use for.
+func (g *Group) isShortOfRoom() bool { return g.engine.full != nil || g.restores.running() }
+
 // keeps returns how many snapshot files a member keeps for itself.
-func keeps(diskFull bool) int {
-	if diskFull {
+func keeps(shortOfRoom bool) int {
+	if shortOfRoom {
 		return 1
 	}
 	return keptSnapshots
 }
 
 // restartsFrom returns the index after which this member needs its log for a restart.
-func (s *snapshots) restartsFrom(diskFull bool) uint64 {
-	if i := len(s.kept) - keeps(diskFull); i >= 0 {
+func (s *snapshots) restartsFrom(shortOfRoom bool) uint64 {
+	if i := len(s.kept) - keeps(shortOfRoom); i >= 0 {
 		return s.kept[i].Index
 	}
 	return 0
@@ -272,7 +276,7 @@ func (g *Group) compact() {
 		return
 	}
 	s := &g.snapshots
-	oldest := s.restartsFrom(g.engine.full != nil)
+	oldest := s.restartsFrom(g.isShortOfRoom())
 	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {
 		return info.Index < oldest && !g.retention.needsSnapshot(info.Index) &&
 			!slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })

@@ -7,7 +7,6 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -52,9 +51,9 @@ func (g *Group) save(rd *raft.Ready) error {
 		} // otherwise Group.durable advances durableMark when the write in progress ends
 		return nil
 	}
-	bytes := 0
+	bytes, pieces := 0, false
 	for _, e := range rd.Entries {
-		bytes += len(e.Data)
+		bytes, pieces = bytes+len(e.Data), pieces || wire.IsPiece(e)
 		if e.Type != raftpb.EntryNormal {
 			g.notices.noteUrgent(e.Index)
 		}
@@ -62,14 +61,19 @@ func (g *Group) save(rd *raft.Ready) error {
 	if len(rd.Entries) > 0 {
 		g.writes.wroteAt = g.engine.now
 	}
+	entries := rd.Entries
+	if pieces && rd.Snapshot == nil && g.writes.termAndVoteMark != rd.Mark { // entries must not be stored before their term
+		saved, err := g.savePiecesApart(entries)
+		if err != nil {
+			return err
+		}
+		entries = entries[saved:]
+	}
 	b := g.engine.batch()
-	if err := b.Save(g.log, rd.Snapshot, rd.Entries, g.writes.hard); err != nil {
+	if err := b.Save(g.log, rd.Snapshot, entries, g.writes.hard); err != nil {
 		return err
 	}
-	if bytes > reuse.MaxKept && slices.ContainsFunc(rd.Entries, wire.IsPiece) {
-		b.frugal = true
-	}
-	g.writes.hard = nil
+	b.Piece, g.writes.hard = pieces, nil
 	if g.writes.writingMark == 0 {
 		g.writes.writingAt = g.engine.now
 	}
@@ -84,6 +88,22 @@ func (g *Group) save(rd *raft.Ready) error {
 		}
 	}
 	return nil
+}
+
+// savePiecesApart gives each piece a batch of its own, except the last one. It returns the number of entries in these
+// batches. A crash between them leaves the log as if the leader had sent fewer entries.
+func (g *Group) savePiecesApart(entries []*raftpb.Entry) (saved int, _ error) {
+	for i, e := range entries {
+		if !wire.IsPiece(e) || !slices.ContainsFunc(entries[i+1:], wire.IsPiece) {
+			continue
+		}
+		b := g.engine.batch()
+		if err := b.Save(g.log, nil, entries[saved:i+1], nil); err != nil {
+			return 0, err
+		}
+		b.Piece, b.Urgent, saved = true, true, i+1
+	}
+	return saved, nil
 }
 
 // durable is called when the group's writes up to the given mark are durable. The last of them had that many bytes.

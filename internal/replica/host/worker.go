@@ -173,9 +173,12 @@ func (w *worker) perform(out *engine.Output) {
 		if b.Done == nil {
 			b.Done = func(err error) { w.written(b, err) }
 		}
-		if b.Urgent {
+		switch {
+		case b.Piece:
+			w.host.writer.SubmitAlone(&b.Batch, b.Done)
+		case b.Urgent:
 			w.host.writer.Submit(&b.Batch, b.Done)
-		} else {
+		default:
 			w.host.writer.SubmitLater(&b.Batch, b.Done)
 		}
 	}

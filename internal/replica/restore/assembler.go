@@ -51,12 +51,20 @@ func (a *Assembler[S]) Before() S { return a.before }
 // File describes the snapshot that the pieces make. It is nil before the first call of Write.
 func (a *Assembler[S]) File() *S { return a.file }
 
-// reserveAfter is the size from which a restore reserves room on the disk.
-const reserveAfter = 2 << 20
-
-// Reserve reports whether the host should reserve room on its disk. If the pieces fill the disk, no snapshot can free
+// Reserve returns the bytes that the host should reserve on its disk. If the pieces fill the disk, no snapshot can free
 // their room until the entry that cancels the restore is stored. So the host deletes the reserve when the log is full.
-func (a *Assembler[S]) Reserve() bool { return a.phase == collecting && a.bytes > reserveAfter }
+//
+// The full reserve is enough for the next file of the log, the pieces that are under way, and a small snapshot. It
+// never exceeds the room that the file will take by more than 4 MiB, so a restore that fits does not fail for it.
+func (a *Assembler[S]) Reserve() int64 {
+	switch {
+	case a.phase != collecting || a.bytes <= 2<<20:
+		return 0
+	case a.bytes <= 12<<20:
+		return 6 << 20
+	}
+	return 16 << 20
+}
 
 // BrokenBy reports whether the next committed entry breaks the restore.
 func (a *Assembler[S]) BrokenBy(e *raftpb.Entry) bool { return a.Busy() && !a.continuesWith(e) }

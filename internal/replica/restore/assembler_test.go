@@ -85,3 +85,16 @@ func TestAssemblerBlocksUntilItsFileIsWritten(t *testing.T) {
 		assert.False(t, a.NeedsFile(lastPiece(7, 1)), step.name)
 	}
 }
+
+func TestAssemblerReservesLittleMoreThanItsFileNeeds(t *testing.T) {
+	var a Assembler[int]
+	data := make([]byte, MaxPiece)
+	for number := range uint64(20) {
+		a.Add(wire.Piece{ID: 7, Number: number, Data: data}, 0)
+		assert.LessOrEqual(t, a.Reserve(), a.Bytes()+4<<20)
+		assert.Equal(t, number >= 2, a.Reserve() > 0)
+	}
+	assert.EqualValues(t, 16<<20, a.Reserve())
+	a.Write(new(1))
+	assert.Zero(t, a.Reserve(), "the file takes its place")
+}

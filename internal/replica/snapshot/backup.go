@@ -153,14 +153,11 @@ func (r *spoolReader) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// reserveSize is enough for the next file of the log, the pieces that are under way, and a small snapshot.
-const reserveSize = 16 << 20
-
-// Reserve makes or deletes a file that only takes up room. RemoveParts deletes it, too. Errors are ignored: a disk
-// without room for it will soon refuse the restore, and a file that is left does no harm.
-func (d *Dir) Reserve(wanted bool) {
+// Reserve makes a file that only takes up room, or deletes it for the size 0. RemoveParts deletes it, too. Errors are
+// ignored: a disk without room for it will soon refuse the restore, and a file that is left does no harm.
+func (d *Dir) Reserve(size int64) {
 	name := filepath.Join(d.path, "reserve"+PartialSuffix)
-	if !wanted {
+	if size == 0 {
 		_ = d.fs.Remove(name)
 		return
 	}
@@ -170,7 +167,7 @@ func (d *Dir) Reserve(wanted bool) {
 	}
 	block := make([]byte, snapshotBlock)
 	_, _ = rand.Read(block) // a file system may compress zeros
-	for at := int64(0); at < reserveSize && err == nil; at += snapshotBlock {
+	for at := int64(0); at < size && err == nil; at += snapshotBlock {
 		_, err = f.WriteAt(block, at)
 	}
 	if cmp.Or(err, f.Close()) != nil {
