@@ -5,6 +5,7 @@ import (
 	"io"
 	"path/filepath"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -87,4 +88,19 @@ func TestRestoreFitsIntoTheStatedRoom(t *testing.T) {
 			assert.NotContains(t, log.String(), "level=ERROR")
 		})
 	}
+}
+
+// The disk of the leader has room for the pieces, but not for the file that they make.
+func TestOthersGoOnIfTheLeaderCannotStoreARestoredState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := clusterWithRoom(t, 1, 62<<20)
+		require.NoError(t, c.Member(2).Restore(within(t, time.Minute), bytes.NewReader(make([]byte, 32<<20)), &ballast{}))
+		size, err := c.Member(3).Do(within(t, 100*time.Millisecond), 0)
+		require.NoError(t, err)
+		assert.EqualValues(t, 32<<20, size)
+
+		_, err = c.Member(1).Do(within(t, 10*time.Second), 0)
+		assert.ErrorContains(t, err, "cannot store a restored state")
+		assert.NotEqualValues(t, 1, c.Leader())
+	})
 }

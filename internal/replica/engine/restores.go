@@ -102,6 +102,7 @@ func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 		return
 	}
 	w.assembler.Failed(g.snapshots.retryAt)
+	g.stall.handed(wanted.Index, e.now) // so a leader hands over to a member that has the state
 	g.logger.Error("storing a restored state failed, so this member applies nothing until another attempt succeeds",
 		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }

@@ -139,10 +139,11 @@ func (g *Group) keepHolding(id uint64) {
 	}
 }
 
-// holdsForwarded reports whether this leader must refuse the proposals of other members.
+// holdsForwarded reports whether this leader must refuse the proposals of other members. They are never bound to its
+// leadership, so they need not wait for its machine.
 func (g *Group) holdsForwarded() bool {
 	w := g.restores.work
-	return w != nil && w.hold.Busy(g.restoreView())
+	return w != nil && w.hold.Open(g.restoreView())
 }
 
 // isRestoring reports whether this member must propose nothing, because of a restore. That begins with its own
