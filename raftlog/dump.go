@@ -114,11 +114,12 @@ func (d *dump) file(i int) error {
 	end := int64(len(content))
 	last := i == len(d.numbers)-1
 	if !last {
-		if next, f, err := d.log.readHeader(d.numbers[i+1]); err == nil {
-			end = min(end, int64(next.previousEnd))
-			if err := f.file.Close(); err != nil {
-				return err
-			}
+		next, f, err := d.log.readHeader(d.numbers[i+1])
+		if err == nil {
+			end, err = min(end, int64(next.previousEnd)), f.file.Close()
+		}
+		if err != nil && !errors.Is(err, ErrDamaged) {
+			return err
 		}
 	}
 	d.print("%s: log %016x", f.name, h.log)

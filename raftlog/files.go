@@ -18,8 +18,6 @@ type file struct {
 	end    int64 // where the last frame ends
 	size   int64
 	mark   mark
-	// unreadablePage describes the last page that Open could not read. It is nil if there was none.
-	unreadablePage *DamageError
 	// references counts how often the indexes and the states of all groups refer to the file.
 	references int
 }

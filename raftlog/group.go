@@ -143,7 +143,8 @@ func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 }
 
 // Entries implements raft.Storage. Recent entries come from memory, and older ones from the
-// files. The error may be a *DamageError.
+// files. The error is a *DamageError if a file holds wrong bytes. After a read that has only
+// failed, a later call may succeed.
 func (g *Group) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo > hi {
 		return nil, fmt.Errorf("raftlog: group %d: entries in [%d, %d)", g.id, lo, hi)

@@ -247,7 +247,7 @@ func (l *Log) findLost(f *file, content []byte, damage *DamageError) (lost []uin
 		err = f.salvage(content, stop, count)
 	}
 	if next := l.files.at(f.number + 1); next != nil && !known && err == nil {
-		if content, err = l.read(next, nil); err == nil {
+		if content, err = next.content(nil); err == nil {
 			_, err = next.visit(content, firstFrame, compare)
 		}
 	}
@@ -258,19 +258,8 @@ func (l *Log) findLost(f *file, content []byte, damage *DamageError) (lost []uin
 	return lost, err
 }
 
-// read reads a whole file of the log into b. With Options.OnDamage, pages that the disk cannot read
-// cause no error: the result has zeros in their place.
-func (l *Log) read(f *file, b []byte) ([]byte, error) {
-	b, err := readFile(f.file, f.size, b)
-	if err == nil || l.opts.OnDamage == nil {
-		return b, err
-	}
-	b, last, why := readPages(f.file, f.size)
-	if why != nil {
-		f.unreadablePage = &DamageError{File: f.name, Offset: last, Reason: why.Error()}
-	}
-	return b, nil
-}
+// content reads the whole file into b, or into a new buffer if b is too small.
+func (f *file) content(b []byte) ([]byte, error) { return readFile(f.file, f.size, b) }
 
 // visit calls the given function for each intact record, from the frame at this offset to the end
 // of the file. It continues after damage. It returns the offset at which the last intact frame

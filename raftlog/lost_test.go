@@ -148,73 +148,6 @@ func TestEntriesAroundDamage(t *testing.T) {
 	}
 }
 
-// badPages is a file system that cannot read some pages of a file, as if the disk was failing.
-type badPages struct {
-	*memfs.FS
-	name  string
-	pages []int64
-}
-
-func (b *badPages) Open(name string, create bool) (raftlog.File, error) {
-	f, err := b.FS.Open(name, create)
-	if err == nil && name == b.name {
-		f = &badFile{File: f, disk: b}
-	}
-	return f, err
-}
-
-type badFile struct {
-	raftlog.File
-	disk *badPages
-}
-
-func (f *badFile) ReadAt(b []byte, offset int64) (int, error) {
-	for _, page := range f.disk.pages {
-		if begin := 4096 * page; offset < begin+4096 && begin < offset+int64(len(b)) {
-			return 0, errDisk
-		}
-	}
-	return f.File.ReadAt(b, offset)
-}
-
-// A page that the disk cannot read is treated as damaged. But if the log's last records might be on
-// that page, Open returns an error.
-func TestUnreadablePages(t *testing.T) {
-	race.Skip(t)
-	fs := memfs.New()
-	log, err := openTolerant(fs, nil)
-	require.NoError(t, err)
-	w := newWriter(t, 3, log)
-	for range 80 {
-		require.NoError(t, w.step())
-	}
-	require.NoError(t, log.Close())
-	names, err := fs.List(dir)
-	require.NoError(t, err)
-	lost, refused := 0, 0
-	for _, name := range names {
-		for page := range int64(16) {
-			if !strings.HasSuffix(name, ".log") {
-				continue
-			}
-			damaged := &badPages{FS: fs.Clone(), name: filepath.Join(dir, name), pages: []int64{page}}
-			if _, err := raftlog.Open(dir, options(damaged)); err == nil {
-				continue // the log does not need the file any more
-			}
-			log, err := openTolerant(damaged, nil)
-			if err != nil {
-				require.True(t, errors.Is(err, errDisk) || errors.Is(err, raft.ErrDataLoss), "%v", err)
-				refused++
-				continue
-			}
-			require.Empty(t, w.saved.difference(t, log), "%s, page %d", name, page)
-			lost += len(lostGroups(log))
-		}
-	}
-	t.Logf("%d groups were lost, and %d logs were refused", lost, refused)
-	require.Greater(t, lost, refused)
-}
-
 // One write holds records of many groups. After damage to one byte, only groups with records near
 // that byte are lost. When the log is opened again, the other groups still have their data.
 func TestDamageToLargeWrite(t *testing.T) {
@@ -251,26 +184,6 @@ func TestDamageToLargeWrite(t *testing.T) {
 			require.NoError(t, log.Close())
 		}
 	}
-}
-
-// Before the log reuses a file, it copies the entries that are still needed. If the disk cannot read
-// a page of the file, only the groups with entries on that page may be lost.
-func TestUnreadablePageWhileEntriesAreMoved(t *testing.T) {
-	fs := &badPages{FS: memfs.New(), name: filepath.Join(dir, "0000000001.log")}
-	var found []uint64
-	log, err := openTolerant(fs, &found)
-	require.NoError(t, err)
-	for id := uint64(1); id <= 8; id++ {
-		require.NoError(t, save(log, id, entry(1, 3000)))
-		log.Group(id).ReleaseMemory()
-	}
-	fs.pages = []int64{1}
-	for i := 1; i < 60; i++ {
-		require.NoError(t, save(log, 9, entry(i, 9000)))
-		compact(t, log, 9, i)
-	}
-	require.Equal(t, []uint64{1, 2}, found)
-	require.Len(t, firstData(t, log, 3), 3000)
 }
 
 // Before the log reuses a file, it copies the entries that are still needed. If it finds a damaged

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"math"
 	"slices"
+
+	"github.com/raft/raft/internal/fileread"
 )
 
 // The log reuses its files in order: no file is reused before the oldest one. A slow or idle group
@@ -61,7 +63,10 @@ func (l *Log) addOwnRecords(size int) error {
 		room -= releaseRoom
 	}
 	l.addTally(room)
-	if err := l.addReuseRecords(min(2*size+minPiece, room)); err != nil {
+	err := l.addReuseRecords(min(2*size+minPiece, room))
+	if errors.Is(err, fileread.ErrFailed) {
+		l.postponeMoving(err)
+	} else if err != nil {
 		return err
 	}
 	if l.ownBatch.Size() > max(room, 0) {
@@ -69,6 +74,14 @@ func (l *Log) addOwnRecords(size int) error {
 		l.moving = moving{} // the copying starts again when the log begins its next file
 	}
 	return nil
+}
+
+// postponeMoving gives up the copying after a failed read. The oldest file stays, and the copying
+// starts again when the log begins its next file.
+func (l *Log) postponeMoving(why error) {
+	l.opts.Logger.Error("The log cannot read its oldest file, and grows until it can", "dir", l.dir, "error", why)
+	l.ownBatch.Reset()
+	l.moving = moving{}
 }
 
 // addReuseRecords adds records to l.ownBatch, so that the log can reuse its oldest files:
@@ -108,7 +121,11 @@ func (l *Log) emptyOldest() (bool, error) {
 	}
 	for {
 		l.startMoving()
-		if err := l.addReuseRecords(math.MaxInt); err != nil {
+		err := l.addReuseRecords(math.MaxInt)
+		if errors.Is(err, fileread.ErrFailed) {
+			l.postponeMoving(err)
+			return false, nil
+		} else if err != nil {
 			return false, l.fail(err)
 		}
 		if f := l.files.current(); f.end+int64(frameHeaderSize+l.ownBatch.Size()+alignment+releaseRoom) <= f.size {

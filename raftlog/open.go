@@ -5,11 +5,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
 	"path/filepath"
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/oserr"
 )
 
@@ -19,7 +19,8 @@ import (
 //
 // The error is ErrLocked if the log is already open, ErrNotLog if the directory holds something
 // else, and ErrVersion if a newer version of this package wrote the log. It is a *DamageError
-// if durable data are lost, or if a file is missing or cut short.
+// if durable data are lost, or if a file is missing or cut short. A read that fails is no
+// damage: Open returns its error, and a later Open finds all data.
 func Open(dir string, opts Options) (*Log, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {
@@ -148,24 +149,6 @@ func readFile(f File, size int64, b []byte) ([]byte, error) {
 	if int64(cap(b)) < size {
 		b = make([]byte, size)
 	}
-	n, err := f.ReadAt(b[:size], 0)
-	if err == io.EOF {
-		err = nil
-	}
+	n, err := fileread.At(f, b[:size], 0)
 	return b[:n], err
-}
-
-// readPages reads a whole file. Pages that the disk cannot read become zeros, so their frames are
-// missing. readPages also returns the offset and the error of the last unreadable page. The error
-// is nil if all pages could be read.
-func readPages(f File, size int64) (b []byte, last int64, why error) {
-	b = make([]byte, size)
-	for at := int64(0); at < size; at += pageSize {
-		page := b[at:min(at+pageSize, size)]
-		if _, err := f.ReadAt(page, at); err != nil && err != io.EOF {
-			clear(page)
-			last, why = at, err
-		}
-	}
-	return b, last, why
 }

@@ -37,7 +37,7 @@ func (l *Log) firstNeeded(newest uint32) (uint32, error) {
 		return 0, err
 	}
 	l.id = h.log
-	content, err := l.read(f, nil)
+	content, err := f.content(nil)
 	if err := errors.Join(err, f.file.Close()); err != nil {
 		return 0, fmt.Errorf("raftlog: %w", err)
 	}
@@ -118,7 +118,7 @@ func (l *Log) readFiles(retired []uint32) error {
 	}
 	for _, f := range l.files.list {
 		var err error
-		if b, err = l.read(f, b[:0]); err != nil {
+		if b, err = f.content(b[:0]); err != nil {
 			return fmt.Errorf("raftlog: %w", err)
 		}
 		l.beginTally(f.number)
@@ -203,9 +203,6 @@ func (l *Log) readLast(f *file, b []byte, retired []uint32) error {
 	stop, last, err := l.readFrames(f, b)
 	if err != nil {
 		return err
-	}
-	if f.unreadablePage != nil && f.unreadablePage.Offset+pageSize > stop {
-		return f.unreadablePage // the unreadable page may hold the last records
 	}
 	f.end = stop
 	if err := l.checkGroups(); err != nil {

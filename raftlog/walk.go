@@ -1,10 +1,13 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
-	"io"
+	"fmt"
 	"io/fs"
 	"sync"
+
+	"github.com/raft/raft/internal/fileread"
 )
 
 // walk reads the records of a file one after another. It can begin at any record.
@@ -33,9 +36,9 @@ func (w *walk) at(offset int64, n int) ([]byte, error) {
 	if cap(w.window) < size {
 		w.window = make([]byte, size)
 	}
-	read, err := w.file.file.ReadAt(w.window[:size], offset)
+	read, err := fileread.At(w.file.file, w.window[:size], offset)
 	w.window, w.start = w.window[:read], offset
-	if err != nil && !errors.Is(err, io.EOF) {
+	if err != nil {
 		return nil, err
 	}
 	return w.window[:min(n, read)], nil
@@ -61,7 +64,11 @@ func (w *walk) next() (h recordHeader, encoded []byte, err error) {
 		return h, nil, w.damage("no record begins here, and entries are missing")
 	}
 	if h.size > largePiece { // a damaged size must not make the walk allocate up to 1 GiB
-		if size, err := w.file.file.Size(); err == nil && int64(h.size) > size-w.offset {
+		size, err := w.file.file.Size()
+		if err != nil {
+			return h, nil, fileread.Failed(err)
+		}
+		if int64(h.size) > size-w.offset {
 			return h, nil, w.damage("the file ends within a record")
 		}
 	}
@@ -100,33 +107,50 @@ func (f *file) read(group uint64, s span, end uint64, rd *reading) error {
 	if err == nil || errors.Is(err, fs.ErrClosed) {
 		return err
 	}
-	if f.readAround(group, s, end, rd) == nil && (rd.next == end || rd.full) {
-		return nil // the damage is only in records of other groups
+	unread := f.readAround(group, s, end, rd)
+	switch {
+	case rd.next == end || rd.full:
+		return nil // only records of other groups are damaged or unreadable
+	case unread != nil:
+		return fmt.Errorf("raftlog: %s: %w", f.name, unread) // the entries may be intact
+	case errors.Is(err, ErrDamaged):
+		return err
 	}
-	if !errors.Is(err, ErrDamaged) {
-		err = &DamageError{File: f.name, Offset: int64(s.at.offset), Reason: err.Error()}
-	}
-	return err
+	return &DamageError{File: f.name, Offset: int64(s.at.offset), Reason: "entries are missing"}
 }
 
-// readAround is like read, but searches all intact parts of the file, before and after damage.
+// readAround is like read, but searches all intact parts of the file, before and after damage. It
+// returns an error if it could not read the whole file.
 func (f *file) readAround(group uint64, s span, end uint64, rd *reading) error {
 	size, err := f.file.Size()
 	if err != nil {
-		return err
+		return fileread.Failed(err)
 	}
-	content, _, _ := readPages(f.file, size)
+	content, unread := readPages(f.file, size)
 	visit := func(r *record, at position) error {
 		if r.group != group || at.offset < s.at.offset || rd.next == end || rd.full {
 			return nil
 		}
 		return rd.take(r, s.term, end)
 	}
-	stop, err := f.visit(content, firstFrame, visit)
-	if err == nil {
-		err = f.salvage(content, stop, visit)
+	// An error below means wrong bytes. The caller notices that entries are missing.
+	if stop, err := f.visit(content, firstFrame, visit); err == nil {
+		_ = f.salvage(content, stop, visit)
 	}
-	return err
+	return unread
+}
+
+// readPages reads a whole file. Pages that the disk cannot read become zeros, so their frames are
+// missing. The error is that of the first such page.
+func readPages(f File, size int64) (b []byte, unread error) {
+	b = make([]byte, size)
+	for at := int64(0); at < size; at += pageSize {
+		page := b[at:min(at+pageSize, size)]
+		n, err := fileread.At(f, page, at)
+		clear(page[n:])
+		unread = cmp.Or(unread, err)
+	}
+	return b, unread
 }
 
 // readOn reads entries, beginning at the position of the span s, and stops at damage. It reads only

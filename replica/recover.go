@@ -52,6 +52,7 @@ func RecoverGroups(dir string, groups ...uint64) (map[uint64]Recovery, error) {
 // that may not be committed. Warnings holds the error with which the member has ended after a loss of data,
 // if that keeps it from starting. Stopped is empty, unless the data of that group are damaged. The error
 // matches raft.ErrDataLoss if the whole log is damaged, and raftlog.ErrLocked if the directory is in use.
+// A read that fails is an error of the call, and never matches raft.ErrDataLoss.
 func Inspect(dir string) (all []GroupStatus, err error) {
 	groups, err := host.Inspect(dir)
 	return groupStatusOf(groups), err

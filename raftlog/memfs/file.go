@@ -27,6 +27,18 @@ func (f *file) error(op string, err error) error {
 	return &fs.PathError{Op: op, Path: f.name, Err: err}
 }
 
+// readFault returns the error of FS.ReadFault. As package os does, it leaves io.EOF unwrapped.
+func (f *file) readFault(op string) error {
+	if f.fs.ReadFault == nil {
+		return nil
+	}
+	err := f.fs.ReadFault(f.name)
+	if err == nil || err == io.EOF {
+		return err
+	}
+	return f.error(op, err)
+}
+
 // ReadAt implements io.ReaderAt.
 func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 	unlock, err := f.use("read")
@@ -35,6 +47,10 @@ func (f *file) ReadAt(b []byte, offset int64) (int, error) {
 		return 0, err
 	}
 	n := f.node.content.get(offset, b)
+	if err := f.readFault("read"); err != nil {
+		clear(b[n/2 : n])
+		return n / 2, err
+	}
 	if n < len(b) {
 		return n, io.EOF
 	}
@@ -97,7 +113,13 @@ func (f *file) Sync() error {
 func (f *file) Size() (int64, error) {
 	unlock, err := f.use("stat")
 	defer unlock()
-	return f.node.content.size, err
+	if err == nil {
+		err = f.readFault("stat")
+	}
+	if err != nil {
+		return 0, err
+	}
+	return f.node.content.size, nil
 }
 
 // Close implements io.Closer.

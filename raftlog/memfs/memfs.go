@@ -41,6 +41,10 @@ type FS struct {
 	// SyncDir and Lock. If it returns an error, such as syscall.EMFILE, the operation fails without
 	// an effect, and Fault is not called. Do not change OpenFault while the FS is in use.
 	OpenFault func(name string) error
+	// ReadFault, if set, is called before each ReadAt and Size. If it returns an error, the call fails;
+	// a failed ReadAt still returns the first half of its data. So io.EOF makes a short read. Do not
+	// change ReadFault while the FS is in use.
+	ReadFault func(name string) error
 
 	mu    sync.Mutex
 	ops   int
@@ -169,8 +173,8 @@ func (s *FS) Kill() {
 	}
 }
 
-// Clone returns a copy of the file system without its locks, Fault and OpenFault. The same data are
-// durable in the copy.
+// Clone returns a copy of the file system without its locks and its functions for faults. The same
+// data are durable in the copy.
 func (s *FS) Clone() *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"sync"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -69,5 +70,5 @@ func ReadFile(files raftlog.FS, path string) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return io.ReadAll(io.NewSectionReader(f, 0, size))
+	return io.ReadAll(fileread.Section(f, size))
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/raftlog"
 )
@@ -38,6 +39,14 @@ func ExplainLoss(who string, err error) error {
 	}
 	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w", who, err)
 }
+
+// AsDataLoss returns an error with the text of err that matches raft.ErrDataLoss, too. Use it only for bytes that were
+// read and are wrong, or for a file that is missing: never for a read that has failed.
+func AsDataLoss(err error) error { return lossError{err} }
+
+type lossError struct{ error }
+
+func (e lossError) Unwrap() []error { return []error{e.error, raft.ErrDataLoss} }
 
 // outcomeError says whether a command may have had an effect, and why its result is missing.
 type outcomeError struct{ outcome, cause error }

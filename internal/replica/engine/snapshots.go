@@ -28,7 +28,7 @@ const keptSnapshots = 2
 // snapshots describes a group's snapshots: its files, and those being written, received or sent.
 type snapshots struct {
 	kept []*SnapshotInfo // the durable files, the oldest first
-	// refused are the indexes of files that a receiver found damaged or missing. Such a file is not
+	// refused are the indexes of files that a receiver could not get intact. Such a file is not
 	// offered again. But it is deleted only when there are newer ones: the receiver may be wrong, and
 	// this member may need the file for a restart.
 	refused  []uint64

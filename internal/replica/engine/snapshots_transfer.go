@@ -40,10 +40,10 @@ func (s *snapshots) endTransfer(to uint64) bool {
 	return len(s.sending) < before
 }
 
-// fetchFailed handles a FrameFetchFailed. refused says that the receiver found the file damaged or missing.
+// fetchFailed handles a FrameFetchFailed. refused says that the receiver found the file damaged, missing or unreadable.
 func (g *Group) fetchFailed(receiver, index uint64, refused bool) {
 	if refused {
-		g.logger.Error("the receiver of a snapshot reports that it is damaged or missing", "index", index, "receiver", receiver)
+		g.logger.Error("the receiver of a snapshot cannot get it intact, so it is not offered again", "index", index, "receiver", receiver)
 		g.snapshots.refused = append(g.snapshots.refused, index)
 	}
 	g.abortTransfer(receiver)

@@ -32,6 +32,17 @@ func explainDir(dir string, err error) error {
 	return fmt.Errorf("%w: Dir: %s: %w", engine.ErrConfig, problem, err)
 }
 
+// explainSnapshots corrects the error for missing snapshots if they lie behind a link to a disk that is not mounted.
+func explainSnapshots(dir string, err error) error {
+	if !errors.Is(err, engine.ErrSnapshotDamaged) {
+		return err
+	}
+	if problem := checkPath(dir); problem != "" {
+		return fmt.Errorf("%w: Dir: %s", engine.ErrConfig, problem)
+	}
+	return err
+}
+
 // checkPath returns why no directory can be made at a path, or "".
 func checkPath(path string) string {
 	for ; path != filepath.Dir(path); path = filepath.Dir(path) {

@@ -13,7 +13,6 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
@@ -97,17 +96,16 @@ func identityPath(dir string) string { return filepath.Join(dir, "identity.json"
 // file system is not mounted. The identity file is created only after the log. So if that file
 // exists, the log must exist, too.
 func CheckLog(files raftlog.FS, dir string) error {
-	if _, err := disk.ReadFile(files, identityPath(dir)); oserr.NoDescriptors(err) {
-		return fmt.Errorf("replica: %w", err)
-	} else if err != nil {
+	_, err := disk.ReadFile(files, identityPath(dir))
+	if errors.Is(err, fs.ErrNotExist) {
 		return nil
+	} else if err != nil {
+		return explainDir(dir, fmt.Errorf("replica: %w", err))
 	}
 	log := filepath.Join(dir, "log")
 	names, err := files.List(log)
-	if oserr.NoDescriptors(err) {
-		return fmt.Errorf("replica: %w", err)
-	} else if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return explainDir(dir, fmt.Errorf("replica: %w", err))
 	}
 	// Look for *.log files, not for any file: even a new file system contains lost+found.
 	if slices.ContainsFunc(names, func(name string) bool { return filepath.Ext(name) == ".log" }) {
@@ -127,7 +125,7 @@ func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
 		err = errors.New("it has no directory id")
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", engine.ErrConfig, i.path, err)
+		return nil, engine.AsDataLoss(fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", engine.ErrConfig, i.path, err))
 	}
 	i.record.Store(record)
 	return i, nil

@@ -1,8 +1,11 @@
 package host
 
 import (
+	"errors"
+	"fmt"
 	"path/filepath"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -15,8 +18,10 @@ func Inspect(dir string) (all []GroupStatus, err error) {
 			if !IsPage(id) {
 				s, err := storedStatus(me, log.Group(id))
 				group := GroupStatus{Group: id, Status: s}
-				if err != nil {
+				if errors.Is(err, raft.ErrDataLoss) {
 					group.Stopped, group.Status = err.Error(), engine.Status{ID: s.ID}
+				} else if err != nil {
+					return fmt.Errorf("group %d: %w", id, err)
 				}
 				all = append(all, group)
 			}

@@ -58,7 +58,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 		Logger: ofGroup(h.logger, id), CoreLogger: ofGroup(h.cfg.Logger, id),
 	}, files, machine)
 	if err != nil {
-		return nil, err
+		return nil, explainSnapshots(files.Path(), err)
 	}
 	w, r := h.worker(id), RunnerOf(g)
 	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), ended: ended, done: make(chan struct{})}

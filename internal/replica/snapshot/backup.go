@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -134,7 +135,7 @@ func (s *Spool) Size() int64 { return s.size }
 
 // Open returns a reader for the content. It returns io.EOF only if the content was intact.
 func (s *Spool) Open() io.Reader {
-	return &spoolReader{r: io.NewSectionReader(s.file, 0, s.size), want: s.sum}
+	return &spoolReader{r: fileread.Section(s.file, s.size), want: s.sum}
 }
 
 // Close deletes the file.

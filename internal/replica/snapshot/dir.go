@@ -13,7 +13,6 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -257,16 +256,25 @@ func (d *Dir) Restore(stopped func() error, info *engine.SnapshotInfo, restore f
 	defer f.Close()
 	r, err := newSnapshotReader(&stoppingReader{Reader: f, stopped: stopped})
 	if err != nil {
-		return fmt.Errorf("replica: %s: %w", name, err)
+		return explainNeeded(name, err)
 	}
-	if err := restore(r); err != nil {
+	// If the reader has failed, its error is the cause, whatever the state machine makes of it.
+	if err := restore(r); err != nil && (r.err == nil || r.err == io.EOF) {
 		return fmt.Errorf("replica: restoring the snapshot at %d: %w", info.Index, err)
 	}
 	// Also check the part that the state machine did not read.
 	if _, err := io.Copy(io.Discard, r); err != nil {
-		return fmt.Errorf("replica: %s: %w", name, err)
+		return explainNeeded(name, err)
 	}
 	return nil
+}
+
+// explainNeeded returns the error for a snapshot file that the member needs, but cannot use.
+func explainNeeded(name string, err error) error {
+	if errors.Is(err, engine.ErrSnapshotDamaged) {
+		return engine.AsDataLoss(fmt.Errorf("replica: %s: %w: check the disk, and replace this member", name, err))
+	}
+	return fmt.Errorf("replica: %s: %w", name, err)
 }
 
 // stoppingReader reads until `stopped` returns an error.
@@ -329,8 +337,10 @@ func (d *Dir) KeepOnly(keep []*engine.SnapshotInfo) error {
 	return err // no sync is needed: if a crash brings a file back, it is removed later
 }
 
-// Usable returns the intact snapshots that fit the log, the oldest first. It returns an
-// error if there is no such snapshot and the log no longer begins at index 1.
+// Usable returns the intact snapshots that fit the log, the oldest first. The error matches
+// raft.ErrDataLoss if there is no such snapshot and the log no longer begins at index 1.
+//
+// A file that cannot be read is an error, too. It may be intact, and the member would delete it later.
 func (d *Dir) Usable(logger *slog.Logger, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
 	names, err := d.List(Suffix)
 	if err != nil {
@@ -339,11 +349,11 @@ func (d *Dir) Usable(logger *slog.Logger, log *raftlog.Group) ([]*engine.Snapsho
 	var usable []*engine.SnapshotInfo
 	for _, name := range slices.Backward(names) {
 		info, err := d.check(name)
-		if oserr.NoDescriptors(err) {
-			return nil, err // this says nothing about the file
-		} else if err != nil {
+		if errors.Is(err, engine.ErrSnapshotDamaged) {
 			logger.Error("a snapshot cannot be used", "err", err)
 			continue
+		} else if err != nil {
+			return nil, err
 		}
 		// Skip a snapshot that was never installed: then the log has no entry with the snapshot's index
 		// and term.
@@ -357,7 +367,8 @@ func (d *Dir) Usable(logger *slog.Logger, log *raftlog.Group) ([]*engine.Snapsho
 		return nil, err
 	}
 	if len(usable) == 0 && first > 1 {
-		return nil, fmt.Errorf("replica: %s: %w: the log begins at %d, and no snapshot covers the entries before that", d.path, engine.ErrSnapshotDamaged, first)
+		return nil, engine.AsDataLoss(fmt.Errorf("replica: %s: %w or missing: the log begins at %d, and no snapshot covers the entries before that: "+
+			"if the snapshots were only moved, move them back; otherwise replace this member", d.path, engine.ErrSnapshotDamaged, first))
 	}
 	return usable, nil
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/oserr"
 )
 
@@ -39,7 +40,7 @@ func (d *Dir) open(file *File) (*File, error) {
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("replica: %w", err), f.Close())
 	}
-	file.SectionReader, file.dir, file.handle = io.NewSectionReader(f, 0, size), d, f
+	file.SectionReader, file.dir, file.handle = fileread.Section(f, size), d, f
 	d.readers = append(d.readers, file)
 	return file, nil
 }

@@ -33,21 +33,22 @@ const (
 // Serve sends a snapshot file on conn, except for the part that the receiver already has.
 func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
 	f, err := d.open(&File{name: d.Name(req.Index, req.Term), served: true})
-	if oserr.NoDescriptors(err) {
-		return err // without an answer, the receiver tries again; after a refusal, the file is not offered any more
-	} else if err != nil {
-		return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: fmt.Sprintf("no snapshot at %d", req.Index)}))
+	if err != nil {
+		return refuse(conn, req, err)
 	}
 	defer f.Close()
 	r, err := newSnapshotReader(f)
-	if errors.Is(err, fs.ErrClosed) {
-		return err // the file was just replaced
-	} else if err != nil {
-		return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: "the snapshot is damaged"}))
+	if err != nil {
+		return refuse(conn, req, err)
 	}
 	offer := &wire.SnapshotOffer{Size: f.Size()}
 	if req.Source == r.header.Source && req.Offset >= 0 && req.Offset <= offer.Size {
 		offer.Offset = req.Offset
+	}
+	// If a read ends a transfer, the receiver asks for the same bytes again. It must not do so for ever.
+	buf := make([]byte, copyPiece) // one buffer for all pieces: io.Copy would allocate one per piece
+	if _, err := f.ReadAt(buf, offer.Offset); err != nil && err != io.EOF {
+		return refuse(conn, req, err)
 	}
 	if err := wire.WriteGreeting(conn, wire.Answer{Snapshot: offer}); err != nil {
 		return err
@@ -55,7 +56,6 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
 	if _, err := f.Seek(offer.Offset, io.SeekStart); err != nil {
 		return err
 	}
-	buf := make([]byte, copyPiece) // one buffer for all pieces: io.Copy would allocate one per piece
 	for {
 		n, err := f.Read(buf[:d.sending.piece(copyPiece)])
 		if errors.Is(err, io.EOF) {
@@ -73,6 +73,21 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
 			return err
 		}
 	}
+}
+
+// refuse answers a request for a file that cannot be sent. After a refusal, the member offers another snapshot.
+// Without an answer, the receiver tries again.
+func refuse(conn net.Conn, req *wire.SnapshotRequest, err error) error {
+	why := fmt.Sprintf("the snapshot at %d cannot be read", req.Index)
+	switch {
+	case oserr.NoDescriptors(err), errors.Is(err, fs.ErrClosed): // a closed file was just replaced
+		return err
+	case errors.Is(err, fs.ErrNotExist):
+		why = fmt.Sprintf("no snapshot at %d", req.Index)
+	case errors.Is(err, engine.ErrSnapshotDamaged):
+		why = "the snapshot is damaged"
+	}
+	return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: why}))
 }
 
 // Dial connects to the host that has a snapshot, and exchanges greetings.
@@ -146,7 +161,7 @@ func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 // final name, and otherwise deletes it. The file is already durable.
 func (d *Dir) Accept(partial string, wanted *engine.SnapshotInfo) (*engine.SnapshotInfo, error) {
 	info, err := d.check(partial)
-	if oserr.NoDescriptors(err) {
+	if err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
 		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err) // the next transfer resumes the file
 	}
 	if err == nil && (info.Index != wanted.Index || info.Term != wanted.Term) {

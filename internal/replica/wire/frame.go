@@ -86,7 +86,7 @@ const (
 	// FrameFetching: the sender is still receiving a snapshot. Numbers: the snapshot's index.
 	FrameFetching
 	// FrameFetchFailed: the sender could not receive a snapshot. Numbers: the snapshot's index, and
-	// 1 if the file is damaged or missing.
+	// 1 if the file is damaged, missing or unreadable.
 	FrameFetchFailed
 	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal, the member
 	// that it concerns or 0.
