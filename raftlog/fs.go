@@ -65,12 +65,18 @@ func (e *lockedError) Error() string {
 
 func (e *lockedError) Unwrap() error { return ErrLocked }
 
-// OS returns the file system of the operating system. It is the default of Options.FS.
+// OS returns the file system of the operating system. It is the default of Options.FS. Only the owner
+// can use the files and directories that it makes. Existing ones keep their modes.
 func OS() FS { return osFS{} }
+
+const (
+	privateDir  = 0o700
+	privateFile = 0o600
+)
 
 type osFS struct{ readOnly bool }
 
-func (osFS) MkdirAll(dir string) error { return os.MkdirAll(dir, 0o755) }
+func (osFS) MkdirAll(dir string) error { return os.MkdirAll(dir, privateDir) }
 
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
@@ -92,7 +98,7 @@ func (s osFS) Open(name string, create bool) (File, error) {
 	case create:
 		flags |= os.O_CREATE
 	}
-	f, err := os.OpenFile(name, flags, 0o644)
+	f, err := os.OpenFile(name, flags, privateFile)
 	if err != nil {
 		return nil, err
 	}

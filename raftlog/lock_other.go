@@ -9,4 +9,6 @@ import (
 
 // lockFile does not lock anything, because this system has no lock that is released when the
 // process ends.
-func lockFile(name string) (io.Closer, error) { return os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o644) }
+func lockFile(name string) (io.Closer, error) {
+	return os.OpenFile(name, os.O_RDWR|os.O_CREATE, privateFile)
+}

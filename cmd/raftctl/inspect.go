@@ -58,7 +58,7 @@ func readLogs(path string) (logs []*stored, _ error) {
 	if !info.IsDir() {
 		return readReport(path)
 	}
-	if err := checkOwner(path, info); err != nil {
+	if err := checkOwner(path); err != nil {
 		return nil, err
 	}
 	groups, err := replica.Inspect(path)

@@ -2,6 +2,4 @@
 
 package main
 
-import "os"
-
-func checkOwner(string, os.FileInfo) error { return nil }
+func checkOwner(string) error { return nil }

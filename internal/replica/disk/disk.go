@@ -33,7 +33,7 @@ func Of(dir string) raftlog.FS {
 	return raftlog.OS()
 }
 
-// MakeDir makes a directory and its missing parents, and makes them durable.
+// MakeDir makes a directory and its missing parents, for their owner alone, and makes them durable.
 func MakeDir(path string) error {
 	if files := Of(path); files != raftlog.OS() {
 		return files.MkdirAll(path)
@@ -47,7 +47,7 @@ func MakeDir(path string) error {
 			return err
 		}
 	}
-	err := os.Mkdir(path, 0o755)
+	err := os.Mkdir(path, 0o700)
 	made := err == nil
 	if !made && !errors.Is(err, fs.ErrExist) {
 		return err
