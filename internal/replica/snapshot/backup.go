@@ -36,6 +36,7 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 	if err != nil {
 		return err
 	}
+	s.isolateLastByte()
 	return s.finish()
 }
 
@@ -43,7 +44,8 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 var ErrBackupDamaged = errors.New("the backup is damaged")
 
 // ReadBackup copies the state from a backup or a snapshot file to w, and describes its source. Any other input is
-// taken for a bare state, and copied as it is; then the description is nil.
+// taken for a bare state, and copied as it is; then the description is nil. A backup that has lost its
+// beginning is known by its end (backup_end.go). After an error, discard what was written.
 func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	in := bufio.NewReader(r)
 	first, err := in.Peek(len(backupMagic))
@@ -59,8 +61,7 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	case resembles(magic, backupMagic):
 		return nil, fmt.Errorf("%w, or a later version has written it: it begins with %q", ErrBackupDamaged, magic)
 	default:
-		_, err := io.Copy(w, in)
-		return nil, err
+		return nil, copyBare(w, in)
 	}
 	b, err := copyState(w, in, magic)
 	if errors.Is(err, engine.ErrSnapshotDamaged) {

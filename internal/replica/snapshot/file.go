@@ -87,6 +87,9 @@ func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snap
 	if err != nil {
 		return nil, fmt.Errorf("replica: encoding the header of a snapshot: %w", err)
 	}
+	if magic == backupMagic {
+		data = padBackupHeader(data)
+	}
 	if len(data) > maxHeader {
 		return nil, fmt.Errorf("replica: the header of a snapshot has %d bytes, more than %d", len(data), maxHeader)
 	}
@@ -102,12 +105,12 @@ func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snap
 // Write implements io.Writer.
 func (s *snapshotWriter) Write(p []byte) (n int, err error) {
 	for len(p) > 0 && s.err == nil {
+		if len(s.buf) == cap(s.buf) { // only now, so that the last byte is still in the buffer at the end
+			s.flush()
+		}
 		k := copy(s.buf[len(s.buf):cap(s.buf)], p)
 		s.buf = s.buf[:len(s.buf)+k]
 		p, n = p[k:], n+k
-		if len(s.buf) == cap(s.buf) {
-			s.flush()
-		}
 	}
 	return n, s.err
 }
