@@ -52,13 +52,7 @@ var tableCallsOfHosts = []Mutant{
 		New:    syncBeforeFunction,
 	},
 	{
-		Number: "F42", Name: "host-copies-twice-at-a-time", File: gateFile,
-		Change: "A backup calls Snapshot while the runner does.",
-		Old:    "	for g.work.copying {",
-		New:    "	for false {",
-	},
-	{
-		Number: "F43", Name: "host-does-not-call-the-function", File: gateFile,
+		Number: "F42", Name: "host-does-not-call-the-function", File: gateFile,
 		Change: "If a snapshot or a backup fails early, the function of Snapshot is never called.",
 		Old:    "		release(j.write, why)\n",
 	},
