@@ -131,6 +131,14 @@ func (m *Member) spawn(f func()) {
 	m.observed.unwritten = nil
 }
 
+// Postpone puts the first job of the kind Tidy behind the others, if it is a slow function of the runner. On a real
+// host, these have goroutines, and end in any order.
+func (m *Member) Postpone() {
+	if first := m.tidy[0]; first.run != nil {
+		m.tidy = append(m.tidy[1:], first)
+	}
+}
+
 // await performs the oldest slow function before its time, because the runner waits for it.
 func (m *Member) await() {
 	i := slices.IndexFunc(m.tidy, func(job tidyJob) bool { return job.run != nil })

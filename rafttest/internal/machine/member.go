@@ -199,11 +199,21 @@ func (r *machineRun) runJobs(m *machineMember) error {
 			continue
 		}
 		m.due[kind], m.host.active = 0, true
+		if kind == simhost.Tidy && r.dawdles(m) {
+			m.sim.Postpone()
+			continue
+		}
 		if err := m.sim.Run(kind); err != nil || m.host.off {
 			return err
 		}
 	}
 	return nil
+}
+
+// dawdles reports whether a snapshot that is due takes longer. In a third of the seeds, snapshots are so slow during
+// the faults that a restore may overtake them.
+func (r *machineRun) dawdles(m *machineMember) bool {
+	return r.plan.seed%3 == 1 && !r.mending && r.plan.noise(uint64(r.now), m.host.id, m.group.id, 350)%8 != 0
 }
 
 func (r *machineRun) jobDelay(m *machineMember, kind simhost.Kind) int {
