@@ -1,9 +1,11 @@
 package machine
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/replica"
 )
 
 // healSteps is the largest number of steps that waitUntil waits for the cluster.
@@ -89,6 +91,21 @@ func (r *machineRun) checkStalledLeader(g *machineGroup) {
 func (r *machineRun) serve(m *machineMember) {
 	r.served++
 	r.performEvent(machineEvent{what: eventDo, group: m.group.slot, member: m.host.id, other: lastCommand + r.served, length: noTimeout})
+}
+
+// serveWhenThereIsRoom sends a member a command, and waits for its result. It repeats the command only after
+// ErrFull, because a host counts as full until it next looks for room.
+func (r *machineRun) serveWhenThereIsRoom(m *machineMember, to string) {
+	t := &m.group.truth
+	var c *machineClient
+	r.waitUntil(func() bool {
+		if sent := len(t.clients); c == nil || errors.Is(c.err, replica.ErrFull) {
+			if r.serve(m); len(t.clients) > sent {
+				c = t.clients[sent]
+			}
+		}
+		return c != nil && c.over && c.err == nil
+	}, to)
 }
 
 // Commands that are not in the plan have numbers above lastCommand.

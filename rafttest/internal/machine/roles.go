@@ -84,9 +84,8 @@ func (r *machineRun) checkRestingWithout(g *machineGroup) {
 	m.startAt, m.host.active = noTimeout, true
 	m.stop()
 	r.waitUntil(func() bool { return m.sim == nil }, "stop a non-voter")
-	before := g.truth.last()
-	r.serve(g.member(v.Voters[0]))
-	r.waitUntil(func() bool { return g.truth.last() > before && g.all(isResting) }, "rest without a non-voter that is stopped")
+	r.serveWhenThereIsRoom(g.member(v.Voters[0]), "apply a command without a non-voter that is stopped")
+	r.waitUntil(func() bool { return g.all(isResting) }, "rest without a non-voter that is stopped")
 	m.startAt = r.now
 	r.waitUntil(r.atRest, "take a non-voter back")
 }
