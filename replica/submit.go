@@ -33,7 +33,7 @@ func (f *Future[R]) Result() (result R, err error) {
 //
 // If a command fails, later ones go on. After ErrNoEffect it is left out; after ErrUnknownOutcome it is
 // applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
-// applied, then all later ones with that context, too.
+// applied, then all later ones with that context or one derived from it, too. That includes a Do.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
 	f, began := &Future[R]{}, time.Since(m.opened)
 	f.submission.Prepare(func(err error) { m.counted(engine.CallCommand, began, err) })

@@ -176,3 +176,36 @@ func TestFuturesEndWithTheirMember(t *testing.T) {
 		}
 	})
 }
+
+func TestCommandIsNotProposedAfterItsContextHasEnded(t *testing.T) {
+	for name, call := range map[string]func(context.Context, *counterMember) error{
+		"Do": func(ctx context.Context, m *counterMember) error {
+			_, err := m.Do(ctx, Add{"visits", 1})
+			return err
+		},
+		"Submit": func(ctx context.Context, m *counterMember) error {
+			_, err := m.Submit(ctx, Add{"visits", 1}).Result()
+			return err
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 1)
+			c.add(1, 1)
+			ctx := lateContext{Context: context.Background(), done: make(chan struct{})}
+			time.AfterFunc(time.Second, func() { close(ctx.done) })
+			err := call(ctx, c.Member(1))
+			assert.ErrorIs(t, err, replica.ErrNoEffect)
+			assert.ErrorIs(t, err, context.Canceled)
+			c.add(1, 2)
+		})
+	}
+}
+
+// lateContext has ended, but wakes its waiters later. It stands for a caller that gets no processor.
+type lateContext struct {
+	context.Context
+	done chan struct{}
+}
+
+func (c lateContext) Done() <-chan struct{} { return c.done }
+func (lateContext) Err() error              { return context.Canceled }

@@ -63,7 +63,7 @@ func TestMutantNumbers(t *testing.T) {
 			heldOut++
 			continue
 		}
-		rows[strings.TrimRight(m.Number, "abcde")] = true
+		rows[strings.TrimRight(m.Number, "abcdef")] = true
 	}
 	numbered := 0
 	for _, row := range []int{1, 200, 210, 220, 240, 350} { // each block of numbers has no gaps

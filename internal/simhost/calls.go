@@ -53,8 +53,10 @@ type Leadership = engine.Leadership
 type CallOptions struct {
 	// Leads is zero unless the context is one of Leading.
 	Leads Leadership
-	// Submitted is the context of a call like replica.Member.Submit, or nil.
-	Submitted interface{ GaveUp() error }
+	// Submitted is set for a call like replica.Member.Submit.
+	Submitted bool
+	// Context may be nil.
+	Context interface{ Err() error }
 }
 
 // Do begins a call like replica.Member.Do.
@@ -65,7 +67,7 @@ func (m *Member) Do(command any, how CallOptions) (*Call, error) {
 	}
 	data = append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...)
 	c := newCall(engine.CallCommand)
-	c.Data, c.Result, c.Leads, c.Ordered, c.Caller = data, m.machine.NewResult(), how.Leads, how.Submitted != nil, how.Submitted
+	c.Data, c.Result, c.Leads, c.Submitted, c.Context = data, m.machine.NewResult(), how.Leads, how.Submitted, how.Context
 	return m.begin(c, nil), nil
 }
 
@@ -142,7 +144,9 @@ func (c *Call) Done() (done bool, result any, err error) {
 			return false, nil, nil
 		}
 		var next *engine.Call
-		if c.err = c.call.Err; c.then != nil {
+		if c.err = c.call.Err; c.err == engine.ErrAbandoned && c.call.Context != nil {
+			c.err = c.GiveUp(c.call.Context.Err())
+		} else if c.then != nil {
 			next, c.err = c.then(c.call)
 		}
 		if c.over = next == nil || c.err != nil; !c.over {

@@ -21,13 +21,13 @@ type Call struct {
 	// Leads, unless it is zero, binds the call to a leadership of this member. A command or a change is
 	// appended during that leadership or never. A read waits for the whole log, and asks no other member.
 	Leads Leadership
-	// Ordered: this command must not overtake earlier ordered commands (calls_order.go).
-	Ordered bool
 	// Managing: this read prepares a backup, a change of the members or the like. The engine treats it as any other.
 	Managing bool
-	// Caller, if set, is asked before each proposal. So no command is proposed after one that has failed for
-	// the same reason.
-	Caller interface{ GaveUp() error }
+	// Submitted: no later command of this member may overtake this one. ordered is set for such a command, and
+	// for those that follow it (calls_order.go).
+	Submitted, ordered bool
+	// Context may be nil. Once it has ended, the call is not proposed, but finished with ErrAbandoned.
+	Context interface{ Err() error }
 	// number counts the calls of a group. after is the number of the proposal that this one follows, or 0.
 	// For a CallSnapshot or a CallVerify, after is the last index that the machine had got before the call.
 	number, after uint64
@@ -77,7 +77,7 @@ const (
 
 // Reset prepares a finished call for its next use.
 func (c *Call) Reset() {
-	c.Err, c.Data, c.Leads, c.Ordered = nil, nil, Leadership{}, false
+	c.Err, c.Data, c.Context, c.Leads, c.ordered = nil, nil, nil, Leadership{}, false
 	c.state.Store(callWaiting)
 }
 
@@ -129,18 +129,11 @@ func (c *Call) isDeposed(rn *raft.RawNode) bool {
 	return s.RaftState != raft.StateLeader || s.Term != c.Leads.Term
 }
 
-// obstacle returns why a waiting call must not be proposed any more, or nil.
-func (c *Call) obstacle(rn *raft.RawNode) error {
-	if c.isDeposed(rn) {
-		return ErrDeposed
-	}
-	if c.Caller != nil {
-		return c.Caller.GaveUp()
-	}
-	return nil
-}
+// isOver reports whether the context of the call has ended, which its caller may not have noticed yet.
+func (c *Call) isOver() bool { return c.Context != nil && c.Context.Err() != nil }
 
-// ErrAbandoned is the error of a call whose caller gave up before the call had an effect.
+// ErrAbandoned is the error of a call whose caller has given up, or whose context has ended. The caller
+// gets its error from Call.Abandon.
 var ErrAbandoned = errors.New("replica: the caller has given up")
 
 // If the caller has given up, dropAbandoned finishes the call and returns true.

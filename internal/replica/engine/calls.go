@@ -100,17 +100,17 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 	term := rn.BasicStatus().Term
 	n := 0
 	for _, c := range q.waiting {
-		if q.bytes >= most || c.Ordered && !q.order.admits(term) {
+		if q.bytes >= most || c.ordered && !q.order.admits(term) {
 			break
 		}
-		if why := c.obstacle(rn); why != nil {
+		if c.isDeposed(rn) {
 			if !c.dropAbandoned() {
-				c.Fail(why)
+				c.Fail(ErrDeposed)
 			}
 			n++
 			continue
 		}
-		if !c.state.CompareAndSwap(callWaiting, callProposed) {
+		if c.isOver() || !c.state.CompareAndSwap(callWaiting, callProposed) {
 			c.Finish(ErrAbandoned)
 			n++
 			continue
@@ -118,7 +118,7 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 		c.term, c.at = term, now
 		err := q.proposeOne(rn, c)
 		if err == nil {
-			if c.Ordered {
+			if c.ordered {
 				q.order.proposed(c, q.next())
 			}
 			q.proposed, q.bytes = append(q.proposed, c), q.bytes+len(c.Data)
@@ -168,8 +168,8 @@ func (q *calls) forget(i int) *Call {
 		return nil
 	}
 	q.proposed[i], q.bytes = nil, q.bytes-len(c.Data)
-	if c.Ordered {
-		q.order.unsettled--
+	if c.ordered {
+		q.order.settled(c)
 	}
 	return c
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
+// A command is ordered if it was submitted, or if a submitted one is still under way when it arrives.
 // Ordered commands of a member are applied in the order of their calls. Many are under way at a time, and
 // any of them may be lost or refused. Three rules keep a later one from taking its place:
 //   - A forwarded proposal names the one before it. The leader accepts it only if it has accepted that one.
@@ -25,6 +26,10 @@ type order struct {
 	last, term uint64
 	gap        bool // a proposal was lost or refused
 	checked    bool // the leader knows the first rule
+	// submitted counts the unsettled proposals of submitted commands. lastSubmitted is the Call.number of the
+	// newest submitted command.
+	submitted     int
+	lastSubmitted uint64
 	// accepted holds, on a leader, the number of the last proposal from each other member.
 	accepted map[uint64]uint64
 }
@@ -39,12 +44,18 @@ func (q *calls) ordered() *order {
 
 // add queues a new call.
 func (q *calls) add(c *Call) {
-	if c.Ordered {
-		q.ordered()
-	}
 	q.added++
-	c.number = q.added
+	c.number, c.ordered = q.added, c.Submitted || c.Kind == CallCommand && q.hasSubmitted()
+	if c.Submitted {
+		q.ordered().lastSubmitted = c.number
+	}
 	q.queue.add(c)
+}
+
+// hasSubmitted reports whether a submitted command may be waiting or unsettled.
+func (q *calls) hasSubmitted() bool {
+	o := q.order
+	return o != nil && (o.submitted > 0 || len(q.waiting) > 0 && q.waiting[0].number <= o.lastSubmitted)
 }
 
 // putBack queues a call at the place that it had before it was proposed.
@@ -65,11 +76,22 @@ func (o *order) proposed(c *Call, seq uint64) {
 	}
 	c.after, o.last = o.last, seq
 	o.unsettled++
+	if c.Submitted {
+		o.submitted++
+	}
+}
+
+// settled undoes the counts of order.proposed.
+func (o *order) settled(c *Call) {
+	o.unsettled--
+	if c.Submitted {
+		o.submitted--
+	}
 }
 
 // noteGap is called when the proposal of a call was lost or refused.
 func (q *calls) noteGap(c *Call) {
-	if c.Ordered {
+	if c.ordered {
 		q.order.gap = true
 	}
 }
@@ -86,7 +108,7 @@ func (q *calls) kindOfProposal(m *raftpb.Message) wire.Kind {
 		return wire.FrameMessage
 	}
 	c := q.proposed[i]
-	if c == nil || !c.Ordered || c.after == 0 && !q.order.checked {
+	if c == nil || !c.ordered || c.after == 0 && !q.order.checked {
 		return wire.FrameMessage
 	}
 	m.Index = c.after

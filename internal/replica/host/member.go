@@ -110,17 +110,16 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 	if err := m.enter(ctx, c); err != nil {
 		return c.Abandon(err)
 	}
-	if s := m.submitted.Load(); s != nil && c.Kind == engine.CallCommand {
-		c.Ordered = s.any()
-	}
-	c.Slots = m.slotsFor(c)
+	c.Slots, c.Context = m.slotsFor(c), ctx
 	if !m.worker.call(m.group, c) {
 		c.Slots.Leave()
 		return c.Abandon(m.err)
 	}
 	select {
 	case <-c.Done:
-		return nil
+		if c.Err != engine.ErrAbandoned { // otherwise the engine has seen the end of ctx first
+			return nil
+		}
 	case <-ctx.Done():
 	}
 	cause := &waitError{cause: m.whyEnded(ctx)}

@@ -75,14 +75,8 @@ func (s *submitted) abandon(w *watch) {
 	}
 	why := all[0].member.explain()
 	for _, c := range all {
-		c.End(c.call.Abandon(&waitError{cause: c.GaveUp(), why: why}))
+		c.End(c.call.Abandon(&waitError{cause: c.member.whyEnded(c.ctx), why: why}))
 	}
-}
-
-func (s *submitted) any() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.bytes > 0
 }
 
 // enter adds a submission. It returns false if its context or its member ends before there is room.
@@ -114,7 +108,7 @@ func (s *submitted) enter(c *Submission) bool {
 func (s *submitted) leave(c *Submission) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.watch != nil {
+	if c.watch != nil && c.call.Err != engine.ErrAbandoned { // otherwise the watch is about to end c
 		s.remove(c)
 	}
 	if s.bytes -= len(c.call.Data); s.room != nil && s.bytes < mostSubmitted {
@@ -154,7 +148,7 @@ func (s *Submission) End(err error) {
 func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result any) {
 	s.member, s.ctx = m, ctx
 	c := &s.call
-	c.Data, c.Result, c.Ordered, c.Slots = data, result, true, s
+	c.Data, c.Result, c.Submitted, c.Slots, c.Context = data, result, true, s, ctx
 	if m.submitted.Load() == nil {
 		m.submitted.CompareAndSwap(nil, &submitted{})
 	}
@@ -167,23 +161,21 @@ func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result 
 		s.End(engine.NoEffect(m.whyNoRoom(ctx, fmt.Sprint(mostSubmitted>>20, " MiB of commands"))))
 		return
 	}
-	if ctx.Done() != nil {
-		c.Caller = s
-	}
 	if !m.worker.call(m.group, c) {
 		c.Fail(m.err)
 	}
 }
 
-// GaveUp implements engine.Call.Caller.
-func (s *Submission) GaveUp() error { return s.member.whyEnded(s.ctx) }
-
 // Leave is called when the engine has finished the call.
 func (s *Submission) Leave() {
 	s.member.submitted.Load().leave(s)
 	s.member.slots.Leave()
-	s.call.Data = nil                      // a program may keep its futures
-	if s.call.Err != engine.ErrAbandoned { // otherwise submitted.abandon ends s
+	s.call.Data = nil // a program may keep its futures
+	if s.call.Err != engine.ErrAbandoned {
 		s.End(s.call.Err)
+		return
 	}
+	// submitted.abandon ends s. A context ends before those that are derived from it, and Cause waits for these.
+	// So the engine proposes no later command with such a context in the place of this one.
+	_ = context.Cause(s.ctx)
 }

@@ -12,15 +12,15 @@ import (
 
 const mostInBurst = 8
 
-// burst is a series of submitted commands with one context.
+// burst is a series of commands, and their context. All are submitted, but the last may be a call of Do.
 type burst struct {
 	sim  *simhost.Member
 	run  *machineRun
 	ends int // the step at which the context ends
 }
 
-// GaveUp returns the error of the context.
-func (b *burst) GaveUp() error {
+// Err returns the error of the context.
+func (b *burst) Err() error {
 	if b.run.now >= b.ends {
 		return errGaveUp
 	}
@@ -32,17 +32,20 @@ func (r *machineRun) submit(m *machineMember, e machineEvent) {
 		return
 	}
 	t, b := &m.group.truth, &burst{sim: m.sim, run: r, ends: r.now + e.length}
-	for i := range 2 + r.plan.noise(e.other, 23)%(mostInBurst-1) {
+	commands, endsWithDo := 2+r.plan.noise(e.other, 23)%(mostInBurst-1), r.plan.noise(e.other, 29)%2 == 0
+	for i := range commands {
 		// Each command learns of the end of the context in a goroutine of its own.
 		c := &machineClient{member: m, what: eventDo, burst: b, knownIndex: t.highest, giveUp: b.ends + int(r.plan.noise(e.other, i, 24)%20)}
-		if r.sendCommand(c, e.other+i, simhost.CallOptions{Submitted: b}) {
+		c.submitted = i < commands-1 || !endsWithDo
+		if r.sendCommand(c, e.other+i, simhost.CallOptions{Submitted: c.submitted, Context: b}) {
 			t.clients = append(t.clients, c)
 		}
 	}
 }
 
-// checkOrder checks that the log has the commands that were submitted to one process in their order. A
-// command may be missing before another one of its burst only if it has failed for a reason of its own.
+// checkOrder checks that the log has the commands that were submitted to one process in their order, and
+// before a later Do. A command may be missing before another one of its burst only if it has failed for a
+// reason of its own.
 func (t *machineTruth) checkOrder() {
 	latest, missing := map[*simhost.Member]*machineClient{}, map[*burst]*machineClient{}
 	for _, c := range t.clients {
@@ -57,11 +60,13 @@ func (t *machineTruth) checkOrder() {
 			continue
 		}
 		if before := latest[c.burst.sim]; before != nil && t.place(before) > index {
-			t.r.fail(cluster.Linearizability, "%s was submitted to %v after %s, but they are applied at %d and %d", c.describe(), c.member, before.describe(), index, t.place(before))
+			t.r.fail(cluster.Linearizability, "%s was given to %v after %s was submitted, but they are applied at %d and %d", c.describe(), c.member, before.describe(), index, t.place(before))
 		}
 		if before := missing[c.burst]; before != nil {
 			t.r.fail(cluster.Linearizability, "%s on %v is applied at %d, but not %s, which was submitted before it with the same context (%v)", c.describe(), c.member, index, before.describe(), before.err)
 		}
-		latest[c.burst.sim] = c
+		if c.submitted {
+			latest[c.burst.sim] = c
+		}
 	}
 }

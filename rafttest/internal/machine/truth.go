@@ -52,7 +52,9 @@ type machineClient struct {
 	call    *simhost.Call
 	role    *role        // what a change of the members asks for, or nil
 	lead    *leadContext // the context of the call, or the one that it asks for; or nil
-	burst   *burst       // the context of a submitted command, or nil
+	burst   *burst       // the series of the command, or nil
+	// submitted: the call is one of Submit.
+	submitted bool
 	// state is to be restored. restoredAt is the index at which that has happened, or 0.
 	state      []byte
 	restoredAt uint64
