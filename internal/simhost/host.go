@@ -187,7 +187,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	}
 	m := &Member{
 		machine: machine, log: h.log.Group(o.Group), host: h, worker: w, release: release,
-		observed: observe(machine.Hosted(), o.Synced), slots: host.NewLimit(host.MaxCalls),
+		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
 	quiet := slog.New(slog.DiscardHandler)
 	m.group, err = host.OpenGroup(context.Background(), engine.GroupConfig{

@@ -12,16 +12,18 @@ import (
 	"github.com/raft/raft/internal/replicasim"
 )
 
-// observedMachine asserts the table of calls, and records which commands the state machine has executed. It tells
-// them apart by the pointers to their results.
+// observedMachine asserts the table of calls, and records which commands the state machine has executed.
 //
 // A slow function of the runner is performed at one moment. But its function of Snapshot and its Sync count as running
 // for all the simulated time since it was spawned, as they might on a goroutine.
 type observedMachine struct {
 	host.AnyMachine
-	ran []any
+	ran []executed
+	at  uint64 // the index of the last call of At
 	// synced is called after each Sync of a state machine that keeps its state on disk.
 	synced func()
+	// newResult returns a pointer to a variable for a result.
+	newResult func() any
 
 	calls  *calltable.Checker
 	misuse error // the first call that has broken the table
@@ -32,8 +34,14 @@ type observedMachine struct {
 	unwritten *bool
 }
 
-func observe(machine host.AnyMachine, synced func()) *observedMachine {
-	m := &observedMachine{AnyMachine: machine, synced: synced}
+// executed is a command that the state machine has executed. result points to its result.
+type executed struct {
+	index  uint64
+	result any
+}
+
+func observe(machine host.AnyMachine, newResult func() any, synced func()) *observedMachine {
+	m := &observedMachine{AnyMachine: machine, newResult: newResult, synced: synced}
 	m.calls = calltable.New(machine.Persistent() != nil, m.misused)
 	return m
 }
@@ -43,13 +51,17 @@ func (m *observedMachine) misused(err error) { m.misuse = cmp.Or(m.misuse, err) 
 func (m *observedMachine) At(index, term uint64) {
 	m.calls.Begin(calltable.At)
 	defer m.calls.End(calltable.At, nil)
+	m.at = index
 	m.AnyMachine.At(index, term)
 }
 
 func (m *observedMachine) Apply(command []byte, strict bool, result any) error {
+	if result == nil { // no caller waits
+		result = m.newResult()
+	}
 	err := m.calls.Do(calltable.Apply, func() error { return m.AnyMachine.Apply(command, strict, result) })
 	if err == nil {
-		m.ran = append(m.ran, result)
+		m.ran = append(m.ran, executed{index: m.at, result: result})
 	}
 	return err
 }

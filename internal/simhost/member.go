@@ -1,7 +1,6 @@
 package simhost
 
 import (
-	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -99,8 +98,8 @@ type Member struct {
 	fresh    host.Freshness
 	slots    *host.Limit
 
-	mustRun bool         // the runner has tasks
-	given   []givenEntry // the entries in the runner's tasks
+	mustRun bool            // the runner has tasks
+	given   []*raftpb.Entry // the entries in the runner's tasks
 	tidy    []tidyJob
 
 	handed  []Entry
@@ -115,27 +114,13 @@ type Member struct {
 	release   func() // lets the group be started again
 }
 
-type givenEntry struct {
-	*raftpb.Entry
-	result any
-}
-
-// submit gives a task to the runner. Each command in the task gets a variable for its result.
+// submit gives a task to the runner.
 func (m *Member) submit(t engine.Task) {
-	if t.Calls == nil && len(t.Entries) > 0 {
-		t.Calls = make([]*engine.Call, len(t.Entries))
-	}
-	for i, e := range t.Entries {
-		if t.Calls[i] == nil {
-			t.Calls[i] = &engine.Call{Result: m.machine.NewResult(), Done: make(chan struct{}, 1), Slots: m.slots}
-			m.slots.Enter(context.Background(), nil)
-		}
-		m.given = append(m.given, givenEntry{Entry: e, result: t.Calls[i].Result})
-	}
+	m.given = append(m.given, t.Entries...)
 	if a := t.Assemble; a != nil {
 		// The last piece counts as given. After a crash, the member may start from the file, and never apply that entry.
 		if last, err := a.Log.Entries(a.Info.Index, a.Info.Index+1, 1); err == nil { // the runner gets the error, too
-			m.given = append(m.given, givenEntry{Entry: last[0]})
+			m.given = append(m.given, last[0])
 		}
 	}
 	mustRun := m.runner.Submit(t)
@@ -176,14 +161,14 @@ func (m *Member) Run(k Kind) error {
 func (m *Member) noteHanded() {
 	ran := m.observed.ran
 	for _, e := range m.given {
-		entry := Entry{Index: e.Index, Term: e.Term, Tag: tagFor(wire.TagOf(e.Entry))}
-		if wire.IsCommand(e.Entry) {
+		entry := Entry{Index: e.Index, Term: e.Term, Tag: tagFor(wire.TagOf(e))}
+		if wire.IsCommand(e) {
 			entry.IsCommand, entry.Command = true, e.Data[wire.TagSize:]
-		} else if wire.IsPiece(e.Entry) {
+		} else if wire.IsPiece(e) {
 			entry.Piece = new(wire.ReadPiece(slices.Clone(e.Data)))
 		}
-		if len(ran) > 0 && ran[0] == e.result && entry.IsCommand {
-			entry.Ran, entry.Result, ran = true, m.machine.Value(e.result), ran[1:]
+		if len(ran) > 0 && ran[0].index == e.Index && entry.IsCommand {
+			entry.Ran, entry.Result, ran = true, m.machine.Value(ran[0].result), ran[1:]
 		}
 		m.handed = append(m.handed, entry)
 	}

@@ -34,6 +34,8 @@ type Call struct {
 	// term and at are the term and the tick at which the call was proposed.
 	term uint64
 	at   uint64
+	// size is what the proposal adds to calls.bytes.
+	size int
 
 	state atomic.Int32 // a callState
 
@@ -136,9 +138,12 @@ func (c *Call) isOver() bool { return c.Context != nil && c.Context.Err() != nil
 // gets its error from Call.Abandon.
 var ErrAbandoned = errors.New("replica: the caller has given up")
 
+// IsAbandoned reports whether the caller has given up.
+func (c *Call) IsAbandoned() bool { return c.state.Load() == callAbandoned }
+
 // If the caller has given up, dropAbandoned finishes the call and returns true.
 func (c *Call) dropAbandoned() bool {
-	abandoned := c.state.Load() == callAbandoned
+	abandoned := c.IsAbandoned()
 	if abandoned {
 		c.Finish(ErrAbandoned)
 	}
@@ -160,11 +165,8 @@ func (q *queue) addFirst(c *Call) { q.waiting = slices.Insert(q.waiting, 0, c) }
 // retry allows another attempt.
 func (q *queue) retry() { q.held = false }
 
-// tick allows another attempt, and drops calls whose callers have given up.
-func (q *queue) tick() {
-	q.held = false
-	q.waiting = slices.DeleteFunc(q.waiting, (*Call).dropAbandoned)
-}
+// dropAbandoned finishes the waiting calls whose callers have given up.
+func (q *queue) dropAbandoned() { q.waiting = slices.DeleteFunc(q.waiting, (*Call).dropAbandoned) }
 
 // again prepares a call for another proposal, after its former proposal was lost. If the caller has
 // given up, the call is finished instead, and the result is false.

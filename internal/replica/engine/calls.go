@@ -115,13 +115,13 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most int) {
 			n++
 			continue
 		}
-		c.term, c.at = term, now
+		c.term, c.at, c.size = term, now, len(c.Data)
 		err := q.proposeOne(rn, c)
 		if err == nil {
 			if c.ordered {
 				q.order.proposed(c, q.next())
 			}
-			q.proposed, q.bytes = append(q.proposed, c), q.bytes+len(c.Data)
+			q.proposed, q.bytes = append(q.proposed, c), q.bytes+c.size
 			n++
 			continue
 		}
@@ -167,11 +167,31 @@ func (q *calls) forget(i int) *Call {
 	if c == nil {
 		return nil
 	}
-	q.proposed[i], q.bytes = nil, q.bytes-len(c.Data)
+	q.proposed[i], q.bytes = nil, q.bytes-c.size
 	if c.ordered {
 		q.order.settled(c)
 	}
 	return c
+}
+
+// standInSize is about the memory of a Call. It lets mostProposed limit the number of stand-ins.
+const standInSize = 256
+
+// replaceAbandoned finishes the proposed calls whose callers have given up. Their proposals may still take
+// effect. So a stand-in without data keeps the place of each in the order, and its share of the limits.
+func (q *calls) replaceAbandoned() {
+	for i, c := range q.proposed {
+		if c == nil || c.Slots == nil || !c.IsAbandoned() { // a stand-in has no slot
+			continue
+		}
+		standIn := &Call{
+			Kind: c.Kind, Submitted: c.Submitted, ordered: c.ordered,
+			number: c.number, after: c.after, term: c.term, at: c.at, size: c.size + standInSize,
+		}
+		standIn.state.Store(callAbandoned)
+		q.proposed[i], q.bytes = standIn, q.bytes+standInSize
+		c.Finish(ErrAbandoned)
+	}
 }
 
 // trim removes nil elements from the front of q.proposed.

@@ -52,6 +52,7 @@ type engineMember struct {
 }
 
 func (*engineMember) ReleaseMemory() {}
+func (*engineMember) DropAbandoned() {}
 
 // newEngineMember returns a member that takes part in its group.
 func newEngineMember(t *testing.T) *engineMember {

@@ -54,6 +54,8 @@ type Group struct {
 type Runner interface {
 	// ReleaseMemory is called when the group has begun to rest.
 	ReleaseMemory()
+	// DropAbandoned finishes the calls of waiting tasks whose callers have given up.
+	DropAbandoned()
 }
 
 // ID returns the number of the group.
@@ -235,6 +237,7 @@ func (g *Group) tick() {
 	}
 	// periodic is true once every ElectionTicks ticks.
 	periodic := g.engine.now%ElectionTicks == 0
+	g.dropAbandoned(periodic)
 	if g.belonging.joining != nil && periodic {
 		g.tickJoining()
 	}
@@ -253,8 +256,8 @@ func (g *Group) tick() {
 		return // skip this tick: less than a whole one has passed since the group woke
 	}
 	g.rn.Tick()
-	g.calls.tick()
-	g.reads.tick()
+	g.calls.retry()
+	g.reads.retry()
 	g.watchSnapshots(periodic)
 	g.tickRestores()
 	g.tickVerifying(periodic)
@@ -285,6 +288,17 @@ func (g *Group) tick() {
 	g.tickLeader(periodic)
 	if periodic && g.retention.holds() && g.err == nil {
 		g.compact()
+	}
+}
+
+// dropAbandoned frees the slots and the memory of calls whose callers have given up, in any phase of this member.
+func (g *Group) dropAbandoned(periodic bool) {
+	g.calls.dropAbandoned()
+	g.reads.dropAbandoned()
+	g.snapshots.dropAbandoned()
+	if periodic {
+		g.calls.replaceAbandoned()
+		g.runner.DropAbandoned()
 	}
 }
 

@@ -70,6 +70,19 @@ func (r *reads) deposed() {
 	})
 }
 
+// dropAbandoned finishes the reads whose callers have given up, and forgets rounds without reads.
+func (r *reads) dropAbandoned() {
+	r.queue.dropAbandoned()
+	r.asked, r.due = withoutAbandoned(r.asked), withoutAbandoned(r.due)
+}
+
+func withoutAbandoned(rounds []readRound) []readRound {
+	for i := range rounds {
+		rounds[i].calls = slices.DeleteFunc(rounds[i].calls, (*Call).dropAbandoned)
+	}
+	return slices.DeleteFunc(rounds, func(round readRound) bool { return len(round.calls) == 0 })
+}
+
 // pending reports whether reads wait for the leader or for the state machine.
 func (r *reads) pending() bool { return len(r.asked)+len(r.due) > 0 }
 

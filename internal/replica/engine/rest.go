@@ -149,7 +149,7 @@ func (g *Group) waitsForNothing() bool {
 	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
 		g.restores.work == nil && !g.verifying.busy() &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
-		!g.members.awaitsPromotion() && !g.belonging.peers.hasApplicants() && g.snapshots.fetching == nil && len(g.snapshots.sending) == 0
+		!g.members.awaitsPromotion() && !g.belonging.peers.hasApplicants() && g.snapshots.fetching == nil && g.snapshots.asked == nil && len(g.snapshots.sending) == 0
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.

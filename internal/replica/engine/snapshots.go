@@ -193,6 +193,17 @@ func (s *snapshots) answer(index uint64, err error) {
 	}
 }
 
+// dropAbandoned finishes the calls whose callers have given up.
+func (s *snapshots) dropAbandoned() {
+	if s.asked == nil {
+		return
+	}
+	*s.asked = slices.DeleteFunc(*s.asked, (*Call).dropAbandoned)
+	if len(*s.asked) == 0 {
+		s.asked = nil
+	}
+}
+
 // keepRestored makes the file of a restore the newest snapshot.
 func (g *Group) keepRestored(info *SnapshotInfo) {
 	s := &g.snapshots
