@@ -48,7 +48,8 @@ type Config struct {
 
 	// Listener, if set, accepts the connections of the other members, in place of Listen. Use it to
 	// share a port, or on a network that package net does not know. The member closes it when it ends,
-	// or when Open fails. If it is closed before that, the member ends.
+	// or when Open fails. If it is closed before that, the member ends. A member that ends waits at most
+	// three seconds for Accept to return.
 	Listener net.Listener
 
 	// Dial, if set, connects to another member, until ctx ends. An address is then any string.

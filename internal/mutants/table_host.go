@@ -19,7 +19,7 @@ var tableHost = []Mutant{
 	{
 		Number: "F2", Name: "replaced-connection-delivers", File: "internal/replica/transport/listener.go",
 		Change: "A replaced connection still delivers. A proposal that counts as lost arrives after all.",
-		Old:    "		_ = former.conn.Close()\n		<-former.done\n",
+		Old:    "		hangUp(former.conn)\n		<-former.done\n",
 	},
 	{
 		Number: "F3", Name: "restore-without-commit-0", File: "internal/replica/host/machine.go",

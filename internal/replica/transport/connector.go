@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"sync"
 	"time"
 )
 
@@ -27,8 +26,7 @@ var errSlow = errors.New("connecting takes long")
 
 // connector opens connections to one host, without TLS and greetings. Only one goroutine may use it.
 type connector struct {
-	dialer  *dialer
-	running sync.WaitGroup
+	dialer *dialer
 	// The other fields are set while attempts run.
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -82,18 +80,19 @@ func (c *connector) begin(ctx context.Context, address string) *attempt {
 	if a.patient {
 		limit, c.patient[address] = patientAttempt, time.Now().Add(patientAttempt)
 	}
-	c.running.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, limit)
+	wanted, ended := c.ctx, c.ended
+	c.dialer.crew.start(jobDial, func() {
+		ctx, cancel := context.WithTimeout(wanted, limit)
 		defer cancel()
 		a.conn, a.err = c.dialer.connect(ctx, address)
 		select {
-		case c.ended <- a:
+		case ended <- a:
 			return
-		case <-c.ctx.Done():
+		case <-wanted.Done():
 		case <-time.After(keepResult):
 		}
 		if a.err == nil {
-			_ = a.conn.Close() // nothing was sent
+			hangUp(a.conn) // nothing was sent
 		}
 	})
 	return a
@@ -106,11 +105,10 @@ func (c *connector) awaitsAny() bool {
 	return slices.ContainsFunc(slices.Collect(maps.Keys(c.patient)), c.awaits)
 }
 
-// stop ends all attempts.
+// stop cancels all attempts. It does not wait for them: each closes a connection that comes too late.
 func (c *connector) stop() {
 	if c.cancel != nil {
 		c.cancel()
-		c.running.Wait()
 		c.ctx, c.cancel, c.ended, c.patient = nil, nil, nil, nil
 	}
 }

@@ -15,6 +15,7 @@ type dialer struct {
 	*wire.Greeter
 	tls    *tls.Config // nil for none
 	verify verifyMember
+	crew   *crew
 	// own is Config.Dial, or nil for TCP.
 	own func(ctx context.Context, address string) (net.Conn, error)
 }
@@ -36,13 +37,13 @@ func (d *dialer) connect(ctx context.Context, address string) (net.Conn, error) 
 func (d *dialer) greet(ctx context.Context, conn net.Conn, to uint64, address string, g wire.Greeting) (net.Conn, *wire.Answer, error) {
 	ctx, cancel := context.WithTimeout(ctx, wire.GreetTimeout)
 	defer cancel()
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	stop := context.AfterFunc(ctx, func() { hangUp(conn) })
 	answer, secured, err := d.exchange(ctx, conn, to, address, g)
 	if !stop() {
 		err = context.Cause(ctx)
 	}
 	if err != nil {
-		_ = conn.Close() // ignore an error of Close: err is more useful
+		hangUp(conn)
 		return nil, answer, err
 	}
 	return secured, answer, nil
@@ -85,12 +86,3 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	}
 	return answer, conn, nil
 }
-
-// download is a connection whose other end does not read any more. So it is closed without the last
-// message of TLS, which might wait for that.
-type download struct {
-	net.Conn
-	bare net.Conn
-}
-
-func (d download) Close() error { return d.bare.Close() }

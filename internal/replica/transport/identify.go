@@ -17,7 +17,7 @@ func (t *Transport) Identify(address string) {
 	if t.identifying[address] = true; running || t.closed {
 		return
 	}
-	t.running.Go(func() {
+	t.crew.start(jobConnection, func() {
 		for t.takeQuestion(address) {
 			t.cfg.Events.Identified(address, t.identify(address))
 		}
@@ -55,7 +55,7 @@ func (t *Transport) identify(address string) engine.Identity {
 		return failure(err, remedyOfConnecting(err, false))
 	}
 	_, answer, err := t.dialer.greet(t.ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
-	_ = conn.Close() // the other end has said all, so the last message of TLS is not needed
+	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
 	switch {
 	case answer != nil && answer.CannotIdentify():
 		return failure(errors.New("it runs an earlier version, which does not know Peers"), "upgrade it, or use ID and Members")

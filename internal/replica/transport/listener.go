@@ -28,6 +28,7 @@ type listener struct {
 	greeter *wire.Greeter
 	verify  verifyMember
 	logger  *slog.Logger
+	crew    *crew
 	// deliver is called with received frames. It must not use the slice after it returns.
 	deliver func([]wire.Frame)
 	// amend may change the answer to a greeting.
@@ -73,30 +74,35 @@ func Listen(given net.Listener, address string) (net.Listener, error) {
 	return port{l}, nil
 }
 
-// run accepts connections until ctx ends. It returns when the port is free again, and all accepted
-// connections are closed. If the listener fails for good before that, run calls failed.
-func (l *listener) run(ctx context.Context, failed func(error)) {
-	var open sync.WaitGroup
-	defer open.Wait()
-	open.Go(func() { // Accept can fail before Close has released the port, so run waits for Close
+// start accepts connections until ctx ends. When the crew has ended, the port is free again, and all accepted
+// connections are closed. If the listener fails for good before ctx ends, it calls failed.
+func (l *listener) start(ctx context.Context, failed func(error)) {
+	l.crew.start(jobUnlisten, func() { // Accept can fail before Close has released the port
 		<-ctx.Done()
 		_ = l.Close()
 	})
+	l.crew.start(jobAccept, func() { l.accept(ctx, failed) })
+}
+
+func (l *listener) accept(ctx context.Context, failed func(error)) {
 	pause, warned := minPause, time.Time{}
 	for {
 		conn, err := l.Accept()
 		switch {
+		case ctx.Err() != nil:
+			if err == nil {
+				hangUp(conn)
+			}
+			return
 		case err == nil:
 			pause = minPause
-			open.Go(func() {
-				stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+			l.crew.start(jobConnection, func() {
+				stop := context.AfterFunc(ctx, func() { hangUp(conn) })
 				defer stop()
 				err := l.handle(ctx, conn)
-				_ = conn.Close()
+				hangUp(conn)
 				l.logger.Debug("a connection has ended", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
 			})
-		case ctx.Err() != nil:
-			return
 		case !mayPass(err):
 			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
 			return
@@ -146,7 +152,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
 	}
 	if g.Purpose != wire.PurposeFrames {
-		return l.serve(conn, &g)
+		return l.serve(newClosable(conn, conn), &g)
 	}
 	defer l.takeOver(&g, conn)()
 	if err := wire.WriteGreeting(conn, answer); err != nil {
@@ -154,6 +160,9 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	}
 	if err := conn.SetDeadline(time.Time{}); err != nil {
 		return err
+	}
+	if ctx.Err() != nil {
+		return ctx.Err() // the line above may have undone the deadline of hangUp
 	}
 	defer l.heard(&g)()
 	var pings sync.WaitGroup
@@ -201,7 +210,7 @@ func (l *listener) takeOver(g *wire.Greeting, conn net.Conn) (done func()) {
 	l.incoming[s] = in
 	l.mu.Unlock()
 	if former != nil {
-		_ = former.conn.Close()
+		hangUp(former.conn)
 		<-former.done
 	}
 	return func() {
@@ -227,7 +236,7 @@ func ping(ctx context.Context, conn net.Conn) {
 				return
 			}
 			if _, err := conn.Write([]byte{0}); err != nil {
-				_ = conn.Close()
+				hangUp(conn)
 				return
 			}
 		}

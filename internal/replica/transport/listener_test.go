@@ -28,7 +28,7 @@ func (p *heldPort) Close() error {
 	return nil
 }
 
-// A program may open a host again as soon as Close has returned. So listener.run must not return
+// A program may open a host again as soon as Close has returned. So the crew must not end
 // while the port is still in use. It must also close a connection that arrives while the host ends.
 func TestListenerEndsAfterPortIsReleased(t *testing.T) {
 	for name, arrives := range map[string]bool{"no connection": false, "a connection arrives": true} {
@@ -49,14 +49,16 @@ func TestListenerEndsAfterPortIsReleased(t *testing.T) {
 				}
 				ended := make(chan bool, 1)
 				go func() {
-					(&listener{Listener: port, logger: slog.New(slog.DiscardHandler)}).run(ctx, func(error) {})
+					l := &listener{Listener: port, logger: slog.New(slog.DiscardHandler), crew: &crew{}}
+					l.start(ctx, func(error) {})
+					l.crew.wait()
 					ended <- true
 				}()
 				synctest.Wait()
 				early := len(ended) > 0
 				close(port.released)
 				<-ended
-				require.False(t, early, "run has returned before the port was released")
+				require.False(t, early, "the crew has ended before the port was released")
 				if arrives {
 					_ = remote.SetReadDeadline(time.Now()) // fails if the connection is closed
 					_, err := remote.Read(make([]byte, 1))

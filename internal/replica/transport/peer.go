@@ -258,17 +258,17 @@ func (p *peer) run(ctx context.Context) {
 // use sends frames on conn until the connection or ctx ends.
 func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) error {
 	var ended error // set before closed is closed
-	closed := make(chan struct{})
-	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	closed, ending := make(chan struct{}), newClosable(conn, conn)
+	stop := context.AfterFunc(ctx, func() { _ = ending.Close() })
 	go func() {
 		defer close(closed)
-		ended = listen(conn)
-		_ = conn.Close()
+		ended = listen(ending)
+		_ = ending.Close()
 	}()
 	defer func() {
 		p.connected(nil)
 		stop()
-		_ = conn.Close()
+		_ = ending.Close()
 		<-closed
 	}()
 	plain := !shared.Has(wire.FeatureClusterID)

@@ -67,7 +67,7 @@ type Transport struct {
 	ctx      context.Context
 	listener *listener
 	dialer   *dialer
-	running  sync.WaitGroup // the goroutines of the peers
+	crew     crew // all goroutines
 
 	mu     sync.Mutex // guards closed, warned, identifying, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
@@ -80,7 +80,7 @@ type Transport struct {
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
 	t := &Transport{cfg: cfg, ctx: ctx, warned: map[string]time.Time{}, identifying: map[string]bool{}}
-	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial}
+	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew}
 	l := cfg.Listener
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
@@ -89,21 +89,25 @@ func New(ctx context.Context, cfg Config) *Transport {
 	}
 	t.peers.Store(&map[wire.Route]*peer{})
 	t.listener = &listener{
-		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger,
+		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew,
 		amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected,
 		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
 	}
 	return t
 }
 
-// Run accepts connections. It returns when the context has ended, and all connections are closed.
+// Run accepts connections. It returns when the context has ended, and all connections are closed. If code of
+// the program does not return, Run warns, and leaves its goroutines behind.
 func (t *Transport) Run() {
-	t.listener.run(t.ctx, t.cfg.Events.Failed)
+	t.listener.start(t.ctx, t.cfg.Events.Failed)
 	<-t.ctx.Done()
 	t.mu.Lock()
 	t.closed = true
 	t.mu.Unlock()
-	t.running.Wait()
+	if left := t.crew.wait(); len(left) > 0 {
+		t.cfg.Logger.Warn("this member ends without waiting any longer for its network: "+
+			"Close of a listener or a connection must end their calls, and Dial must end with its context", "running", left)
+	}
 }
 
 // Send sends frames to another host. It drops them if the host's address is not known. It may keep the slice, so
@@ -127,7 +131,7 @@ func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed || id == t.cfg.Greeter.Self.ID {
-		return // start no goroutine: Run may already have called t.running.Wait
+		return // start no goroutine: Run may already have returned
 	}
 	peers := *t.peers.Load()
 	if peers[wire.Route{Host: id}] != nil {
@@ -149,7 +153,7 @@ func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
 	for l := range wire.Lanes {
 		p := newPeer(wire.Route{Host: id, Lane: l}, t.dialer, t.cfg.Logger, &t.cfg.Events)
 		p.sends, p.contact, added[p.route] = sends, c, p
-		t.running.Go(func() { p.run(t.ctx) })
+		t.crew.start(jobConnection, func() { p.run(t.ctx) })
 	}
 	t.peers.Store(&added)
 }
@@ -208,7 +212,8 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 			bare := conn
 			conn, answer, err = t.dialer.greet(ctx, bare, host, address, wire.Greeting{Purpose: wire.PurposeSnapshot, Snapshot: req, Cluster: cluster})
 			if err == nil {
-				return download{Conn: conn, bare: bare}, answer, nil
+				// The other end does not read any more, so the last message of TLS might wait in vain.
+				return newClosable(conn, bare), answer, nil
 			} else if answer != nil && address == c.working() {
 				return nil, answer, err
 			}
