@@ -2,7 +2,10 @@ package replica_test
 
 import (
 	"context"
+	"maps"
 	"net"
+	"runtime"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -76,4 +79,82 @@ func TestEveryConnectionIsClosed(t *testing.T) {
 			assert.Zero(t, open.Load())
 		})
 	}
+}
+
+// dialCounts counts the dials of each address.
+type dialCounts struct {
+	mu    sync.Mutex
+	dials map[string]int
+}
+
+func (d *dialCounts) counts(cfg *replica.Config) {
+	dial := cfg.Dial
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		d.mu.Lock()
+		d.dials[address]++
+		d.mu.Unlock()
+		return dial(ctx, address)
+	}
+}
+
+// take returns the addresses that were dialed since the last call.
+func (d *dialCounts) take() []string {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	defer clear(d.dials)
+	return slices.Collect(maps.Keys(d.dials))
+}
+
+// settledGoroutines returns the number of goroutines when unused connections have ended.
+func settledGoroutines() int {
+	time.Sleep(2 * time.Minute)
+	synctest.Wait()
+	return runtime.NumGoroutine()
+}
+
+func slowTicks(cfg *replica.Config) { cfg.Tick = 100 * time.Millisecond }
+
+func TestFormerMembersCostNoGoroutinesDialsOrWarnings(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const last = 13
+		dials := &dialCounts{dials: map[string]int{}}
+		c := newCluster(t, 3, dials.counts, slowTicks)
+		c.add(1, 1)
+		before := settledGoroutines()
+		for id := uint64(4); id <= last; id++ {
+			c.stop(id - 1)
+			require.NoError(t, c.Member(1).Replace(within(t, time.Minute), id-1, id, c.join(id, joins)))
+		}
+		c.add(2, 2) // member 2 stores with this command that the last change is committed
+		assert.Less(t, settledGoroutines(), before+5)
+
+		var log logText
+		c.stop(2)
+		c.Start(2, log.collects)
+		c.add(2, 3)
+		synctest.Wait()
+		dials.take() // an entry of the log may have caused one frame for the members of its time
+		assert.Less(t, settledGoroutines(), before+5)
+		assert.Subset(t, []string{c.Address(1), c.Address(2), c.Address(last)}, dials.take())
+		assert.NotContains(t, log.String(), "WARN")
+
+		c.Start(5, joins)
+		assert.ErrorIs(t, c.ended(5), replica.ErrRemoved)
+	})
+}
+
+func TestHostNeedsNoConnectionsWithoutGroups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, 6, slowTicks)
+		before := settledGoroutines()
+		for round := range uint64(2) { // the second time, the hosts have forgotten each other
+			h.start(round+1, 1, 2, 3, 4, 5, 6)
+			h.add(1, round+1, 1)
+			for id, host := range h.hosts {
+				require.NoError(t, h.members[id][round+1].Close())
+				require.NoError(t, host.Remove(round+1))
+			}
+			assert.Less(t, settledGoroutines(), before+15)
+		}
+	})
 }

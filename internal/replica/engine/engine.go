@@ -232,7 +232,6 @@ func (e *Engine) tick() {
 	e.now++
 	e.tickNeighbours()
 	if e.now%ReleaseTicks == 0 {
-		e.forgetNeighbours()
 		e.releaseMemory()
 		e.out.Frames.releaseMemory()
 	}

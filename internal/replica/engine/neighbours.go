@@ -156,6 +156,7 @@ func (e *Engine) forgetNeighbours() {
 func (e *Engine) tickNeighbours() {
 	due := e.now%AliveTicks == 0
 	if due {
+		e.forgetNeighbours() // first, because a replayed log names many former members
 		e.sayAlive()
 	}
 	for _, host := range e.neighbours {

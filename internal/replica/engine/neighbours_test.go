@@ -13,7 +13,7 @@ import (
 
 func TestHostWithoutGroupsIsSilent(t *testing.T) {
 	e := testEngine()
-	e.watch(2)
+	e.watch(2).needed = true
 	said := func() (bytes int) {
 		for range AliveTicks {
 			for _, f := range e.Step(&Input{Ticked: true}).Frames {
@@ -55,6 +55,7 @@ func TestHostLoadCountsVerySlowDisk(t *testing.T) {
 func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
 	e := testEngine()
 	n := e.watch(2)
+	n.needed = true
 	for range silentAfter - 1 {
 		e.Step(&Input{Ticked: true})
 	}

@@ -131,6 +131,21 @@ func (e *Engine) greeted(r *wire.Remote) {
 	e.priorities[r.ID], e.remotes.features[r.ID] = r.Priority, r.Features
 }
 
+// KeepHosts forgets what the engine has learned of other hosts, except for those that are known. A later
+// connection teaches it again.
+func (e *Engine) KeepHosts(known func(host uint64) bool) {
+	keep := func(id uint64) bool { return id == e.self || e.neighbour[id] != nil || known(id) }
+	keepHosts(e.priorities, keep)
+	keepHosts(e.remotes.features, keep)
+	keepHosts(e.remotes.dialed, keep)
+	keepHosts(e.remotes.callers, keep)
+	e.out.Frames = slices.DeleteFunc(e.out.Frames, func(f RouteFrames) bool { return len(f.Bytes) == 0 && e.neighbour[f.Route.Host] == nil })
+}
+
+func keepHosts[V any](m map[uint64]V, keep func(host uint64) bool) {
+	maps.DeleteFunc(m, func(id uint64, _ V) bool { return !keep(id) })
+}
+
 // Connected is called when another host has connected to this one.
 func (e *Engine) Connected(r *wire.Remote) {
 	if e.dirOf(r.ID) == r.DirID {

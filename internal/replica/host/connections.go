@@ -4,7 +4,9 @@ import (
 	"crypto/rand"
 	"fmt"
 	"net"
+	"time"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
@@ -25,7 +27,7 @@ func (h *Host) connect(l net.Listener) {
 	h.greeter.Extents = h.witness.Extents(h.log, h.wentBack)
 	h.transport = transport.New(h.ctx, transport.Config{
 		Greeter: h.greeter, Listener: l, Dial: cfg.Dial, TLS: cfg.TLS, VerifyMember: cfg.VerifyMember, Logger: h.logger,
-		Usable: func(address string) bool { return cfg.checkAddress(address) == "" }, Dialable: cfg.isDialable,
+		Usable: func(address string) bool { return cfg.checkAddress(address) == "" }, Dialable: cfg.isDialable, Needs: h.needs,
 		Events: transport.Events{
 			Deliver: h.deliver, Serve: h.serve, Failed: h.fail,
 			Connected: func(r *wire.Remote) { h.event(func(e *engine.Engine) { e.Connected(r) }) },
@@ -53,6 +55,53 @@ func (h *Host) contact(id uint64) engine.Contact {
 		return engine.Contact{Trouble: h.listening}
 	}
 	return h.transport.Contact(id)
+}
+
+// needs reports whether a host is a member of a running group. A group without a leader, or without members,
+// may not know them all yet, so it needs any host but its former members.
+func (h *Host) needs(id uint64) bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, m := range h.groups {
+		v := m.view
+		_, member := v.Members.Addresses[id]
+		_, former := v.Members.Removed[id]
+		if member || !former && (v.Lead == raft.None || v.Lead == id || len(v.Members.Addresses) == 0) {
+			return true
+		}
+	}
+	return false
+}
+
+// named returns the hosts whose addresses the running groups may use. A former member is among them: if it
+// comes back, it is told of its removal there.
+func (h *Host) named() map[uint64]bool {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	named := map[uint64]bool{}
+	for _, m := range h.groups {
+		for _, addresses := range []map[uint64]string{m.configured, m.view.Members.Addresses, m.view.Members.Removed} {
+			for id := range addresses {
+				named[id] = true
+			}
+		}
+	}
+	return named
+}
+
+// forgetHosts regularly releases what this host keeps for others that it does not need, until it ends.
+func (h *Host) forgetHosts() {
+	ticker := time.NewTicker(transport.TidyEvery)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-ticker.C:
+		}
+		h.transport.Tidy(h.named())
+		h.event(func(e *engine.Engine) { e.KeepHosts(h.transport.Knows) })
+	}
 }
 
 // deliver gives received frames to the workers of their groups.

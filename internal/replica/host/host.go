@@ -159,6 +159,7 @@ func (h *Host) run() {
 		h.running.Go(func() { w.run(h.ctx) })
 	}
 	h.running.Go(h.transport.Run)
+	h.running.Go(h.forgetHosts)
 	h.running.Go(h.tick)
 	h.running.Go(h.watchRoom)
 	h.running.Go(h.saveWitness)

@@ -23,6 +23,8 @@ type Member struct {
 	group  *engine.Group
 	worker *worker
 	runner *Runner
+	// configured are the members that the program has named.
+	configured map[uint64]string
 	// Owner is the replica.Member.
 	Owner any
 	// slots limits the commands and reads that run at the same time, and managing the other calls.

@@ -70,6 +70,7 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 			r.disk.plenty = engine.MostApplyingOfMany / 2
 		}
 	}
+	m.configured = members
 	started(m)
 	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
 	if id == 0 {

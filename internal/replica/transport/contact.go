@@ -27,6 +27,7 @@ const (
 type contact struct {
 	id     uint64
 	logger *slog.Logger
+	needed func(host uint64) bool // Config.Needs
 
 	mu        sync.Mutex
 	addresses Addresses
@@ -122,7 +123,7 @@ func (c *contact) connected(address string, answer *wire.Answer) {
 	c.address, c.answer, c.outage, c.broke = address, answer, outage{}, false
 	c.mu.Unlock()
 	if len(ended.warned) > 0 {
-		c.logger.Info("a member is reachable again", "address", address, "after", time.Since(ended.since).Round(time.Millisecond))
+		c.logger.Info("a member is reachable again", "peer", c.id, "address", address, "after", time.Since(ended.since).Round(time.Millisecond))
 	}
 }
 
@@ -139,14 +140,22 @@ func (c *contact) disconnected(err error) {
 	}
 }
 
+// unused is called when this host has ended its connections, because it has nothing to send.
+func (c *contact) unused() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.address, c.answer, c.outage, c.greeted, c.broke, c.refuses = "", nil, outage{}, false, false, false
+}
+
 // isBreak reports whether the other host, and not this one, has ended a connection with this error.
 func isBreak(err error) bool {
-	return !isTimeout(err) && !errors.Is(err, errUnused) && !errors.Is(err, errMoved)
+	return !isTimeout(err) && !errors.Is(err, errMoved)
 }
 
 // failed notes a cause, and logs it if it is the first of its kind in this outage.
 func (c *contact) failed(why cause) {
 	defer c.noteGone()
+	needed := c.needed(c.id)
 	c.mu.Lock()
 	c.refuses = c.refuses || why.mayPass()
 	o, all := &c.outage, c.addresses.all()
@@ -160,16 +169,16 @@ func (c *contact) failed(why cause) {
 		o.causes[i] = why
 	}
 	// A claimed address may be that of a stranger, and another address may still work.
-	due := !c.addresses.claimed && (time.Since(o.since) >= restartTime || !why.mayPass() && len(all) == 1)
+	due := needed && !c.addresses.claimed && (time.Since(o.since) >= restartTime || !why.mayPass() && len(all) == 1)
 	warns := due && len(o.warned) < mostCauses && !slices.Contains(o.warned, why.kind())
 	if warns {
 		o.warned = append(o.warned, why.kind())
 	}
 	c.mu.Unlock()
 	if warns && why.remedy == remedySuccessor {
-		c.logger.Info("a new member has the address of another one", "address", why.address)
+		c.logger.Info("a new member has the address of another one", "peer", c.id, "address", why.address)
 	} else if warns {
-		c.logger.Warn("a member cannot be reached", "address", why.address, "why", why.String())
+		c.logger.Warn("a member cannot be reached", "peer", c.id, "address", why.address, "why", why.String())
 	}
 }
 
@@ -200,7 +209,7 @@ func (c *contact) compareAddress() {
 	c.mu.Unlock()
 	if unknown {
 		c.logger.Warn("a member answers at another address than the cluster knows, so new members may not reach it: if it has moved, call Move",
-			"address", address, "known", named)
+			"peer", c.id, "address", address, "known", named)
 	}
 }
 
@@ -215,6 +224,12 @@ func (c *contact) called() (ended func()) {
 		c.mu.Unlock()
 		c.noteGone()
 	}
+}
+
+func (c *contact) isCalled() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.calls > 0
 }
 
 // announce uses the address in a greeting with the stored directory id, unless it is that of a copy.

@@ -21,9 +21,6 @@ const (
 	// The pause after a failed connection begins at minPause, and doubles each time up to maxPause.
 	minPause = 20 * time.Millisecond
 	maxPause = time.Second
-	// A connection is closed if nothing was sent to its host for unusedAfter. That never happens
-	// between hosts that share a group, because they send each other a FrameAlive more often.
-	unusedAfter = time.Minute
 	// After a connection has lasted for settledAfter, this host has had time to read of a Move in its log.
 	settledAfter = 10 * time.Second
 	// writePiece limits the bytes of one write to a connection. So each write ends before its
@@ -225,9 +222,6 @@ func (p *peer) run(ctx context.Context) {
 			if p.reports() && ctx.Err() == nil {
 				p.contact.disconnected(err)
 			}
-			if errors.Is(err, errUnused) {
-				continue // the connection was idle, so no frames were lost
-			}
 			probes = p.reports() && isBreak(err) && time.Since(probed) >= maxPause
 		}
 		if ctx.Err() != nil {
@@ -278,9 +272,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 		p.connected(conn)
 	}
 	notify.Send(p.wake) // for frames that were queued before the connection was ready
-	unused := time.NewTicker(unusedAfter)
-	defer unused.Stop()
-	sends, settled := p.sends.Load(), time.After(settledAfter)
+	settled := time.After(settledAfter)
 	for {
 		select {
 		case <-closed:
@@ -292,12 +284,6 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 			continue
 		case <-p.moved:
 			return errMoved
-		case <-unused.C:
-			if p.giveUp(sends) {
-				return errUnused
-			}
-			sends = p.sends.Load()
-			continue
 		case <-p.wake:
 		}
 		buf := p.take()
@@ -325,21 +311,6 @@ func write(conn net.Conn, buf []byte) error {
 }
 
 var errMoved = errors.New("replica: the host has another address")
-
-// errUnused is the reason for closing an idle connection: the two hosts no longer share a group.
-var errUnused = errors.New("replica: nothing was sent for a long time")
-
-// giveUp reports whether the connection is unused: p.sends still has the given value, and no frames
-// wait. If so, giveUp also disables direct writes, so that later frames wait for a new connection.
-func (p *peer) giveUp(sends uint64) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.sends.Load() != sends || len(p.buf) > 0 {
-		return false
-	}
-	p.socket = nil
-	return true
-}
 
 // listen returns when the receiver has been silent for too long, or has closed the connection.
 func listen(conn net.Conn) error {

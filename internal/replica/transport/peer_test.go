@@ -7,8 +7,6 @@ import (
 	"log/slog"
 	"net"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -65,23 +63,4 @@ func TestFrameQueueDropsOnlyExcessFrames(t *testing.T) {
 	p.send(frames)
 	require.Equal(t, 1, lost, "the last frame does not fit")
 	require.Len(t, p.take(), len(frames)-len(one))
-}
-
-// Two hosts may cease to share groups. Then they need no connection.
-func TestUnusedConnectionIsClosed(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newPeer(wire.Route{Host: 2}, nil, slog.New(slog.DiscardHandler), &Events{Lost: func(uint64) { t.Error("frames were lost") }})
-		conn, receiver := net.Pipe()
-		go func() { _, _ = io.Copy(io.Discard, receiver) }()
-		go ping(t.Context(), receiver)
-		began, ended := time.Now(), make(chan error, 1)
-		go func() { ended <- p.use(t.Context(), conn, wire.AllFeatures) }()
-		for range 10 {
-			time.Sleep(unusedAfter / 2)
-			p.sends.Add(1) // the other lane is used
-		}
-		require.Empty(t, ended)
-		require.ErrorIs(t, <-ended, errUnused)
-		require.Less(t, time.Since(began), 8*unusedAfter)
-	})
 }

@@ -30,8 +30,10 @@ type Config struct {
 	// Usable reports whether this host may connect to an address from a greeting. Dialable reports
 	// whether an address names a host, and not only where to listen.
 	Usable, Dialable func(address string) bool
-	Logger           *slog.Logger
-	Events           Events
+	// Needs reports whether it is worth a warning that a host cannot be reached.
+	Needs  func(host uint64) bool
+	Logger *slog.Logger
+	Events Events
 }
 
 // Events tell a host what happens on its connections. They are called from several goroutines. Only
@@ -69,8 +71,9 @@ type Transport struct {
 	dialer   *dialer
 	crew     crew // all goroutines
 
-	mu     sync.Mutex // guards closed, warned, identifying, and changes of peers
+	mu     sync.Mutex // guards hosts, closed, warned, identifying, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
+	hosts  map[uint64]*otherHost
 	closed bool
 	warned map[string]time.Time // when each warning was last logged
 	// identifying holds the addresses that are being identified. The value is set if a further question waits.
@@ -79,7 +82,7 @@ type Transport struct {
 
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
-	t := &Transport{cfg: cfg, ctx: ctx, warned: map[string]time.Time{}, identifying: map[string]bool{}}
+	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
 	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew}
 	l := cfg.Listener
 	if cfg.TLS != nil {
@@ -108,62 +111,6 @@ func (t *Transport) Run() {
 		t.cfg.Logger.Warn("this member ends without waiting any longer for its network: "+
 			"Close of a listener or a connection must end their calls, and Dial must end with its context", "running", left)
 	}
-}
-
-// Send sends frames to another host. It drops them if the host's address is not known. It may keep the slice, so
-// the caller must put its next frames into the result.
-func (t *Transport) Send(to wire.Route, frames []byte) (empty []byte) {
-	if p := (*t.peers.Load())[to]; p != nil {
-		return p.hand(frames)
-	}
-	return frames[:0]
-}
-
-// Reach stores addresses from a Config or a log: see Addresses.Name.
-func (t *Transport) Reach(named map[uint64]string, current bool) {
-	for id, address := range named {
-		t.locate(id, func(a *Addresses) bool { return a.Name(address, current) })
-	}
-}
-
-// locate changes the addresses of a host. For a new host, it starts the goroutines that connect to it.
-func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	if t.closed || id == t.cfg.Greeter.Self.ID {
-		return // start no goroutine: Run may already have returned
-	}
-	peers := *t.peers.Load()
-	if peers[wire.Route{Host: id}] != nil {
-		changed := false
-		t.contact(id).change(func(a *Addresses) { changed = change(a) })
-		// Without a directory id, only the address shows that a connection leads to the right host.
-		if changed && t.cfg.Greeter.DirOf(id) == "" {
-			for l := range wire.Lanes {
-				p := peers[wire.Route{Host: id, Lane: l}]
-				notify.Send(p.moved)
-				notify.Send(p.heard)
-			}
-		}
-		return
-	}
-	c := &contact{id: id, gone: t.cfg.Events.Gone, logger: t.cfg.Logger.With("peer", id)}
-	change(&c.addresses)
-	added, sends := maps.Clone(peers), &atomic.Uint64{} // others may be reading the old map
-	for l := range wire.Lanes {
-		p := newPeer(wire.Route{Host: id, Lane: l}, t.dialer, t.cfg.Logger, &t.cfg.Events)
-		p.sends, p.contact, added[p.route] = sends, c, p
-		t.crew.start(jobConnection, func() { p.run(t.ctx) })
-	}
-	t.peers.Store(&added)
-}
-
-// contact returns the contact with a host, or nil if no address of it is known.
-func (t *Transport) contact(id uint64) *contact {
-	if p := (*t.peers.Load())[wire.Route{Host: id}]; p != nil {
-		return p.contact
-	}
-	return nil
 }
 
 // Contact describes the connections to a host.
