@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"encoding/json"
 	"iter"
 	"maps"
 	"slices"
@@ -10,7 +11,7 @@ import (
 
 // A MarshalJSON method may add a derived field, which decoding ignores. A member would take it for an
 // unknown field if its own MarshalJSON leaves it out, for example because that depends on the time.
-// So the sender marks such fields as unused.
+// So the sender marks such fields as unused. It also marks fields that only it can recognize as zero (zeros.go).
 
 // effective holds the names that are known to have an effect when a type is decoded.
 type effective struct {
@@ -39,38 +40,91 @@ func (e *effective) add(name string) {
 // markIgnored returns the JSON text of a type with its own methods, with unusedMark after each name
 // that has no effect on decoding.
 func markIgnored(text []byte, l *layout) []byte {
-	untried := false
+	untried := mayHideZeros(text)
 	for name := range names(text) {
 		untried = untried || l.effective.needsTrial(name)
 	}
 	if !untried {
 		return text
 	}
-	s := ignoredSearch{typ: l.typ, sent: parse(text), kept: recode(text, l.typ), known: map[string]bool{}}
-	s.tryAll(s.sent, &l.effective)
+	ignored := ignoredNames(text, l)
 	var marked []byte
 	done := 0
 	for name, end := range names(text) {
-		if has, tried := s.known[name]; tried && !has {
+		if ignored[name] {
 			marked, done = append(append(marked, text[done:end]...), unusedMark), end
 		}
 	}
 	return append(marked, text[done:]...)
 }
 
-// tryAll tries out the names in a part of the sent tree, unless their effect is known.
-func (s *ignoredSearch) tryAll(tree any, e *effective) {
+// ignoredNames tries out the names of a text. A mark counts for all fields with its name, so a trial leaves
+// them all out.
+func ignoredNames(text []byte, l *layout) map[string]bool {
+	sent, kept, ignored := parse(text), recode(text, l.typ), map[string]bool{}
+	uses := nameUses{byName: map[string]*nameUse{}}
+	uses.collect(sent)
+	trials, zeroTrials := 0, 0
+	for _, u := range uses.all {
+		switch {
+		case u.set && trials < maxTrials && l.effective.needsTrial(u.name):
+			trials++
+			ignored[u.name] = bytes.Equal(recode(u.leftOut(sent), l.typ), kept)
+			if !ignored[u.name] {
+				l.effective.add(u.name)
+			}
+		case !u.set && u.doubtful && zeroTrials < maxTrials: // the result depends on the value, so it is not kept
+			zeroTrials++
+			ignored[u.name] = bytes.Equal(recode(u.leftOut(sent), l.typ), kept)
+		}
+	}
+	return ignored
+}
+
+// nameUse describes the fields with one name in a tree.
+type nameUse struct {
+	name    string
+	objects []map[string]any
+	// set: one of the fields is certainly not zero. doubtful: isZero does not hold for one.
+	set, doubtful bool
+}
+
+// leftOut returns the text of the tree without these fields.
+func (u *nameUse) leftOut(tree any) []byte {
+	values := make([]any, len(u.objects))
+	for i, object := range u.objects {
+		values[i] = object[u.name]
+		delete(object, u.name)
+	}
+	text, _ := json.Marshal(tree) // cannot fail for a parsed tree
+	for i, object := range u.objects {
+		object[u.name] = values[i]
+	}
+	return text
+}
+
+// nameUses lists the names of a tree in the order in which they first appear.
+type nameUses struct {
+	all    []*nameUse
+	byName map[string]*nameUse
+}
+
+func (n *nameUses) collect(tree any) {
 	switch tree := tree.(type) {
 	case []any:
 		for _, part := range tree {
-			s.tryAll(part, e)
+			n.collect(part)
 		}
 	case map[string]any:
 		for _, name := range slices.Sorted(maps.Keys(tree)) {
-			if len(s.known) < maxTrials && e.needsTrial(name) && !looksZero(tree[name]) && s.hasEffect(tree, name) {
-				e.add(name)
+			u := n.byName[name]
+			if u == nil {
+				u = &nameUse{name: name}
+				n.byName[name], n.all = u, append(n.all, u)
 			}
-			s.tryAll(tree[name], e)
+			u.objects = append(u.objects, tree)
+			u.set, u.doubtful = u.set || !looksZero(tree[name]), u.doubtful || !isZero(tree[name])
+			n.collect(tree[name])
 		}
 	}
 }

@@ -27,6 +27,9 @@ func jsonFormat[C any](typ reflect.Type) *format[C] {
 		if bad := w.value(reflect.ValueOf(&c).Elem(), root); bad != nil {
 			return nil, false, bad
 		}
+		if all.limited && mayHideZeros(w.out) {
+			w.out = append(w.out, exactMark)
+		}
 		return behind(room, w.out), !w.unsure, nil
 	}
 	f.unmarshal = func(data []byte) (c C, err error) {
@@ -65,6 +68,11 @@ const (
 // unusedMark stands between a name and its colon if the field is zero. It is white space, so
 // decoders ignore it.
 const unusedMark = '\t'
+
+// exactMark ends a command in which a field may look like zero without being zero, as [0] or "0" do. It says
+// that such a field is used, unless it has unusedMark. Earlier versions write no such mark, and have applied
+// their commands with these fields. So a log replays as it was applied.
+const exactMark = ' '
 
 var writers = sync.Pool{New: func() any { return new(writer) }}
 

@@ -12,14 +12,15 @@ import (
 // Decoder.DisallowUnknownFields cannot do this. It accepts a name that differs in case, and refuses
 // names that a MarshalJSON method adds.
 func findUnknown(data []byte, l *layout) *fault {
-	s := scanner{data: data}
+	s := scanner{data: data, exact: data[len(data)-1] == exactMark}
 	return s.value(l)
 }
 
 // scanner reads a JSON text. It relies on the text being valid.
 type scanner struct {
-	data []byte
-	at   int
+	data  []byte
+	at    int
+	exact bool // the command ends with exactMark
 }
 
 // next passes over white space and separators, and returns the next byte.
@@ -44,7 +45,7 @@ func (s *scanner) value(l *layout) *fault {
 	case (first == '{' || first == '[') && l.form == formOpaque && l.custom:
 		start := s.at
 		s.skip()
-		return findIgnored(s.data[start:s.at], l.typ)
+		return findIgnored(s.data[start:s.at], l.typ, s.exact)
 	}
 	s.skip()
 	return nil

@@ -13,13 +13,18 @@ import (
 // value is encoded again, and if the value decodes the same without it. So a method may still
 // accept the former name of a field.
 //
-// Fields that look like zero count as unused, and so do those that markIgnored has marked.
-func findIgnored(text []byte, typ reflect.Type) *fault {
+// Fields that markIgnored has marked count as unused, and so do those for which isZero holds. Unless exact
+// is set, looksZero is enough.
+func findIgnored(text []byte, typ reflect.Type, exact bool) *fault {
 	kept := recode(text, typ)
 	if kept == nil || bytes.Equal(kept, text) {
 		return nil
 	}
 	s := ignoredSearch{typ: typ, sent: parse(text), kept: kept, known: map[string]bool{}, marked: map[string]bool{}}
+	s.unused = looksZero
+	if exact {
+		s.unused = isZero
+	}
 	for name, end := range names(text) {
 		s.marked[name] = s.marked[name] || text[end] == unusedMark
 	}
@@ -49,6 +54,7 @@ type ignoredSearch struct {
 	sent   any             // the tree of the whole text
 	kept   []byte          // the result of recode for the whole text
 	marked map[string]bool // names that the sender has marked as unused
+	unused func(tree any) bool
 	known  map[string]bool // names that have an effect although the type does not write them
 }
 
@@ -76,7 +82,7 @@ func (s *ignoredSearch) object(sent, kept map[string]any) *fault {
 			if bad := s.value(sent[name], part); bad != nil {
 				return bad.inField(name)
 			}
-		} else if !s.marked[name] && !looksZero(sent[name]) && !s.hasEffect(sent, name) {
+		} else if !s.marked[name] && !s.unused(sent[name]) && !s.hasEffect(sent, name) {
 			return unknownField().inField(name)
 		}
 	}
@@ -100,17 +106,4 @@ func (s *ignoredSearch) hasEffect(object map[string]any, name string) bool {
 		s.known[name] = !bytes.Equal(recode(without, s.typ), s.kept)
 	}
 	return s.known[name]
-}
-
-// looksZero reports whether a zero value may have this tree. An empty object does not count,
-// because it usually stands for a pointer to an empty struct.
-func looksZero(tree any) bool {
-	used := func(part any) bool { return !looksZero(part) }
-	switch tree := tree.(type) {
-	case []any:
-		return !slices.ContainsFunc(tree, used)
-	case map[string]any:
-		return len(tree) > 0 && !slices.ContainsFunc(slices.Collect(maps.Values(tree)), used)
-	}
-	return slices.Contains([]any{nil, false, json.Number("0"), "", "0", "0001-01-01T00:00:00Z"}, tree)
 }

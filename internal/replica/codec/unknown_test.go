@@ -140,3 +140,65 @@ func TestDerivedFieldStopsNoMember(t *testing.T) {
 		assert.Equal(t, derived{Key: `"a":`}, got)
 	}
 }
+
+// addedInOwn is like added, for a member whose type has its own methods. It returns the errors for a sender with
+// such methods, and for one without.
+func addedInOwn[T any](v T) [2]error {
+	c := grown[T]{Key: "k", Added: v}
+	return [2]error{receive[own[Delete]](own[grown[T]]{c}), receive[own[Delete]](c)}
+}
+
+func TestFieldThatOnlyLooksZeroStopsOldMember(t *testing.T) {
+	for name, errs := range map[string][2]error{
+		"[0]":               addedInOwn([]int{0}),
+		"[false]":           addedInOwn([]bool{false}),
+		`[""]`:              addedInOwn([]string{""}),
+		"[null]":            addedInOwn([]*int{nil}),
+		"[[]]":              addedInOwn([][]int{{}}),
+		"zero times":        addedInOwn([]time.Time{{}}),
+		"zero structs":      addedInOwn([]one[int]{{}}),
+		"map":               addedInOwn(map[string]int{"disk": 0}),
+		"nested maps":       addedInOwn(map[string]map[string]bool{"a": {"b": false}}),
+		"list in a struct":  addedInOwn(of([]int{0})),
+		"pointer to struct": addedInOwn(&one[int]{}),
+		`"0"`:               addedInOwn("0"),
+		`"false"`:           addedInOwn("false"),
+		"raw":               addedInOwn(json.RawMessage("[ 0 ]")),
+	} {
+		for _, err := range errs {
+			assert.ErrorContains(t, err, "command.Added is set", name)
+		}
+	}
+	mixed := own[[]grown[one[[]int]]]{[]grown[one[[]int]]{{}, {Added: of([]int{0})}}}
+	assert.ErrorContains(t, receive[own[[]Delete]](mixed), "Added is set", "used in one element only")
+}
+
+func TestZeroFieldInOwnMethodsStopsNoMember(t *testing.T) {
+	type quoted struct {
+		Key   string
+		Added int `json:",string"`
+	}
+	for range 2 { // the second time, the sender knows which names have an effect
+		for name, errs := range map[string][2]error{
+			"number":          addedInOwn(0),
+			"pointer to zero": addedInOwn(new(false)),
+			"empty list":      addedInOwn([]int{}),
+			"time":            addedInOwn(time.Time{}),
+			"array":           addedInOwn([2]int{}),
+			"struct":          addedInOwn(Put{}),
+			"quoted number":   {receive[own[Delete]](own[quoted]{})},
+		} {
+			assert.Equal(t, [2]error{}, errs, name)
+		}
+		assert.Error(t, addedInOwn([2]int{1})[0])
+		assert.Error(t, receive[own[Delete]](own[quoted]{quoted{Added: 1}}))
+	}
+}
+
+// Commit 127d18f5 has written these commands for zero fields, and has applied them.
+func TestStoredFieldsThatLookZeroStillReplay(t *testing.T) {
+	for _, stored := range []string{`{"Key":"k","Added":[0,0]}`, `{"Key":"k","Added":{"V":0}}`, `{"Key":"k","Added":"0"}`} {
+		_, err := decode[own[Delete]]([]byte(stored))
+		assert.NoError(t, err, stored)
+	}
+}
