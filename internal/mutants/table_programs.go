@@ -105,8 +105,8 @@ var tablePrograms = []Mutant{
 		Number: "225b", Name: "restore-is-denied", File: "internal/replica/restore/sender.go",
 		Change:   "A restore whose last piece is overdue begins again, although it may have taken effect.",
 		Expected: rules(AppliedOnce),
-		Old:      `return w.piece.Number == 0 && w.copies > 0 && (`,
-		New:      `return w.copies > 0 && w.piece.Last && v.Now >= w.checkAt || w.piece.Number == 0 && w.copies > 0 && (`,
+		Old:      "case w.isOver(v):\n		return []ActionKind{GiveUp}",
+		New:      "case w.isOver(v), w.piece.Last && w.copies > 0:\n		return []ActionKind{GiveUp}",
 	},
 	{
 		Number: "225c", Name: "restore-only-on-leader", File: "internal/replica/engine/restores.go",
