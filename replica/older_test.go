@@ -26,7 +26,7 @@ func imageOf(t *testing.T, n *rafttest.Network, id uint64) (revert func()) {
 	}
 	return func() {
 		n.Wipe(id)
-		for _, name := range append(names, "identity.json", "witness") {
+		for _, name := range append(names, "identity.json", "replica.witness") {
 			path := filepath.Join(n.Dir(id), name)
 			data, err := disk.ReadFile(image, path)
 			require.NoError(t, err)
@@ -117,7 +117,7 @@ func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 		time.Sleep(time.Second)
 		c.stop(1)
 		c.stop(3)
-		require.NoError(t, c.Disk(3).Remove(filepath.Join(c.Dir(3), "witness")))
+		require.NoError(t, c.Disk(3).Remove(filepath.Join(c.Dir(3), "replica.witness")))
 		revert()
 		c.Start(2)
 		c.Start(3)

@@ -43,7 +43,7 @@ const WitnessTicks = engine.ElectionTicks
 
 // OpenWitness reads what a host has heard in earlier runs.
 func OpenWitness(me *Identity) (*Witness, error) {
-	w := &Witness{identity: me, path: filepath.Join(filepath.Dir(me.path), "witness"), heard: map[uint64]wire.Extent{}}
+	w := &Witness{identity: me, path: filepath.Join(filepath.Dir(me.path), "replica.witness"), heard: map[uint64]wire.Extent{}}
 	data, err := disk.ReadFile(me.fs, w.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("replica: %w", err)

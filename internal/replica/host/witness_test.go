@@ -46,7 +46,7 @@ func TestWitnessRemembersOnlyForTheSameDirectories(t *testing.T) {
 
 // A damaged file may make a host forget, but never remember more than it has heard.
 func FuzzWitnessFile(f *testing.F) {
-	saved, err := disk.ReadFile(savedWitness(f), "witness")
+	saved, err := disk.ReadFile(savedWitness(f), "replica.witness")
 	require.NoError(f, err)
 	f.Add(saved)
 	for bit := range 8 * len(saved) {
