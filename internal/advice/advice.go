@@ -3,6 +3,7 @@ package advice
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -14,6 +15,8 @@ type Cluster struct {
 	Voters int
 	// Silent are the voters that do not answer. Full are those that answer, but have no room for values.
 	Silent, Full []string
+	// Older are the Silent voters that have ended on an older copy of their directory.
+	Older []string
 	// LogFull says that the Full voters have no room for any command.
 	LogFull bool
 }
@@ -68,12 +71,12 @@ type Remedies struct {
 func (c Cluster) Advice(r Remedies) (advice []string) {
 	switch {
 	case c.Working() < c.Needed():
-		return []string{fmt.Sprintf("Writes are refused: %d of %d voters answer, and %d are needed. Start %s again with the data that they have: then nothing is lost. %s",
-			c.Working(), c.Voters, c.Needed(), Named("member", c.Silent), r.Recover)}
+		return []string{fmt.Sprintf("Writes are refused: %d of %d voters answer, and %d are needed. %s %s",
+			c.Working(), c.Voters, c.Needed(), c.regainMajority(), r.Recover)}
 	case c.Leader == "":
 		advice = append(advice, "Writes are refused until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
 	case len(c.Silent) > 0:
-		advice = append(advice, fmt.Sprintf("Start %s again. %s", Named("member", c.Silent), r.Replace))
+		advice = append(advice, Restart("member", c.Silent, c.Older)+" "+r.Replace)
 	}
 	if c.Spare() < 0 && c.LogFull {
 		advice = append(advice, fmt.Sprintf("Commands are refused until there is room on %s: the other voters are no majority.", Named("member", c.Full)))
@@ -81,6 +84,27 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 		advice = append(advice, fmt.Sprintf("No member writes values: the disks of %s are nearly full, and the others are no majority.", Named("member", c.Full)))
 	}
 	return advice
+}
+
+// regainMajority says how the silent voters can come back. A voter may have ended on an older copy without this being known.
+func (c Cluster) regainMajority() string {
+	if len(c.Older) > 0 {
+		return Restart("member", c.Silent, c.Older)
+	}
+	return fmt.Sprintf("Start %s again with the data that they have: if they keep running, nothing is lost.", Named("member", c.Silent))
+}
+
+// Restart says how silent members or hosts come back. Those in `older` have ended on an older copy of their directory.
+func Restart(noun string, silent, older []string) string {
+	var steps []string
+	if down := slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return slices.Contains(older, name) }); len(down) > 0 {
+		steps = append(steps, fmt.Sprintf("Start %s again.", Named(noun, down)))
+	}
+	if len(older) > 0 {
+		steps = append(steps, fmt.Sprintf("An older copy of the directory has ended %s, and cannot be started. "+
+			"Put the newer directory back if it still exists. Otherwise keep the copy, and count that disk as gone.", Named(noun, older)))
+	}
+	return strings.Join(steps, " ")
 }
 
 // Named returns a phrase such as "member 1", or "members 1, 2, and 3".

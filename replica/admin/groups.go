@@ -178,16 +178,19 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	if len(spares) > 0 {
 		all.Spare = slices.Min(spares)
 	}
-	var silent []string
+	var silent, older []string
 	for i, m := range all.Members {
 		if m.State == StateSilent {
 			silent = append(silent, m.Address)
+			if endedOnOlderCopy(m.Problem) {
+				older = append(older, m.Address)
+			}
 		} else if m.ID == all.Asked {
 			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
 		}
 	}
 	all.Summary = summarizeHost(*all.Totals, all.Spare)
-	all.Advice = adviceOnGroups(by, silent)
+	all.Advice = adviceOnGroups(by, silent, older)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		all.Advice = append(all.Advice, "This host: "+warning)
 	}
@@ -240,8 +243,8 @@ func summarizeHost(t Totals, spare int) string {
 var groupAdvice = [none]string{
 	stopped: "This host does not run %s. Start such a group again, unless it was moved or given up.",
 	split:   "Decide at once on %s.",
-	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: then nothing is lost. " +
-		"If their disks are gone for good, see “raftctl recover”.",
+	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: if they keep running, nothing is lost. " +
+		"If no majority can come back, because disks are gone for good or hold older copies, see “raftctl recover”.",
 	noRoom:    "Writes are refused in %s. Make room on those disks.",
 	diverged:  "The states differ in %s. Find out where Apply depends on more than the state and the command. The status of the group says whether to replace a member.",
 	noLeader:  "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
@@ -251,12 +254,12 @@ var groupAdvice = [none]string{
 	differing: "The snapshots differ in %s. " + bothCauses,
 }
 
-func adviceOnGroups(by [none + 1][]Group, silent []string) []string {
+func adviceOnGroups(by [none + 1][]Group, silent, older []string) []string {
 	all := []string{}
 	for t, format := range groupAdvice {
 		switch groups := by[t]; {
 		case trouble(t) == degraded && len(silent) > 0:
-			all = append(all, fmt.Sprintf("Start %s again. If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.", advice.Named("host", silent)))
+			all = append(all, advice.Restart("host", silent, older)+" If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.")
 		case len(groups) > 0 && format != "":
 			problem := strings.TrimPrefix(strings.TrimPrefix(groups[0].Problem, "does not run on this host: "), "this host waits: ")
 			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), problem)))

@@ -140,6 +140,9 @@ func whySilent(m replica.MemberStatus) string {
 	return cmp.Or(m.LastError, "no answer, although no connection has failed: its process may hang, may not run this group, or the network may drop packets")
 }
 
+// endedOnOlderCopy reports whether the last error for a member says that it cannot start with its directory.
+func endedOnOlderCopy(lastError string) bool { return strings.Contains(lastError, wire.OlderCopyText) }
+
 func (v *view) describe() Status {
 	s := Status{Asked: ID(v.own.ID), Cluster: v.own.Cluster, HasPeers: v.own.HasPeers, Term: v.term, Level: OK, Advice: []string{}, Members: []Member{}}
 	if v.own.Waiting != "" || len(v.members) == 0 {
@@ -154,6 +157,9 @@ func (v *view) describe() Status {
 		}
 		if majority.Voters++; m.State == StateSilent || m.State == StateWaiting {
 			majority.Silent = append(majority.Silent, v.members.name(known.ID))
+			if m.State == StateSilent && endedOnOlderCopy(m.Problem) {
+				majority.Older = append(majority.Older, v.members.name(known.ID))
+			}
 		} else if known.Full {
 			majority.Full = append(majority.Full, v.members.name(known.ID))
 		}
@@ -221,6 +227,9 @@ func (v *view) member(known replica.MemberStatus) Member {
 		by, _ := roster(r.Members).byID(known.ID)
 		seen.LastError, seen.Silent, seen.Diverged = cmp.Or(seen.LastError, by.LastError), cmp.Or(seen.Silent, by.Silent), seen.Diverged || by.Diverged
 		seen.Outdated, seen.Differs = seen.Outdated || by.Outdated, seen.Differs || by.Differs
+		if endedOnOlderCopy(by.LastError) {
+			seen.LastError = by.LastError // only a witness of the later writes knows this cause
+		}
 	}
 	m.Differs = seen.Differs && !seen.Diverged
 	if said == nil && v.heardBy(known.ID) == nil {
@@ -290,7 +299,8 @@ func (v *view) remedies() advice.Remedies {
 		return r
 	}
 	newest := slices.MaxFunc(v.reports, replica.Status.CompareLog)
-	r.Recover = fmt.Sprintf("If they run, ask them: they may go on without this member. If their disks are gone for good, stop all members, and run "+
+	r.Recover = fmt.Sprintf("If they run, ask them: they may go on without this member. If no majority can come back, "+
+		"because disks are gone for good or hold older copies, stop all members, and run "+
 		"“raftctl recover” on the directory with the newest log; of the members that answer, %s has it. The latest commands may then be lost.", v.members.name(newest.ID))
 	return r
 }
@@ -303,6 +313,8 @@ func adviceOn(m Member, name string, undecided bool) (all []string) {
 			"more than the state and the command, and then replace the member.", name))
 	case m.State == StateWaiting:
 		all = append(all, fmt.Sprintf("Member %s does not take part yet: %s", name, m.Problem))
+	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && endedOnOlderCopy(m.Problem):
+		all = append(all, fmt.Sprintf("Member %s has ended on an older copy of its directory. Put the newer directory back, or remove the member. No majority depends on it.", name))
 	case m.State == StateSilent && m.Role == RoleJoining:
 		all = append(all, fmt.Sprintf("Member %s is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", name, m.ID))
 	case m.State == StateSilent && m.Role == RoleNonVoter:

@@ -17,9 +17,14 @@ type cause struct {
 	address string
 	err     error
 	remedy  string // empty if err names it
+	// ended is the refusal with which the host at this address has ended, if nothing has answered there since.
+	ended error
 }
 
 func (c cause) String() string {
+	if c.ended != nil {
+		return fmt.Sprintf("nothing answers there (%v) since this refusal: %v; %s", c.err, c.ended, remedyOlder)
+	}
 	switch c.remedy {
 	case "":
 		return c.err.Error()
@@ -42,7 +47,18 @@ func (c cause) mayPass() bool {
 	return c.remedy == remedyAbsent || c.remedy == remedyOneWay || c.remedy == remedyClosed
 }
 
+// isSilence reports whether nothing has answered at the address.
+func (c cause) isSilence() bool {
+	return c.remedy == remedyAbsent || c.remedy == remedySilent || c.remedy == remedyClosed
+}
+
+// isFinal reports whether the other host ends after this refusal, and does not start again with its directory.
+func (c cause) isFinal() bool {
+	return errors.Is(c.err, wire.ErrRefused) && strings.Contains(c.err.Error(), wire.OlderCopyText)
+}
+
 const (
+	remedyOlder     = "it cannot start with that directory: put the newer one back, or move the copy aside and replace the member"
 	remedyAbsent    = "start that member, or correct its address"
 	remedyOneWay    = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
 	remedySilent    = "check that its machine runs, its address, name servers, and firewalls"

@@ -63,6 +63,21 @@ type outage struct {
 	since  time.Time // when the first attempt began
 	causes []cause   // the last one for each address
 	warned []string  // the kinds of causes that were logged
+	final  cause     // the last refusal after which the other host has ended
+}
+
+// explain adds to a silence why the host at that address has ended. Another refusal there outdates that reason.
+func (o *outage) explain(why cause) cause {
+	switch {
+	case why.isFinal():
+		o.final = why
+	case why.address != o.final.address:
+	case why.isSilence():
+		why.ended = o.final.err
+	case errors.Is(why.err, wire.ErrRefused) || why.remedy == remedySuccessor:
+		o.final = cause{}
+	}
+	return why
 }
 
 // copies notices two processes that run with copies of one directory. A restart changes Greeting.Run
@@ -162,10 +177,11 @@ func (c *contact) failed(why cause) {
 	if o.since.IsZero() {
 		o.since = time.Now()
 	}
+	why = o.explain(why)
 	o.causes = slices.DeleteFunc(o.causes, func(old cause) bool { return !slices.Contains(all, old.address) })
 	if i := slices.IndexFunc(o.causes, func(old cause) bool { return old.address == why.address }); i < 0 {
 		o.causes = append(o.causes, why)
-	} else if o.causes[i].kind() != why.kind() || why.mayPass() { // an expired certificate has a new text every second
+	} else if o.causes[i].kind() != why.kind() || why.isSilence() || why.mayPass() { // an expired certificate has a new text every second
 		o.causes[i] = why
 	}
 	// A claimed address may be that of a stranger, and another address may still work.

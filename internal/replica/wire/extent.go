@@ -64,7 +64,7 @@ func (h *Greeter) compare(host uint64, dirID string, heard Extent) error {
 	if heard.Synced <= own {
 		return nil
 	}
-	proof := fmt.Errorf("member %d runs on an older copy of its directory: member %d has heard of later writes", h.Self.ID, host)
+	proof := fmt.Errorf("member %d %s: member %d has heard of later writes", h.Self.ID, OlderCopyText, host)
 	h.Extents.WentBack(proof)
 	return proof
 }

@@ -1,0 +1,39 @@
+package transport
+
+import (
+	"fmt"
+	"log/slog"
+	"strings"
+	"syscall"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+func TestContactRemembersWhyAMemberEnded(t *testing.T) {
+	refusal := func(text string) cause {
+		return cause{address: "a", err: fmt.Errorf("%w 3 at a: %s", wire.ErrRefused, text)}
+	}
+	absent := cause{address: "a", err: syscall.ECONNREFUSED, remedy: remedyAbsent}
+	for name, test := range map[string]struct {
+		meanwhile func(*contact)
+		remembers bool
+	}{
+		"nothing answers":      {func(c *contact) { c.failed(absent) }, true},
+		"the machine is off":   {func(c *contact) { c.failed(cause{address: "a", err: errSlow, remedy: remedySilent}) }, true},
+		"a connection works":   {func(c *contact) { c.connected("a", &wire.Answer{}); c.disconnected(syscall.ECONNRESET) }, false},
+		"another host refuses": {func(c *contact) { c.failed(refusal("it is for member 3, this is 4")) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := &contact{id: 3, logger: slog.New(slog.DiscardHandler), needed: func(uint64) bool { return true }, addresses: Addresses{list: []string{"a"}}}
+			c.failed(refusal("member 3 " + wire.OlderCopyText))
+			test.meanwhile(c)
+			c.failed(absent)
+			trouble := c.describe().Trouble
+			require.Equal(t, test.remembers, strings.Contains(trouble, wire.OlderCopyText), trouble)
+			require.Equal(t, !test.remembers, strings.Contains(trouble, remedyAbsent), trouble)
+		})
+	}
+}

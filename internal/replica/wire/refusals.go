@@ -1,0 +1,7 @@
+package wire
+
+// The status of a member carries a refusal only as text. These parts of it show which advice applies.
+const (
+	// OlderCopyText is in the refusal of a host that has found its own directory to be an older copy.
+	OlderCopyText = "runs on an older copy of its directory"
+)

@@ -1,0 +1,35 @@
+package admin
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/replica"
+)
+
+func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
+	const absent, older = "nothing answers there", "member " + wire.OlderCopyText
+	report := func(id uint64, errorOfB, errorOfC string) replica.Status {
+		return replica.Status{ID: id, Leader: 1, Term: 2, Members: []replica.MemberStatus{
+			{ID: 1, Address: "a", Voter: true}, {ID: 2, Address: "b", Voter: true, LastError: errorOfB}, {ID: 3, Address: "c", Voter: true, LastError: errorOfC},
+		}}
+	}
+	for name, test := range map[string]struct {
+		reports     []replica.Status // the first member is asked
+		says, never string
+	}{
+		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "has ended member c.*with a new id", "Start member"},
+		"all others are older":  {[]replica.Status{report(1, older, older)}, "has ended members b and c.*older copies.*raftctl recover", "Start member|nothing is lost"},
+		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*has ended member c", "nothing is lost"},
+		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "has ended"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			advice := strings.Join(newView(test.reports[0], test.reports).describe().Advice, " ")
+			require.Regexp(t, test.says, advice)
+			require.NotRegexp(t, test.never, advice)
+		})
+	}
+}
