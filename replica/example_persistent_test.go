@@ -51,31 +51,36 @@ func (r *Registry) Apply(s Set) string {
 
 func (r *Registry) Applied() (uint64, error) { return r.state.Index, nil }
 
-// Commit replaces the file. After a crash, there is either the old file or the new one.
+// Commit replaces the file. After a crash, there is either the old file or the new one. That needs a
+// sync before the rename: otherwise a power cut can leave an empty file in the place of a durable one.
 func (r *Registry) Commit(index uint64) error {
 	r.state.Index = index
 	data, err := json.Marshal(r.state)
 	if err != nil {
 		return err
 	}
-	if err := os.WriteFile(r.path+".new", data, 0o644); err != nil {
+	if err := writeSynced(r.path+".new", data); err != nil {
 		return err
 	}
 	return os.Rename(r.path+".new", r.path)
 }
 
-// Sync makes the file and its name durable.
-func (r *Registry) Sync() error {
-	for _, name := range []string{r.path, filepath.Dir(r.path)} {
-		f, err := os.Open(name)
-		if err != nil {
-			return err
-		}
-		if err := errors.Join(f.Sync(), f.Close()); err != nil {
-			return err
-		}
+func writeSynced(path string, data []byte) error {
+	f, err := os.Create(path)
+	if err != nil {
+		return err
 	}
-	return nil
+	_, err = f.Write(data)
+	return errors.Join(err, f.Sync(), f.Close())
+}
+
+// Sync makes the last rename durable. Commit has synced the content.
+func (r *Registry) Sync() error {
+	dir, err := os.Open(filepath.Dir(r.path))
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
 }
 
 func (r *Registry) Snapshot() (func(io.Writer) error, error) {
