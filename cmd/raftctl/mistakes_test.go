@@ -78,3 +78,18 @@ func TestRecoverCountsAnOlderCopyAsMissing(t *testing.T) {
 	require.Contains(t, logs.risks()[0], "are lost, even if they were answered")
 	require.NotContains(t, strings.Join(logs.risks(), " "), "need no recovery")
 }
+
+func TestRecoverNamesOnlyAbsentMembersAsMissing(t *testing.T) {
+	members := []storedMember{{1, "a", true}, {2, "b", true}, {3, "c", true}}
+	older := func(id admin.ID, dir string) *stored {
+		return &stored{ID: id, Dir: dir, Incomplete: true, Members: members}
+	}
+	for says, logs := range map[string]rivals{
+		"Only the missing members can have them: b (id 2), c (id 3).":   {{ID: 1, Members: members}},
+		"may have them: b (id 2), c (id 3). So may a newer copy of d1,": {older(1, "d1")},
+		"may have them: c (id 3). So may a newer copy of d1 or d2,":     {older(1, "d1"), older(2, "d2")},
+		"answered. They can only be in a newer copy of d2 or d3,":       {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
+	} {
+		require.Contains(t, logs.risks()[0], says)
+	}
+}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/raft/raft/replica"
 )
@@ -86,7 +87,7 @@ func (r rivals) risks() (risks []string) {
 	// An answered command is stored by a majority. So it is in the newest log, unless the missing voters are a majority.
 	majority := voters/2 + 1
 	if len(missing) >= majority {
-		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. Only the missing members can have them: %s.", best.Log.LastIndex, names(missing)))
+		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. %s", best.Log.LastIndex, r.holders(missing)))
 	} else {
 		risks = append(risks, "No answered command is lost, unless the members were being changed: each majority includes one of these logs.")
 	}
@@ -97,4 +98,25 @@ func (r rivals) risks() (risks []string) {
 		risks = append(risks, fmt.Sprintf("The commands that this log has after index %d take effect, even if their callers got no answer.", best.Log.Committed))
 	}
 	return risks
+}
+
+// holders says where lost commands may still be. missing are the voters without a complete log among the rivals.
+func (r rivals) holders(missing []storedMember) string {
+	var absent []storedMember
+	var incomplete []string
+	for _, m := range missing {
+		if at := slices.IndexFunc(r, func(l *stored) bool { return l.ID == m.ID && l.Incomplete && l.Unusable == "" }); at >= 0 {
+			incomplete = append(incomplete, r[at].place())
+		} else {
+			absent = append(absent, m)
+		}
+	}
+	newer := fmt.Sprintf("a newer copy of %s, if one exists", strings.Join(incomplete, " or "))
+	switch {
+	case len(incomplete) == 0:
+		return fmt.Sprintf("Only the missing members can have them: %s.", names(absent))
+	case len(absent) == 0:
+		return fmt.Sprintf("They can only be in %s.", newer)
+	}
+	return fmt.Sprintf("The missing members may have them: %s. So may %s.", names(absent), newer)
 }
