@@ -58,6 +58,9 @@ func TestRecoveredMemberAndItsFormerClusterAreBothCritical(t *testing.T) {
 						assert.Regexp(t, `replica_split\S* 1`, c.on(id).get("metrics").Body.String())
 					}
 				}
+				if test.meanwhile == nil {
+					assert.Contains(t, memberAt(t, c.on(3).status(), c.Address(1)).Problem, "it was recovered")
+				}
 				for _, id := range test.former {
 					c.Kill(id)
 				}

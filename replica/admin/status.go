@@ -287,13 +287,18 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 	return RoleJoining
 }
 
+// refusesUs reports whether a member runs, and does not accept the asked one as a part of its cluster.
+func refusesUs(m replica.MemberStatus) bool {
+	return strings.HasSuffix(m.LastError, wire.OtherDirText) || strings.HasSuffix(m.LastError, wire.RecoveredText)
+}
+
 func (v *view) remedies() advice.Remedies {
 	r := advice.Remedies{Replace: "If a disk is gone, start a member with a new id and Config.Join, and replace the silent one by it."}
 	if v.own.HasPeers {
 		r.Replace = "If a disk is gone, start the member on a new one: it takes the place of the silent one."
 	}
 	r.Replace = "If it runs, remove the cause that is named for it. " + r.Replace
-	if slices.ContainsFunc(v.own.Members, func(m replica.MemberStatus) bool { return strings.HasSuffix(m.LastError, wire.OtherDirText) }) {
+	if slices.ContainsFunc(v.own.Members, refusesUs) {
 		r.Recover = "But a member that runs refuses this one, so the cluster probably goes on without it. Recover nothing here: " +
 			"that would make a second cluster. Ask the other members, and replace this one."
 		return r

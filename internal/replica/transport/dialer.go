@@ -73,6 +73,9 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	if err := cmp.Or(wire.ReadGreeting(conn, answer), writeErr); err != nil {
 		return nil, nil, err
 	}
+	if answer.Recovered {
+		return answer, nil, fmt.Errorf("%w %d at %s: it %s", wire.ErrRefused, to, address, wire.RecoveredText)
+	}
 	if answer.Refused != "" {
 		return answer, nil, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, to, address, answer.Refused)
 	}

@@ -223,7 +223,9 @@ func (t *Transport) rejected(remote net.Addr, err error) {
 
 // refused is called when this host refuses a connection.
 func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
+	why := a.Refused
 	if a.Recovered {
+		why = fmt.Sprintf("this member was recovered, and goes on without member %d", g.From)
 		t.cfg.Events.MetAfterRecovery(g.From, true)
 	}
 	text := "refusing a connection"
@@ -236,7 +238,7 @@ func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
 		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)
 		return
 	}
-	t.Warn(text, "peer", g.From, "address", g.Address, "why", a.Refused)
+	t.Warn(text, "peer", g.From, "address", g.Address, "why", why)
 }
 
 // A host logs the same warning once every warnPause, and at most mostWarnings different ones.

@@ -4,4 +4,6 @@ package wire
 const (
 	// OlderCopyText is in the refusal of a host that has found its own directory to be an older copy.
 	OlderCopyText = "runs on an older copy of its directory"
+	// RecoveredText ends the error for a host that has answered with Answer.Recovered.
+	RecoveredText = "was recovered, and goes on without this member"
 )
