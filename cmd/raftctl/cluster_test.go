@@ -328,3 +328,16 @@ func TestHost(t *testing.T) {
 		require.Equal(t, g.Group == 0 || g.Group == 7, len(g.Members) == 1, g.Group)
 	}
 }
+
+func TestStatusOfBothSidesOfASplit(t *testing.T) {
+	side := func(cluster, split string) string {
+		return serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			fmt.Fprintf(w, `{"level": "critical", "cluster": %q, "split": %q}`, cluster, split)
+		}))
+	}
+	urls := []string{side("old", "member 1 was recovered"), side("old", "member 1 was recovered"), side("new", "this member was recovered")}
+	status, _, stderr := user{t: t}.run("status --url " + strings.Join(urls, ","))
+	require.Equal(t, exitCritical, status)
+	require.Regexp(t, "(?s)member 1 was recovered.*this member was recovered.*one side at a time, with --url", stderr)
+	require.Equal(t, 2, strings.Count(stderr, "says:"))
+}

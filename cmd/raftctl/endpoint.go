@@ -170,8 +170,8 @@ func best(answers []*answer) (chosen *answer, _ error) {
 		case a.err != nil:
 			failures = append(failures, fmt.Errorf("%s: %w", a.url, a.err))
 		case a.Cluster != "" && named != nil && a.Cluster != named.Cluster:
-			return nil, &exit{exitCritical, fmt.Sprintf("%s is in cluster %s, but %s is in cluster %s: correct the URLs, or stop the members of the cluster that should not run",
-				named.url, named.Cluster, a.url, a.Cluster)}
+			return nil, &exit{exitCritical, fmt.Sprintf("%s is in cluster %s, but %s is in cluster %s%s",
+				named.url, named.Cluster, a.url, a.Cluster, adviceOnClusters(answers))}
 		case a.Cluster != "":
 			named = a
 		}
@@ -183,4 +183,20 @@ func best(answers []*answer) (chosen *answer, _ error) {
 		return nil, errors.Join(failures...)
 	}
 	return chosen, nil
+}
+
+// adviceOnClusters ends the error for answers from several clusters. If they report a split, it quotes each side once.
+func adviceOnClusters(answers []*answer) string {
+	var quoted []string
+	var says string
+	for _, a := range answers {
+		if a.err == nil && a.Split != "" && !slices.Contains(quoted, a.Cluster) {
+			quoted = append(quoted, a.Cluster)
+			says += fmt.Sprintf("\nThe side of %s says: %s.", a.url, a.Split)
+		}
+	}
+	if says == "" {
+		return ": correct the URLs, or stop the members of the cluster that should not run"
+	}
+	return "." + says + "\nGive raftctl one side at a time, with --url"
 }

@@ -47,6 +47,8 @@ type Status struct {
 	// Summary says in one line who leads, and how many more members may fail. Advice says what to do, the most urgent first.
 	Summary string   `json:"summary"`
 	Advice  []string `json:"advice"`
+	// Split is replica.Status.Split of a member that has answered. It is empty if Totals is set.
+	Split string `json:"split,omitempty"`
 	// Leader is 0 if there is none.
 	Leader ID     `json:"leader"`
 	Term   uint64 `json:"term"`

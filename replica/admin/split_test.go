@@ -53,6 +53,7 @@ func TestRecoveredMemberAndItsFormerClusterAreBothCritical(t *testing.T) {
 						s := c.on(id).status()
 						assert.Equal(t, admin.Critical, s.Level)
 						assert.Contains(t, s.Summary, "Two clusters exist")
+						assert.Contains(t, s.Split, "was recovered")
 						assert.Contains(t, strings.Join(s.Advice, " "), "keep their directories")
 						assert.NotRegexp(t, "(?i)replace|empty|delete", s.Advice)
 						assert.Regexp(t, `replica_split\S* 1`, c.on(id).get("metrics").Body.String())

@@ -72,7 +72,7 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 // withSplit replaces all advice if two clusters exist. The usual remedies would make one side give way.
 func (v *view) withSplit(s Status) Status {
 	if at := slices.IndexFunc(v.reports, func(r replica.Status) bool { return r.Split != "" }); at >= 0 {
-		s.Level, s.Summary = Critical, "Two clusters exist. In this one: "+s.Summary
+		s.Level, s.Summary, s.Split = Critical, "Two clusters exist. In this one: "+s.Summary, v.reports[at].Split
 		s.Advice = []string{fmt.Sprintf("Member %s says: %s.", v.members.name(v.reports[at].ID), v.reports[at].Split)}
 	}
 	return s
