@@ -192,3 +192,16 @@ func TestHostIsReadyWhenAllGroupsHaveCaughtUp(t *testing.T) {
 		require.Greater(t, m.Status().Applied, uint64(200))
 	})
 }
+
+func TestStatusPromisesNoReplacementWithoutAMajority(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, rafttest.Peers(3))
+		c.Wipe(2)
+		c.Wipe(3)
+		c.Start(2)
+		time.Sleep(5 * time.Second)
+		s := c.on(1).status()
+		require.Zero(t, s.Leader)
+		require.Contains(t, memberAt(t, s, c.Address(2)).Problem, "only while a majority")
+	})
+}

@@ -63,7 +63,7 @@ const (
 	remedyOneWay    = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
 	remedySilent    = "check that its machine runs, its address, name servers, and firewalls"
 	remedyClosed    = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
-	remedySuccessor = "with Peers, the leader replaces it by itself"
+	remedySuccessor = "with Peers, a leader replaces it, but only while a majority of the voters works"
 	remedyMixedTLS  = "set TLS on all members, or on none"
 )
 
