@@ -157,6 +157,35 @@ func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
 		c.Start(3)
 		c.add(3, 2)
 	})
+	runInBubble(t, "a witness that the recovered log does not name comes back", func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		time.Sleep(time.Second)
+		revert := imageOf(t, c.Network, 3)
+		c.Start(4)
+		require.NoError(t, c.Member(1).Add(within(t, time.Minute), 4, c.Address(4)))
+		for i := range 20 {
+			c.add(1, 2+i)
+		}
+		time.Sleep(time.Second)
+		revert()
+		c.stop(1)
+		c.stop(2)
+		c.Start(3)
+		require.ErrorContains(t, c.ended(3), "member 4 has heard of later writes")
+		c.stop(4)
+		c.requireRefused(3, "older copy")
+		_, err := replica.Recover(c.Dir(3))
+		require.NoError(t, err)
+		c.Start(3)
+		c.add(3, 2)
+		c.Start(4)
+		time.Sleep(time.Minute)
+		require.NoError(t, c.Member(3).Err())
+		for _, id := range []uint64{3, 4} {
+			assert.Contains(t, c.Member(id).Status().Split, "two clusters exist", "member %d", id)
+		}
+	})
 }
 
 func TestOlderCopyOfAHostRunsOnlyRecoveredGroups(t *testing.T) {

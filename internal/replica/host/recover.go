@@ -118,6 +118,11 @@ func recoverGroup(me *Identity, log *raftlog.Log, number uint64, alone bool) (*R
 	// order, they never get an answer from the recovered member.
 	if alone {
 		err = me.update(func(r *IdentityRecord) {
+			// An older copy may know members that its log does not name. What they have heard of it must not end it again.
+			maps.DeleteFunc(r.DirIDs, func(other uint64, dir string) bool {
+				_, removed := members.Removed[other]
+				return !removed && dir != wire.ExpelledDirID
+			})
 			for _, other := range others {
 				r.DirIDs[other] = wire.ExpelledDirID
 			}
