@@ -1,6 +1,8 @@
 package replica_test
 
 import (
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -29,6 +31,9 @@ func imageOf(t *testing.T, n *rafttest.Network, id uint64) (revert func()) {
 		for _, name := range append(names, "identity.json", "replica.witness") {
 			path := filepath.Join(n.Dir(id), name)
 			data, err := disk.ReadFile(image, path)
+			if name == "replica.witness" && errors.Is(err, fs.ErrNotExist) {
+				continue // it had heard of no other member
+			}
 			require.NoError(t, err)
 			f, err := n.Disk(id).Open(path, true)
 			require.NoError(t, err)
@@ -128,6 +133,28 @@ func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 		require.ErrorContains(t, c.ended(2), "member 1 has heard of later writes")
 		c.add(1, 22)
 	})
+}
+
+// The copy knows no other member, and the others have nothing to send.
+func TestOlderCopyOfALoneFounderEndsAlthoughTheOthersRest(t *testing.T) {
+	for name, leader := range map[string]uint64{"it has led": 1, "it has followed": 2} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 1, func(cfg *replica.Config) { cfg.Quiesce = true })
+			c.add(1, 1)
+			revert := imageOf(t, c.Network, 1)
+			for _, id := range []uint64{2, 3} {
+				c.Start(id)
+				require.NoError(t, c.Member(1).Add(within(t, time.Minute), id, c.Address(id)))
+			}
+			require.NoError(t, c.Member(1).Lead(within(t, time.Minute), leader))
+			c.add(1, 2)
+			time.Sleep(time.Minute)
+			revert()
+			c.Start(1)
+			require.ErrorContains(t, c.ended(1), "older copy")
+			c.add(2, 3)
+		})
+	}
 }
 
 func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {

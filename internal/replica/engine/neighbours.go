@@ -196,12 +196,29 @@ func (e *Engine) alive(f *wire.Frame) {
 		return
 	}
 	n.heard, n.cutOff = e.now, false
+	if f.Kind == wire.FrameAlive && f.Known && n.shares && !n.needed {
+		e.forgottenBy(n.id)
+	}
 	if !n.silent {
 		return
 	}
 	n.silent = false
 	for _, g := range e.order {
 		if _, member := g.members.Addresses[n.id]; member && g.rest.resting && g.leader.isSelf {
+			g.wake()
+		}
+	}
+}
+
+// forgottenBy is called when a member says that it shares no group with this host. It may be an older copy from before
+// this member was added, and finds that out only from frames of the group. On a Host, that says nothing about any one group.
+func (e *Engine) forgottenBy(host uint64) {
+	if e.many {
+		return
+	}
+	for _, g := range e.order {
+		follows := g.leader.isSelf && g.members.Addresses[host] != "" && !g.rest.absent.has(host)
+		if g.rest.resting && (follows || g.leader.id == host) {
 			g.wake()
 		}
 	}
