@@ -144,7 +144,7 @@ func TestMachineForeignLearnerEndsNoJoiner(t *testing.T) {
 // In a cluster without an id, a removed member must believe a voter that it knows only as a learner.
 func TestMachineRemovalIsToldByFormerLearner(t *testing.T) {
 	machine := testmachine.OnDisk
-	machine.Schedule = `seed 5158, 2 members, snapshots after 667 bytes, from an earlier version
+	machine.Schedule = `seed 5158, 2 members, snapshots after 667 bytes, without an id
 106 remove 3 3 312
 125 replace 2 4 1
 146 remove 2 2 23
@@ -163,10 +163,6 @@ func TestMachineNewMemberIsNotLedAstray(t *testing.T) {
 1321 power 3 9 490
 1425 replace 3 4 3
 1613 slow 1 4 2`,
-		"the leader shows no key": `seed 307572, 1 members, snapshots after 1005 bytes, idle groups rest, from an earlier version
-149 add 1 2 1
-165 upgrade 2 1 10
-1646 replace 1 4 1`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			machine := testmachine.InMemory
@@ -226,13 +222,6 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 200 remove 1 3 200
 400 replace 2 4 1
 800 demote 4 2 200`},
-		"a removed member knows only a former id of the cluster": {false, `seed 618417, 3 members, snapshots after 1035 bytes, 4 groups, from an earlier version
-139 upgrade 1 4 72
-179 add 2 3 1 group 4
-203 remove 3 2 42 group 4
-234 upgrade 2 1 140
-305 replace 1 3 1 group 4
-684 do 2 74 1000000 group 3`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inMemory, onDisk := testmachine.InMemory, testmachine.OnDisk

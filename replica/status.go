@@ -15,7 +15,7 @@ type Status struct {
 	// is the current term: each election has a higher one.
 	ID, Leader, Term uint64
 	// Cluster is the id of the cluster, or of the group on a Host. No other has the same id. It is
-	// empty until this member takes part, and in a cluster that has members of earlier versions.
+	// empty until this member takes part, and in a cluster of commit 8806283 until all its members run a later version.
 	Cluster string
 	// Waiting says why this new member does not take part yet, and what to do. It is empty once the
 	// member takes part. The text is for people, and may change.
@@ -77,7 +77,7 @@ type MemberStatus struct {
 	Silent time.Duration
 	// Full: the log of this member cannot grow, as far as is known. See ErrFull.
 	Full bool
-	// Outdated: this member is known to run an earlier version, which does not answer Survey.
+	// Outdated: this member is refused, because its version is too old. LastError says how to upgrade it.
 	Outdated bool
 	// Differs: at the last comparison, the snapshot of this member had other bytes than those of most members.
 	// Its state may be equal all the same: see Digester.
@@ -92,7 +92,7 @@ func (m *Member[M, C, R]) Status() Status {
 
 // Survey asks all members for their Status, and returns the answers by ascending id, with that of this member. It needs
 // no majority, and wakes no group. It waits until ctx ends, but at most 10 ticks, and not for members that are known to
-// be down or of an earlier version.
+// be down.
 func (m *Member[M, C, R]) Survey(ctx context.Context) (all []Status) {
 	for _, s := range m.member.Survey(ctx) {
 		all = append(all, statusOf(s))

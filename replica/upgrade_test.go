@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/ci"
@@ -29,6 +30,10 @@ const (
 
 // buildMembers builds the program testdata/member with the library of an earlier commit, and with this one.
 func buildMembers(t *testing.T, commit string) (earlier, current string) {
+	return buildMemberAt(t, commit), buildMember(t, filepath.Join("testdata", "member"))
+}
+
+func buildMemberAt(t *testing.T, commit string) (program string) {
 	dir := t.TempDir()
 	data, err := exec.Command("git", "-C", "..", "archive", "--format=zip", commit).Output()
 	if err != nil {
@@ -36,16 +41,18 @@ func buildMembers(t *testing.T, commit string) (earlier, current string) {
 	}
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	require.NoError(t, err)
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "source"), archive))
-	require.NoError(t, os.CopyFS(filepath.Join(dir, "source", "member"), os.DirFS(filepath.Join("testdata", "member"))))
-	earlier, current = filepath.Join(dir, "earlier.exe"), filepath.Join(dir, "current.exe")
-	for program, source := range map[string]string{earlier: filepath.Join(dir, "source", "member"), current: filepath.Join("testdata", "member")} {
-		build := exec.Command("go", "build", "-buildvcs=false", "-o", program, ".")
-		build.Dir, build.Env = source, append(os.Environ(), "GOWORK=off")
-		output, err := build.CombinedOutput()
-		require.NoError(t, err, "%s", output)
-	}
-	return earlier, current
+	require.NoError(t, os.CopyFS(dir, archive))
+	require.NoError(t, os.CopyFS(filepath.Join(dir, "member"), os.DirFS(filepath.Join("testdata", "member"))))
+	return buildMember(t, filepath.Join(dir, "member"))
+}
+
+func buildMember(t *testing.T, source string) (program string) {
+	program = filepath.Join(t.TempDir(), "member.exe")
+	build := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-o", program, ".")
+	build.Dir, build.Env = source, append(os.Environ(), "GOWORK=off")
+	output, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", output)
+	return program
 }
 
 // processes is a cluster of the program testdata/member.
@@ -183,94 +190,90 @@ func (c *processes) requireOneID() (id string) {
 	return id
 }
 
-func TestUpgradeFromEarlierVersion(t *testing.T) {
+// restartAll stops all members, and starts these with a program. They must have all commands.
+func (c *processes) restartAll(program string, ids ...uint64) {
+	c.t.Helper()
+	for id := range c.running {
+		c.stop(id)
+	}
+	for _, id := range ids {
+		c.start(id, program)
+	}
+	for _, id := range ids {
+		require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
+	}
+}
+
+func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	earlier, current := buildMembers(t, commitWithoutClusterIDs)
-	t.Run("one by one, and back", func(t *testing.T) {
-		c := newProcesses(t, earlier, earlier, earlier)
+	oldest, current := buildMembers(t, commitWithoutClusterIDs)
+	const remedy = "upgrade it through 127d18f5 first, or stop all members and start all with this version"
+	t.Run("one upgraded member refuses the others", func(t *testing.T) {
+		c := newProcesses(t, oldest, oldest, oldest)
 		c.write(1)
-		c.swap(1, current)
-		c.swap(1, earlier)
-		c.swap(1, current)
-		c.swap(2, current)
-		require.Empty(t, c.ask(2, "cluster"), "member 3 could not keep an id")
-		c.swap(3, current)
-		id := c.requireOneID()
-		c.swap(1, earlier)
-		c.swap(1, current)
-		require.Equal(t, id, c.requireOneID())
+		c.stop(3)
+		c.start(3, current)
+		c.write(1)
+		var status replica.Status
+		require.Eventually(t, func() bool {
+			status = replica.Status{}
+			return json.Unmarshal([]byte(c.ask(3, "status")), &status) == nil && len(status.Members) == 3 && status.Members[0].Outdated
+		}, 20*time.Second, tick)
+		require.Contains(t, status.Members[0].LastError, remedy)
+		require.Zero(t, status.Leader)
+		c.restartAll(current, 1, 2, 3)
 	})
-	t.Run("reads on leaders and followers of both versions", func(t *testing.T) {
-		c := newProcesses(t, earlier, current, current)
-		for _, leader := range []uint64{1, 2} {
-			require.Equal(t, "ok", c.ask(leader, "lead", leader))
-			for reader := range c.running {
-				c.count++
-				require.Equal(t, fmt.Sprint(c.count), c.ask(leader, "do"))
-				require.Equal(t, fmt.Sprint(c.count), c.ask(reader, "read"))
+	t.Run("a new member waits", func(t *testing.T) {
+		c, own := newProcesses(t, oldest), freeAddress(t)
+		c.write(1)
+		for _, cfg := range []replica.Config{
+			{Address: own, Peers: []string{own, c.members[1]}},
+			{ID: 2, Members: map[uint64]string{1: c.members[1], 2: own}},
+		} {
+			cfg.Dir, cfg.Tick = t.TempDir(), tick
+			m, err := replica.Open(t.Context(), cfg, Counters{})
+			require.NoError(t, err)
+			assert.Eventually(t, func() bool { return strings.Contains(m.Status().Waiting, remedy) }, 20*time.Second, tick)
+			require.NoError(t, m.Close())
+		}
+		c.write(1)
+	})
+	t.Run("all at once", func(t *testing.T) {
+		c := newProcesses(t, oldest, oldest, oldest)
+		c.write(1)
+		c.add(1, 4, oldest)
+		c.stop(3) // it needs a snapshot afterwards
+		c.write(1)
+		c.restartAll(current, 1, 2, 3, 4)
+		c.requireOneID()
+		c.write(3)
+	})
+	t.Run("all at once, but one is dead", func(t *testing.T) {
+		c := newProcesses(t, oldest, oldest, oldest)
+		c.write(1)
+		require.Equal(t, fmt.Sprint(c.count), c.ask(2, "read"))
+		c.restartAll(current, 1, 2)
+		c.write(2)
+		require.Empty(t, c.ask(1, "cluster"), "member 3 might know an id")
+		delete(c.members, 3)
+		c.members[4] = freeAddress(t)
+		c.start(4, current)
+		require.Equal(t, "ok", c.ask(1, "replace", 4, c.members[4], 3))
+		c.requireOneID()
+		c.stop(1)
+		c.write(4)
+	})
+	t.Run("one by one, through the version between", func(t *testing.T) {
+		between := buildMemberAt(t, commitWithPeers)
+		c := newProcesses(t, oldest, oldest, oldest)
+		c.write(1)
+		for _, program := range []string{between, current} {
+			for id := range uint64(3) {
+				c.swap(id+1, program)
 			}
 		}
-	})
-	t.Run("changes of the members meanwhile", func(t *testing.T) {
-		c := newProcesses(t, earlier, current, earlier)
-		c.write(1)
-		for leader, programs := range [][2]string{{current, earlier}, {earlier, current}} {
-			by, first := uint64(leader+1), uint64(4+2*leader)
-			require.Equal(t, "ok", c.ask(by, "lead", by))
-			c.add(by, first, programs[0])
-			c.add(by, first+1, programs[1])
-			c.remove(by, first)
-			c.remove(by, first+1)
-		}
-		c.swap(1, current)
-		c.swap(3, current)
 		c.requireOneID()
-	})
-	t.Run("a member with Peers names the earlier one", func(t *testing.T) {
-		c, own := newProcesses(t, earlier), freeAddress(t)
-		c.write(1)
-		m, err := replica.Open(t.Context(), replica.Config{Dir: t.TempDir(), Address: own, Peers: []string{own, c.members[1]}, Tick: tick}, Counters{})
-		require.NoError(t, err)
-		defer m.Close()
-		require.Eventually(t, func() bool { return strings.Contains(m.Status().Waiting, "it runs an earlier version") }, 20*time.Second, tick)
-		c.write(1)
-	})
-	t.Run("new calls work or name the earlier member", func(t *testing.T) {
-		c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{1: freeAddress(t), 2: freeAddress(t)}, running: map[uint64]*process{}}
-		c.start(1, earlier)
-		defer c.stop(1)
-		m, err := replica.Open(t.Context(), replica.Config{ID: 2, Dir: t.TempDir(), Members: c.members, Tick: 2 * tick}, Counters{})
-		require.NoError(t, err)
-		defer m.Close()
-		ctx := within(t, time.Minute)
-		require.NoError(t, m.Lead(ctx, 1))
-		var futures []*replica.Future[int]
-		for range 50 {
-			futures = append(futures, m.Submit(ctx, Add{By: 1}))
-		}
-		for i, f := range futures {
-			sum, err := f.Result()
-			require.NoError(t, err)
-			require.Equal(t, i+1, sum)
-		}
-		for _, err := range []error{m.Restore(ctx, bytes.NewReader(backupOf(t, m)), Counters{}), m.Verify(ctx), m.Add(ctx, 3, freeAddress(t), replica.NonVoter)} {
-			require.ErrorIs(t, err, replica.ErrNoEffect)
-			require.ErrorContains(t, err, "member 1 runs an earlier version")
-		}
-		require.Equal(t, "50", c.ask(1, "read"))
-	})
-	t.Run("a lone founder loses its disk", func(t *testing.T) {
-		c := newProcesses(t, earlier)
-		alone := map[uint64]string{1: c.members[1]}
-		c.write(1)
-		c.add(1, 2, earlier)
-		c.add(1, 3, earlier)
-		c.stop(1)
-		require.NoError(t, os.RemoveAll(filepath.Join(c.dir, "1")))
-		c.members = alone
-		c.start(1, current)
-		require.Contains(t, c.ask(1, "end"), "by the data of another directory")
 	})
 }
 
@@ -307,6 +310,16 @@ func TestUpgradeFromVersionWithPeers(t *testing.T) {
 			c.swap(3, earlier)
 		})
 	}
+	t.Run("changes of the members meanwhile", func(t *testing.T) {
+		c := newProcesses(t, earlier, current, earlier)
+		c.write(1)
+		for leader, program := range []string{current, earlier} {
+			by, added := uint64(leader+1), uint64(leader+4)
+			c.lead(by)
+			c.add(by, added, program)
+			c.remove(by, added)
+		}
+	})
 }
 
 // Members of commitWithPeers take different bytes for different states, and turn unready.

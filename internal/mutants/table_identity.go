@@ -18,7 +18,7 @@ var tableIdentity = []Mutant{
 		Also: []Replacement{
 			{"internal/replica/wire/greeting.go", "case a.Refused != \"\":\n		return a, nil", "case a.Refused != \"\" || g.Purpose == PurposeFrames:\n		a.DirID = h.Self.DirID\n		return a, nil"},
 			{"internal/replica/wire/reader.go", `!c.known && dir != "" {`, `false {`},
-			{"internal/replica/wire/greeting.go", `return r.DirID != "" && dirID`, `return false && dirID`},
+			{"internal/replica/wire/greeting.go", `return dirID != "" && r.DirID`, `return false && r.DirID`},
 		},
 	},
 	{
@@ -30,7 +30,7 @@ var tableIdentity = []Mutant{
 	},
 	{
 		Number: "64b", Name: "old-cluster-gets-no-id", File: "internal/replica/engine/belonging_cluster.go",
-		Change:   "A cluster of an earlier version never gets an id.",
+		Change:   "A cluster that has begun without an id never gets one.",
 		Expected: rules(Recovery),
 		Old:      `if !g.needsID() || appliedTerm != term {`,
 		New:      `if !g.needsID() || appliedTerm <= term {`,
@@ -70,7 +70,7 @@ var tableIdentity = []Mutant{
 		Number: "65e", Name: "id-counts-as-key", File: "internal/replica/engine/belonging.go",
 		Change:   "A stranger that has learned the id of the cluster counts as a member if it says so.",
 		Expected: rules(Recovery),
-		Old:      `return g.isMember(id) || w.Key == g.belonging.key`,
+		Old:      `return g.isMember(id) || g.belonging.cluster != 0 && w.Key == g.belonging.key`,
 		New:      `return true`,
 	},
 	{
@@ -115,13 +115,6 @@ var tableIdentity = []Mutant{
 		Expected: rules(OneHistory),
 		Old:      `} else if applied > last {`,
 		New:      `} else if applied > last && false {`,
-	},
-	{
-		Number: "69a", Name: "new-frames-to-old-hosts", File: "internal/replica/wire/frame.go",
-		Change:   "A host of an earlier version gets frames with the id of the cluster, and closes the connection.",
-		Expected: rules(Recovery),
-		Old:      `Target{Group: f.Group}, f.Kind, content)`,
-		New:      `f.Target, f.Kind, content)`,
 	},
 	{
 		Number: "69b", Name: "unknown-frame-is-an-error", File: "internal/replica/wire/reader.go",

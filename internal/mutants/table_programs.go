@@ -171,25 +171,4 @@ var tablePrograms = []Mutant{
 		Old:      `r.machine.At(e.Index, e.Term)`,
 		New:      `r.machine.At(e.Index, t.Entries[len(t.Entries)-1].Term)`,
 	},
-	{
-		Number: "230a", Name: "earlier-version-gets-pieces", File: "internal/replica/engine/group_send.go",
-		Change:   "A member of an earlier version gets the pieces of a restore, and would take them for commands.",
-		Expected: rules(Recovery),
-		Old:      `if slices.ContainsFunc(m.Entries, wire.IsPiece) {`,
-		New:      `if slices.ContainsFunc(m.Entries, wire.IsPiece) && g.engine.supports(m.To, wire.FeatureState) {`,
-	},
-	{
-		Number: "230b", Name: "earlier-version-is-overlooked", File: "internal/replica/engine/remotes.go",
-		Change:   "Restore and Verify go on although a member is known to be of an earlier version.",
-		Expected: rules(Recovery),
-		Old:      `if g.engine.lacks(id, wire.FeatureState) {`,
-		New:      `if false {`,
-	},
-	{
-		Number: "230c", Name: "non-voter-among-earlier-versions", File: "internal/replica/engine/members_nonvoters.go",
-		Change:   "A non-voter is added although a member is known to be of an earlier version.",
-		Expected: rules(Recovery),
-		Old:      `if len(details.NonVoters) == 0 {`,
-		New:      `if len(details.NonVoters) >= 0 {`,
-	},
 }

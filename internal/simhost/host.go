@@ -53,7 +53,7 @@ type Version int
 const (
 	// Current is the version of this library.
 	Current Version = iota
-	// Earlier knows no features, and stores the directory id of each host that connects.
+	// Earlier imitates commit 127d18f5. It has no wire.Features and no wire.Extents, and skips the frames that are newer.
 	Earlier
 	// Later also sends frames of an unknown kind.
 	Later
@@ -126,7 +126,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	if h.identity, err = host.OpenIdentity(o.FS, ".", host.IdentityRecord{ID: o.ID, DirID: o.DirID}, log); err != nil {
 		return nil, err
 	}
-	h.greeter = &wire.Greeter{Self: wire.Remote{ID: o.ID, DirID: h.identity.Get().DirID, Priority: o.Priority, Address: o.Address}, DirOf: h.identity.DirOf, Peers: len(o.Peers) > 0}
+	h.greeter = &wire.Greeter{Self: wire.Remote{ID: o.ID, DirID: h.identity.Get().DirID, Priority: o.Priority, Address: o.Address}, DirOf: h.identity.DirOf, Run: o.Run, Peers: len(o.Peers) > 0}
 	if h.witness, err = host.OpenWitness(h.identity); err != nil {
 		return nil, err
 	}
@@ -135,7 +135,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	}
 	var synced func() uint64
 	if o.Version != Earlier {
-		h.greeter.Self.Features, h.greeter.Run = wire.AllFeatures, o.Run
+		h.greeter.Self.Features = wire.AllFeatures
 		h.greeter.Extents = h.witness.Extents(log, func(proof error) { h.event(func(e *engine.Engine) { e.WentBack(proof) }) })
 		synced = h.greeter.Extents.Synced
 	}
@@ -207,7 +207,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	h.members[m.group] = m
 	h.reach(o.Members, false)
 	w.event(func(e *engine.Engine) {
-		e.Admit(m.group, engine.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed})
+		e.Admit(m.group, engine.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed, Former: o.Former})
 	})
 	return m, nil
 }

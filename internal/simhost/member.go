@@ -23,6 +23,8 @@ type MemberOptions struct {
 	Members map[uint64]string
 	// Join is replica.Group.Join.
 	Join bool
+	// Former is usually nil. It lists the founders of a group that has begun without an id, as with commit 8806283.
+	Former map[uint64]string
 	// Dir is the directory for a state machine that keeps its state on disk. Synced is called
 	// when such a state machine has made its state durable.
 	Dir    string
@@ -106,7 +108,6 @@ type Member struct {
 	applied uint64
 	wanted  *engine.FetchSnapshot
 	view    engine.View
-	earlier map[uint64]bool // see KnowsEarlier
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil

@@ -5,9 +5,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io"
-	"slices"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -96,9 +94,6 @@ func (h *Host) send(to wire.Route, frames []byte) (Frames, bool) {
 	if h.version == Later {
 		frames = wire.AppendNumbers(frames, wire.Target{}, wire.LastFrameKind+1, wire.Numbers{})
 	}
-	if !p.link.there.Features.Has(wire.FeatureClusterID) {
-		frames = wire.PlainFrames(frames)
-	}
 	return Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: frames, Connection: p.link}, true
 }
 
@@ -124,12 +119,6 @@ func (h *Host) connect(id uint64, address string, claimed bool) *link {
 
 // accept does the same as listener.handle.
 func (h *Host) accept(g *wire.Greeting) wire.Answer {
-	if h.version == Earlier {
-		g.ToDirID = ""
-		if h.identity.DirOf(g.From) == "" && h.identity.Note(map[uint64]string{g.From: g.DirID}) != nil {
-			return wire.Answer{Refused: "the disk has failed"}
-		}
-	}
 	answer, mistaken := h.greeter.Answer(g)
 	if mistaken != nil {
 		h.event(func(e *engine.Engine) { e.Mistaken(mistaken) })
@@ -138,18 +127,14 @@ func (h *Host) accept(g *wire.Greeting) wire.Answer {
 		from := h.greeter.Sender(g)
 		h.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
 		h.announce(from)
-		h.noteVersion(from, false)
 		h.event(func(e *engine.Engine) { e.Connected(from) })
-	}
-	if h.version == Earlier {
-		answer.DirID = ""
 	}
 	return answer
 }
 
 // announce does the same as Transport.announce. It reports whether the host has the stored directory id.
 func (h *Host) announce(from *wire.Remote) bool {
-	known := h.version != Earlier && h.identity.DirOf(from.ID) == from.DirID
+	known := h.identity.DirOf(from.ID) == from.DirID
 	if p := h.peers[from.ID]; known && p != nil {
 		p.addresses.Announce(from.Address)
 	}
@@ -175,14 +160,8 @@ func (h *Host) Receive(connection any, b []byte) error {
 			return nil
 		case err != nil:
 			return err
-		case f.Kind == 0 && h.version != Earlier:
+		case f.Kind == 0, h.version == Earlier && f.Kind > wire.FrameOrphaned:
 			continue
-		case h.version == Earlier && (f.Cluster != 0 || f.Kind == 0 || f.Kind > wire.FrameSpare):
-			return fmt.Errorf("an earlier version cannot read the frame that member %d has sent", f.From)
-		case h.version == Earlier && slices.ContainsFunc(f.Message.GetEntries(), wire.IsPiece):
-			return fmt.Errorf("an earlier version would take the piece that member %d has sent for a command", f.From)
-		case f.Kind == wire.FrameAlive && f.Known && h.version != Earlier:
-			h.noteVersion(link.from, true)
 		}
 		for i, w := range h.workers {
 			if host.IsFor(&f, i, len(h.workers)) {

@@ -89,20 +89,3 @@ func (r *restore) failed(c *engine.Call, err error) error {
 	}
 	return err
 }
-
-// noteVersion records which version a host has shown, in a sign of life or in a greeting.
-func (h *Host) noteVersion(from *wire.Remote, alive bool) {
-	for _, m := range h.members {
-		if m.earlier == nil {
-			m.earlier = map[uint64]bool{}
-		}
-		if from.Features != 0 || alive && m.view.Members != nil && m.view.Members.Addresses[from.ID] != "" {
-			m.earlier[from.ID] = from.Features == 0
-		}
-	}
-}
-
-// KnowsEarlier reports whether another member has shown this one that it is of an earlier version.
-func (m *Member) KnowsEarlier(id uint64) bool {
-	return m.earlier[id] && m.view.Members.Addresses[id] != ""
-}

@@ -109,7 +109,7 @@ type Member struct {
 	SilentSeconds float64 `json:"silent_seconds,omitempty"`
 	// Lag is the number of committed entries that the member has not applied, or nil if that is not known.
 	Lag *uint64 `json:"lag,omitempty"`
-	// Log is the member's own report. It is nil for a host, and for a member that is silent or of an earlier version.
+	// Log is the member's own report. It is nil for a host, and for a member that is silent.
 	Log *Log `json:"log,omitempty"`
 	// Groups is the number of groups that a host shares with the one that was asked. It leads Leads of them.
 	Groups int `json:"groups,omitempty"`

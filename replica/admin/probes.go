@@ -135,10 +135,7 @@ func leaderCommitted(ctx context.Context, m replica.AnyMember, own replica.Statu
 		}
 	}
 	leader, _ := roster(m.Status().Members).byID(own.Leader)
-	if own.Cluster != "" || !leader.Active || !reachable(leader) {
-		return 0, "the leader does not answer: " + whySilent(leader)
-	}
-	return own.Committed, "" // the cluster has members of an earlier version, which give no reports
+	return 0, "the leader does not answer: " + whySilent(leader)
 }
 
 // checkedTogether limits how many groups are checked at the same time.

@@ -123,7 +123,7 @@ func (v *view) report(id uint64) *replica.Status {
 }
 
 // heardBy returns the report of a member that is in contact with the given one, or nil. So a member counts
-// as up if it is of an earlier version, or if only the asked member cannot reach it.
+// as up if only the asked member cannot reach it.
 func (v *view) heardBy(id uint64) *replica.Status {
 	for i, r := range v.reports {
 		if m, _ := roster(r.Members).byID(id); m.Active && reachable(m) {

@@ -34,8 +34,8 @@ type View struct {
 // Member is a member of the group.
 type Member struct {
 	ID uint64
-	// Earlier: it sends and reads only a wire.FrameDigest. Mute: it does not even do that.
-	Earlier, Mute bool
+	// Earlier: it sends and reads only a wire.FrameDigest.
+	Earlier bool
 	// Down: its host does not answer.
 	Down bool
 }
@@ -222,7 +222,7 @@ func (r *round) awaited(v View) (ids []uint64) {
 		if m.ID == v.Self {
 			heard = r.marker != 0 || r.index > v.Handed && heard
 		}
-		if r.reports[m.ID].Outcome == Working && heard && !m.Mute && !(m.Down && r.marker == wire.MarkAddition) {
+		if r.reports[m.ID].Outcome == Working && heard && !(m.Down && r.marker == wire.MarkAddition) {
 			ids = append(ids, m.ID)
 		}
 	}

@@ -20,7 +20,6 @@ import (
 type admission struct {
 	self, group uint64
 	dirID       string
-	features    wire.Features     // of this host
 	members     map[uint64]string // as configured
 	join        bool              // this member never founds
 	// others are the members to ask: those in the Config, and those of the running cluster.
@@ -90,7 +89,7 @@ func (a *admission) found() verdict {
 	} else if a.join && len(a.members) == 1 {
 		return verdict{why: a.notAdded()}
 	}
-	dirs, old := map[uint64]string{a.self: a.dirID}, !a.features.Has(wire.FeatureClusterID)
+	dirs := map[uint64]string{a.self: a.dirID}
 	for _, id := range slices.Sorted(maps.Keys(a.members)) {
 		switch w := a.answers[id]; {
 		case w == nil:
@@ -101,7 +100,7 @@ func (a *admission) found() verdict {
 		case !w.agrees(a.members):
 			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v. %s", id, w.Founders, a.members, sameMembersAdvice)}
 		default:
-			dirs[id], old = w.from.DirID, old || !w.from.Features.Has(wire.FeatureClusterID)
+			dirs[id] = w.from.DirID
 		}
 	}
 	switch {
@@ -109,8 +108,6 @@ func (a *admission) found() verdict {
 		return verdict{why: a.unanswered(a.members)}
 	case a.join:
 		return verdict{why: "Join is set, and no running cluster has answered. To found one, leave Join unset on at least one member"}
-	case old:
-		return verdict{admitted: &Lineage{Founders: a.members}, dirs: dirs}
 	}
 	return a.propose(dirs)
 }
@@ -179,7 +176,7 @@ func (a *admission) enter(w *answer) verdict {
 		if other.Begun || founder && other.agrees(w.Founders) {
 			v.dirs[id] = other.from.DirID
 		}
-		if other.hasStored(a.self, a.dirID) {
+		if other.Dirs[a.self] == a.dirID {
 			noted++
 		}
 	}
@@ -191,12 +188,6 @@ func (a *admission) enter(w *answer) verdict {
 		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the members have not reached this one at %s yet", w.Members[a.self]))
 	}
 	return v
-}
-
-// hasStored reports whether the answering host knows a member by this directory. Earlier versions
-// store the directory id of each host that connects.
-func (w *answer) hasStored(member uint64, dirID string) bool {
-	return w.Dirs[member] == dirID || !w.from.Features.Has(wire.FeatureClusterID)
 }
 
 // enterAsFounder admits this member if the cluster's id was made from its directory.
@@ -237,11 +228,8 @@ func (a *admission) follow(members map[uint64]string) {
 // only being added does not count: it may belong to another cluster.
 func (a *admission) needs(id uint64, address string) bool {
 	w, needed := a.newest(), a.members[id] != ""
-	switch {
-	case w != nil && len(w.Voters) > 0:
+	if w != nil && len(w.Voters) > 0 {
 		needed = slices.Contains(w.Voters, id)
-	case w != nil && !w.from.Features.Has(wire.FeatureClusterID):
-		needed = needed || w.Members[id] != "" // an earlier version does not say who votes
 	}
 	return needed && a.others[id] == address
 }

@@ -122,7 +122,7 @@ func (a *admission) notAccepted(w *answer) string {
 	}
 	switch {
 	case lead == nil && w.Cluster == 0, lead != nil && lead.Cluster == 0:
-		return fmt.Sprintf("%s, because it has members of an earlier version: upgrade them, or %s", why, byHand)
+		return fmt.Sprintf("%s, because it has no id before all its members have run together: start or upgrade them, or %s", why, byHand)
 	case lead == nil:
 		return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
 	case len(lead.Peers) == 0:

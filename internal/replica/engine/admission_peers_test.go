@@ -12,7 +12,7 @@ import (
 func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 	list := []string{"a:1", "a:2"}
 	a := &admission{
-		self: 1, dirID: testDirOf(1), features: wire.AllFeatures, members: listOf(1), answers: map[uint64]*answer{},
+		self: 1, dirID: testDirOf(1), members: listOf(1), answers: map[uint64]*answer{},
 		roster: &roster{own: "a:1", peers: list, found: map[string]Identity{}},
 	}
 	appears := func(id uint64) verdict {

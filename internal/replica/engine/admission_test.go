@@ -48,7 +48,7 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 	for _, tt := range []struct {
 		name      string
 		members   map[uint64]string
-		join, old bool // old: the answers come from an earlier version
+		join      bool
 		answers   answers
 		admitted  *Lineage
 		refusedBy uint64
@@ -67,22 +67,19 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 		{name: "another list", members: three.Founders, answers: answers{2: {Lineage: five}, 3: {Lineage: three}}, why: "member 2 has other Members"},
 		{name: "one waits to be named", members: three.Founders, answers: answers{2: {Lineage: three}, 3: {Join: true, Lineage: Lineage{Founders: listOf(3)}}}, admitted: &three},
 		{name: "one waits for another cluster", members: three.Founders, answers: answers{2: {Lineage: three}, 3: {Join: true, Lineage: Lineage{Founders: listOf(3, 7)}}}, why: "member 3 has other Members"},
-		{name: "founders of an earlier version", members: three.Founders, old: true, answers: answers{2: {Lineage: withoutID}, 3: {Lineage: withoutID}}, admitted: &withoutID},
 		{name: "one runs already", members: three.Founders, answers: answers{2: {Lineage: three}, 3: begun(lineageOf(3), []uint64{3}, nil, 3)}, why: "The cluster began with members [3]"},
 		{name: "a late founder", members: three.Founders, answers: answers{2: begun(three, []uint64{1, 2, 3}, nil, 1, 2, 3)}, admitted: &three},
 		{name: "a founder with another directory", members: three.Founders, answers: answers{2: begun(lost, []uint64{1, 2, 3}, nil, 2, 3)}, refusedBy: 2},
-		{name: "a late founder without an id", members: three.Founders, old: true, answers: answers{2: begun(withoutID, []uint64{1, 2, 3}, nil)}, why: "no answer from member 3"},
+		{name: "a late founder without an id", members: three.Founders, answers: answers{2: begun(withoutID, []uint64{1, 2, 3}, nil)}, why: "no answer from member 3"},
 		{name: "added, and stored by a minority", members: listOf(1, 2), answers: answers{2: added, 3: unaware, 5: added}, why: "no answer from member 4"},
 		{name: "added, and stored by a majority", members: listOf(1, 2), answers: answers{2: added, 3: added}, admitted: &others},
 		{name: "stored by another cluster", members: listOf(1, 2), answers: answers{2: added, 3: begun(lineageOf(3), []uint64{3}, []uint64{1}, 1, 3)}, why: "no answer from member 4"},
 		{name: "a voter without a log", members: listOf(1, 2), answers: answers{2: begun(others, []uint64{1, 2, 3, 4}, nil, 2, 3, 4)}, refusedBy: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := &admission{self: 1, dirID: testDirOf(1), features: wire.AllFeatures, members: tt.members, join: tt.join, answers: map[uint64]*answer{}}
+			a := &admission{self: 1, dirID: testDirOf(1), members: tt.members, join: tt.join, answers: map[uint64]*answer{}}
 			for id, w := range tt.answers {
-				if a.answers[id] = (&answer{welcome: w, from: testRemote(id)}); tt.old {
-					a.answers[id].from.Features = 0
-				}
+				a.answers[id] = &answer{welcome: w, from: testRemote(id)}
 			}
 			v := a.evaluate()
 			assert.Equal(t, tt.admitted, v.admitted)
@@ -140,13 +137,14 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 		from     uint64
 		cluster  wire.ClusterID
 		welcomes map[uint64]welcome
-		silence  int // ticks without the leader
+		unnamed  bool // member 1 knows no id
+		silence  int  // ticks without the leader
 		follows  bool
 		removed  bool
 	}{
 		{name: "a member", from: 2, cluster: own, follows: true, removed: true},
 		{name: "a member's id in another cluster", from: 2, cluster: other},
-		{name: "a voter of an earlier version", from: 2, removed: true},
+		{name: "a voter that knows no id", from: 2, removed: true},
 		{name: "the same, with our founders", from: 2, welcomes: map[uint64]welcome{2: {Lineage: ours}}, follows: true, removed: true},
 		{name: "a stranger", from: 9},
 		{name: "a stranger with the id", from: 9, cluster: own},
@@ -155,11 +153,15 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 		{name: "named by another cluster", from: 9, cluster: own, welcomes: map[uint64]welcome{2: {Lineage: theirs, Members: listOf(1, 2, 9)}}},
 		{name: "a new member with the key", from: 9, cluster: own, welcomes: map[uint64]welcome{9: {Lineage: Lineage{Cluster: own, Key: key}, Members: listOf(9)}}, follows: true, removed: true},
 		{name: "a stranger, while there is no leader", from: 9, cluster: own, silence: 5 * ElectionTicks, welcomes: map[uint64]welcome{9: {Lineage: Lineage{Cluster: own}, Members: listOf(9)}}},
+		{name: "a stranger with our founders, while there is neither an id nor a leader", from: 9, unnamed: true, silence: 5 * ElectionTicks, welcomes: map[uint64]welcome{9: {Lineage: ours, Members: listOf(9)}}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := newEngineMember(t)
 			m.g.belonging.key = key
 			m.append(3)
+			if tt.unnamed {
+				m.g.belonging.cluster = 0
+			}
 			for range tt.silence {
 				m.in.Ticked = true
 				m.settle()

@@ -4,7 +4,6 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -109,7 +108,7 @@ func (g *Group) believes(f *wire.Frame) bool {
 		// A removed leader leads until it has applied its removal. Proposals get their refusal.
 		return ours && f.Known && (f.From == g.leader.id || f.Message.GetType() == raftpb.MsgProp)
 	case f.Kind == wire.FrameRemoved:
-		// A voter need not be checked: after a recovery, or in an earlier version, it sends no welcome.
+		// A voter need not be checked: after a recovery, it sends no welcome.
 		if g.engine.proven(f) && (ours && g.isMember(f.From) || g.members.isVoter(f.From)) {
 			return true
 		}
@@ -135,32 +134,21 @@ func (g *Group) ofOtherCluster(f *wire.Frame) bool {
 	return g.belonging.cluster != 0 && f.Cluster != 0 && f.Cluster != g.belonging.cluster
 }
 
-// isMember reports whether a host is a member according to this log or to another member.
+// isMember reports whether a host is a member according to this log or to another member. While
+// the log names no members, the hosts that have admitted this one count: it has stored their directory ids.
 func (g *Group) isMember(id uint64) bool {
 	_, known := g.members.Addresses[id]
 	_, heard := g.heard.get(id)
 	if len(g.members.Addresses) == 0 { // the first entries are not applied yet
-		_, known = g.belonging.configured[id]
+		known = g.belonging.configured[id] != "" || g.engine.dirOf(id) != ""
 	}
 	return known || heard || g.belonging.doubted != nil && g.belonging.doubted.named.has(id)
 }
 
 // provesMember reports whether a welcome shows that its sender is a member. All members that this one
-// knows may have been replaced while it was down, so the key is enough. If this member has no key, it
-// must believe a host with the same founders, but only after it has had no leader for a while.
+// knows may have been replaced while it was down, so the key is enough. A cluster without an id has no key.
 func (g *Group) provesMember(id uint64, w *welcome) bool {
-	if w.Cluster == 0 && g.rn.BasicStatus().LastIndex == 0 {
-		return true // a leader of an earlier version has no key, and this member has no log to lose
-	}
-	if g.isMember(id) || g.belonging.cluster != 0 {
-		return g.isMember(id) || w.Key == g.belonging.key
-	}
-	last := g.leader.since
-	if g.leader.id != raft.None {
-		heard, _ := g.heard.get(g.leader.id)
-		last = max(last, heard)
-	}
-	return len(g.members.Addresses) == 0 || !g.leader.isSelf && !g.rest.resting && g.engine.now >= last+2*ElectionTicks
+	return g.isMember(id) || g.belonging.cluster != 0 && w.Key == g.belonging.key
 }
 
 // askAbout asks an unknown host for its key, and the known members whether that host is a member.
@@ -189,7 +177,7 @@ func (g *Group) welcomed(f *wire.Frame) {
 	switch {
 	case !w.Begun:
 		// A member that was added completely, and has no log, has lost it. Only a founder may be late, and an id names its directory.
-		joins := w.Added != nil && w.Added.same(own) || !f.Remote.Features.Has(wire.FeatureClusterID)
+		joins := w.Added != nil && w.Added.same(own)
 		hadLog := g.members.isVoter(f.From) || g.members.NonVoter(f.From) && !g.members.Adding(f.From)
 		if listed && (joins && !hadLog || g.belonging.cluster == 0 && record.Founders[f.From] != "") {
 			e.storeDirs(g, f.From, dir)

@@ -125,13 +125,14 @@ func (g *Group) adopt(l Lineage) {
 	}
 }
 
-// needsID reports whether this member leads a cluster without an id, whose members can all read one.
+// needsID reports whether this member leads a cluster without an id, and all members have connected since
+// the start. Otherwise it could not get one, and may rest.
 func (g *Group) needsID() bool {
 	if g.belonging.cluster != 0 || !g.leader.isSelf {
 		return false
 	}
 	for id := range g.members.Addresses {
-		if !g.engine.supports(id, wire.FeatureClusterID) {
+		if !g.engine.hasGreeted(id) {
 			return false
 		}
 	}
@@ -239,8 +240,5 @@ func (e *Engine) Refused(by uint64, address string, why error) {
 			g.doubts().foreign.add(by)
 			g.reportForeign(by, "err", why)
 		}
-	}
-	if e.remotes.callers[by] == address {
-		e.Mistaken(why) // the host has connected, but earlier versions do not say which directory they expect
 	}
 }

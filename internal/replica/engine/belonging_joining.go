@@ -63,7 +63,7 @@ func (e *Engine) Admit(g *Group, how Entrance) {
 		g.disown(e.claim().why)
 	default:
 		g.belonging.joining = &admission{
-			self: e.self, group: g.id, dirID: e.dirID, features: e.remotes.features[e.self],
+			self: e.self, group: g.id, dirID: e.dirID,
 			members: how.Members, join: how.Join, key: g.belonging.key, answers: map[uint64]*answer{}, contacts: e.remotes.contacts, roster: r,
 		}
 		g.identifyPeers()

@@ -178,9 +178,6 @@ func (g *Group) makeRoom(a *applicant, address string) (obstacle string) {
 		kind, details = raftpb.ConfChangeRemoveNode, ChangeDetails{}
 	}
 	c, err := NewChange(kind, cmp.Or(candidate, a.id), details)
-	if err == nil {
-		err = g.checkVersions(c.change)
-	}
 	if err != nil {
 		return err.Error()
 	}

@@ -21,9 +21,6 @@ type welcome struct {
 	Members map[uint64]string
 	// DirID is the directory id that the introduction named.
 	DirID string `json:"Life,omitempty"`
-
-	// The other fields need FeatureClusterID.
-
 	// Join: the answering member is new, and lets other members name it as a founder.
 	Join bool `json:",omitempty"`
 	// Added is the cluster that has added the answering member, if it is new.
@@ -117,9 +114,6 @@ func (g *Group) readWelcome(f *wire.Frame) *welcome {
 	}
 	if w.DirID != g.engine.dirID {
 		return nil
-	}
-	if !f.Remote.Features.Has(wire.FeatureClusterID) {
-		return &welcome{Begun: w.Begun, Lineage: Lineage{Founders: w.Founders}, Members: w.Members}
 	}
 	return w
 }

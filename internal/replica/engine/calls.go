@@ -56,9 +56,6 @@ func (g *Group) propose() {
 	e.proposed += q.bytes - q.counted
 	if q.counted = q.bytes; len(q.waiting) > 0 && !g.isRestoring() {
 		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
-		if q.order != nil {
-			q.order.checked = g.leader.isSelf || e.supports(g.leader.id, wire.FeatureOrder)
-		}
 		if g.leader.isSelf {
 			left = min(left, mostInFlight-q.bytes, mostUnsynced-g.writes.unsynced)
 		}

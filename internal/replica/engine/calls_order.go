@@ -15,8 +15,6 @@ import (
 //   - A forwarded proposal names the one before it. The leader accepts it only if it has accepted that one.
 //   - All unsettled proposals belong to one term. So a change of leaders loses only their tail.
 //   - After a loss or a refusal, the member waits until all are settled, and goes on with the oldest.
-//
-// A leader of an earlier version does not know the first rule, and gets one proposal at a time.
 
 // order follows the ordered proposals of a group.
 type order struct {
@@ -25,7 +23,6 @@ type order struct {
 	unsettled  int
 	last, term uint64
 	gap        bool // a proposal was lost or refused
-	checked    bool // the leader knows the first rule
 	// submitted counts the unsettled proposals of submitted commands. lastSubmitted is the Call.number of the
 	// newest submitted command.
 	submitted     int
@@ -66,7 +63,7 @@ func (q *calls) putBack(c *Call) {
 
 // admits reports whether the next ordered command may be proposed in a term.
 func (o *order) admits(term uint64) bool {
-	return o.unsettled == 0 || o.checked && !o.gap && o.term == term
+	return o.unsettled == 0 || !o.gap && o.term == term
 }
 
 // proposed is called when package raft has accepted a proposal with this number.
@@ -108,7 +105,7 @@ func (q *calls) kindOfProposal(m *raftpb.Message) wire.Kind {
 		return wire.FrameMessage
 	}
 	c := q.proposed[i]
-	if c == nil || !c.ordered || c.after == 0 && !q.order.checked {
+	if c == nil || !c.ordered {
 		return wire.FrameMessage
 	}
 	m.Index = c.after

@@ -106,7 +106,7 @@ func New(cfg Config) *Engine {
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
 		losses:  losses{groups: map[*Group]error{}},
 		extents: extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
-		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}, callers: map[uint64]string{}},
+		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}},
 	}
 	e.stalledSnapshots = e.snapshots
 	if e.dialable == nil {

@@ -47,9 +47,8 @@ func (e *Engine) toldExtent(f *wire.Frame) {
 
 // hasCompared reports whether this host has had a connection with a member since its start.
 func (e *Engine) hasCompared(id uint64) bool {
-	_, greeted := e.remotes.features[id]
 	there := e.remotes.dialed[id]
-	return greeted || there != nil && !there.IsNot(e.dirOf(id))
+	return e.hasGreeted(id) || there != nil && !there.IsNot(e.dirOf(id))
 }
 
 // awaitsWitnesses reports whether this member must neither vote nor campaign yet, because it may run on an older copy

@@ -104,8 +104,6 @@ func (g *Group) begin(c *Call) {
 		c.Fail(ErrRemoved)
 	case c.isDeposed(g.rn) || c.Leads.Term != 0 && c.Leads.Restored != g.restores.last:
 		c.Fail(ErrDeposed)
-	case c.Kind == CallChange && g.checkVersions(c.change) != nil:
-		c.Fail(g.checkVersions(c.change))
 	case c.Kind == CallRead && c.Leads.Term != 0:
 		g.reads.afterLog(g.rn, c)
 	case c.Kind == CallRead:

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"errors"
-
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/wire"
@@ -88,8 +86,6 @@ func (g *Group) handle(f *wire.Frame) {
 		why := error(refusal(n[1]))
 		if why == refusedFull {
 			why = g.fullDisks()
-		} else if why == refusedNonVoter {
-			why = nonVotersUnknown(n[2])
 		}
 		g.calls.dropped(n[0], why)
 	case wire.FrameWake:
@@ -157,11 +153,9 @@ func (g *Group) forwarded(m *raftpb.Message) bool {
 
 // refuseForwarded sends the reason for a refusal to the member that has proposed the entries.
 func (g *Group) refuseForwarded(m *raftpb.Message, err error) {
-	var earlier nonVotersUnknown
-	errors.As(err, &earlier)
 	for _, e := range m.Entries {
 		if t := wire.TagOf(e); t.Origin != raft.None {
-			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err)), uint64(earlier)})
+			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err))})
 		}
 	}
 }

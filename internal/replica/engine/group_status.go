@@ -68,8 +68,8 @@ func (e *Engine) Status(g *Group) Status {
 		mark := g.verifying.finding(m.ID).Mark
 		m.Diverged, m.Differs, m.Full = mark == comparison.Diverged, mark == comparison.Differs, g.isFull(m.ID)
 		if m.ID != e.self {
-			m.LastError, m.Silent = e.remotes.contacts.of(m.ID).Trouble, e.silence(m.ID)
-			m.Outdated = e.lacks(m.ID, wire.FeatureStatus)
+			contact := e.remotes.contacts.of(m.ID)
+			m.LastError, m.Outdated, m.Silent = contact.Trouble, contact.TooOld, e.silence(m.ID)
 		}
 	}
 	s.Waiting, s.Split, s.Warnings, s.Removed = g.waitsFor(), g.Split(), g.warnings(), g.isRemoved()

@@ -30,7 +30,7 @@ const (
 	refusedAddress
 	// refusedLast: no voter would be left.
 	refusedLast
-	// refusedNonVoter: a member is of a version without non-voters.
+	// refusedNonVoter: a member is too old for non-voters. Only a leader of commit 127d18f5 sends this.
 	refusedNonVoter
 )
 
@@ -52,6 +52,8 @@ func (r refusal) Error() string {
 		return ErrFull.Error()
 	case refusedLast:
 		return "this is the last voter of the cluster; to give the cluster up, close this member"
+	case refusedNonVoter:
+		return "a member runs an earlier version, which has no non-voters: upgrade it first"
 	case refusedAddress:
 		return "another member has this address; Replace puts the new member in its place"
 	default:
@@ -180,9 +182,6 @@ func (g *Group) judgeForwarded(m *raftpb.Message) error {
 		cc, err := raftpb.DecodeConfChange(e)
 		if err != nil {
 			return refusedIllegal
-		}
-		if err := g.checkVersions(cc.AsV2()); err != nil {
-			return err
 		}
 		if refused := g.judge(cc.AsV2()); refused != accepted {
 			return refused

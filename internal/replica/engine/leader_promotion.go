@@ -11,17 +11,12 @@ import (
 // not enough: if Restore or Apply then failed, a majority would count on a member that has ended.
 
 // askCandidates asks the new members that have caught up to report when their state machines have
-// applied all that is committed now. Earlier versions cannot report that, and are promoted at once.
+// applied all that is committed now.
 func (g *Group) askCandidates(caughtUp []uint64) {
 	for _, id := range caughtUp {
-		if _, candidate := g.members.Candidates[id]; !candidate {
-			continue
+		if _, candidate := g.members.Candidates[id]; candidate {
+			g.sendNumbers(id, wire.FrameAskApplied, wire.Numbers{g.rn.BasicStatus().Commit})
 		}
-		if g.engine.lacks(id, wire.FeatureApplied) {
-			g.promote(id)
-			return // one change at a time
-		}
-		g.sendNumbers(id, wire.FrameAskApplied, wire.Numbers{g.rn.BasicStatus().Commit})
 	}
 }
 

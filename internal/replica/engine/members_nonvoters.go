@@ -2,11 +2,9 @@ package engine
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -83,28 +81,4 @@ func (m *Membership) completion(id uint64) (*raftpb.ConfChangeV2, error) {
 		c.change.Changes = removal
 	}
 	return c.change, nil
-}
-
-// nonVotersUnknown is the refusal of a non-voter because of the member with this id.
-type nonVotersUnknown uint64
-
-func (id nonVotersUnknown) Error() string {
-	return fmt.Sprintf("member %d runs an earlier version, which has no non-voters: upgrade it first", uint64(id))
-}
-
-func (nonVotersUnknown) Unwrap() error { return refusedNonVoter }
-
-// checkVersions refuses a change that makes a non-voter, if a member is known to be of an earlier version.
-// Such a version takes a non-voter for a learner that it never promotes, so a member that is down does no harm.
-func (g *Group) checkVersions(change *raftpb.ConfChangeV2) error {
-	details, _ := readDetails(change.GetContext()) // Group.judge reports the error
-	if len(details.NonVoters) == 0 {
-		return nil
-	}
-	for _, id := range slices.Sorted(maps.Keys(merged(g.members.Addresses, details.Addresses))) {
-		if g.engine.lacks(id, wire.FeatureNonVoter) {
-			return nonVotersUnknown(id)
-		}
-	}
-	return nil
 }

@@ -40,7 +40,7 @@ func ExpelOthers(id uint64, members *Membership) (changes []*raftpb.ConfChangeV2
 }
 
 // AddRecovered adds the record of a recovered cluster to a batch. The new id shuts out all former
-// members, even those that this log does not name. Earlier versions compare the founders instead, so
+// members, even those that this log does not name. Members without an id compare the founders instead, so
 // the record also names a founder that no other cluster has.
 func AddRecovered(b *raftlog.Batch, log *raftlog.Group, self uint64, address string, expelled []uint64, random func() uint64) error {
 	former, err := ReadRecord(log)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"fmt"
 	"maps"
 	"slices"
 
@@ -21,9 +20,7 @@ type remotes struct {
 	features map[uint64]wire.Features
 	// dialed holds the host that has last answered at the address that a Config or a log names.
 	dialed map[uint64]*wire.Remote
-	// callers holds the addresses of the hosts that have connected while their directory ids were unknown.
-	callers map[uint64]string
-	claim   *claim // see Engine.claim
+	claim  *claim // see Engine.claim
 	// storing are the hosts whose directory ids are being stored. waiting holds the groups that need
 	// them, and the hosts with which each goes on afterwards.
 	storing idSet
@@ -38,30 +35,25 @@ func (e *Engine) dirOf(id uint64) string {
 	return e.remotes.dirs(id)
 }
 
+// hasGreeted reports whether a host with the stored directory id has connected since the start.
+func (e *Engine) hasGreeted(id uint64) bool {
+	_, greeted := e.remotes.features[id]
+	return greeted
+}
+
 // supports reports whether a host is known to have a feature.
 func (e *Engine) supports(id uint64, f wire.Features) bool { return e.remotes.features[id].Has(f) }
 
 // lacks reports whether a host is known to lack a feature.
 func (e *Engine) lacks(id uint64, f wire.Features) bool {
-	known, greeted := e.remotes.features[id]
-	return greeted && !known.Has(f)
-}
-
-// earlierMember returns an error if a member is known to lack FeatureState.
-func (g *Group) earlierMember() error {
-	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
-		if g.engine.lacks(id, wire.FeatureState) {
-			return fmt.Errorf("member %d runs an earlier version, which cannot restore or verify a state: upgrade it first", id)
-		}
-	}
-	return nil
+	return e.hasGreeted(id) && !e.supports(id, f)
 }
 
 // proven reports whether a frame comes from the host that its id stands for: it has the stored
 // directory id, or this host has found it at its address. Hosts of other clusters use the same ids.
 func (e *Engine) proven(f *wire.Frame) bool {
 	there := e.remotes.dialed[f.From]
-	return f.Known || there != nil && (there.DirID == f.Remote.DirID || there.DirID == "" && f.Remote.Features == 0)
+	return f.Known || there != nil && there.DirID == f.Remote.DirID
 }
 
 // storeDirs reports whether this host has stored directory ids for all these members of g. If not, it
@@ -138,7 +130,6 @@ func (e *Engine) KeepHosts(known func(host uint64) bool) {
 	keepHosts(e.priorities, keep)
 	keepHosts(e.remotes.features, keep)
 	keepHosts(e.remotes.dialed, keep)
-	keepHosts(e.remotes.callers, keep)
 	e.out.Frames = slices.DeleteFunc(e.out.Frames, func(f RouteFrames) bool { return len(f.Bytes) == 0 && e.neighbour[f.Route.Host] == nil })
 }
 
@@ -150,8 +141,6 @@ func keepHosts[V any](m map[uint64]V, keep func(host uint64) bool) {
 func (e *Engine) Connected(r *wire.Remote) {
 	if e.dirOf(r.ID) == r.DirID {
 		e.greeted(r)
-	} else {
-		e.remotes.callers[r.ID] = r.Address
 	}
 	e.reachable(r.ID)
 }

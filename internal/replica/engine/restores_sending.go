@@ -22,9 +22,7 @@ func NewPiece(p wire.Piece) *Call {
 func (g *Group) addPiece(c *Call) {
 	g.restores.begin()
 	p, w := wire.ReadPiece(c.Data), g.restores.work
-	switch old := g.earlierMember(); {
-	case old != nil:
-		c.Fail(old)
+	switch {
 	case g.engine.full != nil:
 		c.Fail(g.engine.full)
 	case g.anyFull():
@@ -199,17 +197,9 @@ func (g *Group) probes(id uint64) (probing bool) {
 // sendPieces sends an append that holds pieces. A probe goes without them: it is repeated at each heartbeat until it
 // is answered, and the copies would pile up on a slow link.
 func (g *Group) sendPieces(m *raftpb.Message) error {
-	e := g.engine
-	if !e.lacks(m.To, wire.FeatureState) {
-		e.out.Frugal = true
-		if g.probes(m.To) {
-			m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit, Epoch: m.Epoch}
-		}
-		return g.sendMessage(wire.FramePieces, m)
+	g.engine.out.Frugal = true
+	if g.probes(m.To) {
+		m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit, Epoch: m.Epoch}
 	}
-	if e.now >= e.nextLogAt {
-		e.nextLogAt = e.now + logPauseTicks
-		g.logger.Error("a member of an earlier version cannot read the restore in the log, and falls behind: upgrade it", "id", m.To)
-	}
-	return nil
+	return g.sendMessage(wire.FramePieces, m)
 }

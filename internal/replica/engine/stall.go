@@ -127,7 +127,7 @@ func (g *Group) watchStall() {
 	case g.snapshots.savesForOther != 0 && g.stall.index > g.snapshots.savesForOther && e.now < g.stall.since+copyTicks:
 	case n.rival == raft.None:
 		for _, id := range g.caughtUp() {
-			if g.mayLead(id) && e.supports(id, wire.FeatureApplied) {
+			if g.mayLead(id) {
 				g.sendNumbers(id, wire.FrameAskApplied, wire.Numbers{g.stall.index})
 			}
 		}

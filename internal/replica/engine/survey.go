@@ -34,7 +34,7 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 			continue
 		}
 		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
-		if e.isUp(id) && !e.lacks(id, wire.FeatureStatus) {
+		if e.isUp(id) {
 			s.awaited.add(id)
 		}
 	}

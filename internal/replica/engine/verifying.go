@@ -104,15 +104,11 @@ func (e *Engine) comparing(id uint64) comparison.Member {
 	if id == e.self {
 		return comparison.Member{ID: id}
 	}
-	return comparison.Member{ID: id, Earlier: e.lacks(id, wire.FeatureReport), Mute: e.lacks(id, wire.FeatureState), Down: !e.isUp(id)}
+	return comparison.Member{ID: id, Earlier: e.lacks(id, wire.FeatureReport), Down: !e.isUp(id)}
 }
 
 // addVerify handles a CallVerify.
 func (g *Group) addVerify(c *Call) {
-	if old := g.earlierMember(); old != nil {
-		c.Finish(NoEffect(old))
-		return
-	}
 	w := g.verifying.getWork()
 	c.after, w.calls, w.askAt = g.applying.index, append(w.calls, c), 0
 }
@@ -157,7 +153,7 @@ func (e *Engine) verifyInTurn() {
 	}
 	n, turn := uint64(len(e.order)), (e.now-1)%e.verifyTicks
 	for _, g := range e.order[n*turn/e.verifyTicks : n*(turn+1)/e.verifyTicks] {
-		if g.leader.isSelf && e.full == nil && g.earlierMember() == nil {
+		if g.leader.isSelf && e.full == nil {
 			g.wake()
 			g.mark(wire.MarkDigests)
 			e.touch(g)

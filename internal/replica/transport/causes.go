@@ -91,7 +91,7 @@ func remedyOfGreeting(err error) string {
 	var plain tls.RecordHeaderError
 	var remote *net.OpError
 	switch {
-	case err == nil, errors.Is(err, wire.ErrRefused):
+	case err == nil, errors.Is(err, wire.ErrRefused), errors.Is(err, wire.ErrTooOld):
 		return ""
 	case errors.Is(err, wire.ErrTLS):
 		return remedyMixedTLS

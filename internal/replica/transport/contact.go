@@ -206,7 +206,7 @@ func (c *contact) describe() engine.Contact {
 	case c.answer != nil:
 		return engine.Contact{KnownAs: c.answer.KnownAs}
 	case len(o.causes) == 1:
-		return engine.Contact{Trouble: o.causes[0].String()}
+		return engine.Contact{Trouble: o.causes[0].String(), TooOld: errors.Is(o.causes[0].err, wire.ErrTooOld)}
 	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
 		return engine.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
 	}
@@ -264,7 +264,7 @@ func (c *contact) announce(g *wire.Greeting) {
 func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if a.OtherDir && c.answer != nil && c.answer.DirID != "" {
+	if a.OtherDir && c.answer != nil {
 		a.Refused += fmt.Sprintf(", which has just answered at %s: if both run, give this one an ID of its own", c.address)
 	}
 	if a.Refused != "" {

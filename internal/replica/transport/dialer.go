@@ -73,6 +73,9 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	if err := cmp.Or(wire.ReadGreeting(conn, answer), writeErr); err != nil {
 		return nil, nil, err
 	}
+	if answer.IsTooOld() {
+		return nil, nil, wire.ErrTooOld
+	}
 	if answer.Recovered {
 		return answer, nil, fmt.Errorf("%w %d at %s: it %s", wire.ErrRefused, to, address, wire.RecoveredText)
 	}

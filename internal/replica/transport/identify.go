@@ -57,8 +57,6 @@ func (t *Transport) identify(address string) engine.Identity {
 	_, answer, err := t.dialer.greet(t.ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
 	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
 	switch {
-	case answer != nil && answer.CannotIdentify():
-		return failure(errors.New("it runs an earlier version, which does not know Peers"), "upgrade it, or use ID and Members")
 	case answer != nil && answer.Refused != "":
 		return failure(errors.New("it refuses the connection: "+answer.Refused), "")
 	case err != nil:

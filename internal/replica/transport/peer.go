@@ -80,7 +80,7 @@ func (p *peer) verify() {
 }
 
 // connect connects to the host at its next address.
-func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
+func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 	select {
 	case <-p.moved:
 		p.connector.stop() // a slow attempt may lead to the wrong host, too
@@ -108,7 +108,7 @@ func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 		if p.reports() && ctx.Err() == nil {
 			p.contact.failed(cause{address: address, err: err, remedy: remedy})
 		}
-		return nil, nil, fmt.Errorf("%s: %w", address, err)
+		return nil, fmt.Errorf("%s: %w", address, err)
 	}
 	there := p.dialer.Answerer(p.route.Host, answer)
 	p.contact.change(func(a *Addresses) { a.Worked(address) })
@@ -123,7 +123,7 @@ func (p *peer) connect(ctx context.Context) (net.Conn, *wire.Remote, error) {
 	if !claimed && p.route.Lane == wire.LaneControl {
 		p.events.Dialed(there)
 	}
-	return conn, there, nil
+	return conn, nil
 }
 
 // lost tells the engines that frames may have been lost.
@@ -214,11 +214,11 @@ func (p *peer) run(ctx context.Context) {
 		if n := p.sends.Load(); n != sends {
 			sends, neededAt = n, time.Now()
 		}
-		conn, there, err := p.connect(ctx)
+		conn, err := p.connect(ctx)
 		probes := false
 		if err == nil {
 			pause = minPause
-			err = p.use(ctx, conn, there.Features)
+			err = p.use(ctx, conn)
 			if p.reports() && ctx.Err() == nil {
 				p.contact.disconnected(err)
 			}
@@ -250,7 +250,7 @@ func (p *peer) run(ctx context.Context) {
 }
 
 // use sends frames on conn until the connection or ctx ends.
-func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) error {
+func (p *peer) use(ctx context.Context, conn net.Conn) error {
 	var ended error // set before closed is closed
 	closed, ending := make(chan struct{}), newClosable(conn, conn)
 	stop := context.AfterFunc(ctx, func() { _ = ending.Close() })
@@ -265,12 +265,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 		_ = ending.Close()
 		<-closed
 	}()
-	plain := !shared.Has(wire.FeatureClusterID)
-	if plain {
-		p.connected(nil) // no direct writes, because the frames must be rewritten
-	} else {
-		p.connected(conn)
-	}
+	p.connected(conn)
 	notify.Send(p.wake) // for frames that were queued before the connection was ready
 	settled := time.After(settledAfter)
 	for {
@@ -287,9 +282,6 @@ func (p *peer) use(ctx context.Context, conn net.Conn, shared wire.Features) err
 		case <-p.wake:
 		}
 		buf := p.take()
-		if plain {
-			buf = wire.PlainFrames(buf)
-		}
 		if err := write(conn, buf); err != nil {
 			return err
 		}

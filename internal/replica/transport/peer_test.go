@@ -28,7 +28,7 @@ func TestFrameOrder(t *testing.T) {
 
 	p := newPeer(wire.Route{Host: 2}, nil, slog.New(slog.DiscardHandler), &Events{Lost: func(uint64) { t.Error("frames were lost") }})
 	ended := make(chan error, 1)
-	go func() { ended <- p.use(t.Context(), conn, wire.AllFeatures) }()
+	go func() { ended <- p.use(t.Context(), conn) }()
 	var sent []byte
 	for i := range uint64(1 << 20) {
 		sent = binary.LittleEndian.AppendUint64(sent, i)

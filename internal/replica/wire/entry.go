@@ -6,11 +6,11 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Beside commands and changes of the members, a log holds two kinds of entries. Both need FeatureState.
+// Beside commands and changes of the members, a log holds two kinds of entries.
 
 // A Piece is a part of a state that replaces the present one (package restore). Its entry
 // holds pieceTag, the ID and the Number (8 bytes each, little-endian), and the Data. The last piece has
-// the bit lastPiece in its number. Earlier versions would take a piece for a command, and must not get one.
+// the bit lastPiece in its number.
 type Piece struct {
 	// ID is random, and not 0. Number counts from 0.
 	ID, Number uint64
@@ -51,7 +51,6 @@ func ReadPiece(data []byte) Piece {
 }
 
 // A Marker is an entry of one byte, at which members compare their states (package comparison).
-// Hosts without FeatureState skip it.
 type Marker byte
 
 const (

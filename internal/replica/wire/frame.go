@@ -88,8 +88,7 @@ const (
 	// FrameFetchFailed: the sender could not receive a snapshot. Numbers: the snapshot's index, and
 	// 1 if the file is damaged, missing or unreadable.
 	FrameFetchFailed
-	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal, the member
-	// that it concerns or 0.
+	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal.
 	FrameDropped
 	// FrameRemoved: the receiver was removed from the cluster. Numbers: 1 if a recovery has done that.
 	FrameRemoved
@@ -123,7 +122,7 @@ const (
 	FrameAddMe
 	// FrameOrdered holds a MsgProp with one command. Its Index is the number of the proposal that it follows, or 0.
 	FrameOrdered
-	// FramePieces holds a MsgProp or a MsgApp with pieces (entry.go). So earlier versions never get one.
+	// FramePieces holds a MsgProp or a MsgApp with pieces (entry.go).
 	FramePieces
 	// FrameVerify asks the leader to append a MarkDigests.
 	FrameVerify
@@ -211,21 +210,6 @@ func AppendData(b []byte, to Target, kind Kind, data []byte) []byte {
 	return append(appendHead(b, to, kind, len(data)), data...)
 }
 
-// PlainFrames rewrites frames in place for a host without features, which would close the connection
-// at a cluster id or at a later kind.
-func PlainFrames(b []byte) []byte {
-	plain := b[:0]
-	for len(b) > 0 {
-		size, n := binary.Uvarint(b)
-		var f Frame
-		content, _ := f.decodeHead(b[n : n+int(size)]) // this host has encoded the frame
-		if b = b[n+int(size):]; f.Kind != 0 && f.Kind <= FrameSpare {
-			plain = AppendData(plain, Target{Group: f.Group}, f.Kind, content)
-		}
-	}
-	return plain
-}
-
 func uvarintLen(v uint64) int {
 	n := 1
 	for ; v >= 0x80; v >>= 7 {
@@ -248,8 +232,8 @@ func WholeFrames(b []byte, size int) []byte {
 	return b[:end]
 }
 
-// ClusterID is the id of a cluster. It is 0 in a cluster that an earlier version has founded, until
-// all its members are upgraded.
+// ClusterID is the id of a cluster. It is 0 in a cluster that commit 8806283 has founded, until
+// all its members have run a later version together.
 type ClusterID uint64
 
 func (c ClusterID) String() string {

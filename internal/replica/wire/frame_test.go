@@ -78,16 +78,6 @@ func TestFrameKindsKeepTheirNumbers(t *testing.T) {
 	assert.EqualValues(t, 16, FrameApplied)
 }
 
-func TestFramesForEarlierVersionHaveNothingNew(t *testing.T) {
-	var plain []Frame
-	for _, f := range sampleFrames() {
-		if f.Cluster = 0; f.Kind != FrameApplied {
-			plain = append(plain, f)
-		}
-	}
-	assert.Equal(t, encodeFrames(t, plain...), PlainFrames(encodeFrames(t, sampleFrames()...)))
-}
-
 func TestFrameOfLaterVersionIsSkipped(t *testing.T) {
 	for name, tt := range map[string]struct {
 		wire []byte

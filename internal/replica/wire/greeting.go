@@ -6,8 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strings"
 	"time"
 )
 
@@ -26,56 +24,6 @@ const (
 	PingInterval   = time.Second
 	SilenceTimeout = 5 * PingInterval
 )
-
-// Features is a set of abilities that were added to version 1 of the protocol. A host uses a feature
-// with another host only if both name it in their greetings. Unknown names are ignored.
-type Features uint8
-
-const (
-	// FeatureClusterID: frames carry the id of their cluster, and a welcome has all its fields.
-	FeatureClusterID Features = 1 << iota
-	// FeatureApplied: the host answers a FrameAskApplied.
-	FeatureApplied
-	// FeatureNonVoter: the host knows members that never vote.
-	FeatureNonVoter
-	// FeatureOrder: the host reads a FrameOrdered.
-	FeatureOrder
-	// FeatureState: the host reads the entries that restore and verify a state (entry.go).
-	FeatureState
-	// FeatureStatus: the host answers a FrameAskStatus.
-	FeatureStatus
-	// FeatureReport: the host reads a FrameReport, and does not take different bytes for different states.
-	FeatureReport
-
-	// AllFeatures are those of this version.
-	AllFeatures = FeatureClusterID | FeatureApplied | FeatureNonVoter | FeatureOrder | FeatureState | FeatureStatus | FeatureReport
-)
-
-// featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"cluster-id", "applied", "non-voter", "order", "state", "status", "report"}
-
-// Has reports whether f includes a feature.
-func (f Features) Has(other Features) bool { return f&other != 0 }
-
-// Names returns the features as a greeting names them.
-func (f Features) Names() (names []string) {
-	for bit, name := range featureNames {
-		if f.Has(1 << bit) {
-			names = append(names, name)
-		}
-	}
-	return names
-}
-
-// shared returns those of the features that have one of these names.
-func (f Features) shared(names []string) (both Features) {
-	for bit, name := range featureNames {
-		if slices.Contains(names, name) {
-			both |= 1 << bit
-		}
-	}
-	return f & both
-}
 
 // Settings are the fields of a Config that must be the same on all hosts.
 type Settings struct {
@@ -102,7 +50,7 @@ type Greeting struct {
 	// DirID is the directory id of the sender. Address is where others can connect to the sender.
 	DirID   string `json:"Life"`
 	Address string
-	// Run is Greeter.Run. Earlier versions leave it out.
+	// Run is Greeter.Run.
 	Run string `json:",omitempty"`
 	// ToDirID is the directory id that the sender has stored for the receiver, if any.
 	ToDirID string `json:"ToLife,omitempty"`
@@ -121,7 +69,7 @@ type Greeting struct {
 // Answer is the answer to a greeting. A host that refuses a connection answers, and then
 // closes the connection.
 type Answer struct {
-	// Version, Features and DirID describe the answering host. Earlier versions leave them out.
+	// Version, Features and DirID describe the answering host. Answers about snapshots or TLS leave them out.
 	Version  int      `json:",omitempty"`
 	Features []string `json:",omitempty"`
 	DirID    string   `json:"Life,omitempty"`
@@ -146,9 +94,6 @@ type Answer struct {
 	ID      uint64 `json:",omitempty"`
 	Address string `json:",omitempty"`
 }
-
-// CannotIdentify reports whether a host has refused a greeting because it does not know PurposeIdentify.
-func (a *Answer) CannotIdentify() bool { return strings.HasPrefix(a.Refused, "it is for member 0,") }
 
 // ErrRefused: the other host has answered a greeting with a refusal.
 var ErrRefused = errors.New("replica: connection refused by member")
@@ -280,6 +225,8 @@ func (h *Greeter) refuse(g *Greeting) string {
 	switch {
 	case g.Version != ProtocolVersion:
 		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, ProtocolVersion)
+	case !namesBase(g.Features):
+		return fmt.Sprintf("member %d %s", g.From, tooOldText)
 	case g.Purpose == PurposeIdentify && g.To == 0:
 		return ""
 	case h.ForPredecessor(g):
@@ -300,8 +247,7 @@ func (h *Greeter) refuse(g *Greeting) string {
 
 // Remote describes the host at the other end of a connection. It is never changed.
 type Remote struct {
-	ID uint64
-	// DirID is empty if a host of an earlier version has answered a greeting.
+	ID       uint64
 	DirID    string
 	Features Features // those that both hosts know
 	Priority int
@@ -310,7 +256,7 @@ type Remote struct {
 }
 
 // IsNot reports whether the host is known to have another directory than this stored one.
-func (r *Remote) IsNot(dirID string) bool { return r.DirID != "" && dirID != "" && r.DirID != dirID }
+func (r *Remote) IsNot(dirID string) bool { return dirID != "" && r.DirID != dirID }
 
 // SnapshotRequest asks for a snapshot file.
 type SnapshotRequest struct {

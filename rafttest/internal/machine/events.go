@@ -140,11 +140,6 @@ func (r *machineRun) ask(m *machineMember, e machineEvent) {
 	case eventMove:
 		c.call = m.sim.Move(e.other, address)
 	}
-	if needsVersion := e.what == eventRestore || e.what == eventVerify || c.role != nil && c.role.nonVoter; needsVersion {
-		if c.earlier = earlierKnownTo(m); c.earlier != nil {
-			c.earlierLives = c.earlier.host.lives
-		}
-	}
 	g.truth.clients = append(g.truth.clients, c)
 }
 

@@ -142,13 +142,9 @@ func (g *machineGroup) atRest() bool {
 }
 
 // canAsk reports whether a removed member can learn that it was removed. For that, it must know an address
-// at which a current voter listens. And the cluster must have kept its id, which it loses if only members
-// of an earlier version are left.
+// at which a current voter listens.
 func (g *machineGroup) canAsk(m *machineMember, now simhost.View) bool {
 	r, removed := m.host.run, m.sim.View()
-	if r.plan.earlier && removed.Cluster != 0 && now.Cluster != 0 && removed.Cluster != now.Cluster {
-		return false
-	}
 	for id, address := range removed.Members {
 		if slices.Contains(now.Voters, id) && portOf(address) >= r.host(id).port {
 			return true

@@ -38,7 +38,7 @@ func (r *machineRun) mayLose(h *machineHost) bool {
 		witness := func(other *machineMember) bool {
 			return other != m && other.lost == nil && other.begun && (other.founder || !m.founder || len(g.founders) == 1)
 		}
-		return !m.removed && (g.hasOtherID(0, false) || m.begun || g.truth.last() > 0 || len(g.founders) == 1) && !slices.ContainsFunc(g.members, witness)
+		return !m.removed && (g.hasOtherID(0) || m.begun || g.truth.last() > 0 || len(g.founders) == 1) && !slices.ContainsFunc(g.members, witness)
 	})
 }
 
@@ -128,7 +128,7 @@ func (g *machineGroup) stranded() bool {
 			begun, overtaken = begun || len(v.Voters) > 0, overtaken || m.sim.Applied() >= g.leftAt
 			g.doomed = g.doomed || lacks(v.Voters) || lacks(v.Outgoing)
 			// Without an id, a late founder needs a majority of the other founders.
-			late := m.founder && m.lost == nil && !v.Begun && !g.hasOtherID(0, false)
+			late := m.founder && m.lost == nil && !v.Begun && !g.hasOtherID(0)
 			g.doomed = g.doomed || late && lacks(slices.DeleteFunc(slices.Clone(g.founders), func(id uint64) bool { return id == m.host.id }))
 		}
 	}

@@ -88,7 +88,14 @@ func (r *machineRun) tend(m *machineMember) error {
 
 func (r *machineRun) options(m *machineMember) simhost.MemberOptions {
 	members, join := r.configured(m)
-	return r.optionsWith(m, members, join)
+	o := r.optionsWith(m, members, join)
+	if r.plan.unnamed && m.founder {
+		o.Former = map[uint64]string{}
+		for _, id := range m.group.founders {
+			o.Former[id] = r.address(id, 1)
+		}
+	}
+	return o
 }
 
 func (r *machineRun) optionsWith(m *machineMember, members map[uint64]string, join bool) simhost.MemberOptions {
@@ -114,7 +121,7 @@ func (r *machineRun) configured(m *machineMember) (members map[uint64]string, jo
 	case m.founder && len(g.founders) == 1:
 		join = m.lost != nil && m.lost.begun
 	case m.founder:
-		join = noise == 0 && id != g.founders[0] && !r.plan.earlier
+		join = noise == 0 && id != g.founders[0] && !r.plan.unnamed
 	default:
 		join = noise < 3 && m.with == nil || r.plan.has(eventWipe, eventDamage)
 	}

@@ -46,7 +46,7 @@ func (r *machineRun) reach(h *machineHost, address string) *machineHost {
 // directory ids, and one side that has stayed: so only one founder moves, in a cluster that gets no new members.
 func (r *machineRun) relocate(g *machineGroup, id uint64, down int) {
 	h := r.host(id)
-	if h == nil || h.sim == nil || !h.single || r.plan.earlier || r.plan.beside ||
+	if h == nil || h.sim == nil || !h.single || r.plan.unnamed || r.plan.beside ||
 		r.plan.has(eventAdd, eventReplace, eventObserver, eventJoiners, eventWipe, eventDamage) ||
 		slices.ContainsFunc(r.hosts, func(h *machineHost) bool { return h.port > 1 }) ||
 		slices.ContainsFunc(g.members, func(m *machineMember) bool { return !m.begun }) {
@@ -92,7 +92,7 @@ func (r *machineRun) breakConnections(a, b *machineHost) {
 
 // seemsGone usually lets a host conclude that the process of another one has ended.
 func (r *machineRun) seemsGone(gone, to *machineHost) {
-	if to.sim != nil && to.version != simhost.Earlier && r.plan.noise(uint64(r.now), to.id, 40)%4 > 0 {
+	if to.sim != nil && r.plan.noise(uint64(r.now), to.id, 40)%4 > 0 {
 		to.sim.Gone(gone.id)
 	}
 }

@@ -28,9 +28,6 @@ func (b *burst) Err() error {
 }
 
 func (r *machineRun) submit(m *machineMember, e machineEvent) {
-	if m.host.version == simhost.Earlier {
-		return
-	}
 	t, b := &m.group.truth, &burst{sim: m.sim, run: r, ends: r.now + e.length}
 	commands, endsWithDo := 2+r.plan.noise(e.other, 23)%(mostInBurst-1), r.plan.noise(e.other, 29)%2 == 0
 	for i := range commands {

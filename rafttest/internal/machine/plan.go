@@ -24,8 +24,9 @@ type machinePlan struct {
 	// rests is the value of replica.Config.Quiesce: whether idle groups stop their heartbeats.
 	rests bool
 	// beside: another cluster with the same ids runs on the network, and dials an address that this
-	// one has taken over. earlier: most hosts begin with an earlier version.
+	// one has taken over. earlier: most hosts begin with the version before this one.
 	beside, earlier bool
+	unnamed         bool // the groups begin without an id (unnamed.go)
 	peers           bool // the members have replica.Config.Peers (peers.go)
 	// verifyTicks is the value of replica.Config.VerifyEvery.
 	verifyTicks uint64
@@ -92,6 +93,7 @@ func newPlan(seed uint64) *machinePlan {
 	rng := rand.New(rand.NewPCG(seed, 1))
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
+	defer p.unname()
 	defer p.addImages()
 	defer p.addPrograms()
 	if p.noise(20)%25 == 0 {
@@ -296,6 +298,9 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	if p.earlier {
 		b.WriteString(earlierSign)
 	}
+	if p.unnamed {
+		b.WriteString(unnamedSign)
+	}
 	if p.verifyTicks > 0 {
 		fmt.Fprintf(&b, verifySign+"%d ticks", p.verifyTicks)
 	}
@@ -321,11 +326,12 @@ const (
 	besideSign  = ", beside another cluster"
 	verifySign  = ", verified every "
 	earlierSign = ", from an earlier version"
+	unnamedSign = ", without an id"
 )
 
 func parsePlan(text string) (*machinePlan, error) {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	p := &machinePlan{groups: 1, peers: strings.Contains(lines[0], peersSign)}
+	p := &machinePlan{groups: 1, peers: strings.Contains(lines[0], peersSign), unnamed: strings.Contains(lines[0], unnamedSign)}
 	if _, err := fmt.Sscanf(lines[0], "seed %d, %d members, snapshots after %d bytes", &p.seed, &p.founders, &p.snapshotBytes); err != nil {
 		return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 	}

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"errors"
 	"slices"
-	"strings"
 
 	"github.com/raft/raft/internal/replicasim"
 	"github.com/raft/raft/internal/simhost"
@@ -21,7 +20,7 @@ const attemptBits = 32
 func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 	m, t := c.member, &c.member.group.truth
 	switch {
-	case m.host.version == simhost.Earlier, e.what == eventVerify && !r.verifiable():
+	case e.what == eventVerify && !r.verifiable():
 		return false
 	case e.what == eventSnapshot:
 		c.call = m.sim.TakeSnapshot()
@@ -111,26 +110,6 @@ func (t *machineTruth) checkSnapshot(c *machineClient) {
 func (r *machineRun) checkAlarm(m *machineMember, diverged bool) {
 	if diverged {
 		r.fail(cluster.NoFalseAlarm, "%v reports that members have diverged, although their states are those of a single copy", m)
-	}
-}
-
-// earlierKnownTo returns a member of an earlier version that has shown its version to m, or nil.
-func earlierKnownTo(m *machineMember) *machineMember {
-	for _, other := range m.group.members {
-		if other.host.version == simhost.Earlier && !other.foreign && m.sim.KnowsEarlier(other.host.id) {
-			return other
-		}
-	}
-	return nil
-}
-
-// checkRefused checks the answer to a call that a member of an earlier version rules out.
-func (t *machineTruth) checkRefused(c *machineClient) {
-	if c.earlier.host.lives != c.earlierLives || earlierKnownTo(c.member) != c.earlier || errors.Is(c.err, replica.ErrRemoved) || errors.Is(c.err, replica.ErrClosed) {
-		return
-	}
-	if !errors.Is(c.err, replica.ErrNoEffect) || !strings.Contains(c.err.Error(), "earlier version") {
-		t.r.fail(Recovers, "%s on %v is not refused because of %v, which is of an earlier version. Its error is: %v", c.describe(), c.member, c.earlier, c.err)
 	}
 }
 

@@ -76,9 +76,9 @@ func (r *machineRun) startJoiners(g *machineGroup, first uint64, n int) {
 }
 
 // disturb lets a stranger talk to a member. Only a certificate could unmask a stranger that knows both
-// the cluster's id and a member's. An earlier version believes any stranger.
+// the cluster's id and a member's. In a cluster without an id, a member's id is enough until its directory id is stored.
 func (r *machineRun) disturb(m *machineMember, from uint64, withID bool) {
-	if r.plan.earlier && from <= mostMachineHosts || m.host.version == simhost.Earlier {
+	if r.plan.unnamed && from <= mostMachineHosts {
 		return
 	}
 	if err := m.sim.Disturb(from, withID && from > mostMachineHosts); err != nil {
@@ -119,7 +119,7 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 		return
 	case m.lost != nil && m.lost.begun:
 		r.fail(OneHistory, "%v takes part again, although it has lost its disk", m)
-	case v.Cluster != 0 && v.Cluster != m.cluster && g.hasOtherID(v.Cluster, r.plan.earlier):
+	case v.Cluster != 0 && v.Cluster != m.cluster && g.hasOtherID(v.Cluster):
 		r.fail(OneHistory, "%v takes part in the cluster %016x, and other members in another one", m, v.Cluster)
 	case v.Cluster != m.cluster && r.beside != nil && r.beside.hasID(v.Cluster):
 		r.fail(OneHistory, "%v has given its cluster the id of another one", m)
@@ -128,17 +128,16 @@ func (r *machineRun) checkBelongs(m *machineMember) {
 	g.truth.checkRoles(m, v)
 	r.checkAlarm(m, v.Diverged)
 	for _, id := range v.Voters {
-		if voter := g.member(id); voter != nil && !voter.founder && voter.applied == 0 && !r.plan.earlier {
+		if voter := g.member(id); voter != nil && !voter.founder && voter.applied == 0 {
 			r.fail(Recovers, "%v has become a voter before its machine has applied anything", voter)
 		}
 	}
 }
 
-// hasOtherID reports whether a member has given the group another id. Members of an earlier version do
-// not keep the id. So if only such members are left, the group later gets a new one.
-func (g *machineGroup) hasOtherID(id uint64, earlier bool) bool {
+// hasOtherID reports whether a member has given the group another id.
+func (g *machineGroup) hasOtherID(id uint64) bool {
 	return slices.ContainsFunc(g.members, func(m *machineMember) bool {
-		return m.cluster != 0 && m.cluster != id && (!earlier || g.has(m))
+		return m.cluster != 0 && m.cluster != id
 	})
 }
 

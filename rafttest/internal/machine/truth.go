@@ -58,9 +58,6 @@ type machineClient struct {
 	// state is to be restored. restoredAt is the index at which that has happened, or 0.
 	state      []byte
 	restoredAt uint64
-	// earlier is a member whose version rules the call out, or nil. earlierLives counts the starts of its host.
-	earlier      *machineMember
-	earlierLives uint64
 	// knownIndex is the highest log index whose effect any client had seen when this request was
 	// sent.
 	knownIndex uint64
@@ -203,9 +200,6 @@ func (t *machineTruth) place(c *machineClient) (index uint64) {
 }
 
 func (t *machineTruth) answered(c *machineClient, result any) {
-	if c.earlier != nil {
-		t.checkRefused(c)
-	}
 	switch {
 	case c.what == eventVerify:
 		t.r.checkAlarm(c.member, errors.Is(c.err, replica.ErrDiverged))

@@ -88,6 +88,9 @@ func perform(m *replica.Member[*Counter, Add, int], words []string) (result any,
 		return result, err
 	case "add":
 		return "ok", m.Add(ctx, id, words[2])
+	case "replace":
+		former, _ := strconv.ParseUint(words[3], 10, 64)
+		return "ok", m.Replace(ctx, former, id, words[2])
 	case "remove":
 		return "ok", m.Remove(ctx, id)
 	case "lead":
