@@ -3,38 +3,38 @@ package mutants
 // tablePeers are mutants of members with Config.Peers.
 var tablePeers = []Mutant{
 	{
-		Number: "200a", Name: "majority-of-peers-founds", File: "internal/replica/engine/admission_peers.go",
+		Number: "200a", Name: "majority-of-peers-founds", File: "internal/replica/belonging/roster.go",
 		Change:   "A majority of the Peers is enough to found. Two members that have lost their disks found a second cluster.",
 		Expected: rules(OneHistory),
 		Old:      `	if len(missing) > 0 {`,
 		New:      `	if 2*len(missing) >= len(r.peers) {`,
 	},
 	{
-		Number: "200b", Name: "first-peer-at-an-address-stays", File: "internal/replica/engine/admission_peers.go",
+		Number: "200b", Name: "first-peer-at-an-address-stays", File: "internal/replica/belonging/roster.go",
 		Change:   "A new member keeps the first id that it has found at an address. A disk that is lost during the founding blocks it.",
 		Expected: rules(Recovery),
 		Old:      "	if now.ID == 0 {",
 		New:      "	if now.ID == 0 || before.ID != 0 {",
 	},
 	{
-		Number: "201a", Name: "applicant-is-not-looked-for", File: "internal/replica/engine/belonging_peers.go",
+		Number: "201a", Name: "applicant-is-not-looked-for", File: "internal/replica/belonging/peers.go",
 		Change:   "A leader adds any host that asks for it, at the address that this host claims.",
 		Expected: rules(OneHistory),
 		Old:      "a.found = there.ID == a.id;",
 		New:      "a.found = true;",
 	},
 	{
-		Number: "201b", Name: "lost-candidate-stays", File: "internal/replica/engine/belonging_peers.go",
+		Number: "201b", Name: "lost-candidate-stays", File: "internal/replica/belonging/peers.go",
 		Change:   "A member that loses its disk again while it is being added keeps its address for ever.",
 		Expected: rules(Recovery),
 		Old:      "			candidate = id\n",
 		New:      "			candidate = 0\n",
 	},
 	{
-		Number: "201c", Name: "applicant-wakes-no-group", File: "internal/replica/engine/belonging_peers.go",
+		Number: "201c", Name: "applicant-wakes-no-group", File: "internal/replica/belonging/peers.go",
 		Change:   "A resting leader does not wake for a member that asks to be added.",
 		Expected: rules(Recovery),
-		Old:      "	g.wake()\n",
+		Old:      "\ts.do(Wake{})\n",
 		New:      "",
 	},
 }

@@ -115,22 +115,22 @@ var tableReplica = []Mutant{
 		New:      "size > int64(len(payload)) {",
 	},
 	{
-		Number: "51", Name: "removal-is-not-asked-for", File: "internal/replica/engine/group.go",
+		Number: "51", Name: "removal-is-not-asked-for", File: "internal/replica/belonging/removal.go",
 		Change: "If a member was removed while it was down, and the voters that it knows are gone too, it does not learn of its " +
 			"removal.",
 		Expected: rules(Recovery),
-		Old:      `} else if periodic && g.leader.id == raft.None {`,
-		New:      `} else if periodic && g.leader.id == raft.None && g.err != nil {`,
+		Old:      "\tcase lead == 0:\n\t\ts.askIfRemoved()\n",
+		New:      "\tcase lead == 0:\n",
 	},
 	{
-		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/engine/members_nonvoters.go",
+		Number: "52", Name: "replaces-who-is-gone", File: "internal/replica/belonging/members_nonvoters.go",
 		Change:   "If a new member should replace one that was removed meanwhile, it never becomes a voter.",
 		Expected: rules(Recovery),
 		Old:      `m.Addresses[former] != "" {`,
 		New:      `former != 0 {`,
 	},
 	{
-		Number: "53", Name: "addresses-are-forgotten", File: "internal/replica/engine/members.go",
+		Number: "53", Name: "addresses-are-forgotten", File: "internal/replica/belonging/members.go",
 		Change:   "A change of the members does not store their addresses.",
 		Expected: rules(Recovery),
 		Old:      `merged(m.Addresses, details.Addresses)`,

@@ -21,7 +21,7 @@ const module = "github.com/raft/raft"
 // layers lists the packages from the top down, by their paths in the module.
 var layers = []string{
 	"replica", "internal/replicasim", "internal/replica/host", "internal/replica/transport", "internal/replica/snapshot",
-	"internal/replica/engine", "internal/replica/comparison", "internal/replica/restore", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk",
+	"internal/replica/engine", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/restore", "internal/replica/wire", "internal/replica/codec", "internal/replica/disk",
 }
 
 // foundations are the other packages that all layers may import, beside the standard library and protobuf.
@@ -82,7 +82,8 @@ var pure = map[string][]string{
 	"bufio": nil, "bytes": nil, "cmp": nil, "crypto/sha256": nil, "encoding/binary": nil, "encoding/json": nil, "errors": nil,
 	"io": nil, "maps": nil, "math": nil, "slices": nil, "strings": nil, "sync/atomic": nil, "unsafe": nil,
 	"fmt":          {"Appendln", "Errorf", "Sprintf"},
-	"log/slog":     {"Logger"},
+	"log/slog":     {"Level", "LevelDebug", "LevelError", "LevelInfo", "LevelWarn", "Logger"},
+	"context":      {"Background"},
 	"math/rand/v2": {"Rand"},
 	"sync":         {"Pool"},
 	"time":         {"Duration", "Millisecond", "Second"},
@@ -91,7 +92,7 @@ var pure = map[string][]string{
 }
 
 func TestEngineUsesNoClockFileSocketOrGoroutine(t *testing.T) {
-	for _, layer := range []string{"internal/replica/engine", "internal/replica/comparison", "internal/replica/restore", "internal/replica/wire"} {
+	for _, layer := range []string{"internal/replica/engine", "internal/replica/belonging", "internal/replica/comparison", "internal/replica/restore", "internal/replica/wire"} {
 		set, files := parse(t, layer)
 		limited := map[string][]string{}
 		for _, path := range importsOf(files) {
@@ -129,7 +130,7 @@ func TestPartsOfAGroupOwnTheirFields(t *testing.T) {
 			parts[f.Type()] = f.Name()
 		}
 	}
-	require.GreaterOrEqual(t, len(parts), 11)
+	require.GreaterOrEqual(t, len(parts), 10)
 	checked := 0
 	check := func(target ast.Expr) {
 		if part := partOf(target, info, parts); part != "" {

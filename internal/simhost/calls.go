@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/wire"
@@ -21,8 +22,6 @@ type Call struct {
 	asked  time.Duration
 	over   bool
 	tags   []Tag
-	// refused is the error if the call failed before it reached the engine.
-	refused error
 	// then, if set, is called when a call of the engine has ended. It returns the next one, or the outcome.
 	// gaveUp, if set, turns the error of an abandoned call of the engine into the outcome.
 	then   func(ended *engine.Call) (*engine.Call, error)
@@ -30,10 +29,7 @@ type Call struct {
 	err    error // the outcome, once the call is over
 }
 
-func (m *Member) begin(c *engine.Call, err error) *Call {
-	if err != nil {
-		return &Call{refused: err}
-	}
+func (m *Member) begin(c *engine.Call) *Call {
 	m.enter(c)
 	s := &Call{call: c, member: m}
 	m.host.calls = append(m.host.calls, s)
@@ -68,12 +64,12 @@ func (m *Member) Do(command any, how CallOptions) (*Call, error) {
 	data = append(make([]byte, wire.TagSize, wire.TagSize+len(data)), data...)
 	c := newCall(engine.CallCommand)
 	c.Data, c.Result, c.Leads, c.Submitted, c.Context = data, m.machine.NewResult(), how.Leads, how.Submitted, how.Context
-	return m.begin(c, nil), nil
+	return m.begin(c), nil
 }
 
 // Leading begins the call with which replica.Member.Leading waits for the whole log.
 func (m *Member) Leading(leads Leadership) *Call {
-	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: leads, Done: make(chan struct{}, 1)}, nil)
+	return m.begin(&engine.Call{Kind: engine.CallRead, Leads: leads, Done: make(chan struct{}, 1)})
 }
 
 // AddWaiters changes the number of calls of replica.Member.Wait.
@@ -82,7 +78,7 @@ func (m *Member) AddWaiters(n int32) { m.group.AddWaiters(n) }
 // Read begins a call like replica.Member.Read. When the call is done, the state machine may be
 // read.
 func (m *Member) Read(now time.Duration) *Call {
-	s := m.begin(&engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)}, nil)
+	s := m.begin(&engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)})
 	s.asked = now
 	return s
 }
@@ -94,24 +90,24 @@ func (m *Member) ReadStale(now, maxAge time.Duration) bool {
 
 // Add begins to add a member. If `former` is not 0, the new member replaces the one with that id.
 func (m *Member) Add(id uint64, address string, former uint64, nonVoter bool) *Call {
-	kind, details := new(engine.Membership).Addition(id, address, former, nonVoter)
-	return m.begin(engine.NewChange(kind, id, details))
+	kind, details := new(belonging.Membership).Addition(id, address, former, nonVoter)
+	return m.begin(engine.NewChange(belonging.Change(kind, id, details)))
 }
 
 // SetRole begins to demote or promote a member that this one knows.
 func (m *Member) SetRole(id uint64, nonVoter bool) *Call {
 	kind, details := m.view.Members.Addition(id, m.view.Members.Addresses[id], 0, nonVoter)
-	return m.begin(engine.NewChange(kind, id, details))
+	return m.begin(engine.NewChange(belonging.Change(kind, id, details)))
 }
 
 // Remove begins to remove a member.
 func (m *Member) Remove(id uint64) *Call {
-	return m.begin(engine.NewChange(raftpb.ConfChangeRemoveNode, id, engine.ChangeDetails{}))
+	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeRemoveNode, id, belonging.ChangeDetails{})))
 }
 
 // Move begins to change the address of a member.
 func (m *Member) Move(id uint64, address string) *Call {
-	return m.begin(engine.NewChange(raftpb.ConfChangeUpdateNode, id, engine.ChangeDetails{Addresses: map[uint64]string{id: address}}))
+	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, id, belonging.ChangeDetails{Addresses: map[uint64]string{id: address}})))
 }
 
 // Lead asks the leader to hand leadership to a member.
@@ -134,9 +130,6 @@ func (c *Call) Tags() []Tag { return c.tags }
 
 // Done reports whether the call has ended. If so, it also returns its result or error.
 func (c *Call) Done() (done bool, result any, err error) {
-	if c.refused != nil {
-		return true, nil, c.refused
-	}
 	if !c.over {
 		select {
 		case <-c.call.Done:
@@ -170,9 +163,6 @@ func (c *Call) Done() (done bool, result any, err error) {
 // GiveUp returns the error that a caller gets if it stops waiting. cause is the reason, such as
 // context.Canceled.
 func (c *Call) GiveUp(cause error) error {
-	if c.refused != nil {
-		return c.refused
-	}
 	if c.gaveUp != nil {
 		return c.gaveUp(c.call, c.call.Abandon(cause))
 	}

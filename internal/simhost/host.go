@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -207,7 +208,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	h.members[m.group] = m
 	h.reach(o.Members, false)
 	w.event(func(e *engine.Engine) {
-		e.Admit(m.group, engine.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed, Former: o.Former})
+		e.Admit(m.group, belonging.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed, Former: o.Former})
 	})
 	return m, nil
 }

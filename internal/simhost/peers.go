@@ -1,16 +1,17 @@
 package simhost
 
 import (
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
 // identify does the same as Transport.Identify. The result arrives with the next tick, and may be out of date by then.
 func (h *Host) identify(address string) {
-	there := engine.Identity{Trouble: "nothing answers there"}
+	there := belonging.Identity{Trouble: "nothing answers there"}
 	if to := h.dial(address); to != nil {
 		answer, _ := to.greeter.Answer(h.greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
-		there = engine.Identity{ID: answer.ID, Address: answer.Address, Trouble: answer.Refused}
+		there = belonging.Identity{ID: answer.ID, Address: answer.Address, Trouble: answer.Refused}
 	}
 	h.atTick = append(h.atTick, func() { h.event(func(e *engine.Engine) { e.Identified(address, there) }) })
 }

@@ -11,7 +11,7 @@ import (
 
 // afterRead does the same as host.Member.afterRead.
 func (m *Member) afterRead(kind engine.CallKind) *Call {
-	c := m.begin(newCall(engine.CallRead), nil)
+	c := m.begin(newCall(engine.CallRead))
 	c.then = func(ended *engine.Call) (*engine.Call, error) {
 		if ended.Kind == kind || ended.Err != nil {
 			return nil, ended.Err
@@ -47,7 +47,7 @@ type restore struct {
 // ids from id+1 on.
 func (m *Member) Restore(state []byte, size int, id uint64) *Call {
 	r := &restore{member: m, state: state, size: size, piece: wire.Piece{ID: id}}
-	c := m.begin(newCall(engine.CallRead), nil)
+	c := m.begin(newCall(engine.CallRead))
 	c.then, c.gaveUp = r.next, r.failed
 	return c
 }

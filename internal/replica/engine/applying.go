@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -172,8 +173,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	g.applying.index = entries[len(entries)-1].Index
 	g.stall.handed(g.applying.index, g.engine.now)
 	g.noteReplay(entries)
-	g.compareMembers()
-	g.followAddress()
+	g.belong(belonging.Applied{})
 	g.calls.retry()
 	g.calls.checkFence(g.applying.index)
 	if t.Restore != nil {
@@ -201,18 +201,14 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	case err != nil:
 		return nil, err
 	}
-	next, err := g.members.after(change, conf)
+	next, err := g.members.After(change, conf)
 	if err != nil {
 		return nil, err
 	}
 	g.setMembers(g.engine.memberships.share(next))
 	g.viewChanged()
-	if details, _ := readDetails(change.GetContext()); details.Named != nil { // g.members.after has checked the error
-		g.adopt(*details.Named)
-	}
-	if g.leader.id != raft.None {
-		g.askUnchecked()
-	}
+	details, _ := belonging.ReadDetails(change.GetContext()) // After has checked the error
+	g.belong(belonging.Applied{Changed: true, Named: details.Named})
 	g.wake() // the change may have removed this member, or added one that needs the log
 	return change, nil
 }
@@ -226,6 +222,7 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.dropRestore()
 	g.setMembers(info.Members)
 	g.viewChanged()
+	g.belong(belonging.Applied{Changed: true})
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Restore: info})
 	g.keepInstalled(info)
 	g.stateReceived(info.Index)

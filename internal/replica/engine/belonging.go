@@ -1,258 +1,208 @@
 package engine
 
 import (
+	"context"
+	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/raftlog"
 )
 
-// A member believes a frame only if all of this holds (docs/membership.md):
-//   - The frame carries the id of the cluster. If one side has no id, the sender's welcome must have
-//     named the same founders.
-//   - The sender is a member.
-//   - The sender has the directory that this host has stored for it.
+// Package belonging decides whether a member takes part, and whom it believes. This file passes it the events, and
+// performs its actions. belonging_world.go answers its questions.
 
-// belonging says to which cluster a member belongs, and how far it has got with entering or leaving it.
-type belonging struct {
-	// cluster is the id of the group, which all its frames carry (belonging_cluster.go).
-	cluster wire.ClusterID
-	key     uint64     // Lineage.Key. While the group has no id, it is the key that this member proposes
-	joining *admission // set while this new member waits to be admitted (admission.go)
-	doubted *doubts    // see Group.doubts
-	// configured are the members that the user has named in Group.Members or Config.Members.
-	configured map[uint64]string
-	peers      *peers // set with Config.Peers (belonging_peers.go)
-	beganAt    uint64 // the tick at which this member began to take part
-	// removedAt is 0 until another member confirms that this one was removed. Then it is the tick of
-	// the confirmation plus 1.
-	removedAt uint64
-	// started is set once this member takes part in the group. A new member must be admitted first.
-	started         bool
-	expelled        bool // a recovery has removed this member
-	foundedAlone    bool // this member has founded the group alone since it was started, and is its only voter
-	membersCompared bool // compareMembers has run, or is not needed
-	addressCompared bool // followAddress has run
-}
-
-func (b *belonging) membersChanged(m *Membership) {
-	b.foundedAlone = b.foundedAlone && len(m.Conf.GetVoters()) <= 1
-}
-
-func (b *belonging) releaseMemory() {
-	if d := b.doubted; d != nil && len(d.checked)+len(d.named)+len(d.foreign)+len(d.expelled) == 0 && d.former == 0 {
-		b.doubted = nil
+// Admit starts a group. A new member first introduces itself to the others.
+func (e *Engine) Admit(g *Group, how belonging.Entrance) {
+	e.add(g)
+	switch _, err := ReadRecord(g.log); {
+	case err != nil:
+		e.Remove(g, err)
+	case e.losses.stored:
+		e.end(g, e.losses.host)
+	default:
+		g.belong(belonging.Started{How: how})
 	}
 }
 
-// doubts is what a member has found out about hosts that it could not believe at once. Most members
-// need none of it.
-type doubts struct {
-	checked idSet // hosts whose welcome has described this cluster
-	named   idSet // the members according to another member, which may know more than this one
-	foreign idSet // members that are being added, but belong to another cluster
-	// expelled are the members that Recover has removed. former is the id that their cluster has.
-	expelled idSet
-	former   wire.ClusterID
-	// withoutID are the members that have told this leader that the cluster has no id.
-	withoutID idSet
-	// asked are the hosts that Group.askBack has asked at the tick askedAt.
-	asked   idSet
-	askedAt uint64
-}
-
-type idSet []uint64
-
-func (s idSet) has(id uint64) bool { return slices.Contains(s, id) }
-
-func (s *idSet) add(id uint64) {
-	if !s.has(id) {
-		*s = append(*s, id)
-	}
-}
-
-func (s *idSet) remove(id uint64) {
-	*s = slices.DeleteFunc(*s, func(other uint64) bool { return other == id })
-}
-
-// doubts returns the doubts of this member, allocating them if nil.
-func (g *Group) doubts() *doubts {
-	if g.belonging.doubted == nil {
-		g.belonging.doubted = &doubts{}
-	}
-	return g.belonging.doubted
-}
-
-// believes reports whether a frame counts. If that is not certain yet, it asks. The frame is then
-// dropped, as the network might have done.
+// believes reports whether the other parts of this member may act on a frame.
 func (g *Group) believes(f *wire.Frame) bool {
-	sameID := g.belonging.cluster != 0 && f.Cluster == g.belonging.cluster
-	_, spent := g.members.Removed[f.From]
-	if _, heard := g.heard.get(f.From); heard && sameID && f.Known && !spent {
+	if g.belonging.IsRoutine(f) {
 		return true
 	}
-	if told := g.tellRemoved(f); g.ofOtherCluster(f) {
-		switch {
-		case told:
-		case f.Cluster == g.doubts().former:
-			g.tellRecovered(f)
-		default:
-			g.reportForeign(f.From, "cluster", f.Cluster.String(), "own", g.belonging.cluster.String())
-		}
-		return false
-	}
-	ours := sameID || g.doubts().checked.has(f.From)
-	switch {
-	case spent:
-		// A removed leader leads until it has applied its removal. Proposals get their refusal.
-		return ours && f.Known && (f.From == g.leader.id || f.Message.GetType() == raftpb.MsgProp)
-	case f.Kind == wire.FrameRemoved:
-		// A voter need not be checked: after a recovery, it sends no welcome.
-		if g.engine.proven(f) && (ours && g.isMember(f.From) || g.members.isVoter(f.From)) {
-			return true
-		}
-		g.askBack(f.From)
-		return false
-	case !g.isMember(f.From):
-		g.askAbout(f.From)
-		return false
-	case !ours:
-		g.askBack(f.From)
-		return false
-	case !f.Known:
-		g.engine.storeDirs(g, f.From, map[uint64]string{f.From: f.Remote.DirID})
-		return false
-	}
-	if g.belonging.cluster == 0 && f.Cluster != 0 {
-		g.askBack(f.From) // its welcome brings the id
-	}
-	return true
-}
-
-func (g *Group) ofOtherCluster(f *wire.Frame) bool {
-	return g.belonging.cluster != 0 && f.Cluster != 0 && f.Cluster != g.belonging.cluster
-}
-
-// isMember reports whether a host is a member according to this log or to another member. While
-// the log names no members, the hosts that have admitted this one count: it has stored their directory ids.
-func (g *Group) isMember(id uint64) bool {
-	_, known := g.members.Addresses[id]
-	_, heard := g.heard.get(id)
-	if len(g.members.Addresses) == 0 { // the first entries are not applied yet
-		known = g.belonging.configured[id] != "" || g.engine.dirOf(id) != ""
-	}
-	return known || heard || g.belonging.doubted != nil && g.belonging.doubted.named.has(id)
-}
-
-// provesMember reports whether a welcome shows that its sender is a member. All members that this one
-// knows may have been replaced while it was down, so the key is enough. A cluster without an id has no key.
-func (g *Group) provesMember(id uint64, w *welcome) bool {
-	return g.isMember(id) || g.belonging.cluster != 0 && w.Key == g.belonging.key
-}
-
-// askAbout asks an unknown host for its key, and the known members whether that host is a member.
-func (g *Group) askAbout(unknown uint64) {
-	g.askBack(unknown)
-	for id := range g.members.Addresses {
-		g.askBack(id)
-	}
-}
-
-// welcomed handles the answer to an introduction, on a member that takes part in its group.
-func (g *Group) welcomed(f *wire.Frame) {
-	e := g.engine
-	_, spent := g.members.Removed[f.From]
-	_, listed := g.members.Addresses[f.From]
-	if spent || listed && !e.proven(f) {
-		return
-	}
-	w, record := g.readWelcome(f), g.record()
-	if w == nil || record == nil {
-		return
-	}
-	d, dir := g.doubts(), map[uint64]string{f.From: f.Remote.DirID}
-	own := Lineage{Founders: record.Founders, Cluster: g.belonging.cluster}
-	d.foreign.remove(f.From)
-	switch {
-	case !w.Begun:
-		// A member that was added completely, and has no log, has lost it. Only a founder may be late, and an id names its directory.
-		joins := w.Added != nil && w.Added.same(own)
-		hadLog := g.members.isVoter(f.From) || g.members.NonVoter(f.From) && !g.members.Adding(f.From)
-		if listed && (joins && !hadLog || g.belonging.cluster == 0 && record.Founders[f.From] != "") {
-			e.storeDirs(g, f.From, dir)
-		}
-	case !w.same(own):
-		if listed {
-			d.foreign.add(f.From)
-		}
-		g.reportForeign(f.From, "founders", slices.Sorted(maps.Keys(w.Founders)), "cluster", w.Cluster.String(), "own", g.belonging.cluster.String())
-	case g.provesMember(f.From, w) && e.storeDirs(g, f.From, dir) && e.dirOf(f.From) == f.Remote.DirID:
-		d.checked.add(f.From)
-		for id := range w.Members {
-			d.named.add(id)
-		}
-		if len(g.members.Addresses) == 0 {
-			e.out.Effects = append(e.out.Effects, HostsNamed{Addresses: w.Members})
-		}
-		if g.adopt(w.Lineage); g.err == nil {
-			g.lacksID(f.From, w.Term)
-		}
-	}
-}
-
-// reportForeign logs now and then that a host belongs to another cluster.
-func (g *Group) reportForeign(id uint64, details ...any) {
-	e := g.engine
-	if e.now < e.nextLogAt {
-		return
-	}
-	e.nextLogAt = e.now + logPauseTicks
-	text := "ignoring a member of another cluster: stop it, or give that cluster other addresses"
-	if _, added := g.members.Candidates[id]; added {
-		text = "a member that is being added belongs to another cluster, or has begun one of its own: " + ForeignAdvice
-	}
-	g.logger.Error(text, append([]any{"id", id}, details...)...)
-}
-
-// ForeignAdvice says what to do about a member that is being added, but belongs to another cluster.
-const ForeignAdvice = "Remove it, and add one with a new id, a new directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
-
-// askUnchecked introduces this member to each member whose directory it does not know, and to those
-// that are being added. So this host stores their directory ids, or learns of a foreign one.
-func (g *Group) askUnchecked() {
-	for id := range g.members.Addresses {
-		if g.isUnchecked(id) {
-			g.invite(id)
-		}
-	}
-}
-
-// invite introduces this member to another one. A new member may lack the address of this one, and then
-// could not ask for a welcome. So it gets one in advance, if its directory id is known.
-func (g *Group) invite(id uint64) {
-	dir := g.engine.dirOf(id)
-	if there := g.engine.remotes.dialed[id]; dir == "" && there != nil {
-		dir = there.DirID
-	}
-	if _, added := g.members.Candidates[id]; added && dir != "" {
-		g.welcome(id, dir)
-	}
-	g.introduceTo(id)
-}
-
-func (g *Group) isUnchecked(id uint64) bool {
-	_, added := g.members.Candidates[id]
-	_, heard := g.heard.get(id)
-	return id != g.engine.self && (g.engine.dirOf(id) == "" || added && !heard)
+	counts := g.belonging.Counts(f)
+	g.belong(belonging.Received{Frame: f})
+	return counts && g.err == nil
 }
 
 // MayFetch reports whether a host may receive a snapshot of this group.
 func (g *Group) MayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
-	_, spent := g.members.Removed[from.ID]
-	ours := g.belonging.cluster != 0 && cluster == g.belonging.cluster || (g.belonging.cluster == 0 || cluster == 0) && g.doubts().checked.has(from.ID)
-	return ours && !spent && g.isMember(from.ID) && g.engine.dirOf(from.ID) == from.DirID
+	return g.belonging.MayFetch(from, cluster)
 }
 
 // IsForeign reports whether a member that is being added is known to belong to another cluster.
-func (g *Group) IsForeign(id uint64) bool { return g.doubts().foreign.has(id) }
+func (g *Group) IsForeign(id uint64) bool { return g.belonging.IsForeign(id) }
+
+// isRemoved reports whether this member has applied its own removal, or learned of it from another member.
+func (g *Group) isRemoved() bool { return g.belonging.Phase() == belonging.Leaving }
+
+// votes reports whether this member is a voter.
+func (g *Group) votes() bool { return slices.Contains(g.members.Conf.GetVoters(), g.engine.self) }
+
+// tellAll passes an event to all groups.
+func (e *Engine) tellAll(event belonging.Event) {
+	for _, g := range slices.Clone(e.order) {
+		g.belong(event)
+	}
+}
+
+// belong passes an event to package belonging, and performs the actions until the member ends.
+func (g *Group) belong(event belonging.Event) {
+	if g.err != nil {
+		return
+	}
+	for _, a := range g.belonging.Handle(event) {
+		if err := g.perform(a); err != nil {
+			g.engine.Remove(g, err)
+			return
+		}
+	}
+}
+
+// perform performs an action. An error ends the member.
+func (g *Group) perform(a belonging.Action) error {
+	e := g.engine
+	switch a := a.(type) {
+	case belonging.Send:
+		g.sendFor(a)
+	case belonging.Reach:
+		e.out.Effects = append(e.out.Effects, HostsNamed{Addresses: a.Addresses})
+	case belonging.Identify:
+		e.out.Effects = append(e.out.Effects, Identify{Address: a.Address})
+	case belonging.StoreDirs:
+		e.storeDirs(g, a)
+	case belonging.Store:
+		b := e.batch()
+		b.Urgent = true
+		return addRecord(&b.Batch, g.log, a.Record)
+	case belonging.Begin:
+		return g.takePart(a.Founders)
+	case belonging.Propose:
+		g.proposeFor(a)
+	case belonging.Queue:
+		g.calls.addFirst(NewChange(a.Change))
+	case belonging.Wake:
+		g.wake()
+		e.touch(g)
+	case belonging.End:
+		return a.Err
+	case belonging.Log:
+		g.logFor(a)
+	}
+	return nil
+}
+
+func (g *Group) sendFor(a belonging.Send) {
+	buf, to := g.engine.out.Frames.to(routeOf(a.To, a.Kind)), wire.Target{Group: g.id, Cluster: a.Cluster}
+	if a.Data != nil {
+		*buf = wire.AppendData(*buf, to, a.Kind, a.Data)
+	} else {
+		*buf = wire.AppendNumbers(*buf, to, a.Kind, a.Numbers)
+	}
+}
+
+// proposeFor proposes a change that this leader has decided on, and for which no caller waits.
+func (g *Group) proposeFor(a belonging.Propose) {
+	switch refused := g.proposeOwn(a.Change); refused {
+	case accepted:
+		g.logFor(a.Line)
+		g.engine.touch(g)
+	case tryAgain:
+	default:
+		g.belong(belonging.Declined{For: a.For, Why: refused})
+	}
+}
+
+// takePart lets a member take part in Raft. The log of a new group begins with the founders. A
+// member that is not a founder joins an existing group, and waits for the log from the leader.
+func (g *Group) takePart(founders map[uint64]string) error {
+	g.leader.expect(g.engine.now)
+	g.engine.touch(g)
+	hs, _, err := g.log.InitialState()
+	if err != nil {
+		return err
+	}
+	if hs != nil || founders[g.engine.self] == "" {
+		g.campaignIfFirst(g.members.Conf.GetVoters())
+		return nil
+	}
+	var peers []raft.Peer
+	ids := slices.Sorted(maps.Keys(founders))
+	for _, id := range ids {
+		details := belonging.ChangeDetails{Addresses: map[uint64]string{id: founders[id]}}
+		peers = append(peers, raft.Peer{ID: id, Context: details.Context()})
+	}
+	g.campaignIfFirst(ids)
+	return g.rn.Bootstrap(peers)
+}
+
+// rareLines paces the log lines that all groups of a host might write at once.
+type rareLines struct {
+	next uint64 // the earliest tick for the next one
+	// reason is the last Log.Reason that was logged, at the tick reasonAt.
+	reason   string
+	reasonAt uint64
+}
+
+const (
+	// logPauseTicks is the least number of ticks between two rare lines, and repeatTicks between two with the same reason.
+	logPauseTicks = 100
+	repeatTicks   = 12 * logPauseTicks
+)
+
+func (g *Group) logFor(a belonging.Log) {
+	if r, now := &g.engine.rareLines, g.engine.now; a.Rare {
+		if now < r.next || a.Reason != "" && a.Reason == r.reason && now < r.reasonAt+repeatTicks {
+			return
+		}
+		if r.next = now + logPauseTicks; a.Reason != "" {
+			r.reason, r.reasonAt = a.Reason, now
+		}
+	}
+	g.logger.Log(context.Background(), a.Level, a.Text, a.Args...)
+}
+
+// ReadRecord returns the durable record, or nil if the member has never taken part in the group.
+func ReadRecord(log *raftlog.Group) (*belonging.Record, error) {
+	note := log.Note()
+	if note == nil {
+		return nil, nil
+	}
+	r := &belonging.Record{}
+	if err := json.Unmarshal(note, r); err != nil {
+		return nil, fmt.Errorf("replica: the record of group %d: %w", log.ID(), err)
+	}
+	return r, nil
+}
+
+func addRecord(b *raftlog.Batch, log *raftlog.Group, r *belonging.Record) error {
+	note, err := json.Marshal(r)
+	if err == nil {
+		err = b.SetNote(log, note)
+	}
+	if err != nil {
+		return fmt.Errorf("replica: storing the record of group %d: %w", log.ID(), err)
+	}
+	return nil
+}
+
+func oneIf(b bool) uint64 {
+	if b {
+		return 1
+	}
+	return 0
+}

@@ -184,13 +184,7 @@ func (c *Call) again() bool {
 	return true
 }
 
-// NewChange returns a call that changes one member.
-func NewChange(kind raftpb.ConfChangeType, id uint64, details ChangeDetails) (*Call, error) {
-	context, err := details.context()
-	if err != nil {
-		return nil, err
-	}
-	return &Call{Kind: CallChange, Done: make(chan struct{}, 1), change: &raftpb.ConfChangeV2{
-		Changes: []*raftpb.ConfChangeSingle{{Type: kind, NodeId: id}}, Context: context,
-	}}, nil
+// NewChange returns a call that changes the members.
+func NewChange(change *raftpb.ConfChangeV2) *Call {
+	return &Call{Kind: CallChange, Done: make(chan struct{}, 1), change: change}
 }

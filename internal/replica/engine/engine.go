@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftlog"
@@ -16,8 +17,8 @@ import (
 // writes nothing to disk. The method step takes what has happened, and returns what the worker must
 // do. Equal inputs in equal order give equal outputs.
 type Engine struct {
-	self   uint64 // the id of this host, and of its member in each group
-	dirID  string // the id of this host's directory
+	self   uint64      // the id of this host, and of its member in each group
+	remote wire.Remote // this host, as it greets others
 	groups map[uint64]*Group
 	order  []*Group // all groups, sorted by number
 	awake  []awake  // the groups that get ticks, unsorted (rest_ticks.go)
@@ -58,11 +59,10 @@ type Engine struct {
 	anyFull                     bool   // another host has a full disk
 	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
 	borrowers []*Group
-	// nextLogAt is the earliest tick for the next log line about members that cannot take part.
-	nextLogAt uint64
+	rareLines rareLines
 	out       Output
 	surveys   []*Survey
-	gone      idSet // see Engine.Gone
+	gone      belonging.IDs // see Engine.Gone
 	// tickLength and warnings are Config.Tick and Config.Warnings.
 	tickLength time.Duration
 	warnings   func() []string
@@ -79,7 +79,7 @@ type Config struct {
 	Dialable func(address string) bool
 	// Contact describes the connections to a host. It changes only the texts of errors and log lines,
 	// and may be nil.
-	Contact func(host uint64) Contact
+	Contact func(host uint64) belonging.Contact
 	// Rests is Config.Quiesce. Many is set on a Host, whose engines balance leadership with other hosts.
 	Rests, Many bool
 	// The host has this many Workers. Worker says which of them runs the engine.
@@ -100,7 +100,7 @@ type Config struct {
 // New returns an engine without groups.
 func New(cfg Config) *Engine {
 	e := &Engine{
-		self: cfg.Self.ID, dirID: cfg.Self.DirID, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
+		self: cfg.Self.ID, remote: cfg.Self, rests: cfg.Rests, many: cfg.Many, dialable: cfg.Dialable,
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks, tickLength: cfg.Tick, warnings: cfg.Warnings,
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
@@ -111,6 +111,9 @@ func New(cfg Config) *Engine {
 	e.stalledSnapshots = e.snapshots
 	if e.dialable == nil {
 		e.dialable = func(string) bool { return true }
+	}
+	if e.remotes.contacts == nil {
+		e.remotes.contacts = func(uint64) belonging.Contact { return belonging.Contact{} }
 	}
 	e.greeted(&cfg.Self)
 	return e

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
@@ -54,17 +55,23 @@ type engineMember struct {
 func (*engineMember) ReleaseMemory() {}
 func (*engineMember) DropAbandoned() {}
 
+const testKey = 3
+
+func founded(by map[uint64]string) *belonging.Lineage {
+	return &belonging.Lineage{Founders: by, Cluster: 1, Key: testKey}
+}
+
 // newEngineMember returns a member that takes part in its group.
 func newEngineMember(t *testing.T) *engineMember {
 	both := map[uint64]string{1: "a:1", 2: "a:2"}
-	m := startEngineMember(t, both, both)
+	m := startEngineMember(t, both, founded(both))
 	m.settle()
 	return m
 }
 
 // startEngineMember is like newEngineMember, but the member begins to take part only in the next
-// step. If founders is nil, the member needs an admission.
-func startEngineMember(t *testing.T, members, founders map[uint64]string) *engineMember {
+// step. If recorded is nil, the member needs an admission.
+func startEngineMember(t *testing.T, members map[uint64]string, recorded *belonging.Lineage) *engineMember {
 	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	t.Cleanup(func() { _ = log.Close() })
@@ -74,11 +81,12 @@ func startEngineMember(t *testing.T, members, founders map[uint64]string) *engin
 		Self: 1, Log: log.Group(0), Interval: 1 << 40, Random: rand.New(rand.NewPCG(1, 2)), Runner: m, Logger: logger, CoreLogger: logger,
 	})
 	require.NoError(t, err)
-	m.event(func(e *Engine) {
-		if e.Admit(m.g, Entrance{Members: members, Former: founders}); founders != nil {
-			m.g.belonging.cluster = 1
-		}
-	})
+	if recorded != nil {
+		var b raftlog.Batch
+		require.NoError(t, addRecord(&b, log.Group(0), &belonging.Record{Lineage: *recorded}))
+		require.NoError(t, log.Write(&b))
+	}
+	m.event(func(e *Engine) { e.Admit(m.g, belonging.Entrance{Members: members}) })
 	return m
 }
 
@@ -90,7 +98,7 @@ func (m *engineMember) step() {
 	m.in = Input{}
 	for i, f := range in.Frames {
 		if f.Remote == nil {
-			in.Frames[i] = known(f, m.g.belonging.cluster)
+			in.Frames[i] = known(f, m.g.belonging.Cluster())
 		}
 	}
 	out := m.engine.Step(&in)
@@ -246,7 +254,7 @@ func TestEndIsAnnouncedAfterLastAnswer(t *testing.T) {
 func TestLeaderPreferenceSkipsReplacedMember(t *testing.T) {
 	e := testEngine()
 	e.priorities[2] = 1
-	g := &Group{engine: e, members: &Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}}}
+	g := &Group{engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}}}
 	require.EqualValues(t, 2, g.preferred([]uint64{2}))
 	g.members.Candidates = map[uint64]uint64{4: 2}
 	require.EqualValues(t, 1, g.preferred([]uint64{2}))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/raftlog"
 )
@@ -13,8 +14,8 @@ import (
 var (
 	ErrNoEffect       = errors.New("replica: the command has no effect")
 	ErrUnknownOutcome = errors.New("replica: the outcome of the command is unknown")
-	ErrRemoved        = errors.New("replica: this member was removed from the cluster")
-	ErrIdentity       = errors.New("replica: the cluster knows this member by the data of another directory: if that was only moved, move it back; otherwise replace this member by one with a new id; never use a backup")
+	ErrRemoved        = belonging.ErrRemoved
+	ErrIdentity       = belonging.ErrIdentity
 	ErrFull           = raftlog.ErrFull
 	ErrDeposed        = errors.New("replica: the leadership of this member has ended")
 	ErrDiverged       = comparison.ErrDiverged

@@ -55,7 +55,7 @@ func (e *Engine) hasCompared(id uint64) bool {
 // of its directory. That lasts until it has heard all members in its log, but at most an election timeout.
 func (g *Group) awaitsWitnesses() bool {
 	e, stored := g.engine, g.applying.replayed.last
-	if e.now >= g.belonging.beganAt+ElectionTicks || stored == 0 || e.extents.synced == nil {
+	if e.now >= g.belonging.BeganAt()+ElectionTicks || stored == 0 || e.extents.synced == nil {
 		return false
 	}
 	if len(g.members.Addresses) == 0 || g.applying.index < min(stored, g.rn.BasicStatus().Commit) {

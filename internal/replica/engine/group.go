@@ -9,11 +9,12 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/raftlog"
 )
 
 // ElectionTicks is the shortest election timeout.
-const ElectionTicks = 10
+const ElectionTicks = belonging.ElectionTicks
 
 // Group is this host's member of one Raft group. It has no goroutine of its own: the engine calls
 // its methods.
@@ -27,26 +28,25 @@ type Group struct {
 	rn      *raft.RawNode
 	log     *raftlog.Group
 	runner  Runner
-	members *Membership
+	members *belonging.Membership
 	dirty   bool  // the group is in Engine.dirty
 	err     error // why the group has ended
 
-	leader    leader    // who leads, and who should
-	heard     heard     // when the other members were last heard
-	rest      rest      // whether the group needs ticks
-	writes    writes    // what is on its way to the disk
-	spares    spares    // which followers may delay their syncs
-	notices   notices   // when followers learn of commits
-	calls     calls     // the commands and changes for which callers wait
-	reads     reads     // the reads for which callers wait
-	applying  applying  // what is on its way to the state machine
-	stall     stall     // whose state machines have fallen behind
-	belonging belonging // the cluster of this member, and whom it believes
-	snapshots snapshots // the snapshot files, and their transfers
-	retention retention // how much log is kept
-	restores  restores  // the backup that passes through the log
-	verifying verifying // whether the states of the members are equal
-	split     *split    // nil unless this member has met the other side of a recovery
+	leader    leader          // who leads, and who should
+	heard     heard           // when the other members were last heard
+	rest      rest            // whether the group needs ticks
+	writes    writes          // what is on its way to the disk
+	spares    spares          // which followers may delay their syncs
+	notices   notices         // when followers learn of commits
+	calls     calls           // the commands and changes for which callers wait
+	reads     reads           // the reads for which callers wait
+	applying  applying        // what is on its way to the state machine
+	stall     stall           // whose state machines have fallen behind
+	belonging belonging.State // the cluster of this member, and whom it believes
+	snapshots snapshots       // the snapshot files, and their transfers
+	retention retention       // how much log is kept
+	restores  restores        // the backup that passes through the log
+	verifying verifying       // whether the states of the members are equal
 	counts    Counts
 }
 
@@ -78,7 +78,7 @@ func (g *Group) releaseMemory() {
 	g.calls.releaseMemory()
 	g.applying.releaseMemory()
 	g.stall.releaseMemory(g.engine.now)
-	g.belonging.releaseMemory()
+	g.belonging.ReleaseMemory()
 	g.verifying.releaseMemory()
 }
 
@@ -122,7 +122,7 @@ func (g *Group) begin(c *Call) {
 
 // settle handles all pending Readys and calls. Then it decides when the group needs its next tick.
 func (g *Group) settle() {
-	if g.err != nil || !g.belonging.started || g.engine.losses.of(g) != nil {
+	if g.err != nil || !g.belonging.TakesPart() || g.engine.losses.of(g) != nil {
 		return
 	}
 	if err := g.process(); err != nil {
@@ -144,7 +144,7 @@ func (g *Group) process() error {
 		if why := g.refuseCommands(); why != nil {
 			g.calls.refuseCommands(why)
 		}
-		if !g.isHealing() {
+		if !g.belonging.IsHealing() {
 			g.propose()
 			g.reads.ask(g.rn)
 		}
@@ -197,9 +197,8 @@ func (g *Group) process() error {
 	return nil
 }
 
-func (g *Group) setMembers(m *Membership) {
+func (g *Group) setMembers(m *belonging.Membership) {
 	g.members, g.engine.regrouped = m, true
-	g.belonging.membersChanged(m)
 }
 
 // viewChanged tells the host the new leader or the new members.
@@ -236,10 +235,10 @@ func (g *Group) tick() {
 	// periodic is true once every ElectionTicks ticks.
 	periodic := g.engine.now%ElectionTicks == 0
 	g.dropAbandoned(periodic)
-	if g.belonging.joining != nil && periodic {
-		g.tickJoining()
+	if !g.belonging.TakesPart() {
+		g.belong(belonging.Ticked{})
 	}
-	if g.err != nil || !g.belonging.started {
+	if g.err != nil || !g.belonging.TakesPart() {
 		return
 	}
 	g.beginTick()
@@ -260,18 +259,13 @@ func (g *Group) tick() {
 	g.tickRestores()
 	g.tickVerifying(periodic)
 	if g.isRemoved() {
-		g.leave(periodic)
-	} else if periodic && g.leader.id == raft.None {
-		// This member may have been removed while it was down. The voters that it knows may be gone by
-		// now, and a former learner may be a voter. So it asks all members that it knows.
-		g.askIfRemoved()
-		g.reportMoved()
-	} else if periodic && g.members.NonVoter(g.engine.self) && !g.hears(g.leader.id) {
-		g.askIfRemoved() // wakes a group that rests without this member, as the campaign of a voter does
+		g.calls.refuse(ErrRemoved)
+		g.reads.end(ErrRemoved)
+	}
+	if g.belong(belonging.Ticked{}); g.err != nil {
+		return
 	}
 	if periodic {
-		g.askUnchecked()
-		g.followPeers()
 		g.watchStall()
 	}
 	if periodic && g.leader.isSelf {
@@ -279,10 +273,6 @@ func (g *Group) tick() {
 		g.askCandidates(caughtUp)
 		g.prefer(caughtUp)
 	}
-	if periodic && g.needsID() {
-		g.askForID()
-	}
-	g.tickApplicants()
 	g.tickLeader(periodic)
 	if periodic && g.retention.holds() && g.err == nil {
 		g.compact()

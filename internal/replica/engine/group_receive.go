@@ -8,28 +8,11 @@ import (
 )
 
 func (g *Group) received(f *wire.Frame) {
-	if g.rest.absent.has(f.From) && g.err == nil && !g.ofOtherCluster(f) {
+	if g.rest.absent.Has(f.From) && g.err == nil && !g.belonging.OfOtherCluster(f) {
 		g.wake()
 	}
 	switch {
-	case g.err != nil:
-		return
-	case f.Kind == wire.FrameIntroduction:
-		g.introduced(f)
-		return
-	case g.belonging.joining != nil:
-		g.receivedWhileJoining(f)
-		return
-	case f.Kind == wire.FrameWelcome:
-		g.welcomed(f)
-		return
-	case f.Kind == wire.FrameAddMe:
-		g.askedToAdd(f)
-		return
-	case !g.believes(f):
-		return
-	case f.Kind == wire.FrameRecovered:
-		g.meet(f.From, false)
+	case g.err != nil || !g.believes(f):
 		return
 	case f.Kind == wire.FrameAskStatus:
 		g.askedForStatus(f)
@@ -103,8 +86,6 @@ func (g *Group) handle(f *wire.Frame) {
 		g.toldStalled(f.From)
 	case wire.FrameAwaits:
 		g.askedForNotice(f.From, n[0])
-	case wire.FrameRemoved:
-		g.toldRemoved(f.From, n[0] == byRecovery)
 	}
 }
 

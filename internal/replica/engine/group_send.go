@@ -8,7 +8,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-func (g *Group) target() wire.Target { return wire.Target{Group: g.id, Cluster: g.belonging.cluster} }
+func (g *Group) target() wire.Target { return wire.Target{Group: g.id, Cluster: g.belonging.Cluster()} }
 
 func (g *Group) send(m *raftpb.Message) error {
 	if _, added := g.members.Candidates[m.To]; added && g.engine.dirOf(m.To) == "" {
@@ -64,10 +64,14 @@ func (g *Group) sendData(to uint64, kind wire.Kind, data []byte) {
 }
 
 func (g *Group) sendNumbers(to uint64, kind wire.Kind, n wire.Numbers) {
-	r := wire.Route{Host: to}
-	if kind == wire.FrameFence {
-		r.Lane = wire.LaneBulk // a FrameFence must not overtake the proposals that it checks
-	}
-	buf := g.engine.out.Frames.to(r)
+	buf := g.engine.out.Frames.to(routeOf(to, kind))
 	*buf = wire.AppendNumbers(*buf, g.target(), kind, n)
+}
+
+// routeOf returns the route of a frame that holds no Raft message.
+func routeOf(to uint64, kind wire.Kind) wire.Route {
+	if kind == wire.FrameFence {
+		return wire.Route{Host: to, Lane: wire.LaneBulk} // it must not overtake the proposals that it checks
+	}
+	return wire.Route{Host: to}
 }

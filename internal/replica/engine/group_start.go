@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 )
@@ -44,7 +45,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := &SnapshotInfo{Members: &Membership{}}
+	from := &SnapshotInfo{Members: &belonging.Membership{}}
 	if n := len(cfg.Snapshots); n > 0 {
 		from = cfg.Snapshots[n-1]
 	}
@@ -52,12 +53,12 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	*g = Group{
 		id: cfg.ID, logger: cfg.Logger, log: cfg.Log, runner: cfg.Runner, members: from.Members,
 		calls:     calls{self: cfg.Self, judge: g.judge, first: wire.FirstSeq(cfg.Random.Uint64()), fence: fence{number: cfg.Random.Uint64()}},
-		belonging: belonging{key: newKey(cfg.Random.Uint64())},
 		applying:  applying{index: from.Index, term: from.Term, replayed: replay{last: last}},
 		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 		verifying: verifying{digester: cfg.Digester},
 	}
+	g.belonging.Init((*world)(g), cfg.Random.Uint64())
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
 		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),

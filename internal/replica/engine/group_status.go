@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -50,7 +51,7 @@ func (e *Engine) Status(g *Group) Status {
 	core := g.rn.BasicStatus()
 	s := Status{
 		ID: e.self, Leader: core.Lead, Term: core.Term, Committed: core.Commit, Applied: max(core.Applied, g.applying.applied),
-		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.belonging.cluster.String(), HasPeers: g.belonging.peers != nil,
+		FirstIndex: core.FirstIndex, LastIndex: core.LastIndex, Cluster: g.belonging.Cluster().String(), HasPeers: g.belonging.HasPeers(),
 	}
 	s.LastTerm, _ = g.rn.Term(core.LastIndex)         // 0 if the log has failed, which ends the member
 	if first, err := g.log.FirstIndex(); err == nil { // package raft may not know of the latest compaction yet
@@ -61,18 +62,18 @@ func (e *Engine) Status(g *Group) Status {
 	}
 	progress := map[uint64]raft.PeerStatus{}
 	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
-	s.Members = g.members.Status()
+	s.Members = StatusOf(g.members)
 	for i := range s.Members {
 		m := &s.Members[i]
 		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
 		mark := g.verifying.finding(m.ID).Mark
 		m.Diverged, m.Differs, m.Full = mark == comparison.Diverged, mark == comparison.Differs, g.isFull(m.ID)
 		if m.ID != e.self {
-			contact := e.remotes.contacts.of(m.ID)
+			contact := e.remotes.contacts(m.ID)
 			m.LastError, m.Outdated, m.Silent = contact.Trouble, contact.TooOld, e.silence(m.ID)
 		}
 	}
-	s.Waiting, s.Split, s.Warnings, s.Removed = g.waitsFor(), g.Split(), g.warnings(), g.isRemoved()
+	s.Waiting, s.Split, s.Warnings, s.Removed = g.belonging.WaitsFor(), g.belonging.Split(), g.warnings(), g.isRemoved()
 	if g.restores.running() {
 		s.Restoring = g.restores.work.assembler.Bytes()
 	}
@@ -119,14 +120,17 @@ func (g *Group) Backlog() (b Backlog) {
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.Match < s.Commit {
-			b.Lag = merged(b.Lag, map[uint64]uint64{p.ID: s.Commit - p.Match})
+			if b.Lag == nil {
+				b.Lag = map[uint64]uint64{}
+			}
+			b.Lag[p.ID] = s.Commit - p.Match
 		}
 	})
 	return b
 }
 
-// Status describes the members, by ascending id.
-func (m *Membership) Status() (all []MemberStatus) {
+// StatusOf describes the members, by ascending id.
+func StatusOf(m *belonging.Membership) (all []MemberStatus) {
 	for _, id := range slices.Sorted(maps.Keys(m.Addresses)) {
 		all = append(all, MemberStatus{ID: id, Address: m.Addresses[id], Voter: slices.Contains(m.Conf.GetVoters(), id), NonVoter: m.NonVoter(id)})
 	}
@@ -141,15 +145,15 @@ type Summary struct {
 	Leads             bool
 	Resting, Degraded bool
 	Diverged, Differs bool // these fields of a MemberStatus are set
-	Split             bool // see Group.Split
+	Split             bool // see belonging.State.Split
 	Counts            Counts
 }
 
 // Summary describes the group.
 func (g *Group) Summary() Summary {
 	return Summary{
-		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.cluster, Leads: g.leader.isSelf,
-		Resting: g.rest.resting, Degraded: g.degraded(), Split: g.split != nil && g.Split() != "", Counts: g.counts,
+		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.Cluster(), Leads: g.leader.isSelf,
+		Resting: g.rest.resting, Degraded: g.degraded(), Split: g.belonging.Split() != "", Counts: g.counts,
 		Diverged: g.hasMark(comparison.Diverged), Differs: g.hasMark(comparison.Differs),
 	}
 }
@@ -184,14 +188,14 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	if g.err != nil {
 		return "this member has ended"
 	}
-	if !g.belonging.started {
+	if !g.belonging.TakesPart() {
 		why := "this new member waits for the others"
-		if cause := g.waitsFor(); cause != "" {
+		if cause := g.belonging.WaitsFor(); cause != "" {
 			why += ": " + cause
 		}
 		return why
 	}
-	if why := g.Split(); why != "" && g.leader.id == raft.None {
+	if why := g.belonging.Split(); why != "" && g.leader.id == raft.None {
 		return why
 	}
 	if kind == CallSnapshot { // it needs no other member
@@ -207,10 +211,10 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	}
 	// A follower hears only from the leader. So it cannot know whether the other followers are
 	// running.
-	if silent := g.silent(); len(silent) > 0 && (g.leader.isSelf || g.leader.id == raft.None) {
+	if silent := g.belonging.Silent(); len(silent) > 0 && (g.leader.isSelf || g.leader.id == raft.None) {
 		reasons = append(reasons, fmt.Sprintf("members %v are not heard", silent))
 	}
-	if why := g.moved(); why != "" {
+	if why := g.belonging.Moved(); why != "" {
 		reasons = append(reasons, why)
 	}
 	if g.engine.full != nil {
@@ -221,7 +225,7 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
 	}
-	if g.isHealing() {
+	if g.belonging.IsHealing() {
 		reasons = append(reasons, "this new member answers when it has caught up and has its place")
 	}
 	if why := g.explainRestore(); why != "" {
@@ -235,8 +239,8 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	if len(reasons) == 0 && !g.leader.isSelf {
 		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))
 	}
-	if why := g.lostMajority(); why != "" {
+	if why := g.belonging.LostMajority(); why != "" {
 		return strings.Join(append(reasons, why), ", ")
 	}
-	return strings.Join(append(reasons, g.unreachable()...), ", ")
+	return strings.Join(append(reasons, g.belonging.Unreachable()...), ", ")
 }

@@ -44,7 +44,7 @@ func (h *heard) releaseMemory() { h.ticks = unlessEmpty(h.ticks) }
 func (g *Group) hears(id uint64) bool {
 	if g.rest.resting {
 		n := g.engine.neighbour[id]
-		return n != nil && !n.silent && !g.rest.absent.has(id)
+		return n != nil && !n.silent && !g.rest.absent.Has(id)
 	}
 	limit := uint64(ElectionTicks)
 	if g.engine.rests {
@@ -52,17 +52,4 @@ func (g *Group) hears(id uint64) bool {
 	}
 	at, ever := g.heard.get(id)
 	return ever && g.engine.now < at+limit
-}
-
-// silent returns the members that this one has not heard from for longer than an election takes.
-func (g *Group) silent() (ids []uint64) {
-	for id := range g.members.Addresses {
-		heard, _ := g.heard.get(id)
-		at := max(heard, g.belonging.beganAt)
-		if id != g.engine.self && g.engine.now >= at+2*ElectionTicks {
-			ids = append(ids, id)
-		}
-	}
-	slices.Sort(ids)
-	return ids
 }

@@ -104,7 +104,7 @@ func (g *Group) mayLead(id uint64) bool {
 // isFit reports whether a member is a voter that is not about to be replaced, with room on its disk and a
 // state machine that keeps up.
 func (g *Group) isFit(id uint64) bool {
-	return slices.Contains(g.members.Conf.GetVoters(), id) && !g.members.replaces(id) && !g.isFull(id) && !g.isStalled(id)
+	return slices.Contains(g.members.Conf.GetVoters(), id) && !g.members.Replaces(id) && !g.isFull(id) && !g.isStalled(id)
 }
 
 // prefer hands leadership over if another member should have it.
@@ -132,7 +132,7 @@ func (g *Group) preferred(caughtUp []uint64) uint64 {
 
 // Transfer asks the leader of a group to hand leadership over.
 func (e *Engine) Transfer(g *Group, to uint64) {
-	if g.err != nil || !g.belonging.started || g.leader.isSelf && to != e.self && !g.hears(to) {
+	if g.err != nil || !g.belonging.TakesPart() || g.leader.isSelf && to != e.self && !g.hears(to) {
 		return // a transfer to a silent member would block commands until it times out
 	}
 	g.wakeAll()

@@ -45,7 +45,7 @@ func TestLeaderResignsToBestVoter(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
-			m := startEngineMember(t, members, members)
+			m := startEngineMember(t, members, founded(members))
 			m.settle()
 			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
 			m.settle()

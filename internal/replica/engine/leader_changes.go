@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -90,10 +91,10 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 	if g.applying.index < g.rn.BasicStatus().PendingConfIndex {
 		return tryAgain // g.members may lack a change that a follower has already applied and answered
 	}
-	if !g.belonging.addressCompared && len(g.members.Addresses) == 1 {
+	if g.belonging.Delays(change) {
 		return tryAgain // a new member must not get an address that followAddress is about to correct
 	}
-	details, err := readDetails(change.GetContext())
+	details, err := belonging.ReadDetails(change.GetContext())
 	if err != nil {
 		return refusedIllegal
 	}
@@ -113,7 +114,7 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 			return RefusedSpent
 		case known && adds:
 			return RefusedKnown
-		case adds && g.members.occupied(c.NodeId, &details):
+		case adds && g.members.Occupied(c.NodeId, &details):
 			return refusedAddress
 		case !known && !adds:
 			return RefusedUnknown

@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -14,8 +15,7 @@ import (
 // when package raft has already made the member the leader, but g.leader.isSelf is still false.
 func TestMembershipChangeIsCheckedByNewLeader(t *testing.T) {
 	m := startEngineMember(t, map[uint64]string{1: "a:1"}, nil)
-	change, err := NewChange(raftpb.ConfChangeAddLearnerNode, 1, Candidate(1, "a:1", 0))
-	require.NoError(t, err)
+	change := NewChange(belonging.Change(raftpb.ConfChangeAddLearnerNode, 1, belonging.Candidate(1, "a:1", 0)))
 	var judged []refusal
 	for range 20 {
 		m.write()
@@ -43,20 +43,19 @@ func TestMembershipLeaderRefusesInvalidChanges(t *testing.T) {
 	for name, tt := range map[string]struct {
 		kind    raftpb.ConfChangeType
 		id      uint64
-		details ChangeDetails
+		details belonging.ChangeDetails
 		want    refusal
 	}{
-		"add a member":                   {add, 2, Candidate(2, "a:2", 0), accepted},
-		"add a known one":                {add, 1, Candidate(1, "a:2", 0), RefusedKnown},
-		"add one at the same address":    {add, 2, Candidate(2, "a:1", 0), refusedAddress},
-		"replace one at its address":     {add, 2, Candidate(2, "a:1", 1), accepted},
-		"remove an unknown one":          {raftpb.ConfChangeRemoveNode, 2, ChangeDetails{}, RefusedUnknown},
-		"remove the last voter":          {raftpb.ConfChangeRemoveNode, 1, ChangeDetails{}, refusedLast},
-		"remove the last voter by force": {raftpb.ConfChangeRemoveNode, 1, ChangeDetails{Force: true}, refusedLast},
+		"add a member":                   {add, 2, belonging.Candidate(2, "a:2", 0), accepted},
+		"add a known one":                {add, 1, belonging.Candidate(1, "a:2", 0), RefusedKnown},
+		"add one at the same address":    {add, 2, belonging.Candidate(2, "a:1", 0), refusedAddress},
+		"replace one at its address":     {add, 2, belonging.Candidate(2, "a:1", 1), accepted},
+		"remove an unknown one":          {raftpb.ConfChangeRemoveNode, 2, belonging.ChangeDetails{}, RefusedUnknown},
+		"remove the last voter":          {raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{}, refusedLast},
+		"remove the last voter by force": {raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{Force: true}, refusedLast},
 	} {
 		t.Run(name, func(t *testing.T) {
-			change, err := NewChange(tt.kind, tt.id, tt.details)
-			require.NoError(t, err)
+			change := NewChange(belonging.Change(tt.kind, tt.id, tt.details))
 			assert.Equal(t, tt.want, m.g.judge(change.change))
 		})
 	}
@@ -70,10 +69,8 @@ func TestMembershipLeaderRefusesNothingByOutdatedMembers(t *testing.T) {
 		m.step()
 		m.write()
 	}
-	add, err := NewChange(raftpb.ConfChangeAddLearnerNode, 2, Candidate(2, "a:2", 0))
-	require.NoError(t, err)
-	move, err := NewChange(raftpb.ConfChangeUpdateNode, 2, ChangeDetails{Addresses: map[uint64]string{2: "b:2"}})
-	require.NoError(t, err)
+	add := NewChange(belonging.Change(raftpb.ConfChangeAddLearnerNode, 2, belonging.Candidate(2, "a:2", 0)))
+	move := NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, 2, belonging.ChangeDetails{Addresses: map[uint64]string{2: "b:2"}}))
 	require.Equal(t, RefusedUnknown, m.g.judge(move.change))
 
 	m.event(func(e *Engine) {
@@ -103,7 +100,7 @@ func TestLeaderJudgesForwardedProposals(t *testing.T) {
 		"with a full disk":     {2, command, ErrFull, refusedFull},
 		"an unreadable change": {2, unreadable, nil, refusedIllegal},
 	} {
-		g := &Group{engine: testEngine(), members: &Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}}
+		g := &Group{engine: testEngine(), members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}}
 		g.engine.full = tt.full
 		assert.Equal(t, tt.want, g.judgeForwarded(&raftpb.Message{From: tt.from, Entries: []*raftpb.Entry{tt.entry}}), name)
 	}

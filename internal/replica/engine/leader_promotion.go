@@ -26,12 +26,7 @@ func (g *Group) promote(id uint64) {
 	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) || g.isRestoring() {
 		return
 	}
-	change, err := g.members.completion(id)
-	if err != nil {
-		g.engine.Remove(g, err)
-		return
-	}
-	if refused := g.proposeOwn(change); refused != accepted {
+	if refused := g.proposeOwn(g.members.Completion(id)); refused != accepted {
 		g.logger.Info("a new member has caught up, but its addition cannot end yet", "id", id, "why", refused)
 	}
 }

@@ -30,13 +30,13 @@ const reportTicks = ElectionTicks / 2
 
 // Gone is called when the process of a host seems to have ended. It takes effect after the frames of this step,
 // which may be the last ones from that host.
-func (e *Engine) Gone(host uint64) { e.gone.add(host) }
+func (e *Engine) Gone(host uint64) { e.gone.Add(host) }
 
 // succeedGone begins elections in the groups whose leaders are gone.
 func (e *Engine) succeedGone() {
 	for _, host := range e.gone {
 		for _, g := range e.order {
-			if s := g.rn.BasicStatus(); s.Lead == host && g.belonging.started {
+			if s := g.rn.BasicStatus(); s.Lead == host && g.belonging.TakesPart() {
 				g.loseLeader(host)
 				g.reportOrphaned(host)
 			}

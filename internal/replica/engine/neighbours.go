@@ -217,7 +217,7 @@ func (e *Engine) forgottenBy(host uint64) {
 		return
 	}
 	for _, g := range e.order {
-		follows := g.leader.isSelf && g.members.Addresses[host] != "" && !g.rest.absent.has(host)
+		follows := g.leader.isSelf && g.members.Addresses[host] != "" && !g.rest.absent.Has(host)
 		if g.rest.resting && (follows || g.leader.id == host) {
 			g.wake()
 		}
@@ -235,7 +235,7 @@ func (e *Engine) silence(id uint64) time.Duration {
 // isUp reports whether a host is neither silent nor known to be unreachable. Use it only to inform people.
 func (e *Engine) isUp(id uint64) bool {
 	n := e.neighbour[id]
-	return (n == nil || !n.silent) && e.remotes.contacts.of(id).Trouble == ""
+	return (n == nil || !n.silent) && e.remotes.contacts(id).Trouble == ""
 }
 
 // Neighbours returns, for each host that shares a group with this engine, whether it is up.

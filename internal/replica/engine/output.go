@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftlog"
@@ -166,7 +167,7 @@ type View struct {
 	Lead uint64
 	// Leads is zero unless this member leads.
 	Leads   Leadership
-	Members *Membership
+	Members *belonging.Membership
 }
 
 // Leadership is a period in which this member leads, and the state is not replaced by a backup.

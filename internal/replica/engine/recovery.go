@@ -1,13 +1,14 @@
 package engine
 
 import (
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftpb"
 )
 
 // ExpelOthers returns the changes after which the member with this id is the only one.
-func ExpelOthers(id uint64, members *Membership) (changes []*raftpb.ConfChangeV2, err error) {
+func ExpelOthers(id uint64, members *belonging.Membership) (changes []*raftpb.ConfChangeV2, err error) {
 	add := func(change *raftpb.ConfChangeV2) {
 		if err == nil {
 			members, err = members.Try(change)
@@ -48,13 +49,13 @@ func AddRecovered(b *raftlog.Batch, log *raftlog.Group, self uint64, address str
 		return err
 	}
 	id := wire.ClusterID(max(1, random()))
-	r := &groupRecord{
-		Lineage:  Lineage{Founders: map[uint64]string{self: address, uint64(id): ""}, Cluster: id, Key: newKey(random())},
+	r := &belonging.Record{
+		Lineage:  belonging.Lineage{Founders: map[uint64]string{self: address, uint64(id): ""}, Cluster: id, Key: belonging.NewKey(random())},
 		Expelled: expelled, Recovered: true,
 	}
 	if former != nil {
 		r.Expelled = append(r.Expelled, former.Expelled...) // Recover may be repeated after an error
 		r.Former = former.Cluster
 	}
-	return r.addTo(b, log)
+	return addRecord(b, log, r)
 }

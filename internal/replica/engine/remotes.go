@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -12,25 +13,22 @@ type remotes struct {
 	// dirs returns the durable directory id of a host, or "".
 	dirs func(host uint64) string
 	// contacts describes the connections to a host.
-	contacts contacts
-	// logged is the last reason for waiting that a new member has logged, at the tick loggedAt.
-	logged   string
-	loggedAt uint64
+	contacts func(host uint64) belonging.Contact
 	// features holds the features of this host, and of those whose directory ids are stored.
 	features map[uint64]wire.Features
 	// dialed holds the host that has last answered at the address that a Config or a log names.
 	dialed map[uint64]*wire.Remote
-	claim  *claim // see Engine.claim
+	claim  belonging.Claim
 	// storing are the hosts whose directory ids are being stored. waiting holds the groups that need
 	// them, and the hosts with which each goes on afterwards.
-	storing idSet
-	waiting map[*Group]idSet
+	storing belonging.IDs
+	waiting map[*Group]belonging.IDs
 }
 
 // dirOf returns the durable directory id of a host, or "".
 func (e *Engine) dirOf(id uint64) string {
 	if id == e.self {
-		return e.dirID
+		return e.remote.DirID
 	}
 	return e.remotes.dirs(id)
 }
@@ -49,46 +47,31 @@ func (e *Engine) lacks(id uint64, f wire.Features) bool {
 	return e.hasGreeted(id) && !e.supports(id, f)
 }
 
-// proven reports whether a frame comes from the host that its id stands for: it has the stored
-// directory id, or this host has found it at its address. Hosts of other clusters use the same ids.
-func (e *Engine) proven(f *wire.Frame) bool {
-	there := e.remotes.dialed[f.From]
-	return f.Known || there != nil && there.DirID == f.Remote.DirID
-}
-
-// storeDirs reports whether this host has stored directory ids for all these members of g. If not, it
-// begins to store the given ones. Afterwards g goes on with its admission, or with the host `then`.
-func (e *Engine) storeDirs(g *Group, then uint64, dirs map[uint64]string) (stored bool) {
+// storeDirs begins to store directory ids. Afterwards g gets the event DirsStored.
+func (e *Engine) storeDirs(g *Group, a belonging.StoreDirs) {
 	r, missing := &e.remotes, map[uint64]string{}
-	stored = true
-	for id, dir := range dirs {
-		if e.dirOf(id) != "" {
-			continue
-		}
-		if stored = false; !r.storing.has(id) {
-			r.storing.add(id)
+	for id, dir := range a.Dirs {
+		if !r.storing.Has(id) {
+			r.storing.Add(id)
 			missing[id] = dir
 		}
 	}
 	if len(missing) > 0 {
 		e.out.Effects = append(e.out.Effects, SaveDirs{Dirs: missing})
 	}
-	if !stored {
-		if r.waiting == nil {
-			r.waiting = map[*Group]idSet{}
-		}
-		hosts := r.waiting[g]
-		hosts.add(then)
-		r.waiting[g] = hosts
+	if r.waiting == nil {
+		r.waiting = map[*Group]belonging.IDs{}
 	}
-	return stored
+	hosts := r.waiting[g]
+	hosts.Add(a.For)
+	r.waiting[g] = hosts
 }
 
 // DirsSaved handles the end of an effect saveDirs. After an error, the groups try again when their
 // introductions are repeated.
 func (e *Engine) DirsSaved(dirs map[uint64]string, err error) {
 	for id := range dirs {
-		e.remotes.storing.remove(id)
+		e.remotes.storing.Remove(id)
 	}
 	if len(e.remotes.storing) > 0 {
 		return
@@ -97,23 +80,8 @@ func (e *Engine) DirsSaved(dirs map[uint64]string, err error) {
 	e.remotes.waiting = nil
 	for _, g := range slices.Clone(e.order) {
 		if hosts := waiting[g]; hosts != nil && err == nil {
-			g.resume(hosts)
+			g.belong(belonging.DirsStored{Hosts: hosts})
 			e.touch(g)
-		}
-	}
-}
-
-// resume goes on after directory ids were stored.
-func (g *Group) resume(hosts idSet) {
-	if g.belonging.joining != nil {
-		g.welcomeAll()
-		g.decide()
-		return
-	}
-	for _, id := range hosts {
-		if dir := g.engine.dirOf(id); dir != "" {
-			g.welcome(id, dir) // a new member waits for this
-			g.introduceTo(id)
 		}
 	}
 }
@@ -142,21 +110,34 @@ func (e *Engine) Connected(r *wire.Remote) {
 	if e.dirOf(r.ID) == r.DirID {
 		e.greeted(r)
 	}
-	e.reachable(r.ID)
+	e.tellAll(belonging.Connected{Host: r.ID})
 }
 
 // Dialed is called when this host has connected to another one, at an address from a Config or a log.
 func (e *Engine) Dialed(r *wire.Remote) {
 	e.remotes.dialed[r.ID] = r
-	e.reachable(r.ID)
+	e.tellAll(belonging.Connected{Host: r.ID})
 }
 
-// reachable is called when there is a new connection with a host. That host may have been down and
-// missed introductions, so the members here that need its answer ask it again.
-func (e *Engine) reachable(host uint64) {
-	for _, g := range e.order {
-		if a := g.belonging.joining; a != nil && a.others[host] != "" || g.members.Addresses[host] != "" && g.isUnchecked(host) {
-			g.invite(host)
-		}
-	}
+// Identified handles the end of an effect Identify.
+func (e *Engine) Identified(address string, there belonging.Identity) {
+	e.tellAll(belonging.Identified{Address: address, There: there})
+}
+
+// Mistaken is called when another host expects another directory at the address of this one.
+func (e *Engine) Mistaken(why error) {
+	e.remotes.claim = e.remotes.claim.Repeated(why, e.now)
+	e.tellAll(belonging.Claimed{})
+}
+
+// Refused is called when the host at an address refuses a connection, because it knows this host by
+// another directory.
+func (e *Engine) Refused(by uint64, address string, why error) {
+	e.tellAll(belonging.Rejected{By: by, Address: address, Why: why})
+}
+
+// MetAfterRecovery is called when a connection is refused, because one of the two hosts was recovered without the
+// other. recovered says that it was this one.
+func (e *Engine) MetAfterRecovery(host uint64, recovered bool) {
+	e.tellAll(belonging.Met{Host: host, Recovered: recovered})
 }

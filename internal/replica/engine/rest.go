@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -33,15 +34,15 @@ const (
 
 // rest says whether a group gets ticks, and when it had work.
 type rest struct {
-	resting     bool   // the group is idle, and gets no ticks
-	used        bool   // the group is in Engine.used
-	awakeIndex  int    // the group's index in Engine.awake
-	busyAt      uint64 // the tick at which the group last had something to do
-	wokeAt      uint64 // the tick at which the group last woke from its rest
-	waitsSince  uint64 // the tick since which the group waits for a disk or for other members, or 0
-	raftTick    uint64 // the last tick that package raft has counted
-	oldAcksUpTo uint64 // an acknowledgement up to this index is too old to prove that its sender is alive
-	absent      idSet  // the non-voters without which this leader has let the group rest
+	resting     bool          // the group is idle, and gets no ticks
+	used        bool          // the group is in Engine.used
+	awakeIndex  int           // the group's index in Engine.awake
+	busyAt      uint64        // the tick at which the group last had something to do
+	wokeAt      uint64        // the tick at which the group last woke from its rest
+	waitsSince  uint64        // the tick since which the group waits for a disk or for other members, or 0
+	raftTick    uint64        // the last tick that package raft has counted
+	oldAcksUpTo uint64        // an acknowledgement up to this index is too old to prove that its sender is alive
+	absent      belonging.IDs // the non-voters without which this leader has let the group rest
 }
 
 // silenced handles a host that has fallen silent. The groups that the silent host leads elect other
@@ -78,7 +79,7 @@ func (g *Group) majoritySilent() bool {
 // restIfIdle lets the group rest if this member leads it and no member has anything to do.
 func (g *Group) restIfIdle() {
 	e := g.engine
-	if !e.rests || !g.leader.isSelf || g.err != nil || e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter || !g.idle() || g.needsID() {
+	if !e.rests || !g.leader.isSelf || g.err != nil || e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter || !g.idle() {
 		return
 	}
 	if g.stall.index != 0 {
@@ -89,12 +90,12 @@ func (g *Group) restIfIdle() {
 		return // this leader has stepped down during this step, and g.leader.isSelf is not updated yet
 	}
 	complete, last := true, s.LastIndex
-	var absent idSet
+	var absent belonging.IDs
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		switch {
 		case p.ID == e.self || p.Match == last && g.seemsAlive(p, last) && !g.members.Voteless[p.ID]:
 		case g.isAbsent(p.ID):
-			absent.add(p.ID)
+			absent.Add(p.ID)
 		case !e.watch(p.ID).silent || g.members.Voteless[p.ID]:
 			complete = false
 		}
@@ -108,7 +109,7 @@ func (g *Group) restIfIdle() {
 	}
 	g.rest.oldAcksUpTo, g.rest.absent = last, absent
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID != e.self && !absent.has(p.ID) {
+		if p.ID != e.self && !absent.Has(p.ID) {
 			g.askToRest(p, term, last)
 		}
 	})
@@ -146,10 +147,10 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.waitsForDisk && g.belonging.removedAt == 0 && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
+	return !g.writes.waitsForDisk && !g.belonging.Busy() && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
 		g.restores.work == nil && !g.verifying.busy() &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
-		!g.members.awaitsPromotion() && !g.belonging.peers.hasApplicants() && g.snapshots.fetching == nil && g.snapshots.asked == nil && len(g.snapshots.sending) == 0
+		g.snapshots.fetching == nil && g.snapshots.asked == nil && len(g.snapshots.sending) == 0
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.
@@ -193,7 +194,7 @@ func (e *Engine) releaseMemory() {
 			e.touch(g)
 		}
 		for _, id := range g.rest.absent {
-			g.invite(id)
+			g.belong(belonging.Missed{Host: id})
 		}
 		if working := g.stall.index != 0; working {
 			return false
@@ -217,7 +218,7 @@ func (e *Engine) releaseMemory() {
 // its silence.
 func (g *Group) announceEnd() {
 	e := g.engine
-	if !g.belonging.started || g.isRemoved() || e.load.closing.Load() {
+	if !g.belonging.TakesPart() || g.isRemoved() || e.load.closing.Load() {
 		return
 	}
 	for id := range g.members.Addresses {
@@ -250,7 +251,7 @@ func (g *Group) wake() {
 	g.rest.resting, g.rest.wokeAt = false, g.engine.now
 	g.engine.schedule(g)
 	for _, n := range g.engine.neighbours {
-		if _, member := g.members.Addresses[n.id]; member && !n.silent && !g.rest.absent.has(n.id) && !g.members.Voteless[n.id] {
+		if _, member := g.members.Addresses[n.id]; member && !n.silent && !g.rest.absent.Has(n.id) && !g.members.Voteless[n.id] {
 			g.heard.set(n.id, g.engine.now)
 		}
 	}

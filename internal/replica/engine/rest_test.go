@@ -59,7 +59,7 @@ func TestLeaderThatIsDeposedDoesNotRest(t *testing.T) {
 // leader's first heartbeat arrives in the same step in which the old leader's host becomes silent.
 func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
-	m := startEngineMember(t, members, members)
+	m := startEngineMember(t, members, founded(members))
 	m.settle()
 	m.engine.rests = true
 	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})

@@ -39,7 +39,7 @@ func (g *Group) addPiece(c *Call) {
 
 // CancelRestore lets commands go on at once, after a caller has given up a restore.
 func (e *Engine) CancelRestore(g *Group, id uint64) {
-	if g.err == nil && g.belonging.started {
+	if g.err == nil && g.belonging.TakesPart() {
 		g.sendPiece(wire.Piece{ID: id, Number: wire.CancelPiece}.Encode())
 		e.touch(g)
 	}

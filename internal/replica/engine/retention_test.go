@@ -22,7 +22,7 @@ type retainingLeader struct {
 // newRetainingLeader returns a leader whose followers both have the whole log, up to index 8.
 func newRetainingLeader(t *testing.T) *retainingLeader {
 	all := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
-	m := &retainingLeader{engineMember: startEngineMember(t, all, all), last: 5}
+	m := &retainingLeader{engineMember: startEngineMember(t, all, founded(all)), last: 5}
 	m.settle()
 	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
 	m.settle()

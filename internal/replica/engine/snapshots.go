@@ -6,13 +6,14 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
 // SnapshotInfo describes a snapshot: the state after the entry at Index. It is never changed.
 type SnapshotInfo struct {
 	Index, Term uint64
-	Members     *Membership
+	Members     *belonging.Membership
 	// Size is the size of the file in bytes.
 	Size int64
 	// Stateless: the file holds only the members, because the state machine has the state on disk.

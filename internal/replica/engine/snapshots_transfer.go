@@ -76,7 +76,7 @@ func (g *Group) haveSnapshot(f *wire.Frame) bool {
 	g.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
 	kept := *f
 	g.snapshots.announced, g.snapshots.fetching = &kept, &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
-	g.engine.out.Effects = append(g.engine.out.Effects, FetchSnapshot{Group: g, Cluster: g.belonging.cluster, From: f.From, Info: g.snapshots.fetching})
+	g.engine.out.Effects = append(g.engine.out.Effects, FetchSnapshot{Group: g, Cluster: g.belonging.Cluster(), From: f.From, Info: g.snapshots.fetching})
 	return false
 }
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -15,7 +16,7 @@ type Survey struct {
 	ID       uint64
 	Complete chan struct{}
 	group    *Group
-	awaited  idSet
+	awaited  belonging.IDs
 	answers  map[uint64]Status
 }
 
@@ -35,7 +36,7 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 		}
 		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
 		if e.isUp(id) {
-			s.awaited.add(id)
+			s.awaited.Add(id)
 		}
 	}
 	if len(s.awaited) == 0 {
@@ -75,8 +76,8 @@ func (g *Group) toldStatus(f *wire.Frame) {
 			continue
 		}
 		s.answers[f.From] = answer.Status
-		if s.awaited.has(f.From) {
-			if s.awaited.remove(f.From); len(s.awaited) == 0 {
+		if s.awaited.Has(f.From) {
+			if s.awaited.Remove(f.From); len(s.awaited) == 0 {
 				s.Complete <- struct{}{}
 			}
 		}

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -30,7 +31,7 @@ type verifyWork struct {
 	// marked and markedIn identify the last marker that this leader has appended.
 	marked, markedIn uint64
 	// unvetted are the new members whose promotion waits for a round. vetted are those that have had one.
-	unvetted, vetted idSet
+	unvetted, vetted belonging.IDs
 }
 
 // Digest is the task to hash the state at a marker. The runner then calls Engine.Digested.
@@ -165,8 +166,8 @@ func (e *Engine) verifyInTurn() {
 func (g *Group) vetAndPromote(id uint64, wholeLog bool) {
 	_, candidate := g.members.Candidates[id]
 	if candidate && wholeLog && g.verifying.digester && g.leader.isSelf {
-		if w := g.verifying.getWork(); !w.vetted.has(id) {
-			w.unvetted.add(id)
+		if w := g.verifying.getWork(); !w.vetted.Has(id) {
+			w.unvetted.Add(id)
 			return
 		}
 	}
@@ -208,7 +209,7 @@ func (e *Engine) Digested(g *Group, d *Digest, sum uint64, err error) {
 // toldReport handles a FrameReport or a FrameDigest. It wakes the group only if there is work.
 func (g *Group) toldReport(f *wire.Frame) {
 	report, err := comparison.Decode(f)
-	if err != nil || !g.belonging.started {
+	if err != nil || !g.belonging.TakesPart() {
 		return
 	}
 	w, self := g.verifying.getWork(), g.engine.self

@@ -3,6 +3,7 @@ package host
 import (
 	"context"
 	"log/slog"
+	"math/rand/v2"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,9 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"math/rand/v2"
-
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
@@ -85,7 +85,7 @@ func wakeAGroup(t *testing.T, h *Host) (wake, rest func(*engine.Engine)) {
 		h.mu.Lock()
 		defer h.mu.Unlock()
 		h.groups[0] = m
-		e.Admit(g, engine.Entrance{Members: map[uint64]string{1: "a:1"}, Join: true})
+		e.Admit(g, belonging.Entrance{Members: map[uint64]string{1: "a:1"}, Join: true})
 	}
 	return wake, func(e *engine.Engine) { e.Remove(g, engine.ErrClosed) }
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
@@ -35,7 +36,7 @@ func (h *Host) connect(l net.Listener) {
 			Refused: func(by uint64, address string, why error) {
 				h.event(func(e *engine.Engine) { e.Refused(by, address, why) })
 			},
-			Identified: func(address string, there engine.Identity) {
+			Identified: func(address string, there belonging.Identity) {
 				h.event(func(e *engine.Engine) { e.Identified(address, there) })
 			},
 			MetAfterRecovery: func(id uint64, recovered bool) {
@@ -50,9 +51,9 @@ func (h *Host) connect(l net.Listener) {
 
 // contact describes the connections to another host. For this host, it says where it listens, if that
 // may be why others do not reach it.
-func (h *Host) contact(id uint64) engine.Contact {
+func (h *Host) contact(id uint64) belonging.Contact {
 	if id == h.cfg.ID {
-		return engine.Contact{Trouble: h.listening}
+		return belonging.Contact{Trouble: h.listening}
 	}
 	return h.transport.Contact(id)
 }

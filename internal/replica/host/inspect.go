@@ -60,7 +60,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	files := snapshot.DirAt(me.fs, snapshot.Path(filepath.Dir(me.path), log.ID()), log.ID())
 	members, snapshot, err := lastMembership(files, log)
 	if err == nil {
-		s.Members, s.Snapshot, s.Committed = members.Status(), snapshot, max(s.Committed, snapshot)
+		s.Members, s.Snapshot, s.Committed = engine.StatusOf(members), snapshot, max(s.Committed, snapshot)
 	}
 	return s, err
 }

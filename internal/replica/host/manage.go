@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
 )
@@ -37,7 +38,7 @@ func (m *Member) Replace(ctx context.Context, former, id uint64, address string,
 
 // Remove implements replica.Member.Remove.
 func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
-	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, engine.ChangeDetails{}, force)
+	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, belonging.ChangeDetails{}, force)
 	if id == m.host.cfg.ID && errors.Is(err, engine.ErrRemoved) {
 		return nil // ErrRemoved means that this member is removed, as requested
 	}
@@ -50,7 +51,7 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 	if err != nil {
 		return err
 	}
-	details := engine.ChangeDetails{Addresses: map[uint64]string{id: address}}
+	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}}
 	return m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false)
 }
 
@@ -127,7 +128,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			current = true
 			continue
 		case known && !v.Members.Adding(id) && v.Members.Addresses[former] != "":
-			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, engine.ChangeDetails{}, how.Force)
+			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, belonging.ChangeDetails{}, how.Force)
 		case known && !v.Members.Adding(id):
 			return nil
 		}
@@ -165,7 +166,7 @@ func (m *Member) beginAdding(ctx context.Context, id uint64, address string, for
 // catch up. If it finds no reason, it returns "".
 func (m *Member) obstacle(id uint64) string {
 	if m.isForeignCandidate(id) {
-		return ", because it has begun a cluster of its own, or belongs to another one: " + engine.ForeignAdvice
+		return ", because it has begun a cluster of its own, or belongs to another one: " + belonging.ForeignAdvice
 	}
 	if trouble := m.host.contact(id).Trouble; trouble != "" {
 		return fmt.Sprintf(", because it cannot be reached (%s)", trouble)
@@ -178,7 +179,7 @@ func (m *Member) obstacle(id uint64) string {
 func (m *Member) unheard(id uint64) string {
 	self := m.host.cfg.ID
 	if v, _ := m.now(); v.Members.Addresses[self] != m.host.cfg.Members[self] && m.host.cfg.isDialable(m.host.cfg.Members[self]) && !m.host.many {
-		return ", maybe because " + engine.MovedAdvice(v.Members.Addresses[self], m.host.cfg.Members[self])
+		return ", maybe because " + belonging.MovedAdvice(v.Members.Addresses[self], m.host.cfg.Members[self])
 	}
 	if m.host.identity.DirOf(id) != "" {
 		return ""
@@ -204,12 +205,9 @@ func (m *Member) usable(id uint64, address string) (string, error) {
 }
 
 // change proposes a change of one member, and waits until it is applied.
-func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details engine.ChangeDetails, force bool) error {
+func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details belonging.ChangeDetails, force bool) error {
 	details.Force = force
-	c, err := engine.NewChange(kind, id, details)
-	if err != nil {
-		return engine.NoEffect(err)
-	}
+	c := engine.NewChange(belonging.Change(kind, id, details))
 	if err := m.Do(ctx, c); err != nil {
 		return err
 	}

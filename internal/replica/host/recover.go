@@ -11,6 +11,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
@@ -152,12 +153,12 @@ const readPiece = 8 << 20
 
 // lastMembership returns the members after the last entry of the log, even if it is not committed.
 // It also returns the index of the newest snapshot, or 0.
-func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *engine.Membership, snapshot uint64, _ error) {
+func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membership, snapshot uint64, _ error) {
 	usable, err := files.Usable(slog.New(slog.DiscardHandler), log)
 	if err != nil {
 		return nil, 0, err
 	}
-	members := &engine.Membership{}
+	members := &belonging.Membership{}
 	if len(usable) > 0 {
 		newest := usable[len(usable)-1]
 		members, snapshot = newest.Members, newest.Index

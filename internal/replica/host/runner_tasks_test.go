@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -174,7 +175,7 @@ func TestSnapshotFailureStopsNothing(t *testing.T) {
 	} {
 		files := testFiles(t)
 		r := connected(typed(&snapshottingSum{snapshot: snapshot}), files)
-		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &engine.Membership{}}})
+		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}}})
 		r.wait()
 		assert.NoError(t, r.err, name)
 		assert.Equal(t, 1, r.events, name)
@@ -257,7 +258,7 @@ func TestSnapshotThatIgnoresItsInterruptionGetsNoFile(t *testing.T) {
 		r := connected(typed(&snapshottingSum{snapshot: func() (func(io.Writer) error, error) {
 			return func(w io.Writer) error { <-proceed; _, _ = w.Write([]byte("state")); return nil }, nil
 		}}), files)
-		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &engine.Membership{}}})
+		r.perform(engine.Task{Save: &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}}})
 		require.True(t, r.Submit(engine.Task{Restore: saveAt(t, files, 9, false)}))
 		close(proceed)
 		r.Run()

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
@@ -54,7 +55,7 @@ func testFiles(t *testing.T) *snapshot.Dir {
 // saveAt writes a snapshot whose state is a sum.
 func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *engine.SnapshotInfo {
 	write, _ := (&sum{}).Snapshot()
-	info, err := files.Save(&engine.SnapshotInfo{Index: index, Term: 1, Members: &engine.Membership{}, Stateless: stateless}, write)
+	info, err := files.Save(&engine.SnapshotInfo{Index: index, Term: 1, Members: &belonging.Membership{}, Stateless: stateless}, write)
 	require.NoError(t, err)
 	return info
 }
@@ -133,7 +134,7 @@ func TestReadAfterFailedCommit(t *testing.T) {
 // is not compacted, and the member goes on.
 func TestSnapshotSyncPanicStopsNothing(t *testing.T) {
 	files := testFiles(t)
-	info := &engine.SnapshotInfo{Index: 3, Members: &engine.Membership{}, Stateless: true}
+	info := &engine.SnapshotInfo{Index: 3, Members: &belonging.Membership{}, Stateless: true}
 	r, events := perform(t, typed(&unsyncedSum{}), files, engine.Task{Save: info})
 	require.NoError(t, r.err)
 	require.Equal(t, 1, events, "the engine learns of it")

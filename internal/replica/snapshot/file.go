@@ -12,6 +12,7 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
 )
@@ -57,7 +58,7 @@ func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
 	if err := proto.Unmarshal(h.Configuration, conf); err != nil {
 		return nil, fmt.Errorf("%w: its configuration: %w", engine.ErrSnapshotDamaged, err)
 	}
-	members := &engine.Membership{Conf: conf, Addresses: h.Addresses, Removed: h.Removed, Candidates: h.Candidates, Voteless: h.Voteless}
+	members := &belonging.Membership{Conf: conf, Addresses: h.Addresses, Removed: h.Removed, Candidates: h.Candidates, Voteless: h.Voteless}
 	return &engine.SnapshotInfo{Index: h.Index, Term: h.Term, Members: members, Size: size, Stateless: h.Stateless}, nil
 }
 

@@ -11,13 +11,14 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
-var testMembers = &engine.Membership{
+var testMembers = &belonging.Membership{
 	Conf:      &raftpb.ConfState{Voters: []uint64{1, 2}},
 	Addresses: map[uint64]string{1: "127.0.0.1:1", 2: "127.0.0.1:2"},
 	Removed:   map[uint64]string{3: "127.0.0.1:3"},

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -198,23 +198,23 @@ func (c *contact) failed(why cause) {
 	}
 }
 
-func (c *contact) describe() engine.Contact {
+func (c *contact) describe() belonging.Contact {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	o := &c.outage
 	switch {
 	case c.answer != nil:
-		return engine.Contact{KnownAs: c.answer.KnownAs}
+		return belonging.Contact{KnownAs: c.answer.KnownAs}
 	case len(o.causes) == 1:
-		return engine.Contact{Trouble: o.causes[0].String(), TooOld: errors.Is(o.causes[0].err, wire.ErrTooOld)}
+		return belonging.Contact{Trouble: o.causes[0].String(), TooOld: errors.Is(o.causes[0].err, wire.ErrTooOld)}
 	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
-		return engine.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
+		return belonging.Contact{Trouble: cause{err: errSlow, remedy: remedySilent}.String()}
 	}
 	var all []string
 	for _, why := range o.causes {
 		all = append(all, fmt.Sprintf("at %s: %v", why.address, why))
 	}
-	return engine.Contact{Trouble: strings.Join(all, "; ")}
+	return belonging.Contact{Trouble: strings.Join(all, "; ")}
 }
 
 // compareAddress warns if the connection leads to an address that only the other host has named.

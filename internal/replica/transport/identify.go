@@ -4,7 +4,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -36,9 +36,9 @@ func (t *Transport) takeQuestion(address string) bool {
 	return true
 }
 
-func (t *Transport) identify(address string) engine.Identity {
-	failure := func(err error, remedy string) engine.Identity {
-		return engine.Identity{Trouble: cause{err: err, remedy: remedy}.String()}
+func (t *Transport) identify(address string) belonging.Identity {
+	failure := func(err error, remedy string) belonging.Identity {
+		return belonging.Identity{Trouble: cause{err: err, remedy: remedy}.String()}
 	}
 	if !t.cfg.Usable(address) {
 		return failure(fmt.Errorf("this member may not connect to %q", address), "check that address, and set TLS or Plaintext on all members")
@@ -64,5 +64,5 @@ func (t *Transport) identify(address string) engine.Identity {
 	case answer.ID == 0:
 		return failure(wire.ErrNoGreeting, remedyOfGreeting(wire.ErrNoGreeting))
 	}
-	return engine.Identity{ID: answer.ID, Address: answer.Address}
+	return belonging.Identity{ID: answer.ID, Address: answer.Address}
 }

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/notify"
-	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -46,7 +46,7 @@ type Events struct {
 	// Dialed: this host has connected to another one, at an address from a Config or a log.
 	Dialed func(*wire.Remote)
 	// Identified gets the results of Transport.Identify.
-	Identified func(address string, there engine.Identity)
+	Identified func(address string, there belonging.Identity)
 	// Refused: the host at an address knows this one by another directory.
 	Refused func(by uint64, address string, why error)
 	// Mistaken: a host that has connected expects another directory at this address.
@@ -114,11 +114,11 @@ func (t *Transport) Run() {
 }
 
 // Contact describes the connections to a host.
-func (t *Transport) Contact(id uint64) engine.Contact {
+func (t *Transport) Contact(id uint64) belonging.Contact {
 	if c := t.contact(id); c != nil {
 		return c.describe()
 	}
-	return engine.Contact{}
+	return belonging.Contact{}
 }
 
 // Verify is called when directory ids were stored. It ends connections that lead to other directories,

@@ -1,4 +1,4 @@
-package engine
+package belonging
 
 import (
 	"cmp"
@@ -32,9 +32,9 @@ type admission struct {
 	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
 	key uint64
 	// overdue is set once the others have had time to answer.
-	overdue  bool
-	contacts contacts
-	roster   *roster // set with Config.Peers, and fills members (admission_peers.go)
+	overdue bool
+	contact func(host uint64) Contact
+	roster  *roster // set with Config.Peers, and fills members (roster.go)
 }
 
 // answer is a welcome, its sender, and the tick of its arrival.
@@ -56,6 +56,26 @@ type verdict struct {
 	why           string // what this member waits for
 }
 
+// phase returns the phase of a member that is not admitted yet.
+func (v *verdict) phase(self uint64) Phase {
+	switch {
+	case v.proposal != 0:
+		return Founding
+	case v.members[self] != "":
+		return Joining
+	}
+	return Asking
+}
+
+// describe completes the welcome of a new member.
+func (a *admission) describe(w *welcome) {
+	newest := a.newest()
+	w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil && (a.roster == nil || a.roster.listsSelf())
+	if newest != nil && newest.Members[a.self] != "" {
+		w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
+	}
+}
+
 func (a *admission) evaluate() verdict {
 	newest := a.newest()
 	if newest == nil {
@@ -70,7 +90,7 @@ func (a *admission) evaluate() verdict {
 // names this member.
 func (a *admission) newest() (best *answer) {
 	names := func(w *answer) uint64 { return oneIf(w.Members[a.self] != "") }
-	for _, id := range slices.Sorted(maps.Keys(a.answers)) {
+	for _, id := range ids(a.answers) {
 		if w := a.answers[id]; w.Begun && (best == nil || cmp.Or(cmp.Compare(names(w), names(best)), cmp.Compare(w.Applied, best.Applied)) > 0) {
 			best = w
 		}
@@ -90,7 +110,7 @@ func (a *admission) found() verdict {
 		return verdict{why: a.notAdded()}
 	}
 	dirs := map[uint64]string{a.self: a.dirID}
-	for _, id := range slices.Sorted(maps.Keys(a.members)) {
+	for _, id := range ids(a.members) {
 		switch w := a.answers[id]; {
 		case w == nil:
 		case w.Join && a.running != nil:
@@ -112,8 +132,6 @@ func (a *admission) found() verdict {
 	return a.propose(dirs)
 }
 
-const sameMembersAdvice = "Give all founders the same Members, letter for letter. To listen at another address, such as 0.0.0.0, set Listen"
-
 // propose admits this founder if all others propose the same id and key.
 func (a *admission) propose(dirs map[uint64]string) verdict {
 	v := verdict{proposal: foundedID(a.group, a.members, dirs), key: a.key}
@@ -122,7 +140,7 @@ func (a *admission) propose(dirs map[uint64]string) verdict {
 			v.key = max(v.key, w.Key)
 		}
 	}
-	for _, id := range slices.Sorted(maps.Keys(dirs)) {
+	for _, id := range ids(dirs) {
 		if w := a.answers[id]; w != nil && !w.Join && (w.Cluster != v.proposal || w.Key != v.key) {
 			v.why = fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)
 			return v
@@ -200,15 +218,6 @@ func (a *admission) enterAsFounder(w *answer) verdict {
 		return verdict{why: fmt.Sprintf("member %d does not know the directories of all founders", w.from.ID)}
 	}
 	return verdict{refusedBy: w.from.ID}
-}
-
-func (a *admission) notAdded() string {
-	return "this member has not been added to the cluster yet: call Add on one of its members, with the address " + a.members[a.self]
-}
-
-func began(founders map[uint64]string) string {
-	ids := slices.DeleteFunc(slices.Sorted(maps.Keys(founders)), func(id uint64) bool { return founders[id] == "" }) // omit the dummy founder that Recover adds
-	return fmt.Sprintf("The cluster began with members %v", ids)
 }
 
 // follow makes this member ask the given members of a running cluster, beside those in its Config.

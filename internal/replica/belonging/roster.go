@@ -1,22 +1,14 @@
-package engine
+package belonging
 
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 )
 
 // With Config.Peers, a new member knows addresses, but no ids. It asks the host at each address for its
 // id, and uses the results as others use Config.Members. The rules of admission.go then apply unchanged.
-
-// Identity is the result of an effect Identify.
-type Identity struct {
-	ID      uint64 // 0 if no host has named its id
-	Address string // the address in the Config of that host
-	Trouble string // why ID is 0
-}
 
 // roster is what a new member has found at the addresses in Config.Peers.
 type roster struct {
@@ -26,7 +18,7 @@ type roster struct {
 	found map[string]Identity
 	// former are the hosts whose addresses others have taken. This member may have proposed a cluster with
 	// their successors, so it never founds one with them.
-	former idSet
+	former IDs
 }
 
 func (r *roster) listsSelf() bool { return slices.Contains(r.peers, r.own) }
@@ -42,7 +34,7 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 		return false
 	}
 	if before.ID != 0 {
-		r.former.add(before.ID)
+		r.former.Add(before.ID)
 		delete(a.answers, before.ID)
 	}
 	a.members = map[uint64]string{}
@@ -60,8 +52,6 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 	return true
 }
 
-const samePeersAdvice = "Give all members the same Peers, and write each Address as it stands there. To listen at another address, such as 0.0.0.0, set Listen"
-
 // incomplete returns why the hosts that were found cannot be the founders, or "".
 func (a *admission) incomplete() string {
 	r := a.roster
@@ -77,7 +67,7 @@ func (a *admission) incomplete() string {
 			missing = append(missing, fmt.Sprintf("%s (%s)", address, there.Trouble))
 		case there.Address != address:
 			return fmt.Sprintf("the member at %s has the Address %s. %s", address, there.Address, samePeersAdvice)
-		case r.former.has(there.ID):
+		case r.former.Has(there.ID):
 			return fmt.Sprintf("the member at %s has had another directory for a while: restart this member", address)
 		case w != nil && len(w.Peers) == 0:
 			return fmt.Sprintf("the member at %s has ID and Members in its Config: give all founders Address and Peers, or none", address)
@@ -100,7 +90,7 @@ func (a *admission) incomplete() string {
 
 // leader returns the answer of a leader, or nil. Of several, it returns the one with the highest term.
 func (a *admission) leader() (best *answer) {
-	for _, id := range slices.Sorted(maps.Keys(a.answers)) {
+	for _, id := range ids(a.answers) {
 		if w := a.answers[id]; w.Leads && (best == nil || w.Term > best.Term) {
 			best = w
 		}
@@ -113,57 +103,7 @@ func (a *admission) turnsTo(w *answer) bool {
 	return a.roster != nil && w == a.leader() && len(w.Peers) > 0 && w.Cluster != 0 && a.newest().Members[a.self] == ""
 }
 
-// notAccepted says why the running cluster that w describes has not added this member.
-func (a *admission) notAccepted(w *answer) string {
-	lead, why := a.leader(), "a cluster runs, and has not added this member yet"
-	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
-	if former := membersAt(w.Members, a.roster.own); len(former) > 0 {
-		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
-	}
-	switch {
-	case lead == nil && w.Cluster == 0, lead != nil && lead.Cluster == 0:
-		return fmt.Sprintf("%s, because it has no id before all its members have run together: start or upgrade them, or %s", why, byHand)
-	case lead == nil:
-		return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
-	case len(lead.Peers) == 0:
-		return fmt.Sprintf("%s, because its leader has no Peers in its Config: %s", why, byHand)
-	case lead.Obstacle != "":
-		return why + ": " + lead.Obstacle
-	}
-	return why
-}
-
-// recoverAdvice says what to do about a majority that may be lost.
-const recoverAdvice = "Nothing changes until a majority is back. If their disks are lost for good, stop the members that have data, and call Recover " +
-	"on the one with the newest log. That loses the commands that only the others had stored, even if they were answered"
-
-// noMajority describes the voters that do not answer, if the others are no majority. Otherwise it returns "".
-func (a *admission) noMajority(w *answer) string {
-	if a.roster == nil || !a.overdue {
-		return ""
-	}
-	voters := slices.Compact(slices.Sorted(slices.Values(w.Voters)))
-	var missing []string
-	for _, id := range voters {
-		if other := a.answers[id]; other != nil && other.Begun && other.same(w.Lineage) {
-			continue
-		}
-		address := w.Members[id]
-		text := fmt.Sprintf("member %d at %s", id, address)
-		if there := a.roster.found[address].ID; address == a.roster.own || there != 0 && there != id {
-			text += " (another directory is there now)"
-		} else if trouble := a.contacts.of(id).Trouble; trouble != "" {
-			text += " (" + trouble + ")"
-		}
-		missing = append(missing, text)
-	}
-	if len(missing) == 0 || 2*len(missing) < len(voters) {
-		return ""
-	}
-	return fmt.Sprintf("it has no majority, because %d of its %d voters do not answer: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
-}
-
 // membersAt returns the ids of the members with this address, in ascending order.
 func membersAt(members map[uint64]string, address string) []uint64 {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(id uint64) bool { return members[id] != address })
+	return slices.DeleteFunc(ids(members), func(id uint64) bool { return members[id] != address })
 }

@@ -1,4 +1,4 @@
-package engine
+package belonging
 
 import (
 	"encoding/json"
@@ -26,32 +26,32 @@ type Membership struct {
 	Voteless   map[uint64]bool
 }
 
-func (m *Membership) equal(other *Membership) bool {
+// Equal reports whether both describe the same members.
+func (m *Membership) Equal(other *Membership) bool {
 	return maps.Equal(m.Addresses, other.Addresses) && maps.Equal(m.Removed, other.Removed) &&
 		maps.Equal(m.Candidates, other.Candidates) && maps.Equal(m.Voteless, other.Voteless) && proto.Equal(m.Conf, other.Conf)
 }
 
-// memberships caches recent membership values, so that groups with equal members can share one.
-type memberships struct {
-	newest [16]*Membership
-	next   int
-}
-
-// share returns a cached membership that is equal to m. If there is none, it caches and returns m.
-func (s *memberships) share(m *Membership) *Membership {
-	for _, known := range s.newest {
-		if known != nil && known.equal(m) {
-			return known
-		}
-	}
-	s.newest[s.next] = m
-	s.next = (s.next + 1) % len(s.newest)
-	return m
-}
-
-// isVoter reports whether a member votes, in either half of a joint configuration.
-func (m *Membership) isVoter(id uint64) bool {
+// IsVoter reports whether a member votes, in either half of a joint configuration.
+func (m *Membership) IsVoter(id uint64) bool {
 	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
+}
+
+func (m *Membership) isCandidate(id uint64) bool {
+	_, is := m.Candidates[id]
+	return is
+}
+
+// isSpent reports whether an id is that of a former member.
+func (m *Membership) isSpent(id uint64) bool {
+	_, is := m.Removed[id]
+	return is
+}
+
+// knows reports whether an id is that of a member or of a former one.
+func (m *Membership) knows(id uint64) bool {
+	_, present := m.Addresses[id]
+	return present || m.isSpent(id)
 }
 
 // Adding reports whether a member is still being added: it is a candidate,
@@ -77,12 +77,12 @@ type ChangeDetails struct {
 	CaughtUp  uint64            `json:",omitempty"`
 	// Force: the leader accepts the change even if the cluster may lose its majority.
 	Force bool `json:",omitempty"`
-	// Named gives an id to a cluster that has none (belonging_cluster.go).
+	// Named gives an id to a cluster that has none (naming.go).
 	Named *Lineage `json:",omitempty"`
 }
 
-// occupied reports whether the new member has the address of a member that it does not replace.
-func (m *Membership) occupied(id uint64, details *ChangeDetails) bool {
+// Occupied reports whether the new member has the address of a member that it does not replace.
+func (m *Membership) Occupied(id uint64, details *ChangeDetails) bool {
 	for other, address := range m.Addresses {
 		if address == details.Addresses[id] && other != details.Candidates[id] && other != details.NonVoters[id] {
 			return true
@@ -91,18 +91,17 @@ func (m *Membership) occupied(id uint64, details *ChangeDetails) bool {
 	return false
 }
 
-// context returns the Context field of a ConfChangeV2: room for the tag, then the encoded details.
-func (d *ChangeDetails) context() ([]byte, error) {
-	data, err := json.Marshal(d)
-	if err != nil {
-		return nil, fmt.Errorf("replica: encoding a change of the members: %w", err)
-	}
-	return append(make([]byte, wire.TagSize), data...), nil
+// Context returns the Context field of a ConfChangeV2: room for the tag, then the encoded details.
+func (d ChangeDetails) Context() []byte { return append(make([]byte, wire.TagSize), encode(d)...) }
+
+// Change returns a change of one member.
+func Change(kind raftpb.ConfChangeType, id uint64, details ChangeDetails) *raftpb.ConfChangeV2 {
+	return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: kind, NodeId: id}}, Context: details.Context()}
 }
 
-// readDetails decodes the details in the context of a change. If there are none, the result is
+// ReadDetails decodes the details in the context of a change. If there are none, the result is
 // empty.
-func readDetails(context []byte) (d ChangeDetails, err error) {
+func ReadDetails(context []byte) (d ChangeDetails, err error) {
 	if len(context) <= wire.TagSize {
 		return d, nil
 	}
@@ -112,10 +111,10 @@ func readDetails(context []byte) (d ChangeDetails, err error) {
 	return d, nil
 }
 
-// after returns the membership that results from a change. conf is the new configuration, which
+// After returns the membership that results from a change. conf is the new configuration, which
 // package raft has computed from the same change.
-func (m *Membership) after(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) (*Membership, error) {
-	details, err := readDetails(change.GetContext())
+func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) (*Membership, error) {
+	details, err := ReadDetails(change.GetContext())
 	if err != nil {
 		return nil, err
 	}
@@ -143,8 +142,8 @@ func merged[V any](a, b map[uint64]V) map[uint64]V {
 	return m
 }
 
-// replaces reports whether a candidate is about to replace the member with this id.
-func (m *Membership) replaces(id uint64) bool {
+// Replaces reports whether a candidate is about to replace the member with this id.
+func (m *Membership) Replaces(id uint64) bool {
 	for _, former := range m.Candidates {
 		if former == id {
 			return true
@@ -175,5 +174,5 @@ func (m *Membership) Try(change *raftpb.ConfChangeV2) (*Membership, error) {
 	if conf, err = conf.Next(change); err != nil {
 		return nil, err
 	}
-	return m.after(change, conf.ConfState())
+	return m.After(change, conf.ConfState())
 }

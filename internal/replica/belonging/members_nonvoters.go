@@ -1,4 +1,4 @@
-package engine
+package belonging
 
 import (
 	"cmp"
@@ -64,21 +64,18 @@ func (m *Membership) candidatesAfter(details *ChangeDetails, learners []uint64) 
 	return candidates, voteless
 }
 
-// completion returns the change that ends the addition of a candidate, and removes the member that it replaces.
-func (m *Membership) completion(id uint64) (*raftpb.ConfChangeV2, error) {
+// Completion returns the change that ends the addition of a candidate, and removes the member that it replaces.
+func (m *Membership) Completion(id uint64) *raftpb.ConfChangeV2 {
 	var removal []*raftpb.ConfChangeSingle
 	if former := m.Candidates[id]; m.Addresses[former] != "" { // the member to replace may be gone already
 		removal = append(removal, &raftpb.ConfChangeSingle{Type: raftpb.ConfChangeRemoveNode, NodeId: former})
 	}
 	if !m.Voteless[id] {
-		return &raftpb.ConfChangeV2{Changes: append([]*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode, NodeId: id}}, removal...)}, nil
+		return &raftpb.ConfChangeV2{Changes: append([]*raftpb.ConfChangeSingle{{Type: raftpb.ConfChangeAddNode, NodeId: id}}, removal...)}
 	}
-	c, err := NewChange(raftpb.ConfChangeUpdateNode, id, ChangeDetails{CaughtUp: id})
-	if err != nil {
-		return nil, err
-	}
+	c := Change(raftpb.ConfChangeUpdateNode, id, ChangeDetails{CaughtUp: id})
 	if removal != nil && !slices.Equal(m.Conf.GetVoters(), []uint64{m.Candidates[id]}) { // it may have become the last voter
-		c.change.Changes = removal
+		c.Changes = removal
 	}
-	return c.change, nil
+	return c
 }

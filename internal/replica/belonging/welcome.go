@@ -1,8 +1,9 @@
-package engine
+package belonging
 
 import (
 	"encoding/json"
 	"fmt"
+	"log/slog"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -38,82 +39,82 @@ type welcome struct {
 }
 
 // introduceTo sends an introduction with this host's directory id. The answer repeats that id.
-func (g *Group) introduceTo(id uint64) {
-	g.sendData(id, wire.FrameIntroduction, []byte(g.engine.dirID))
+func (s *State) introduceTo(id uint64) {
+	s.do(Send{To: id, Cluster: s.cluster, Kind: wire.FrameIntroduction, Data: []byte(s.world.Self().DirID)})
 }
 
 // askBack sends an introduction in reaction to a frame, but only once a tick. Otherwise two members
 // that cannot agree would ask each other as fast as the network allows.
-func (g *Group) askBack(id uint64) {
-	d, now := g.doubts(), g.engine.now
+func (s *State) askBack(id uint64) {
+	d, now := s.doubts(), s.world.Now()
 	if d.askedAt != now {
 		d.asked, d.askedAt = nil, now
 	}
-	if id != g.engine.self && !d.asked.has(id) {
-		d.asked.add(id)
-		g.introduceTo(id)
+	if id != s.self() && !d.asked.Has(id) {
+		d.asked.Add(id)
+		s.introduceTo(id)
 	}
 }
 
-// introduced answers the introduction of another host.
-func (g *Group) introduced(f *wire.Frame) {
-	if g.tellRemoved(f) && g.doubts().expelled.has(f.From) {
+// introduced answers the introduction of another host, on a member that takes part.
+func (s *State) introduced(f *wire.Frame) {
+	told := s.tellRemoved(f)
+	if told && s.recovery.hasExpelled(f.From) {
 		return
 	}
-	g.welcome(f.From, string(f.Data))
-	g.noteSupplanted(f)
-	if g.belonging.joining != nil {
-		g.receivedWhileJoining(f)
-	} else if !f.Known && g.members.Addresses[f.From] != "" {
-		g.askBack(f.From)
+	s.welcome(f.From, string(f.Data))
+	s.noteSupplanted(f)
+	if !f.Known && s.world.Members().Addresses[f.From] != "" {
+		s.askBack(f.From)
 	}
 }
 
 // welcome describes this member to a host. dirID is the directory id of that host.
-func (g *Group) welcome(to uint64, dirID string) {
-	w := welcome{Lineage: Lineage{Founders: g.belonging.configured, Cluster: g.belonging.cluster}, DirID: dirID}
-	if g.belonging.cluster != 0 {
-		w.Key = g.belonging.key
+func (s *State) welcome(to uint64, dirID string) {
+	w, m := welcome{Lineage: Lineage{Founders: s.configured, Cluster: s.cluster}, DirID: dirID}, s.world.Members()
+	if s.cluster != 0 {
+		w.Key = s.key
 	}
-	if a := g.belonging.joining; a != nil {
-		newest := a.newest()
-		w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil && (a.roster == nil || a.roster.listsSelf())
-		if newest != nil && newest.Members[a.self] != "" {
-			w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
-		}
-	} else if record := g.record(); record != nil { // the others rely on Begun, so the record must be durable
-		conf := g.members.Conf
-		w.Begun, w.Founders, w.Members, w.Leads = true, record.Founders, g.members.Addresses, g.leader.isSelf
-		w.Voters, w.Applied, w.Term = slices.Concat(conf.GetVoters(), conf.GetVotersOutgoing()), g.applying.index, g.applying.term
+	if s.admission != nil {
+		s.admission.describe(&w)
+	} else if record := s.world.Record(); record != nil { // the others rely on Begun, so the record must be durable
+		p := s.world.Progress()
+		w.Begun, w.Founders, w.Members, w.Leads = true, record.Founders, m.Addresses, s.world.Leader().IsSelf
+		w.Voters, w.Applied, w.Term = slices.Concat(m.Conf.GetVoters(), m.Conf.GetVotersOutgoing()), p.Applied, p.AppliedTerm
 	}
-	g.belonging.peers.describe(&w, to)
+	s.peers.describe(&w, to)
 	named := merged(w.Founders, w.Members)
-	if _, spent := g.members.Removed[to]; spent || named[to] == "" {
+	if m.isSpent(to) || named[to] == "" {
 		w.Key = 0
 	}
 	w.Dirs = map[uint64]string{}
 	for id := range named {
-		if dir := g.engine.dirOf(id); dir != "" {
+		if dir := s.world.DirOf(id); dir != "" {
 			w.Dirs[id] = dir
 		}
 	}
-	data, err := json.Marshal(w)
-	if err != nil {
-		panic(fmt.Sprintf("replica: encoding %v: %v", w, err))
-	}
-	g.sendData(to, wire.FrameWelcome, data)
+	s.do(Send{To: to, Cluster: s.cluster, Kind: wire.FrameWelcome, Data: encode(w)})
 }
 
 // readWelcome decodes a welcome. It returns nil for one that was meant for another directory: for
 // a former one of this host, or for a host of another cluster with the same id.
-func (g *Group) readWelcome(f *wire.Frame) *welcome {
+func (s *State) readWelcome(f *wire.Frame) *welcome {
 	w := &welcome{}
 	if err := json.Unmarshal(f.Data, w); err != nil {
-		g.logger.Debug("the answer to an introduction is malformed", "from", f.From, "err", err)
+		s.log(slog.LevelDebug, "the answer to an introduction is malformed", "from", f.From, "err", err)
 		return nil
 	}
-	if w.DirID != g.engine.dirID {
+	if w.DirID != s.world.Self().DirID {
 		return nil
 	}
 	return w
+}
+
+// encode returns the JSON of a value that holds only numbers and texts.
+func encode(v any) []byte {
+	data, err := json.Marshal(v)
+	if err != nil {
+		panic(fmt.Sprintf("replica: encoding %v: %v", v, err))
+	}
+	return data
 }

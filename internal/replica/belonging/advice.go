@@ -1,0 +1,250 @@
+package belonging
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+	"strings"
+)
+
+// This file has the texts for operators. It decides nothing.
+
+const (
+	// ForeignAdvice says what to do about a member that is being added, but belongs to another cluster.
+	ForeignAdvice = "Remove it, and add one with a new id, a new directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
+
+	sameMembersAdvice = "Give all founders the same Members, letter for letter. To listen at another address, such as 0.0.0.0, set Listen"
+	samePeersAdvice   = "Give all members the same Peers, and write each Address as it stands there. To listen at another address, such as 0.0.0.0, set Listen"
+	recoverAdvice     = "Nothing changes until a majority is back. If their disks are lost for good, stop the members that have data, and call Recover " +
+		"on the one with the newest log. That loses the commands that only the others had stored, even if they were answered"
+	splitAdvice = "Each side may have answered commands that the other lacks. Decide which side goes on, stop all members of the other, " +
+		"and keep their directories. Take a Backup of each side that answers"
+)
+
+// WaitsFor returns what keeps a new member from taking part, or "".
+func (s *State) WaitsFor() string {
+	a := s.admission
+	switch {
+	case a == nil:
+		return ""
+	case a.roster != nil:
+		return a.evaluate().why
+	case !a.overdue && len(a.answers) == 0:
+		return strings.Join(s.troubles(ids(a.others)), ", ")
+	}
+	why := a.evaluate().why
+	if c := s.world.Claim(); c.stands(s.world.Now()) && a.newest() == nil {
+		why = fmt.Sprintf("%v: if this member has lost its disk, replace it, and start no other founders. Otherwise: %s", c.why, why)
+	}
+	return why
+}
+
+// Unreachable describes the members that this one needs, but cannot reach. A follower needs only its leader.
+func (s *State) Unreachable() []string {
+	lead := s.world.Leader()
+	needed := []uint64{lead.ID}
+	if lead.IsSelf || lead.ID == 0 {
+		needed = ids(s.world.Members().Addresses)
+	}
+	if len(needed) == 0 { // the first entries are not applied yet
+		needed = ids(s.configured)
+	}
+	return s.troubles(needed)
+}
+
+// troubles describes each of these members that cannot be reached.
+func (s *State) troubles(members []uint64) (all []string) {
+	for _, id := range members {
+		if trouble := s.world.Contact(id).Trouble; id != s.self() && trouble != "" {
+			all = append(all, fmt.Sprintf("member %d cannot be reached (%s)", id, trouble))
+		}
+	}
+	return all
+}
+
+// Silent returns the members that this one has not heard from for longer than an election takes.
+func (s *State) Silent() []uint64 {
+	return slices.DeleteFunc(ids(s.world.Members().Addresses), func(id uint64) bool {
+		heard, _ := s.world.LastHeard(id)
+		return id == s.self() || s.world.Now() < max(heard, s.beganAt)+2*ElectionTicks
+	})
+}
+
+// Split describes the two clusters if this member has just met the other side of a recovery. Otherwise it returns "".
+func (s *State) Split() string {
+	switch others := s.otherSide(); {
+	case len(others) == 0:
+		return ""
+	case s.recovery.own:
+		return fmt.Sprintf("two clusters exist: this member was recovered, but members %v of its former cluster run. %s", others, splitAdvice)
+	default:
+		return fmt.Sprintf("two clusters exist: member %d was recovered, and goes on without this one. %s", others[0], splitAdvice)
+	}
+}
+
+// reportForeign logs now and then that a host belongs to another cluster.
+func (s *State) reportForeign(id uint64, details ...any) {
+	text := "ignoring a member of another cluster: stop it, or give that cluster other addresses"
+	if s.world.Members().isCandidate(id) {
+		text = "a member that is being added belongs to another cluster, or has begun one of its own: " + ForeignAdvice
+	}
+	s.do(Log{Level: slog.LevelError, Text: text, Args: append([]any{"id", id}, details...), Rare: true})
+}
+
+// MovedAdvice says what to do if the log and the Config name different addresses for this member.
+func MovedAdvice(logged, configured string) string {
+	return fmt.Sprintf("the cluster knows this member at %s, and its Members name %s: if it has moved, call Move", logged, configured)
+}
+
+// Moved returns advice if the cluster knows this member by another address than the one in its Config, and
+// otherwise "". The advice may be wrong, because one address can be written in several ways.
+func (s *State) Moved() string {
+	here, known := s.configured[s.self()], s.world.Members().Addresses[s.self()]
+	if s.world.Leader().ID != 0 || known == "" || here == known {
+		return ""
+	}
+	// A new address explains only the silence of members that accept the connections of this one.
+	if !slices.ContainsFunc(s.Silent(), func(id uint64) bool { return s.world.Contact(id).Trouble == "" }) {
+		return ""
+	}
+	return fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member", known, here)
+}
+
+// movedTicks is how long a member has no leader before it logs that it may have moved.
+const movedTicks = 10 * ElectionTicks
+
+func (s *State) reportMoved() {
+	if s.world.Now() < s.world.Leader().Since+movedTicks {
+		return
+	}
+	if why := s.Moved(); why != "" {
+		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true})
+	}
+}
+
+// compareMembers logs once if the Config of this leader names members that the cluster never had.
+func (s *State) compareMembers() {
+	if s.membersCompared || !s.leadsWithAllMembers() {
+		return
+	}
+	s.membersCompared = true
+	m, strangers := s.world.Members(), maps.Clone(s.configured)
+	maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return m.knows(id) })
+	if len(strangers) > 0 {
+		s.log(slog.LevelWarn, "Members in the Config names members that the cluster does not have. This has no effect, because the log counts: "+
+			"add them with Add, or move the directories of all members aside to begin a new cluster",
+			"unknown", ids(strangers), "members", ids(m.Addresses))
+	}
+}
+
+// LostMajority returns advice if so many voters seem to have lost their disks that the others are no
+// majority. Otherwise it returns "".
+func (s *State) LostMajority() string {
+	p, voters := s.peers, s.world.Members().Conf.GetVoters()
+	if p == nil || s.world.Leader().ID != 0 {
+		return ""
+	}
+	lost := slices.DeleteFunc(slices.Clone(voters), func(id uint64) bool {
+		at, claimed := p.supplanted[id]
+		return !claimed || s.world.Now() >= at+answerTicks
+	})
+	if len(lost) == 0 || 2*len(lost) < len(voters) {
+		return ""
+	}
+	return fmt.Sprintf("the cluster has no majority, because new members wait at the addresses of %d of its %d voters. %s", len(lost), len(voters), recoverAdvice)
+}
+
+func (a *admission) notAdded() string {
+	return "this member has not been added to the cluster yet: call Add on one of its members, with the address " + a.members[a.self]
+}
+
+func began(founders map[uint64]string) string {
+	named := slices.DeleteFunc(ids(founders), func(id uint64) bool { return founders[id] == "" }) // omit the dummy founder that Recover adds
+	return fmt.Sprintf("The cluster began with members %v", named)
+}
+
+// unanswered names the given members that have not answered, and why. It returns "" if all have.
+func (a *admission) unanswered(members map[uint64]string) string {
+	var missing []string
+	own, unexplained, rightly := a.members[a.self], 0, 0
+	for _, id := range ids(members) {
+		if id == a.self || a.answers[id] != nil {
+			continue
+		}
+		text, c := fmt.Sprintf("member %d at %s", id, members[id]), a.contact(id)
+		switch {
+		case c.Trouble != "":
+			text += " (" + c.Trouble + ")"
+		case c.KnownAs == own:
+			rightly++
+		case c.KnownAs != "":
+			text += fmt.Sprintf(" (it knows this member at %s, not at %s: check Members on both)", c.KnownAs, own)
+			fallthrough
+		default:
+			unexplained++
+		}
+		missing = append(missing, text)
+	}
+	if len(missing) == 0 {
+		return ""
+	}
+	why := "no answer from " + strings.Join(missing, ", ")
+	if listens := a.contact(a.self).Trouble; listens != "" && rightly > 0 {
+		own += " (" + listens + ")"
+	}
+	switch {
+	case rightly > 0:
+		why += fmt.Sprintf(". This member reaches them. If they run this group, they do not reach it at %s: check that address, Listen, and firewalls. Their logs name the cause", own)
+	case unexplained > 0 && len(a.answers) == 0:
+		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", own)
+	}
+	return why
+}
+
+// notAccepted says why the running cluster that w describes has not added this member with Peers.
+func (a *admission) notAccepted(w *answer) string {
+	lead, why := a.leader(), "a cluster runs, and has not added this member yet"
+	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
+	if former := membersAt(w.Members, a.roster.own); len(former) > 0 {
+		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
+	}
+	switch {
+	case lead == nil && w.Cluster == 0, lead != nil && lead.Cluster == 0:
+		return fmt.Sprintf("%s, because it has no id before all its members have run together: start or upgrade them, or %s", why, byHand)
+	case lead == nil:
+		return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
+	case len(lead.Peers) == 0:
+		return fmt.Sprintf("%s, because its leader has no Peers in its Config: %s", why, byHand)
+	case lead.Obstacle != "":
+		return why + ": " + lead.Obstacle
+	}
+	return why
+}
+
+// noMajority describes the voters that do not answer, if the others are no majority. Otherwise it returns "".
+func (a *admission) noMajority(w *answer) string {
+	if a.roster == nil || !a.overdue {
+		return ""
+	}
+	voters := slices.Compact(slices.Sorted(slices.Values(w.Voters)))
+	var missing []string
+	for _, id := range voters {
+		if other := a.answers[id]; other != nil && other.Begun && other.same(w.Lineage) {
+			continue
+		}
+		address := w.Members[id]
+		text := fmt.Sprintf("member %d at %s", id, address)
+		if there := a.roster.found[address].ID; address == a.roster.own || there != 0 && there != id {
+			text += " (another directory is there now)"
+		} else if trouble := a.contact(id).Trouble; trouble != "" {
+			text += " (" + trouble + ")"
+		}
+		missing = append(missing, text)
+	}
+	if len(missing) == 0 || 2*len(missing) < len(voters) {
+		return ""
+	}
+	return fmt.Sprintf("it has no majority, because %d of its %d voters do not answer: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
+}

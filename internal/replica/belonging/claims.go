@@ -1,0 +1,73 @@
+package belonging
+
+import "fmt"
+
+// Rule 5: a member that has no other one to ask believes a host that knows it by another directory.
+
+// A Claim is the statement of another host that it expects another directory at this address. Either
+// this host has lost its disk, or the other one is left over from a former cluster. The zero value is no claim.
+type Claim struct {
+	why error
+	// first and last are the ticks since which and until which the claim was repeated.
+	first, last uint64
+}
+
+const (
+	// A claim is forgotten if it is not repeated for claimTicks ticks.
+	claimTicks = 20 * ElectionTicks
+	// A member that knows no other one, and waits to be added, ends after claims for graceTicks ticks.
+	graceTicks = 6 * ElectionTicks
+)
+
+func (c Claim) stands(now uint64) bool { return c.why != nil && now < c.last+claimTicks }
+
+// Repeated returns the claim after a host has made it at this tick.
+func (c Claim) Repeated(why error, now uint64) Claim {
+	if !c.stands(now) {
+		c.first = now
+	}
+	c.why, c.last = why, now
+	return c
+}
+
+// claimed handles a claim. Any host can make one, so it ends only a member that has founded its cluster alone.
+func (s *State) claimed() {
+	if s.foundedAlone {
+		s.disown(s.world.Claim().why)
+	}
+}
+
+func (s *State) claimedWithoutLog() {
+	a, c := s.admission, s.world.Claim()
+	if a.roster == nil && len(a.others) == 0 && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
+		s.end(fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, and start this one again", ErrIdentity, c.why))
+	}
+}
+
+// disown ends a member that has founded its cluster alone, because another cluster knows it by
+// another directory. The member has probably lost its disk, so the refusal is stored.
+func (s *State) disown(why error) {
+	r := &Record{Lineage: Lineage{Founders: s.configured, Cluster: s.cluster}, Refused: why.Error()}
+	s.do(Store{Record: r})
+	s.end(r.refusal())
+}
+
+func (r *Record) refusal() error {
+	return fmt.Errorf("%w: it has founded a cluster alone, but %s. If that member is left over from another cluster, stop it. "+
+		"Then move this directory aside, or call Recover on it to keep its commands", ErrIdentity, r.Refused)
+}
+
+// rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.
+func (s *State) rejectedWithoutLog(e Rejected) {
+	if s.admission.needs(e.By, e.Address) {
+		s.end(fmt.Errorf("%w: %w", ErrIdentity, e.Why))
+	}
+}
+
+// rejectedByCandidate notes that a member that is being added belongs to another cluster.
+func (s *State) rejectedByCandidate(e Rejected) {
+	if m := s.world.Members(); m.isCandidate(e.By) && m.Addresses[e.By] == e.Address {
+		s.doubts().foreign.Add(e.By)
+		s.reportForeign(e.By, "err", e.Why)
+	}
+}

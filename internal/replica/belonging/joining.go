@@ -1,0 +1,222 @@
+package belonging
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"maps"
+	"slices"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// This file leads a member from the phase New to Member. admission.go has the decisions.
+
+// answerTicks is how long the answer of a host counts, unless it is repeated.
+const answerTicks = 3 * ElectionTicks
+
+func (s *State) start(how Entrance) {
+	s.configured, s.membersCompared = how.Members, how.OfHost
+	alone := len(how.Members) == 1 && !how.Join
+	var r *roster
+	if len(how.Peers) > 0 {
+		r = &roster{own: how.Members[s.self()], peers: how.Peers, found: map[string]Identity{}}
+		s.peers = &peers{list: how.Peers, applicants: map[string]*applicant{}, supplanted: map[uint64]uint64{}}
+		s.membersCompared, alone = true, alone && len(r.peers) == 1 && r.listsSelf()
+	}
+	switch record := s.world.Record(); {
+	case record != nil && record.Refused != "":
+		s.end(record.refusal())
+	case record != nil:
+		s.recovery = recoveryIn(record, s.self())
+		s.begin(record.Lineage)
+	case how.Former != nil:
+		s.takePart(Lineage{Founders: how.Former})
+	case alone && s.world.Claim().stands(s.world.Now()):
+		s.disown(s.world.Claim().why)
+	default:
+		s.phase, s.foundedAlone = Asking, alone
+		s.admission = &admission{
+			self: s.self(), group: s.world.Group(), dirID: s.world.Self().DirID, contact: s.world.Contact,
+			members: how.Members, join: how.Join, key: s.key, answers: map[uint64]*answer{}, roster: r,
+		}
+		s.identifyPeers()
+		s.admission.follow(nil)
+		s.introduceAgain()
+	}
+}
+
+// takePart starts this member, and stores a Record so that a restart needs no new admission.
+func (s *State) takePart(l Lineage) {
+	s.do(Store{Record: &Record{Lineage: l}})
+	s.begin(l)
+}
+
+func (s *State) begin(l Lineage) {
+	s.phase, s.admission, s.beganAt = Member, nil, s.world.Now()
+	s.cluster, s.key = l.Cluster, cmp.Or(l.Key, s.key)
+	if s.world.Members().isSpent(s.self()) {
+		s.phase = Leaving
+	}
+	s.do(Begin{Founders: l.Founders})
+}
+
+func (s *State) tickWithoutLog() {
+	if !s.isPeriodic() {
+		return
+	}
+	s.admission.overdue = true
+	if why := s.WaitsFor(); why != "" && s.world.Now() >= s.world.Leader().Since+2*ElectionTicks {
+		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true, Reason: why})
+	}
+	s.identifyPeers()
+	s.introduceAgain()
+}
+
+// introduceAgain repeats the introduction of a new member, because messages may be lost, and the
+// other members may change. It forgets answers that were not repeated.
+func (s *State) introduceAgain() {
+	a, now := s.admission, s.world.Now()
+	maps.DeleteFunc(a.answers, func(_ uint64, w *answer) bool { return now >= w.at+answerTicks })
+	if s.decide(); s.admission == nil {
+		return
+	}
+	s.do(Reach{Addresses: a.others})
+	for _, id := range ids(a.others) {
+		s.introduceTo(id)
+	}
+}
+
+// askAgain is called when there is a new connection with a host, which may have missed the introduction.
+func (s *State) askAgain(host uint64) {
+	if s.admission.others[host] != "" {
+		s.introduceTo(host)
+	}
+}
+
+// decide acts on the answers so far.
+func (s *State) decide() {
+	a := s.admission
+	v := a.evaluate()
+	if v.refusedBy != 0 {
+		s.end(fmt.Errorf("%w: member %d counts on its votes", ErrIdentity, v.refusedBy))
+		return
+	}
+	s.phase = v.phase(a.self)
+	if v.proposal != a.proposal || v.key > a.key {
+		a.proposal, a.key = v.proposal, max(a.key, v.key)
+		s.welcomeAll()
+	}
+	if len(v.members) > 0 {
+		s.askMembers(v.members)
+	}
+	stored := s.storeDirs(0, v.dirs)
+	if !stored || v.admitted == nil {
+		return
+	}
+	if len(v.members) > 0 {
+		s.doubts().named = ids(v.members)
+	}
+	s.takePart(*v.admitted)
+}
+
+// askMembers asks the members of a running cluster from now on.
+func (s *State) askMembers(members map[uint64]string) {
+	a := s.admission
+	asked := a.others
+	if a.follow(members); maps.Equal(asked, a.others) {
+		return
+	}
+	s.do(Reach{Addresses: a.others})
+	for _, id := range ids(a.others) {
+		if asked[id] == "" {
+			s.introduceTo(id)
+		}
+	}
+}
+
+// welcomeAll tells the other new members that the answer of this one has changed.
+func (s *State) welcomeAll() {
+	for _, id := range ids(s.admission.answers) {
+		if w := s.admission.answers[id]; !w.Begun {
+			s.welcome(id, w.from.DirID)
+		}
+	}
+}
+
+func (s *State) receivedWithoutLog(f *wire.Frame) {
+	a := s.admission
+	if f.Kind == wire.FrameIntroduction {
+		s.welcome(f.From, string(f.Data))
+		s.identifySender(f)
+	}
+	switch {
+	case f.Kind == wire.FrameRemoved && a.others[f.From] != "" && s.isProven(f):
+		s.end(ErrRemoved)
+	case f.Kind == wire.FrameWelcome:
+		s.answered(f)
+	case a.answers[f.From] == nil || f.Cluster != 0:
+		s.askBack(f.From) // the sender may have missed the introduction, or has news
+	}
+}
+
+// answered handles a welcome for a member without a log.
+func (s *State) answered(f *wire.Frame) {
+	a, w := s.admission, s.readWelcome(f)
+	asked := a.others[f.From] != ""
+	if w == nil || asked && !s.isProven(f) || !asked && !a.welcomes(w) {
+		return
+	}
+	if w.Begun && a.members[f.From] == "" && a.running != nil && !a.running.same(w.Lineage) {
+		return // the running cluster has added a member of another one
+	}
+	if w.Begun {
+		a.running = &Lineage{Founders: w.Founders, Cluster: w.Cluster}
+	}
+	a.answers[f.From] = &answer{welcome: *w, from: f.Remote, at: s.world.Now()}
+	if s.decide(); s.admission != nil && a.turnsTo(a.answers[f.From]) {
+		s.do(Send{To: f.From, Cluster: w.Cluster, Kind: wire.FrameAddMe})
+	}
+}
+
+// identifyPeers is repeated while a new member waits, because a peer may lose its disk meanwhile.
+func (s *State) identifyPeers() {
+	if s.peers == nil {
+		return
+	}
+	for _, address := range s.peers.list {
+		if address != s.configured[s.self()] {
+			s.do(Identify{Address: address})
+		}
+	}
+}
+
+// identifySender spares a new member the wait for the next round when a peer has started.
+func (s *State) identifySender(f *wire.Frame) {
+	r, address := s.admission.roster, f.Remote.Address
+	if r != nil && address != r.own && slices.Contains(r.peers, address) && r.found[address].ID != f.From {
+		s.do(Identify{Address: address})
+	}
+}
+
+// foundPeer notes who has answered at an address in Peers.
+func (s *State) foundPeer(address string, there Identity) {
+	a := s.admission
+	if a.roster == nil {
+		return
+	}
+	if changed := a.identified(address, there); changed {
+		s.configured = a.members
+		s.introduceAgain()
+	}
+}
+
+// IsHealing reports whether this member with Config.Peers is still being added. Its calls wait meanwhile: no call of
+// Add tells the operator when it counts, and an answer would suggest that the next member may be taken down.
+func (s *State) IsHealing() bool {
+	if s.peers == nil || s.world.Leader().IsSelf {
+		return false
+	}
+	m := s.world.Members()
+	return m.Adding(s.self()) || m.Addresses[s.self()] == ""
+}

@@ -1,0 +1,65 @@
+package belonging
+
+import (
+	"crypto/sha256"
+	"encoding/binary"
+	"fmt"
+	"maps"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Rule 2: two clusters may have the same member ids, addresses, terms and indexes, and Raft would splice
+// their logs. So each cluster, and each group of a Host, has an id that no other has.
+
+// newClusterID returns an id that depends on all its parts.
+func newClusterID(parts ...any) wire.ClusterID {
+	sum := sha256.Sum256(fmt.Appendln(nil, parts...))
+	return max(1, wire.ClusterID(binary.LittleEndian.Uint64(sum[:])))
+}
+
+// foundedID returns the id of the group that these founders begin, or 0 if dirs lacks the directory
+// id of one of them.
+func foundedID(group uint64, founders, dirs map[uint64]string) wire.ClusterID {
+	parts := []any{"founded", group}
+	for _, id := range ids(founders) {
+		if dirs[id] == "" {
+			return 0
+		}
+		parts = append(parts, id, dirs[id])
+	}
+	return newClusterID(parts...)
+}
+
+// Lineage identifies a cluster.
+type Lineage struct {
+	Founders map[uint64]string
+	Cluster  wire.ClusterID `json:",omitempty"`
+	// Key comes with the id. Any host may learn the id, but only members get the key. So it proves that
+	// a host is a member, even to one that has missed all changes since.
+	Key uint64 `json:",omitempty"`
+}
+
+// NewKey makes a key from a random number.
+func NewKey(random uint64) uint64 { return max(1, random) }
+
+// same reports whether both describe one cluster. Without an id, only the founders can tell.
+func (l Lineage) same(other Lineage) bool {
+	if l.Cluster != 0 && other.Cluster != 0 {
+		return l.Cluster == other.Cluster
+	}
+	return maps.Equal(l.Founders, other.Founders)
+}
+
+// Record is stored in the log when a member begins to take part in its group.
+type Record struct {
+	Lineage
+	// Expelled are the members that Recover has removed. Their logs may contradict this log.
+	Expelled []uint64 `json:",omitempty"`
+	// Recovered: Recover was called on this member's directory.
+	Recovered bool `json:",omitempty"`
+	// Former is the id of the cluster from before that recovery, or 0.
+	Former wire.ClusterID `json:",omitempty"`
+	// Refused says why this member must not run again: see State.disown.
+	Refused string `json:",omitempty"`
+}

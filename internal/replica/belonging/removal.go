@@ -1,0 +1,98 @@
+package belonging
+
+import (
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// lingerTicks is how long a removed member still votes after another member has confirmed its
+// removal. Some voters may not know yet that the removal is committed, and may still need the
+// removed member's vote (docs/configuration-changes.md, "When a removed member may be stopped").
+const lingerTicks = 3 * ElectionTicks
+
+// byRecovery is the number in a FrameRemoved for a member that Recover has removed.
+const byRecovery = 1
+
+// errExpelled ends such a member.
+var errExpelled = fmt.Errorf("%w by a recovery on another host. Keep its data: they may hold answered commands that the recovered group lacks", ErrRemoved)
+
+// removal is the confirmation that this member was removed.
+type removal struct {
+	at  uint64 // its tick
+	err error  // the member ends with this error
+}
+
+// tellRemoved answers a frame of a removed member, and reports whether it has done so.
+//
+// Only a voter may tell a member of its removal, because that news makes the member stop. A learner may know
+// of the removal before the voters do, and until the voters know of it, they may need the removed member's vote.
+func (s *State) tellRemoved(f *wire.Frame) (told bool) {
+	switch m := s.world.Members(); {
+	case f.Kind == wire.FrameRemoved:
+		return false
+	case s.recovery.hasExpelled(f.From) && f.Known:
+		s.do(Send{To: f.From, Cluster: f.Cluster, Kind: wire.FrameRemoved, Numbers: wire.Numbers{byRecovery}}) // it still has the former id
+	case m.isSpent(f.From) && slices.Contains(m.Conf.GetVoters(), s.self()) && !s.OfOtherCluster(f):
+		s.send(f.From, wire.FrameRemoved, wire.Numbers{})
+	default:
+		return false
+	}
+	return true
+}
+
+// toldRemoved handles a FrameRemoved. A voter need not be checked, because it sends no welcome after a recovery.
+func (s *State) toldRemoved(f *wire.Frame) {
+	switch {
+	case !s.isProven(f) || !s.world.Members().IsVoter(f.From) && !(s.isOurs(f.From, f.Cluster) && s.isMember(f.From)):
+		s.askBack(f.From)
+	case f.Numbers[0] == byRecovery:
+		s.leave(f.From, errExpelled)
+	default:
+		s.leave(f.From, ErrRemoved)
+	}
+}
+
+// leave is called when another member confirms the removal of this one.
+func (s *State) leave(by uint64, err error) {
+	if s.removal == nil {
+		s.log(slog.LevelWarn, "this member was removed from the cluster", "by", by)
+		s.phase, s.removal = Leaving, &removal{at: s.world.Now(), err: err}
+	}
+	s.do(Wake{})
+}
+
+// tickRemoval lets a removed member ask the others to confirm that. It ends lingerTicks after the first confirmation.
+func (s *State) tickRemoval() {
+	switch {
+	case s.removal != nil && s.world.Now() > s.removal.at+lingerTicks:
+		s.end(s.removal.err)
+	case s.phase == Leaving && s.removal == nil && s.isPeriodic():
+		s.askIfRemoved()
+	}
+}
+
+// tickLeaderless is called every ElectionTicks ticks. A member without a leader may have been removed while it was down.
+func (s *State) tickLeaderless() {
+	switch lead := s.world.Leader().ID; {
+	case s.phase != Member:
+	case lead == 0:
+		s.askIfRemoved()
+		s.reportMoved()
+	case s.world.Members().NonVoter(s.self()) && !s.world.Hears(lead):
+		s.askIfRemoved() // wakes a group that rests without this member, as the campaign of a voter does
+	}
+}
+
+// askIfRemoved sends the others an empty FrameFence, only to provoke an answer: a voter answers any frame of a
+// removed member with a FrameRemoved. The voters that this member knows may be gone by now, and a former learner
+// may be a voter. So it asks all members that it knows.
+func (s *State) askIfRemoved() {
+	for _, id := range ids(s.world.Members().Addresses) {
+		if id != s.self() {
+			s.send(id, wire.FrameFence, wire.Numbers{})
+		}
+	}
+}

@@ -1,0 +1,75 @@
+package belonging
+
+import (
+	"log/slog"
+	"slices"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Recover makes a second cluster if the former members come back. Each side may then answer commands that the other
+// lacks, and only a person can decide which history to keep. So both sides go on, and say so for as long as they meet.
+
+// recovery is what a member knows of a recovery, on either side.
+type recovery struct {
+	// own: this member is the recovered one. It had this address then, and its cluster had the id former.
+	own      bool
+	address  string
+	former   wire.ClusterID
+	expelled IDs // the members that Recover has removed
+	// met holds the tick of the last contact with each host of the other side.
+	met map[uint64]uint64
+}
+
+// recoveryIn returns the recovery that a record describes, or nil.
+func recoveryIn(r *Record, self uint64) *recovery {
+	if !r.Recovered && len(r.Expelled) == 0 {
+		return nil
+	}
+	found := &recovery{own: true, former: r.Former, expelled: r.Expelled}
+	if r.Recovered {
+		found.address = r.Founders[self]
+	}
+	return found
+}
+
+func (r *recovery) hasExpelled(id uint64) bool { return r != nil && r.expelled.Has(id) }
+
+// otherSide returns the hosts of the other side that this member has just met, by ascending id. A refused host
+// dials again within a second, at whatever Config.Tick.
+func (s *State) otherSide() []uint64 {
+	if s.recovery == nil {
+		return nil
+	}
+	now, lasts := s.world.Now(), 4*ElectionTicks+s.world.Ticks(2)
+	return slices.DeleteFunc(ids(s.recovery.met), func(id uint64) bool { return now > s.recovery.met[id]+lasts })
+}
+
+// met notes a contact with a host of the other side. recovered says that this member is the recovered one.
+func (s *State) met(host uint64, recovered bool) {
+	if !recovered && !s.isMember(host) {
+		return
+	}
+	if s.recovery == nil {
+		s.recovery = &recovery{}
+	}
+	r, known := s.recovery, len(s.otherSide()) > 0
+	if !known {
+		r.met, r.own = map[uint64]uint64{}, recovered
+	}
+	r.met[host] = s.world.Now()
+	if !known {
+		s.log(slog.LevelError, "this member has met another cluster with the same origin", "why", s.Split())
+	}
+}
+
+// tellRecovered answers a frame of the former cluster, and reports whether it has done so. Its sender has joined
+// too late for the recovered log to name it.
+func (s *State) tellRecovered(f *wire.Frame) (told bool) {
+	if s.recovery == nil || f.Cluster == 0 || f.Cluster != s.recovery.former || f.Kind == wire.FrameRecovered {
+		return false
+	}
+	s.met(f.From, true)
+	s.do(Send{To: f.From, Cluster: f.Cluster, Kind: wire.FrameRecovered})
+	return true
+}
