@@ -102,7 +102,10 @@ func (h *Host) connect(id uint64, address string, claimed bool) *link {
 	if to == nil {
 		return nil
 	}
-	g := h.greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames})
+	g := h.greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Dialed: address})
+	if h.version == Earlier || to.version == Earlier {
+		g.Dialed = ""
+	}
 	answer := to.accept(g)
 	if answer.OtherDir {
 		h.event(func(e *engine.Engine) { e.Refused(id, address, errors.New(answer.Refused)) })

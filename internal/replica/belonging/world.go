@@ -76,6 +76,10 @@ type Entrance struct {
 	Join    bool
 	// Peers is Config.Peers, sorted. If it is set, Members names only this member.
 	Peers []string
+	// Drawn: this member has drawn its id, so it may have the address of one that has lost its disk.
+	Drawn bool
+	// NonVoter is Config.NonVoter.
+	NonVoter bool
 	// OfHost: the members are those of the whole host, and may name hosts outside this group.
 	OfHost bool
 	// Former is usually nil. It lists the founders if an earlier version of this package stored them

@@ -67,6 +67,7 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 			return nil, nil, err
 		}
 	}
+	g.Dialed = address
 	// Read even after a failed write: a host that rejects this one's certificate says so, and closes at once.
 	writeErr := wire.WriteGreeting(conn, d.Greet(to, g))
 	answer := &wire.Answer{}

@@ -50,6 +50,8 @@ type Greeting struct {
 	// DirID is the directory id of the sender. Address is where others can connect to the sender.
 	DirID   string `json:"Life"`
 	Address string
+	// Dialed is the address that the sender has connected to. Commit 127d18f5 leaves it out.
+	Dialed string `json:",omitempty"`
 	// Run is Greeter.Run.
 	Run string `json:",omitempty"`
 	// ToDirID is the directory id that the sender has stored for the receiver, if any.
@@ -156,12 +158,23 @@ type Greeter struct {
 	DirOf func(host uint64) string
 	// Peers is set with Config.Peers. This host may then have taken the address of a member that has lost its disk.
 	Peers bool
+	// Nameless is set if Self.Address is none that others could dial, such as ":7000".
+	Nameless bool
 	// Extents is nil if the host neither notices older copies of directories, nor helps others to.
 	Extents *Extents
 }
 
 // ForPredecessor reports whether a greeting seems to be meant for a member that had this address before.
-func (h *Greeter) ForPredecessor(g *Greeting) bool { return h.Peers && g.To != 0 && g.To != h.Self.ID }
+func (h *Greeter) ForPredecessor(g *Greeting) bool {
+	return h.Peers && g.To != 0 && g.To != h.Self.ID && !h.isStray(g)
+}
+
+// isStray reports whether a name may have led a greeting to the wrong host: it was sent to another address than
+// that of this host, and does not name its directory. Nothing follows from the refusal of such a greeting
+// (rule 8 of docs/membership.md).
+func (h *Greeter) isStray(g *Greeting) bool {
+	return g.Dialed != "" && !h.Nameless && g.Dialed != h.Self.Address && g.ToDirID != h.Self.DirID
+}
 
 // Greet fills in the fields of a greeting that describe both hosts.
 func (h *Greeter) Greet(to uint64, g Greeting) *Greeting {
@@ -209,6 +222,9 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		a.Recovered = stored == ExpelledDirID && g.ToDirID == h.Self.DirID // a new member with that id knows no directory
 		mistaken = nil                                                     // this host knows the real member with that id
 	}
+	if a.Refused != "" && h.isStray(g) {
+		a.Refused, a.OtherDir, mistaken = a.Refused+h.strayText(g), false, nil
+	}
 	if a.Refused != "" {
 		return a, mistaken
 	}
@@ -218,6 +234,10 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 	}
 	a.DirID, a.Run, a.Heard = h.Self.DirID, h.Run, h.heardOf(g.From)
 	return a, nil
+}
+
+func (h *Greeter) strayText(g *Greeting) string {
+	return fmt.Sprintf(" (%s leads to a host with the address %s: check that name)", g.Dialed, h.Self.Address)
 }
 
 // refuse returns why a greeting is not valid on this host, or "".
@@ -231,6 +251,8 @@ func (h *Greeter) refuse(g *Greeting) string {
 		return ""
 	case h.ForPredecessor(g):
 		return fmt.Sprintf("the address belongs to member %d now, so member %d has probably lost its disk", h.Self.ID, g.To)
+	case g.To != h.Self.ID && h.Peers:
+		return fmt.Sprintf("it is for member %d, this is %d%s", g.To, h.Self.ID, h.strayText(g))
 	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:
 		return fmt.Sprintf("it is for member %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", g.To, h.Self.ID)
 	case g.To != h.Self.ID:
