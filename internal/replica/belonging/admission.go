@@ -22,6 +22,7 @@ type admission struct {
 	dirID       string
 	members     map[uint64]string // as configured
 	join        bool              // this member never founds
+	drawn       bool              // Entrance.Drawn
 	// others are the members to ask: those in the Config, and those of the running cluster.
 	others  map[uint64]string
 	answers map[uint64]*answer
@@ -70,7 +71,11 @@ func (v *verdict) phase(self uint64) Phase {
 // describe completes the welcome of a new member.
 func (a *admission) describe(w *welcome) {
 	newest := a.newest()
-	w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil && (a.roster == nil || a.roster.listsSelf())
+	w.Cluster, w.Key, w.Join = a.proposal, a.key, a.join && newest == nil
+	if r := a.roster; r != nil {
+		mayFound := r.listsSelf() && a.running == nil
+		w.Join, w.NonVoter = a.join && mayFound && !r.nonVoter, r.nonVoter && mayFound
+	}
 	if newest != nil && newest.Members[a.self] != "" {
 		w.Added = &Lineage{Founders: newest.Founders, Cluster: newest.Cluster}
 	}
@@ -86,16 +91,20 @@ func (a *admission) evaluate() verdict {
 	return v
 }
 
-// newest returns the answer of a running cluster that knows most, or nil. It prefers a cluster that
-// names this member.
-func (a *admission) newest() (best *answer) {
-	names := func(w *answer) uint64 { return oneIf(w.Members[a.self] != "") }
-	for _, id := range ids(a.answers) {
-		if w := a.answers[id]; w.Begun && (best == nil || cmp.Or(cmp.Compare(names(w), names(best)), cmp.Compare(w.Applied, best.Applied)) > 0) {
-			best = w
-		}
+// newest returns the answer that knows most of the running cluster that this member may enter, or nil.
+func (a *admission) newest() *answer {
+	if a.roster != nil {
+		return a.ownCluster()
 	}
-	return best
+	if all := a.clusters(); len(all) > 0 {
+		return slices.MaxFunc(all, a.compare)
+	}
+	return nil
+}
+
+// compare orders answers by how much they know. One that names this member knows more than one that does not.
+func (a *admission) compare(v, w *answer) int {
+	return cmp.Or(cmp.Compare(oneIf(v.Members[a.self] != ""), oneIf(w.Members[a.self] != "")), cmp.Compare(v.Applied, w.Applied))
 }
 
 // found decides whether this member founds a cluster. Each founder first proposes the id that
@@ -103,7 +112,7 @@ func (a *admission) newest() (best *answer) {
 // replaced meanwhile.
 func (a *admission) found() verdict {
 	if a.roster != nil {
-		if why := a.incomplete(); why != "" {
+		if why := a.whyNoFounding(); why != "" {
 			return verdict{why: why}
 		}
 	} else if a.join && len(a.members) == 1 {
@@ -126,15 +135,25 @@ func (a *admission) found() verdict {
 	switch {
 	case len(dirs) < len(a.members):
 		return verdict{why: a.unanswered(a.members)}
+	case a.roster != nil && a.roster.nonVoter:
+		return verdict{why: "NonVoter is set, and no running cluster has answered. To found one, leave NonVoter unset on at least one member"}
 	case a.join:
 		return verdict{why: "Join is set, and no running cluster has answered. To found one, leave Join unset on at least one member"}
 	}
 	return a.propose(dirs)
 }
 
-// propose admits this founder if all others propose the same id and key.
+// propose admits this founder if all others propose the same id and key. A member with Config.NonVoter has
+// answered that it is new, but is no founder: it asks to be added afterwards.
 func (a *admission) propose(dirs map[uint64]string) verdict {
-	v := verdict{proposal: foundedID(a.group, a.members, dirs), key: a.key}
+	founders := maps.Clone(a.members)
+	for id, w := range a.answers {
+		if w.NonVoter {
+			delete(founders, id)
+			delete(dirs, id)
+		}
+	}
+	v := verdict{proposal: foundedID(a.group, founders, dirs), key: a.key}
 	for id := range dirs {
 		if w := a.answers[id]; w != nil && !w.Join {
 			v.key = max(v.key, w.Key)
@@ -146,7 +165,7 @@ func (a *admission) propose(dirs map[uint64]string) verdict {
 			return v
 		}
 	}
-	v.admitted, v.dirs = &Lineage{Founders: a.members, Cluster: v.proposal, Key: v.key}, dirs
+	v.admitted, v.dirs = &Lineage{Founders: founders, Cluster: v.proposal, Key: v.key}, dirs
 	return v
 }
 

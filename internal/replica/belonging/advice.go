@@ -1,7 +1,6 @@
 package belonging
 
 import (
-	"cmp"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -16,7 +15,6 @@ const (
 	ForeignAdvice = "Remove it, and add one with a new id, a new directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
 
 	sameMembersAdvice = "Give all founders the same Members, letter for letter. To listen at another address, such as 0.0.0.0, set Listen"
-	samePeersAdvice   = "Give all members the same Peers, and write each Address as it stands there. To listen at another address, such as 0.0.0.0, set Listen"
 	recoverAdvice     = "Nothing changes until a majority is back. If their disks are lost for good, stop the members that have data, and call Recover " +
 		"on the one with the newest log. That loses the commands that only the others had stored, even if they were answered"
 	splitAdvice = "Each side may have answered commands that the other lacks. Decide which side goes on, stop all members of the other, " +
@@ -124,18 +122,21 @@ func (s *State) reportMoved() {
 	}
 }
 
-// compareMembers logs once if the Config of this leader names members that the cluster never had.
-func (s *State) compareMembers() {
-	if s.membersCompared || !s.leadsWithAllMembers() {
+// compareConfig logs once where the Config of this leader differs from the log in a way that has no effect.
+func (s *State) compareConfig() {
+	if s.configCompared || !s.leadsWithAllMembers() {
 		return
 	}
-	s.membersCompared = true
+	s.configCompared = true
 	m, strangers := s.world.Members(), maps.Clone(s.configured)
 	maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return m.knows(id) })
-	if len(strangers) > 0 {
+	if len(strangers) > 0 && !s.ofHost && s.peers == nil {
 		s.log(slog.LevelWarn, "Members in the Config names members that the cluster does not have. This has no effect, because the log counts: "+
 			"add them with Add, or move the directories of all members aside to begin a new cluster",
 			"unknown", ids(strangers), "members", ids(m.Addresses))
+	}
+	if own, logged := s.configured[s.self()], m.Addresses[s.self()]; own != logged && !s.misplaced && s.world.Dialable(own) {
+		s.log(slog.LevelWarn, "new members may not reach this one", "why", MovedAdvice(logged, own))
 	}
 }
 
@@ -201,50 +202,4 @@ func (a *admission) unanswered(members map[uint64]string) string {
 		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", own)
 	}
 	return why
-}
-
-// notAccepted says why the running cluster that w describes has not added this member with Peers.
-func (a *admission) notAccepted(w *answer) string {
-	lead, why := a.leader(), "a cluster runs, and has not added this member yet"
-	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
-	if former := membersAt(w.Members, a.roster.own); len(former) > 0 {
-		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
-	}
-	switch {
-	case lead == nil && w.Cluster == 0, lead != nil && lead.Cluster == 0:
-		return fmt.Sprintf("%s, because it has no id before all its members have run together: start or upgrade them, or %s", why, byHand)
-	case lead == nil:
-		return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
-	case len(lead.Peers) == 0:
-		return fmt.Sprintf("%s, because its leader has no Peers in its Config: %s", why, byHand)
-	case lead.Obstacle != "":
-		return why + ": " + lead.Obstacle
-	}
-	return why
-}
-
-// noMajority describes the voters that do not answer, if the others are no majority. Otherwise it returns "".
-func (a *admission) noMajority(w *answer) string {
-	if a.roster == nil || !a.overdue {
-		return ""
-	}
-	voters := slices.Compact(slices.Sorted(slices.Values(w.Voters)))
-	var missing []string
-	for _, id := range voters {
-		if other := a.answers[id]; other != nil && other.Begun && other.same(w.Lineage) {
-			continue
-		}
-		address := w.Members[id]
-		text := fmt.Sprintf("member %d at %s", id, address)
-		if there := a.roster.found[address].ID; address == a.roster.own || there != 0 && there != id {
-			text += " (another directory is there now)"
-		} else if trouble := a.contact(id).Trouble; trouble != "" {
-			text += " (" + trouble + ")"
-		}
-		missing = append(missing, text)
-	}
-	if len(missing) == 0 || 2*len(missing) < len(voters) {
-		return ""
-	}
-	return fmt.Sprintf("it has no majority, because %d of its %d voters do not answer: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
 }

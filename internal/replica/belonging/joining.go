@@ -16,13 +16,13 @@ import (
 const answerTicks = 3 * ElectionTicks
 
 func (s *State) start(how Entrance) {
-	s.configured, s.membersCompared = how.Members, how.OfHost
+	s.configured, s.ofHost = how.Members, how.OfHost
 	alone := len(how.Members) == 1 && !how.Join
 	var r *roster
 	if len(how.Peers) > 0 {
-		r = &roster{own: how.Members[s.self()], peers: how.Peers, found: map[string]Identity{}}
-		s.peers = &peers{list: how.Peers, applicants: map[string]*applicant{}, supplanted: map[uint64]uint64{}}
-		s.membersCompared, alone = true, alone && len(r.peers) == 1 && r.listsSelf()
+		r = &roster{own: how.Members[s.self()], peers: how.Peers, nonVoter: how.NonVoter, found: map[string]Identity{}}
+		s.peers = &peers{list: how.Peers, supplanted: map[uint64]uint64{}}
+		alone = alone && len(r.peers) == 1 && r.listsSelf()
 	}
 	switch record := s.world.Record(); {
 	case record != nil && record.Refused != "":
@@ -38,7 +38,7 @@ func (s *State) start(how Entrance) {
 		s.phase, s.foundedAlone = Asking, alone
 		s.admission = &admission{
 			self: s.self(), group: s.world.Group(), dirID: s.world.Self().DirID, contact: s.world.Contact,
-			members: how.Members, join: how.Join, key: s.key, answers: map[uint64]*answer{}, roster: r,
+			members: how.Members, join: how.Join, drawn: how.Drawn, key: s.key, answers: map[uint64]*answer{}, roster: r,
 		}
 		s.identifyPeers()
 		s.admission.follow(nil)
@@ -55,9 +55,7 @@ func (s *State) takePart(l Lineage) {
 func (s *State) begin(l Lineage) {
 	s.phase, s.admission, s.beganAt = Member, nil, s.world.Now()
 	s.cluster, s.key = l.Cluster, cmp.Or(l.Key, s.key)
-	if s.world.Members().isSpent(s.self()) {
-		s.phase = Leaving
-	}
+	s.membersChanged()
 	s.do(Begin{Founders: l.Founders})
 }
 
@@ -170,24 +168,13 @@ func (s *State) answered(f *wire.Frame) {
 	if w.Begun && a.members[f.From] == "" && a.running != nil && !a.running.same(w.Lineage) {
 		return // the running cluster has added a member of another one
 	}
-	if w.Begun {
-		a.running = &Lineage{Founders: w.Founders, Cluster: w.Cluster}
-	}
 	a.answers[f.From] = &answer{welcome: *w, from: f.Remote, at: s.world.Now()}
-	if s.decide(); s.admission != nil && a.turnsTo(a.answers[f.From]) {
-		s.do(Send{To: f.From, Cluster: w.Cluster, Kind: wire.FrameAddMe})
+	if w.Begun {
+		chosen := cmp.Or(a.newest(), a.answers[f.From])
+		a.running = &Lineage{Founders: chosen.Founders, Cluster: chosen.Cluster}
 	}
-}
-
-// identifyPeers is repeated while a new member waits, because a peer may lose its disk meanwhile.
-func (s *State) identifyPeers() {
-	if s.peers == nil {
-		return
-	}
-	for _, address := range s.peers.list {
-		if address != s.configured[s.self()] {
-			s.do(Identify{Address: address})
-		}
+	if s.decide(); s.admission != nil {
+		s.askToBeListed()
 	}
 }
 
@@ -207,16 +194,17 @@ func (s *State) foundPeer(address string, there Identity) {
 	}
 	if changed := a.identified(address, there); changed {
 		s.configured = a.members
+		s.welcomeAll()
 		s.introduceAgain()
 	}
 }
 
 // IsHealing reports whether this member with Config.Peers is still being added. Its calls wait meanwhile: no call of
 // Add tells the operator when it counts, and an answer would suggest that the next member may be taken down.
-func (s *State) IsHealing() bool {
-	if s.peers == nil || s.world.Leader().IsSelf {
-		return false
-	}
+func (s *State) IsHealing() bool { return s.peers != nil && s.isHalfAdded() }
+
+// isHalfAdded reports whether the addition of this member has not ended, as far as it knows.
+func (s *State) isHalfAdded() bool {
 	m := s.world.Members()
-	return m.Adding(s.self()) || m.Addresses[s.self()] == ""
+	return !s.world.Leader().IsSelf && (m.Adding(s.self()) || m.Addresses[s.self()] == "")
 }

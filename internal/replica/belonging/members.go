@@ -42,6 +42,11 @@ func (m *Membership) isCandidate(id uint64) bool {
 	return is
 }
 
+// sharesAddress reports whether another member has the address of this one.
+func (m *Membership) sharesAddress(id uint64) bool {
+	return len(membersAt(m.Addresses, m.Addresses[id])) > 1
+}
+
 // isSpent reports whether an id is that of a former member.
 func (m *Membership) isSpent(id uint64) bool {
 	_, is := m.Removed[id]
@@ -120,6 +125,12 @@ func (m *Membership) After(change *raftpb.ConfChangeV2, conf *raftpb.ConfState) 
 	}
 	next := &Membership{Conf: conf, Addresses: merged(m.Addresses, details.Addresses), Removed: m.Removed}
 	next.Candidates, next.Voteless = m.candidatesAfter(&details, conf.Learners)
+	for id, former := range next.Candidates {
+		// The member was taken for lost, because another one has its address. But it has only moved.
+		if to := details.Addresses[former]; to != "" && to != m.Addresses[former] && m.sharesAddress(former) {
+			next.Candidates[id] = 0
+		}
+	}
 	present := slices.Concat(conf.Voters, conf.Learners, conf.VotersOutgoing, conf.LearnersNext)
 	for id, address := range next.Addresses {
 		if !slices.Contains(present, id) {

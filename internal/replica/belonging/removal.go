@@ -81,16 +81,28 @@ func (s *State) tickLeaderless() {
 	case lead == 0:
 		s.askIfRemoved()
 		s.reportMoved()
+		if s.isLongLeaderless() {
+			s.identifyPeers()
+		}
 	case s.world.Members().NonVoter(s.self()) && !s.world.Hears(lead):
 		s.askIfRemoved() // wakes a group that rests without this member, as the campaign of a voter does
 	}
 }
 
+func (s *State) isLongLeaderless() bool {
+	lead := s.world.Leader()
+	return lead.ID == 0 && s.world.Now() >= lead.Since+2*ElectionTicks
+}
+
 // askIfRemoved sends the others an empty FrameFence, only to provoke an answer: a voter answers any frame of a
 // removed member with a FrameRemoved. The voters that this member knows may be gone by now, and a former learner
-// may be a voter. So it asks all members that it knows.
+// may be a voter. So it asks all members that it knows. Until its log names some, it asks those that have admitted it.
 func (s *State) askIfRemoved() {
-	for _, id := range ids(s.world.Members().Addresses) {
+	known := ids(s.world.Members().Addresses)
+	if len(known) == 0 && s.doubted != nil {
+		known = s.doubted.named
+	}
+	for _, id := range known {
 		if id != s.self() {
 			s.send(id, wire.FrameFence, wire.Numbers{})
 		}

@@ -1,10 +1,10 @@
 package belonging
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/raft/raft/internal/replica/wire"
 )
 
 // With Config.Peers, a new member knows addresses, but no ids. It asks the host at each address for its
@@ -12,8 +12,9 @@ import (
 
 // roster is what a new member has found at the addresses in Config.Peers.
 type roster struct {
-	own   string
-	peers []string // sorted
+	own      string
+	peers    []string // sorted
+	nonVoter bool     // Config.NonVoter
 	// found holds the last host that has answered at each address, and the trouble since then.
 	found map[string]Identity
 	// former are the hosts whose addresses others have taken. This member may have proposed a cluster with
@@ -22,6 +23,19 @@ type roster struct {
 }
 
 func (r *roster) listsSelf() bool { return slices.Contains(r.peers, r.own) }
+
+// trusted returns what counts of the answer at an address. Rule 8: a name may lead anywhere, so the answer of
+// a host with another address says nothing.
+func (s *State) trusted(address string, there Identity) Identity {
+	switch {
+	case there.ID == 0:
+	case there.Address != address && s.world.Dialable(there.Address):
+		return Identity{Trouble: strayName(address, there, s.self())}
+	case there.ID == s.self() && address != s.configured[s.self()]:
+		return Identity{Trouble: copiedDirectory}
+	}
+	return there
+}
 
 // identified notes the host at an address, and reports whether it is another one than before.
 func (a *admission) identified(address string, now Identity) (changed bool) {
@@ -33,17 +47,21 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 	if r.found[address] = now; now.ID == before.ID {
 		return false
 	}
+	for other, there := range r.found {
+		if there.ID == now.ID && other != address {
+			delete(r.found, other) // it has moved
+		}
+	}
 	if before.ID != 0 {
 		r.former.Add(before.ID)
 		delete(a.answers, before.ID)
 	}
-	a.members = map[uint64]string{}
-	for _, address := range r.peers {
-		if there := r.found[address]; there.ID != 0 && (a.members[there.ID] == "" || there.Address == address) {
+	a.members = map[uint64]string{a.self: r.own}
+	for address, there := range r.found {
+		if there.ID != 0 {
 			a.members[there.ID] = address
 		}
 	}
-	a.members[a.self] = r.own
 	var running map[uint64]string
 	if w := a.newest(); w != nil {
 		running = w.Members
@@ -52,55 +70,107 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 	return true
 }
 
-// incomplete returns why the hosts that were found cannot be the founders, or "".
-func (a *admission) incomplete() string {
-	r := a.roster
-	var missing []string
-	for _, address := range r.peers {
-		switch there, w := r.found[address], a.answers[r.found[address].ID]; {
-		case address == r.own:
-		case there.ID == a.self:
-			return fmt.Sprintf("%s in Peers leads to this member itself, whose Address is %s. %s", address, r.own, samePeersAdvice)
-		case there.ID == 0 && there.Trouble == "":
-			missing = append(missing, address)
-		case there.ID == 0 || w == nil && there.Trouble != "":
-			missing = append(missing, fmt.Sprintf("%s (%s)", address, there.Trouble))
-		case there.Address != address:
-			return fmt.Sprintf("the member at %s has the Address %s. %s", address, there.Address, samePeersAdvice)
-		case r.former.Has(there.ID):
-			return fmt.Sprintf("the member at %s has had another directory for a while: restart this member", address)
-		case w != nil && len(w.Peers) == 0:
-			return fmt.Sprintf("the member at %s has ID and Members in its Config: give all founders Address and Peers, or none", address)
-		case w != nil && r.listsSelf() && !slices.Equal(w.Peers, r.peers):
-			return fmt.Sprintf("the member at %s has other Peers in its Config: %v instead of %v. %s", address, w.Peers, r.peers, samePeersAdvice)
+// clusters returns, for each running cluster that answers, the answer that knows most.
+func (a *admission) clusters() (all []*answer) {
+	for _, id := range ids(a.answers) {
+		w := a.answers[id]
+		switch i := slices.IndexFunc(all, func(other *answer) bool { return other.same(w.Lineage) }); {
+		case !w.Begun:
+		case i < 0:
+			all = append(all, w)
+		case a.compare(w, all[i]) > 0:
+			all[i] = w
 		}
 	}
-	why := ""
-	if len(missing) > 0 {
-		why = "no answer from " + strings.Join(missing, ", ")
-	}
-	switch {
-	case !r.listsSelf():
-		return fmt.Sprintf("the Address %s is not in Peers, so this member founds no cluster, and waits for a running one: %s", r.own, cmp.Or(why, "all peers are new"))
-	case why != "":
-		return why + ". A new cluster needs all its Peers"
-	}
-	return ""
+	return all
 }
 
-// leader returns the answer of a leader, or nil. Of several, it returns the one with the highest term.
-func (a *admission) leader() (best *answer) {
+// ownCluster chooses among the clusters that answer. Rule 9: of several, it is the one that lists this member, or
+// else the one that has a member at its address. If that does not decide, the result is nil.
+func (a *admission) ownCluster() *answer {
+	all := a.clusters()
+	lists := func(w *answer) bool { return w.Members[a.self] != "" || w.Founders[a.self] != "" }
+	for _, fits := range []func(*answer) bool{lists, a.hasOwnAddress} {
+		if slices.ContainsFunc(all, fits) {
+			all = slices.DeleteFunc(all, func(w *answer) bool { return !fits(w) })
+		}
+	}
+	if len(all) != 1 {
+		return nil
+	}
+	return all[0]
+}
+
+func (a *admission) hasOwnAddress(w *answer) bool { return len(membersAt(w.Members, a.roster.own)) > 0 }
+
+// leader returns the answer of a leader of the cluster that w describes, or nil. Of several, it returns the
+// one with the highest term.
+func (a *admission) leader(of *answer) (best *answer) {
 	for _, id := range ids(a.answers) {
-		if w := a.answers[id]; w.Leads && (best == nil || w.Term > best.Term) {
+		if w := a.answers[id]; w.Leads && w.same(of.Lineage) && (best == nil || w.Term > best.Term) {
 			best = w
 		}
 	}
 	return best
 }
 
-// turnsTo reports whether this member asks the sender of an answer to add it.
-func (a *admission) turnsTo(w *answer) bool {
-	return a.roster != nil && w == a.leader() && len(w.Peers) > 0 && w.Cluster != 0 && a.newest().Members[a.self] == ""
+// askToBeListed sends a request to the leader of this member's own cluster. If that has no member at its
+// address, all Peers get time to answer first: one of them may be of a cluster that has.
+func (s *State) askToBeListed() {
+	a := s.admission
+	r, w := a.roster, a.newest()
+	if r == nil || w == nil || w.Members[a.self] == r.own {
+		return
+	}
+	isSilent := func(address string) bool { return address != r.own && a.answers[r.found[address].ID] == nil }
+	if !a.hasOwnAddress(w) && !a.overdue && slices.ContainsFunc(r.peers, isSilent) {
+		return
+	}
+	if lead := a.leader(w); lead != nil && r.isServedBy(lead) {
+		s.do(Send{To: lead.from.ID, Cluster: lead.Cluster, Kind: wire.FrameAddMe, Numbers: wire.Numbers{oneIf(r.nonVoter) * wantsNoVote}})
+	}
+}
+
+// isServedBy reports whether a leader would understand the request of this member, and consider it.
+func (r *roster) isServedBy(lead *answer) bool {
+	return lead.Cluster != 0 && len(lead.Peers) > 0 && (!r.nonVoter || lead.from.Features.Has(wire.FeatureConverge))
+}
+
+// whyNoFounding returns why the hosts that were found cannot be the founders, or "".
+func (a *admission) whyNoFounding() string {
+	r := a.roster
+	if a.running != nil { // rule 9
+		return seenCluster(a.clusters(), r.own)
+	}
+	var missing []string
+	for _, address := range r.peers {
+		switch there, w := r.found[address], a.answers[r.found[address].ID]; {
+		case address == r.own:
+		case there.ID == 0 || w == nil && there.Trouble != "":
+			missing = append(missing, withCause(address, there.Trouble))
+		default:
+			if why := r.whyNoFounder(address, w); why != "" {
+				return why
+			}
+		}
+	}
+	if len(missing) > 0 || !r.listsSelf() {
+		return r.lacks(missing)
+	}
+	return ""
+}
+
+// whyNoFounder returns why the host at an address cannot found with this one, or "". w is its answer, or nil.
+func (r *roster) whyNoFounder(address string, w *answer) string {
+	switch {
+	case r.former.Has(r.found[address].ID):
+		return fmt.Sprintf("the member at %s has had another directory or address for a while: restart this member", address)
+	case w != nil && len(w.Peers) == 0:
+		return fmt.Sprintf("the member at %s has ID and Members in its Config, or no Peers: give all founders Address and Peers, or none", address)
+	case w != nil && r.listsSelf() && !slices.Equal(w.Peers, r.peers):
+		return fmt.Sprintf("the member at %s has other Peers in its Config: %v instead of %v. %s", address, w.Peers, r.peers, samePeersAdvice)
+	}
+	return ""
 }
 
 // membersAt returns the ids of the members with this address, in ascending order.

@@ -50,6 +50,10 @@ func (s *State) met(host uint64, recovered bool) {
 	if !recovered && !s.isMember(host) {
 		return
 	}
+	if !recovered && s.isHalfAdded() && s.isLongLeaderless() {
+		s.end(errExpelled) // nobody would complete its addition
+		return
+	}
 	if s.recovery == nil {
 		s.recovery = &recovery{}
 	}

@@ -52,6 +52,7 @@ type State struct {
 	admission *admission // set in the phases Asking, Founding and Joining
 	doubted   *doubts    // see State.doubts
 	peers     *peers     // set with Config.Peers
+	survey    *survey    // set while this leader has news for converge
 	removal   *removal   // set once another member has confirmed the removal of this one
 	recovery  *recovery  // set if this member was recovered, or has met one that was
 	actions   []Action   // set during Handle
@@ -59,8 +60,13 @@ type State struct {
 	phase Phase
 	// foundedAlone: this member has founded the group alone since it was started, and is its only voter.
 	foundedAlone bool
+	// misplaced: the log should get the address from this member's Config. doubled: it has Peers, and two
+	// members have one address.
+	misplaced, doubled bool
 	// The Config is compared with the log once, when this member first leads.
-	membersCompared, addressCompared bool
+	configCompared bool
+	// ofHost is Entrance.OfHost.
+	ofHost bool
 }
 
 // Init prepares a State in the phase New. The random number becomes the key of a cluster that it founds.
@@ -82,9 +88,7 @@ func (s *State) BeganAt() uint64 { return s.beganAt }
 func (s *State) HasPeers() bool { return s.peers != nil }
 
 // Busy reports whether the member needs ticks, so that its group must not rest.
-func (s *State) Busy() bool {
-	return s.removal != nil || s.needsID() || s.world.Members().awaitsPromotion() || s.peers.hasApplicants()
-}
+func (s *State) Busy() bool { return s.removal != nil || s.needsID() || s.stepIsDue() }
 
 // ReleaseMemory releases what a resting member does not need.
 func (s *State) ReleaseMemory() {
@@ -117,7 +121,7 @@ func (s *State) handleWithoutLog(e Event) {
 	case Received:
 		s.receivedWithoutLog(e.Frame)
 	case Identified:
-		s.foundPeer(e.Address, e.There)
+		s.foundPeer(e.Address, s.trusted(e.Address, e.There))
 	case DirsStored:
 		s.welcomeAll()
 		s.decide()
@@ -127,7 +131,7 @@ func (s *State) handleWithoutLog(e Event) {
 		s.rejectedWithoutLog(e)
 	case Claimed:
 		s.claimedWithoutLog()
-	case Started, Applied, Met, Missed, Declined: // it has no log, and no history that a recovery could split
+	case Started, Applied, Met, Missed, CaughtUp, Declined: // it has no log, and no history that a recovery could split
 	}
 }
 
@@ -140,7 +144,7 @@ func (s *State) handleAsMember(e Event) {
 	case Applied:
 		s.applied(e)
 	case Identified:
-		s.identified(e.Address, e.There)
+		s.identified(e.Address, s.trusted(e.Address, e.There))
 	case DirsStored:
 		s.resumeChecks(e.Hosts)
 	case Connected:
@@ -153,6 +157,8 @@ func (s *State) handleAsMember(e Event) {
 		s.met(e.Host, e.Recovered)
 	case Missed:
 		s.invite(e.Host)
+	case CaughtUp:
+		s.converge(e.Candidate)
 	case Declined:
 		s.declined(e.For, e.Why)
 	case Started:
@@ -166,30 +172,30 @@ func (s *State) received(f *wire.Frame) {
 	case wire.FrameWelcome:
 		s.welcomed(f)
 	case wire.FrameAddMe:
-		s.askedToAdd(f)
+		s.requested(f)
 	default:
 		s.doubt(f)
 	}
 }
 
 func (s *State) tick() {
-	s.tickRemoval()
-	if s.isPeriodic() && s.phase != Ended {
+	if s.tickRemoval(); s.phase == Ended {
+		return
+	}
+	if s.isPeriodic() {
 		s.tickLeaderless()
 		s.checkAll()
-		s.followPeers()
 		s.askForID()
 	}
-	s.tickApplicants()
+	if s.mayHaveStep() {
+		s.askToMove()
+		s.converge(0)
+	}
 }
 
 func (s *State) applied(e Applied) {
 	if e.Changed {
-		members := s.world.Members()
-		s.foundedAlone = s.foundedAlone && len(members.Conf.GetVoters()) <= 1
-		if members.isSpent(s.self()) {
-			s.phase = Leaving
-		}
+		s.membersChanged()
 		if e.Named != nil {
 			s.adopt(*e.Named)
 		}
@@ -198,8 +204,10 @@ func (s *State) applied(e Applied) {
 		}
 		return
 	}
-	s.compareMembers()
-	s.followAddress()
+	s.compareConfig()
+	if s.mayHaveStep() {
+		s.converge(0)
+	}
 }
 
 func (s *State) self() uint64 { return s.world.Self().ID }

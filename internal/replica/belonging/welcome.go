@@ -24,6 +24,8 @@ type welcome struct {
 	DirID string `json:"Life,omitempty"`
 	// Join: the answering member is new, and lets other members name it as a founder.
 	Join bool `json:",omitempty"`
+	// NonVoter: the answering member is new, and lets the other Peers found without it.
+	NonVoter bool `json:",omitempty"`
 	// Added is the cluster that has added the answering member, if it is new.
 	Added  *Lineage `json:",omitempty"`
 	Voters []uint64 `json:",omitempty"`
@@ -33,6 +35,8 @@ type welcome struct {
 	Applied uint64 `json:",omitempty"`
 	Term    uint64 `json:",omitempty"`
 	Leads   bool   `json:",omitempty"`
+	// Leader is the leader that the answering member hears, or 0.
+	Leader uint64 `json:",omitempty"`
 	// Peers is the sender's Config.Peers. Obstacle says why this leader has not added the receiver.
 	Peers    []string `json:",omitempty"`
 	Obstacle string   `json:",omitempty"`
@@ -58,7 +62,7 @@ func (s *State) askBack(id uint64) {
 
 // introduced answers the introduction of another host, on a member that takes part.
 func (s *State) introduced(f *wire.Frame) {
-	told := s.tellRemoved(f)
+	told := s.tellRemoved(f) || s.tellRecovered(f)
 	if told && s.recovery.hasExpelled(f.From) {
 		return
 	}
@@ -81,8 +85,16 @@ func (s *State) welcome(to uint64, dirID string) {
 		p := s.world.Progress()
 		w.Begun, w.Founders, w.Members, w.Leads = true, record.Founders, m.Addresses, s.world.Leader().IsSelf
 		w.Voters, w.Applied, w.Term = slices.Concat(m.Conf.GetVoters(), m.Conf.GetVotersOutgoing()), p.Applied, p.AppliedTerm
+		if lead := s.world.Leader().ID; s.runs(lead) {
+			w.Leader = lead
+		}
 	}
-	s.peers.describe(&w, to)
+	if s.peers != nil {
+		w.Peers = s.peers.list
+	}
+	if r := s.survey.of(to); r != nil {
+		w.Obstacle = r.obstacle
+	}
 	named := merged(w.Founders, w.Members)
 	if m.isSpent(to) || named[to] == "" {
 		w.Key = 0

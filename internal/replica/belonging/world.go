@@ -40,9 +40,11 @@ type World interface {
 
 // Progress says how far a member has got with its log.
 type Progress struct {
-	Term, Commit uint64
+	Term uint64
 	// Applied and AppliedTerm identify the last entry that the machine has got.
 	Applied, AppliedTerm uint64
+	// Changing: on a leader, a change of the members or a restore is under way.
+	Changing bool
 }
 
 // Leader is what a member knows of the leadership of its group.
@@ -128,6 +130,8 @@ type (
 	}
 	// Missed: this leader has let its group rest without a member, which may have started since.
 	Missed struct{ Host uint64 }
+	// CaughtUp: the machine of a candidate has the state. The leader asks for that at each tick.
+	CaughtUp struct{ Candidate uint64 }
 	// Declined: the leader's checks do not allow the change of an action Propose.
 	Declined struct {
 		For uint64
@@ -146,6 +150,7 @@ func (Rejected) isEvent()   {}
 func (Claimed) isEvent()    {}
 func (Met) isEvent()        {}
 func (Missed) isEvent()     {}
+func (CaughtUp) isEvent()   {}
 func (Declined) isEvent()   {}
 
 // An Action is something that the engine must do for a State, in the order of the list. The types are below.

@@ -93,8 +93,6 @@ func (g *Group) perform(a belonging.Action) error {
 		return g.takePart(a.Founders)
 	case belonging.Propose:
 		g.proposeFor(a)
-	case belonging.Queue:
-		g.calls.addFirst(NewChange(a.Change))
 	case belonging.Wake:
 		g.wake()
 		e.touch(g)

@@ -37,7 +37,10 @@ func (w *world) Record() *belonging.Record {
 
 func (w *world) Progress() belonging.Progress {
 	s := w.rn.BasicStatus()
-	return belonging.Progress{Term: s.Term, Commit: s.Commit, Applied: w.applying.index, AppliedTerm: w.applying.term}
+	return belonging.Progress{
+		Term: s.Term, Applied: w.applying.index, AppliedTerm: w.applying.term,
+		Changing: w.applying.index < s.PendingConfIndex || len(w.members.Conf.GetVotersOutgoing()) > 0 || (*Group)(w).isRestoring(),
+	}
 }
 
 func (w *world) Leader() belonging.Leader {

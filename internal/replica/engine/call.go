@@ -160,8 +160,6 @@ type queue struct {
 
 func (q *queue) add(c *Call) { q.waiting = append(q.waiting, c) }
 
-func (q *queue) addFirst(c *Call) { q.waiting = slices.Insert(q.waiting, 0, c) }
-
 // retry allows another attempt.
 func (q *queue) retry() { q.held = false }
 

@@ -268,10 +268,9 @@ func (g *Group) tick() {
 	if periodic {
 		g.watchStall()
 	}
+	g.askCandidates()
 	if periodic && g.leader.isSelf {
-		caughtUp := g.caughtUp()
-		g.askCandidates(caughtUp)
-		g.prefer(caughtUp)
+		g.prefer(g.caughtUp())
 	}
 	g.tickLeader(periodic)
 	if periodic && g.retention.holds() && g.err == nil {

@@ -3,6 +3,7 @@ package engine
 import (
 	"slices"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -10,24 +11,23 @@ import (
 // A new member becomes a voter only when its state machine has the state. To have stored the log is
 // not enough: if Restore or Apply then failed, a majority would count on a member that has ended.
 
-// askCandidates asks the new members that have caught up to report when their state machines have
-// applied all that is committed now.
-func (g *Group) askCandidates(caughtUp []uint64) {
-	for _, id := range caughtUp {
+// askCandidates is called at each tick. It asks the new members that have caught up to report when their state
+// machines have applied all that is committed now.
+func (g *Group) askCandidates() {
+	if !g.leader.isSelf || len(g.members.Candidates) == 0 {
+		return
+	}
+	for _, id := range g.caughtUp() {
 		if _, candidate := g.members.Candidates[id]; candidate {
 			g.sendNumbers(id, wire.FrameAskApplied, wire.Numbers{g.rn.BasicStatus().Commit})
 		}
 	}
 }
 
-// promote proposes to turn a candidate into a voter or a non-voter, if it has caught up.
+// promote is called when the machine of a member has reported the state.
 func (g *Group) promote(id uint64) {
-	_, candidate := g.members.Candidates[id]
-	if !candidate || !g.leader.isSelf || !slices.Contains(g.caughtUp(), id) || g.isRestoring() {
-		return
-	}
-	if refused := g.proposeOwn(g.members.Completion(id)); refused != accepted {
-		g.logger.Info("a new member has caught up, but its addition cannot end yet", "id", id, "why", refused)
+	if _, candidate := g.members.Candidates[id]; candidate && slices.Contains(g.caughtUp(), id) {
+		g.belong(belonging.CaughtUp{Candidate: id})
 	}
 }
 

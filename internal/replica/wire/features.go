@@ -38,13 +38,15 @@ type Features uint8
 const (
 	// FeatureReport: the host reads a FrameReport, and does not take different bytes for different states.
 	FeatureReport Features = 1 << iota
+	// FeatureConverge: as a leader, the host reads the number in a FrameAddMe, and takes that frame from a member that has moved.
+	FeatureConverge
 
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureReport
+	AllFeatures = FeatureReport | FeatureConverge
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"report"}
+var featureNames = []string{"report", "converge"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

@@ -118,7 +118,7 @@ const (
 	FrameStalled
 	// FrameAwaits asks the leader to announce a commit at once. Numbers: the sender's last log index.
 	FrameAwaits
-	// FrameAddMe asks a leader to add the sender, at the address in its greeting: see Config.Peers.
+	// FrameAddMe asks a leader to list the sender, at the address in its greeting. Numbers: 1 for no vote.
 	FrameAddMe
 	// FrameOrdered holds a MsgProp with one command. Its Index is the number of the proposal that it follows, or 0.
 	FrameOrdered

@@ -1,0 +1,145 @@
+package belonging
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// This file has the texts for operators of members with Config.Peers. It decides nothing.
+
+const (
+	samePeersAdvice = "Give all members the same Peers, and write each Address as it stands there. To listen at another address, such as 0.0.0.0, set Listen"
+	copiedDirectory = "the member there has the id of this one, so their directories are copies, as from one image of a machine. " +
+		"Each member needs a directory of its own: move the copies aside"
+)
+
+var errPredecessorRuns = errors.New("the member that it would replace runs, and has the address of another one: if it has moved, call Move for it")
+
+// strayName describes a name that leads to a host with another address.
+func strayName(address string, there Identity, self uint64) string {
+	if there.ID == self {
+		return fmt.Sprintf("%s in Peers leads to this member itself, whose Address is %s. %s", address, there.Address, samePeersAdvice)
+	}
+	return fmt.Sprintf("the member at %s has the Address %s, so that name may be out of date. %s", address, there.Address, samePeersAdvice)
+}
+
+func withCause(text, cause string) string {
+	if cause == "" {
+		return text
+	}
+	return text + " (" + cause + ")"
+}
+
+// lacks says what a founding lacks: the answers of these Peers, or this member in the list.
+func (r *roster) lacks(missing []string) string {
+	why := "all peers are new"
+	if len(missing) > 0 {
+		why = "no answer from " + strings.Join(missing, ", ")
+	}
+	if !r.listsSelf() {
+		return fmt.Sprintf("the Address %s is not in Peers, so this member founds no cluster, and waits for a running one: %s", r.own, why)
+	}
+	return why + ". A new cluster needs all its Peers"
+}
+
+// seenCluster says why a member that has seen a cluster enters none. These are the ones that answer now.
+func seenCluster(clusters []*answer, own string) string {
+	if len(clusters) == 0 {
+		return "a cluster has answered at its Peers, and does not now, so this member founds none. Start the members of that cluster. " +
+			"If all their data are lost for good, restart this member"
+	}
+	var all []string
+	for _, w := range clusters {
+		all = append(all, fmt.Sprintf("%s at %s", cmp.Or(w.Cluster.String(), "one without an id"), w.from.Address))
+	}
+	return fmt.Sprintf("its Peers lead to several clusters (%s), and the address %s does not tell which is its own: "+
+		"correct Peers, or stop the members of the other clusters", strings.Join(all, ", "), own)
+}
+
+func addressInUse(id uint64, address string) string {
+	return fmt.Sprintf("member %d has the address %s, and has just been heard. If it runs elsewhere, call Move for it", id, address)
+}
+
+// notFound says what the leader has found in place of an applicant.
+func notFound(address string, there Identity) string {
+	if there.ID == 0 {
+		return fmt.Sprintf("the leader cannot reach it at %s (%s)", address, there.Trouble)
+	}
+	return fmt.Sprintf("the leader finds member %d at %s: give each member its own Address", there.ID, address)
+}
+
+// notAccepted says why the running cluster that w describes has not added this member.
+func (a *admission) notAccepted(w *answer) string {
+	lead, why := a.leader(w), "a cluster runs, and has not added this member yet"
+	switch heard := a.heardLeader(w); {
+	case lead != nil && lead.Obstacle != "":
+		return why + ": " + lead.Obstacle
+	case lead != nil:
+		return why + a.whyNotAdding(lead)
+	case w.Cluster == 0:
+		return why + a.whyNotAdding(w)
+	case heard != 0:
+		leader := withCause(fmt.Sprintf("member %d at %s", heard, w.Members[heard]), a.contact(heard).Trouble)
+		return fmt.Sprintf("%s: it has a leader, but this member has no answer from that one, %s. Check the network between the two", why, leader)
+	}
+	return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
+}
+
+// whyNotAdding returns ", because" and the reason why a leader would not grant the request of this member, or "".
+func (a *admission) whyNotAdding(lead *answer) string {
+	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
+	if former := membersAt(lead.Members, a.roster.own); len(former) > 0 {
+		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
+	}
+	switch {
+	case lead.Cluster == 0:
+		return ", because it has no id before all its members have run together: start or upgrade them, or " + byHand
+	case len(lead.Peers) == 0:
+		return ", because its leader has no Peers in its Config: " + byHand
+	case a.roster.nonVoter && !lead.from.Features.Has(wire.FeatureConverge):
+		return ", because its leader is too old for Config.NonVoter: upgrade it, or " + byHand + " and the option NonVoter"
+	}
+	return ""
+}
+
+// heardLeader returns a leader that a member of the cluster that w describes hears, or 0.
+func (a *admission) heardLeader(w *answer) uint64 {
+	for _, id := range ids(a.answers) {
+		if other := a.answers[id]; other.Leader != 0 && other.same(w.Lineage) {
+			return other.Leader
+		}
+	}
+	return 0
+}
+
+// noMajority describes the voters that do not answer, if the others are no majority, and know no leader.
+// Otherwise it returns "".
+func (a *admission) noMajority(w *answer) string {
+	if a.roster == nil || !a.overdue || a.heardLeader(w) != 0 {
+		return ""
+	}
+	voters := slices.Compact(slices.Sorted(slices.Values(w.Voters)))
+	var missing []string
+	for _, id := range voters {
+		if other := a.answers[id]; other != nil && other.Begun && other.same(w.Lineage) {
+			continue
+		}
+		address := w.Members[id]
+		text := fmt.Sprintf("member %d at %s", id, address)
+		if there := a.roster.found[address].ID; address == a.roster.own || there != 0 && there != id {
+			text += " (another directory is there now)"
+		} else if trouble := a.contact(id).Trouble; trouble != "" {
+			text += " (" + trouble + ")"
+		}
+		missing = append(missing, text)
+	}
+	if len(missing) == 0 || 2*len(missing) < len(voters) {
+		return ""
+	}
+	return fmt.Sprintf("it has no majority, because %d of its %d voters do not answer: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
+}
