@@ -33,3 +33,56 @@ func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 	require.Zero(t, again.proposal)
 	require.Contains(t, again.why, "restart this member")
 }
+
+// Member 1 is new, and has the Peers a:1 to a:3.
+func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
+	peers := []string{"a:1", "a:2", "a:3"}
+	leads := func(id uint64, others map[uint64]string) welcome {
+		return welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: merged(listOf(id), others), Peers: peers}
+	}
+	here := map[uint64]string{9: "a:1"}
+	for _, tt := range []struct {
+		name    string
+		answers map[uint64]welcome
+		overdue bool
+		asks    uint64
+		why     string
+	}{
+		{name: "a member has its address", answers: map[uint64]welcome{2: leads(2, here)}, asks: 2},
+		{name: "none has, and a peer may still answer", answers: map[uint64]welcome{2: leads(2, nil)}},
+		{name: "that peer stays silent", answers: map[uint64]welcome{2: leads(2, nil)}, overdue: true, asks: 2},
+		{name: "one of two clusters has its address", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, here)}, asks: 3},
+		{name: "none of two has", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, nil)}, why: "several clusters"},
+		{name: "only a follower answers", overdue: true, why: "it has a leader", answers: map[uint64]welcome{
+			2: {Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Voters: []uint64{2, 3, 9}, Leader: 3},
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := newTestWorld(t)
+			w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
+			w.admission.overdue = tt.overdue
+			var asked, want IDs
+			for _, id := range ids(tt.answers) {
+				w.Handle(Identified{Address: testRemote(id).Address, There: Identity{ID: id, Address: testRemote(id).Address}})
+				for _, a := range w.Handle(w.welcomeOf(id, tt.answers[id])) {
+					if send, is := a.(Send); is && send.Kind == wire.FrameAddMe {
+						asked.Add(send.To)
+					}
+				}
+			}
+			if tt.asks != 0 {
+				want.Add(tt.asks)
+			}
+			require.Equal(t, want, asked)
+			require.Contains(t, w.WaitsFor(), tt.why)
+		})
+	}
+}
+
+func TestMemberThatHasSeenAClusterDoesNotFound(t *testing.T) {
+	w := worldIn(t, Joining)
+	w.Handle(Identified{Address: "a:2", There: Identity{ID: 5, Address: "a:2"}})
+	w.Handle(w.welcomeOf(5, welcome{Lineage: Lineage{Founders: map[uint64]string{1: "a:1", 5: "a:2"}}, Peers: []string{"a:1", "a:2"}}))
+	require.Equal(t, Asking, w.Phase())
+	require.Contains(t, w.WaitsFor(), "restart this member")
+}
