@@ -83,6 +83,9 @@ const noticeSteps = 5 * stepsPerTick
 
 // checkWaiter checks that a follower with a waiting client applies a command of the leader at once.
 func (r *machineRun) checkWaiter(g *machineGroup) {
+	if r.failure == nil && r.plan.has(eventFull) {
+		r.serveWhenThereIsRoom(g.member(g.newest().Lead), "apply a command after a full disk")
+	}
 	v := g.newest()
 	for _, m := range g.members {
 		if r.failure != nil || m.host.id == v.Lead || !g.has(m) {
