@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// Config configures a member. It needs Dir, and either Address and Peers, or ID and Members.
+// Config configures a member. It needs Dir, and one of these pairs: Address and Peers, Address and
+// Join, or ID and Members.
 type Config struct {
 	// ID is the id of this member. It must not be 0. A member that has lost its directory needs a
 	// new id.
@@ -33,6 +34,9 @@ type Config struct {
 	// found a cluster. If a cluster runs, this member asks to be added, in place of a member with its
 	// Address that no longer answers. So a member that has lost its disk only needs a restart, and a
 	// longer list grows the cluster. A member whose Address is not in Peers never founds.
+	//
+	// With Join and no Peers, an empty Dir draws an id, too. The member then waits until Add or Replace
+	// names its Address.
 	Address string
 	Peers   []string
 
@@ -41,6 +45,11 @@ type Config struct {
 	// itself, or itself and members of that cluster. Set Join on each member that is added later, and
 	// on the founders once the members have changed: docs/membership.md.
 	Join bool
+
+	// NonVoter makes a member with Peers join without a vote. It takes no part in a founding, so at least
+	// one of the Peers must not set it. It matters only for an empty Dir: later, Add changes the role.
+	// For a member without Peers, pass the option NonVoter to Add.
+	NonVoter bool
 
 	// Listen is the address to listen on. Default: Address, or the address of this member in Members.
 	// Set it to ":port" if that address is not one of this machine, or if its name resolves to loopback here.

@@ -62,12 +62,13 @@ func TestMembershipNeedsUsableAddresses(t *testing.T) {
 	for address, want := range map[string]string{"nonsense": "missing port", "": "missing port", "127.0.0.1": "missing port", "127.0.0.1:70000": "invalid port", "127.0.0.1:0": "choose a port"} {
 		for name, err := range map[string]error{
 			"Add": m.Add(ctx, 2, address), "Replace": m.Replace(ctx, 1, 2, address), "Move": m.Move(ctx, 1, address),
+			"Add without an id": m.Add(ctx, 0, address), "Replace without an id": m.Replace(ctx, 1, 0, address),
 		} {
 			require.ErrorIs(t, err, replica.ErrNoEffect, name)
 			require.ErrorContains(t, err, want, name)
 		}
 	}
-	require.ErrorContains(t, m.Add(ctx, 0, "127.0.0.1:1"), "0 is the id of no member")
+	require.ErrorContains(t, m.Move(ctx, 0, s.address(1)), "0 is the id of no member")
 	require.ErrorContains(t, m.Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
 	require.ErrorContains(t, m.Add(ctx, 2, s.address(1)), "another member has this address; Replace puts the new member in its place")
 	require.ErrorContains(t, m.Remove(ctx, 1), "this is the last voter of the cluster")

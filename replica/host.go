@@ -132,7 +132,8 @@ func (h *Host) Remove(group uint64) error {
 }
 
 // Replace replaces a host by another one in all groups of this host, as Member.Replace does in one
-// group. The groups must run here and on the new host. The former host may be down.
+// group. The groups must run here and on the new host. The former host may be down. With the id 0,
+// Replace asks the host at the address for its id.
 //
 // If Replace fails in some groups, it still goes on with the others, and the error says how many
 // failed. A group that has data here but does not run counts as failed, unless its member has ended

@@ -58,6 +58,10 @@ func changeOptions(options []ChangeOption) host.ChangeOptions {
 // or after this call, with an empty directory and Config.Join. It first receives the state. When its
 // state machine has caught up, it becomes a voter, and Add returns.
 //
+// With the id 0, Add asks the host at the address for its id, and waits until one answers. The address must
+// be spelled as in the Config of that host. If it leads to a host with another address for 20 ticks, or if
+// ctx ends before an answer, the error matches ErrNoEffect.
+//
 // The errors of Add and of the other methods that change the members are like those of Do. After
 // ErrUnknownOutcome, call Add again.
 func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error {
@@ -66,6 +70,9 @@ func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, op
 
 // Replace adds a member in place of another one. The old member is removed at the moment when
 // the new one has caught up and becomes a voter. In place of a non-voter, it becomes a non-voter.
+// If it is a voter already, it keeps its vote, except with Config.Peers, where new members add themselves.
+//
+// With the id 0, Replace asks for the id as Add does. It also waits while the former member answers there.
 func (m *Member[M, C, R]) Replace(ctx context.Context, former, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Replace(ctx, former, id, address, changeOptions(options))
 }

@@ -485,6 +485,10 @@ func TestPeersInAWrongConfig(t *testing.T) {
 		"Peers: app-1:7000 is no loopback":         {Address: own, Peers: []string{own, "app-1:7000"}},
 		"Address: :7000 names no host":             {Address: ":7000", Peers: []string{own}, Plaintext: true},
 		"choose a port":                            {Address: "127.0.0.1:0", Peers: []string{own}},
+		"or set Join, and call Add":                {Address: own},
+		"NonVoter: it needs Address and Peers":     {Address: own, Join: true, NonVoter: true},
+		"call Add with the option NonVoter":        {ID: 1, Members: map[uint64]string{1: own}, NonVoter: true},
+		"Peers lists only this member":             {Address: own, Peers: []string{own, " " + own}, NonVoter: true},
 		"set Address and Peers, or ID and Members": {},
 	} {
 		cfg.Dir = t.TempDir()
@@ -495,4 +499,7 @@ func TestPeersInAWrongConfig(t *testing.T) {
 	_, err := replica.NewHost(replica.Config{Dir: t.TempDir(), Address: own, Peers: []string{own}})
 	require.ErrorIs(t, err, replica.ErrConfig)
 	require.ErrorContains(t, err, "only with Open")
+	_, err = replica.NewHost(replica.Config{Dir: t.TempDir(), Address: own, Peers: []string{own}, NonVoter: true})
+	require.ErrorIs(t, err, replica.ErrConfig)
+	require.ErrorContains(t, err, "call Add with the option NonVoter")
 }

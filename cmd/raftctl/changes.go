@@ -16,19 +16,19 @@ import (
 )
 
 func (s *session) add(ctx context.Context, args []string) error {
-	id, err := parseID(args[0])
+	id, address, err := parseNewMember(args)
 	if err != nil {
 		return err
 	}
-	return s.change(ctx, "add", admin.Change{ID: id, Address: args[1]})
+	return s.change(ctx, "add", admin.Change{ID: id, Address: address})
 }
 
 func (s *session) replace(ctx context.Context, args []string) error {
-	id, err := parseID(args[1])
+	id, address, err := parseNewMember(args[1:])
 	if err != nil {
 		return err
 	}
-	return s.change(ctx, "replace", admin.Change{Member: args[0], ID: id, Address: args[2]})
+	return s.change(ctx, "replace", admin.Change{Member: args[0], ID: id, Address: address})
 }
 
 func (s *session) remove(ctx context.Context, args []string) error {
@@ -51,10 +51,22 @@ func (s *session) snapshot(ctx context.Context, _ []string) error {
 	return s.change(ctx, "snapshot", admin.Change{})
 }
 
+// parseNewMember reads the arguments "[ID] ADDRESS". Without an ID, the id is 0.
+func parseNewMember(args []string) (id admin.ID, address string, err error) {
+	if len(args) == 2 {
+		id, err = parseID(args[0])
+		return id, args[1], err
+	}
+	if _, err := strconv.ParseUint(strings.TrimSpace(args[0]), 10, 64); err == nil {
+		return 0, "", usagef("ADDRESS is missing: say where the others reach member %s", args[0])
+	}
+	return 0, args[0], nil
+}
+
 func parseID(text string) (admin.ID, error) {
 	id, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
 	if err != nil || id == 0 {
-		return 0, usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0", text)
+		return 0, usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0, or leave it out", text)
 	}
 	return admin.ID(id), nil
 }

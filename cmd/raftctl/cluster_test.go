@@ -133,6 +133,14 @@ func TestMembersAndStatus(t *testing.T) {
 	u.expect(exitWarning, "status", "other bytes on member "+n[4].address, "Digester")
 }
 
+func TestMembersNeedNoID(t *testing.T) {
+	n, u := startCluster(t, 1)
+	n[2], n[3] = startAlone(t, 2, true), startAlone(t, 3, true)
+	u.expect(0, "members add --non-voter "+n[2].address)
+	u.expect(0, "members replace "+n[2].address+" "+n[3].address)
+	require.NotContains(t, u.expect(0, "members", n[3].address+` +3 +non-voter`), n[2].address)
+}
+
 func TestURLsAndTokens(t *testing.T) {
 	n, _ := startCluster(t, 1)
 	url, u := n[1].url, user{t: t}

@@ -33,9 +33,9 @@ var commands = []*command{
 		"One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning or while a member joins,\nand 5 if it is critical."},
 	{"members", "", "json" + remoteFlags, (*session).members, "list the members", ""},
 	{"members list", "", "json" + remoteFlags, (*session).members, "", ""},
-	{"members add", "ID ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",
-		"Start it with that ID, Join and a new directory. The command ends when it has\ncaught up. A member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter."},
-	{"members replace", "MEMBER ID ADDRESS", "non-voter force" + remoteFlags, (*session).replace, "add a member in place of another",
+	{"members add", "[ID] ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",
+		"Start it with Join and a new directory. Without ID, the host at ADDRESS is asked\nfor its id, for up to a minute. The command ends when the member has caught up.\nA member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter."},
+	{"members replace", "MEMBER [ID] ADDRESS", "non-voter force" + remoteFlags, (*session).replace, "add a member in place of another",
 		aboutMember + " Start the new one as for add.\nOn a Host without --group, this applies to all groups of the host that is asked:\nrepeat it with the URL of each other host."},
 	{"members remove", "MEMBER", "force" + remoteFlags, (*session).remove, "remove a member for good", aboutMember},
 	{"members move", "MEMBER ADDRESS", remoteFlags, (*session).move, "give a member a new address",
@@ -73,9 +73,10 @@ func find(words []string) (found *command, args []string) {
 
 func (c *command) checkCount(args []string) error {
 	names := strings.Fields(c.args)
+	required := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return strings.HasPrefix(name, "[") })
 	switch {
-	case len(args) < len(names) && !strings.HasPrefix(names[len(args)], "["):
-		return usagef("%s is missing: raftctl %s %s", strings.TrimSuffix(names[len(args)], "..."), c.name, c.args)
+	case len(args) < len(required):
+		return usagef("%s is missing: raftctl %s %s", strings.TrimSuffix(required[len(args)], "..."), c.name, c.args)
 	case len(args) > len(names) && !strings.HasSuffix(c.args, "..."):
 		return usagef("unexpected argument %q", args[len(names)])
 	case slices.ContainsFunc(args, func(arg string) bool { return strings.TrimSpace(arg) == "" }):

@@ -74,10 +74,11 @@ func main() {
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")
 	address := flag.String("address", "", "on a machine of its own: the `address` at which the other members reach this one. -dir is then for this member alone")
 	peers := flag.String("peers", "", "with -address: the `addresses` of all members, with commas")
+	nonVoter := flag.Bool("non-voter", false, "join without a vote")
 	clients := flag.String("http", "", "the `address` for clients and operators (default: see -port)")
 	certificates := flag.String("tls", "", "the `directory` with the files of raftctl certs, for members and clients")
 	flag.Parse()
-	cfg := replica.Config{Dir: *dir, Address: *address, Peers: strings.Split(*peers, ","), SnapshotBytes: *snapshot, VerifyEvery: time.Hour}
+	cfg := replica.Config{Dir: *dir, Address: *address, Peers: strings.Split(*peers, ","), NonVoter: *nonVoter, SnapshotBytes: *snapshot, VerifyEvery: time.Hour}
 	local := func(n int) string { return fmt.Sprintf("127.0.0.1:%d", *port+n) }
 	if *address == "" && *peers == "" {
 		cfg.Dir, cfg.Address, cfg.Peers = fmt.Sprintf("%s/%d", *dir, *id), local(int(*id)), []string{local(1), local(2), local(3)}

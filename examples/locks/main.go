@@ -46,6 +46,7 @@ import (
 func main() {
 	address := flag.String("address", "127.0.0.1:8001", "the `address` of this member, for clients and other members")
 	peers := flag.String("peers", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003", "the `addresses` of all members, the same on each")
+	nonVoter := flag.Bool("non-voter", false, "join without a vote")
 	listen := flag.String("listen", "", "the `address` to listen on (default: -address)")
 	dir := flag.String("dir", "", "the `directory` for the data of this member (default: one below locks-data)")
 	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. Any holder of a certificate of ca.crt may do everything")
@@ -54,9 +55,10 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	cfg := replica.Config{
-		Dir:     cmp.Or(*dir, filepath.Join("locks-data", strings.ReplaceAll(*address, ":", "-"))),
-		Address: *address,
-		Peers:   strings.Split(*peers, ","),
+		Dir:      cmp.Or(*dir, filepath.Join("locks-data", strings.ReplaceAll(*address, ":", "-"))),
+		Address:  *address,
+		Peers:    strings.Split(*peers, ","),
+		NonVoter: *nonVoter,
 	}
 	if err := run(ctx, cfg, cmp.Or(*listen, *address), *probes, *certificates); err != nil {
 		log.Fatal(err)

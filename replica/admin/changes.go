@@ -2,6 +2,7 @@ package admin
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -151,37 +152,41 @@ func (r roster) find(member string) (uint64, error) {
 	return 0, errorf(CodeNotFound, "no member has the address %q; the members are %s", member, strings.Join(names, ", "))
 }
 
-// newcomer returns the id of the new member of a change, in place of `former` unless that is 0.
-func (r roster) newcomer(c Change, former uint64) (uint64, error) {
-	if c.Address == "" {
-		return 0, errorf(CodeInvalid, `the field "address" is missing: say where the others reach the new member`)
-	}
-	if c.ID != 0 {
-		return uint64(c.ID), nil
-	}
+// at returns the member other than `former` that has an address, or 0.
+func (r roster) at(address string, former uint64) uint64 {
 	for _, m := range r {
-		if m.Address == c.Address && m.ID != former {
-			return m.ID, nil
+		if m.Address == address && m.ID != former {
+			return m.ID
 		}
 	}
-	return 0, errorf(CodeInvalid, "no new member at %s has asked to be added. If it has Config.Peers, start it with a new directory. "+
-		"Otherwise give its id, too", c.Address)
+	return 0
 }
 
-// arrivalTime is how long a call waits for a member with Config.Peers to name its id.
+// arrivalTime is how long a call without an id waits for the new member.
 const arrivalTime = time.Minute
 
-// awaitNewcomer returns the members, once they include the one whose id a change leaves out. With
-// Config.Peers, that member asks to be added as soon as it runs.
-func awaitNewcomer(ctx context.Context, m replica.AnyMember, c Change, former uint64) roster {
-	ctx, cancel := context.WithTimeout(ctx, arrivalTime)
-	defer cancel()
-	for {
-		s := m.Status()
-		if _, err := roster(s.Members).newcomer(c, former); err == nil || c.Address == "" || !s.HasPeers || !pause(ctx, 50*time.Millisecond) {
-			return s.Members
-		}
+// admit calls Add or Replace with the id of the new member of a change. Without an id, the change means the
+// present member at its address, which may be down. If there is none, the call asks the host there.
+func admit(ctx context.Context, members func() roster, c Change, former uint64, call func(ctx context.Context, id uint64) error) error {
+	if c.Address == "" {
+		return errorf(CodeInvalid, `the field "address" is missing: say where the others reach the new member`)
 	}
+	if id := cmp.Or(uint64(c.ID), members().at(c.Address, former)); id != 0 {
+		return call(ctx, id)
+	}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
+	absent := errors.New("no new member has arrived")
+	defer time.AfterFunc(arrivalTime, func() {
+		if members().at(c.Address, former) == 0 { // otherwise it catches up, which may take long
+			giveUp(absent)
+		}
+	}).Stop()
+	err := call(ctx, 0)
+	if context.Cause(ctx) == absent && errors.Is(err, replica.ErrNoEffect) {
+		return errorf(CodeInvalid, "gave up after %v without a new member at %s: %v", arrivalTime, c.Address, err)
+	}
+	return err
 }
 
 func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
@@ -197,15 +202,16 @@ func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 		}
 		c.ID, c.Address = ID(id), present.Address
 	}
-	id, err := awaitNewcomer(ctx, m, c, 0).newcomer(c, 0)
-	if err != nil {
-		return "", err
-	}
 	role := "voter"
 	if c.NonVoter {
 		role = "non-voter"
 	}
-	return fmt.Sprintf("Member %s is a %s.", c.Address, role), m.Add(ctx, id, c.Address, c.options()...)
+	err := admit(ctx, membersOf(m), c, 0, func(ctx context.Context, id uint64) error { return m.Add(ctx, id, c.Address, c.options()...) })
+	return fmt.Sprintf("Member %s is a %s.", c.Address, role), err
+}
+
+func membersOf(m replica.AnyMember) func() roster {
+	return func() roster { return m.Status().Members }
 }
 
 // replacer is a member or a host.
@@ -213,26 +219,22 @@ type replacer interface {
 	Replace(ctx context.Context, former, id uint64, address string, options ...replica.ChangeOption) error
 }
 
-func replace(ctx context.Context, in replacer, members roster, c Change) (string, error) {
-	former, err := members.find(c.Member)
+func replace(ctx context.Context, in replacer, members func() roster, c Change) (string, error) {
+	before := members()
+	former, err := before.find(c.Member)
 	if err != nil {
 		return "", err
 	}
-	now := members
-	if m, is := in.(replica.AnyMember); is {
-		now = awaitNewcomer(ctx, m, c, former)
-	}
-	id, err := now.newcomer(c, former)
-	if err != nil {
-		return "", err
-	}
-	return fmt.Sprintf("%s has taken the place of %s.", c.Address, members.name(former)), in.Replace(ctx, former, id, c.Address, c.options()...)
+	err = admit(ctx, members, c, former, func(ctx context.Context, id uint64) error {
+		return in.Replace(ctx, former, id, c.Address, c.options()...)
+	})
+	return fmt.Sprintf("%s has taken the place of %s.", c.Address, before.name(former)), err
 }
 
 func (h *handler) postReplace(w http.ResponseWriter, r *http.Request) error {
 	if !h.wholeHost(r) {
 		return changing(func(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
-			return replace(ctx, m, m.Status().Members, c)
+			return replace(ctx, m, membersOf(m), c)
 		}, 0)(h, w, r)
 	}
 	c, err := readChange(r.Body)
@@ -240,14 +242,15 @@ func (h *handler) postReplace(w http.ResponseWriter, r *http.Request) error {
 		return err
 	}
 	return h.call(w, r, nil, hostCall, func(ctx context.Context) (string, error) {
-		hosts := hostsOf(h.host.Status())
+		allHosts := func() roster { return hostsOf(h.host.Status()) }
+		hosts := allHosts()
 		// Host.Replace skips groups without the former host, so it would report success for a mistyped id.
 		former, err := hosts.find(c.Member)
 		_, knowsFormer := hosts.byID(former)
-		if _, knowsNew := hosts.byID(uint64(c.ID)); err == nil && !knowsFormer && !knowsNew {
+		if _, knowsNew := hosts.byID(cmp.Or(uint64(c.ID), hosts.at(c.Address, former))); err == nil && !knowsFormer && !knowsNew {
 			return "", errorf(CodeNotFound, "no group of this host has a member %d", former)
 		}
-		done, err := replace(ctx, h.host, hosts, c)
+		done, err := replace(ctx, h.host, allHosts, c)
 		if _, own := errors.AsType[*Error](err); err != nil && !own {
 			return "", &Error{Message: err.Error(), Code: CodeUnavailable, UnknownOutcome: true} // other groups may have changed
 		}

@@ -43,6 +43,42 @@ func TestChangesByAddressAndByID(t *testing.T) {
 	})
 }
 
+func TestChangesNeedNoID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		on := c.on(2)
+		time.AfterFunc(5*time.Second, func() { c.Start(4) })
+		on.post("add", admin.Change{Address: c.Address(4)})
+		require.Equal(t, admin.ID(4), memberAt(t, on.status(), c.Address(4)).ID)
+		c.Start(5)
+		for range 2 {
+			on.post("replace", admin.Change{Member: "3", Address: c.Address(5)})
+		}
+		c.Kill(5) // a present member need not answer
+		on.post("add", admin.Change{Address: c.Address(5), NonVoter: true})
+		require.Equal(t, admin.RoleNonVoter, memberAt(t, on.status(), c.Address(5)).Role)
+		require.Len(t, on.status().Members, 4)
+	})
+}
+
+func TestReplaceOfHostNeedsNoID(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := rafttest.NewNetwork(t, 3)
+		on := client{t, admin.Handler(startHost(t, network, 1, 2), withToken)}
+		startHost(t, network, 2, 2)
+		startHost(t, network, 3, 2)
+		on.await("status", http.StatusOK, "none in trouble")
+		change := fmt.Sprintf(`{"member": "3", "address": %q}`, network.Address(4))
+		e := decode[admin.Error](t, on.send(http.MethodPost, "replace", change), http.StatusBadRequest)
+		require.Contains(t, e.Message, "gave up after 1m0s")
+		startHost(t, network, 4, 2)
+		for range 2 {
+			on.post("replace", admin.Change{Member: "3", Address: network.Address(4)})
+		}
+		require.Equal(t, admin.ID(4), memberAt(t, on.status(), network.Address(4)).ID)
+	})
+}
+
 func TestReplaceWithPeersNeedsNoID(t *testing.T) {
 	for name, server := range map[string]uint64{"same address": 3, "other address": 4} {
 		t.Run(name, func(t *testing.T) {
@@ -90,7 +126,7 @@ func TestErrorsNameTheCause(t *testing.T) {
 			{"POST remove", `{"member": "2"}`, 409, "majority"},
 			{"POST add", `{"id": 1e3, "address": "a:1"}`, 400, "1e3 is no id"},
 			{"POST add", `{"id": 4}`, 400, `"address" is missing`},
-			{"POST add", `{"address": "a:1"}`, 400, "give its id"},
+			{"POST add", `{"address": "a:1"}`, 400, "no host at a:1 has named its id"},
 			{"POST add?timeout=5", "", 400, "such as 30s"},
 			{"POST add?timeout=5s", fmt.Sprintf(`{"id": 4, "address": %q}`, c.Address(4)), 504, "has not caught up"},
 			{"POST lead", `{"member": "3"}`, 504, "does not lead"},

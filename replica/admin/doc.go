@@ -15,8 +15,8 @@
 //	GET  health              text; 200 or 503
 //	GET  ready               text; 200 or 503
 //	GET  metrics             the text format of Prometheus
-//	POST add        Change   Result. Needs ID and Address, or Member to give or take its vote
-//	POST replace    Change   Result. Needs Member, and ID and Address of the new member
+//	POST add        Change   Result. Needs Address, or Member to give or take its vote
+//	POST replace    Change   Result. Needs Member, and the Address of the new member
 //	POST remove     Change   Result. Needs Member
 //	POST move       Change   Result. Needs Member, and its new Address
 //	POST lead       Change   Result. Without Member, the leader hands over to the best other voter

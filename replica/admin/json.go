@@ -63,7 +63,7 @@ type Status struct {
 	// Totals is set if the Status describes all groups of a Host. Members are then the hosts of these groups,
 	// Spare is the lowest of any group, and the fields from Leader to Needed are 0.
 	Totals *Totals `json:"totals,omitempty"`
-	// HasPeers says that the asked member runs with Config.Peers, so a Change needs no ID.
+	// HasPeers says that the asked member runs with Config.Peers, so new members add themselves.
 	HasPeers bool `json:"has_peers,omitempty"`
 	// Locked is the error that a change would get with the credentials of this request, or nil.
 	Locked *Error `json:"locked,omitempty"`
@@ -163,8 +163,8 @@ type Group struct {
 type Change struct {
 	// Member is a present member: its address, or its id in decimal digits.
 	Member string `json:"member,omitempty"`
-	// ID and Address are those of a new member. With Config.Peers, leave the ID out: the call waits up
-	// to a minute for a member at that Address to ask for its addition.
+	// ID and Address are those of a new member. The ID may be left out. The call then means the present
+	// member at that Address, or else asks the host there for its id, for up to a minute.
 	ID      ID     `json:"id,omitempty"`
 	Address string `json:"address,omitempty"`
 	// NonVoter and Force are the options of package replica with these names.

@@ -139,7 +139,11 @@ func TestPageOfHost(t *testing.T) {
 	p.Click("replace-3")
 	p.Type(network.Address(4))
 	p.Press("Tab", false)
-	p.Type("4")
+	p.Type("3")
+	p.Press("Enter", false)
+	shows(p, "said", "cannot replace itself")
+	p.Click("replace-3")
+	p.Type(network.Address(4)) // the id is optional
 	p.Press("Enter", false)
 	shows(p, "said", "has taken the place of "+network.Address(3))
 	shows(p, "summary", "none in trouble")

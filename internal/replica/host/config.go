@@ -29,6 +29,7 @@ type Config struct {
 	Address       string
 	Peers         []string
 	Join          bool
+	NonVoter      bool
 	Listen        string
 	Listener      net.Listener
 	Dial          func(ctx context.Context, address string) (net.Conn, error)
@@ -47,7 +48,7 @@ type Config struct {
 // withDefaults returns a copy with defaults for unset fields, or an error that matches ErrConfig.
 func (c Config) withDefaults() (Config, error) {
 	c.Members = c.trimmedAll(c.Members)
-	hasPeers := c.hasPeers()
+	drawsID := c.drawsID()
 	c.Address, c.Peers = strings.TrimSpace(c.Address), tidyPeers(c.Peers)
 	if c.Listener == nil {
 		c.Listen = strings.TrimSpace(cmp.Or(c.Listen, c.Address, c.Members[c.ID]))
@@ -57,10 +58,12 @@ func (c Config) withDefaults() (Config, error) {
 	c.Logger = cmp.Or(c.Logger, slog.Default())
 	problem := ""
 	switch {
-	case c.ID == 0 && !hasPeers && len(c.Members) == 0:
+	case c.ID == 0 && !drawsID && len(c.Members) == 0:
 		problem = "ID: 0 is the id of no member: set Address and Peers, or ID and Members"
-	case c.ID == 0 && !hasPeers:
+	case c.ID == 0 && !drawsID:
 		problem = "ID: 0 is the id of no member: count from 1"
+	case c.NonVoter && len(c.Peers) == 0:
+		problem = nonVoterAdvice
 	case c.Dir == "":
 		problem = "Dir: it is not set: name a directory for this member alone"
 	case c.Tick < time.Millisecond:
@@ -80,7 +83,7 @@ func (c Config) withDefaults() (Config, error) {
 	case (c.Listener != nil || c.Dial != nil) && c.TLS == nil && !c.Plaintext:
 		problem = "with Listener or Dial, set TLS, or Plaintext if only members can use these connections"
 	default:
-		if hasPeers {
+		if drawsID {
 			problem = c.checkPeers()
 		} else {
 			problem = c.checkMembers(c.Members)

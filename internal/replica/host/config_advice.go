@@ -73,7 +73,7 @@ func (c *Config) explainListen(err error) error {
 	case !isAnyHost(host) && !isLoopback(host):
 		remedy += ". If the address is not one of this machine, correct ID or set Listen"
 	}
-	if c.hasPeers() {
+	if c.drawsID() {
 		remedy = strings.NewReplacer("ID and address", "Address", "correct ID", "correct Address").Replace(remedy)
 	}
 	return fmt.Errorf("replica: member %d cannot listen: %w; %s", c.ID, err, remedy)

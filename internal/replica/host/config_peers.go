@@ -12,8 +12,8 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// hasPeers reports whether Address and Peers take the place of ID and Members.
-func (c *Config) hasPeers() bool { return c.Address != "" || len(c.Peers) > 0 }
+// drawsID reports whether Address, with Peers or Join, takes the place of ID and Members.
+func (c *Config) drawsID() bool { return c.Address != "" || len(c.Peers) > 0 }
 
 // tidyPeers returns a list as members compare it: sorted, and without spaces, empty elements and duplicates.
 func tidyPeers(typed []string) (peers []string) {
@@ -26,6 +26,8 @@ func tidyPeers(typed []string) (peers []string) {
 	return slices.Compact(peers)
 }
 
+const nonVoterAdvice = "NonVoter: it needs Address and Peers, with Open: for any other member, call Add with the option NonVoter"
+
 // checkPeers returns what is wrong with Address and Peers, or "".
 func (c *Config) checkPeers() string {
 	switch {
@@ -33,8 +35,10 @@ func (c *Config) checkPeers() string {
 		return "Address and Peers take the place of ID and Members: leave one of these pairs out"
 	case c.Address == "":
 		return "Address: it is not set: name the address at which the others reach this member, as it stands in Peers"
-	case len(c.Peers) == 0:
-		return "Peers: it is empty: list the addresses of all members, or only Address for a cluster of one"
+	case len(c.Peers) == 0 && !c.Join:
+		return "Peers: it is empty: list the addresses of all members, or only Address for a cluster of one; or set Join, and call Add on a member of the cluster"
+	case c.NonVoter && slices.Equal(c.Peers, []string{c.Address}):
+		return "NonVoter: Peers lists only this member, and a cluster needs a voter: list the others, too"
 	}
 	if problem := c.checkPeer(c.Address); problem != "" {
 		return "Address: " + problem
@@ -76,9 +80,9 @@ func drawID(files raftlog.FS, dir string, random uint64) (uint64, error) {
 	return i.Get().ID, nil
 }
 
-// openIdentity opens the identity file. With Peers, it then fills in ID and Members.
+// openIdentity opens the identity file. With Address, it then fills in ID and Members.
 func (c *Config) openIdentity(files raftlog.FS, log *raftlog.Log) (*Identity, error) {
-	if c.hasPeers() {
+	if c.drawsID() {
 		id, err := drawID(files, c.Dir, rand.Uint64())
 		if err != nil {
 			return nil, err

@@ -23,7 +23,7 @@ func (h *Host) connect(l net.Listener) {
 	}
 	h.greeter = &wire.Greeter{
 		Self:     wire.Remote{ID: cfg.ID, DirID: h.identity.Get().DirID, Features: wire.AllFeatures, Priority: cfg.Priority, Address: cfg.Members[cfg.ID]},
-		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(), Peers: cfg.hasPeers(),
+		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: h.identity.DirOf, Run: rand.Text(), Peers: cfg.drawsID(),
 		Nameless: !cfg.isDialable(cfg.Members[cfg.ID]),
 	}
 	h.greeter.Extents = h.witness.Extents(h.log, h.wentBack)

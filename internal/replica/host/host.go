@@ -90,7 +90,10 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 			cfg.CloseListener()
 		}
 	}()
-	if many && cfg.hasPeers() {
+	if many && cfg.NonVoter {
+		return nil, fmt.Errorf("%w: %s", engine.ErrConfig, nonVoterAdvice)
+	}
+	if many && cfg.drawsID() {
 		return nil, fmt.Errorf("%w: Address and Peers work only with Open: give a Host an ID and Members", engine.ErrConfig)
 	}
 	if cfg, err = cfg.withDefaults(); err != nil {

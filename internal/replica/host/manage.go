@@ -15,25 +15,45 @@ import (
 type ChangeOptions struct{ Force, NonVoter bool }
 
 // Add implements replica.Member.Add.
-func (m *Member) Add(ctx context.Context, id uint64, address string, how ChangeOptions) error {
+func (m *Member) Add(ctx context.Context, id uint64, address string, how ChangeOptions) (err error) {
+	if id == 0 {
+		if id, err = m.idAt(ctx, address, 0); err != nil {
+			return err
+		}
+	}
 	return m.add(ctx, id, address, 0, how)
 }
 
 // Replace implements replica.Member.Replace.
-func (m *Member) Replace(ctx context.Context, former, id uint64, address string, how ChangeOptions) error {
+func (m *Member) Replace(ctx context.Context, former, id uint64, address string, how ChangeOptions) (err error) {
 	// If an earlier call has succeeded, only the new member is left.
-	known := func() bool { return m.has(former) || m.has(id) }
-	if !known() {
-		// This member may not know the latest changes yet.
-		err := m.catchUp(ctx)
-		if err == nil && !known() {
-			err = engine.RefusedUnknown
+	if id == 0 {
+		address = m.host.cfg.trimmed(address)
+		if err := m.requireKnown(ctx, func() bool { return m.has(former) || m.listedAt(address, former) != 0 }); err != nil {
+			return err
 		}
-		if err != nil {
-			return engine.NoEffect(err)
+		if id, err = m.idAt(ctx, address, former); err != nil {
+			return err
 		}
 	}
+	if err := m.requireKnown(ctx, func() bool { return m.has(former) || m.has(id) }); err != nil {
+		return err
+	}
 	return m.add(ctx, id, address, former, how)
+}
+
+// requireKnown refuses a call if `known` is false even with the latest changes of the members.
+func (m *Member) requireKnown(ctx context.Context, known func() bool) error {
+	if known() {
+		return nil
+	}
+	if err := m.catchUp(ctx); err != nil {
+		return engine.NoEffect(err)
+	}
+	if !known() {
+		return engine.NoEffect(engine.RefusedUnknown)
+	}
+	return nil
 }
 
 // Remove implements replica.Member.Remove.
@@ -154,7 +174,9 @@ func (m *Member) beginAdding(ctx context.Context, id uint64, address string, for
 		}
 	}
 	v, _ := m.now()
-	nonVoter = how.NonVoter || v.Members.KeepsNonVoter(id, former)
+	// A member with Peers adds itself as soon as it runs, so a vote that it has by now was not asked for.
+	inheritsRole := len(m.host.cfg.Peers) > 0 && v.Members.NonVoter(former)
+	nonVoter = how.NonVoter || inheritsRole || v.Members.KeepsNonVoter(id, former)
 	if v.Members.Addresses[id] == address && v.Members.NonVoter(id) == nonVoter {
 		return nonVoter, nil
 	}
@@ -189,18 +211,26 @@ func (m *Member) unheard(id uint64) string {
 
 // usable returns the address as it goes into the log, or an error if it or the id is not valid for a member.
 func (m *Member) usable(id uint64, address string) (string, error) {
-	address = m.host.cfg.trimmed(address)
-	problem := m.host.cfg.checkAddress(address)
 	if id == 0 {
-		problem = "0 is the id of no member"
+		return "", engine.NoEffect(errors.New("0 is the id of no member"))
 	}
-	if problem == "" && m.host.cfg.hasNoPort(address) {
-		problem = fmt.Sprintf("the others cannot reach member %d at %s: choose a port", id, address)
+	address, err := m.host.usable(fmt.Sprintf("member %d", id), address)
+	if err == nil {
+		m.host.warnOfAddresses(map[uint64]string{id: address})
+	}
+	return address, err
+}
+
+// usable returns the address as it goes into the log, or an error that calls its member `who`.
+func (h *Host) usable(who, address string) (string, error) {
+	address = h.cfg.trimmed(address)
+	problem := h.cfg.checkAddress(address)
+	if problem == "" && h.cfg.hasNoPort(address) {
+		problem = fmt.Sprintf("the others cannot reach %s at %s: choose a port", who, address)
 	}
 	if problem != "" {
 		return "", engine.NoEffect(errors.New(problem))
 	}
-	m.host.warnOfAddresses(map[uint64]string{id: address})
 	return address, nil
 }
 

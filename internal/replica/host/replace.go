@@ -19,6 +19,7 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, h
 	if err != nil {
 		return err
 	}
+	newID := h.sharedID(ctx, former, id, address)
 	var running sync.WaitGroup
 	failures := make([]error, len(members))
 	free := make(chan struct{}, replacedTogether)
@@ -26,7 +27,7 @@ func (h *Host) Replace(ctx context.Context, former, id uint64, address string, h
 		free <- struct{}{}
 		running.Go(func() {
 			defer func() { <-free }()
-			if err := m.replaceIfMember(ctx, former, id, address, how); err != nil {
+			if err := m.replaceIfMember(ctx, former, newID, address, how); err != nil {
 				failures[i] = fmt.Errorf("group %d: %w", m.group.ID(), err)
 			}
 		})
@@ -59,14 +60,18 @@ func (h *Host) toChange() (members []*Member, stopped []error, err error) {
 	return members, stopped, nil
 }
 
-// replaceIfMember adds member `id` in place of member `former`. It does nothing if `former` is not in the
+// replaceIfMember adds a member in place of member `former`. It does nothing if `former` is not in the
 // group.
-func (m *Member) replaceIfMember(ctx context.Context, former, id uint64, address string, how ChangeOptions) error {
+func (m *Member) replaceIfMember(ctx context.Context, former uint64, newID func() (uint64, error), address string, how ChangeOptions) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
 	if !m.has(former) {
 		return nil
+	}
+	id, err := newID()
+	if err != nil {
+		return err
 	}
 	return m.add(ctx, id, address, former, how)
 }

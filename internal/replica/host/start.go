@@ -22,7 +22,10 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	} else if problem := h.cfg.checkMembers(members); problem != "" {
 		return nil, fmt.Errorf("%w: Group: %s", engine.ErrConfig, problem)
 	}
-	how := belonging.Entrance{Members: members, Peers: h.cfg.Peers, Drawn: h.cfg.hasPeers(), Join: h.cfg.Join || group.Join, OfHost: h.many && group.Members == nil}
+	how := belonging.Entrance{
+		Members: members, Peers: h.cfg.Peers, Drawn: h.cfg.drawsID(), NonVoter: h.cfg.NonVoter,
+		Join: h.cfg.Join || group.Join, OfHost: h.many && group.Members == nil,
+	}
 	release, err := h.placement.Claim(id)
 	if err != nil {
 		return nil, err

@@ -1,6 +1,7 @@
 package transport
 
 import (
+	"context"
 	"errors"
 	"fmt"
 
@@ -18,8 +19,9 @@ func (t *Transport) Identify(address string) {
 		return
 	}
 	t.crew.start(jobConnection, func() {
+		report := func(there belonging.Identity) { t.cfg.Events.Identified(address, there) }
 		for t.takeQuestion(address) {
-			t.cfg.Events.Identified(address, t.identify(address))
+			report(t.Ask(t.ctx, address, report))
 		}
 	})
 }
@@ -36,25 +38,33 @@ func (t *Transport) takeQuestion(address string) bool {
 	return true
 }
 
-func (t *Transport) identify(address string) belonging.Identity {
+// Ask asks the host at an address for its id, and waits for the result, or until ctx or the transport ends.
+// If connecting takes long, it calls `slow` meanwhile, in the same goroutine.
+func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging.Identity)) belonging.Identity {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(t.ctx, cancel)()
 	failure := func(err error, remedy string) belonging.Identity {
 		return belonging.Identity{Trouble: cause{err: err, remedy: remedy}.String()}
 	}
 	if !t.cfg.Usable(address) {
 		return failure(fmt.Errorf("this member may not connect to %q", address), "check that address, and set TLS or Plaintext on all members")
 	}
+	if err := t.ctx.Err(); err != nil {
+		return failure(err, "")
+	}
 	connector := &connector{dialer: t.dialer}
 	defer connector.stop()
 	never := func() bool { return false }
-	conn, _, err := connector.connect(t.ctx, address, never)
+	conn, _, err := connector.connect(ctx, address, never)
 	for errors.Is(err, errSlow) { // the attempt goes on, and a second one joins it
-		t.cfg.Events.Identified(address, failure(err, remedySilent))
-		conn, _, err = connector.connect(t.ctx, address, never)
+		slow(failure(err, remedySilent))
+		conn, _, err = connector.connect(ctx, address, never)
 	}
 	if err != nil {
 		return failure(err, remedyOfConnecting(err, false))
 	}
-	_, answer, err := t.dialer.greet(t.ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
+	_, answer, err := t.dialer.greet(ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
 	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
 	switch {
 	case answer != nil && answer.Refused != "":

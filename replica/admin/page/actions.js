@@ -41,7 +41,6 @@ function askFirst({heading, text, button, newcomer}, then) {
   $('confirm').classList.toggle('armed', !newcomer);
   $('newcomer').hidden = $('newcomer').disabled = !newcomer;
   $('id').parentElement.hidden = Boolean(status.has_peers);
-  $('id').required = !status.has_peers;
   confirmed = then;
   $('dialog').showModal();
   $(newcomer ? 'address' : 'cancel').focus();
@@ -50,7 +49,7 @@ function askFirst({heading, text, button, newcomer}, then) {
 function howToStart() {
   if (status.totals) return 'Start the new host first, with a new id, a new directory, Config.Join, and the same groups.';
   if (status.has_peers) return 'Start the new member with a new directory, now or within a minute.';
-  return 'Start the new member with a new id, a new directory and Config.Join, before or after this.';
+  return 'Start the new member with a new directory and Config.Join, now or within a minute.';
 }
 
 function add() {

@@ -1,0 +1,112 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// This file finds the id of a new member, for Add and Replace with the id 0.
+
+// strayTicks is how long a name may lead to a host with another address before the call is refused.
+// A stale name passes, but another spelling does not.
+const strayTicks = 2 * engine.ElectionTicks
+
+// idAt returns the id of the host at an address, once that is not `former`. Its errors match ErrNoEffect.
+func (m *Member) idAt(ctx context.Context, address string, former uint64) (uint64, error) {
+	id, err := m.host.awaitID(ctx, m.ended, address, former)
+	if err == nil {
+		return id, nil
+	}
+	select {
+	case <-m.ended:
+		// An earlier call may have replaced this very member. It can ask no host, but knows its successor.
+		if id := m.listedAt(address, former); id != 0 && errors.Is(m.err, engine.ErrRemoved) {
+			return id, nil
+		}
+		return 0, engine.NoEffect(m.err)
+	default:
+	}
+	if wait, is := errors.AsType[*waitError](err); is {
+		wait.cause = m.whyEnded(ctx)
+	}
+	return 0, err
+}
+
+// listedAt returns the member other than `former` that has an address in the log, or 0.
+func (m *Member) listedAt(address string, former uint64) uint64 {
+	v, _ := m.now()
+	for id, listed := range v.Members.Addresses {
+		if listed == address && id != former {
+			return id
+		}
+	}
+	return 0
+}
+
+// sharedID returns a function that gives all groups the same new host. If id is 0, its first call asks that host.
+func (h *Host) sharedID(ctx context.Context, former, id uint64, address string) func() (uint64, error) {
+	var err error
+	turn := make(chan struct{}, 1) // with a mutex or sync.Once, waiting groups would stop the clock of testing/synctest
+	return func() (uint64, error) {
+		turn <- struct{}{}
+		defer func() { <-turn }()
+		if id == 0 && err == nil {
+			id, err = h.awaitID(ctx, h.Done(), address, former)
+		}
+		return id, err
+	}
+}
+
+// awaitID asks the host at an address for its id once a tick, until an answer counts, ctx ends, or `stop`
+// is closed. Its errors match ErrNoEffect.
+func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string, former uint64) (uint64, error) {
+	address, err := h.usable("the new member", address)
+	if err != nil {
+		return 0, err
+	}
+	asking, cancel := context.WithCancel(ctx)
+	defer cancel()
+	go func() {
+		select {
+		case <-stop:
+			cancel()
+		case <-asking.Done():
+		}
+	}()
+	why := fmt.Sprintf("no host at %s has named its id yet: start the new member, or check the address", address)
+	silent := func(there belonging.Identity) {
+		why = fmt.Sprintf("no host at %s has named its id (%s)", address, there.Trouble)
+	}
+	for fitAt := time.Now(); asking.Err() == nil; { // fitAt is the last time at which the name led to no other host
+		switch there := h.transport.Ask(asking, address, silent); {
+		case asking.Err() != nil: // the question was cut short, so the reason before it says more
+		case there.ID == 0:
+			fitAt = time.Now()
+			silent(there)
+		case there.ID == former:
+			fitAt = time.Now()
+			why = fmt.Sprintf("the host at %s is still member %d: stop it, and start the new member with a new directory", address, former)
+		case there.Address == address || !h.cfg.isDialable(there.Address):
+			return there.ID, nil
+		default:
+			why = fmt.Sprintf("%s leads to a host with the address %s: if that is the new member, use that spelling, or pass its id, %d; otherwise check the name",
+				address, there.Address, there.ID)
+			if time.Since(fitAt) >= strayTicks*h.cfg.Tick {
+				return 0, engine.NoEffect(errors.New(why))
+			}
+		}
+		select {
+		case <-time.After(h.cfg.Tick):
+		case <-asking.Done():
+		}
+	}
+	if ctx.Err() == nil {
+		return 0, engine.NoEffect(engine.ErrClosed)
+	}
+	return 0, engine.NoEffect(&waitError{cause: ctx.Err(), why: why})
+}
