@@ -6,8 +6,8 @@ var tablePeers = []Mutant{
 		Number: "200a", Name: "majority-of-peers-founds", File: "internal/replica/belonging/roster.go",
 		Change:   "A majority of the Peers is enough to found. Two members that have lost their disks found a second cluster.",
 		Expected: rules(OneHistory),
-		Old:      "\tif len(missing) > 0 || !r.listsSelf() {",
-		New:      "\tif 2*len(missing) >= len(r.peers) || !r.listsSelf() {",
+		Old: "(len(missing) > 0 || !r.listsSelf())",
+		New: "(2*len(missing) >= len(r.peers) || !r.listsSelf())",
 	},
 	{
 		Number: "200b", Name: "first-peer-at-an-address-stays", File: "internal/replica/belonging/roster.go",

@@ -35,22 +35,26 @@ func withCause(text, cause string) string {
 	return text + " (" + cause + ")"
 }
 
+func unheardOf(missing []string) string {
+	if len(missing) == 0 {
+		return "all peers are new"
+	}
+	return "no answer from " + strings.Join(missing, ", ")
+}
+
 // lacks says what a founding lacks: the answers of these Peers, or this member in the list.
 func (r *roster) lacks(missing []string) string {
-	why := "all peers are new"
-	if len(missing) > 0 {
-		why = "no answer from " + strings.Join(missing, ", ")
-	}
+	why := unheardOf(missing)
 	if !r.listsSelf() {
 		return fmt.Sprintf("the Address %s is not in Peers, so this member founds no cluster, and waits for a running one: %s", r.own, why)
 	}
 	return why + ". A new cluster needs all its Peers"
 }
 
-// seenCluster says why a member that has seen a cluster enters none. These are the ones that answer now.
-func seenCluster(clusters []*answer, own string) string {
+// seenCluster says why a member that has seen a cluster enters none. clusters answer now, and the Peers in missing do not.
+func seenCluster(clusters []*answer, own string, missing []string) string {
 	if len(clusters) == 0 {
-		return "a cluster has answered at its Peers, and does not now, so this member founds none. Start the members of that cluster. " +
+		return unheardOf(missing) + ". A cluster has answered there before, so this member founds none. Start the members of that cluster. " +
 			"If all their data are lost for good, restart this member"
 	}
 	var all []string

@@ -1,6 +1,7 @@
 package belonging
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -138,10 +139,7 @@ func (r *roster) isServedBy(lead *answer) bool {
 
 // whyNoFounding returns why the hosts that were found cannot be the founders, or "".
 func (a *admission) whyNoFounding() string {
-	r := a.roster
-	if a.running != nil { // rule 9
-		return seenCluster(a.clusters(), r.own)
-	}
+	r, unfit := a.roster, ""
 	var missing []string
 	for _, address := range r.peers {
 		switch there, w := r.found[address], a.answers[r.found[address].ID]; {
@@ -149,15 +147,16 @@ func (a *admission) whyNoFounding() string {
 		case there.ID == 0 || w == nil && there.Trouble != "":
 			missing = append(missing, withCause(address, there.Trouble))
 		default:
-			if why := r.whyNoFounder(address, w); why != "" {
-				return why
-			}
+			unfit = cmp.Or(unfit, r.whyNoFounder(address, w))
 		}
 	}
-	if len(missing) > 0 || !r.listsSelf() {
+	switch {
+	case a.running != nil: // rule 9
+		return seenCluster(a.clusters(), r.own, missing)
+	case unfit == "" && (len(missing) > 0 || !r.listsSelf()):
 		return r.lacks(missing)
 	}
-	return ""
+	return unfit
 }
 
 // whyNoFounder returns why the host at an address cannot found with this one, or "". w is its answer, or nil.

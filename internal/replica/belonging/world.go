@@ -9,20 +9,25 @@ import (
 
 // World is the rest of a member, and its host. No method changes anything.
 type World interface {
-	// Self describes this host. Group is the number of the group.
+	// Self describes this host.
 	Self() *wire.Remote
+	// Group returns the number of the group.
 	Group() uint64
-	// Now returns the present tick. Ticks converts a number of seconds, and may return 0.
+	// Now returns the present tick.
 	Now() uint64
+	// Ticks converts a number of seconds, and may return 0.
 	Ticks(seconds int) uint64
 	// Members returns the members after the last entry that the machine has got.
 	Members() *Membership
 	// Record returns the durable record, or nil.
 	Record() *Record
+	// Progress says how far this member has got.
 	Progress() Progress
+	// Leader says who leads.
 	Leader() Leader
-	// LastHeard returns the tick of the last frame from a member that has counted. Hears reports whether it seems to run.
+	// LastHeard returns the tick of the last frame from a member that has counted.
 	LastHeard(id uint64) (tick uint64, ever bool)
+	// Hears reports whether a member seems to run.
 	Hears(id uint64) bool
 	// DirOf returns the durable directory id of a host, or "".
 	DirOf(id uint64) string
