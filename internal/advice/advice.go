@@ -17,6 +17,8 @@ type Cluster struct {
 	Silent, Full []string
 	// Older are the Silent voters that have ended on an older copy of their directory.
 	Older []string
+	// Recovered are the Silent voters whose directories have become a cluster of their own.
+	Recovered []string
 	// LogFull says that the Full voters have no room for any command.
 	LogFull bool
 }
@@ -76,7 +78,7 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 	case c.Leader == "":
 		advice = append(advice, "Writes are refused until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
 	case len(c.Silent) > 0:
-		advice = append(advice, Restart("member", c.Silent, c.Older)+" "+r.Replace)
+		advice = append(advice, Restart("member", c.Silent, c.Older, c.Recovered)+" "+r.Replace)
 	}
 	if c.Spare() < 0 && c.LogFull {
 		advice = append(advice, fmt.Sprintf("Commands are refused until there is room on %s: the other voters are no majority.", Named("member", c.Full)))
@@ -88,21 +90,25 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 
 // regainMajority says how the silent voters can come back. A voter may have ended on an older copy without this being known.
 func (c Cluster) regainMajority() string {
-	if len(c.Older) > 0 {
-		return Restart("member", c.Silent, c.Older)
+	if len(c.Older)+len(c.Recovered) > 0 {
+		return Restart("member", c.Silent, c.Older, c.Recovered)
 	}
 	return fmt.Sprintf("Start %s again with the data that they have: if they keep running, nothing is lost.", Named("member", c.Silent))
 }
 
-// Restart says how silent members or hosts come back. Those in `older` have ended on an older copy of their directory.
-func Restart(noun string, silent, older []string) string {
+// Restart says how silent members or hosts come back. Those in `older` have ended on an older copy of their directory,
+// and those in `recovered` would be a second cluster.
+func Restart(noun string, silent, older, recovered []string) string {
 	var steps []string
-	if down := slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return slices.Contains(older, name) }); len(down) > 0 {
+	if down := slices.DeleteFunc(slices.Clone(silent), func(name string) bool { return slices.Contains(older, name) || slices.Contains(recovered, name) }); len(down) > 0 {
 		steps = append(steps, fmt.Sprintf("Start %s again.", Named(noun, down)))
 	}
 	if len(older) > 0 {
 		steps = append(steps, fmt.Sprintf("An older copy of the directory has ended %s, and cannot be started. "+
 			"Put the newer directory back if it still exists. Otherwise keep the copy, and count that disk as gone.", Named(noun, older)))
+	}
+	if len(recovered) > 0 {
+		steps = append(steps, fmt.Sprintf("Keep %s stopped: since a recovery, that directory is a second cluster. Keep it, and count that disk as gone.", Named(noun, recovered)))
 	}
 	return strings.Join(steps, " ")
 }

@@ -259,7 +259,7 @@ func adviceOnGroups(by [none + 1][]Group, silent, older []string) []string {
 	for t, format := range groupAdvice {
 		switch groups := by[t]; {
 		case trouble(t) == degraded && len(silent) > 0:
-			all = append(all, advice.Restart("host", silent, older)+" If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.")
+			all = append(all, advice.Restart("host", silent, older, nil)+" If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.")
 		case len(groups) > 0 && format != "":
 			problem := strings.TrimPrefix(strings.TrimPrefix(groups[0].Problem, "does not run on this host: "), "this host waits: ")
 			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), problem)))

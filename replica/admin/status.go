@@ -159,6 +159,8 @@ func (v *view) describe() Status {
 			majority.Silent = append(majority.Silent, v.members.name(known.ID))
 			if m.State == StateSilent && endedOnOlderCopy(m.Problem) {
 				majority.Older = append(majority.Older, v.members.name(known.ID))
+			} else if m.State == StateSilent && strings.Contains(m.Problem, wire.RecoveredText) {
+				majority.Recovered = append(majority.Recovered, v.members.name(known.ID))
 			}
 		} else if known.Full {
 			majority.Full = append(majority.Full, v.members.name(known.ID))

@@ -23,7 +23,7 @@ type cause struct {
 
 func (c cause) String() string {
 	if c.ended != nil {
-		return fmt.Sprintf("nothing answers there (%v) since this refusal: %v; %s", c.err, c.ended, remedyOlder)
+		return fmt.Sprintf("nothing answers there (%v) since this refusal: %v; %s", c.err, c.ended, remedyAfter(c.ended))
 	}
 	switch c.remedy {
 	case "":
@@ -52,12 +52,23 @@ func (c cause) isSilence() bool {
 	return c.remedy == remedyAbsent || c.remedy == remedySilent || c.remedy == remedyClosed
 }
 
-// isFinal reports whether the other host ends after this refusal, and does not start again with its directory.
-func (c cause) isFinal() bool {
-	return errors.Is(c.err, wire.ErrRefused) && strings.Contains(c.err.Error(), wire.OlderCopyText)
+// isFinal reports whether the other host cannot come back with its directory after this refusal.
+func (c cause) isFinal() bool { return remedyAfter(c.err) != "" }
+
+// remedyAfter returns what to do about a host that is silent after such a refusal. For any other error, it returns "".
+func remedyAfter(err error) string {
+	switch {
+	case !errors.Is(err, wire.ErrRefused):
+	case strings.Contains(err.Error(), wire.OlderCopyText):
+		return remedyOlder
+	case strings.Contains(err.Error(), wire.RecoveredText):
+		return remedyRecovered
+	}
+	return ""
 }
 
 const (
+	remedyRecovered = "with that directory, it would be a second cluster: keep it stopped, and replace the member"
 	remedyOlder     = "it cannot start with that directory: put the newer one back, or move the copy aside and replace the member"
 	remedyAbsent    = "start that member, or correct its address"
 	remedyOneWay    = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"

@@ -37,3 +37,10 @@ func TestContactRemembersWhyAMemberEnded(t *testing.T) {
 		})
 	}
 }
+
+func TestContactDoesNotAdviseToStartARecoveredMember(t *testing.T) {
+	c := &contact{id: 3, logger: slog.New(slog.DiscardHandler), needed: func(uint64) bool { return true }, addresses: Addresses{list: []string{"a"}}}
+	c.failed(cause{address: "a", err: fmt.Errorf("%w 3 at a: it %s", wire.ErrRefused, wire.RecoveredText)})
+	c.failed(cause{address: "a", err: syscall.ECONNREFUSED, remedy: remedyAbsent})
+	require.Contains(t, c.describe().Trouble, remedyRecovered)
+}
