@@ -107,7 +107,7 @@ func (a *admission) compare(v, w *answer) int {
 	return cmp.Or(cmp.Compare(oneIf(v.Members[a.self] != ""), oneIf(w.Members[a.self] != "")), cmp.Compare(v.Applied, w.Applied))
 }
 
-// found decides whether this member founds a cluster. Each founder first proposes the id that
+// found decides whether this member founds a cluster (rule 1). Each founder first proposes the id that
 // follows from the directories that it has seen. So all agree on the id, even if a directory is
 // replaced meanwhile.
 func (a *admission) found() verdict {
@@ -182,7 +182,7 @@ func (w *welcome) agrees(founders map[uint64]string) bool {
 	return true
 }
 
-// enter decides whether this member takes part in the running cluster that w describes.
+// enter decides whether this member takes part in the running cluster that w describes (rule 4).
 func (a *admission) enter(w *answer) verdict {
 	founder := w.Founders[a.self] != ""
 	switch {

@@ -81,6 +81,8 @@ func notFound(address string, there Identity) string {
 func (a *admission) notAccepted(w *answer) string {
 	lead, why := a.leader(w), "a cluster runs, and has not added this member yet"
 	switch heard := a.heardLeader(w); {
+	case a.roster.misspelled() != "":
+		return why + ": " + a.roster.misspelled()
 	case lead != nil && lead.Obstacle != "":
 		return why + ": " + lead.Obstacle
 	case lead != nil:

@@ -25,13 +25,24 @@ type roster struct {
 
 func (r *roster) listsSelf() bool { return slices.Contains(r.peers, r.own) }
 
+// misspelled returns why this member seems to stand in its Peers under another name, or "". It would join beside
+// the member that it should replace.
+func (r *roster) misspelled() string {
+	for _, address := range r.peers {
+		if there := r.found[address]; there.isSelf && !r.listsSelf() {
+			return there.Trouble
+		}
+	}
+	return ""
+}
+
 // trusted returns what counts of the answer at an address. Rule 8: a name may lead anywhere, so the answer of
 // a host with another address says nothing.
 func (s *State) trusted(address string, there Identity) Identity {
 	switch {
 	case there.ID == 0:
 	case there.Address != address && s.world.Dialable(there.Address):
-		return Identity{Trouble: strayName(address, there, s.self())}
+		return Identity{Trouble: strayName(address, there, s.self()), isSelf: there.ID == s.self()}
 	case there.ID == s.self() && address != s.configured[s.self()]:
 		return Identity{Trouble: copiedDirectory}
 	}
@@ -120,7 +131,7 @@ func (a *admission) leader(of *answer) (best *answer) {
 func (s *State) askToBeListed() {
 	a := s.admission
 	r, w := a.roster, a.newest()
-	if r == nil || w == nil || w.Members[a.self] == r.own {
+	if r == nil || w == nil || w.Members[a.self] == r.own || r.misspelled() != "" {
 		return
 	}
 	isSilent := func(address string) bool { return address != r.own && a.answers[r.found[address].ID] == nil }

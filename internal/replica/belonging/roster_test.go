@@ -86,3 +86,16 @@ func TestMemberThatHasSeenAClusterDoesNotFound(t *testing.T) {
 	require.Equal(t, Asking, w.Phase())
 	require.Contains(t, w.WaitsFor(), "restart this member")
 }
+
+func TestMemberWithMisspelledAddressDoesNotJoin(t *testing.T) {
+	w, peers := newTestWorld(t), []string{"A:1", "a:2"}
+	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
+	w.admission.overdue = true
+	w.Handle(Identified{Address: "A:1", There: Identity{ID: 1, Address: "a:1"}})
+	w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})
+	for _, a := range w.Handle(w.welcomeOf(2, welcome{Begun: true, Leads: true, Lineage: lineageOf(2), Members: listOf(2), Peers: peers})) {
+		send, _ := a.(Send)
+		require.NotEqual(t, wire.FrameAddMe, send.Kind)
+	}
+	require.Contains(t, w.WaitsFor(), "leads to this member itself")
+}

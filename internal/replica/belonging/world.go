@@ -75,6 +75,7 @@ type Identity struct {
 	ID      uint64 // 0 if no host has named its id
 	Address string // the address in the Config of that host
 	Trouble string // why ID is 0
+	isSelf  bool   // the address is another name for the host that has asked
 }
 
 // Entrance says how a member enters its group if it has no log.
