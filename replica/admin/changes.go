@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/replica"
 )
 
@@ -190,7 +191,11 @@ func admit(ctx context.Context, members func() roster, c Change, former uint64, 
 }
 
 func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
-	members := roster(m.Status().Members)
+	s := m.Status()
+	members := roster(s.Members)
+	if there, _ := members.byID(members.at(c.Address, 0)); c.ID == 0 && !s.HasPeers && strings.Contains(there.LastError, wire.SuccessorText) {
+		return "", errorf(CodeInvalid, "member %d has the address %s, but a new member waits there: replace the one by the other", there.ID, c.Address)
+	}
 	if c.Member != "" {
 		id, err := members.find(c.Member)
 		if err != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -76,6 +77,20 @@ func TestReplaceOfHostNeedsNoID(t *testing.T) {
 			on.post("replace", admin.Change{Member: "3", Address: network.Address(4)})
 		}
 		require.Equal(t, admin.ID(4), memberAt(t, on.status(), network.Address(4)).ID)
+	})
+}
+
+func TestAddDoesNotTakeANewMemberForTheLostOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		c.Kill(3)
+		c.Wipe(3)
+		c.Start(3, func(cfg *replica.Config) { cfg.ID, cfg.Members, cfg.Address, cfg.Join = 0, nil, c.Address(3), true })
+		c.on(1).await("status", http.StatusOK, "lost its disk")
+		e := decode[admin.Error](t, c.on(1).send(http.MethodPost, "add", fmt.Sprintf(`{"address": %q}`, c.Address(3))), http.StatusBadRequest)
+		require.Contains(t, e.Message, "replace the one by the other")
+		c.on(1).post("replace", admin.Change{Member: c.Address(3), Address: c.Address(3)})
 	})
 }
 

@@ -250,7 +250,7 @@ func (h *Greeter) refuse(g *Greeting) string {
 	case g.Purpose == PurposeIdentify && g.To == 0:
 		return ""
 	case h.ForPredecessor(g):
-		return fmt.Sprintf("the address belongs to member %d now, so member %d has probably lost its disk", h.Self.ID, g.To)
+		return fmt.Sprintf("the address belongs to member %d now, so member %d %s", h.Self.ID, g.To, SuccessorText)
 	case g.To != h.Self.ID && h.Peers:
 		return fmt.Sprintf("it is for member %d, this is %d%s", g.To, h.Self.ID, h.strayText(g))
 	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:

@@ -4,6 +4,8 @@ package wire
 const (
 	// OlderCopyText is in the refusal of a host that has found its own directory to be an older copy.
 	OlderCopyText = "runs on an older copy of its directory"
+	// SuccessorText is in the refusal of a new member at the address of a former one.
+	SuccessorText = "has probably lost its disk"
 	// RecoveredText ends the error for a host that has answered with Answer.Recovered.
 	RecoveredText = "was recovered, and goes on without this member"
 )
