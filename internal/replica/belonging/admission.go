@@ -28,8 +28,9 @@ type admission struct {
 	answers map[uint64]*answer
 	// running is the last running cluster that has answered, or nil.
 	running *Lineage
-	// proposal is the id that this member would give to a new cluster, or 0.
-	proposal wire.ClusterID
+	// proposal is the id that this member would give to a new cluster, or 0. hasProposed stays set once it was not 0.
+	proposal    wire.ClusterID
+	hasProposed bool
 	// key is the key that it would give to that cluster: the largest one that a founder has drawn.
 	key uint64
 	// overdue is set once the others have had time to answer.

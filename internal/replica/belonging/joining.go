@@ -103,6 +103,7 @@ func (s *State) decide() {
 	s.phase = v.phase(a.self)
 	if v.proposal != a.proposal || v.key > a.key {
 		a.proposal, a.key = v.proposal, max(a.key, v.key)
+		a.hasProposed = a.hasProposed || v.proposal != 0
 		s.welcomeAll()
 	}
 	if len(v.members) > 0 {

@@ -18,8 +18,8 @@ type roster struct {
 	nonVoter bool     // Config.NonVoter
 	// found holds the last host that has answered at each address, and the trouble since then.
 	found map[string]Identity
-	// former are the hosts whose addresses others have taken. This member may have proposed a cluster with
-	// their successors, so it never founds one with them.
+	// former are the hosts whose addresses others have taken since this member first proposed a cluster. It may
+	// have proposed one with their successors, so it never founds one with them.
 	former IDs
 }
 
@@ -64,10 +64,10 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 			delete(r.found, other) // it has moved
 		}
 	}
-	if before.ID != 0 {
+	if before.ID != 0 && a.hasProposed {
 		r.former.Add(before.ID)
-		delete(a.answers, before.ID)
 	}
+	delete(a.answers, before.ID)
 	a.members = map[uint64]string{a.self: r.own}
 	for address, there := range r.found {
 		if there.ID != 0 {

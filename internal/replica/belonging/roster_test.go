@@ -10,28 +10,20 @@ import (
 
 // A volume is not mounted for one start of member 2, so member 3 appears at its address meanwhile.
 func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
-	list := []string{"a:1", "a:2"}
-	a := &admission{
-		self: 1, dirID: testDirOf(1), members: listOf(1), answers: map[uint64]*answer{},
-		roster: &roster{own: "a:1", peers: list, found: map[string]Identity{}},
+	peers := []string{"a:1", "a:2"}
+	w := newTestWorld(t)
+	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
+	appears := func(id uint64) Phase {
+		w.Handle(Identified{Address: "a:2", There: Identity{ID: id, Address: "a:2"}})
+		require.Empty(t, w.admission.answers)
+		w.Handle(w.welcomeOf(id, welcome{Lineage: Lineage{Founders: map[uint64]string{1: "a:1", id: "a:2"}}, Peers: peers}))
+		return w.Phase()
 	}
-	appears := func(id uint64) verdict {
-		require.True(t, a.identified("a:2", Identity{ID: id, Address: "a:2"}))
-		require.Empty(t, a.answers)
-		founders := map[uint64]string{1: "a:1", id: "a:2"}
-		a.answers[id] = &answer{
-			welcome: welcome{Lineage: Lineage{Founders: founders, Cluster: foundedID(0, founders, dirsOf(1, id))}, Peers: list},
-			from:    &wire.Remote{ID: id, DirID: testDirOf(id), Features: wire.AllFeatures},
-		}
-		return a.evaluate()
-	}
-	require.NotNil(t, appears(2).admitted)
-	require.False(t, a.identified("a:2", Identity{Trouble: "it is down"}))
-	require.NotNil(t, appears(3).admitted)
-	again := appears(2)
-	require.Nil(t, again.admitted)
-	require.Zero(t, again.proposal)
-	require.Contains(t, again.why, "restart this member")
+	require.Equal(t, Founding, appears(2))
+	w.Handle(Identified{Address: "a:2", There: Identity{Trouble: "it is down"}})
+	require.Equal(t, Founding, appears(3))
+	require.Equal(t, Asking, appears(2))
+	require.Contains(t, w.WaitsFor(), "restart this member")
 }
 
 // Member 1 is new, and has the Peers a:1 to a:3.
@@ -98,4 +90,19 @@ func TestMemberWithMisspelledAddressDoesNotJoin(t *testing.T) {
 		require.NotEqual(t, wire.FrameAddMe, send.Kind)
 	}
 	require.Contains(t, w.WaitsFor(), "leads to this member itself")
+}
+
+// Member 2 starts once without its volume, while member 3 is not there yet.
+func TestFoundingSurvivesALateMountBeforeAnyProposal(t *testing.T) {
+	peers := []string{"a:1", "a:2", "a:3"}
+	w := newTestWorld(t)
+	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
+	for _, id := range []uint64{2, 5, 2} {
+		w.Handle(Identified{Address: "a:2", There: Identity{ID: id, Address: "a:2"}})
+	}
+	w.Handle(Identified{Address: "a:3", There: Identity{ID: 3, Address: "a:3"}})
+	for _, id := range []uint64{2, 3} {
+		w.Handle(w.welcomeOf(id, welcome{Lineage: Lineage{Founders: listOf(1, 2, 3)}, Peers: peers}))
+	}
+	require.Equal(t, Founding, w.Phase(), w.WaitsFor())
 }
