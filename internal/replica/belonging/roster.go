@@ -98,11 +98,12 @@ func (a *admission) clusters() (all []*answer) {
 }
 
 // ownCluster chooses among the clusters that answer. Rule 9: of several, it is the one that lists this member, or
-// else the one that has a member at its address. If that does not decide, the result is nil.
+// else the one that has a member at its address, unless a recovery has left that behind. If that does not decide,
+// the result is nil.
 func (a *admission) ownCluster() *answer {
 	all := a.clusters()
 	lists := func(w *answer) bool { return w.Members[a.self] != "" || w.Founders[a.self] != "" }
-	for _, fits := range []func(*answer) bool{lists, a.hasOwnAddress} {
+	for _, fits := range []func(*answer) bool{lists, a.goesOn, a.hasOwnAddress} {
 		if slices.ContainsFunc(all, fits) {
 			all = slices.DeleteFunc(all, func(w *answer) bool { return !fits(w) })
 		}
@@ -111,6 +112,15 @@ func (a *admission) ownCluster() *answer {
 		return nil
 	}
 	return all[0]
+}
+
+// goesOn reports whether a cluster has a leader, or none of its members answers for another cluster, as after Recover.
+func (a *admission) goesOn(w *answer) bool {
+	hasLeft := func(id uint64) bool {
+		other := a.answers[id]
+		return other != nil && other.Begun && !other.same(w.Lineage) && other.from.DirID == w.Dirs[id]
+	}
+	return a.leader(w) != nil || a.heardLeader(w) != 0 || !slices.ContainsFunc(ids(w.Members), hasLeft)
 }
 
 func (a *admission) hasOwnAddress(w *answer) bool { return len(membersAt(w.Members, a.roster.own)) > 0 }

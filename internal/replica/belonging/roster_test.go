@@ -33,6 +33,9 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		return welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: merged(listOf(id), others), Peers: peers}
 	}
 	here := map[uint64]string{9: "a:1"}
+	former := func(leader uint64) welcome {
+		return welcome{Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Dirs: dirsOf(2, 3, 9), Leader: leader}
+	}
 	for _, tt := range []struct {
 		name    string
 		answers map[uint64]welcome
@@ -44,6 +47,8 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		{name: "none has, and a peer may still answer", answers: map[uint64]welcome{2: leads(2, nil)}},
 		{name: "that peer stays silent", answers: map[uint64]welcome{2: leads(2, nil)}, overdue: true, asks: 2},
 		{name: "one of two clusters has its address", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, here)}, asks: 3},
+		{name: "its former cluster was recovered", asks: 3, answers: map[uint64]welcome{2: former(0), 3: leads(3, nil)}},
+		{name: "the former cluster still has a leader", why: "it has a leader", answers: map[uint64]welcome{2: former(9), 3: leads(3, nil)}},
 		{name: "none of two has", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, nil)}, why: "several clusters"},
 		{name: "only a follower answers", overdue: true, why: "it has a leader", answers: map[uint64]welcome{
 			2: {Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Voters: []uint64{2, 3, 9}, Leader: 3},
