@@ -123,7 +123,10 @@ func (a *admission) goesOn(w *answer) bool {
 	return a.leader(w) != nil || a.heardLeader(w) != 0 || !slices.ContainsFunc(ids(w.Members), hasLeft)
 }
 
-func (a *admission) hasOwnAddress(w *answer) bool { return len(membersAt(w.Members, a.roster.own)) > 0 }
+// hasOwnAddress reports whether a cluster has another member at the address of this one.
+func (a *admission) hasOwnAddress(w *answer) bool {
+	return slices.ContainsFunc(membersAt(w.Members, a.roster.own), func(id uint64) bool { return id != a.self })
+}
 
 // leader returns the answer of a leader of the cluster that w describes, or nil. Of several, it returns the
 // one with the highest term.

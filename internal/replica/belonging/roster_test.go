@@ -111,3 +111,17 @@ func TestFoundingSurvivesALateMountBeforeAnyProposal(t *testing.T) {
 	}
 	require.Equal(t, Founding, w.Phase(), w.WaitsFor())
 }
+
+// Its own cluster answered late, so member 1 has asked both, and both have begun to add it.
+func TestNewMemberThatTwoClustersListTakesThePlaceOfItsPredecessor(t *testing.T) {
+	peers := []string{"a:1", "a:2", "a:3"}
+	w := newTestWorld(t)
+	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
+	for i, members := range []map[uint64]string{listOf(1, 2), merged(listOf(1, 3), map[uint64]string{9: "a:1"})} {
+		id := uint64(i + 2)
+		w.Handle(Identified{Address: peers[i+1], There: Identity{ID: id, Address: peers[i+1]}})
+		w.Handle(w.welcomeOf(id, welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: members, Peers: peers}))
+	}
+	require.Equal(t, Joining, w.Phase(), w.WaitsFor())
+	require.Equal(t, lineageOf(3).Cluster, w.admission.newest().Cluster)
+}
