@@ -69,6 +69,10 @@ func addressInUse(id uint64, address string) string {
 	return fmt.Sprintf("member %d has the address %s, and has just been heard. If it runs elsewhere, call Move for it", id, address)
 }
 
+func addressContested(address string) string {
+	return fmt.Sprintf("several members have the address %s, and have just been heard. If one of them runs elsewhere, call Move for it", address)
+}
+
 // notFound says what the leader has found in place of an applicant.
 func notFound(address string, there Identity) string {
 	if there.ID == 0 {

@@ -35,7 +35,8 @@ func (s *State) converge(ready uint64) {
 // stepIsDue reports whether the loop has work now, or will have it if only time passes.
 func (s *State) stepIsDue() bool {
 	return s.misplaced || s.survey != nil || s.world.Members().awaitsPromotion() ||
-		s.doubled && s.world.Leader().IsSelf && (s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().isCandidate))
+		s.doubled && s.world.Leader().IsSelf && (!s.knowsWhoRuns() || s.contested() != "" ||
+			s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().isCandidate))
 }
 
 // Delays reports whether this leader must not accept a change yet: a new member must not get an address that
@@ -118,6 +119,10 @@ func (s *State) hasRoomFor(r *request) bool {
 		s.obstruct(r, addressInUse(there[i], r.address))
 		return false
 	}
+	if address := s.contested(); address != "" && len(there) == 0 { // it may have to take the place of one of them
+		s.obstruct(r, addressContested(address))
+		return false
+	}
 	return s.knowsWhoRuns() || len(there) == 0 && !s.doubled
 }
 
@@ -160,6 +165,21 @@ func (s *State) displaced() []uint64 {
 	return slices.DeleteFunc(ids(m.Addresses), func(id uint64) bool {
 		return s.runs(id) || !slices.ContainsFunc(membersAt(m.Addresses, m.Addresses[id]), s.runs)
 	})
+}
+
+// contested returns an address of several members that the leader still hears, or "". All but one of them
+// are about to move, or to be displaced.
+func (s *State) contested() string {
+	m, taken := s.world.Members(), map[string]bool{}
+	for _, id := range ids(m.Addresses) {
+		if address := m.Addresses[id]; s.runs(id) {
+			if taken[address] {
+				return address
+			}
+			taken[address] = true
+		}
+	}
+	return ""
 }
 
 func (s *State) runs(id uint64) bool { return id == s.self() || s.world.Hears(id) }

@@ -114,3 +114,22 @@ func TestLeaderLooksAgainBeforeItAdds(t *testing.T) {
 	assert.Equal(t, "1@a:1 2@a:2 3@a:3", w.roster())
 	assert.False(t, w.Busy())
 }
+
+// The volumes shift so quickly that the leader still hears member 3, which is lost, when member 2 has its address.
+func TestLeaderWaitsWhileItHearsTwoMembersWithOneAddress(t *testing.T) {
+	w := newTestWorld(t)
+	w.restart(Entrance{Members: listOf(1), Peers: []string{"a:1", "a:2", "a:3"}}, 1, 2, 3)
+	w.leader, w.now = Leader{ID: 1, IsSelf: true}, ElectionTicks
+	w.run(answerTicks, hosts{"a:3": 2}, false)
+	w.heard = IDs{2, 3}
+	assert.True(t, w.Busy(), "one of the two will turn out to be displaced")
+
+	request := w.frame(4, wire.FrameAddMe, w.Cluster())
+	request.Frame.Remote.Address = "a:2"
+	w.Handle(request)
+	found := w.Handle(Identified{Address: "a:2", There: Identity{ID: 4, Address: "a:2"}})
+	assert.NotContains(t, kinds(found), "Propose", "it would be a fourth voter")
+
+	w.run(2*ElectionTicks, hosts{"a:2": 4, "a:3": 2}, false)
+	assert.Equal(t, "1@a:1 2@a:3 4@a:2", w.roster())
+}
