@@ -20,7 +20,7 @@ func (s *State) start(how Entrance) {
 	alone := len(how.Members) == 1 && !how.Join
 	var r *roster
 	if len(how.Peers) > 0 {
-		r = &roster{own: how.Members[s.self()], peers: how.Peers, nonVoter: how.NonVoter, found: map[string]Identity{}}
+		r = &roster{own: how.Members[s.self()], peers: how.Peers, nonVoter: how.NonVoter, since: s.world.Now(), found: map[string]Identity{}}
 		s.peers = &peers{list: how.Peers, supplanted: map[uint64]uint64{}}
 		alone = alone && len(r.peers) == 1 && r.listsSelf()
 	}

@@ -11,11 +11,16 @@ import (
 // With Config.Peers, a new member knows addresses, but no ids. It asks the host at each address for its
 // id, and uses the results as others use Config.Members. The rules of admission.go then apply unchanged.
 
+// strangerTicks is how long a new member waits for one of its Peers that is no member of the cluster that has
+// answered. It is asked several times meanwhile, because its name may have been wrong.
+const strangerTicks = 6 * ElectionTicks
+
 // roster is what a new member has found at the addresses in Config.Peers.
 type roster struct {
 	own      string
 	peers    []string // sorted
 	nonVoter bool     // Config.NonVoter
+	since    uint64   // the tick at which this member started
 	// found holds the last host that has answered at each address, and the trouble since then.
 	found map[string]Identity
 	// former are the hosts whose addresses others have taken since this member first proposed a cluster. It may
@@ -147,8 +152,12 @@ func (s *State) askToBeListed() {
 	if r == nil || w == nil || w.Members[a.self] == r.own || r.misspelled() != "" {
 		return
 	}
-	isSilent := func(address string) bool { return address != r.own && a.answers[r.found[address].ID] == nil }
-	if !a.hasOwnAddress(w) && !a.overdue && slices.ContainsFunc(r.peers, isSilent) {
+	isAwaited := func(address string) bool {
+		isStranger := len(membersAt(w.Members, address)) == 0
+		hasTime := !a.overdue || isStranger && s.world.Now() < r.since+strangerTicks
+		return hasTime && address != r.own && a.answers[r.found[address].ID] == nil
+	}
+	if !a.hasOwnAddress(w) && slices.ContainsFunc(r.peers, isAwaited) {
 		return
 	}
 	if lead := a.leader(w); lead != nil && r.isServedBy(lead) {

@@ -40,12 +40,15 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		name    string
 		answers map[uint64]welcome
 		overdue bool
+		now     uint64
 		asks    uint64
 		why     string
 	}{
 		{name: "a member has its address", answers: map[uint64]welcome{2: leads(2, here)}, asks: 2},
 		{name: "none has, and a peer may still answer", answers: map[uint64]welcome{2: leads(2, nil)}},
-		{name: "that peer stays silent", answers: map[uint64]welcome{2: leads(2, nil)}, overdue: true, asks: 2},
+		{name: "that peer has missed one question", answers: map[uint64]welcome{2: leads(2, nil)}, overdue: true},
+		{name: "that peer stays silent", answers: map[uint64]welcome{2: leads(2, nil)}, overdue: true, now: strangerTicks, asks: 2},
+		{name: "the silent peer is a member", answers: map[uint64]welcome{2: leads(2, listOf(3))}, overdue: true, asks: 2},
 		{name: "one of two clusters has its address", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, here)}, asks: 3},
 		{name: "its former cluster was recovered", asks: 3, answers: map[uint64]welcome{2: former(0), 3: leads(3, nil)}},
 		{name: "the former cluster still has a leader", why: "it has a leader", answers: map[uint64]welcome{2: former(9), 3: leads(3, nil)}},
@@ -57,7 +60,7 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newTestWorld(t)
 			w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
-			w.admission.overdue = tt.overdue
+			w.admission.overdue, w.now = tt.overdue, tt.now
 			var asked, want IDs
 			for _, id := range ids(tt.answers) {
 				w.Handle(Identified{Address: testRemote(id).Address, There: Identity{ID: id, Address: testRemote(id).Address}})
