@@ -3,6 +3,7 @@ package belonging
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -72,7 +73,9 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 	if before.ID != 0 && a.hasProposed {
 		r.former.Add(before.ID)
 	}
-	delete(a.answers, before.ID)
+	if before.ID != 0 { // what the other new members have proposed may rest on that host
+		maps.DeleteFunc(a.answers, func(id uint64, w *answer) bool { return id == before.ID || !w.Begun })
+	}
 	a.members = map[uint64]string{a.self: r.own}
 	for address, there := range r.found {
 		if there.ID != 0 {
