@@ -112,6 +112,9 @@ const (
 	Roles Rule = machine.Roles
 	// TableOfCalls: a member calls its machine only in the order, and with the overlaps, that replica.Machine allows.
 	TableOfCalls Rule = machine.TableOfCalls
+	// Converges: once names and lists are right, the members of a cluster with Config.Peers become the Peers, each
+	// once. A voter that answers is not replaced.
+	Converges Rule = machine.Converges
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = machine.Recovers
 )

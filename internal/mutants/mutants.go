@@ -67,6 +67,7 @@ const (
 	OneHistory         = "one history"
 	Roles              = "roles"
 	TableOfCalls       = "table of calls"
+	Convergence        = "convergence"
 	Recovery           = "recovery"
 )
 

@@ -31,7 +31,7 @@ var rules = []string{
 	mutants.PreVotePurity, mutants.Liveness, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
 	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
-	mutants.TableOfCalls,
+	mutants.TableOfCalls, mutants.Convergence,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {

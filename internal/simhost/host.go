@@ -208,7 +208,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 	h.members[m.group] = m
 	h.reach(o.Members, false)
 	w.event(func(e *engine.Engine) {
-		e.Admit(m.group, belonging.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed, Former: o.Former})
+		e.Admit(m.group, belonging.Entrance{Members: o.Members, Join: o.Join, Peers: h.listed, Drawn: len(h.listed) > 0, NonVoter: o.NonVoter, Former: o.Former})
 	})
 	return m, nil
 }

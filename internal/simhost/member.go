@@ -23,6 +23,8 @@ type MemberOptions struct {
 	Members map[uint64]string
 	// Join is replica.Group.Join.
 	Join bool
+	// NonVoter is replica.Config.NonVoter.
+	NonVoter bool
 	// Former is usually nil. It lists the founders of a group that has begun without an id, as with commit 8806283.
 	Former map[uint64]string
 	// Dir is the directory for a state machine that keeps its state on disk. Synced is called

@@ -32,6 +32,7 @@ const (
 	OneHistory      cluster.Rule = "one history"
 	Roles           cluster.Rule = "roles"
 	TableOfCalls    cluster.Rule = "table of calls"
+	Converges       cluster.Rule = "convergence"
 	Recovers        cluster.Rule = "recovery"
 )
 

@@ -22,6 +22,9 @@ func portOf(address string) int {
 
 // reach returns the running host that h reaches at an address, or nil.
 func (r *machineRun) reach(h *machineHost, address string) *machineHost {
+	if r.resolve != nil {
+		return r.resolve(h, address)
+	}
 	name, rest, _ := strings.Cut(address, "-")
 	number, _, _ := strings.Cut(rest, ":")
 	id, _ := strconv.ParseUint(number, 10, 64) // 0 for the address of a stranger

@@ -1,11 +1,13 @@
 package machine
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 
 	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/replica"
 )
 
 // peersRun is a run whose members have replica.Config.Peers. Its servers lose their disks, and no operator
@@ -19,23 +21,50 @@ type peersRun struct {
 	servers  []*peerServer // in the order of machineRun.hosts
 	drawn    []uint64      // the ids of all disks so far
 	clusters map[uint64]*machineGroup
+	// foreign is another cluster with Peers on the same network, or nil.
+	foreign    *peersRun
+	wrongNames []wrongName
+	// moving: a server has a new address, and the log may not have it yet. shifted: servers have swapped addresses.
+	moving, shifted bool
+	// calmSince is the last step at which a fault has delayed or dropped frames.
+	calmSince int
 }
 
 // peerServer is the member on the present disk of a host.
 type peerServer struct {
 	*machineMember
 	id uint64
-	// listed is the number of servers in its Peers. outside: its next start does not list itself.
-	listed  int
+	// address is its Config.Address, and listed are the Peers of its last start. outside: its next start does not list itself.
+	address string
+	listed  []string
 	outside bool
+	// mislisted is a foreign address in its Peers, or "".
+	mislisted string
+	// sawCluster: since its start at the step startedAt, it has been new beside a running member for long enough to notice.
+	startedAt  int
+	sawCluster bool
+	// displaced: another directory has had the address of this one, so the cluster may have removed it.
+	displaced bool
+	// votes: a member has seen it as a voter. It has run and followed the leader `lead` since the step followsSince.
+	votes        bool
+	lead         uint64
+	followsSince int
+	// unmounted is its own directory while it runs with an empty one, or nil.
+	unmounted *volume
 }
 
 func (t *Test) newPeersRun(p *machinePlan) *peersRun {
-	return &peersRun{machineRun: t.newRun(p), clusters: map[uint64]*machineGroup{}}
+	r := &peersRun{machineRun: t.newRun(p), clusters: map[uint64]*machineGroup{}}
+	r.resolve = r.lookUp
+	return r
 }
 
 func (r *peersRun) perform() *Broken {
 	return r.guarded(func() {
+		if r.plan.has(eventAbroad, eventIntrude, eventMislist) {
+			r.startForeignCluster()
+			defer r.foreign.close()
+		}
 		for range r.plan.founders {
 			r.addServer()
 		}
@@ -53,6 +82,7 @@ func (r *peersRun) perform() *Broken {
 
 func (r *peersRun) addServer() *peerServer {
 	s := &peerServer{machineMember: &machineMember{host: r.addHost(uint64(len(r.hosts)) + 1)}}
+	s.address = r.address(s.host.id, 1)
 	r.servers = append(r.servers, s)
 	r.renew(s)
 	return s
@@ -64,8 +94,12 @@ func (r *peersRun) renew(s *peerServer) {
 	h.newDisk()
 	s.machineMember = &machineMember{host: h, group: &machineGroup{}, dir: r.newDir()}
 	h.members = []*machineMember{s.machineMember}
+	s.displaced, s.votes = false, false
 	disk := uint64(len(r.drawn))
 	s.id = (1+r.plan.noise(disk, 30)%9)*10_000 + disk*10 + h.id // in any order, and the last digit names the server
+	if r.name == foreignName {
+		s.id += foreignIDs
+	}
 	r.drawn = append(r.drawn, s.id)
 }
 
@@ -82,9 +116,17 @@ func (r *peersRun) performEvent(e machineEvent) {
 	s := r.servers[e.member-1]
 	switch e.what {
 	case eventWipe:
-		if e.other == 0 || !r.stranded(s) {
+		if !r.moving && (e.other == 0 || !r.stranded(s)) {
 			r.wipe(s, e.length)
 		}
+	case eventAstray, eventNowhere, eventAbroad, eventIntrude:
+		r.mislead(s, e)
+	case eventLate:
+		r.mountLate(s, e)
+	case eventShift:
+		r.shift(s, e)
+	case eventMove:
+		r.move(s, e.length)
 	case eventDo, eventRead:
 		if s.sim != nil && s.begun {
 			s.host.active = true
@@ -117,16 +159,27 @@ func (s *peerServer) lose(to *peerServer) {
 }
 
 func (r *peersRun) wipe(s *peerServer, down int) {
+	if r.stranded(s) {
+		r.dropUnmounted()
+	}
 	r.crash(s.host, false, down)
 	r.renew(s)
 }
 
 func (r *peersRun) step() {
+	r.stepForeignCluster()
 	r.now++
+	if r.disturbed() {
+		r.calmSince = r.now
+	}
 	first := int(r.plan.noise(uint64(r.now)) % uint64(len(r.servers)))
 	for i := range r.servers {
 		s := r.servers[(first+i)%len(r.servers)]
 		h := s.host
+		r.noteWaiting(s)
+		if v := s.unmounted; v != nil && (r.now >= v.due || v.early && s.begun) {
+			r.mount(s)
+		}
 		if r.now < h.stalledUntil || r.failure != nil || h.sim == nil && r.now < h.startAt {
 			continue
 		}
@@ -138,6 +191,8 @@ func (r *peersRun) step() {
 		}
 		if h.off {
 			r.crash(h, true, 5+int(r.plan.noise(h.id, h.lives, 3)%200))
+		} else if errors.Is(err, replica.ErrRemoved) && s.displaced {
+			r.wipe(s, 5) // the operator moves the directory aside
 		} else if err != nil {
 			r.fail(Recovers, "%v: %v", s, err)
 		}
@@ -150,18 +205,30 @@ func (r *peersRun) start(s *peerServer) (err error) {
 	h.lives++
 	h.off, h.active, h.lastTick, h.writeEnds = false, true, r.ticks(h), 0
 	o := r.hostOptions(h)
-	o.ID, o.Peers, o.Version = s.id, nil, simhost.Current
-	if s.listed = len(r.servers); s.outside {
-		s.listed, s.outside = int(h.id)-1, false
+	s.listed, s.followsSince, s.startedAt, s.sawCluster = r.addresses(), r.now, r.now, false
+	if s.mislisted != "" {
+		s.listed = slices.Insert(s.listed, 0, s.mislisted) // the list stays sorted
 	}
-	for _, listed := range r.servers[:s.listed] {
-		o.Peers = append(o.Peers, r.address(listed.host.id, 1))
+	if s.outside {
+		s.listed, s.outside = slices.DeleteFunc(s.listed, func(address string) bool { return address == s.address }), false
 	}
+	o.ID, o.Address, o.Peers, o.Version = s.id, s.address, s.listed, simhost.Current
 	if h.sim, err = simhost.Open(r.machines, o); err != nil {
 		return err
 	}
-	s.sim, err = h.sim.Start(r.optionsWith(s.machineMember, map[uint64]string{s.id: o.Address}, false))
+	member := r.optionsWith(s.machineMember, map[uint64]string{s.id: o.Address}, false)
+	member.NonVoter = h.id == r.plan.nonVoter
+	s.sim, err = h.sim.Start(member)
 	return err
+}
+
+// addresses returns the right list of Peers.
+func (r *peersRun) addresses() (all []string) {
+	for _, s := range r.servers {
+		all = append(all, s.address)
+	}
+	slices.Sort(all)
+	return all
 }
 
 // work is like machineRun.work.
@@ -201,6 +268,10 @@ func (r *peersRun) check(s *peerServer) {
 			r.fail(OneHistory, "%v has added the stranger %d, which is not at %s", s, id, v.Members[id])
 		}
 	}
+	r.checkKept(s, v)
+	if r.moving && v.Lead == s.id && r.listsAll(v) {
+		r.moving = false
+	}
 	if s.begun {
 		s.group.truth.observe(s.machineMember)
 	}
@@ -208,6 +279,9 @@ func (r *peersRun) check(s *peerServer) {
 
 // enter is called when a member has stored that it takes part in a cluster.
 func (r *peersRun) enter(s *peerServer, cluster uint64) {
+	if r.foreign != nil && r.foreign.clusters[cluster] != nil {
+		r.fail(OneHistory, "%v takes part in the foreign cluster %x", s, cluster)
+	}
 	for _, other := range r.servers {
 		if other.begun && other.cluster != cluster {
 			r.fail(OneHistory, "%v takes part in the cluster %x, although the disk of %v still holds the cluster %x", s, cluster, other, other.cluster)
@@ -215,6 +289,9 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 	}
 	g := r.clusters[cluster]
 	if g == nil {
+		if s.sawCluster {
+			r.fail(OneHistory, "%v founds a cluster, although it has seen another one at its Peers since its start", s)
+		}
 		g = &machineGroup{}
 		if err := g.truth.begin(r.machineRun, g); err != nil {
 			r.fail(Recovers, "%v", err)
@@ -222,18 +299,34 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 		}
 		r.clusters[cluster], r.groups = g, append(r.groups, g)
 	}
-	s.begun, s.cluster, s.group = true, cluster, g
+	s.begun, s.cluster, s.group, s.followsSince = true, cluster, g, r.now
 }
 
-// stranded reports whether a disk holds a cluster that has no majority without the lost disks, and without
-// that of `also`, which may be nil. It asks the running member that has applied most.
-func (r *peersRun) stranded(also *peerServer) bool {
-	var newest *peerServer
+// noteWaiting notes whether a new member must have seen a running cluster.
+func (r *peersRun) noteWaiting(s *peerServer) {
+	if s.begun || s.sim == nil {
+		return
+	}
+	since := max(s.startedAt, r.calmSince)
+	s.sawCluster = s.sawCluster || slices.ContainsFunc(r.servers, func(other *peerServer) bool {
+		return other.begun && other.sim != nil && slices.Contains(s.listed, other.address) && r.now >= max(since, other.followsSince)+answersSteps
+	})
+}
+
+// newest returns the running member that has applied most, or nil.
+func (r *peersRun) newest() (newest *peerServer) {
 	for _, s := range r.servers {
 		if s.begun && s.sim != nil && (newest == nil || s.sim.Applied() > newest.sim.Applied()) {
 			newest = s
 		}
 	}
+	return newest
+}
+
+// stranded reports whether a disk holds a cluster that has no majority without the lost disks, and without
+// that of `also`, which may be nil. It asks the running member that has applied most.
+func (r *peersRun) stranded(also *peerServer) bool {
+	newest := r.newest()
 	if newest == nil {
 		return slices.ContainsFunc(r.servers, func(s *peerServer) bool { return s.begun })
 	}
@@ -243,80 +336,6 @@ func (r *peersRun) stranded(also *peerServer) bool {
 	}
 	v := newest.sim.View()
 	return lacks(v.Voters) || len(v.Outgoing) > 0 && lacks(v.Outgoing)
-}
-
-// strandedSteps is how long a cluster without a majority is watched.
-const strandedSteps = 500
-
-// heal ends all faults. If a majority was kept, all servers must become its voters by themselves.
-// Otherwise they must not found a second cluster, until the remaining disks are wiped, too.
-func (r *peersRun) heal() {
-	clear(r.cut)
-	for _, s := range r.servers {
-		h := s.host
-		h.stalledUntil, h.slowUntil, h.lagUntil, h.startAt, h.powerIn, s.outside = 0, 0, 0, 0, -1, false
-	}
-	since := r.now
-	r.waitUntil("heal", func() bool {
-		if !r.stranded(nil) {
-			since = r.now
-		}
-		founds := !slices.ContainsFunc(r.servers, func(s *peerServer) bool { return s.begun })
-		for _, s := range r.servers {
-			if r.now >= since+strandedSteps {
-				r.wipe(s, 0)
-			} else if founds && s.sim != nil && s.listed < len(r.servers) {
-				r.crash(s.host, false, 0) // founders need the same list
-			}
-		}
-		return r.whole()
-	})
-	for i, s := range r.servers {
-		r.performEvent(machineEvent{what: eventDo, member: s.host.id, other: lastCommand + uint64(i), length: noTimeout})
-	}
-	r.waitUntil("serve a client on each member", func() bool {
-		return r.whole() && !slices.ContainsFunc(r.servers[0].group.truth.clients, func(c *machineClient) bool { return !c.over })
-	})
-	r.waitUntil("rest", func() bool { return r.whole() && (!r.plan.rests || r.servers[0].sim.View().Resting) })
-	if r.failure != nil {
-		return
-	}
-	for _, s := range r.servers {
-		s.group.truth.checkRead(s.machineMember, s.group.truth.last(), "a read at the end")
-	}
-	for _, g := range r.groups {
-		g.truth.checkEnd()
-	}
-}
-
-// whole reports whether the members are those on the present disks, vote, and have applied the whole log.
-func (r *peersRun) whole() bool {
-	for _, s := range r.servers {
-		if s.sim == nil || !s.begun || s.sim.Applied() < s.group.truth.last() {
-			return false
-		}
-		v := s.sim.View()
-		lacks := func(other *peerServer) bool { return !slices.Contains(v.Voters, other.id) }
-		if v.Lead == 0 || len(v.Members) != len(r.servers) || len(v.Outgoing) > 0 || slices.ContainsFunc(r.servers, lacks) {
-			return false
-		}
-	}
-	return true
-}
-
-func (r *peersRun) waitUntil(to string, done func() bool) {
-	for end := r.now + healSteps; r.failure == nil && !done(); {
-		if r.step(); r.now < end {
-			continue
-		}
-		states := ""
-		for _, s := range r.servers {
-			if s.sim != nil {
-				states += fmt.Sprintf("; %v has applied %d, and sees %+v: %s", s, s.sim.Applied(), s.sim.View(), s.sim.Explain())
-			}
-		}
-		r.fail(Recovers, "the cluster with Peers does not %s after all faults%s", to, states)
-	}
 }
 
 func (s *peerServer) String() string { return fmt.Sprintf("member %d on server %d", s.id, s.host.id) }

@@ -28,6 +28,8 @@ type machinePlan struct {
 	beside, earlier bool
 	unnamed         bool // the groups begin without an id (unnamed.go)
 	peers           bool // the members have replica.Config.Peers (peers.go)
+	// nonVoter is the number of the server that has replica.Config.NonVoter, or 0.
+	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
 	verifyTicks uint64
 	events      []machineEvent
@@ -292,6 +294,9 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	if p.peers {
 		b.WriteString(peersSign)
 	}
+	if p.nonVoter > 0 {
+		fmt.Fprintf(&b, nonVoterSign+"%d", p.nonVoter)
+	}
 	if p.beside {
 		b.WriteString(besideSign)
 	}
@@ -344,6 +349,11 @@ func parsePlan(text string) (*machinePlan, error) {
 			return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 		}
 	}
+	if _, rest, found := strings.Cut(lines[0], nonVoterSign); found {
+		if _, err := fmt.Sscanf(rest, "%d", &p.nonVoter); err != nil {
+			return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
+		}
+	}
 	for _, line := range lines[1:] {
 		var e machineEvent
 		event, _, _ := strings.Cut(line, commentSign)
@@ -355,7 +365,7 @@ func parsePlan(text string) (*machinePlan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rafttest: a line of the schedule is %q: %w", line, err)
 		}
-		if known := slices.Concat(eventKinds, programKinds, imageKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, programKinds, imageKinds, nameKinds, volumeKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: the schedule has the unknown event %q; known are %v", e.what, known)
 		}
 		p.events = append(p.events, e)

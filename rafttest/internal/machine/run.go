@@ -19,8 +19,10 @@ type machineRun struct {
 	beside *machineRun
 	// reused is the id of a host that is gone, and whose address the other cluster has now; or 0.
 	reused uint64
-	now    int
-	hosts  []*machineHost // the host with the id i is at index i-1
+	// resolve, if set, takes the place of reach.
+	resolve func(from *machineHost, address string) *machineHost
+	now     int
+	hosts   []*machineHost // the host with the id i is at index i-1
 	// groups are all groups so far, oldest first.
 	groups []*machineGroup
 	// cut maps a pair of hosts, the lower id first, to the step until which these hosts cannot
