@@ -1,6 +1,7 @@
 package belonging
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -65,6 +66,21 @@ func (s *State) identifyPeers() {
 	}
 }
 
+// lookFor is called with each introduction that a running member gets. The greeting of a host without a stored
+// directory id changes no address. So if this member knows that host by another address, it asks who answers at the new one.
+func (s *State) lookFor(f *wire.Frame) {
+	if s.mayHaveMoved(f.From, f.Remote.Address) {
+		s.do(Identify{Address: f.Remote.Address})
+	}
+}
+
+// mayHaveMoved reports whether a new member is known by another address than this one of the Peers.
+func (s *State) mayHaveMoved(id uint64, address string) bool {
+	m := s.world.Members()
+	named := cmp.Or(m.Addresses[id], m.Removed[id], s.configured[id])
+	return s.peers != nil && s.world.DirOf(id) == "" && named != "" && named != address && slices.Contains(s.peers.list, address)
+}
+
 // identified handles the result of an action Identify, on a member that takes part. So members find each
 // other although all have moved.
 func (s *State) identified(address string, there Identity) {
@@ -73,6 +89,9 @@ func (s *State) identified(address string, there Identity) {
 		if s.isHalfAdded() {
 			s.introduceTo(there.ID)
 		}
+	}
+	if s.mayHaveMoved(there.ID, address) {
+		s.do(Reach{Addresses: map[uint64]string{there.ID: address}})
 	}
 	s.sighted(address, there)
 }

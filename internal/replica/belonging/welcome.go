@@ -68,6 +68,7 @@ func (s *State) introduced(f *wire.Frame) {
 	}
 	s.welcome(f.From, string(f.Data))
 	s.noteSupplanted(f)
+	s.lookFor(f)
 	if !f.Known && s.world.Members().Addresses[f.From] != "" {
 		s.askBack(f.From)
 	}
