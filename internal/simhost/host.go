@@ -327,6 +327,7 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 	case engine.SaveDirs:
 		h.atTick = append(h.atTick, func() {
 			err := h.identity.Note(e.Dirs)
+			h.verify()
 			w.event(func(en *engine.Engine) { en.DirsSaved(e.Dirs, err) })
 		})
 	case engine.Witnessed:

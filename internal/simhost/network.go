@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
+	"slices"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
@@ -118,6 +120,15 @@ func (h *Host) connect(id uint64, address string, claimed bool) *link {
 		h.event(func(e *engine.Engine) { e.Dialed(there) })
 	}
 	return &link{to: to, address: address, from: to.greeter.Sender(g), there: there}
+}
+
+// verify does the same as peer.verify.
+func (h *Host) verify() {
+	for _, id := range slices.Sorted(maps.Keys(h.peers)) {
+		if l := h.peers[id].link; l != nil && h.greeter.CheckAgain(l.there) != nil {
+			l.closed = true
+		}
+	}
 }
 
 // accept does the same as listener.handle.

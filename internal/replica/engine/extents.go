@@ -45,10 +45,11 @@ func (e *Engine) toldExtent(f *wire.Frame) {
 	e.out.Effects = append(e.out.Effects, Witnessed{Host: f.From, Extent: f.Extent()})
 }
 
-// hasCompared reports whether this host has had a connection with a member since its start.
+// hasCompared reports whether this host has had a connection with a member since its start, and believes what that
+// has heard. It does so only once the directory id is stored.
 func (e *Engine) hasCompared(id uint64) bool {
 	there := e.remotes.dialed[id]
-	return e.hasGreeted(id) || there != nil && !there.IsNot(e.dirOf(id))
+	return e.hasGreeted(id) || there != nil && there.DirID == e.dirOf(id) && !e.remotes.storing.Has(id)
 }
 
 // awaitsWitnesses reports whether this member must neither vote nor campaign yet, because it may run on an older copy

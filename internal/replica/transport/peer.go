@@ -70,11 +70,13 @@ func newPeer(r wire.Route, d *dialer, logger *slog.Logger, events *Events) *peer
 // does, because it is always in use.
 func (p *peer) reports() bool { return p.contact != nil && p.route.Lane == wire.LaneControl }
 
-// verify ends the connection if it leads to another directory than the one that was stored meanwhile.
+// verify ends the connection if it leads to another directory than the one that was stored meanwhile. It also
+// compares the extents, which was not possible before.
 func (p *peer) verify() {
 	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.there != nil && p.there.IsNot(p.dialer.DirOf(p.route.Host)) {
+	there := p.there
+	p.mu.Unlock()
+	if there != nil && (there.IsNot(p.dialer.DirOf(p.route.Host)) || p.dialer.CheckAgain(there) != nil) {
 		notify.Send(p.moved)
 	}
 }

@@ -51,6 +51,9 @@ func (h *Greeter) CheckGreeting(g *Greeting) error { return h.compare(g.From, g.
 // CheckAnswer is like CheckGreeting, for the answer of a host.
 func (h *Greeter) CheckAnswer(from uint64, a *Answer) error { return h.compare(from, a.DirID, a.Heard) }
 
+// CheckAgain repeats CheckAnswer for the result of Answerer, because its directory id may have been stored since.
+func (h *Greeter) CheckAgain(r *Remote) error { return h.compare(r.ID, r.DirID, r.heard) }
+
 // compare believes only hosts with the stored directory id. It has no false alarms, because a host has synced what
 // it tells, and the other one has heard that before it repeats it.
 func (h *Greeter) compare(host uint64, dirID string, heard Extent) error {

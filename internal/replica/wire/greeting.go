@@ -191,7 +191,7 @@ func (h *Greeter) Sender(g *Greeting) *Remote {
 
 // Answerer describes the host that has answered a greeting.
 func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
-	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features), Run: a.Run}
+	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features), Run: a.Run, heard: a.Heard}
 }
 
 // OtherDirText ends the refusal of a host whose id belongs to another directory, or was expelled by a recovery.
@@ -275,6 +275,7 @@ type Remote struct {
 	Priority int
 	Address  string // where its greeting says that it listens
 	Run      string // its Greeter.Run, or ""
+	heard    Extent // Answer.Heard
 }
 
 // IsNot reports whether the host is known to have another directory than this stored one.
