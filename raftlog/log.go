@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/prefetch"
 )
 
@@ -77,7 +78,7 @@ type Log struct {
 	groups map[uint64]*Group
 	err    error // the first failure, or ErrClosed
 
-	writing  sync.Mutex // held during a write; guards the fields below
+	writing  notify.Mutex // held during a write; guards the fields below
 	frame    []byte
 	ownBatch Batch // records that the log itself adds to the next frame
 	// unconfirmed is true if Log.confirm has yet to write an empty frame after the last frame.

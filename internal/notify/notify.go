@@ -1,4 +1,4 @@
-// Package notify wakes goroutines that wait on a channel.
+// Package notify wakes goroutines that wait on a channel, or for a lock.
 package notify
 
 // Send puts a signal into a channel with room for one, unless a signal waits there already.

@@ -10,9 +10,9 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"sync"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
@@ -31,7 +31,7 @@ type Identity struct {
 	fs   raftlog.FS
 	path string
 
-	mu     sync.Mutex // held while the file is changed
+	mu     notify.Mutex // held while the file is changed
 	record atomic.Pointer[IdentityRecord]
 }
 

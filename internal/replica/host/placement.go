@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"sync"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -24,7 +25,7 @@ type Placement struct {
 	claimed map[uint64]bool
 	removed *removedGroups
 	// removing is held while the data of a group are removed. It guards the next field.
-	removing sync.Mutex
+	removing notify.Mutex
 	removal  *raftlog.Batch // the records of the last removal; nil once they are durable
 }
 

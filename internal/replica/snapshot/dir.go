@@ -11,8 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"sync"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
@@ -22,8 +22,8 @@ type Dir struct {
 	fs    raftlog.FS
 	path  string
 	group uint64
-	mu    sync.Mutex // held while files are opened for reading, renamed or removed, and when the directory is made
-	made  bool       // the directory exists and is durable
+	mu    notify.Mutex // held while files are opened for reading, renamed or removed, and when the directory is made
+	made  bool         // the directory exists and is durable
 	// readers are the files that are open for reading.
 	readers []*File
 	logger  *slog.Logger // may be nil
