@@ -20,7 +20,7 @@ import (
 //	c := rafttest.NewCluster(t, 3, func(dir string) Counters { return Counters{} })
 //	sum, err := c.Member(1).Do(t.Context(), Add{Key: "visits", By: 1})
 //
-// CutOff, Heal, Crash, Kill, Stop and Wipe are methods of the embedded Network.
+// CutOff, DropLarge, Heal, SlowDisk, Crash, Kill, Stop and Wipe are methods of the embedded Network.
 //
 // Inside testing/synctest, elections and timeouts take no real time. Give a deadline to each call that
 // may get no answer, such as one on a member that is cut off: otherwise it waits until go test gives up.

@@ -41,6 +41,7 @@ type Network struct {
 
 type server struct {
 	disk    *memfs.FS
+	syncs   latency
 	process *process // nil if none runs
 }
 
@@ -83,6 +84,7 @@ func (n *Network) close() {
 	n.mu.Unlock()
 	for _, id := range ids {
 		n.kill(id, true)
+		n.SlowDisk(id, 0) // a call of Stop may still wait
 		disk.Unmount(n.Dir(id))
 	}
 }
@@ -166,7 +168,7 @@ func (n *Network) Run(id uint64, open func(replica.Config) (io.Closer, error), c
 		n.t.Fatalf("rafttest: member %d is running already: stop or crash it before you start it again", id)
 	}
 	n.kill(id, false) // a member that has ended by itself still has its process
-	p := &process{net: n.net.Spawn(id), fence: &fence{}}
+	p := &process{net: n.net.Spawn(id), fence: &fence{killed: make(chan struct{}), syncs: &s.syncs}}
 	cfg := n.config(id, p)
 	for _, adjust := range slices.Concat(n.configure, configure) {
 		adjust(&cfg)
@@ -300,6 +302,7 @@ func (n *Network) kill(id uint64, silently bool) {
 func (n *Network) Wipe(id uint64) {
 	n.t.Helper()
 	n.Crash(id)
+	n.SlowDisk(id, 0)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.servers[id].disk = n.newDisk(id)
@@ -315,5 +318,5 @@ func (n *Network) CutOff(ids ...uint64) {
 	n.net.Isolate(ids...)
 }
 
-// Heal undoes all calls of CutOff.
+// Heal undoes all calls of CutOff and DropLarge.
 func (n *Network) Heal() { n.net.Heal() }

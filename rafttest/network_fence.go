@@ -15,6 +15,8 @@ var errKilled = errors.New("rafttest: the process was killed")
 type fence struct {
 	mu     sync.RWMutex
 	closed bool
+	killed chan struct{} // closed with the fence
+	syncs  *latency
 }
 
 // close waits for operations under way, and refuses all later ones. It calls meanwhile before any
@@ -24,6 +26,7 @@ func (f *fence) close(meanwhile func()) {
 	defer f.mu.Unlock()
 	f.closed = true
 	meanwhile()
+	close(f.killed)
 }
 
 // do performs an operation, unless the fence is closed.
@@ -34,6 +37,12 @@ func (f *fence) do(operation func() error) error {
 		return errKilled
 	}
 	return operation()
+}
+
+// sync is like do, but first waits for a slow disk.
+func (f *fence) sync(operation func() error) error {
+	f.syncs.wait(f.killed)
+	return f.do(operation)
 }
 
 // through is fence.do for an operation with a result.
@@ -85,7 +94,7 @@ func (s fencedFS) Remove(name string) error {
 }
 
 func (s fencedFS) SyncDir(dir string) error {
-	return s.fence.do(func() error { return s.files.SyncDir(dir) })
+	return s.fence.sync(func() error { return s.files.SyncDir(dir) })
 }
 
 func (s fencedFS) Lock(name string) (io.Closer, error) {
@@ -102,4 +111,4 @@ func (f fencedFile) WriteAt(b []byte, offset int64) (int, error) {
 	return through(f.fence, func() (int, error) { return f.File.WriteAt(b, offset) })
 }
 
-func (f fencedFile) Sync() error { return f.fence.do(f.File.Sync) }
+func (f fencedFile) Sync() error { return f.fence.sync(f.File.Sync) }

@@ -12,6 +12,15 @@ import (
 // window is the number of bytes that may be under way in each direction before Write waits.
 const window = 256 << 10
 
+// mtu is the size of the largest write that passes DropLarge.
+const mtu = 1400
+
+// The pause before a retransmission doubles from firstRetry to lastRetry, as in Linux.
+const (
+	firstRetry = 200 * time.Millisecond
+	lastRetry  = 2 * time.Minute
+)
+
 // Conn is one end of a connection. It implements net.Conn.
 type Conn struct {
 	owner   *Process
@@ -37,6 +46,7 @@ type Conn struct {
 type packet struct {
 	data    []byte
 	arrives time.Time
+	dropped bool // it does not arrive before Heal
 }
 
 func (n *Net) newConn(owner *Process) *Conn {
@@ -70,9 +80,9 @@ func (c *Conn) failure(op string, deadline time.Time) error {
 }
 
 // nextArrival returns when the first incoming packet can be read. It returns the zero time if there
-// is no packet, or a partition holds it back.
+// is no packet, or a fault holds it back.
 func (c *Conn) nextArrival() time.Time {
-	if len(c.incoming) == 0 || !c.linked() {
+	if len(c.incoming) == 0 || c.incoming[0].dropped || !c.linked() {
 		return time.Time{}
 	}
 	return later(c.incoming[0].arrives, c.heldUntil)
@@ -147,10 +157,25 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 }
 
 func (c *Conn) send(data []byte) {
-	to := c.peer
-	to.incoming = append(to.incoming, packet{data: data, arrives: time.Now().Add(to.delay)})
+	to, narrow := c.peer, c.owner.net.narrow
+	dropped := len(data) > mtu && (slices.Contains(narrow, c.Server()) || slices.Contains(narrow, to.Server()))
+	to.incoming = append(to.incoming, packet{data: data, arrives: time.Now().Add(to.delay), dropped: dropped})
 	to.queued += len(data)
 	to.changed.Broadcast()
+}
+
+// retransmit lets the dropped packets arrive at the next retransmission of the first one.
+func (c *Conn) retransmit() {
+	first := slices.IndexFunc(c.incoming, func(p packet) bool { return p.dropped })
+	if first < 0 {
+		return
+	}
+	for p, pause := &c.incoming[first], firstRetry; hasPassed(p.arrives); pause = min(2*pause, lastRetry) {
+		p.arrives = p.arrives.Add(pause)
+	}
+	for i := range c.incoming {
+		c.incoming[i].dropped = false
+	}
 }
 
 // finish sends the end of the stream.

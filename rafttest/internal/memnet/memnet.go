@@ -26,6 +26,8 @@ type Net struct {
 	conns     map[*Conn]struct{} // the ends that are open
 	// islands are sets of servers. A server in a set reaches only the other servers in that set.
 	islands [][]uint64
+	// narrow are the servers whose links drop large packets.
+	narrow []uint64
 	// dials are the calls of Dial that wait for a partition to end.
 	dials map[*sync.Cond]struct{}
 }
@@ -37,11 +39,23 @@ func (n *Net) Isolate(servers ...uint64) {
 	n.islands = append(n.islands, slices.Clone(servers))
 }
 
-// Heal ends all partitions. The data that they have held back arrive.
+// DropLarge drops all writes of more than mtu bytes to and from a server, until Heal is called. The later bytes of
+// their connections wait behind them.
+func (n *Net) DropLarge(server uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.narrow = append(n.narrow, server)
+}
+
+// Heal ends all partitions, and DropLarge. The data that a partition has held back arrive at once, and dropped ones with
+// their next retransmission.
 func (n *Net) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.islands = nil
+	n.islands, n.narrow = nil, nil
+	for c := range n.conns {
+		c.retransmit()
+	}
 	n.wakeAll()
 }
 

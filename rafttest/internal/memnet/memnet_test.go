@@ -5,6 +5,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -33,6 +34,13 @@ func connect(t *testing.T) *pair {
 	return p
 }
 
+var large = strings.Repeat("x", 1401)
+
+func (p *pair) dropWrite(at uint64) {
+	p.net.DropLarge(at)
+	_, _ = io.WriteString(p.from, large) // the receiver shows the result
+}
+
 // The sender writes "a", then the fault happens, then it writes "b" and closes the connection. The
 // receiver reads for at most 10 seconds.
 func TestFaultsOfAConnection(t *testing.T) {
@@ -49,6 +57,9 @@ func TestFaultsOfAConnection(t *testing.T) {
 		{"a partition", func(p *pair) { p.net.Isolate(1) }, "", os.ErrDeadlineExceeded, 10 * time.Second},
 		{"a partition that ends", func(p *pair) { p.net.Isolate(2); time.AfterFunc(time.Second, p.net.Heal) }, "ab", nil, time.Second},
 		{"a partition elsewhere", func(p *pair) { p.net.Isolate(1, 2) }, "ab", nil, 0},
+		{"small writes where large ones are dropped", func(p *pair) { p.net.DropLarge(1) }, "ab", nil, 0},
+		{"a dropped write", func(p *pair) { p.dropWrite(1) }, "a", os.ErrDeadlineExceeded, 10 * time.Second},
+		{"a retransmitted write", func(p *pair) { p.dropWrite(2); time.AfterFunc(4*time.Second, p.net.Heal) }, "a" + large + "b", nil, 6200 * time.Millisecond},
 		{"a broken sender", func(p *pair) { p.from.Break() }, "a", nil, 0},
 		{"a killed sender", func(p *pair) { p.one.Kill(false) }, "a", nil, 0},
 		{"a sender without power", func(p *pair) { p.one.Kill(true) }, "a", os.ErrDeadlineExceeded, 10 * time.Second},

@@ -1,0 +1,57 @@
+package rafttest
+
+import (
+	"sync"
+	"time"
+)
+
+// SlowDisk makes each sync on the disk of a member take d, also a sync that is under way. With a long d, such as
+// time.Hour, the disk hangs. With 0, or after Wipe, it is fast again. Kill and Crash do not wait for the disk, but a start
+// and Stop do.
+func (n *Network) SlowDisk(id uint64, d time.Duration) {
+	n.t.Helper()
+	n.server(id).syncs.set(d)
+}
+
+// DropLarge drops the large packets to and from a member until Heal is called, as a link with a wrong MTU does. A
+// connection sticks at its first write of more than 1,400 bytes. Other connections work, so heartbeats still arrive. As with
+// TCP, a stuck connection goes on only at its next retransmission, and the pause between those doubles up to two minutes.
+func (n *Network) DropLarge(id uint64) {
+	n.t.Helper()
+	n.mustKnow(id)
+	n.net.DropLarge(id)
+}
+
+// latency is the time that a sync takes. A sync waits before it enters the disk, and holds none of its locks.
+type latency struct {
+	mu      sync.Mutex
+	takes   time.Duration
+	changed chan struct{} // closed by the next call of set
+}
+
+func (l *latency) set(d time.Duration) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.changed != nil {
+		close(l.changed)
+	}
+	l.takes, l.changed = d, make(chan struct{})
+}
+
+// wait returns when a sync that begins now is due, or its process was killed.
+func (l *latency) wait(killed <-chan struct{}) {
+	for began := time.Now(); ; {
+		l.mu.Lock()
+		left, changed := l.takes-time.Since(began), l.changed
+		l.mu.Unlock()
+		if left <= 0 {
+			return
+		}
+		select {
+		case <-killed:
+			return
+		case <-changed:
+		case <-time.After(left):
+		}
+	}
+}

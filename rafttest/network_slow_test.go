@@ -1,0 +1,63 @@
+package rafttest_test
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+func TestSlowDiskHangsUntil(t *testing.T) {
+	for _, tt := range []struct {
+		name     string
+		end      func(*totals, uint64)
+		answered bool
+	}{
+		{"it is fast again", func(c *totals, id uint64) { c.SlowDisk(id, 0) }, true},
+		{"Kill", (*totals).Kill, false},
+		{"Crash", (*totals).Crash, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := rafttest.NewCluster(t, 1, newTotal)
+				addOne(t, c.Member(1), 1)
+				c.SlowDisk(1, time.Hour)
+				began := time.Now()
+				time.AfterFunc(time.Minute, func() { tt.end(c, 1) })
+				_, err := c.Member(1).Do(t.Context(), 1)
+				assert.Equal(t, tt.answered, err == nil, "%v", err)
+				assert.WithinRange(t, time.Now(), began.Add(time.Minute), began.Add(time.Minute+5*time.Second))
+				time.Sleep(time.Minute) // until the process has ended
+			})
+		})
+	}
+}
+
+// If a member waited for a sync.Mutex that is held during a sync, time would stand still, and this test would hang.
+func TestSlowDisksWithSnapshotsAndNewMembers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const latency = 40 * time.Millisecond
+		c := rafttest.NewCluster(t, 3, newTotal, rafttest.Peers(3), func(cfg *replica.Config) { cfg.SnapshotBytes = 100 })
+		for i := range 90 {
+			id := uint64(i/30 + 1)
+			if i%30 == 10 {
+				c.Wipe(id)
+			}
+			for other := range uint64(3) {
+				c.SlowDisk(other+1, latency)
+			}
+			if !c.Running(id) {
+				c.Start(id)
+			}
+			began := time.Now()
+			addOne(t, c.Member(id), i+1)
+			assert.GreaterOrEqual(t, time.Since(began), latency)
+			time.Sleep(time.Duration(i%2) * time.Second)
+		}
+		assert.NoError(t, c.Stop(c.Leader()))
+	})
+}
