@@ -1,6 +1,7 @@
 package rafttest_test
 
 import (
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -59,5 +60,27 @@ func TestSlowDisksWithSnapshotsAndNewMembers(t *testing.T) {
 			time.Sleep(time.Duration(i%2) * time.Second)
 		}
 		assert.NoError(t, c.Stop(c.Leader()))
+	})
+}
+
+// texts adds up the lengths of its commands.
+type texts struct{ total }
+
+func (s *texts) Apply(text string) int { return s.total.Apply(len(text)) }
+
+func TestMemberCatchesUpSoonAfterDropLarge(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 3, func(string) *texts { return &texts{} })
+		time.Sleep(3 * time.Second)
+		leader, victim := c.Member(c.Leader()), c.Leader()%3+1
+		c.DropLarge(victim)
+		_, err := leader.Do(t.Context(), strings.Repeat("x", 1500))
+		assert.NoError(t, err)
+		time.Sleep(26 * time.Second) // TCP's next attempt comes 25 seconds later
+		assert.Equal(t, c.Leader(), c.Member(victim).Status().Leader, "heartbeats arrive")
+		assert.Less(t, c.Member(victim).Status().LastIndex, leader.Status().Committed)
+		c.Heal()
+		time.Sleep(4 * time.Second)
+		assert.Equal(t, leader.Status().Committed, c.Member(victim).Status().Applied)
 	})
 }

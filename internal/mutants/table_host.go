@@ -69,7 +69,7 @@ var tableHost = []Mutant{
 		New:    "err != nil || term == info.Term {",
 	},
 	{
-		Number: "F11", Name: "half-open-connection-kept", File: "internal/replica/transport/peer.go",
+		Number: "F11", Name: "half-open-connection-kept", File: "internal/replica/transport/pings.go",
 		Change: "A sender does not notice that the pings of a connection have stopped.",
 		Old:    "conn.SetReadDeadline(time.Now().Add(wire.SilenceTimeout))",
 		New:    "conn.SetReadDeadline(time.Time{})",

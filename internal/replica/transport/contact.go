@@ -164,7 +164,7 @@ func (c *contact) unused() {
 
 // isBreak reports whether the other host, and not this one, has ended a connection with this error.
 func isBreak(err error) bool {
-	return !isTimeout(err) && !errors.Is(err, errMoved)
+	return !isTimeout(err) && !errors.Is(err, errMoved) && !errors.Is(err, errStuck)
 }
 
 // failed notes a cause, and logs it if it is the first of its kind in this outage.

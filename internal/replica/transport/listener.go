@@ -167,10 +167,11 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	defer l.heard(&g)()
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
-	pings.Go(func() { ping(ctx, conn) })
+	counted := &arrivals{Conn: conn}
+	pings.Go(func() { counted.sendPings(ctx) })
 	defer pings.Wait()
 	defer cancel()
-	return l.receive(conn, l.greeter.Sender(&g))
+	return l.receive(counted, l.greeter.Sender(&g))
 }
 
 // notGreeted names the cause if a connection has failed because of TLS. It says nothing about other
@@ -219,26 +220,6 @@ func (l *listener) takeOver(g *wire.Greeting, conn net.Conn) (done func()) {
 		defer l.mu.Unlock()
 		if l.incoming[s] == in {
 			delete(l.incoming, s)
-		}
-	}
-}
-
-// ping regularly writes to an incoming connection, to show the other host that the connection works.
-func ping(ctx context.Context, conn net.Conn) {
-	ticker := time.NewTicker(wire.PingInterval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-			if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
-				return
-			}
-			if _, err := conn.Write([]byte{0}); err != nil {
-				hangUp(conn)
-				return
-			}
 		}
 	}
 }

@@ -43,6 +43,9 @@ type peer struct {
 	contact   *contact
 	connector connector
 
+	// written counts the bytes that the present connection has taken since the greeting.
+	written atomic.Uint64
+
 	mu    sync.Mutex
 	there *wire.Remote // the host that has answered the last greeting
 	// buf holds the frames that wait. spare is an empty buffer for later frames.
@@ -153,7 +156,9 @@ func (p *peer) send(frames []byte) {
 	p.mu.Lock()
 	p.sends.Add(1)
 	if p.socket != nil && !p.sending && len(p.buf) == 0 && len(frames) <= maxDirect {
-		frames = p.socket.send(frames)
+		rest := p.socket.send(frames)
+		p.written.Add(uint64(len(frames) - len(rest)))
+		frames = rest
 	}
 	if len(frames) == 0 {
 		p.mu.Unlock()
@@ -207,6 +212,7 @@ func (p *peer) releaseMemory() {
 func (p *peer) run(ctx context.Context) {
 	defer p.connector.stop()
 	pause, sends, neededAt, probed := minPause, uint64(0), time.Now(), time.Time{}
+	var warned time.Time
 	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
@@ -230,6 +236,10 @@ func (p *peer) run(ctx context.Context) {
 			return
 		}
 		p.logger.Debug("no connection", "err", err)
+		if errors.Is(err, errStuck) && time.Since(warned) >= warnPause {
+			warned = time.Now()
+			p.logger.Warn("data do not reach a member that answers: check the MTU of the network, which may drop large packets")
+		}
 		p.take() // drop the waiting frames: they would be too old for the next connection
 		p.lost()
 		if probes { // find out at once whether the other process has ended
@@ -253,12 +263,13 @@ func (p *peer) run(ctx context.Context) {
 
 // use sends frames on conn until the connection or ctx ends.
 func (p *peer) use(ctx context.Context, conn net.Conn) error {
+	p.written.Store(0)
 	var ended error // set before closed is closed
 	closed, ending := make(chan struct{}), newClosable(conn, conn)
 	stop := context.AfterFunc(ctx, func() { _ = ending.Close() })
 	go func() {
 		defer close(closed)
-		ended = listen(ending)
+		ended = listen(ending, &p.written)
 		_ = ending.Close()
 	}()
 	defer func() {
@@ -284,7 +295,11 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 		case <-p.wake:
 		}
 		buf := p.take()
-		if err := write(conn, buf); err != nil {
+		if err := p.write(conn, buf); err != nil {
+			if ending.closed.Load() { // listen has the cause
+				<-closed
+				return ended
+			}
 			return err
 		}
 		p.sent(buf)
@@ -292,7 +307,7 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 }
 
 // write writes all of buf, unless the connection makes no progress for too long.
-func write(conn net.Conn, buf []byte) error {
+func (p *peer) write(conn net.Conn, buf []byte) error {
 	for piece := range slices.Chunk(buf, writePiece) {
 		if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
 			return err
@@ -300,21 +315,9 @@ func write(conn net.Conn, buf []byte) error {
 		if _, err := conn.Write(piece); err != nil {
 			return err
 		}
+		p.written.Add(uint64(len(piece)))
 	}
 	return conn.SetWriteDeadline(time.Time{}) // clear the deadline, or later direct writes would fail
 }
 
 var errMoved = errors.New("replica: the host has another address")
-
-// listen returns when the receiver has been silent for too long, or has closed the connection.
-func listen(conn net.Conn) error {
-	pings := make([]byte, 64)
-	for {
-		if err := conn.SetReadDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
-			return err
-		}
-		if _, err := conn.Read(pings); err != nil {
-			return err
-		}
-	}
-}
