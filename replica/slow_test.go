@@ -194,3 +194,16 @@ func TestBlockedLoggerDelaysNoCommand(t *testing.T) {
 		assert.Positive(t, log.count(`"became leader" member=3`), "no line is lost")
 	})
 }
+
+func TestCloseEndsWhileTheLoggerBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		block, release := holdUp(t)
+		c := rafttest.NewCluster(t, 1, func(string) *padded { return &padded{} }, func(cfg *replica.Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(blockedWriter{io.Discard, block}, nil))
+		})
+		writeEvery(t, c.Member(1), 0, 1, 1, nil)
+		late := time.AfterFunc(5*time.Second, release)
+		require.NoError(t, c.Stop(1))
+		assert.True(t, late.Stop(), "Close has waited for the logger")
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -175,6 +176,19 @@ func TestLoadReadsFilesAsSaved(t *testing.T) {
 			require.Equal(t, tt.says != "", strings.Contains(log.String(), "level=ERROR"), log)
 		})
 	}
+}
+
+func TestRenewalWorksWhileTheLoggerBlocks(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		unread, log := io.Pipe()
+		defer unread.Close()
+		a := must(authorityIn(t.TempDir()))
+		dir := issue(t, a, t.TempDir(), time.Hour)
+		source := must(certs.Open(certs.In(dir), slog.New(slog.NewTextHandler(log, nil)), nil))
+		before := source.Ends()
+		issue(t, a, dir, 2*time.Hour)
+		require.Equal(t, before.Add(time.Hour), source.Ends())
+	})
 }
 
 func TestLoadRefusesWrongFiles(t *testing.T) {

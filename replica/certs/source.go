@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/raft/raft/internal/logqueue"
 )
 
 // Files names PEM files.
@@ -114,7 +116,8 @@ func open(files Files, log *slog.Logger, check func(*credentials) error) (*Sourc
 	if files.Cert == "" || files.Key == "" {
 		return nil, errors.New("TLS needs a certificate and its key")
 	}
-	s := &Source{files: files, log: cmp.Or(log, slog.Default()), check: check}
+	lines := logqueue.New(cmp.Or(log, slog.Default()), 2*time.Second) // handshakes log, and have 5 seconds
+	s := &Source{files: files, log: lines.Logger(), check: check}
 	var err error
 	if s.seen, err = files.read(); err != nil {
 		return nil, err

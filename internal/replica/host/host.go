@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/logqueue"
 	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
@@ -26,7 +27,7 @@ import (
 type Host struct {
 	cfg    Config
 	logger *slog.Logger
-	lines  *logQueue       // between all loggers of the host and Config.Logger
+	lines  *logqueue.Queue // between all loggers of the host and Config.Logger
 	ctx    context.Context // ends when the host does
 	cancel context.CancelFunc
 
@@ -99,9 +100,9 @@ func Open(cfg Config, many bool) (h *Host, err error) {
 	if cfg, err = cfg.withDefaults(); err != nil {
 		return nil, err
 	}
-	lines := &logQueue{logger: cfg.Logger}
-	defer lines.flush()
-	cfg.Logger = lines.queued()
+	lines := logqueue.New(cfg.Logger, 2*time.Millisecond) // workers log, too
+	defer lines.Flush()
+	cfg.Logger = lines.Logger()
 	if err := disk.MakeDir(cfg.Dir); err != nil {
 		return nil, explainDir(cfg.Dir, fmt.Errorf("replica: %w", err))
 	}
@@ -287,6 +288,6 @@ func (h *Host) close(err error) error {
 	for _, m := range groups {
 		m.runner.wait()
 	}
-	defer h.lines.flush()
+	defer h.lines.Flush()
 	return h.log.Close()
 }

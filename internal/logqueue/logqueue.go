@@ -1,4 +1,8 @@
-package host
+// Package logqueue keeps a logger that blocks, for example on a full pipe, from stopping its callers.
+//
+// A goroutine writes the lines, in order, and runs only while some wait. A caller waits for its line,
+// but only briefly: after that, no caller waits until the logger has caught up.
+package logqueue
 
 import (
 	"context"
@@ -7,19 +11,16 @@ import (
 	"time"
 )
 
-// The program's logger may block, for example on a full pipe, and workers log, too. So a goroutine of
-// its own writes the lines, in order. The caller waits for its line, but only briefly: after that,
-// no caller waits until the logger has caught up.
-
 const (
-	logPatience = 2 * time.Millisecond
-	// mostLogLines limits the lines that wait. Further ones are dropped, and counted.
-	mostLogLines = 10_000
+	flushPatience = 3 * time.Second
+	// mostLines limits the lines that wait. Further ones are dropped, and counted.
+	mostLines = 10_000
 )
 
-// logQueue holds the lines that the program's logger has not taken yet.
-type logQueue struct {
-	logger *slog.Logger
+// Queue holds the lines that the program's logger has not taken yet.
+type Queue struct {
+	logger   *slog.Logger
+	patience time.Duration
 
 	mu      sync.Mutex
 	lines   []func()
@@ -28,14 +29,19 @@ type logQueue struct {
 	dropped int
 }
 
-// queued returns a logger that passes its lines to q.logger.
-func (q *logQueue) queued() *slog.Logger {
+// New returns a queue in front of a logger. patience is how long a caller waits for its line.
+func New(logger *slog.Logger, patience time.Duration) *Queue {
+	return &Queue{logger: logger, patience: patience}
+}
+
+// Logger returns a logger whose lines pass through the queue.
+func (q *Queue) Logger() *slog.Logger {
 	return slog.New(queuedHandler{Handler: q.logger.Handler(), queue: q})
 }
 
-func (q *logQueue) add(write func()) {
+func (q *Queue) add(write func()) {
 	q.mu.Lock()
-	if len(q.lines) < mostLogLines {
+	if len(q.lines) < mostLines {
 		q.lines = append(q.lines, write)
 	} else {
 		q.dropped++
@@ -51,14 +57,14 @@ func (q *logQueue) add(write func()) {
 	}
 	select {
 	case <-drained:
-	case <-time.After(logPatience):
+	case <-time.After(q.patience):
 		q.mu.Lock()
 		defer q.mu.Unlock()
 		q.late = q.drained != nil
 	}
 }
 
-func (q *logQueue) drain() {
+func (q *Queue) drain() {
 	for {
 		q.mu.Lock()
 		lines, dropped := q.lines, q.dropped
@@ -73,24 +79,28 @@ func (q *logQueue) drain() {
 			write()
 		}
 		if dropped > 0 {
-			q.logger.Warn("Config.Logger was too slow, and lines were dropped", "lines", dropped)
+			q.logger.Warn("the logger was too slow, and lines were dropped", "lines", dropped)
 		}
 	}
 }
 
-// flush waits until all lines are written.
-func (q *logQueue) flush() {
+// Flush waits until all lines are written, but for three seconds at most. The rest follows if the logger goes on.
+func (q *Queue) Flush() {
 	q.mu.Lock()
 	drained := q.drained
 	q.mu.Unlock()
-	if drained != nil {
-		<-drained
+	if drained == nil {
+		return
+	}
+	select {
+	case <-drained:
+	case <-time.After(flushPatience):
 	}
 }
 
 type queuedHandler struct {
 	slog.Handler
-	queue *logQueue
+	queue *Queue
 }
 
 // Handle implements slog.Handler.
