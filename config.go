@@ -6,7 +6,7 @@ import (
 	"math"
 	"sync/atomic"
 
-	"github.com/raft/raft/internal/applylimit"
+	"github.com/raft/raft/internal/corehooks"
 )
 
 // None is not the id of any member. It stands for "no member".
@@ -218,7 +218,12 @@ func (c *Config) options() *options {
 }
 
 func init() {
-	applylimit.Set = func(node any, bytes uint64) {
+	corehooks.StepDown = func(node any) {
+		if r := node.(*RawNode).raft; r.state == StateLeader && r.failed == nil {
+			r.becomeFollower(r.term, None)
+		}
+	}
+	corehooks.SetApplyLimit = func(node any, bytes uint64) {
 		r := node.(*RawNode).raft
 		o := *r.cfg
 		o.MaxCommittedSizePerReady = bytes

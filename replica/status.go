@@ -42,6 +42,15 @@ type Status struct {
 	Removed bool
 	// HasPeers says that this member runs with Config.Peers.
 	HasPeers bool
+
+	// Unready says why this member should get no calls, and why a rolling update must not go on yet. It is empty if the
+	// member works, has caught up, and can be reached by all voters that run. The text is for people, and may change.
+	Unready string
+	// Spare is how many more voters may fail. It is negative if those that work are no majority.
+	Spare int
+	// MustStay says why this member may not stop. It is empty if the others are a majority that works. Before you stop
+	// a member, use its own entry in Survey: there only members count that have just answered.
+	MustStay string
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -82,6 +91,10 @@ type MemberStatus struct {
 	// Differs: at the last comparison, the snapshot of this member had other bytes than those of most members.
 	// Its state may be equal all the same: see Digester.
 	Differs bool
+	// Unfit: the member cannot help a majority now. It is silent, or stores or applies nothing although there is work.
+	Unfit bool
+	// Trouble says why it is Unfit, or what lesser fault keeps it from leading. The text is for people, and may change.
+	Trouble string
 }
 
 // Status returns the current status. After this member has ended, only ID is set.
@@ -119,6 +132,7 @@ func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Split: s.Split, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, Removed: s.Removed, HasPeers: s.HasPeers,
+		Unready: s.Unready, Spare: s.Spare, MustStay: s.MustStay,
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

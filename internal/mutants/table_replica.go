@@ -161,7 +161,7 @@ var tableReplica = []Mutant{
 		Number: "55b", Name: "resting-leader-never-steps-down", File: "internal/replica/engine/rest.go",
 		Change:   "A resting leader does not wake if the hosts of its majority fall silent. It stays leader for ever.",
 		Expected: rules(Recovery),
-		Old:      `g.rest.resting && g.leader.isSelf && g.majoritySilent()`,
+		Old:      `g.rest.resting && g.leader.isSelf && !g.facts().HearsMajority()`,
 		New:      `false`,
 	},
 	{
@@ -184,7 +184,7 @@ var tableReplica = []Mutant{
 			"acknowledged data.",
 		Expected: rules(Recovery, LeaderCompleteness, StateMachineSafety, AppliedOnce),
 		Old:      "	for _, a := range b.acks {\n",
-		New:      "	for _, g := range e.order {\n		if g.writes.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.durable(g.writes.writingMark, 0)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
+		New:      "	for _, g := range e.order {\n		if g.writes.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.durable(g.writes.writingMark, 0, e.now)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
 	},
 	{
 		Number: "59a", Name: "removed-group-starts-again", File: "internal/replica/host/removed.go",

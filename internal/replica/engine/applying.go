@@ -33,7 +33,7 @@ func (g *Group) Handed() uint64 { return g.applying.index }
 // reached is called when the state machine has applied the log up to an index.
 func (g *Group) reached(index uint64) {
 	g.applying.applied = index
-	g.stall.reached(index, g.applying.index, g.engine.now)
+	g.health.Applied(index, g.applying.index, g.engine.now)
 }
 
 func (g *Group) acknowledgeApplied() error {
@@ -171,7 +171,8 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 		}
 	}
 	g.applying.index = entries[len(entries)-1].Index
-	g.stall.handed(g.applying.index, g.engine.now)
+	g.health.Handed(g.applying.index, g.engine.now)
+	g.snapshots.failure.advanced()
 	g.noteReplay(entries)
 	g.belong(belonging.Applied{})
 	g.calls.retry()
@@ -217,7 +218,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 func (g *Group) install(info *SnapshotInfo) {
 	g.counts.Received++
 	g.applying.index, g.applying.term = info.Index, info.Term
-	g.stall.handed(info.Index, g.engine.now)
+	g.health.Handed(info.Index, g.engine.now)
 	g.calls.replaced(info.Term)
 	g.dropRestore()
 	g.setMembers(info.Members)

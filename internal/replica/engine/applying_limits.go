@@ -3,7 +3,7 @@ package engine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/applylimit"
+	"github.com/raft/raft/internal/corehooks"
 )
 
 // A machine gets only so many bytes of entries before it has applied them, so that limit is also the size of its largest
@@ -40,7 +40,7 @@ func (g *Group) borrowLimit() {
 		e.borrowers[i].returnLimit()
 	}
 	e.borrowers = append(e.borrowers, g)
-	applylimit.Set(g.rn, mostApplying)
+	corehooks.SetApplyLimit(g.rn, mostApplying)
 }
 
 // returnLimit undoes borrowLimit, if the group has the high limit.
@@ -48,9 +48,9 @@ func (g *Group) returnLimit() {
 	e := g.engine
 	if i := slices.Index(e.borrowers, g); i >= 0 {
 		e.borrowers = slices.Delete(e.borrowers, i, i+1)
-		applylimit.Set(g.rn, MostApplyingOfMany)
+		corehooks.SetApplyLimit(g.rn, MostApplyingOfMany)
 	}
 }
 
 // isApplying reports whether package raft has handed out entries that the machine has not applied.
-func (g *Group) isApplying() bool { return g.stall.index != 0 || len(g.applying.deferred) > 0 }
+func (g *Group) isApplying() bool { return g.health.IsApplying() || len(g.applying.deferred) > 0 }

@@ -82,7 +82,20 @@ type fence struct {
 	term        uint64 // the term of the leader that was asked
 	firstUnsent uint64 // the fence checks the proposals whose numbers are below firstUnsent
 	leaderLast  uint64 // the leader's answer: its last log index; 0 before the answer
+	// lost counts the fences in a row that were not answered, or have shown a loss. The last one was at the tick lostAt.
+	lost, lostAt uint64
+	answered     bool // this fence or an earlier one was answered since askedAt
 }
+
+// lostRounds returns health.Work.LostRounds.
+func (f *fence) lostRounds(term, now uint64) int {
+	if f.term != term || now >= f.lostAt+3*ElectionTicks {
+		return 0
+	}
+	return int(f.lost)
+}
+
+func (f *fence) noteLoss(now uint64) { f.lost, f.lostAt = uint64(f.lostRounds(f.term, now))+1, now }
 
 // next returns the number of the next proposal. Each process starts at a random number, so numbers
 // do not repeat after a restart.
@@ -286,7 +299,10 @@ func (q *calls) askFence(term, now uint64) bool {
 	if q.firstUnsent <= q.first {
 		return false // the oldest call was not sent yet
 	}
-	*f = fence{number: f.number + 1, askedAt: now, term: term, firstUnsent: q.firstUnsent}
+	if f.term == term && !f.answered {
+		f.noteLoss(now)
+	}
+	*f = fence{number: f.number + 1, askedAt: now, term: term, firstUnsent: q.firstUnsent, lost: uint64(f.lostRounds(term, now)), lostAt: f.lostAt}
 	return true
 }
 
@@ -299,6 +315,7 @@ func (q *calls) noteSent(t wire.Tag) {
 
 // fenced handles the leader's answer to a FrameFence.
 func (q *calls) fenced(term, number, last uint64) {
+	q.fence.answered = true
 	if f := &q.fence; f.number == number && f.term == term {
 		f.leaderLast = last
 	}
@@ -310,6 +327,9 @@ func (q *calls) fenced(term, number, last uint64) {
 func (q *calls) checkFence(index uint64) {
 	if f := &q.fence; f.leaderLast > 0 && index >= f.leaderLast {
 		f.leaderLast = 0
+		if c := q.oldest(); c != nil && c.term == f.term && q.first < f.firstUnsent {
+			f.noteLoss(f.askedAt)
+		}
 		// Do not repeat proposals of earlier terms. Even if this leader's log lacks one of them, the
 		// next leader may have it and commit it.
 		q.proposeAgain(f.firstUnsent, func(term uint64) bool { return term == f.term })

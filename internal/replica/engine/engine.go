@@ -8,6 +8,7 @@ import (
 
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftlog"
@@ -39,6 +40,11 @@ type Engine struct {
 	workerIndex, workerCount uint64
 	load                     *Load
 	now                      uint64 // in ticks
+	// own is this host, as package health sees it. facts is the result of Group.facts.
+	own   health.Host
+	facts health.View
+	// received is Config.Received.
+	received func(host uint64) uint64
 	// priorities holds the Config.Priority of each host.
 	priorities map[uint64]int
 	remotes    remotes
@@ -55,6 +61,7 @@ type Engine struct {
 	verifyTicks                 uint64 // Config.VerifyTicks
 	leastRetained               int64  // Config.LeastRetained
 	full                        error  // why the log cannot grow, or nil
+	fullAt                      uint64 // the tick at which that has last changed
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
 	anyFull                     bool   // another host has a full disk
 	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
@@ -80,6 +87,8 @@ type Config struct {
 	// Contact describes the connections to a host. It changes only the texts of errors and log lines,
 	// and may be nil.
 	Contact func(host uint64) belonging.Contact
+	// Received grows while large frames from a host arrive, also before they are complete. It may be nil.
+	Received func(host uint64) uint64
 	// Rests is Config.Quiesce. Many is set on a Host, whose engines balance leadership with other hosts.
 	Rests, Many bool
 	// The host has this many Workers. Worker says which of them runs the engine.
@@ -104,6 +113,7 @@ func New(cfg Config) *Engine {
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks, tickLength: cfg.Tick, warnings: cfg.Warnings,
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
+		own: health.Host{Priority: cfg.Self.Priority}, received: cfg.Received,
 		losses:  losses{groups: map[*Group]error{}},
 		extents: extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}},
@@ -175,7 +185,7 @@ func (e *Engine) touch(g *Group) {
 // waited for that. It keeps the batch for reuse, unless the batch is large.
 func (e *Engine) written(b *Batch) {
 	for _, a := range b.acks {
-		if a.g.durable(a.mark, a.bytes); a.g.writes.waitsForDisk {
+		if a.g.durable(a.mark, a.bytes, a.began); a.g.writes.waitsForDisk {
 			e.touch(a.g)
 		}
 	}
@@ -223,7 +233,7 @@ func (e *Engine) deliver(frames []wire.Frame) {
 		f := &frames[i]
 		if e.alive(f); f.Kind == wire.FrameExtent {
 			e.toldExtent(f)
-		} else if g != nil && f.Kind != wire.FrameAlive && e.losses.of(g) == nil {
+		} else if g != nil && f.Kind != wire.FrameAlive && f.Kind != wire.FrameMissing && e.losses.of(g) == nil {
 			g.received(f)
 			e.touch(g)
 		}

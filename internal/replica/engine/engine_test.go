@@ -54,6 +54,7 @@ type engineMember struct {
 
 func (*engineMember) ReleaseMemory() {}
 func (*engineMember) DropAbandoned() {}
+func (*engineMember) Saved() uint64  { return 0 }
 
 const testKey = 3
 
@@ -249,15 +250,6 @@ func TestEndIsAnnouncedAfterLastAnswer(t *testing.T) {
 	answer, announced := bytes.CutSuffix(sent, wire.AppendNumbers(nil, m.g.target(), wire.FrameWake, wire.Numbers{1}))
 	require.True(t, announced)
 	require.NotEmpty(t, answer)
-}
-
-func TestLeaderPreferenceSkipsReplacedMember(t *testing.T) {
-	e := testEngine()
-	e.priorities[2] = 1
-	g := &Group{engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}}}
-	require.EqualValues(t, 2, g.preferred([]uint64{2}))
-	g.members.Candidates = map[uint64]uint64{4: 2}
-	require.EqualValues(t, 1, g.preferred([]uint64{2}))
 }
 
 // The engine must not encode many more frames for a host than the queue to that host can hold. When

@@ -29,8 +29,7 @@ func (e *Engine) tellExtent() {
 	}
 	x.told, x.dueAt = x.synced(), e.now+1
 	for _, n := range e.neighbours {
-		buf := e.out.Frames.to(wire.Route{Host: n.id})
-		*buf = wire.AppendNumbers(*buf, wire.Target{}, wire.FrameExtent, wire.Numbers{x.told})
+		e.tellHost(n.id, wire.FrameExtent, wire.Numbers{x.told})
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -41,7 +42,7 @@ type Group struct {
 	calls     calls           // the commands and changes for which callers wait
 	reads     reads           // the reads for which callers wait
 	applying  applying        // what is on its way to the state machine
-	stall     stall           // whose state machines have fallen behind
+	health    health.State    // which members work
 	belonging belonging.State // the cluster of this member, and whom it believes
 	snapshots snapshots       // the snapshot files, and their transfers
 	retention retention       // how much log is kept
@@ -56,6 +57,8 @@ type Runner interface {
 	ReleaseMemory()
 	// DropAbandoned finishes the calls of waiting tasks whose callers have given up.
 	DropAbandoned()
+	// Saved returns a number that grows while a snapshot is being written.
+	Saved() uint64
 }
 
 // ID returns the number of the group.
@@ -77,7 +80,7 @@ func (g *Group) releaseMemory() {
 	g.spares.releaseMemory()
 	g.calls.releaseMemory()
 	g.applying.releaseMemory()
-	g.stall.releaseMemory(g.engine.now)
+	g.health.ReleaseMemory(g.engine.now)
 	g.belonging.ReleaseMemory()
 	g.verifying.releaseMemory()
 }
@@ -252,6 +255,7 @@ func (g *Group) tick() {
 	if g.engine.now == g.rest.wokeAt+1 {
 		return // skip this tick: less than a whole one has passed since the group woke
 	}
+	g.tickHealth()
 	g.rn.Tick()
 	g.calls.retry()
 	g.reads.retry()
@@ -265,14 +269,8 @@ func (g *Group) tick() {
 	if g.belong(belonging.Ticked{}); g.err != nil {
 		return
 	}
-	if periodic {
-		g.watchStall()
-	}
 	g.askCandidates()
-	if periodic && g.leader.isSelf {
-		g.prefer(g.caughtUp())
-	}
-	g.tickLeader(periodic)
+	g.tickLeader()
 	if periodic && g.retention.holds() && g.err == nil {
 		g.compact()
 	}

@@ -3,6 +3,7 @@ package engine
 import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -22,6 +23,9 @@ func (g *Group) received(f *wire.Frame) {
 		return
 	case f.Kind == wire.FrameReport || f.Kind == wire.FrameDigest:
 		g.toldReport(f)
+		return
+	case f.Kind == wire.FrameHealth:
+		g.health.Told(f.From, health.Report{About: f.Numbers[0], Signs: health.Signs(f.Numbers[1])}, g.leader.id, g.engine.now)
 		return
 	}
 	switch {
@@ -61,6 +65,9 @@ func (g *Group) handle(f *wire.Frame) {
 		g.calls.fenced(n[0], n[1], n[2])
 		g.calls.checkFence(g.applying.index)
 		g.pieceFenced(n[0], n[1], n[2])
+		if n[0] == g.rn.BasicStatus().Term {
+			g.health.LeaderReached(n[2], g.engine.now)
+		}
 	case wire.FrameFetching:
 		g.snapshots.alive(f.From, g.engine.now)
 	case wire.FrameFetchFailed:
@@ -79,11 +86,11 @@ func (g *Group) handle(f *wire.Frame) {
 		g.applying.askedFor(n[0])
 	case wire.FrameApplied:
 		g.vetAndPromote(f.From, n[1] != 0)
-		g.noteRival(f.From, n[0])
+		g.health.ToldApplied(f.From, n[0], g.engine.now)
 	case wire.FrameOrphaned:
 		g.toldOrphaned(f.From, n)
 	case wire.FrameStalled:
-		g.toldStalled(f.From)
+		g.health.Told(f.From, health.Report{About: f.From, Signs: health.Stalled}, g.leader.id, g.engine.now)
 	case wire.FrameAwaits:
 		g.askedForNotice(f.From, n[0])
 	}
@@ -96,6 +103,8 @@ func (g *Group) step(f *wire.Frame) {
 	switch {
 	case isOfElection(m) && g.awaitsWitnesses():
 		return
+	case m.Type == raftpb.MsgPreVoteResp && !m.Reject && g.health.HoldsBack(g.leader.since, g.engine.now):
+		return
 	case m.Type == raftpb.MsgSnap && !g.haveSnapshot(f):
 		return
 	case m.Type == raftpb.MsgApp && !g.storable(m):
@@ -103,11 +112,14 @@ func (g *Group) step(f *wire.Frame) {
 	case m.Type == raftpb.MsgProp:
 		g.forwarded(m)
 		return
-	case m.Type == raftpb.MsgTransferLeader && g.leader.isSelf && m.From != g.engine.self && !g.hears(m.From):
-		return // a transfer to a silent member (m.From) would block commands until it times out
+	case m.Type == raftpb.MsgTransferLeader && g.leader.isSelf && !g.health.CanTakeOver(g.facts(), m.From):
+		return // m.From is the target
 	}
 	if len(m.Entries) > 0 {
 		prefetch.Object(g.log) // Group.save will need it
+	}
+	if m.Type == raftpb.MsgApp && g.health.NeedsGoal() && m.Term >= g.rn.BasicStatus().Term {
+		g.health.LeaderReached(m.Commit, g.engine.now)
 	}
 	g.noteSpare(f)
 	if err := g.rn.Step(m); err != nil {

@@ -58,6 +58,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 		verifying: verifying{digester: cfg.Digester},
 	}
+	g.health.Applied(from.Index, from.Index, 0)
 	g.belonging.Init((*world)(g), cfg.Random.Uint64())
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -10,6 +11,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -24,7 +26,10 @@ type Status struct {
 	Warnings                        []string
 	Removed                         bool
 	HasPeers                        bool
-	SnapshotSize                    int64 `json:"-"` // for replica.Metrics
+	Unready, MustStay               string
+	Spare                           int
+	Answer                          *health.Answer // for the member that makes a survey
+	SnapshotSize                    int64          `json:"-"` // for replica.Metrics
 }
 
 // MemberStatus has the fields of replica.MemberStatus.
@@ -41,10 +46,15 @@ type MemberStatus struct {
 	Full      bool
 	Outdated  bool
 	Differs   bool
+	Unfit     bool
+	Trouble   string
 }
 
 // Status describes a member. If it has ended, only the ID is set.
-func (e *Engine) Status(g *Group) Status {
+func (e *Engine) Status(g *Group) Status { return e.status(g, nil) }
+
+// status describes a member. answers are those of a survey, or nil.
+func (e *Engine) status(g *Group, answers map[uint64]Status) Status {
 	if g.err != nil {
 		return Status{ID: e.self}
 	}
@@ -60,39 +70,67 @@ func (e *Engine) Status(g *Group) Status {
 	if newest := g.snapshots.newest(); newest != nil {
 		s.Snapshot, s.SnapshotSize = newest.Index, newest.Size
 	}
-	progress := map[uint64]raft.PeerStatus{}
-	g.rn.WithProgress(func(p raft.PeerStatus) { progress[p.ID] = p })
-	s.Members = StatusOf(g.members)
+	v := g.facts()
+	s.Members, v.Surveyed = StatusOf(g.members), answers != nil
 	for i := range s.Members {
 		m := &s.Members[i]
-		m.Match, m.Active = progress[m.ID].Match, m.ID == e.self || g.hears(m.ID)
+		facts := cmp.Or(v.Member(m.ID), &health.Member{Host: e.hostOf(m.ID)})
 		mark := g.verifying.finding(m.ID).Mark
-		m.Diverged, m.Differs, m.Full = mark == comparison.Diverged, mark == comparison.Differs, g.isFull(m.ID)
+		m.Match, m.Active = facts.Match, m.ID == e.self || facts.Heard
+		m.Diverged, m.Differs, m.Full = mark == comparison.Diverged, mark == comparison.Differs, facts.Host.Full
 		if m.ID != e.self {
 			contact := e.remotes.contacts(m.ID)
 			m.LastError, m.Outdated, m.Silent = contact.Trouble, contact.TooOld, e.silence(m.ID)
+			facts.Down, facts.Answer = contact.Trouble != "", answers[m.ID].Answer
+			facts.Undialed = e.remotes.dialed[m.ID] == nil && (facts.Down || e.now < g.belonging.BeganAt()+silentAfter)
 		}
 	}
-	s.Waiting, s.Split, s.Warnings, s.Removed = g.belonging.WaitsFor(), g.belonging.Split(), g.warnings(), g.isRemoved()
+	for i, m := range s.Members {
+		if facts := v.Member(m.ID); facts != nil {
+			signs := g.health.Signs(v, facts)
+			s.Members[i].Unfit, s.Members[i].Trouble = signs.Unfit(), signs.Cause()
+		}
+	}
+	s.Unready, s.Spare, s.Answer = g.unready(v), g.health.Spare(v), g.health.Answer(v)
+	if g.belonging.TakesPart() && !g.isRemoved() {
+		s.MustStay = g.health.MustStay(v, nameOf(g.members))
+	}
+	s.Waiting, s.Split, s.Warnings, s.Removed = g.belonging.WaitsFor(), g.belonging.Split(), g.warnings(s.Answer.Signs), g.isRemoved()
 	if g.restores.running() {
 		s.Restoring = g.restores.work.assembler.Bytes()
 	}
 	return s
 }
 
-// warnings returns what is wrong with this member itself.
-func (g *Group) warnings() (all []string) {
+// unready returns Status.Unready.
+func (g *Group) unready(v *health.View) string {
+	switch {
+	case !g.belonging.TakesPart():
+		return "this member does not take part yet: " + g.belonging.WaitsFor()
+	case g.isRemoved():
+		return ErrRemoved.Error()
+	case g.verifying.finding(v.Self).Mark == comparison.Diverged:
+		return "this member has another state than most members"
+	}
+	return g.health.Unready(v, nameOf(g.members))
+}
+
+// warnings returns what is wrong with this member itself, which has these signs.
+func (g *Group) warnings(signs health.Signs) (all []string) {
 	e := g.engine
 	if e.full != nil {
 		all = append(all, fmt.Sprintf("%v: make room, because this member refuses commands", e.full))
-	} else if waited := e.now - g.writes.writingAt; g.writes.writingMark != 0 && waited >= silentAfter {
+	} else if waited := g.writes.writingFor(e.now); waited >= silentAfter {
 		all = append(all, fmt.Sprintf("its disk has been busy with a write for %v: check that disk", time.Duration(waited)*e.tickLength))
 	}
-	if g.isStalled(e.self) {
+	if g.health.MachineLags(e.now) {
 		all = append(all, g.explainStall(e.tickLength, "")+": if that lasts, restart or replace this member")
 	}
-	if g.snapshots.failures > 0 {
-		all = append(all, "it has failed to store a snapshot: its log names the cause")
+	if len(all) > 0 {
+		signs &= health.NoSnapshot | health.NoState // the others have just been described, or follow from those
+	}
+	if cause, remedy := (signs &^ (health.Silent | health.Fetching | health.Behind)).Describe(); cause != "" {
+		all = append(all, cause+": "+remedy)
 	}
 	if w := g.verifying.work; w != nil && w.Failure() != "" {
 		all = append(all, "it could not read its state for the last comparison: "+w.Failure())
@@ -147,28 +185,31 @@ type Summary struct {
 	Diverged, Differs bool // these fields of a MemberStatus are set
 	Split             bool // see belonging.State.Split
 	Counts            Counts
+	// These follow the fields of a Status, but know nothing of connections that fail.
+	Spare   int
+	Unready bool
+	Unfit   []uint64
 }
 
 // Summary describes the group.
 func (g *Group) Summary() Summary {
-	return Summary{
+	s := Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.Cluster(), Leads: g.leader.isSelf,
-		Resting: g.rest.resting, Degraded: g.degraded(), Split: g.belonging.Split() != "", Counts: g.counts,
+		Resting: g.rest.resting, Split: g.belonging.Split() != "", Counts: g.counts,
 		Diverged: g.hasMark(comparison.Diverged), Differs: g.hasMark(comparison.Differs),
 	}
-}
-
-// degraded reports whether a member of the group is on a silent host.
-func (g *Group) degraded() bool {
-	if g.engine == nil {
-		return false // Engine.Admit was not called yet
+	if g.engine == nil || g.err != nil { // Engine.Admit may not have been called yet
+		return s
 	}
-	for id := range g.members.Addresses {
-		if n := g.engine.neighbour[id]; n != nil && n.silent {
-			return true
+	v := g.facts()
+	s.Spare, s.Unready = g.health.Spare(v), g.unready(v) != ""
+	for i, m := range v.Members {
+		s.Degraded = s.Degraded || m.Host.Silent()
+		if g.health.Signs(v, &v.Members[i]).Unfit() {
+			s.Unfit = append(s.Unfit, m.ID)
 		}
 	}
-	return false
+	return s
 }
 
 // Counts counts won elections, and snapshots that were saved, sent and received.
@@ -236,6 +277,7 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	} else if len(reasons) == 0 && activity != "" {
 		reasons = append(reasons, "the state machine of this member "+activity)
 	}
+	reasons = append(reasons, g.health.Explain(g.facts())...)
 	if len(reasons) == 0 && !g.leader.isSelf {
 		reasons = append(reasons, fmt.Sprintf("member %d leads and has not answered", g.leader.id))
 	}
@@ -243,4 +285,17 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 		return strings.Join(append(reasons, why), ", ")
 	}
 	return strings.Join(append(reasons, g.belonging.Unreachable()...), ", ")
+}
+
+// explainStall says for how long the machine has been behind, if that is more than a moment.
+func (g *Group) explainStall(tick time.Duration, activity string) string {
+	index, waited := g.health.Unapplied(g.engine.now)
+	if waited < 2 {
+		return ""
+	}
+	why := fmt.Sprintf("the state machine of this member has not applied entry %d for %v", index, time.Duration(waited)*tick)
+	if activity != "" {
+		why += ", and " + activity
+	}
+	return why
 }

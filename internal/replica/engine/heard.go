@@ -44,7 +44,7 @@ func (h *heard) releaseMemory() { h.ticks = unlessEmpty(h.ticks) }
 func (g *Group) hears(id uint64) bool {
 	if g.rest.resting {
 		n := g.engine.neighbour[id]
-		return n != nil && !n.silent && !g.rest.absent.Has(id)
+		return n != nil && !n.Silent() && !g.rest.absent.Has(id)
 	}
 	limit := uint64(ElectionTicks)
 	if g.engine.rests {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -38,7 +39,7 @@ const (
 func (r refusal) Error() string {
 	switch r {
 	case refusedMajority:
-		return "after this change, the leader would not hear from a majority of the voters"
+		return "after this change, the leader would not hear from a majority of the voters, or too few of them store and apply commands: the status names them"
 	case RefusedSpent:
 		return "the member with this id was removed, and ids are never used again"
 	case RefusedKnown:
@@ -125,36 +126,27 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 	if len(voters) == 0 {
 		return refusedLast
 	}
-	silent := 0
-	for _, id := range voters {
-		// When a group wakes, Group.wake records all members on running hosts as heard, even members
-		// that have stopped. So g.hears is not enough: the member must also have sent something since
-		// the group woke.
-		at, _ := g.heard.get(id)
-		if id != g.engine.self && (!g.hears(id) || g.rest.wokeAt > 0 && at <= g.rest.wokeAt) {
-			silent++
-		}
-	}
-	switch {
-	case details.Force:
+	if details.Force {
 		return accepted
-	case 2*silent < len(voters):
-		if g.resignsFirst(voters) {
-			return tryAgain // this leader is handing over, and the next one will accept the change
-		}
-		return accepted
-	case g.engine.now < max(g.leader.selfSince, g.rest.wokeAt)+ElectionTicks:
-		return tryAgain // this leader was just elected or just woke, and may not have heard from all members yet
 	}
-	return refusedMajority
+	switch g.health.Guard(g.facts(), voters) {
+	case health.Unsafe:
+		return refusedMajority
+	case health.Unclear:
+		return tryAgain
+	}
+	if resigned := g.resignFirst(voters); resigned {
+		return tryAgain // the next leader will accept the change
+	}
+	return accepted
 }
 
-// resignsFirst begins a handover if a change would remove or demote this leader. The handover spares the
+// resignFirst begins a handover if a change would remove or demote this leader. The handover spares the
 // group an election timeout. `voters` are the voters after the change.
 //
 // The result is false if a handover is not needed, is not possible, or was tried recently. In these
 // cases, this leader accepts the change itself.
-func (g *Group) resignsFirst(voters []uint64) bool {
+func (g *Group) resignFirst(voters []uint64) bool {
 	e := g.engine
 	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+2*ElectionTicks
 	if tried || slices.Contains(voters, e.self) || !e.Resign(g) {

@@ -100,8 +100,9 @@ func TestLeaderJudgesForwardedProposals(t *testing.T) {
 		"with a full disk":     {2, command, ErrFull, refusedFull},
 		"an unreadable change": {2, unreadable, nil, refusedIllegal},
 	} {
-		g := &Group{engine: testEngine(), members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}}
-		g.engine.full = tt.full
+		g := newRetainingLeader(t).g
+		g.members = &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2}}, Removed: map[uint64]string{3: "a:3"}}
+		g.engine.SetFull(tt.full)
 		assert.Equal(t, tt.want, g.judgeForwarded(&raftpb.Message{From: tt.from, Entries: []*raftpb.Entry{tt.entry}}), name)
 	}
 }

@@ -1,8 +1,6 @@
 package engine
 
 import (
-	"slices"
-
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
@@ -17,16 +15,17 @@ func (g *Group) askCandidates() {
 	if !g.leader.isSelf || len(g.members.Candidates) == 0 {
 		return
 	}
-	for _, id := range g.caughtUp() {
-		if _, candidate := g.members.Candidates[id]; candidate {
-			g.sendNumbers(id, wire.FrameAskApplied, wire.Numbers{g.rn.BasicStatus().Commit})
+	v := g.facts()
+	for _, m := range v.Members {
+		if _, candidate := g.members.Candidates[m.ID]; candidate && g.health.CaughtUp(&m) {
+			g.sendNumbers(m.ID, wire.FrameAskApplied, wire.Numbers{v.Commit})
 		}
 	}
 }
 
 // promote is called when the machine of a member has reported the state.
 func (g *Group) promote(id uint64) {
-	if _, candidate := g.members.Candidates[id]; candidate && slices.Contains(g.caughtUp(), id) {
+	if _, candidate := g.members.Candidates[id]; candidate && g.health.CaughtUp(g.facts().Member(id)) {
 		g.belong(belonging.CaughtUp{Candidate: id})
 	}
 }

@@ -57,7 +57,7 @@ func (g *Group) loseLeader(host uint64) {
 func (g *Group) heirsOf(leader uint64) []uint64 {
 	return slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool {
 		n := g.engine.neighbour[id]
-		return id == leader || n != nil && (n.silent || n.cutOff)
+		return id == leader || n != nil && (n.Silent() || n.cutOff)
 	})
 }
 

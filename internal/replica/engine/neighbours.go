@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -14,35 +15,30 @@ import (
 
 // These flags are the bits of the third number in a FrameAlive.
 const (
-	aliveShares = 1 << iota // the sender shares a group with the receiver
-	aliveFull               // the sender's disk is full
+	aliveShares   = 1 << iota // the sender shares a group with the receiver
+	aliveFull                 // the sender's disk is full
+	aliveReceives             // large frames of the receiver are arriving at the sender
 )
 
 const (
 	// AliveTicks is the number of ticks between two signs of life.
 	AliveTicks = 5
 	// A host counts as silent if nothing has arrived from it for silentAfter ticks.
-	silentAfter = 2 * ElectionTicks
+	silentAfter = health.SilentTicks
 )
 
 // neighbour is another host that shares groups with this one.
 type neighbour struct {
-	id uint64
-	// heard is the tick at which the last frame from the neighbour arrived.
-	heard  uint64
-	silent bool
+	health.Host
+	id     uint64
 	cutOff bool // frames for the neighbour were lost, and none has arrived from it since
-	load   load
 	shares bool // this host knows a group that has members on both hosts
 	needed bool // the neighbour knows a shared group, so it needs signs of life from this host
-	full   bool // the disk of the neighbour is full
+	// received is the last result of Config.Received. It has grown recently until the tick sendsUntil.
+	received, sendsUntil uint64
 }
 
-// load says how busy a host is: how many groups it leads, and the microseconds per log write.
-type load struct{ leads, write uint64 }
-
-// A host that is closing reports this value as its time per write. Its disk then looks so slow that
-// other hosts hand no groups over to it.
+// A host that is closing reports this value as its time per write.
 const closing = math.MaxUint64
 
 // Load is the load of this host. All its engines share it.
@@ -51,7 +47,7 @@ type Load struct {
 	closing      atomic.Bool
 }
 
-// minMeasured is the smallest number of writes from which their average time is computed.
+// minMeasured is the smallest number of writes from which their average time is computed, unless they are very slow.
 const minMeasured = 20
 
 // Measured updates the average time of a log write. The host calls it once per tick, with the number
@@ -60,7 +56,7 @@ const minMeasured = 20
 // If these are too few writes for a new average, measured returns false, and lowers the old average
 // a little. Without that decay, a host that was slow and is now idle would count as slow for ever.
 func (l *Load) Measured(writes uint64, took time.Duration) bool {
-	if writes < minMeasured {
+	if writes < minMeasured && (writes == 0 || took < hangingWrite/2) {
 		l.write.Store(l.write.Load() * 127 / 128)
 		return false
 	}
@@ -80,10 +76,10 @@ func (l *Load) Waits(d time.Duration) {
 	}
 }
 
-func (l *Load) get() load {
-	own := load{leads: uint64(l.leads.Load()), write: uint64(l.write.Load())}
+func (l *Load) get() health.Load {
+	own := health.Load{Leads: uint64(l.leads.Load()), Write: uint64(l.write.Load())}
 	if l.closing.Load() {
-		own.write = closing
+		own.Write = closing
 	}
 	return own
 }
@@ -105,7 +101,11 @@ func (l *Load) lead(leads bool) {
 func (e *Engine) watch(id uint64) *neighbour {
 	n := e.neighbour[id]
 	if n == nil && id != e.self {
-		n = &neighbour{id: id, heard: e.now, shares: true}
+		n = &neighbour{id: id, Host: health.NewHost(e.now), shares: true}
+		n.Priority, n.Earlier = e.priorities[id], e.lacks(id, wire.FeatureHealth)
+		if e.hasGreeted(id) {
+			n.Heard(e.now)
+		}
 		e.neighbour[id], e.neighbours = n, append(e.neighbours, n)
 		e.regrouped, e.newNeighbour = true, true
 	}
@@ -120,11 +120,36 @@ func (e *Engine) sayAlive() {
 		return
 	}
 	e.tellExtent()
-	own, full := e.load.get(), oneIf(e.full != nil)*aliveFull
+	own := e.load.get()
 	for _, n := range e.neighbours {
-		buf := e.out.Frames.to(wire.Route{Host: n.id})
-		*buf = wire.AppendNumbers(*buf, wire.Target{}, wire.FrameAlive, wire.Numbers{own.leads, own.write, oneIf(n.shares)*aliveShares + full})
+		flags := oneIf(n.shares)*aliveShares | oneIf(e.full != nil)*aliveFull | oneIf(e.now < n.sendsUntil)*aliveReceives
+		e.tellHost(n.id, wire.FrameAlive, wire.Numbers{own.Leads, own.Write, flags})
 	}
+}
+
+func (e *Engine) tellHost(to uint64, kind wire.Kind, n wire.Numbers) {
+	buf := e.out.Frames.to(wire.Route{Host: to})
+	*buf = wire.AppendNumbers(*buf, wire.Target{}, kind, n)
+}
+
+// tellMissing tells the other hosts whether a neighbour is silent here. So each can tell a broken link from a host that is down.
+func (e *Engine) tellMissing(about *neighbour) {
+	for _, n := range e.neighbours {
+		if !n.Earlier && len(e.groups) > 0 && (n == about || !n.Silent()) {
+			e.tellHost(n.id, wire.FrameMissing, wire.Numbers{about.id, oneIf(about.Silent())})
+		}
+	}
+}
+
+// hostOf returns the host of a member, which may be this one.
+func (e *Engine) hostOf(id uint64) *health.Host {
+	if id == e.self {
+		return &e.own
+	}
+	if n := e.neighbour[id]; n != nil {
+		return &n.Host
+	}
+	return new(health.NewHost(e.now))
 }
 
 // forgetNeighbours forgets hosts that share no group with this one. If such a host still claims to
@@ -143,7 +168,7 @@ func (e *Engine) forgetNeighbours() {
 		}
 	}
 	e.neighbours = slices.DeleteFunc(e.neighbours, func(n *neighbour) bool {
-		gone := !n.shares && (!n.needed || n.silent)
+		gone := !n.shares && (!n.needed || n.Silent())
 		if gone {
 			delete(e.neighbour, n.id)
 		}
@@ -157,26 +182,39 @@ func (e *Engine) tickNeighbours() {
 	due := e.now%AliveTicks == 0
 	if due {
 		e.forgetNeighbours() // first, because a replayed log names many former members
+		e.measureLinks()
 		e.sayAlive()
 	}
-	for _, host := range e.neighbours {
-		if silent := e.now >= host.heard+silentAfter; silent && !host.silent {
-			host.silent = true
-			e.silenced(host.id)
+	e.own.Load = e.load.get()
+	for _, n := range e.neighbours {
+		wasSilent := n.Silent()
+		n.Tick(e.now)
+		if n.Silent() && (due || !wasSilent) {
+			e.tellMissing(n)
+		}
+		if n.Silent() && !wasSilent {
+			e.silenced(n.id)
 		}
 	}
 	if due && e.many && e.now/AliveTicks%e.workerCount == e.workerIndex {
-		e.balance(e.load.get())
+		e.balance()
 	}
 }
 
-func (e *Engine) closes(id uint64) bool {
-	n := e.neighbour[id]
-	return n != nil && n.load.write == closing
+// measureLinks notes from which neighbours large frames are arriving.
+func (e *Engine) measureLinks() {
+	if e.received == nil {
+		return
+	}
+	for _, n := range e.neighbours {
+		if received := e.received(n.id); received != n.received {
+			n.received, n.sendsUntil = received, e.now+ElectionTicks
+		}
+	}
 }
 
 // alive notes that the host that sent a frame is running. A FrameAlive also says how busy that host
-// is, and whether its disk is full. If that host was silent until now, its members may have missed
+// is, and whether its disk is full. If that host was silent or full until now, its members may have missed
 // entries. So alive wakes each resting leader here whose group has a member on that host.
 func (e *Engine) alive(f *wire.Frame) {
 	n := e.neighbour[f.From]
@@ -184,29 +222,39 @@ func (e *Engine) alive(f *wire.Frame) {
 		n = e.watch(f.From)
 		n.needed = needed
 	}
-	if n != nil && f.Kind == wire.FrameAlive && f.Known {
-		e.greeted(f.Remote)
-		n.load = load{leads: f.Numbers[0], write: f.Numbers[1]}
-		if full := f.Numbers[2]&aliveFull != 0; full != n.full {
-			n.full = full
-			e.anyFull = slices.ContainsFunc(e.neighbours, func(n *neighbour) bool { return n.full })
-		}
-	}
 	if n == nil {
 		return
 	}
-	n.heard, n.cutOff = e.now, false
-	if f.Kind == wire.FrameAlive && f.Known && n.shares && !n.needed {
-		e.forgottenBy(n.id)
+	wasSilent, wasFull := n.Silent(), n.Full
+	n.Heard(e.now)
+	n.cutOff = false
+	if f.Known && f.Kind == wire.FrameAlive {
+		e.toldAlive(n, f)
+	} else if f.Known && f.Kind == wire.FrameMissing {
+		n.ToldMissing(f.Numbers[0], f.Numbers[1] != 0, e.now)
 	}
-	if !n.silent {
+	if wasSilent {
+		e.tellMissing(n)
+	} else if n.Full || !wasFull {
 		return
 	}
-	n.silent = false
 	for _, g := range e.order {
 		if _, member := g.members.Addresses[n.id]; member && g.rest.resting && g.leader.isSelf {
 			g.wake()
 		}
+	}
+}
+
+func (e *Engine) toldAlive(n *neighbour, f *wire.Frame) {
+	e.greeted(f.Remote)
+	leads, write, flags := f.Numbers[0], f.Numbers[1], f.Numbers[2]
+	n.Load, n.Closing, n.Receives = health.Load{Leads: leads, Write: write}, write == closing, flags&aliveReceives != 0
+	if full := flags&aliveFull != 0; full != n.Full {
+		n.Full = full
+		e.anyFull = slices.ContainsFunc(e.neighbours, func(n *neighbour) bool { return n.Full })
+	}
+	if n.shares && !n.needed {
+		e.forgottenBy(n.id)
 	}
 }
 
@@ -226,8 +274,8 @@ func (e *Engine) forgottenBy(host uint64) {
 
 // silence returns for how long a host has been silent, or 0 if it is not.
 func (e *Engine) silence(id uint64) time.Duration {
-	if n := e.neighbour[id]; n != nil && n.silent {
-		return time.Duration(e.now-n.heard) * e.tickLength
+	if n := e.neighbour[id]; n != nil && n.Silent() {
+		return time.Duration(e.now-n.HeardAt()) * e.tickLength
 	}
 	return 0
 }
@@ -235,7 +283,7 @@ func (e *Engine) silence(id uint64) time.Duration {
 // isUp reports whether a host is neither silent nor known to be unreachable. Use it only to inform people.
 func (e *Engine) isUp(id uint64) bool {
 	n := e.neighbour[id]
-	return (n == nil || !n.silent) && e.remotes.contacts(id).Trouble == ""
+	return (n == nil || !n.Silent()) && e.remotes.contacts(id).Trouble == ""
 }
 
 // Neighbours returns, for each host that shares a group with this engine, whether it is up.

@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -32,12 +33,12 @@ func TestHostWithoutGroupsIsSilent(t *testing.T) {
 func TestHostLoadForgetsOldDiskTimes(t *testing.T) {
 	var l Load
 	assert.True(t, l.Measured(minMeasured, minMeasured*time.Second))
-	fast := load{write: 100}
-	assert.True(t, l.get().slower(fast))
+	fast := health.Load{Write: 100}
+	assert.True(t, isSlower(l.get(), fast))
 	for range 2000 {
 		l.Measured(0, 0)
 	}
-	assert.False(t, l.get().slower(fast))
+	assert.False(t, isSlower(l.get(), fast))
 }
 
 // On a very slow disk, many ticks pass until enough writes have ended for a new average. Until
@@ -49,7 +50,7 @@ func TestHostLoadCountsVerySlowDisk(t *testing.T) {
 	for passed := time.Duration(0); passed < minMeasured*write; passed += tick {
 		writes := passed / write
 		l.Measured(uint64(writes), writes*write)
-		require.True(t, l.get().slower(load{write: 100}), "after %v", passed)
+		require.True(t, isSlower(l.get(), health.Load{Write: 100}), "after %v", passed)
 	}
 }
 
@@ -60,9 +61,9 @@ func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
 	for range silentAfter - 1 {
 		e.Step(&Input{Ticked: true})
 	}
-	assert.False(t, n.silent)
+	assert.False(t, n.Silent())
 	e.Step(&Input{Ticked: true})
-	assert.True(t, n.silent)
+	assert.True(t, n.Silent())
 }
 
 func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
@@ -91,7 +92,7 @@ func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
 // sends no messages. For this purpose, each sign of life says whether its sender's disk is full.
 func TestDiskFullOnOtherHosts(t *testing.T) {
 	e := testEngine()
-	g := &Group{engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
+	g := &Group{rn: newEngineMember(t).g.rn, engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
 	alive := func(host, flags uint64) {
 		e.Step(&Input{Frames: []wire.Frame{known(wire.Frame{From: host, Kind: wire.FrameAlive, Numbers: wire.Numbers{0, 0, flags}}, 0)}})
 	}
@@ -107,7 +108,13 @@ func TestLoadWhileTheDiskHangs(t *testing.T) {
 	var l Load
 	l.Measured(minMeasured, minMeasured*time.Millisecond)
 	l.Waits(100 * time.Millisecond)
-	assert.EqualValues(t, 1000, l.get().write)
+	assert.EqualValues(t, 1000, l.get().Write)
 	l.Waits(3 * time.Second)
-	assert.True(t, l.get().slower(load{write: 1000}))
+	assert.True(t, isSlower(l.get(), health.Load{Write: 1000}))
+}
+
+// isSlower reports whether a host would hand its only group over, because of its disk.
+func isSlower(own, other health.Load) bool {
+	own.Leads = 1
+	return (&health.Host{Load: own}).Surplus(&health.Host{Load: other}, 0) > 0
 }

@@ -88,7 +88,8 @@ type Batch struct {
 type ack struct {
 	g     *Group
 	mark  uint64
-	bytes int // the size of the entries in the write with this mark
+	bytes int    // the size of the entries in the write with this mark
+	began uint64 // the tick at which that write was handed out
 }
 
 // Task is work for the state machine of a group, in this order: restore a snapshot, apply the entries, answer

@@ -89,6 +89,9 @@ func (e *Engine) DirsSaved(dirs map[uint64]string, err error) {
 // greeted notes the settings of a host whose directory id is the stored one.
 func (e *Engine) greeted(r *wire.Remote) {
 	e.priorities[r.ID], e.remotes.features[r.ID] = r.Priority, r.Features
+	if n := e.neighbour[r.ID]; n != nil {
+		n.Priority, n.Earlier = r.Priority, !r.Features.Has(wire.FeatureHealth)
+	}
 }
 
 // KeepHosts forgets what the engine has learned of other hosts, except for those that are known. A later

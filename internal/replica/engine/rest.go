@@ -50,7 +50,7 @@ type rest struct {
 // makes it step down.
 func (e *Engine) silenced(host uint64) {
 	for _, g := range e.order {
-		if g.rest.resting && g.leader.isSelf && g.majoritySilent() {
+		if g.rest.resting && g.leader.isSelf && !g.facts().HearsMajority() {
 			g.wake()
 		}
 		// Ask package raft: g.leader.id is out of date if this step brought a message from a new leader.
@@ -60,29 +60,13 @@ func (e *Engine) silenced(host uint64) {
 	}
 }
 
-// majoritySilent reports whether so many voters are on silent hosts that the others are no quorum.
-func (g *Group) majoritySilent() bool {
-	for _, voters := range [...][]uint64{g.members.Conf.GetVoters(), g.members.Conf.GetVotersOutgoing()} {
-		silent := 0
-		for _, id := range voters {
-			if n := g.engine.neighbour[id]; n != nil && n.silent {
-				silent++
-			}
-		}
-		if silent > 0 && 2*silent >= len(voters) {
-			return true
-		}
-	}
-	return false
-}
-
 // restIfIdle lets the group rest if this member leads it and no member has anything to do.
 func (g *Group) restIfIdle() {
 	e := g.engine
 	if !e.rests || !g.leader.isSelf || g.err != nil || e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter || !g.idle() {
 		return
 	}
-	if g.stall.index != 0 {
+	if g.health.IsApplying() {
 		return // without ticks, this leader would not notice that its machine stalls
 	}
 	s := g.rn.BasicStatus()
@@ -96,11 +80,11 @@ func (g *Group) restIfIdle() {
 		case p.ID == e.self || p.Match == last && g.seemsAlive(p, last) && !g.members.Voteless[p.ID]:
 		case g.isAbsent(p.ID):
 			absent.Add(p.ID)
-		case !e.watch(p.ID).silent || g.members.Voteless[p.ID]:
+		case !e.watch(p.ID).Silent() || g.members.Voteless[p.ID]:
 			complete = false
 		}
 	})
-	if !complete || g.majoritySilent() || g.preferred(g.caughtUp()) != e.self {
+	if !complete || !g.health.Settled(g.facts()) {
 		return
 	}
 	term, err := g.rn.Term(last)
@@ -147,7 +131,7 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.waitsForDisk && !g.belonging.Busy() && g.leader.campaignAt == 0 && !g.retention.holds() && !g.isStalled(g.engine.self) &&
+	return !g.writes.waitsForDisk && !g.belonging.Busy() && g.leader.campaignAt == 0 && !g.retention.holds() && !g.health.Busy(g.engine.now) &&
 		g.restores.work == nil && !g.verifying.busy() &&
 		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
 		g.snapshots.fetching == nil && g.snapshots.asked == nil && len(g.snapshots.sending) == 0
@@ -183,20 +167,23 @@ func (g *Group) beginRest() {
 }
 
 // releaseMemory releases the spare memory of this engine and of its resting groups. It wakes those whose
-// machines have stalled.
+// machines or snapshots have stalled.
 func (e *Engine) releaseMemory() {
 	e.used = slices.DeleteFunc(e.used, func(g *Group) bool {
 		if g.err != nil || !g.rest.resting {
 			return g.err != nil
 		}
-		if g.isStalled(e.self) {
+		if g.snapshots.saving {
+			g.observe()
+		}
+		if g.health.Busy(e.now) {
 			g.wakeAll() // a follower may have got its last entries when it began to rest
 			e.touch(g)
 		}
 		for _, id := range g.rest.absent {
 			g.belong(belonging.Missed{Host: id})
 		}
-		if working := g.stall.index != 0; working {
+		if working := g.health.IsApplying() || g.snapshots.saving; working {
 			return false
 		}
 		g.rest.used = len(g.rest.absent) > 0
@@ -251,7 +238,7 @@ func (g *Group) wake() {
 	g.rest.resting, g.rest.wokeAt = false, g.engine.now
 	g.engine.schedule(g)
 	for _, n := range g.engine.neighbours {
-		if _, member := g.members.Addresses[n.id]; member && !n.silent && !g.rest.absent.Has(n.id) && !g.members.Voteless[n.id] {
+		if _, member := g.members.Addresses[n.id]; member && !n.Silent() && !g.rest.absent.Has(n.id) && !g.members.Voteless[n.id] {
 			g.heard.set(n.id, g.engine.now)
 		}
 	}

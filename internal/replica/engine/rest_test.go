@@ -72,11 +72,11 @@ func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 		m.in.Ticked = true
 		m.settle()
 	}
-	require.False(t, m.engine.neighbour[2].silent)
+	require.False(t, m.engine.neighbour[2].Silent())
 	m.in.Ticked = true
 	m.in.Frames = []wire.Frame{{From: 3, Kind: wire.FrameMessage, Message: &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 3, To: 1, Term: 6}}}
 	m.settle()
-	require.True(t, m.engine.neighbour[2].silent)
+	require.True(t, m.engine.neighbour[2].Silent())
 	require.EqualValues(t, 3, m.g.leader.id)
 }
 
@@ -103,7 +103,7 @@ func TestTicksAfterAPause(t *testing.T) {
 			for e.now%AliveTicks != 0 { // so that the next tick sends no regular sign of life
 				tick()
 			}
-			e.neighbour[2].heard = e.now + tt.silentIn - silentAfter
+			e.neighbour[2].Heard(e.now + tt.silentIn - silentAfter)
 			if tt.awake {
 				m.g.wake()
 			}

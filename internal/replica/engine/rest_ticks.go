@@ -52,7 +52,7 @@ func (g *Group) pauseTicks() {
 	if *due = g.writes.wroteAt + restAfter; g.leader.id == raft.None {
 		*due = 0
 	}
-	if g.waitsForNothing() && (!g.leader.isSelf || g.allHaveLog()) {
+	if g.waitsForNothing() && g.writes.writingFor(g.engine.now) < waitPauseTicks && (!g.leader.isSelf || g.allHaveLog()) {
 		g.rest.waitsSince = 0
 		return
 	}
@@ -69,7 +69,7 @@ func (g *Group) allHaveLog() bool {
 	all := s.Commit == s.LastIndex
 	if all {
 		g.rn.WithProgress(func(p raft.PeerStatus) {
-			all = all && (p.ID == g.engine.self || p.Match == s.LastIndex || g.engine.watch(p.ID).silent)
+			all = all && (p.ID == g.engine.self || p.Match == s.LastIndex || g.engine.watch(p.ID).Silent())
 		})
 	}
 	return all

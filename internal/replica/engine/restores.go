@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -48,6 +49,13 @@ func (r *restores) running() bool { return r.work != nil && r.work.assembler.Bus
 
 // assembling reports whether further entries must wait for the file of a restore.
 func (r *restores) assembling() bool { return r.work != nil && r.work.assembler.Blocks() }
+
+// retry ends the pause after a failed assembly.
+func (r *restores) retry(now uint64) {
+	if r.work != nil && r.work.assembler.Due() != restore.Never {
+		r.work.assembler.Failed(now)
+	}
+}
 
 func (w *restoreWork) busy(v restore.View) bool {
 	return w.sender.Busy() || w.hold.Busy(v) || w.assembler.Busy()
@@ -96,13 +104,12 @@ func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 		return
 	}
 	e.touch(g)
-	g.snapshots.tried(e.now, err)
+	g.snapshots.failure.tried(health.NoState, e.now, err)
 	if err == nil {
 		w.assembler.Wrote(file)
 		return
 	}
-	w.assembler.Failed(g.snapshots.retryAt)
-	g.stall.handed(wanted.Index, e.now) // so a leader hands over to a member that has the state
+	w.assembler.Failed(g.snapshots.failure.retryAt)
 	g.logger.Error("storing a restored state failed, so this member applies nothing until another attempt succeeds",
 		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }

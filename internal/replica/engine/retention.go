@@ -127,7 +127,7 @@ func (g *Group) needsBefore(index uint64) (needs []need) {
 		return nil
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
-		if p.ID == e.self || g.isFull(p.ID) {
+		if p.ID == e.self || e.hostOf(p.ID).Full {
 			return // a full disk takes no entries, whatever is kept
 		}
 		n := need{id: p.ID, index: p.Match}

@@ -2,7 +2,6 @@ package engine
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/raft/raft/raftpb"
@@ -21,11 +20,16 @@ const fullAllowance = 256 << 10
 // SetFull records why the log cannot grow, or nil if it can. When the log is full, all groups free
 // disk space.
 func (e *Engine) SetFull(why error) {
-	e.full, e.allowance = why, fullAllowance
+	// A short shortage may come from a snapshot that does not fit. After a long one, someone has made room.
+	long := e.now >= e.fullAt+silentAfter
+	e.full, e.fullAt, e.own.Full, e.allowance = why, e.now, why != nil, fullAllowance
 	e.sayAlive()
 	for _, g := range slices.Clone(e.order) { // a copy, because a group may end, which changes e.order
 		if why != nil {
 			g.freeLog()
+		} else if long {
+			g.snapshots.failure.forget()
+			g.restores.retry(e.now)
 		}
 		e.touch(g)
 	}
@@ -47,15 +51,6 @@ func (g *Group) freeLog() {
 	}
 }
 
-// isFull reports whether a member's disk is full, as far as this member knows.
-func (g *Group) isFull(id uint64) bool {
-	if id == g.engine.self {
-		return g.engine.full != nil
-	}
-	n := g.engine.neighbour[id]
-	return n != nil && n.full
-}
-
 // refuseCommands returns the reason why commands are refused, or nil if they are accepted.
 func (g *Group) refuseCommands() error {
 	if g.engine.full != nil {
@@ -69,13 +64,14 @@ func (g *Group) refuseCommands() error {
 
 // fullDisks returns an error that names the members with a full disk.
 func (g *Group) fullDisks() error {
-	ids := slices.Sorted(maps.Keys(g.members.Addresses))
-	return fmt.Errorf("%w on members %v, or they lack file descriptors", ErrFull, slices.DeleteFunc(ids, func(id uint64) bool { return !g.isFull(id) }))
+	ids, _ := g.facts().FullDisks()
+	return fmt.Errorf("%w on members %v, or they lack file descriptors", ErrFull, ids)
 }
 
 // anyFull reports whether the disk of a member is full.
 func (g *Group) anyFull() bool {
-	return slices.ContainsFunc(slices.Collect(maps.Keys(g.members.Addresses)), g.isFull)
+	ids, _ := g.facts().FullDisks()
+	return len(ids) > 0
 }
 
 // majorityFull reports whether so many disks are full that no majority could store a command.
@@ -83,14 +79,8 @@ func (g *Group) majorityFull() bool {
 	if !g.engine.anyFull && g.engine.full == nil {
 		return false
 	}
-	voters := g.members.Conf.GetVoters()
-	full := 0
-	for _, id := range voters {
-		if g.isFull(id) {
-			full++
-		}
-	}
-	return 2*full >= len(voters) && full > 0
+	_, tooMany := g.facts().FullDisks()
+	return tooMany
 }
 
 // storable reports whether this host accepts the entries of a message. While the log is full, the

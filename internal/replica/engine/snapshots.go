@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -45,10 +46,7 @@ type snapshots struct {
 	// persistent is set if the state machine keeps its state on disk. Snapshots then omit the state.
 	persistent bool
 	wanted     bool // a lagging member needs a snapshot that does hold the state
-	// failures counts the consecutive failures to store a snapshot that holds the state, an own or a
-	// received one. The next attempt waits until the tick retryAt.
-	failures int
-	retryAt  uint64
+	failure    failure
 	// stateAt is the last index that the machine's state on disk included when this member started.
 	// It may exceed Group.applying.index: after a restart, that at first rises only to the
 	// stored commit index, and the machine may have applied more than that.
@@ -123,10 +121,11 @@ func (g *Group) beginSnapshot() *SnapshotInfo {
 	return info
 }
 
-// saveWanted takes a snapshot that holds the state, for a member that lags.
+// saveWanted takes a snapshot that holds the state, for a member that lags, or in place of one that has failed.
 func (g *Group) saveWanted() {
 	s := &g.snapshots
-	if !s.wanted || s.saving || g.engine.now < s.retryAt {
+	again := s.failure.kind == health.NoSnapshot && !s.persistent && g.engine.full == nil // until one succeeds, the log grows
+	if !s.wanted && !again || s.saving || g.engine.now < s.failure.retryAt {
 		return
 	}
 	if g.applying.index < s.stateAt {
@@ -214,21 +213,6 @@ func (g *Group) keepRestored(info *SnapshotInfo) {
 	g.compact()
 }
 
-// maxRetryShift limits how often the pause after a failed snapshot doubles: up to 640 ticks.
-const maxRetryShift = 6
-
-// tried is called after each attempt to store a snapshot that holds the state. Each failure doubles
-// the pause before the next attempt. The reason: if the snapshot is too large for the disk, each
-// attempt fills the disk for a while.
-func (s *snapshots) tried(now uint64, err error) {
-	if err == nil {
-		s.failures, s.retryAt = 0, 0
-		return
-	}
-	s.failures++
-	s.retryAt = now + ElectionTicks<<min(s.failures, maxRetryShift)
-}
-
 // Saved handles the end of an attempt to save a snapshot. After a success, it removes the part of
 // the log that is no longer needed. After a failure, the log stays.
 func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
@@ -240,10 +224,11 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if errors.Is(err, ErrReplaced) {
 		return // the file of the new state takes the place of this snapshot
 	}
-	if !info.Stateless {
-		g.snapshots.tried(e.now, err)
+	if !info.Stateless || err != nil {
+		g.snapshots.failure.tried(health.NoSnapshot, e.now, err)
 	}
 	if err != nil {
+		g.wakeAll()
 		g.logger.Error("saving a snapshot failed; the log is kept until the next one", "index", info.Index, "err", err)
 		g.snapshots.answer(info.Index, err)
 		return

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -68,12 +69,13 @@ func (g *Group) haveSnapshot(f *wire.Frame) bool {
 		return true // the snapshot is outdated, so package raft can answer without the file
 	case g.find(meta) != nil:
 		return true
-	case g.engine.full != nil || g.engine.now < g.snapshots.retryAt:
+	case g.engine.full != nil || g.snapshots.failure.kind == health.NoState && g.engine.now < g.snapshots.failure.retryAt:
 		return false // there is no room for the file, or there was none a moment ago
 	case g.snapshots.fetching != nil && !supersedes(f.Message, g.snapshots.announced.Message):
 		return false
 	}
 	g.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
+	g.health.FellBehind()
 	kept := *f
 	g.snapshots.announced, g.snapshots.fetching = &kept, &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
 	g.engine.out.Effects = append(g.engine.out.Effects, FetchSnapshot{Group: g, Cluster: g.belonging.Cluster(), From: f.From, Info: g.snapshots.fetching})
@@ -105,7 +107,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 	g.snapshots.fetching, g.snapshots.announced = nil, nil
 	e.touch(g)
 	if err == nil || errors.Is(err, ErrSnapshotNotStored) {
-		g.snapshots.tried(e.now, err)
+		g.snapshots.failure.tried(health.NoState, e.now, err)
 	}
 	if err != nil {
 		g.logger.Warn("receiving a snapshot failed", "index", wanted.Index, "from", f.From, "err", err)

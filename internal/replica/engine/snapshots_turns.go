@@ -51,7 +51,7 @@ func (g *Group) turns(stalled bool) *snapshotTurns {
 
 // mustQueue reports whether too many other groups are taking a snapshot. If so, it queues g.
 func (g *Group) mustQueue() bool {
-	t, s := g.turns(g.isStalled(g.engine.self)), &g.snapshots
+	t, s := g.turns(g.health.MachineLags(g.engine.now)), &g.snapshots
 	if t.free() {
 		return false
 	}
@@ -63,7 +63,7 @@ func (g *Group) mustQueue() bool {
 }
 
 func (g *Group) setSaving() {
-	g.snapshots.saving, g.snapshots.savesStalled = true, g.isStalled(g.engine.self)
+	g.snapshots.saving, g.snapshots.savesStalled = true, g.health.MachineLags(g.engine.now)
 	t := g.turns(g.snapshots.savesStalled)
 	t.saving, t.last = t.saving+1, g.engine.now
 }

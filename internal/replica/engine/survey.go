@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -47,7 +48,7 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 // EndSurvey returns the answers so far, and the status of this member, by ascending id.
 func (e *Engine) EndSurvey(s *Survey) []Status {
 	e.surveys = slices.DeleteFunc(e.surveys, func(other *Survey) bool { return other == s })
-	s.answers[e.self] = e.Status(s.group)
+	s.answers[e.self] = e.status(s.group, s.answers)
 	return slices.SortedFunc(maps.Values(s.answers), func(a, b Status) int { return cmp.Compare(a.ID, b.ID) })
 }
 
@@ -71,6 +72,9 @@ func (g *Group) toldStatus(f *wire.Frame) {
 			m.Differs, m.Diverged = m.Diverged, false
 		}
 	}
+	if answer.Status.Answer == nil {
+		answer.Status.guessHealth(g.rn.BasicStatus().Commit)
+	}
 	for _, s := range g.engine.surveys {
 		if s.ID != answer.Survey || s.group != g {
 			continue
@@ -80,6 +84,22 @@ func (g *Group) toldStatus(f *wire.Frame) {
 			if s.awaited.Remove(f.From); len(s.awaited) == 0 {
 				s.Complete <- struct{}{}
 			}
+		}
+	}
+}
+
+// lateEntries is how many entries a busy cluster may commit while a status is under way.
+const lateEntries = 10_000
+
+// guessHealth completes the status of a host that lacks FeatureHealth. commit is the commit index of this member.
+func (s *Status) guessHealth(commit uint64) {
+	if s.Leader == 0 || s.Applied+lateEntries < commit {
+		s.Unready = "this member knows no leader, or is catching up"
+	}
+	s.Answer, s.MustStay = &health.Answer{Lags: s.Unready}, "this member runs an earlier version, which cannot tell"
+	for _, m := range s.Members {
+		if m.LastError != "" || m.Silent > 0 {
+			s.Answer.Misses = append(s.Answer.Misses, m.ID)
 		}
 	}
 }

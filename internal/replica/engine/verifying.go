@@ -7,6 +7,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/comparison"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -75,14 +76,11 @@ func (v *verifying) answer(index uint64, err error) {
 	})
 }
 
-// isOutvoted reports whether the state of a member, or at least its bytes, differ from those of most members.
-func (g *Group) isOutvoted(id uint64) bool { return g.verifying.finding(id).Outvoted }
-
 // withholdsSnapshots reports whether this leader leaves it to its successor to send a state. A new leader
 // first has to see who has caught up.
 func (g *Group) withholdsSnapshots() bool {
 	e := g.engine
-	return g.isOutvoted(e.self) && (e.now < g.leader.selfSince+ElectionTicks || g.preferred(g.caughtUp()) != e.self)
+	return g.verifying.finding(e.self).Outvoted && (e.now < g.leader.selfSince+ElectionTicks || g.health.Choose(g.facts(), health.Wish{}) != e.self)
 }
 
 // hasMark reports whether a present member has this mark.

@@ -26,6 +26,25 @@ type writes struct {
 	unsynced        int    // the bytes of the entries that are not durable yet
 	// waitsForDisk: some work of this member must wait until the write in progress is durable.
 	waitsForDisk bool
+	slow         uint8 // the latest writes that have each taken at least slowWriteTicks
+}
+
+const slowWriteTicks = 2
+
+// writingFor returns the ticks that the write in progress has taken, or 0.
+func (w *writes) writingFor(now uint64) uint64 {
+	if w.writingMark == 0 {
+		return 0
+	}
+	return now - w.writingAt
+}
+
+// slowInARow returns health.Work.SlowWrites.
+func (w *writes) slowInARow(now uint64) int {
+	if w.writingMark == 0 && now >= w.writingAt+4*ElectionTicks {
+		return 0
+	}
+	return int(w.slow)
 }
 
 // termAndVote holds the parts of a hard state that must be durable before this member sends messages
@@ -81,7 +100,7 @@ func (g *Group) save(rd *raft.Ready) error {
 	if delayed := g.delaySync(rd); !delayed {
 		b.Urgent = true
 	}
-	b.acks, g.writes.unsynced = append(b.acks, ack{g: g, mark: rd.Mark, bytes: bytes}), g.writes.unsynced+bytes
+	b.acks, g.writes.unsynced = append(b.acks, ack{g: g, mark: rd.Mark, bytes: bytes, began: g.engine.now}), g.writes.unsynced+bytes
 	for _, m := range g.rn.TakeAcks() {
 		if err := g.encode(&b.answers, wire.FrameMessage, m); err != nil {
 			return err
@@ -107,8 +126,13 @@ func (g *Group) savePiecesApart(entries []*raftpb.Entry) (saved int, _ error) {
 }
 
 // durable is called when the group's writes up to the given mark are durable. The last of them had that many bytes.
-func (g *Group) durable(mark uint64, bytes int) {
+func (g *Group) durable(mark uint64, bytes int, began uint64) {
 	g.writes.unsynced -= bytes
+	if g.engine.now >= g.writes.writingAt+slowWriteTicks {
+		g.writes.slow = min(g.writes.slow+1, 100)
+	} else if g.engine.now < began+slowWriteTicks { // otherwise it has shared the sync of a slow write
+		g.writes.slow = 0
+	}
 	g.writes.writingAt = g.engine.now
 	if mark == g.writes.writingMark {
 		g.writes.writingMark = 0

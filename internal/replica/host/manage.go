@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -102,10 +103,21 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 		case <-ctx.Done():
-			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: m.whyEnded(ctx), why: m.host.transport.Contact(id).Trouble})
+			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: m.whyEnded(ctx), why: m.troubleOf(id)})
 		case <-m.ended:
 		}
 	}
+}
+
+// troubleOf returns what is wrong with a member, or "".
+func (m *Member) troubleOf(id uint64) string {
+	s, _ := m.Status()
+	for _, other := range s.Members {
+		if other.ID == id {
+			return cmp.Or(other.LastError, other.Trouble)
+		}
+	}
+	return m.host.transport.Contact(id).Trouble
 }
 
 func (m *Member) has(id uint64) bool {

@@ -43,6 +43,7 @@ type Runner struct {
 	next atomic.Pointer[chan struct{}]
 
 	files *snapshot.Dir
+	saved atomic.Uint64 // the writes of all snapshots
 	// event calls a method of the engine.
 	event func(func(*engine.Engine))
 	// idle is closed when running becomes false. It is nil if no goroutine waits for that.

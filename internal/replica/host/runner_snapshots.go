@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"io"
-	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
@@ -58,10 +57,14 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 		// Sync comes after the function, which may hold a lock that Sync needs. It comes before the file
 		// gets its name, because the log is cut then.
 		saved, err := r.files.Save(info, func(w io.Writer) error {
-			if err := j.writeTo(w); err != nil {
+			counted := writerFunc(func(b []byte) (int, error) {
+				r.saved.Add(1)
+				return w.Write(b)
+			})
+			if err := j.writeTo(counted); err != nil {
 				return err
 			}
-			return r.sync(g)
+			return r.sync()
 		})
 		if err != nil {
 			saved = info
@@ -71,19 +74,14 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	})
 }
 
-// A member warns if Persistent.Sync takes longer than slowSync.
-const slowSync = 30 * time.Second
+// Saved implements engine.Runner.
+func (r *Runner) Saved() uint64 { return r.saved.Load() }
 
 // sync makes the state durable, if the machine keeps it on disk.
-func (r *Runner) sync(g *engine.Group) error {
+func (r *Runner) sync() error {
 	if r.disk == nil {
 		return nil
 	}
-	slow := time.AfterFunc(slowSync, func() {
-		g.Logger().Warn("Sync of the state machine has not returned: the log grows, and lagging members get no snapshot from this one. "+
-			"If that lasts, restart this member", "after", slowSync)
-	})
-	defer slow.Stop()
 	return call("Sync", r.disk.Sync)
 }
 

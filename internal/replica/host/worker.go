@@ -41,7 +41,7 @@ func newWorker(h *Host, index, all int) *worker {
 	e := engine.New(engine.Config{
 		Self: h.greeter.Self, Dirs: h.identity.DirOf, Dialable: h.cfg.isDialable, Rests: h.cfg.Quiesce, Many: h.many,
 		Worker: uint64(index), Workers: uint64(all), Load: &h.load, Contact: h.contact, VerifyTicks: uint64(h.cfg.VerifyEvery / h.cfg.Tick),
-		Synced: h.greeter.Extents.Synced, Tick: h.cfg.Tick, Warnings: h.warnings,
+		Synced: h.greeter.Extents.Synced, Tick: h.cfg.Tick, Warnings: h.warnings, Received: func(id uint64) uint64 { return h.transport.Received(id) },
 	})
 	return &worker{
 		host: h, engine: e, wake: make(chan struct{}, 1),
@@ -224,5 +224,5 @@ func (w *worker) written(b *engine.Batch, err error) {
 // IsFor reports whether a worker gets this frame. Each worker gets the frames for its groups, and
 // all signs of life.
 func IsFor(f *wire.Frame, worker, workers int) bool {
-	return WorkerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive
+	return WorkerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing
 }

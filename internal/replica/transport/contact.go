@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/belonging"
@@ -28,6 +29,8 @@ type contact struct {
 	id     uint64
 	logger *slog.Logger
 	needed func(host uint64) bool // Config.Needs
+	// received is the result of Transport.Received.
+	received atomic.Uint64
 
 	mu        sync.Mutex
 	addresses Addresses

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
 	"net"
 	"os"
@@ -36,6 +37,8 @@ type listener struct {
 	// heard is called when another host has connected to send frames. Its result is called when that
 	// connection has ended.
 	heard func(g *wire.Greeting) (ended func())
+	// contact returns the contact of a host, or nil.
+	contact func(host uint64) *contact
 	// rejected is called when TLS has not accepted the certificate of a host that connects.
 	rejected func(remote net.Addr, err error)
 	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
@@ -168,6 +171,9 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	counted := &arrivals{Conn: conn}
+	if c := l.contact(g.From); c != nil && g.Lane == wire.LaneBulk {
+		counted.large = &c.received
+	}
 	pings.Go(func() { counted.sendPings(ctx) })
 	defer pings.Wait()
 	defer cancel()
@@ -226,7 +232,7 @@ func (l *listener) takeOver(g *wire.Greeting, conn net.Conn) (done func()) {
 
 // receive delivers frames until the connection ends. It delivers frames together if they have
 // arrived together.
-func (l *listener) receive(conn net.Conn, from *wire.Remote) error {
+func (l *listener) receive(conn io.Reader, from *wire.Remote) error {
 	buffered := bufio.NewReaderSize(conn, receiveBuffer)
 	in := wire.NewReader(buffered, l.greeter.Self.ID, from, l.greeter.DirOf)
 	var frames []wire.Frame

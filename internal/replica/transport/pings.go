@@ -27,13 +27,21 @@ type arrivals struct {
 	count uint64
 	// ping is the next ping. Outside Read it is noCount, because more bytes may have arrived than were read.
 	ping atomic.Uint64
+	// large counts the reads of at least largeRead bytes. It may be nil.
+	large *atomic.Uint64
 }
+
+// largeRead is less than a packet of the usual size, and more than a probe without entries.
+const largeRead = 1 << 10
 
 func (a *arrivals) Read(b []byte) (int, error) {
 	a.ping.Store(a.count + 1)
 	n, err := a.Conn.Read(b)
 	a.ping.Store(noCount)
 	a.count += uint64(n)
+	if n >= largeRead && a.large != nil {
+		a.large.Add(1)
+	}
 	return n, err
 }
 

@@ -93,7 +93,7 @@ func New(ctx context.Context, cfg Config) *Transport {
 	t.peers.Store(&map[wire.Route]*peer{})
 	t.listener = &listener{
 		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew,
-		amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected,
+		contact: t.contact, amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected,
 		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
 	}
 	return t
@@ -265,4 +265,12 @@ func (t *Transport) warnOnce(key, text string, details ...any) {
 	if logs {
 		t.cfg.Logger.Warn(text, details...)
 	}
+}
+
+// Received counts the large packets with commands that have arrived from a host, also those of an incomplete frame.
+func (t *Transport) Received(id uint64) uint64 {
+	if c := t.contact(id); c != nil {
+		return c.received.Load()
+	}
+	return 0
 }

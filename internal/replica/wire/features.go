@@ -41,12 +41,14 @@ const (
 	// FeatureConverge: as a leader, the host reads the number in a FrameAddMe, and takes that frame from a member that has moved.
 	FeatureConverge
 
+	// FeatureHealth: the host sends and reads FrameHealth and FrameMissing.
+	FeatureHealth
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureReport | FeatureConverge
+	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"report", "converge"}
+var featureNames = []string{"report", "converge", "health"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

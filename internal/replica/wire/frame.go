@@ -100,7 +100,7 @@ const (
 	// FrameWelcome answers a FrameIntroduction. The data are a welcome, as JSON.
 	FrameWelcome
 	// FrameAlive is a sign of life of a host, and belongs to no group. Numbers: how many groups the
-	// host leads, its microseconds per log write, and the bits aliveShares and aliveFull.
+	// host leads, its microseconds per log write, and the bits aliveShares, aliveFull and aliveReceives.
 	FrameAlive
 	// FrameRest asks the receiver to rest. Its MsgApp says that the whole log is committed.
 	FrameRest
@@ -114,7 +114,7 @@ const (
 	// FrameApplied: the sender's state machine has applied the log up to the index that was asked for.
 	// Numbers: the index that it has reached, and 1 if it may have applied the log from its beginning.
 	FrameApplied
-	// FrameStalled: the sender's state machine has stalled, so the sender should not lead.
+	// FrameStalled stands for a FrameHealth if a host lacks FeatureHealth: the sender should not lead.
 	FrameStalled
 	// FrameAwaits asks the leader to announce a commit at once. Numbers: the sender's last log index.
 	FrameAwaits
@@ -143,8 +143,12 @@ const (
 	FrameRecovered
 	// FrameReport holds a comparison.Report, as JSON.
 	FrameReport
+	// FrameHealth holds a health.Report. Numbers: the member that it is about, the signs.
+	FrameHealth
+	// FrameMissing belongs to no group. Numbers: a host, and 1 if that is silent for the sender, or 0 if it is so no longer.
+	FrameMissing
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameReport
+	LastFrameKind = FrameMissing
 
 	withCluster = 0x80
 )

@@ -1,0 +1,9 @@
+// Package corehooks lets the engines of package replica do things to a running raft.RawNode for which the core's API has
+// no method. Package raft sets the variables. Each takes a *raft.RawNode.
+package corehooks
+
+// SetApplyLimit changes Config.MaxCommittedSizePerReady.
+var SetApplyLimit func(node any, bytes uint64)
+
+// StepDown makes a leader a follower, as if it had lost its quorum.
+var StepDown func(node any)

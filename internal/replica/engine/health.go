@@ -1,0 +1,121 @@
+package engine
+
+import (
+	"cmp"
+	"fmt"
+	"log/slog"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/replica/wire"
+)
+
+// Package health decides which members work, and who should lead. This file supplies its facts, and performs its actions.
+
+// facts returns what this member knows now. All groups of the engine share the result: it is valid until the next call.
+func (g *Group) facts() *health.View {
+	e, s, conf := g.engine, g.rn.BasicStatus(), g.members.Conf
+	v := &e.facts
+	*v = health.View{
+		Now: e.now, Self: e.self, Term: s.Term, Last: s.LastIndex, Commit: s.Commit, Voters: conf.GetVoters(), Outgoing: conf.GetVotersOutgoing(),
+		Leader: s.Lead, LeaderSince: g.leader.since, Members: v.Members[:0],
+		Own: health.Work{
+			WritingFor: g.writes.writingFor(e.now), SlowWrites: g.writes.slowInARow(e.now), LostRounds: g.calls.fence.lostRounds(s.Term, e.now),
+			Saving: g.snapshots.saving, CopiesAt: g.snapshots.savesForOther, Failed: g.snapshots.failure.sign(e.now),
+		},
+	}
+	if s.Lead != g.leader.id {
+		v.LeaderSince = e.now // the Ready with this change is still to come
+	}
+	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
+	if v.Own.Saving {
+		v.Own.Saved = g.runner.Saved()
+	}
+	for _, ids := range [...][]uint64{v.Voters, v.Outgoing, conf.GetLearners()} {
+		for _, id := range ids {
+			if v.Member(id) == nil {
+				at, _ := g.heard.get(id)
+				v.Members = append(v.Members, health.Member{
+					ID: id, Host: e.hostOf(id), Joining: g.members.Adding(id), Replaced: g.members.Replaces(id),
+					Outvoted: g.verifying.finding(id).Outvoted, Heard: g.hears(id), HeardAt: at,
+				})
+			}
+		}
+	}
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		if m := v.Member(p.ID); m != nil {
+			m.Match, m.NeedsSnapshot = p.Match, p.PendingSnapshot != 0 || p.Next <= g.retention.begin.index
+		}
+	})
+	return v
+}
+
+// nameOf returns what the texts of package health call a member.
+func nameOf(members *belonging.Membership) func(id uint64) string {
+	return func(id uint64) string { return cmp.Or(members.Addresses[id], fmt.Sprintf("%d", id)) }
+}
+
+// tickHealth observes the group as often as that can show something. An idle follower costs nothing.
+func (g *Group) tickHealth() {
+	now, follows := g.engine.now, g.leader.id != raft.None && !g.leader.isSelf
+	if now%AliveTicks != 0 && !g.health.Busy(now) && !(follows && !g.hears(g.leader.id)) {
+		return
+	}
+	s := g.rn.BasicStatus()
+	if g.health.NeedsGoal() && follows && now%AliveTicks == 0 {
+		g.sendNumbers(g.leader.id, wire.FrameFence, wire.Numbers{s.Term})
+	} else if g.leader.isSelf {
+		g.health.LeaderReached(s.LastIndex, now)
+	}
+	works := s.Commit < s.LastIndex || g.writes.writingMark != 0 || now < g.writes.wroteAt+ElectionTicks || g.calls.oldest() != nil ||
+		g.snapshots.saving || g.snapshots.failure.sign(now) != 0
+	routine := follows && g.hears(g.leader.id) || g.leader.isSelf && now%ElectionTicks != 0
+	if works || !routine || !g.health.Calm() {
+		g.observe()
+	}
+}
+
+func (g *Group) observe() {
+	e, v := g.engine, g.facts()
+	a := g.health.Observe(v)
+	for _, m := range v.Members {
+		if m.ID != e.self && !m.Host.Silent() {
+			g.tellHealth(m, &a)
+		}
+	}
+	for _, r := range a.Log {
+		cause, remedy := r.Signs.Describe()
+		g.logFor(belonging.Log{Level: slog.LevelWarn, Text: "a member only half works", Args: []any{"id", r.About, "cause", cause, "remedy", remedy}, Rare: e.many})
+	}
+	if g.health.MachineLags(e.now) {
+		g.yieldTurn()
+	}
+	switch {
+	case a.StepDown:
+		cause, remedy := health.Isolated.Describe()
+		g.logger.Warn("this leader steps down", "cause", cause, "remedy", remedy)
+		corehooks.StepDown(g.rn)
+	case a.HandTo != raft.None && a.Because != "":
+		g.logger.Warn("handing leadership over to a healthier member", "to", a.HandTo, "cause", a.Because)
+		g.transfer(a.HandTo)
+	case a.HandTo != raft.None:
+		g.logger.Info("transferring leadership to a preferred member", "to", a.HandTo)
+		g.transfer(a.HandTo)
+	}
+}
+
+func (g *Group) tellHealth(to health.Member, a *health.Actions) {
+	if a.AskApplied != 0 && g.members.IsVoter(to.ID) {
+		g.sendNumbers(to.ID, wire.FrameAskApplied, wire.Numbers{a.AskApplied})
+	}
+	if !to.Host.Earlier {
+		for _, r := range a.Tell {
+			g.sendNumbers(to.ID, wire.FrameHealth, wire.Numbers{r.About, uint64(r.Signs)})
+		}
+	} else if slices.ContainsFunc(a.Tell, func(r health.Report) bool { return r.About == g.engine.self && r.Signs.BarsLeading() }) {
+		g.sendNumbers(to.ID, wire.FrameStalled, wire.Numbers{})
+	}
+}

@@ -1,0 +1,49 @@
+package engine
+
+import "github.com/raft/raft/internal/replica/health"
+
+// failure describes the consecutive failures to store a snapshot: an own, a received or a restored one.
+type failure struct {
+	kind  health.Signs // NoSnapshot or NoState, or 0 after a success
+	count uint32
+	// The next attempt waits until the tick retryAt.
+	retryAt uint64
+}
+
+const (
+	// maxRetryShift limits how often the pause after a failed snapshot doubles: up to 640 ticks.
+	maxRetryShift = 6
+	// A failure counts for failureTicks after its pause, if no further attempt is needed.
+	failureTicks = 120 * ElectionTicks
+)
+
+// tried is called after each attempt. Each failure doubles the pause before the next one. The reason: if the snapshot
+// is too large for the disk, each attempt fills the disk for a while.
+func (f *failure) tried(kind health.Signs, now uint64, err error) {
+	switch {
+	case f.kind == health.NoState && kind != f.kind: // an own snapshot does not give this member the state
+	case err == nil:
+		f.forget()
+	default:
+		f.count++
+		f.kind, f.retryAt = kind, now+ElectionTicks<<min(f.count, maxRetryShift)
+	}
+}
+
+// forget is called when the cause seems to be gone.
+func (f *failure) forget() { *f = failure{} }
+
+// advanced is called when the machine gets entries. So it has the state that they need.
+func (f *failure) advanced() {
+	if f.kind == health.NoState {
+		f.forget()
+	}
+}
+
+// sign returns health.Work.Failed.
+func (f *failure) sign(now uint64) health.Signs {
+	if now >= f.retryAt+failureTicks {
+		return 0
+	}
+	return f.kind
+}

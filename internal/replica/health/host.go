@@ -1,0 +1,109 @@
+package health
+
+import "slices"
+
+// Host is what all groups know of one host, mostly from its signs of life. So a group may rest, and still be judged.
+type Host struct {
+	Priority int
+	Load     Load
+	Full     bool
+	Closing  bool
+	// Earlier: it runs a version that sends no reports.
+	Earlier bool
+	// Receives: large frames from this host are arriving there. That tells a slow link from one that drops them.
+	Receives bool
+
+	heardAt     uint64
+	met, silent bool
+	probation   probation
+	missed      []miss
+}
+
+// miss says that a host does not hear the one with this id, or hears it again since that tick.
+type miss struct {
+	id, at uint64
+	over   bool
+}
+
+// NewHost returns a host that becomes silent unless it is heard soon.
+func NewHost(now uint64) Host { return Host{heardAt: now} }
+
+// Heard is called for each frame from the host.
+func (h *Host) Heard(now uint64) { h.heardAt, h.met, h.silent = now, true, false }
+
+// Tick is called at each tick, for other hosts.
+func (h *Host) Tick(now uint64) {
+	h.silent = now >= h.heardAt+SilentTicks
+	h.probation.observe(h.silent || h.Full, now)
+	h.missed = slices.DeleteFunc(h.missed, func(m miss) bool { return h.heardAt >= m.at+SilentTicks })
+}
+
+// Silent reports whether nothing has arrived for SilentTicks.
+func (h *Host) Silent() bool { return h.silent }
+
+// HeardAt returns the tick of the last frame.
+func (h *Host) HeardAt() uint64 { return h.heardAt }
+
+// ToldMissing is called when the host says whether another one is silent for it.
+func (h *Host) ToldMissing(id uint64, missing bool, now uint64) {
+	h.missed = append(slices.DeleteFunc(h.missed, func(m miss) bool { return m.id == id }), miss{id: id, at: now, over: !missing})
+}
+
+func (h *Host) misses(id uint64) bool {
+	return slices.ContainsFunc(h.missed, func(m miss) bool { return m.id == id && !m.over })
+}
+
+// hears reports whether the host has heard another one for a while, as far as it would have said otherwise.
+func (h *Host) hears(id uint64) bool {
+	return h.met && !h.silent && !h.Earlier && !slices.ContainsFunc(h.missed, func(m miss) bool { return m.id == id })
+}
+
+// hearsInstead reports whether a witness hears a member that is silent here. It has had time to notice a silence, too.
+func hearsInstead(witness, m *Member) bool {
+	return witness != nil && m.Host.silent && witness.Host.heardAt >= m.Host.heardAt+2*SilentTicks && witness.Host.hears(m.ID)
+}
+
+// misses reports whether the frames between two members are known not to arrive, from what the first one has seen.
+func (v *View) misses(by, m *Member) bool {
+	switch {
+	case by == m:
+		return false
+	case by.ID == v.Self:
+		return m.Host.silent || !m.Host.met || m.Down || m.Undialed
+	case by.Answer != nil:
+		return slices.Contains(by.Answer.Misses, m.ID)
+	}
+	return by.Host.misses(m.ID)
+}
+
+func (v *View) linked(a, b *Member) bool { return !v.misses(a, b) && !v.misses(b, a) }
+
+// Load says how busy a host is: how many groups it leads, and the microseconds per log write.
+type Load struct{ Leads, Write uint64 }
+
+// A disk counts as slow if a write takes at least slowWrite microseconds, and slowFactor times as long as on another host.
+const (
+	slowWrite  = 20_000
+	slowFactor = 4
+)
+
+func (l Load) slower(other Load) bool {
+	return l.Write >= slowWrite && l.Write/slowFactor >= other.Write
+}
+
+// Surplus returns how many groups a host should hand over to another one:
+//   - all of them, if its disk is much slower;
+//   - otherwise a quarter of the difference, if it leads more groups. Half would be too many, because
+//     further hosts may hand groups to the same one.
+func (h *Host) Surplus(other *Host, now uint64) uint64 {
+	own, its := h.Load, other.Load
+	switch {
+	case other.silent || other.Closing || other.probation.lasts(now) || other.Priority != h.Priority:
+		return 0
+	case own.slower(its):
+		return own.Leads
+	case its.slower(own) || own.Leads < its.Leads+2:
+		return 0
+	}
+	return max(1, (own.Leads-its.Leads)/4)
+}

@@ -1,0 +1,201 @@
+package health
+
+import (
+	"cmp"
+	"slices"
+)
+
+// rank says how well a member would lead. Higher is better.
+type rank int
+
+const (
+	rankNone     rank = iota // it cannot lead, or is about to stop
+	rankUnfit                // or it has not caught up
+	rankOutvoted             // it might spread a wrong state
+	rankImpaired             // or it is about to be replaced
+	rankDoubtful             // it is on probation, or one of its links fails
+	rankFit
+)
+
+// Wish is a reason for a handover that lies outside the group.
+type Wish struct {
+	// Leaving: this leader is about to stop, or to lose its vote. Any member that runs is better.
+	Leaving bool
+	// Relief is a host that should lead more groups (Host.Surplus), or 0.
+	Relief uint64
+}
+
+// Choose returns the member that should lead. This leader stays unless another member is healthier, or
+// is as healthy and has a higher priority, or as healthy and wished for.
+func (s *State) Choose(v *View, wish Wish) uint64 {
+	self, own := v.Member(v.Self), rankNone
+	if !v.leads() || self == nil && !wish.Leaving {
+		return v.Self
+	}
+	if !wish.Leaving {
+		own = s.ownRank(v, self)
+	}
+	var best *Member
+	for m := range v.others {
+		if s.outranks(v, m, self, own, wish) && (best == nil || s.compare(v, m, best) > 0) {
+			best = m
+		}
+	}
+	if best == nil {
+		return v.Self
+	}
+	return best.ID
+}
+
+// outranks reports whether a follower should take over from this leader, which has the rank `own`.
+func (s *State) outranks(v *View, m, self *Member, own rank, wish Wish) bool {
+	its := s.rankOf(v, m)
+	switch {
+	case own == rankNone:
+		return its > own
+	case its <= rankUnfit || s.MachineLags(v.Now) && !self.Host.Full && !s.appliesFaster(v, m):
+		return false
+	case own == rankOutvoted && m.Host.Earlier:
+		its = own // it does not know whose state differs, and might hand back
+	}
+	if its != own || s.isOnProbation(v, m) {
+		return its > own
+	}
+	relieves := m.ID == wish.Relief && m.Match == v.Last
+	return m.Host.Priority > self.Host.Priority || m.Host.Priority == self.Host.Priority && relieves
+}
+
+// compare returns a positive number if a is a better next leader than b. The comparisons are in order of importance.
+func (s *State) compare(v *View, a, b *Member) int {
+	loadA, loadB := a.Host.Load, b.Host.Load
+	return cmp.Or(
+		cmp.Compare(s.rankOf(v, a), s.rankOf(v, b)),
+		cmp.Compare(a.Host.Priority, b.Host.Priority),
+		cmp.Compare(SlowDisk.when(loadB.slower(loadA)), SlowDisk.when(loadA.slower(loadB))),
+		cmp.Compare(a.Match, b.Match),
+		cmp.Compare(loadB.Leads, loadA.Leads),
+	)
+}
+
+func rankBy(signs Signs, m *Member) rank {
+	switch {
+	case signs.Unfit():
+		return rankUnfit
+	case m.Outvoted:
+		return rankOutvoted
+	case signs.BarsLeading():
+		return rankImpaired
+	}
+	return rankFit
+}
+
+// rankOf returns the rank of a follower.
+func (s *State) rankOf(v *View, m *Member) rank {
+	signs, most := s.Signs(v, m), rankFit
+	switch {
+	case !m.Heard || m.Host.Closing || !slices.Contains(v.Voters, m.ID):
+		return rankNone
+	case !s.CaughtUp(m) || m.Joining:
+		return rankUnfit
+	case m.Replaced:
+		most = rankImpaired
+	case signs.Has(Unanswered) || s.isOnProbation(v, m) || v.missesVoter(m):
+		most = rankDoubtful
+	}
+	return min(most, rankBy(signs, m))
+}
+
+// ownRank returns the rank of this leader. A probation does not count: a handover would be one more interruption.
+func (s *State) ownRank(v *View, self *Member) rank {
+	own := rankBy(s.Signs(v, self), self)
+	complains := func(m *Member) bool {
+		signs := s.Signs(v, m)
+		return signs.Has(Unanswered) && !signs.Unfit() && s.of(m.ID).own.at >= v.LeaderSince+round
+	}
+	if v.margin(complains) >= 0 {
+		return min(own, rankImpaired)
+	}
+	for m := range v.others {
+		if v.votes(m.ID) && complains(m) {
+			return min(own, rankDoubtful)
+		}
+	}
+	return own
+}
+
+func (s *State) isOnProbation(v *View, m *Member) bool {
+	return m.Host.probation.lasts(v.Now) || s.of(m.ID).probation.lasts(v.Now)
+}
+
+// missesVoter reports whether a follower has no link with a voter that runs.
+func (v *View) missesVoter(m *Member) bool {
+	for other := range v.others {
+		if v.votes(other.ID) && other.Heard && !v.linked(m, other) {
+			return true
+		}
+	}
+	return false
+}
+
+// appliesFaster reports whether a handover to a follower would help this leader, whose machine lags. It would not if the
+// commands are slow everywhere, or if the machine copies its state for another member: the next leader must do that, too.
+func (s *State) appliesFaster(v *View, m *Member) bool {
+	r := s.of(m.ID)
+	copies := v.Own.CopiesAt != 0 && s.machine.mark > v.Own.CopiesAt && !s.ownSigns(v).Has(NoSnapshot)
+	return !copies && r.passed >= s.machine.mark && v.Now >= r.passedAt+round/2 // an equally fast machine would have followed by now
+}
+
+// CaughtUp reports whether this leader hears a follower, and that has stored the log up to a recent commit index.
+func (s *State) CaughtUp(m *Member) bool {
+	return m != nil && m.Heard && m.Match > 0 && m.Match >= s.recent
+}
+
+// CanTakeOver reports whether this leader may hand over to a member that a caller has chosen. Commands wait
+// until a handover ends or times out.
+func (s *State) CanTakeOver(v *View, id uint64) bool {
+	m := v.Member(id)
+	return id == v.Self || m != nil && m.Heard && !s.Signs(v, m).Has(Hanging|NoState|Fetching|NotStoring)
+}
+
+// Settled reports whether this leader would stay if nothing happened, so that its group may rest.
+func (s *State) Settled(v *View) bool {
+	self := v.Member(v.Self)
+	for m := range v.others {
+		if self != nil && m.Host.Priority > self.Host.Priority && s.rankOf(v, m) == rankDoubtful {
+			return false
+		}
+	}
+	return v.HearsMajority() && s.Choose(v, Wish{}) == v.Self
+}
+
+// considerHandover is called once a round. A handover that fails is a relapse of its target, and delays the next one.
+func (s *State) considerHandover(v *View, a *Actions) {
+	if s.MachineLags(v.Now) {
+		a.AskApplied = s.machine.mark
+	}
+	if v.Now < s.known().office.pauseUntil {
+		return
+	}
+	failed := s.known().office.heir
+	if failed != 0 {
+		s.open(failed).probation.observe(true, v.Now)
+		s.notes.office.heir = 0
+	}
+	heir := s.Choose(v, Wish{})
+	if heir == v.Self {
+		return
+	}
+	o := &s.openNotes().office
+	if heir == failed {
+		o.pauseUntil = min(s.of(failed).probation.until, v.Now+hangTicks)
+		return
+	}
+	a.HandTo, o.term, o.heir, o.pauseUntil = heir, v.Term, heir, v.Now+2*round
+	if self := v.Member(v.Self); self != nil && s.ownRank(v, self) < rankFit {
+		a.Tell = append(a.Tell, Report{About: v.Self, Signs: s.ownSigns(v) | Relieved})
+		a.Because = cmp.Or(s.Signs(v, self).Cause(), "the commands of other members do not reach it")
+		if self.Outvoted {
+			a.Because = "the last comparison has found it to differ from most members"
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package health
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+)
+
+// Verdict is the answer of the guard for changes of the members.
+type Verdict int
+
+// The verdicts.
+const (
+	// Safe: a majority of the new voters works.
+	Safe Verdict = iota
+	// Unclear: ask again in a moment.
+	Unclear
+	// Unsafe: the change could cost the cluster its majority.
+	Unsafe
+)
+
+// Guard judges a change after which these are the voters. Only a leader may ask.
+func (s *State) Guard(v *View, voters []uint64) Verdict {
+	// If too many members are unfit already, a change may be the cure. Then it is enough that they can store it.
+	cure := v.margin(func(m *Member) bool { return !s.Signs(v, m).Unfit() }) < 0
+	works := func(m *Member) bool {
+		signs := s.Signs(v, m)
+		stores := signs.Has(Full) || !signs.Has(Hanging|NoState|Fetching|NotStoring)
+		// A group that wakes takes all members on running hosts as heard, even those that have stopped.
+		heard := m.ID == v.Self || m.Heard && (m.HeardAt > v.ListensSince || v.ListensSince == v.LeaderSince)
+		return heard && (!signs.Unfit() || cure && stores)
+	}
+	advances := func(m *Member) bool {
+		stored := &s.of(m.ID).stored
+		return works(m) && (m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0)
+	}
+	switch {
+	case v.marginOf(voters, advances) >= 0:
+		return Safe
+	case v.marginOf(voters, works) >= 0 || v.Now < v.ListensSince+round:
+		return Unclear
+	}
+	return Unsafe
+}
+
+// FullDisks returns the members whose logs cannot grow, and whether the other voters are too few to store a command.
+func (v *View) FullDisks() (ids []uint64, tooMany bool) {
+	for m := range v.all {
+		if m.Host.Full {
+			ids = append(ids, m.ID)
+		}
+	}
+	slices.Sort(ids)
+	return ids, len(ids) > 0 && v.marginOf(v.Voters, func(m *Member) bool { return !m.Host.Full }) < 0
+}
+
+// Answer is what a member says of itself when it is surveyed.
+type Answer struct {
+	Signs Signs
+	// Lags says why it could not help a majority at once, or is empty.
+	Lags string
+	// Misses are the members with which it has no link.
+	Misses []uint64
+	// Voters and Outgoing are those of its View.
+	Voters, Outgoing []uint64
+}
+
+// Answer returns the answer of this member.
+func (s *State) Answer(v *View) *Answer {
+	a := &Answer{Lags: s.lags(v), Voters: v.Voters, Outgoing: v.Outgoing}
+	if self := v.Member(v.Self); self != nil {
+		a.Signs = s.Signs(v, self)
+		for m := range v.others {
+			if v.misses(self, m) {
+				a.Misses = append(a.Misses, m.ID)
+			}
+		}
+	}
+	return a
+}
+
+// Spare returns how many more voters may fail, whichever they are. It is negative if too many have failed.
+func (s *State) Spare(v *View) int {
+	fit := func(m *Member) bool { return !s.Signs(v, m).Unfit() }
+	if margin := v.margin(fit); margin <= 0 {
+		return margin
+	}
+	team := v.team(func(m *Member) bool { return fit(m) && !m.Joining })
+	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))
+}
+
+// team returns a large set of chosen voters in which each has a link with each. Any of them could lead the others.
+func (v *View) team(chosen func(*Member) bool) (team []*Member) {
+	for m := range v.all {
+		if v.votes(m.ID) && chosen(m) {
+			team = append(team, m)
+		}
+	}
+	for {
+		worst, most := 0, 0
+		for i, m := range team {
+			broken := 0
+			for _, other := range team {
+				if !v.linked(m, other) {
+					broken++
+				}
+			}
+			if broken > most {
+				worst, most = i, broken
+			}
+		}
+		if most == 0 {
+			return team
+		}
+		team = slices.Delete(team, worst, worst+1)
+	}
+}
+
+// MustStay returns why this member may not stop, or "" if the others are a fit majority without it. name returns what
+// people call a member.
+func (s *State) MustStay(v *View, name func(id uint64) string) string {
+	self := v.Member(v.Self)
+	if len(v.Voters) == 0 {
+		return "this member does not know the others yet"
+	}
+	team := v.team(func(m *Member) bool { return m != self && s.obstacle(v, m) == "" })
+	inTeam := func(m *Member) bool { return slices.Contains(team, m) }
+	// Another member may have applied a change that this one has not.
+	halves := [][]uint64{v.Voters, v.Outgoing}
+	for m := range v.others {
+		if m.Answer != nil && m.Answer.Lags == "" {
+			halves = append(halves, m.Answer.Voters, m.Answer.Outgoing)
+		}
+	}
+	for _, voters := range halves {
+		matters := slices.Contains(voters, v.Self) || len(voters) > 0 && (self == nil || self.Joining)
+		if margin := v.marginOf(voters, inTeam); matters && margin < 0 {
+			return s.explainShortage(v, voters, margin, inTeam, name)
+		}
+	}
+	return ""
+}
+
+// obstacle returns why a majority cannot rely on another member at once, or "".
+func (s *State) obstacle(v *View, m *Member) string {
+	switch signs := s.Signs(v, m); {
+	case signs.Has(unfit | Behind):
+		return signs.Cause()
+	case m.Host.Closing:
+		return "it is stopping"
+	case m.Joining:
+		return "it is being added"
+	case m.Answer != nil:
+		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
+	case v.Surveyed:
+		return Silent.Cause()
+	}
+	return ""
+}
+
+func (s *State) explainShortage(v *View, voters []uint64, margin int, inTeam func(*Member) bool, name func(uint64) string) string {
+	needed := len(voters)/2 + 1
+	why := fmt.Sprintf("without this member, %d of %d voters work, and a majority is %d", needed+margin, len(voters), needed)
+	for _, id := range voters {
+		switch m := v.Member(id); {
+		case id == v.Self || inTeam(m):
+		case m == nil || !v.votes(id):
+			why += fmt.Sprintf("; member %s: its role is changing", name(id))
+		case s.obstacle(v, m) == "":
+			why += fmt.Sprintf("; member %s: it has no connection with some of the others", name(id))
+		default:
+			why += fmt.Sprintf("; member %s: %s", name(id), s.obstacle(v, m))
+		}
+	}
+	return why
+}
+
+// Explain returns the signs that may keep a call of this member from its answer: its own, those of its leader, and
+// those of all members if too many are unfit. It leaves out what the engine describes in more detail.
+func (s *State) Explain(v *View) (reasons []string) {
+	for m := range v.all {
+		signs := s.Signs(v, m) &^ NoSnapshot
+		switch {
+		case signs.Has(Silent|Full) || signs.Cause() == "":
+		case m.ID == v.Self && !signs.Has(Writing|SlowMachine):
+			reasons = append(reasons, fmt.Sprintf("this member only half works (%s)", signs.Cause()))
+		case m.ID != v.Self && (m.ID == v.Leader || s.Spare(v) < 0):
+			reasons = append(reasons, fmt.Sprintf("member %d only half works (%s)", m.ID, signs.Cause()))
+		}
+	}
+	return reasons
+}

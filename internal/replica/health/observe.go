@@ -1,0 +1,191 @@
+package health
+
+import (
+	"math"
+	"slices"
+)
+
+const (
+	// isolatedTicks is how long a leader that has stepped down stays unfit. As a follower, it may not meet its fault.
+	isolatedTicks = 20 * round
+	// A trouble is logged when it has lasted for logTicks. Shorter ones are usual after a restart.
+	logTicks = 14 * round
+)
+
+// Actions are what the member must do after an observation.
+type Actions struct {
+	// Tell are reports for all other members, and Log those for people.
+	Tell, Log []Report
+	// AskApplied, unless it is 0, asks the others to say when their machines have applied that index.
+	AskApplied uint64
+	// StepDown: this leader must become a follower, and let the others elect.
+	StepDown bool
+	// HandTo is the member to hand the leadership to, or 0. Because says what is wrong with this one, if anything.
+	HandTo  uint64
+	Because string
+}
+
+// Observe compares the present state with the former ones. While the group has work, call it at least twice a round,
+// and at each tick that is a multiple of a round.
+func (s *State) Observe(v *View) (a Actions) {
+	if v.Own.Saving {
+		s.openNotes().snapshot.observe(v.Own.Saved, math.MaxUint64, v.Now)
+	} else if s.notes != nil {
+		s.notes.snapshot = gauge{}
+	}
+	s.observeOffice(v, &a)
+	for m := range v.all {
+		s.observeMember(v, m, &a)
+	}
+	s.observeArrival(v)
+	if v.Now%round == 0 {
+		if v.leads() && !a.StepDown {
+			s.considerHandover(v, &a)
+		}
+		s.recent = v.Commit
+	}
+	s.tidy(v)
+	return a
+}
+
+// ownSigns returns what this member finds about itself.
+func (s *State) ownSigns(v *View) Signs {
+	n, w := s.known(), &v.Own
+	return w.Failed |
+		Writing.when(w.WritingFor >= round) |
+		Hanging.when(w.WritingFor >= hangTicks) |
+		SlowDisk.when(w.SlowWrites >= 3 && v.othersWriteFaster()) |
+		SlowMachine.when(s.MachineLags(v.Now)) |
+		Stalled.when(s.machine.stuckFor(v.Now) >= stallTicks) |
+		NoSnapshot.when(w.Saving && n.snapshot.stuckFor(v.Now) >= snapshotTicks) |
+		Isolated.when(n.isolatedAt != 0 && v.Now < n.isolatedAt+isolatedTicks) |
+		Unanswered.when(w.LostRounds >= 2 && v.leaderAwaitsProposals())
+}
+
+func (v *View) othersWriteFaster() bool {
+	self := v.Member(v.Self)
+	return self != nil && v.margin(func(m *Member) bool { return !m.Host.silent && self.Host.Load.slower(m.Host.Load) }) >= 0
+}
+
+// leaderAwaitsProposals reports whether the leader runs, and no slow link is still carrying the proposals to it.
+func (v *View) leaderAwaitsProposals() bool {
+	leader := v.Member(v.Leader)
+	return leader != nil && !v.leads() && leader.Heard && !leader.Host.Receives
+}
+
+// observeOffice watches whether the entries of this leader reach a majority.
+func (s *State) observeOffice(v *View, a *Actions) {
+	if s.notes == nil && (!v.leads() || v.Commit == v.Last) {
+		return
+	}
+	n := s.openNotes()
+	o := &n.office
+	if o.term != v.Term || !v.leads() {
+		*o = office{term: v.Term}
+	}
+	if !v.leads() {
+		return
+	}
+	advanced := v.Commit > o.commits.index
+	if advanced {
+		o.pace, o.starved = o.pending, 0
+	}
+	o.commits.observe(v.Commit, v.Last, v.Now)
+	o.pending = o.commits.stuckFor(v.Now)
+	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
+	if o.starved.hasLasted(stuckTicks, v.Now) {
+		a.StepDown, n.isolatedAt = true, v.Now
+	}
+}
+
+// awaitsEntries reports whether a follower runs, and would store entries at once if they arrived.
+func (s *State) awaitsEntries(v *View, m *Member) bool {
+	busy := s.Signs(v, m).Has(Full|NoState|Writing) || m.Host.Receives || m.NeedsSnapshot || m.Host.Earlier
+	return m.ID != v.Self && m.Heard && !busy
+}
+
+// HoldsBack reports whether this member must not campaign, because it has just stepped down. With the longest
+// log, it would win again. If the others elect no leader in time, it may.
+func (s *State) HoldsBack(leaderSince, now uint64) bool {
+	at := s.known().isolatedAt
+	return at != 0 && leaderSince <= at && now < at+6*round
+}
+
+func (s *State) observeMember(v *View, m *Member, a *Actions) {
+	own := Signs(0)
+	if m.ID == v.Self {
+		own = s.ownSigns(v) &^ (Hanging | NoSnapshot).when(m.Host.Full) // these would only follow from the full disk
+	}
+	// A Host remembers its own silence, for all groups.
+	missed := m.ID != v.Self && !m.Heard && !m.Host.silent && (m.ID == v.Leader || v.leads() && v.Now >= v.ListensSince+round)
+	lacks := v.leads() && m.ID != v.Self && m.Heard && m.Match < v.Last
+	if own == 0 && !missed && !lacks && s.of(m.ID) == &blank.record {
+		return
+	}
+	r := s.open(m.ID)
+	switch {
+	case m.ID == v.Self:
+		r.seen.signs = r.seen.signs.when(!v.leads())
+		r.publish(&r.own, own, v.Now, a)
+	case v.leads():
+		r.publish(&r.seen, s.judge(v, m, r), v.Now, a)
+	default:
+		r.stored = gauge{}
+	}
+	r.probation.observe(missed || r.signs(v.Now).BarsLeading(), v.Now)
+}
+
+// judge returns what this leader sees of a follower.
+func (s *State) judge(v *View, m *Member, r *record) Signs {
+	if !m.Heard {
+		r.stored = gauge{}
+		return Silent.when(!m.Host.silent && v.Now >= max(m.HeardAt, v.ListensSince)+SilentTicks)
+	}
+	// A new leader keeps the verdict of the former one. Its first answer only shows what the follower has had all along.
+	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || r.stored.index == 0)
+	r.stored.observe(m.Match, v.Last, v.Now)
+	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
+	o := &s.notes.office
+	patience := min(hangTicks, max(stuckTicks, 3*o.pace, 3*v.Own.WritingFor))
+	excused := m.Match >= v.Commit && (m.Host.Receives || o.starved != 0)
+	stuck := unchanged || r.stored.stuckFor(v.Now) >= patience
+	switch {
+	case excused:
+		return 0
+	case stuck && m.NeedsSnapshot:
+		return Fetching
+	case stuck:
+		return NotStoring
+	}
+	wasBehind := r.seen.valid(v.Now).Has(Behind) && m.Match < s.recent
+	return Behind.when(wasBehind || m.Match < s.recent && r.stored.behindFor(v.Now) >= 2*patience)
+}
+
+// publish keeps the signs that this member has found. It reports them when they change, and once a round.
+func (r *record) publish(kept *report, signs Signs, now uint64, a *Actions) {
+	if signs != kept.valid(now) || signs != 0 && now >= kept.at+round {
+		*kept = report{signs: signs, at: now}
+		a.Tell = append(a.Tell, Report{About: r.id, Signs: signs})
+	}
+	r.troubled.observe(signs&^(Silent|Fetching|Behind|Writing) != 0, now)
+	due := r.troubled.hasLasted(logTicks, now)
+	if due && !r.logged {
+		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now)})
+	}
+	r.logged = due
+}
+
+// tidy forgets what has no effect any more.
+func (s *State) tidy(v *View) {
+	n := s.notes
+	if n == nil {
+		return
+	}
+	n.records = slices.DeleteFunc(n.records, func(r record) bool {
+		watched := r.stored.mark != 0 || r.passed != 0 && s.MachineLags(v.Now)
+		return v.Member(r.id) == nil || !watched && r.signs(v.Now) == 0 && r.probation.isForgotten(v.Now)
+	})
+	if o := &n.office; len(n.records) == 0 && !v.Own.Saving && o.commits.mark == 0 && o.pace == 0 && o.heir == 0 {
+		s.notes = nil
+	}
+}

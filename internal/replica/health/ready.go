@@ -1,0 +1,113 @@
+package health
+
+import "fmt"
+
+// electionGrace is how long a member stays ready without a leader. Its calls only wait meanwhile.
+const electionGrace = 6 * round
+
+// arrival says whether this member has caught up since its start, or since it has last dropped out. Afterwards only a
+// sign can change that, and no delay of a single frame.
+type arrival struct {
+	// goal is an index that the leader had reached at the tick goalAt, or 0 if none is known.
+	goal, goalAt uint64
+	arrived      bool
+}
+
+// reached takes the applied index. If the way to the goal was long, the leader may be far ahead again.
+func (a *arrival) reached(applied, now uint64) {
+	if a.goal != 0 && applied >= a.goal {
+		*a = arrival{arrived: now < a.goalAt+stallTicks}
+	}
+}
+
+// NeedsGoal reports whether this member must learn how far its leader is.
+func (s *State) NeedsGoal() bool { return !s.arrival.arrived && s.arrival.goal == 0 }
+
+// LeaderReached is called with the commit index or the last index of the leader. A follower's own commit index
+// does not show how much it lacks.
+func (s *State) LeaderReached(index, now uint64) {
+	if s.NeedsGoal() {
+		s.arrival = arrival{goal: index, goalAt: now}
+		s.arrival.reached(s.machine.index, now)
+	}
+}
+
+// Elected is called when this member becomes the leader.
+func (s *State) Elected(commit, last, now uint64) {
+	s.recent = commit
+	s.LeaderReached(last, now)
+}
+
+// LeaderChanged forgets the goal, because the next leader may have a shorter log.
+func (s *State) LeaderChanged() { s.arrival.goal = 0 }
+
+// FellBehind is called when this member needs a snapshot.
+func (s *State) FellBehind() { s.arrival = arrival{} }
+
+func (s *State) observeArrival(v *View) {
+	missed := s.of(v.Self).seen.valid(v.Now) != 0 || v.Leader == 0 && (v.Now >= v.LeaderSince+electionGrace || !v.HearsMajority())
+	if missed && s.arrival.arrived {
+		s.FellBehind()
+	}
+}
+
+// Unready returns why this member is not ready, or "". It is ready if it counts, has caught up, and all voters that run
+// can reach it. name returns what people call a member.
+func (s *State) Unready(v *View, name func(id uint64) string) string {
+	if why := s.lags(v); why != "" || !v.votes(v.Self) {
+		return why
+	}
+	for m := range v.others {
+		switch {
+		case !v.votes(m.ID) || m.Joining:
+		case hearsInstead(v.Member(v.Leader), m), !m.Host.met && v.mayRun(m):
+			return fmt.Sprintf("member %s runs, but nothing arrives from it: it may still have a former address of this member", name(m.ID))
+		case m.Undialed && m.Host.met && !m.Host.silent:
+			return fmt.Sprintf("this member has not been able to connect to member %s", name(m.ID))
+		}
+	}
+	return ""
+}
+
+// mayRun reports whether no other voter has said that it misses a member which this one has never heard.
+func (v *View) mayRun(m *Member) bool {
+	for witness := range v.others {
+		h := witness.Host
+		if v.votes(witness.ID) && h.met && !h.silent && !h.misses(m.ID) && (!h.Earlier || !m.Down) {
+			return true
+		}
+	}
+	return false
+}
+
+// lags returns why this member could not help a majority at once, or "".
+func (s *State) lags(v *View) string {
+	self := v.Member(v.Self)
+	if self == nil || self.Joining {
+		return "this member is being added, and has not caught up yet"
+	}
+	switch signs := s.Signs(v, self); {
+	case signs.Has(Silent):
+		return "the leader does not hear this member"
+	case signs.Has(unfit | SlowMachine | Behind):
+		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk)).Cause()
+	case v.Leader == 0 && (!s.arrival.arrived || v.Now >= v.LeaderSince+electionGrace || !v.mayElect()):
+		return "this member knows no leader"
+	case v.Leader != 0 && !v.reachesLeader() && !v.mayElect():
+		return "this member reaches no majority"
+	case s.arrival.goal != 0:
+		return fmt.Sprintf("this member is catching up: it has applied %d of %d entries", s.machine.index, s.arrival.goal)
+	case !s.arrival.arrived:
+		return "this member is catching up: it does not know yet how far the leader is"
+	}
+	return ""
+}
+
+func (m *Member) isReached() bool { return !m.Host.silent && !m.Down }
+
+func (v *View) mayElect() bool { return v.margin((*Member).isReached) >= 0 }
+
+func (v *View) reachesLeader() bool {
+	leader := v.Member(v.Leader)
+	return !v.leads() && (leader == nil || leader.isReached())
+}

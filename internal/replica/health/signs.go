@@ -1,0 +1,105 @@
+package health
+
+// Signs is a set of findings about one member. Frames carry it, so the meaning of a bit must not change.
+type Signs uint32
+
+// The signs. Of several, the first one is the best explanation.
+const (
+	// Silent: nothing arrives from the member.
+	Silent Signs = 1 << iota
+	// Full: its log cannot grow.
+	Full
+	// Hanging: a write to its disk does not end.
+	Hanging
+	// NoState: it has failed to store a received or a restored state.
+	NoState
+	// Stalled: its machine applies nothing.
+	Stalled
+	// Isolated: it has stepped down, because its entries reached no majority.
+	Isolated
+	// Fetching: it lacks entries that only a snapshot can give it.
+	Fetching
+	// NotStoring: it lacks entries, and stores none.
+	NotStoring
+	// NoSnapshot: its snapshots fail, or one does not advance.
+	NoSnapshot
+	// SlowMachine: its machine advances, but is far behind its log.
+	SlowMachine
+	// SlowDisk: its writes take much longer than those of the others.
+	SlowDisk
+	// Behind: its log advances, but is far behind that of the leader.
+	Behind
+	// Unanswered: its proposals do not reach the leader. Either of the two may be the cause.
+	Unanswered
+	// Writing: a write has been under way for a while. That is no fault, but explains a missing answer.
+	Writing
+	// Relieved: it hands over, because another member would lead better. That only begins its probation.
+	Relieved
+)
+
+const (
+	// With one of these signs, a member neither counts in a majority nor leads.
+	unfit = Silent | Full | Hanging | NoState | Stalled | Isolated | Fetching | NotStoring
+	// With one of these, it counts, but leads only if no other can.
+	impaired = NoSnapshot | SlowMachine | SlowDisk | Behind
+	// Only a leader finds these.
+	verdicts = Silent | Fetching | NotStoring | Behind
+)
+
+// Has reports whether s has any of the other signs.
+func (s Signs) Has(other Signs) bool { return s&other != 0 }
+
+// Unfit reports whether the member does not count in a majority.
+func (s Signs) Unfit() bool { return s.Has(unfit) }
+
+// BarsLeading reports whether another member should lead.
+func (s Signs) BarsLeading() bool { return s.Has(unfit | impaired) }
+
+const (
+	largePackets = "check whether the network drops large packets (MTU)"
+	slowMachine  = "if a machine has stalled or is too slow for long, restart or replace its member"
+)
+
+// texts has the cause and the remedy of each sign. The first row that matches counts.
+var texts = []struct {
+	signs         Signs
+	cause, remedy string
+}{
+	{Silent, "it does not answer", "check that it runs, and can be reached"},
+	{Full, "its disk is full", "make room"},
+	{Hanging, "its disk hangs", "check that disk"},
+	{NoState, "it cannot store the state that it needs", "make room on its disk, or see its log for another cause"},
+	{Stalled, "its state machine has stalled", slowMachine},
+	{NotStoring | Writing, "its disk hangs or is very slow, so it stores no entries", "check that disk"},
+	{Isolated, "its entries reached no majority while it led, although its heartbeats did", largePackets},
+	{Fetching, "it waits for a snapshot", "if that lasts, see its log and that of the leader"},
+	{NotStoring, "it answers heartbeats, but stores no entries", largePackets + ", or is very slow"},
+	{NoSnapshot, "it cannot write a snapshot, so its log grows", "see its log; if that names no failure, the function of Snapshot or Sync of the state machine has not returned, so restart it"},
+	{SlowMachine, "its state machine is too slow for the commands", slowMachine},
+	{SlowDisk, "its disk is much slower than those of the others", "check that disk"},
+	{Behind, "it is far behind the leader", "if that lasts, check its disk and its network"},
+	{Unanswered, "its commands do not reach the leader", largePackets},
+}
+
+// Describe returns the cause and the remedy for people. Both are empty if nothing is wrong.
+func (s Signs) Describe() (cause, remedy string) {
+	for _, t := range texts {
+		if s&t.signs == t.signs {
+			return t.cause, t.remedy
+		}
+	}
+	return "", ""
+}
+
+// Cause returns the first result of Describe.
+func (s Signs) Cause() string {
+	cause, _ := s.Describe()
+	return cause
+}
+
+func (s Signs) when(condition bool) Signs {
+	if condition {
+		return s
+	}
+	return 0
+}

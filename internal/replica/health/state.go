@@ -1,0 +1,180 @@
+package health
+
+import "slices"
+
+// State is what one member remembers of the health of its group. A host may have thousands, so all that only
+// trouble needs is behind a pointer. The zero value is that of a member that has just started.
+type State struct {
+	// machine follows the applied index. Its goal is the last entry that the machine has got.
+	machine gauge
+	// recent is a commit index that is at most a round old. A follower has caught up if it has stored that.
+	recent  uint64
+	arrival arrival
+	notes   *notes
+}
+
+type notes struct {
+	records []record
+	// snapshot follows Work.Saved.
+	snapshot gauge
+	// isolatedAt is the tick at which this member has stepped down as Isolated, or 0.
+	isolatedAt uint64
+	office     office
+}
+
+// office is what a leader has observed in one term.
+type office struct {
+	term    uint64
+	commits gauge
+	// pace is how long the last commit has taken, and pending how long the present one has.
+	pace, pending uint64
+	// starved: nothing is committed, although a majority of the others has no reason not to store it.
+	starved spell
+	// heir is the target of the last handover. No other begins before the tick pauseUntil.
+	heir, pauseUntil uint64
+}
+
+// record is what is known of one member, which may be this one.
+type record struct {
+	id uint64
+	// own is what the member says of itself, and seen what its leader says.
+	own, seen report
+	probation probation
+	// troubled: it has a sign that this member is to log.
+	troubled spell
+	logged   bool
+	// On a leader, stored follows the member's log. Its machine had passed the index passed by the tick passedAt.
+	stored           gauge
+	passed, passedAt uint64
+}
+
+type report struct {
+	signs Signs
+	at    uint64
+}
+
+func (r report) valid(now uint64) Signs { return r.signs.when(now < r.at+reportTicks) }
+
+func (r *record) signs(now uint64) Signs { return r.own.valid(now) | r.seen.valid(now) }
+
+// blank stands in for missing notes and records. It is never changed.
+var blank struct {
+	notes  notes
+	record record
+}
+
+// known returns the notes for reading.
+func (s *State) known() *notes {
+	if s.notes == nil {
+		return &blank.notes
+	}
+	return s.notes
+}
+
+// of returns the record of a member for reading.
+func (s *State) of(id uint64) *record {
+	records := s.known().records
+	for i := range records {
+		if records[i].id == id {
+			return &records[i]
+		}
+	}
+	return &blank.record
+}
+
+func (s *State) openNotes() *notes {
+	if s.notes == nil {
+		s.notes = &notes{}
+	}
+	return s.notes
+}
+
+// open returns the record of a member, adding it if it is missing. It is valid until the next call.
+func (s *State) open(id uint64) *record {
+	if s.of(id) == &blank.record {
+		n := s.openNotes()
+		n.records = append(n.records, record{id: id})
+	}
+	return s.of(id)
+}
+
+// Report says what the sender has found about itself, or as the leader about another member. No signs end a report.
+type Report struct {
+	About uint64
+	Signs Signs
+}
+
+// Told takes a report from another member. leader is the one that this member follows.
+func (s *State) Told(from uint64, r Report, leader, now uint64) {
+	switch from {
+	case r.About:
+		known := s.open(from)
+		known.own = report{signs: r.Signs &^ (verdicts | Relieved), at: now}
+		if r.Signs.Has(Relieved) {
+			known.probation.observe(true, now)
+		}
+	case leader:
+		s.open(r.About).seen = report{signs: r.Signs & verdicts, at: now}
+	}
+}
+
+// Handed is called when the machine gets the entries up to an index.
+func (s *State) Handed(index, now uint64) { s.machine.observe(s.machine.index, index, now) }
+
+// Applied is called when the machine has applied the entries up to an index, and has got those up to `handed`.
+func (s *State) Applied(index, handed, now uint64) {
+	s.machine.observe(index, handed, now)
+	s.arrival.reached(index, now)
+}
+
+// ToldApplied is called when another member has answered Actions.AskApplied.
+func (s *State) ToldApplied(from, index, now uint64) {
+	if s.MachineLags(now) && index >= s.machine.mark && s.of(from).passed < s.machine.mark {
+		r := s.open(from)
+		r.passed, r.passedAt = index, now
+	}
+}
+
+// Unapplied returns an entry that the machine has had for so many ticks, and has not applied. It is 0 if there is none.
+func (s *State) Unapplied(now uint64) (index, ticks uint64) {
+	return s.machine.mark, s.machine.behindFor(now)
+}
+
+// IsApplying reports whether the machine has entries to apply.
+func (s *State) IsApplying() bool { return s.machine.mark != 0 }
+
+// MachineLags reports whether the machine of this member has stalled, or is too slow.
+func (s *State) MachineLags(now uint64) bool { return s.machine.behindFor(now) >= stallTicks }
+
+// Signs returns all that is known to be wrong with a member.
+func (s *State) Signs(v *View, m *Member) Signs {
+	r := s.of(m.ID)
+	signs := r.signs(v.Now)
+	switch {
+	case m.ID == v.Self:
+		signs = s.ownSigns(v) | r.seen.valid(v.Now).when(!v.leads())
+	case m.Answer != nil:
+		signs = m.Answer.Signs&^verdicts | r.seen.valid(v.Now)&^Silent
+	case m.Down || m.Host.silent:
+		signs |= Silent.when(!hearsInstead(v.Member(v.Leader), m))
+	}
+	if v.leads() && m.ID != v.Self { // it need not wait for the next observation
+		signs &^= Silent.when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
+	}
+	return signs | Full.when(m.Host.Full)
+}
+
+// Busy reports whether a report is valid or due, so that the group needs ticks.
+func (s *State) Busy(now uint64) bool {
+	return s.MachineLags(now) || s.notes != nil && slices.ContainsFunc(s.notes.records, func(r record) bool { return r.signs(now)&^Silent != 0 })
+}
+
+// Calm reports whether nothing is being watched. Then Observe finds nothing, unless the group has work or misses a member.
+func (s *State) Calm() bool { return s.notes == nil && s.machine.mark == 0 }
+
+// ReleaseMemory is called when the group rests. It keeps only valid reports, and relapses.
+func (s *State) ReleaseMemory(now uint64) {
+	if !slices.ContainsFunc(s.known().records, func(r record) bool { return r.signs(now) != 0 || !r.probation.isForgotten(now) }) {
+		s.notes = nil
+	}
+}
