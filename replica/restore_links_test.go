@@ -129,8 +129,11 @@ func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
 			sum, err := c.Member(3).Do(within(t, tt.within), Add{"visits", 1})
 			require.NoError(t, err)
 			assert.Equal(t, 2, sum)
-			cancel()
-			assert.ErrorIs(t, <-result, replica.ErrNoEffect)
+			err = <-result
+			assert.ErrorIs(t, err, replica.ErrNoEffect)
+			if !tt.givesUp {
+				assert.ErrorContains(t, err, "has made no progress", "another attempt would hold the commands again")
+			}
 		})
 	}
 }

@@ -120,7 +120,11 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	g.restores.begin()
 	w := g.restores.work
 	if w.assembler.BrokenBy(e) {
-		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return NoEffect(ErrInterrupted) })
+		why := ErrInterrupted
+		if wire.IsPiece(e) && w.sender.GaveUp(w.assembler.ID(), g.engine.now) { // the leader has cancelled it for that
+			why = errNoProgress
+		}
+		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return NoEffect(why) })
 		w.assembler.End()
 		w.broken = true
 		g.adjustReserve()

@@ -13,6 +13,10 @@ import (
 // ErrInterrupted says that a restore must begin again, with another id.
 var ErrInterrupted = errors.New("the restore was interrupted")
 
+// errNoProgress ends a restore for good. Another attempt would hold the commands of all members again.
+var errNoProgress = errors.New("the restore has made no progress for too long: check the disk of this member, and whether its " +
+	"link to the leader drops large packets, or restore on another member")
+
 // NewPiece returns the call for a piece. The first one must not be the last one.
 func NewPiece(p wire.Piece) *Call {
 	return &Call{Kind: CallPiece, Data: p.Encode(), Done: make(chan struct{}, 1)}

@@ -135,6 +135,11 @@ func (w *sent[C]) step(v View) (kinds []ActionKind) {
 	return kinds
 }
 
+// GaveUp reports whether the Sender has stopped keeping a restore alive, because nothing has advanced.
+func (s *Sender[C]) GaveUp(id, now uint64) bool {
+	return slices.ContainsFunc(s.waiting, func(w *sent[C]) bool { return w.piece.ID == id && now >= w.advancedAt+patientTicks })
+}
+
 // Fenced takes the answer to an Ask: the leader of a term has its log up to the index last.
 func (s *Sender[C]) Fenced(term, fence, last uint64, v View) {
 	for _, w := range s.waiting {
