@@ -68,6 +68,8 @@ type Contact struct {
 	TooOld bool
 	// KnownAs is the address that the other host had for this one when it accepted the connection, or "".
 	KnownAs string
+	// AnswersAt is the address of the connection, if only the other host has named it, and the known one has failed.
+	AnswersAt string
 }
 
 // Identity says who has answered at an address.

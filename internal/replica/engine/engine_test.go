@@ -52,9 +52,9 @@ type engineMember struct {
 	attempts int             // to write a snapshot
 }
 
-func (*engineMember) ReleaseMemory() {}
-func (*engineMember) DropAbandoned() {}
-func (*engineMember) Saved() uint64  { return 0 }
+func (*engineMember) ReleaseMemory()          {}
+func (*engineMember) DropAbandoned()          {}
+func (*engineMember) Progress() (_, _ uint64) { return 0, 0 }
 
 const testKey = 3
 

@@ -57,8 +57,8 @@ type Runner interface {
 	ReleaseMemory()
 	// DropAbandoned finishes the calls of waiting tasks whose callers have given up.
 	DropAbandoned()
-	// Saved returns a number that grows while a snapshot is being written.
-	Saved() uint64
+	// Progress returns health.Work.Steps and Saved.
+	Progress() (steps, saved uint64)
 }
 
 // ID returns the number of the group.

@@ -58,8 +58,15 @@ func (g *Group) encode(frames *framesByRoute, kind wire.Kind, m *raftpb.Message)
 	return nil
 }
 
+// smallPacket is a size that passes every link.
+const smallPacket = 1100
+
 func (g *Group) sendData(to uint64, kind wire.Kind, data []byte) {
-	buf := g.engine.out.Frames.to(wire.Route{Host: to})
+	route := wire.Route{Host: to}
+	if kind == wire.FrameStatus && len(data) > smallPacket {
+		route.Lane = wire.LaneBulk // on a link that drops large packets, it would stop the heartbeats
+	}
+	buf := g.engine.out.Frames.to(route)
 	*buf = wire.AppendData(*buf, g.target(), kind, data)
 }
 

@@ -18,15 +18,15 @@ import (
 // Status has the fields of replica.Status, which describes them.
 type Status struct {
 	ID, Leader, Term                uint64
-	Cluster, Waiting, Split         string
+	Cluster, Waiting, Split         string `json:",omitzero"`
 	Members                         []MemberStatus
 	Committed, Applied, Snapshot    uint64
 	FirstIndex, LastIndex, LastTerm uint64
-	Restoring                       int64
-	Warnings                        []string
-	Removed                         bool
-	HasPeers                        bool
-	Unready, MustStay               string
+	Restoring                       int64    `json:",omitzero"`
+	Warnings                        []string `json:",omitzero"`
+	Removed                         bool     `json:",omitzero"`
+	HasPeers                        bool     `json:",omitzero"`
+	Unready, MustStay               string   `json:",omitzero"`
 	Spare                           int
 	Answer                          *health.Answer // for the member that makes a survey
 	SnapshotSize                    int64          `json:"-"` // for replica.Metrics
@@ -35,19 +35,19 @@ type Status struct {
 // MemberStatus has the fields of replica.MemberStatus.
 type MemberStatus struct {
 	ID        uint64
-	Address   string
-	Voter     bool
-	NonVoter  bool
-	Active    bool
+	Address   string `json:",omitzero"`
+	Voter     bool   `json:",omitzero"`
+	NonVoter  bool   `json:",omitzero"`
+	Active    bool   `json:",omitzero"`
 	Match     uint64
-	LastError string
-	Diverged  bool
-	Silent    time.Duration
-	Full      bool
-	Outdated  bool
-	Differs   bool
-	Unfit     bool
-	Trouble   string
+	LastError string        `json:",omitzero"`
+	Diverged  bool          `json:",omitzero"`
+	Silent    time.Duration `json:",omitzero"`
+	Full      bool          `json:",omitzero"`
+	Outdated  bool          `json:",omitzero"`
+	Differs   bool          `json:",omitzero"`
+	Unfit     bool          `json:",omitzero"`
+	Trouble   string        `json:",omitzero"`
 }
 
 // Status describes a member. If it has ended, only the ID is set.
@@ -124,7 +124,8 @@ func (g *Group) warnings(signs health.Signs) (all []string) {
 		all = append(all, fmt.Sprintf("its disk has been busy with a write for %v: check that disk", time.Duration(waited)*e.tickLength))
 	}
 	if g.health.MachineLags(e.now) {
-		all = append(all, g.explainStall(e.tickLength, "")+": if that lasts, restart or replace this member")
+		_, remedy := (signs&(health.Stalled|health.Arriving) | health.SlowMachine).Describe()
+		all = append(all, g.explainStall(e.tickLength, "")+": "+remedy)
 	}
 	if len(all) > 0 {
 		signs &= health.NoSnapshot | health.NoState // the others have just been described, or follow from those
@@ -135,6 +136,7 @@ func (g *Group) warnings(signs health.Signs) (all []string) {
 	if w := g.verifying.work; w != nil && w.Failure() != "" {
 		all = append(all, "it could not read its state for the last comparison: "+w.Failure())
 	}
+	all = append(all, g.explainLinks()...)
 	if e.warnings != nil {
 		all = append(all, e.warnings()...)
 	}
@@ -186,9 +188,10 @@ type Summary struct {
 	Split             bool // see belonging.State.Split
 	Counts            Counts
 	// These follow the fields of a Status, but know nothing of connections that fail.
-	Spare   int
-	Unready bool
-	Unfit   []uint64
+	Spare    int
+	Unready  bool
+	Troubled bool // this member has a Trouble
+	Unfit    []uint64
 }
 
 // Summary describes the group.
@@ -205,7 +208,9 @@ func (g *Group) Summary() Summary {
 	s.Spare, s.Unready = g.health.Spare(v), g.unready(v) != ""
 	for i, m := range v.Members {
 		s.Degraded = s.Degraded || m.Host.Silent()
-		if g.health.Signs(v, &v.Members[i]).Unfit() {
+		signs := g.health.Signs(v, &v.Members[i])
+		s.Troubled = s.Troubled || m.ID == v.Self && signs.Cause() != ""
+		if signs.Unfit() {
 			s.Unfit = append(s.Unfit, m.ID)
 		}
 	}
@@ -255,6 +260,9 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	if silent := g.belonging.Silent(); len(silent) > 0 && (g.leader.isSelf || g.leader.id == raft.None) {
 		reasons = append(reasons, fmt.Sprintf("members %v are not heard", silent))
 	}
+	if g.leader.id == raft.None {
+		reasons = append(reasons, g.explainLinks()...)
+	}
 	if why := g.belonging.Moved(); why != "" {
 		reasons = append(reasons, why)
 	}
@@ -298,4 +306,24 @@ func (g *Group) explainStall(tick time.Duration, activity string) string {
 		why += ", and " + activity
 	}
 	return why
+}
+
+// explainLinks describes the connections that work, and still show a mistake.
+func (g *Group) explainLinks() (all []string) {
+	e := g.engine
+	var mute []uint64
+	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
+		switch c := e.remotes.contacts(id); {
+		case id == e.self:
+		case c.AnswersAt != "" && c.AnswersAt != g.members.Addresses[id]:
+			all = append(all, fmt.Sprintf("member %d answers at %s, but the cluster knows it at %s, which has failed: if that member has moved, call Move", id, c.AnswersAt, g.members.Addresses[id]))
+		case c.KnownAs != "" && e.silence(id) > wire.SilenceTimeout+wire.PingInterval: // the connection to a host that is down has ended by now
+			mute = append(mute, id)
+		}
+	}
+	if len(mute) > 0 && g.leader.id == raft.None {
+		all = append(all, fmt.Sprintf("members %v accept its connections, but nothing arrives from them: "+
+			"check its address, its Listen, its certificate and firewalls, or see their status for the cause", mute))
+	}
+	return all
 }

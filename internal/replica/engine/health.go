@@ -31,16 +31,17 @@ func (g *Group) facts() *health.View {
 		v.LeaderSince = e.now // the Ready with this change is still to come
 	}
 	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
-	if v.Own.Saving {
-		v.Own.Saved = g.runner.Saved()
+	if v.Own.Saving || g.health.IsApplying() {
+		v.Own.Steps, v.Own.Saved = g.runner.Progress()
 	}
 	for _, ids := range [...][]uint64{v.Voters, v.Outgoing, conf.GetLearners()} {
 		for _, id := range ids {
 			if v.Member(id) == nil {
 				at, _ := g.heard.get(id)
+				host := e.hostOf(id)
 				v.Members = append(v.Members, health.Member{
-					ID: id, Host: e.hostOf(id), Joining: g.members.Adding(id), Replaced: g.members.Replaces(id),
-					Outvoted: g.verifying.finding(id).Outvoted, Heard: g.hears(id), HeardAt: at,
+					ID: id, Host: host, Joining: g.members.Adding(id), Replaced: g.members.Replaces(id),
+					Outvoted: g.verifying.finding(id).Outvoted, Heard: g.hears(id) && !host.Misses(e.self), HeardAt: at,
 				})
 			}
 		}

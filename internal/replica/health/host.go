@@ -49,7 +49,8 @@ func (h *Host) ToldMissing(id uint64, missing bool, now uint64) {
 	h.missed = append(slices.DeleteFunc(h.missed, func(m miss) bool { return m.id == id }), miss{id: id, at: now, over: !missing})
 }
 
-func (h *Host) misses(id uint64) bool {
+// Misses reports whether the host has said that another one is silent for it.
+func (h *Host) Misses(id uint64) bool {
 	return slices.ContainsFunc(h.missed, func(m miss) bool { return m.id == id && !m.over })
 }
 
@@ -73,7 +74,7 @@ func (v *View) misses(by, m *Member) bool {
 	case by.Answer != nil:
 		return slices.Contains(by.Answer.Misses, m.ID)
 	}
-	return by.Host.misses(m.ID)
+	return by.Host.Misses(m.ID)
 }
 
 func (v *View) linked(a, b *Member) bool { return !v.misses(a, b) && !v.misses(b, a) }

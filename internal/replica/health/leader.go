@@ -95,7 +95,7 @@ func (s *State) rankOf(v *View, m *Member) rank {
 	switch {
 	case !m.Heard || m.Host.Closing || !slices.Contains(v.Voters, m.ID):
 		return rankNone
-	case !s.CaughtUp(m) || m.Joining:
+	case !s.CaughtUp(m) || m.Joining || signs.Has(Arriving):
 		return rankUnfit
 	case m.Replaced:
 		most = rankImpaired

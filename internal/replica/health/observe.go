@@ -33,6 +33,11 @@ func (s *State) Observe(v *View) (a Actions) {
 	} else if s.notes != nil {
 		s.notes.snapshot = gauge{}
 	}
+	if s.machine.stuckFor(v.Now) >= round {
+		s.openNotes().steps.observe(v.Own.Steps, math.MaxUint64, v.Now)
+	} else if s.notes != nil {
+		s.notes.steps = gauge{}
+	}
 	s.observeOffice(v, &a)
 	for m := range v.all {
 		s.observeMember(v, m, &a)
@@ -56,7 +61,8 @@ func (s *State) ownSigns(v *View) Signs {
 		Hanging.when(w.WritingFor >= hangTicks) |
 		SlowDisk.when(w.SlowWrites >= 3 && v.othersWriteFaster()) |
 		SlowMachine.when(s.MachineLags(v.Now)) |
-		Stalled.when(s.machine.stuckFor(v.Now) >= stallTicks) |
+		Stalled.when(s.machine.stuckFor(v.Now) >= stallTicks && n.steps.stuckFor(v.Now) >= stallTicks-2*round) |
+		Arriving.when(s.arrival.goal != 0 && v.Now >= s.arrival.goalAt+round/2) |
 		NoSnapshot.when(w.Saving && n.snapshot.stuckFor(v.Now) >= snapshotTicks) |
 		Isolated.when(n.isolatedAt != 0 && v.Now < n.isolatedAt+isolatedTicks) |
 		Unanswered.when(w.LostRounds >= 2 && v.leaderAwaitsProposals())
@@ -139,6 +145,9 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 func (s *State) judge(v *View, m *Member, r *record) Signs {
 	if !m.Heard {
 		r.stored = gauge{}
+		if !m.Host.silent && m.Host.Misses(v.Self) && v.Now >= v.ListensSince+round {
+			return Deaf
+		}
 		return Silent.when(!m.Host.silent && v.Now >= max(m.HeardAt, v.ListensSince)+SilentTicks)
 	}
 	// A new leader keeps the verdict of the former one. Its first answer only shows what the follower has had all along.
@@ -167,7 +176,7 @@ func (r *record) publish(kept *report, signs Signs, now uint64, a *Actions) {
 		*kept = report{signs: signs, at: now}
 		a.Tell = append(a.Tell, Report{About: r.id, Signs: signs})
 	}
-	r.troubled.observe(signs&^(Silent|Fetching|Behind|Writing) != 0, now)
+	r.troubled.observe(signs&^(Silent|Deaf|Fetching|Behind|Writing|Arriving) != 0, now)
 	due := r.troubled.hasLasted(logTicks, now)
 	if due && !r.logged {
 		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now)})
@@ -185,7 +194,7 @@ func (s *State) tidy(v *View) {
 		watched := r.stored.mark != 0 || r.passed != 0 && s.MachineLags(v.Now)
 		return v.Member(r.id) == nil || !watched && r.signs(v.Now) == 0 && r.probation.isForgotten(v.Now)
 	})
-	if o := &n.office; len(n.records) == 0 && !v.Own.Saving && o.commits.mark == 0 && o.pace == 0 && o.heir == 0 {
+	if o := &n.office; len(n.records) == 0 && !v.Own.Saving && n.steps.mark == 0 && o.commits.mark == 0 && o.pace == 0 && o.heir == 0 {
 		s.notes = nil
 	}
 }

@@ -73,7 +73,7 @@ func (s *State) Unready(v *View, name func(id uint64) string) string {
 func (v *View) mayRun(m *Member) bool {
 	for witness := range v.others {
 		h := witness.Host
-		if v.votes(witness.ID) && h.met && !h.silent && !h.misses(m.ID) && (!h.Earlier || !m.Down) {
+		if v.votes(witness.ID) && h.met && !h.silent && !h.Misses(m.ID) && (!h.Earlier || !m.Down) {
 			return true
 		}
 	}

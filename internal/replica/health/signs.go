@@ -35,15 +35,19 @@ const (
 	Writing
 	// Relieved: it hands over, because another member would lead better. That only begins its probation.
 	Relieved
+	// Deaf: its frames arrive, but nothing from the leader reaches it.
+	Deaf
+	// Arriving: it is still catching up after its start. That is no fault, but it should not get the leadership yet.
+	Arriving
 )
 
 const (
 	// With one of these signs, a member neither counts in a majority nor leads.
-	unfit = Silent | Full | Hanging | NoState | Stalled | Isolated | Fetching | NotStoring
+	unfit = Silent | Deaf | Full | Hanging | NoState | Stalled | Isolated | Fetching | NotStoring
 	// With one of these, it counts, but leads only if no other can.
 	impaired = NoSnapshot | SlowMachine | SlowDisk | Behind
 	// Only a leader finds these.
-	verdicts = Silent | Fetching | NotStoring | Behind
+	verdicts = Silent | Deaf | Fetching | NotStoring | Behind
 )
 
 // Has reports whether s has any of the other signs.
@@ -66,6 +70,7 @@ var texts = []struct {
 	cause, remedy string
 }{
 	{Silent, "it does not answer", "check that it runs, and can be reached"},
+	{Deaf, "it runs, but nothing from the leader reaches it", "check its address, its certificate, name servers and firewalls"},
 	{Full, "its disk is full", "make room"},
 	{Hanging, "its disk hangs", "check that disk"},
 	{NoState, "it cannot store the state that it needs", "make room on its disk, or see its log for another cause"},
@@ -75,6 +80,7 @@ var texts = []struct {
 	{Fetching, "it waits for a snapshot", "if that lasts, see its log and that of the leader"},
 	{NotStoring, "it answers heartbeats, but stores no entries", largePackets + ", or is very slow"},
 	{NoSnapshot, "it cannot write a snapshot, so its log grows", "see its log; if that names no failure, the function of Snapshot or Sync of the state machine has not returned, so restart it"},
+	{SlowMachine | Arriving, "its state machine is still catching up", "wait, because a restart would begin that again"},
 	{SlowMachine, "its state machine is too slow for the commands", slowMachine},
 	{SlowDisk, "its disk is much slower than those of the others", "check that disk"},
 	{Behind, "it is far behind the leader", "if that lasts, check its disk and its network"},
@@ -95,6 +101,16 @@ func (s Signs) Describe() (cause, remedy string) {
 func (s Signs) Cause() string {
 	cause, _ := s.Describe()
 	return cause
+}
+
+// Remedy returns the remedy for a result of Cause, or "".
+func Remedy(cause string) string {
+	for _, t := range texts {
+		if t.cause == cause {
+			return t.remedy
+		}
+	}
+	return ""
 }
 
 func (s Signs) when(condition bool) Signs {

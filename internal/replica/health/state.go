@@ -15,8 +15,8 @@ type State struct {
 
 type notes struct {
 	records []record
-	// snapshot follows Work.Saved.
-	snapshot gauge
+	// snapshot follows Work.Saved, and steps Work.Steps.
+	snapshot, steps gauge
 	// isolatedAt is the tick at which this member has stepped down as Isolated, or 0.
 	isolatedAt uint64
 	office     office
@@ -159,7 +159,7 @@ func (s *State) Signs(v *View, m *Member) Signs {
 		signs |= Silent.when(!hearsInstead(v.Member(v.Leader), m))
 	}
 	if v.leads() && m.ID != v.Self { // it need not wait for the next observation
-		signs &^= Silent.when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
+		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
 	}
 	return signs | Full.when(m.Host.Full)
 }

@@ -46,7 +46,7 @@ type Member struct {
 	Joining, Replaced bool
 	// Outvoted: its state, or at least its bytes, differ from those of most members.
 	Outvoted bool
-	// Heard: it was heard within an election timeout, at the tick HeardAt. A follower hears only its leader.
+	// Heard: it was heard within an election timeout, at the tick HeardAt, and does not miss this host. A follower hears only its leader.
 	Heard   bool
 	HeardAt uint64
 	// Only a leader knows how far the member has stored the log, and whether it needs a snapshot.
@@ -65,6 +65,8 @@ type Work struct {
 	// WritingFor is how long the present write has taken. SlowWrites counts the slow ones in a row, if they are recent.
 	WritingFor uint64
 	SlowWrites int
+	// Steps grows while the machine works on a batch of entries, or reads a snapshot.
+	Steps uint64
 	// Saving: a snapshot is being taken. Saved changes while that advances.
 	Saving bool
 	Saved  uint64

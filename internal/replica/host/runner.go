@@ -43,6 +43,7 @@ type Runner struct {
 	next atomic.Pointer[chan struct{}]
 
 	files *snapshot.Dir
+	steps atomic.Uint64 // the applied commands, and the reads of all restores
 	saved atomic.Uint64 // the writes of all snapshots
 	// event calls a method of the engine.
 	event func(func(*engine.Engine))
@@ -368,6 +369,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 			result = t.Calls[i].Result
 		}
 		if wire.IsCommand(e) && e.Index > r.diskIndex {
+			r.steps.Add(1)
 			inApply = false
 			r.machine.At(e.Index, e.Term)
 			inApply = true

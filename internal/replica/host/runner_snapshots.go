@@ -24,7 +24,11 @@ func (r *Runner) restore(info *engine.SnapshotInfo) error {
 	if r.index = info.Index; r.disk != nil {
 		r.diskIndex = info.Index
 	}
-	r.readErr = restoreSnapshot(r.stopped, r.files, info, r.machine)
+	step := func() error {
+		r.steps.Add(1)
+		return r.stopped()
+	}
+	r.readErr = restoreSnapshot(step, r.files, info, r.machine)
 	return r.readErr
 }
 
@@ -74,8 +78,8 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 	})
 }
 
-// Saved implements engine.Runner.
-func (r *Runner) Saved() uint64 { return r.saved.Load() }
+// Progress implements engine.Runner.
+func (r *Runner) Progress() (steps, saved uint64) { return r.steps.Load(), r.saved.Load() }
 
 // sync makes the state durable, if the machine keeps it on disk.
 func (r *Runner) sync() error {

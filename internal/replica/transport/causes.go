@@ -112,7 +112,7 @@ func remedyOfGreeting(err error) string {
 		return "another program listens there: correct the address"
 	case errors.As(err, &remote) && remote.Op == "remote error": // an alert of TLS, whose type is not exported
 		if strings.Contains(err.Error(), "certificate") {
-			return "that member rejects the certificate of this one, which must be valid now, allow client authentication, and come from an authority in its ClientCAs"
+			return "that member rejects the certificate of this one, which must be valid now, allow client authentication, and come from an authority in its ClientCAs; check the clocks of both, too"
 		}
 		return "that member ends the handshake: check its certificate and its TLS settings"
 	case isTimeout(err):

@@ -35,9 +35,10 @@ type contact struct {
 	mu        sync.Mutex
 	addresses Addresses
 	// address and answer belong to the connection of the control lane. answer is nil if there is none.
-	address string
-	answer  *wire.Answer
-	outage  outage
+	address  string
+	answer   *wire.Answer
+	outage   outage
+	unlisted string // the last address of which compareAddress has warned
 	// calls counts the open connections from the other host. greeted is set if one has begun since
 	// the last connection to it ended: an older one may be dead.
 	calls   int
@@ -207,7 +208,11 @@ func (c *contact) describe() belonging.Contact {
 	o := &c.outage
 	switch {
 	case c.answer != nil:
-		return belonging.Contact{KnownAs: c.answer.KnownAs}
+		known := belonging.Contact{KnownAs: c.answer.KnownAs}
+		if c.unlisted != "" && c.address == c.unlisted && c.addresses.failed == c.addresses.list[0] && !slices.Contains(c.addresses.list, c.address) {
+			known.AnswersAt = c.address
+		}
+		return known
 	case len(o.causes) == 1:
 		return belonging.Contact{Trouble: o.causes[0].String(), TooOld: errors.Is(o.causes[0].err, wire.ErrTooOld)}
 	case len(o.causes) == 0 && !o.since.IsZero() && time.Since(o.since) >= slowAfter:
@@ -225,6 +230,9 @@ func (c *contact) compareAddress() {
 	c.mu.Lock()
 	address, named := c.address, c.addresses.list[0]
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
+	if unknown {
+		c.unlisted = address
+	}
 	c.mu.Unlock()
 	if unknown {
 		c.logger.Warn("a member answers at another address than the cluster knows, so new members may not reach it: if it has moved, call Move",
