@@ -88,7 +88,8 @@ type Config struct {
 	Tick time.Duration
 
 	// Priority says which members are preferred as leaders. A leader hands over to a member
-	// with a higher priority as soon as that member has caught up.
+	// with a higher priority as soon as that member has caught up. A member that fails again and again
+	// must wait longer each time: docs/replica/health.md.
 	Priority int
 
 	// Quiesce lets a group rest while it has nothing to do: it sends no heartbeats until there is
