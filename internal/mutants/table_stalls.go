@@ -22,6 +22,6 @@ var tableStalls = []Mutant{
 		Expected: rules(Recovery),
 		Old:      `if g.health.IsApplying() {`,
 		New:      `if false {`,
-		Also:     []Replacement{{File: "internal/replica/engine/rest.go", Old: `if g.isStalled(e.self) {`, New: `if false {`}},
+		Also:     []Replacement{{File: "internal/replica/engine/rest.go", Old: `if g.health.Busy(e.now) {`, New: `if false {`}},
 	},
 }

@@ -229,6 +229,7 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	}
 	if err != nil {
 		g.wakeAll()
+		g.observe() // otherwise the group might rest before it has reported that
 		g.logger.Error("saving a snapshot failed; the log is kept until the next one", "index", info.Index, "err", err)
 		g.snapshots.answer(info.Index, err)
 		return

@@ -94,7 +94,7 @@ func (g *Group) save(rd *raft.Ready) error {
 	}
 	b.Piece, g.writes.hard = pieces, nil
 	if g.writes.writingMark == 0 {
-		g.writes.writingAt = g.engine.now
+		g.writes.slow, g.writes.writingAt = uint8(g.writes.slowInARow(g.engine.now)), g.engine.now
 	}
 	g.writes.writingMark = rd.Mark
 	if delayed := g.delaySync(rd); !delayed {
