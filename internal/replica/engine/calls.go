@@ -167,6 +167,7 @@ func (q *calls) take(t wire.Tag) *Call {
 		return nil
 	}
 	c := q.forget(int(i))
+	q.fence.lost = 0 // the leader has got this proposal
 	q.trim()
 	return c
 }

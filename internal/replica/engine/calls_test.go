@@ -44,6 +44,14 @@ func TestCallFenceCoversOnlySentProposals(t *testing.T) {
 	assert.Same(t, held, q.take(wire.Tag{Origin: 1, Seq: 11}))
 }
 
+func TestCallThatArrivesEndsTheLostRounds(t *testing.T) {
+	q := calls{self: 1, first: 10, firstUnsent: 11, proposed: []*Call{proposedCall(3)}}
+	require.True(t, q.askFence(3, 50) && q.askFence(3, 60) && q.askFence(3, 70))
+	require.Equal(t, 2, q.fence.lostRounds(3, 71))
+	q.take(wire.Tag{Origin: 1, Seq: 10})
+	assert.Zero(t, q.fence.lostRounds(3, 71))
+}
+
 func TestCallsOfEarlierTermsAreProposedAgain(t *testing.T) {
 	old, current := proposedCall(3), proposedCall(4)
 	q := calls{self: 1, first: 10, proposed: []*Call{old, current}}

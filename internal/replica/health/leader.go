@@ -99,7 +99,7 @@ func (s *State) rankOf(v *View, m *Member) rank {
 		return rankUnfit
 	case m.Replaced:
 		most = rankImpaired
-	case signs.Has(Unanswered) || s.isOnProbation(v, m) || v.missesVoter(m):
+	case s.of(m.ID).complaint.isRecent(v.Now) || s.isOnProbation(v, m) || v.missesVoter(m):
 		most = rankDoubtful
 	}
 	return min(most, rankBy(signs, m))
@@ -109,14 +109,15 @@ func (s *State) rankOf(v *View, m *Member) rank {
 func (s *State) ownRank(v *View, self *Member) rank {
 	own := rankBy(s.Signs(v, self), self)
 	complains := func(m *Member) bool {
-		signs := s.Signs(v, m)
-		return signs.Has(Unanswered) && !signs.Unfit() && s.of(m.ID).own.at >= v.LeaderSince+round
+		return s.Signs(v, m).Has(Unanswered) && s.of(m.ID).own.at >= v.LeaderSince+round
 	}
-	if v.margin(complains) >= 0 {
-		return min(own, rankImpaired)
-	}
+	suffers := func(m *Member) bool { return complains(m) || s.Signs(v, m)&(unfit|Writing) == NotStoring }
 	for m := range v.others {
-		if v.votes(m.ID) && complains(m) {
+		switch {
+		case !v.votes(m.ID) || !complains(m):
+		case v.margin(suffers) >= 0:
+			return min(own, rankImpaired)
+		case !s.of(m.ID).complaint.repeated && !s.Signs(v, m).Unfit():
 			return min(own, rankDoubtful)
 		}
 	}

@@ -32,7 +32,7 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 	}
 	advances := func(m *Member) bool {
 		stored := &s.of(m.ID).stored
-		return works(m) && (m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0)
+		return works(m) && (m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0 || stored.hasJustMoved(v.Now))
 	}
 	switch {
 	case v.marginOf(voters, advances) >= 0:

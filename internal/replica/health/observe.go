@@ -8,6 +8,8 @@ import (
 const (
 	// isolatedTicks is how long a leader that has stepped down stays unfit. As a follower, it may not meet its fault.
 	isolatedTicks = 20 * round
+	// A disk must be the slower one for slowerTicks. If all become slow at once, the others need time to measure and say that.
+	slowerTicks = 3 * round
 	// A trouble is logged when it has lasted for logTicks. Shorter ones are usual after a restart.
 	logTicks = 14 * round
 )
@@ -38,6 +40,9 @@ func (s *State) Observe(v *View) (a Actions) {
 	} else if s.notes != nil {
 		s.notes.steps = gauge{}
 	}
+	if slower := v.writesSlower(); slower || s.notes != nil {
+		s.openNotes().slower.observe(slower, v.Now)
+	}
 	s.observeOffice(v, &a)
 	for m := range v.all {
 		s.observeMember(v, m, &a)
@@ -59,7 +64,7 @@ func (s *State) ownSigns(v *View) Signs {
 	return w.Failed |
 		Writing.when(w.WritingFor >= round) |
 		Hanging.when(w.WritingFor >= hangTicks) |
-		SlowDisk.when(w.SlowWrites >= 3 && v.othersWriteFaster()) |
+		SlowDisk.when(n.slower.hasLasted(slowerTicks, v.Now) && v.writesSlower()) |
 		SlowMachine.when(s.MachineLags(v.Now)) |
 		Stalled.when(s.machine.stuckFor(v.Now) >= stallTicks && n.steps.stuckFor(v.Now) >= stallTicks-2*round) |
 		Arriving.when(s.arrival.goal != 0 && v.Now >= s.arrival.goalAt+round/2) |
@@ -68,9 +73,9 @@ func (s *State) ownSigns(v *View) Signs {
 		Unanswered.when(w.LostRounds >= 2 && v.leaderAwaitsProposals())
 }
 
-func (v *View) othersWriteFaster() bool {
+func (v *View) writesSlower() bool {
 	self := v.Member(v.Self)
-	return self != nil && v.margin(func(m *Member) bool { return !m.Host.silent && self.Host.Load.slower(m.Host.Load) }) >= 0
+	return self != nil && v.Own.SlowWrites >= 3 && v.margin(func(m *Member) bool { return !m.Host.silent && self.Host.Load.slower(m.Host.Load) }) >= 0
 }
 
 // leaderAwaitsProposals reports whether the leader runs, and no slow link is still carrying the proposals to it.
@@ -138,17 +143,21 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 	default:
 		r.stored = gauge{}
 	}
-	r.probation.observe(missed || r.signs(v.Now).BarsLeading(), v.Now)
+	r.probation.observe(missed || r.signs(v.Now).BarsLeading() || r.complaint.repeated && r.complaint.isRecent(v.Now), v.Now)
 }
 
 // judge returns what this leader sees of a follower.
 func (s *State) judge(v *View, m *Member, r *record) Signs {
-	if !m.Heard {
+	// A follower that says that it writes is not silent. It cannot answer before it has stored the term.
+	if !m.Heard && (m.Host.silent || m.Host.Misses(v.Self) || !r.own.valid(v.Now).Has(Writing)) {
 		r.stored = gauge{}
 		if !m.Host.silent && m.Host.Misses(v.Self) && v.Now >= v.ListensSince+round {
 			return Deaf
 		}
-		return Silent.when(!m.Host.silent && v.Now >= max(m.HeardAt, v.ListensSince)+SilentTicks)
+		if v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks {
+			return r.seen.valid(v.Now) & (Fetching | NotStoring)
+		}
+		return Silent.when(!m.Host.silent)
 	}
 	// A new leader keeps the verdict of the former one. Its first answer only shows what the follower has had all along.
 	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || r.stored.index == 0)
@@ -156,7 +165,7 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
 	o := &s.notes.office
 	patience := min(hangTicks, max(stuckTicks, 3*o.pace, 3*v.Own.WritingFor))
-	excused := m.Match >= v.Commit && (m.Host.Receives || o.starved != 0)
+	excused := m.Match >= v.Commit && (m.Host.Receives || o.starved != 0) || !unchanged && o.starved.hasLasted(round, v.Now)
 	stuck := unchanged || r.stored.stuckFor(v.Now) >= patience
 	switch {
 	case excused:
@@ -191,10 +200,10 @@ func (s *State) tidy(v *View) {
 		return
 	}
 	n.records = slices.DeleteFunc(n.records, func(r record) bool {
-		watched := r.stored.mark != 0 || r.passed != 0 && s.MachineLags(v.Now)
+		watched := r.stored.mark != 0 || r.complaint.isRecent(v.Now) || r.passed != 0 && s.MachineLags(v.Now)
 		return v.Member(r.id) == nil || !watched && r.signs(v.Now) == 0 && r.probation.isForgotten(v.Now)
 	})
-	if o := &n.office; len(n.records) == 0 && !v.Own.Saving && n.steps.mark == 0 && o.commits.mark == 0 && o.pace == 0 && o.heir == 0 {
+	if o := &n.office; len(n.records) == 0 && !v.Own.Saving && n.steps.mark == 0 && n.slower == 0 && o.commits.mark == 0 && o.pace == 0 && o.heir == 0 {
 		s.notes = nil
 	}
 }

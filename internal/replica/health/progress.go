@@ -6,11 +6,13 @@ type gauge struct {
 	index, movedAt uint64
 	// mark is what the goal was at the tick markedAt. The index has not reached it. It is 0 if there is no work.
 	mark, markedAt uint64
+	// grew: the index has grown at movedAt. Otherwise only the work has begun then.
+	grew bool
 }
 
 func (g *gauge) observe(index, goal, now uint64) {
 	if index > g.index || g.mark == 0 {
-		g.movedAt = now
+		g.movedAt, g.grew = now, g.mark != 0
 	}
 	g.index = index
 	if index >= goal {
@@ -27,6 +29,9 @@ func (g *gauge) stuckFor(now uint64) uint64 {
 	}
 	return now - g.movedAt
 }
+
+// hasJustMoved reports whether the index has grown at this tick or the one before.
+func (g *gauge) hasJustMoved(now uint64) bool { return g.grew && now <= g.movedAt+1 }
 
 // behindFor returns by how many ticks the index is at least behind its goal.
 func (g *gauge) behindFor(now uint64) uint64 {

@@ -19,7 +19,9 @@ type notes struct {
 	snapshot, steps gauge
 	// isolatedAt is the tick at which this member has stepped down as Isolated, or 0.
 	isolatedAt uint64
-	office     office
+	// slower: its writes take much longer than those of the others.
+	slower spell
+	office office
 }
 
 // office is what a leader has observed in one term.
@@ -40,6 +42,7 @@ type record struct {
 	// own is what the member says of itself, and seen what its leader says.
 	own, seen report
 	probation probation
+	complaint complaint
 	// troubled: it has a sign that this member is to log.
 	troubled spell
 	logged   bool
@@ -47,6 +50,27 @@ type record struct {
 	stored           gauge
 	passed, passedAt uint64
 }
+
+// complaint follows the sign Unanswered of a follower.
+type complaint struct {
+	// The follower has last complained of this leader at the tick `at`.
+	leader, at uint64
+	// repeated: it has complained of the former leader, too. So the cause is its own, and no handover helps.
+	repeated bool
+}
+
+func (c *complaint) told(complains bool, leader, now uint64) {
+	switch {
+	case leader == 0:
+	case complains:
+		*c = complaint{leader: leader, at: now, repeated: c.isRecent(now) && (c.repeated || c.leader != leader)}
+	case leader == c.leader:
+		*c = complaint{}
+	}
+}
+
+// isRecent leaves the follower time to miss the answers of the next leader.
+func (c *complaint) isRecent(now uint64) bool { return c.leader != 0 && now < c.at+2*reportTicks }
 
 type report struct {
 	signs Signs
@@ -110,6 +134,7 @@ func (s *State) Told(from uint64, r Report, leader, now uint64) {
 	case r.About:
 		known := s.open(from)
 		known.own = report{signs: r.Signs &^ (verdicts | Relieved), at: now}
+		known.complaint.told(r.Signs.Has(Unanswered), leader, now)
 		if r.Signs.Has(Relieved) {
 			known.probation.observe(true, now)
 		}
@@ -149,12 +174,13 @@ func (s *State) MachineLags(now uint64) bool { return s.machine.behindFor(now) >
 // Signs returns all that is known to be wrong with a member.
 func (s *State) Signs(v *View, m *Member) Signs {
 	r := s.of(m.ID)
-	signs := r.signs(v.Now)
+	seen := r.seen.valid(v.Now).when(m.ID != v.Leader) // a majority has overruled the former leader
+	signs := r.own.valid(v.Now) | seen
 	switch {
 	case m.ID == v.Self:
-		signs = s.ownSigns(v) | r.seen.valid(v.Now).when(!v.leads())
+		signs = s.ownSigns(v) | seen
 	case m.Answer != nil:
-		signs = m.Answer.Signs&^verdicts | r.seen.valid(v.Now)&^Silent
+		signs = m.Answer.Signs&^verdicts | seen&^Silent
 	case m.Down || m.Host.silent:
 		signs |= Silent.when(!hearsInstead(v.Member(v.Leader), m))
 	}
