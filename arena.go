@@ -40,23 +40,23 @@ func nextSlab(size int) int { return min(max(2*size, 4), maxSlab) }
 // slab allocates elements in blocks, and hands out a pointer to each. Elements are never reused.
 type slab[T any] struct {
 	block []T
-	used  int
-	// begunAt is the tick at which the block was allocated.
-	begunAt uint64
+	used  int32
+	// begunAt is the tick at which the block was allocated. It may wrap around.
+	begunAt uint32
 }
 
 // next returns an unused element. If the last block took more than a tick to fill, the load is low.
 // In that case next starts again with a small block, because large blocks would waste memory in a
 // process with thousands of members.
 func (s *slab[T]) next(now uint64) *T {
-	if s.used == len(s.block) {
+	if int(s.used) == len(s.block) {
 		size := nextSlab(len(s.block))
-		if now > s.begunAt+1 {
+		if uint32(now)-s.begunAt > 1 {
 			size = nextSlab(0)
 		}
 		// Grow rounds the capacity up to a size class of the allocator. Use all of it.
 		grown := slices.Grow([]T(nil), size)
-		s.block, s.used, s.begunAt = grown[:cap(grown)], 0, now
+		s.block, s.used, s.begunAt = grown[:cap(grown)], 0, uint32(now)
 	}
 	s.used++
 	return &s.block[s.used-1]

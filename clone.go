@@ -42,10 +42,11 @@ func (r *raft) detach() {
 		r.reads.detach()
 	}
 	if r.tally != nil {
-		r.tally.votes = owned(r.tally.votes)
+		r.tally.votes, r.tally.ofTerm = owned(r.tally.votes), owned(r.tally.ofTerm)
 	}
 	if r.leader != nil {
 		r.leader.table, r.leader.entries = r.leader.table.Clone(), slab[raftpb.Entry]{}
+		r.leader.pace = copyOf(r.leader.pace)
 		if r.leader.removed != nil {
 			r.leader.removed = &removals{list: owned(r.leader.removed.list)}
 		}

@@ -51,6 +51,9 @@ type Config struct {
 	// ElectionTick sets the range of election timeouts: each is drawn from [ElectionTick,
 	// 2*ElectionTick) ticks (thesis §3.4). ElectionTick must be greater than HeartbeatTick, and at
 	// most 2^30. Default 10.
+	//
+	// If a member needs half of ElectionTick or more to store a term or vote, its timeouts grow until
+	// a leader is known.
 	ElectionTick int
 
 	// HeartbeatTick is the number of ticks between heartbeats. Default 1.
@@ -153,6 +156,8 @@ type options struct {
 	MaxProposalSize, MaxInflightBytes                           uint64
 	LeaseReads, DisablePreVote, DisableCheckQuorum              bool
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
+	// formerRules is set only to replay an old recording: see corehooks.UseFormerRules.
+	formerRules bool
 }
 
 // ownOptions are the parts of Config that usually differ between members. Like options, they never
@@ -218,6 +223,11 @@ func (c *Config) options() *options {
 }
 
 func init() {
+	corehooks.UseFormerRules = func(node any) {
+		r := node.(*RawNode).raft
+		r.cfg = copyOf(r.cfg)
+		r.cfg.formerRules = true
+	}
 	corehooks.StepDown = func(node any) {
 		if r := node.(*RawNode).raft; r.state == StateLeader && r.failed == nil {
 			r.becomeFollower(r.term, None)

@@ -104,6 +104,7 @@
 //	outbox.go                 holds messages back until their promises are durable
 //	raft.go                   the state, the roles, and Step: the term gate, then a switch per role
 //	election.go               ticks, campaigns, votes, pre-vote, check-quorum
+//	slow_disk.go              elections and leaders on slow disks
 //	replication.go            the leader: appends, snapshots, heartbeats, acknowledgements, commit
 //	follower.go               the follower's side of the same messages
 //	membership.go             configuration changes

@@ -18,6 +18,9 @@ var campaignTransfer = []byte("CampaignTransfer")
 // tally holds the votes of one campaign. Only the first answer of each member counts.
 type tally struct {
 	votes []ballot
+	// ofTerm holds the real votes of a pre-candidate that was a candidate of this term until it timed
+	// out. Otherwise it is empty. See lateVote.
+	ofTerm []ballot
 }
 
 type ballot struct {
@@ -56,13 +59,14 @@ func (r *raft) tick() {
 		return
 	}
 	r.advanceClock(1)
+	r.timeWrites(1)
 	r.clock.election++
 	if r.state == StateLeader {
 		r.tickLeader()
 		return
 	}
 	if r.clock.election >= r.clock.timeout {
-		if err := r.campaign(false); err != nil && r.failed == nil {
+		if err := r.campaignOnTimeout(); err != nil && r.failed == nil {
 			r.campaignRefused(err)
 			r.announceCommitted()
 		}
@@ -145,6 +149,7 @@ func (r *raft) tickN(n int) {
 	}
 	late, limit, deferred := int32(min(n, maxTicks)-1), r.electionLimit(), r.timeoutDeferred()
 	r.skip(int(late))
+	r.timeWrites(late)
 	if r.leader != nil {
 		r.leader.heartbeat += late
 	}
@@ -276,7 +281,16 @@ func (r *raft) unappliedConfChange() (index uint64, err error) {
 
 // becomePreCandidate asks for pre-votes, and changes neither term nor vote (thesis §9.6).
 func (r *raft) becomePreCandidate() {
+	var ofTerm []ballot
+	switch {
+	case r.cfg.formerRules:
+	case r.state == StateCandidate:
+		ofTerm = r.tally.votes
+	case r.state == StatePreCandidate:
+		ofTerm = r.tally.ofTerm
+	}
 	r.enter(StatePreCandidate, r.term)
+	r.tally.ofTerm = ofTerm
 	r.setLeader(None)
 	r.logger().Info("became pre-candidate", "term", r.term)
 	r.requestVotes(raftpb.MsgPreVote, r.term+1, nil)
@@ -401,6 +415,9 @@ func (r *raft) ignoresCampaign(m *raftpb.Message) bool {
 func (r *raft) voteRequested(m *raftpb.Message) error {
 	pre := m.Type == raftpb.MsgPreVote
 	granted := r.mayVote(m) && r.upToDate(m) && !r.ignoresCampaign(m)
+	if granted && pre && r.withholdsPreVote() {
+		return nil // a rejection could make the sender give up the votes that it waits for
+	}
 	reply := raftpb.MsgVoteResp
 	if pre {
 		reply = raftpb.MsgPreVoteResp
@@ -445,6 +462,9 @@ func (r *raft) upToDate(m *raftpb.Message) bool {
 func (r *raft) voteAnswered(m *raftpb.Message) error {
 	pre := m.Type == raftpb.MsgPreVoteResp
 	switch {
+	case !pre && !m.Reject && len(r.tally.ofTerm) > 0:
+		r.lateVote(m.From)
+		return nil
 	case pre != (r.state == StatePreCandidate):
 		return nil // a late answer: a pre-candidate got a vote, or a candidate got a pre-vote
 	case pre && !m.Reject && m.Term != r.term+1:
@@ -454,9 +474,13 @@ func (r *raft) voteAnswered(m *raftpb.Message) error {
 	return nil
 }
 
+func (r *raft) outcome(t *tally) quorum.VoteResult {
+	return quorum.JointVote(t.result(r.conf.Voters), t.result(r.conf.VotersOutgoing()))
+}
+
 func (r *raft) countVote(from uint64, granted bool) {
 	r.tally.record(from, granted)
-	switch quorum.JointVote(r.tally.result(r.conf.Voters), r.tally.result(r.conf.VotersOutgoing())) {
+	switch r.outcome(r.tally) {
 	case quorum.VoteWon:
 		if r.state == StateCandidate {
 			r.becomeLeader()
@@ -522,10 +546,9 @@ func (r *raft) stopLeading() {
 // (thesis §6.2).
 func (r *raft) holdsQuorum() bool {
 	l := r.leader
-	stalled := r.log.durable < l.lastAtQuorumCheck
+	stalled := r.checkDisk()
 	active := l.table.QuorumActive(r.id)
 	l.table.ForgetActivity()
-	l.lastAtQuorumCheck = r.log.last()
 	if active && !stalled {
 		return true
 	}

@@ -147,7 +147,8 @@ func (e *encoder) member(r *raft) {
 	e.reads(r)
 	e.flag(r.tally != nil)
 	if r.tally != nil {
-		e.tally(r.tally)
+		e.ballots(r.tally.votes)
+		e.ballots(r.tally.ofTerm)
 	}
 	e.transfer(r)
 	if r.leader != nil {
@@ -169,6 +170,7 @@ func (e *encoder) clock(r *raft) {
 	e.count(int(c.timeout))
 	e.until(c.noVoteUntil, c.now)
 	e.flag(r.timeoutDeferred())
+	e.count(int(r.slowVotes))
 }
 
 func (e *encoder) log(l *raftLog) {
@@ -227,6 +229,8 @@ func (e *encoder) outbox(r *raft) {
 		e.beyond(w.last, r.log.durable)
 		e.flag(w.snapshot > 0 && w.snapshot == r.log.snapshot.GetMetadata().GetIndex())
 	}
+	e.count(int(o.waitingOrEmpty().voteTicks))
+	e.flag(o.waitingOrEmpty().termDurable)
 	e.held(o)
 	ready := o.ready.pending
 	e.count(len(ready))
@@ -267,11 +271,11 @@ func (e *encoder) held(o *outbox) {
 	}
 }
 
-func (e *encoder) tally(t *tally) {
-	e.count(len(t.votes))
-	e.byName(len(t.votes), func(i int) uint64 { return t.votes[i].id }, func(i int) {
-		e.id(t.votes[i].id)
-		e.flag(t.votes[i].granted)
+func (e *encoder) ballots(votes []ballot) {
+	e.count(len(votes))
+	e.byName(len(votes), func(i int) uint64 { return votes[i].id }, func(i int) {
+		e.id(votes[i].id)
+		e.flag(votes[i].granted)
 	})
 }
 
@@ -375,6 +379,13 @@ func (e *encoder) leadership(r *raft) {
 	e.beyond(l.pendingConf, r.log.applied)
 	e.number(l.uncommitted)
 	e.beyond(l.lastAtQuorumCheck, r.log.durable)
+	e.flag(l.pace != nil)
+	if p := l.pace; p != nil {
+		e.number(p.index)
+		e.count(int(p.waited))
+		e.count(int(p.took))
+		e.count(int(p.stalledChecks))
+	}
 	e.flag(l.replicate)
 	e.flag(l.noSnapshot)
 	e.count(len(l.table))

@@ -54,6 +54,10 @@ type waiting struct {
 	// forwarded is the number of proposals to the leader that were not handed out yet.
 	// forwardedBytes is the size of their data.
 	forwarded, forwardedBytes uint64
+	// voteTicks counts the ticks for which the next version has waited to become durable.
+	voteTicks int32
+	// termDurable is set while the next version only raises the incarnation, and the term has not changed.
+	termDurable bool
 }
 
 // ensureWaiting returns o.waiting, allocating it if nil. The same allocation has room for the first
@@ -96,7 +100,7 @@ type write struct {
 
 func (o *outbox) freeSpareMemory() {
 	o.ready.freeSpareMemory()
-	if w := o.waitingOrEmpty(); len(w.held)+len(w.writes) == 0 && w.forwarded == 0 {
+	if w := o.waitingOrEmpty(); len(w.held)+len(w.writes) == 0 && w.forwarded == 0 && w.voteTicks == 0 {
 		o.waiting = nil
 	}
 }
@@ -175,6 +179,10 @@ func (o *outbox) durable(m heldMessage, durable uint64) bool {
 	switch m.Type {
 	case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
 		return true
+	case raftpb.MsgHeartbeatResp:
+		if o.waiting != nil && o.termDurable { // or else a read on a slow disk would cost the leader its quorum
+			return true
+		}
 	case raftpb.MsgProp:
 		if m.Term == 0 { // a proposal that is not bound to a term need not wait for the disk
 			return true
@@ -295,6 +303,7 @@ func (o *outbox) dropHeld() {
 		}
 		clear(o.held)
 		o.held = o.held[:0]
+		o.termDurable = false
 	}
 }
 

@@ -28,6 +28,8 @@ type raft struct {
 	hasHardState bool
 	// forced is set if mayBeForced held at the start, and no leader has changed the log since.
 	forced bool
+	// slowVotes counts the slow writes of a term or vote in a row since a leader was known: see voteStored.
+	slowVotes uint8
 	// confVersion counts how often the configuration was set.
 	confVersion uint32
 	lead        uint64
@@ -105,9 +107,11 @@ type leadership struct {
 	pendingConf uint64
 	// uncommitted is the size of the data in all uncommitted entries, in bytes.
 	uncommitted uint64
-	// lastAtQuorumCheck is the index at which the log ended at the previous quorum check. If that
-	// entry is not durable by the next check, the disk has stalled.
+	// lastAtQuorumCheck is the index at which the log ended at an earlier quorum check. It stays
+	// until that entry is durable: see checkDisk.
 	lastAtQuorumCheck uint64
+	// pace is nil if the whole log was durable and committed at the last tick.
+	pace *pace
 	// heartbeat counts the ticks since the last heartbeat.
 	heartbeat int32
 	// The flag replicate is set if the next flush may have to send appends.
@@ -451,6 +455,7 @@ func (r *raft) setLeader(lead uint64) {
 		}
 		r.settleTransfer(lead)
 		r.endCampaignStall()
+		r.endStretch()
 	}
 }
 

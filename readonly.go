@@ -338,6 +338,7 @@ func (r *raft) askLeader(all ...askedReads) {
 	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The
 		// request waits until the new incarnation is durable.
+		r.out.ensureWaiting().termDurable = r.out.durableVersion == r.out.version && !r.cfg.formerRules
 		r.reads.incarnationRaised = true
 		r.incarnation++
 		r.out.version++

@@ -179,7 +179,12 @@ func (r *raft) ackAppend(mark uint64) error {
 	case mark <= r.out.acked():
 		return nil
 	}
+	before := r.out.durableVersion
 	done := r.out.ack(mark)
+	if r.out.durableVersion > before {
+		r.out.termDurable = false
+		r.voteStored()
+	}
 	if done.snapshot > 0 {
 		r.log.snapshotDurable(done.snapshot)
 	}

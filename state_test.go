@@ -29,6 +29,7 @@ func everything(t *testing.T) *raft {
 	r.conf, r.confVersion, r.restored = conf, 7, &restoredConf{index: 40, conf: conf}
 	r.clock = clock{now: 100, election: 9, timeout: 13, noVoteUntil: 104, timeoutDeferredAt: 0}
 	r.tally = &tally{votes: append(roomFor[ballot](), ballot{id: 2, granted: true}, ballot{id: 3})}
+	r.tally.ofTerm = append(roomFor[ballot](), ballot{id: 1, granted: true})
 	r.lastHeartbeatResp = &raftpb.Message{}
 	r.transfer = &transfer{target: 2, began: 95, timeoutNowSent: true, awaitedTarget: 3}
 	r.transfer.results.add(TransferResult{Target: 5})
@@ -37,7 +38,7 @@ func everything(t *testing.T) *raft {
 	fillReads(r.ensureReads())
 	r.leader = &leadership{
 		table: progress.Table(nil).Configure(conf, 20, 1), lastEpoch: 6, termStart: 25, settleIndex: 26, pendingConf: 21, uncommitted: 11,
-		lastAtQuorumCheck: 24, heartbeat: 1, replicate: true,
+		lastAtQuorumCheck: 24, heartbeat: 1, replicate: true, pace: &pace{index: 24},
 		removed: &removals{list: append(roomFor[removal](), removal{id: 6, last: 19})},
 	}
 	r.leader.entries.next(0)

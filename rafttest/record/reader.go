@@ -402,7 +402,7 @@ func (f *fields) peers() []raft.Peer {
 }
 
 func (f *fields) settings(version byte) settings {
-	var s settings
+	s := settings{formerRules: version < 3}
 	flags := f.uint()
 	for i, set := range s.flags() {
 		*set = flags&(1<<i) != 0

@@ -6,6 +6,7 @@ import (
 	"io"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -238,6 +239,9 @@ func (p *player) start(s settings) {
 	p.digests, p.result.Library = s.digests, s.library
 	p.rn = nil
 	p.rn, p.step.Err = raft.NewRawNode(&cfg)
+	if p.rn != nil && s.formerRules {
+		corehooks.UseFormerRules(p.rn)
+	}
 }
 
 // perform calls the method that the input names, and stores the results in the Step.

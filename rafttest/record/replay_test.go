@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
+	"os"
 	"strconv"
 	"testing"
 	"testing/iotest"
@@ -220,4 +221,17 @@ func TestReplayReturnsReadErrors(t *testing.T) {
 	res, err := Replay(iotest.OneByteReader(bytes.NewReader(file)), nil)
 	require.NoError(t, err)
 	require.Equal(t, 1, res.Inputs)
+}
+
+// The member of this recording ran before format 3. It voted and led on a slow disk, and repeated a probe.
+func TestReplayFollowsFormerRules(t *testing.T) {
+	file, err := os.ReadFile("testdata/former/slow.raftrec")
+	require.NoError(t, err)
+	res, err := Replay(bytes.NewReader(file), nil)
+	require.NoError(t, err)
+	require.Greater(t, res.Verified, 100)
+
+	file[len(magic)] = formatVersion
+	_, err = Replay(bytes.NewReader(file), nil)
+	require.ErrorAs(t, err, new(*DifferenceError), "the present rules differ")
 }

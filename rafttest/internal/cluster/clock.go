@@ -1,6 +1,10 @@
 package cluster
 
-import "github.com/raft/raft"
+import (
+	"slices"
+
+	"github.com/raft/raft"
+)
 
 // With Setup.LateAcks, members acknowledge applied entries every lateAckTicks ticks. A member
 // acknowledges earlier if the library needs the acknowledgement before it returns more entries.
@@ -40,8 +44,16 @@ func (c *Cluster) tickAll(n uint64) bool {
 
 // timeout advances the clock of a member until its role or term changes. A leader gets only one
 // tick.
+//
+// The timer of a member waits for a slow write of its term or vote. But it may also run out just after
+// the write has begun. So such a member campaigns without ticks.
 func (c *Cluster) timeout(m *Member) {
 	before := m.seen.status
+	if m.storesVote() {
+		c.doing = ActCampaign
+		c.noteError(m, m.Node.Campaign())
+		return
+	}
 	for range 3 * c.Setup.ElectionTick {
 		c.tick(m)
 		if now := m.seen.status; !m.Up() || now.Term != before.Term || now.RaftState != before.RaftState ||
@@ -49,6 +61,15 @@ func (c *Cluster) timeout(m *Member) {
 			return
 		}
 	}
+}
+
+// storesVote reports whether a pending write changes the member's term, vote or incarnation.
+func (m *Member) storesVote() bool {
+	stored := m.Disk.hard
+	return slices.ContainsFunc(m.Disk.Writes, func(w write) bool {
+		return w.hard != nil &&
+			(w.hard.Term != stored.GetTerm() || w.hard.Vote != stored.GetVote() || w.hard.Incarnation != stored.GetIncarnation())
+	})
 }
 
 // late advances the clock of a member by n ticks at once, as after a pause. It checks that no

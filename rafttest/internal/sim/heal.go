@@ -13,7 +13,8 @@ import (
 
 // heal ends all faults, except that a minority may stay impaired. Then it checks that the cluster
 // elects a leader, replicates its log to all healthy members, and serves its clients.
-func (s *simulation) heal() {
+// It returns true if the cluster has recovered, and no member stayed impaired.
+func (s *simulation) heal() (whole bool) {
 	s.endFaults()
 	s.c.Mark(marks.ClusterHealed)
 	rest := s.chooseImpaired()
@@ -39,26 +40,28 @@ func (s *simulation) heal() {
 			s.restart(m)
 		}
 	}
-	s.recover()
+	recovered := s.recover()
 	s.net.healAll()
 	for _, m := range s.c.Members {
 		m.Impaired = cluster.Unimpaired
 		s.planWork(m)
 	}
+	return recovered && rest == nil
 }
 
-func (s *simulation) recover() {
+func (s *simulation) recover() (recovered bool) {
 	if !s.c.QuorumWithout(nil) {
 		s.c.Mark(marks.TooManyDisksLost)
-		return
+		return false
 	}
 	r := cluster.Recovery{Driver: s, C: s.c, SettleBound: 60, ProgressBound: 20, Attempts: 3}
 	if slices.ContainsFunc(s.c.Members, func(m *cluster.Member) bool { return m.Impaired == cluster.Deaf }) {
 		r.Attempts = 12
 	}
-	if _, recovered := r.Run(cluster.RecoveryPhases); recovered {
+	if _, recovered = r.Run(cluster.RecoveryPhases); recovered {
 		s.c.Mark(marks.ClusterCameToRest)
 	}
+	return recovered
 }
 
 func (s *simulation) Wait(n int, done func() bool) bool {

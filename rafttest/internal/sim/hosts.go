@@ -27,6 +27,8 @@ type host struct {
 	starved           bool   // the member runs, but gets no ticks
 	// waiting are the messages that arrived while the member was suspended.
 	waiting []*cluster.Packet
+	// begun is the number of writes that were pending when the last evWrite was planned.
+	begun int
 	// crashes is the number of crashes left in a crash loop.
 	crashes int
 }
@@ -100,11 +102,11 @@ func (s *simulation) planWork(m *cluster.Member) {
 	}
 	h := s.hostOf(m)
 	if len(m.Disk.Writes) > 0 && !h.writing && m.Impaired != cluster.Stalled {
-		h.writing = true
+		h.writing, h.begun = true, len(m.Disk.Writes)
 		if !s.calm && s.chance(s.faults.CrashMidway) {
 			s.queue.push(event{at: s.c.Now, kind: evFault, a: faultCrashOne, b: m.ID})
 		}
-		s.queue.push(event{at: s.c.Now + s.work(s.faults.SlowDisk*h.disk/4), kind: evWrite, a: m.ID, b: h.starts})
+		s.queue.push(event{at: s.c.Now + s.writeTime(h), kind: evWrite, a: m.ID, b: h.starts})
 	}
 	if len(m.Batches) > 0 && !h.applying {
 		h.applying = true
@@ -148,7 +150,11 @@ func (s *simulation) finishWrite(e *event) {
 	if m.Impaired == cluster.Stalled {
 		return
 	}
-	s.do(&cluster.Action{Kind: cluster.ActWrite, Member: m.ID, N: s.oneOrAll(len(m.Disk.Writes))})
+	n := s.oneOrAll(len(m.Disk.Writes))
+	if s.slowWrite > 0 {
+		n = uint64(h.begun) // one sync covers the writes before it
+	}
+	s.do(&cluster.Action{Kind: cluster.ActWrite, Member: m.ID, N: n})
 }
 
 func (s *simulation) finishApply(e *event) {

@@ -72,7 +72,8 @@ type Faults struct {
 	// setting.
 	OtherOptions float64
 
-	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch.
+	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
+	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
 	SlowDisk, SlowApply time.Duration
 	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
 	// damages one entry on a disk.

@@ -2,6 +2,7 @@
 //
 // draw.go draws the cluster and the rates of faults, faults.go makes the faults happen, and heal.go
 // ends them. network.go, hosts.go, clients.go and operator.go play the surroundings of the members.
+// slow.go ends a run with disks that stay slow.
 // pulse.go reports progress, so that a caller can stop a run that hangs.
 package sim
 
@@ -59,6 +60,8 @@ type simulation struct {
 	faultsEnd uint64
 	// calm: there are no faults at the moment.
 	calm bool
+	// slowWrite is the shortest time of a write while all disks stay slow, in microseconds. It is 0 before that.
+	slowWrite uint64
 	// skipRecovery: the run ends when its faults end, and does not check that the cluster recovers.
 	skipRecovery bool
 	// events counts the actions of the run. roundBegan is that count at the start of this round.
@@ -143,6 +146,7 @@ func newSimulation(o Options) (*simulation, error) {
 func (s *simulation) Run() Result {
 	rounds := max(1, int(s.options.Duration/roundLength))
 	length := uint64(s.options.Duration.Microseconds()) / uint64(rounds)
+	whole := false
 	for range rounds {
 		s.silent, s.roundBegan = false, s.events
 		s.beginFaults(s.c.Now + length)
@@ -150,7 +154,7 @@ func (s *simulation) Run() Result {
 		if s.skipRecovery {
 			break
 		}
-		s.heal()
+		whole = s.heal()
 		if s.c.Violation != nil {
 			break
 		}
@@ -160,6 +164,9 @@ func (s *simulation) Run() Result {
 		s.options.Pulse.judges()
 		undecided = !s.c.CheckHistory(&s.workload.Model)
 		s.c.ExplainHistory(&s.workload.Model)
+	}
+	if s.c.Violation == nil && whole && s.faults.SlowDisk > 0 {
+		s.stayOnSlowDisks() // after the check of the history, which takes too long if all requests overlap
 	}
 	stopped := s.c.Violation == cluster.Interrupted
 	if stopped {
