@@ -63,10 +63,13 @@ func (rs *removals) mayPrecedeRemoval(m *raftpb.Message) bool {
 // and probes after index. If the member lacks that entry, it rejects the probe.
 func (r *raft) probeAfter(pr *progress.Progress, index uint64) {
 	switch {
+	case pr.State == progress.Probe && index == pr.Next-1:
+		pr.LargeProbe = false // an answer to a probe without entries: the one with entries may be lost
+		return
 	case index <= pr.Match:
 		return
 	case pr.State == progress.Probe && index < pr.Next:
-		return // an answer to an earlier probe, or to one without entries
+		return // an answer to an earlier probe
 	case pr.State == progress.Snapshot && index < pr.PendingSnapshot:
 		return
 	}

@@ -359,3 +359,39 @@ func TestReplicationReadsDoNotRepeatAppends(t *testing.T) {
 	}
 	assert.LessOrEqual(t, repeated, 1)
 }
+
+// On a slow link, many heartbeats are answered while one append is on its way.
+func TestReplicationRepeatsProbeWithoutEntries(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		answer *raftpb.Message
+		resent int
+	}{
+		{"the probe arrives", &raftpb.Message{Index: 4}, 0},
+		{"only a repetition arrives", &raftpb.Message{Index: 2}, 2},
+		{"the logs differ", &raftpb.Message{Index: 2, Reject: true}, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := startMember(t, stored{log: []uint64{1, 1}}).become(raft.StateLeader)
+			require.NoError(t, l.Propose(make([]byte, 1000)))
+			takeAppends := func() (sizes []int) {
+				for _, m := range l.allSent {
+					if m.Type == raftpb.MsgApp && m.To == 2 {
+						sizes = append(sizes, len(m.Entries))
+					}
+				}
+				l.allSent = nil
+				return sizes
+			}
+			for range 4 {
+				l.ticks(1)
+				l.ackHeartbeats(2)
+			}
+			require.Equal(t, []int{1, 2, 0, 0, 0}, takeAppends(), "only the empty entry of the term is sent twice")
+
+			tt.answer.Type, tt.answer.From, tt.answer.Term = raftpb.MsgAppResp, 2, 2
+			l.receive(tt.answer)
+			require.Equal(t, []int{tt.resent}, takeAppends())
+		})
+	}
+}

@@ -56,6 +56,9 @@ type Progress struct {
 	RecentActive bool
 	// ProbeSent: in state Probe, an append was sent and is not answered yet.
 	ProbeSent bool
+	// LargeProbe: that append has more than a few bytes of entries, which may still be on their way.
+	// So the probe is repeated without entries.
+	LargeProbe bool
 	// Due: the leader must send an append, perhaps empty, to learn where the follower's log ends.
 	Due bool
 
@@ -98,6 +101,10 @@ func (p *Progress) Paused(lim Limits) bool {
 	}
 }
 
+// smallProbe is about the size of an append without entries, in bytes. Repeating entries up to this
+// size, such as the first one of a term, costs little and may save a round trip.
+const smallProbe = 32
+
 // SentAppend records an append that begins at Next and has n entries, possibly none. The other
 // arguments are the size of the entries in bytes, and the leader's commit index in the append.
 func (p *Progress) SentAppend(n int, bytes, commit uint64) {
@@ -107,6 +114,7 @@ func (p *Progress) SentAppend(n int, bytes, commit uint64) {
 	switch {
 	case p.State == Probe:
 		p.ProbeSent = true
+		p.LargeProbe = p.LargeProbe || bytes > smallProbe
 	case n > 0:
 		p.Next = last + 1
 		p.Inflights.Add(last, bytes)
@@ -139,7 +147,7 @@ func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
 	case p.State == Replicate:
 		p.BecomeProbe()
 	case p.State == Probe && rejected == p.Next-1:
-		p.ProbeSent = false
+		p.ProbeSent, p.LargeProbe = false, false
 	default:
 		return false
 	}
@@ -190,7 +198,7 @@ func (p *Progress) BecomeSnapshot(index uint64) {
 
 func (p *Progress) enter(s State) {
 	p.State = s
-	p.ProbeSent = false
+	p.ProbeSent, p.LargeProbe = false, false
 	p.Due = false
 	p.PendingSnapshot = 0
 	p.SearchedFrom = 0

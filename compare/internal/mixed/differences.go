@@ -103,6 +103,11 @@ var knownDifferences = []known{
 	}},
 	{"Appends may end at another entry", difference.endsElsewhere},
 	{"Appends to a probed follower leave at other moments", difference.probedAtOtherMoments},
+	{"A probe is repeated without its entries", func(d difference) bool {
+		ours, theirs := firstAppend(d.ours.messages), firstAppend(d.theirs.messages)
+		return d.onlyAppends() && d.got(raftpb.MsgHeartbeatResp) && d.followers[d.to].probed &&
+			ours != nil && theirs != nil && len(ours.Entries) == 0 && len(theirs.Entries) > 0
+	}},
 	{"An append is repeated once per heartbeat interval", func(d difference) bool {
 		return d.onlyAppends() && d.got(raftpb.MsgHeartbeatResp) && len(d.onlyOurs()) == 0
 	}},

@@ -77,20 +77,30 @@ type window struct {
 	// acked is the highest acknowledged index, and last the highest index that was sent.
 	acked, last uint64
 
+	// quiet is set if no answer and no report of a loss has followed the last append, and that exceeds
+	// repeatableBytes. The leader then has no reason to send the same entries again.
+	quiet bool
+
 	sent  []unanswered
 	bytes uint64
 }
 
+// repeatableBytes is the size up to which a leader may repeat entries with each heartbeat.
+const repeatableBytes = 32
+
 // unanswered is an append that the follower has not acknowledged yet.
 type unanswered struct{ last, bytes uint64 }
 
-func (w *window) giveUp() { w.last, w.sent, w.bytes = 0, w.sent[:0], 0 }
+func (w *window) giveUp() { w.last, w.sent, w.bytes, w.quiet = 0, w.sent[:0], 0, false }
 
 // checkWindow checks that a leader's window has room for msg, a MsgApp, and then adds msg to it.
 func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 	w, limits := at(&m.timing.windows, msg.To), c.Setup
 	if w.term != msg.Term || w.epoch != msg.Epoch {
 		*w = window{term: msg.Term, epoch: msg.Epoch, sent: w.sent[:0]}
+	}
+	if w.quiet && msg.Index < w.last {
+		c.brokenBy(Limits, m, msg, "it sends the entries after index %d to %d again, although they may still be on their way", msg.Index, msg.To)
 	}
 	if w.last != msg.Index {
 		w.giveUp()
@@ -100,7 +110,7 @@ func (c *Cluster) checkWindow(m *Member, msg *raftpb.Message) {
 			msg.Index, msg.To, n, w.bytes)
 	}
 	size := uint64(raftpb.EntriesSize(msg.Entries))
-	w.last = msg.Index + uint64(len(msg.Entries))
+	w.last, w.quiet = msg.Index+uint64(len(msg.Entries)), size > repeatableBytes
 	w.sent, w.bytes = append(w.sent, unanswered{last: w.last, bytes: size}), w.bytes+size
 	if n := len(w.sent); n > 1 && (n == limits.MaxInflightMsgs || w.bytes >= limits.MaxInflightBytes) {
 		c.Mark(marks.WindowFull)
@@ -116,6 +126,7 @@ func (c *Cluster) noteAppendAnswer(m *Member, msg *raftpb.Message) {
 		(w.epoch != msg.Epoch && msg.Epoch != 0) {
 		return
 	}
+	w.quiet = false
 	if msg.Reject {
 		if msg.Index > w.acked {
 			w.giveUp()
@@ -129,4 +140,11 @@ func (c *Cluster) noteAppendAnswer(m *Member, msg *raftpb.Message) {
 		n++
 	}
 	w.sent = w.sent[:copy(w.sent, w.sent[n:])]
+}
+
+// noteLossTo records a report that messages to a member may be lost.
+func (d *timing) noteLossTo(id uint64) {
+	if id < uint64(len(d.windows)) {
+		d.windows[id].quiet = false
+	}
 }

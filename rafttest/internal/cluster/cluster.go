@@ -220,6 +220,7 @@ func (c *Cluster) ask(m *Member, a *Action) bool {
 		return c.compact(m, a.N)
 	case ActUnreachable:
 		m.timing.reportedAt = m.ticks
+		m.timing.noteLossTo(a.Target)
 		m.Node.ReportUnreachable(a.Target)
 	case ActSnapshotDone:
 		m.Node.ReportSnapshot(a.Target, raft.SnapshotFinish)
