@@ -19,8 +19,8 @@ type queue struct {
 	state queueState
 	msgs  []*raftpb.Message
 	bytes int
-	// taken and takenBytes are the length and the size of the batch that is being written. This
-	// batch counts towards the limits until the next call of take.
+	// taken and takenBytes are the length and the size of the batch that is being written. Its
+	// messages count towards the limits until release, or the next call of take.
 	taken, takenBytes int
 }
 
@@ -100,6 +100,18 @@ func (q *queue) take(spare []*raftpb.Message) (msgs []*raftpb.Message, closed bo
 	q.taken, q.takenBytes = len(msgs), q.bytes
 	q.bytes = 0
 	return msgs, q.state == queueClosed
+}
+
+// release makes room for new messages in place of taken ones that are written. It clears msgs.
+func (q *queue) release(msgs []*raftpb.Message) {
+	size := 0
+	for _, m := range msgs {
+		size += queuedBytes(m)
+	}
+	clear(msgs)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.taken, q.takenBytes = q.taken-len(msgs), q.takenBytes-size
 }
 
 // setDown refuses new messages, and drops the waiting ones. It returns how many it dropped.

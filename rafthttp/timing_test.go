@@ -487,3 +487,34 @@ func TestTimingRemovedPeerIsCutOff(t *testing.T) {
 		requireRefused(t, ReasonUnknownSender, err)
 	}, withSink(sink))
 }
+
+func TestWrittenMessagesLeaveTheQueue(t *testing.T) {
+	const size = 2 << 20
+	synctest.Test(t, func(t *testing.T) {
+		n := &pipeNet{}
+		a := n.member(t, 1, func(cfg *Config, _ *fakeRaft) {
+			cfg.DialContext = func(ctx context.Context, network, addr string) (net.Conn, error) {
+				time.Sleep(time.Millisecond) // so that all messages are in one batch
+				c, err := n.dial(ctx, network, addr)
+				return pacedConn{c}, err
+			}
+		})
+		b := n.member(t, 2)
+		require.NoError(t, b.AddPeer(1, a.url))
+		require.NoError(t, a.AddPeer(2, b.url))
+		a.Send([]*raftpb.Message{appendOf(1, size), appendOf(2, size), appendOf(3, size)})
+		wait(time.Second / 2)
+		for left := 3; left >= 0; left-- {
+			require.Equal(t, left*(size+entryCost), a.peer(2).Bulk.QueueBytes)
+			wait(time.Second)
+		}
+	})
+}
+
+// pacedConn writes 2 MiB in a second.
+type pacedConn struct{ net.Conn }
+
+func (c pacedConn) Write(b []byte) (int, error) {
+	time.Sleep(time.Duration(len(b)) * time.Second / (2 << 20))
+	return c.Conn.Write(b)
+}

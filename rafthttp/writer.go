@@ -230,6 +230,7 @@ type batch struct {
 // encode encodes the messages. Whenever buf has at least BatchBytes, encode writes buf to the
 // connection.
 func (b *batch) encode() error {
+	released := 0
 	for b.next < len(b.msgs) {
 		m := b.msgs[b.next]
 		b.next++
@@ -244,6 +245,8 @@ func (b *batch) encode() error {
 			if err := b.flush(); err != nil {
 				return err
 			}
+			b.w.release(b.msgs[released:b.next])
+			released = b.next
 		}
 	}
 	return nil
