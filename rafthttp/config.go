@@ -90,7 +90,8 @@ type Config struct {
 	Snapshots SnapshotSink
 
 	// AdvertiseURL is the URL at which peers reach this member, in the form that AddPeer takes.
-	// Peers pass it to their AdmitPeer. Default: none.
+	// Peers pass it to their AdmitPeer, and try it if the URL that they have fails. Set it if
+	// members may move. Default: none.
 	AdvertiseURL string
 
 	// AdmitPeer decides whether to accept a connection from an unknown member: one that is not a

@@ -15,10 +15,8 @@ import (
 
 var errDialTimeout = errors.New("rafthttp: no connection within the time for dialling")
 
-// dial opens a stream to p within DialTimeout. The caller sets only the fields kind and bodyIsData
-// of h.
-func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
-	base := p.base()
+// dialAt opens a stream to p at the URL base, within DialTimeout.
+func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello) (*conn, error) {
 	h.cluster, h.from, h.to, h.url = t.cfg.ClusterID, t.cfg.ID, p.id, t.cfg.AdvertiseURL
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.DialTimeout, errDialTimeout)
 	defer cancel()
@@ -36,6 +34,7 @@ func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 		return nil, err
 	}
 	p.acceptedUs(c)
+	p.answeredAt.Store(base)
 	return c, nil
 }
 

@@ -22,6 +22,8 @@ type peer struct {
 	mu  sync.Mutex
 	url *url.URL
 
+	// answeredAt is the URL at which the peer last accepted a connection, or nil.
+	answeredAt atomic.Pointer[url.URL]
 	// maxFrame is the largest frame that both sides accept, as far as this side knows.
 	maxFrame atomic.Int64
 	// removedUs is set when the peer says that this member was removed from the cluster. While it

@@ -27,6 +27,8 @@ type streamWriter struct {
 
 	// retryNow ends the wait before the next dial, for example when the peer connects to us.
 	retryNow wakeup
+	// oneWaySince is the time since which only the peer can connect, or zero. Only run uses it.
+	oneWaySince time.Time
 
 	mu      sync.Mutex
 	attempt context.CancelCauseFunc // ends the connection, or the attempt to connect
@@ -63,6 +65,7 @@ func (w *streamWriter) run(ctx context.Context) {
 			continue
 		}
 		w.dropWaiting()
+		w.warnIfOneWay(lasted > 0, err)
 		if kind := failureKind(err); kind != told {
 			told = kind
 			logFailure(log, err)
