@@ -15,6 +15,7 @@
 //	srv.Close()
 //
 // The example of ForNode shows a complete member, including the loop that handles each Ready.
+// The example "durable" adds a log on disk.
 //
 // Send delivers snapshots whose state is in Snapshot.Data, up to
 // Config.MaxSnapshotData. State that is read from elsewhere, such as a file, goes
