@@ -1,4 +1,4 @@
-// Package corehooks lets the engines of package replica do things to a running raft.RawNode for which the core's API has
+// Package corehooks lets other packages of this library do things to a raft.RawNode for which the core's API has
 // no method. Package raft sets the variables. Each takes a *raft.RawNode.
 package corehooks
 

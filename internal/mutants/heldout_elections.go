@@ -49,7 +49,7 @@ var heldOutElections = []Mutant{
 		Number: "H7", Name: "joint-election-by-the-new-half", File: "election.go",
 		Change:   "In a joint configuration, a majority of the new voters elects a leader. The old ones may elect another one.",
 		Expected: rules(ElectionSafety, LeaderCompleteness),
-		Old:      `r.tally.result(r.conf.VotersOutgoing())`,
+		Old:      `t.result(r.conf.VotersOutgoing())`,
 		New:      `quorum.VoteWon`,
 	},
 	{

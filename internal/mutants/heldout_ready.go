@@ -49,8 +49,8 @@ var heldOutReady = []Mutant{
 		Number: "H79", Name: "answer-to-heartbeat-leaves-early", File: "outbox.go",
 		Change:   "The answer to a heartbeat is sent before its term is durable.",
 		Expected: rules(ElectionSafety),
-		Old:      `case raftpb.MsgPreVote, raftpb.MsgPreVoteResp:`,
-		New:      `case raftpb.MsgPreVote, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp:`,
+		Old:      `if o.waiting != nil && o.termDurable {`,
+		New:      `if true {`,
 	},
 	{
 		Number: "H101", Name: "snapshot-stays-unwritten", File: "ready.go",

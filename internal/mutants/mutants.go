@@ -55,6 +55,7 @@ const (
 	TermOnlyGrows      = "term only grows"
 	LogMatching        = "log matching"
 	PreVotePurity      = "pre-vote purity"
+	Limits             = "limits"
 	Liveness           = "liveness"
 	CommittedOnBoth    = "committed on both quorums"
 	AdjacentQuorums    = "adjacent quorums"
@@ -91,7 +92,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		tablePrograms, tablePeers, tableLosses, tableEpochs, tableCalls, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.

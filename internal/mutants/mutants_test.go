@@ -28,7 +28,7 @@ var root = filepath.Join("..", "..")
 var rules = []string{
 	mutants.LeaderCompleteness, mutants.ElectionSafety, mutants.CommittedIsDurable, mutants.MatchTruth,
 	mutants.StateMachineSafety, mutants.CommitOnlyGrows, mutants.TermOnlyGrows, mutants.LogMatching,
-	mutants.PreVotePurity, mutants.Liveness, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
+	mutants.PreVotePurity, mutants.Liveness, mutants.Limits, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
 	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
 	mutants.TableOfCalls, mutants.Convergence,
