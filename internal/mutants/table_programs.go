@@ -48,8 +48,8 @@ var tablePrograms = []Mutant{
 		Number: "223", Name: "waiter-gets-no-notice", File: "internal/replica/engine/notices.go",
 		Change:   "A follower on which a caller waits learns of a commit only with the next heartbeat.",
 		Expected: rules(Recovery),
-		Old:      `if g.notices.waiters.Load() == 0 ||`,
-		New:      `if g.notices.waiters.Load() >= 0 ||`,
+		Old:      `if c.waiters.Load() == 0 ||`,
+		New:      `if c.waiters.Load() >= 0 ||`,
 	},
 	{
 		Number: "224a", Name: "order-is-not-checked", File: "internal/replica/engine/calls_order.go",
@@ -97,8 +97,8 @@ var tablePrograms = []Mutant{
 		Number: "225a", Name: "snapshot-splits-restore", File: "internal/replica/engine/snapshots.go",
 		Change:   "A snapshot is taken between two pieces of a restore. A member that starts from it misses the restore.",
 		Expected: rules(SingleCopy),
-		Old:      `if s.logged < limit || g.restores.running() ||`,
-		New:      `if s.logged < limit ||`,
+		Old:      `if s.logged < limit || g.restores.running() {`,
+		New:      `if s.logged < limit {`,
 		Also:     []Replacement{{"internal/replica/engine/snapshots.go", `if g.restores.running() {`, `if false {`}},
 	},
 	{
@@ -140,7 +140,7 @@ var tablePrograms = []Mutant{
 		Number: "227a", Name: "digest-of-later-state", File: "internal/replica/engine/verifying.go",
 		Change:   "After a restart, a machine on disk gives the digest of a later state than that at the marker.",
 		Expected: rules(NoFalseAlarm),
-		Old:      `replayed := e.Index <= g.applying.replayed.last`,
+		Old:      `replayed := e.Index <= n.applying.replayed.last`,
 		New:      `replayed := false`,
 	},
 	{
@@ -161,7 +161,7 @@ var tablePrograms = []Mutant{
 		Number: "228b", Name: "snapshot-is-not-begun", File: "internal/replica/engine/snapshots.go",
 		Change:   "Snapshot waits until the log has grown enough for the next snapshot.",
 		Expected: rules(Recovery),
-		Old:      `s.asked != nil && g.maySave() {`,
+		Old:      `s.asked != nil {`,
 		New:      `false {`,
 	},
 	{

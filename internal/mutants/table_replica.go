@@ -184,7 +184,7 @@ var tableReplica = []Mutant{
 			"acknowledged data.",
 		Expected: rules(Recovery, LeaderCompleteness, StateMachineSafety, AppliedOnce),
 		Old:      "	for _, a := range b.acks {\n",
-		New:      "	for _, g := range e.order {\n		if g.writes.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.durable(g.writes.writingMark, 0, e.now)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
+		New:      "	for _, g := range e.order {\n		if g.writes.writingMark != 0 && !slices.ContainsFunc(b.acks, func(a ack) bool { return a.g == g }) {\n			g.writes.durable(&g.node, g.writes.writingMark, 0, e.now)\n			e.touch(g)\n		}\n	}\n	for _, a := range b.acks {\n",
 	},
 	{
 		Number: "59a", Name: "removed-group-starts-again", File: "internal/replica/host/removed.go",
@@ -226,7 +226,7 @@ var tableReplica = []Mutant{
 		Number: "62", Name: "answers-before-the-write", File: "internal/replica/engine/writes.go",
 		Change:   "A follower tells the leader that it has stored entries, before they are durable.",
 		Expected: rules(Recovery, LeaderCompleteness, StateMachineSafety, AppliedOnce),
-		Old:      `g.encode(&b.answers, wire.FrameMessage, m)`,
-		New:      `g.sendMessage(wire.FrameMessage, m)`,
+		Old:      `n.encode(&b.answers, wire.FrameMessage, m)`,
+		New:      `n.sendMessage(wire.FrameMessage, m)`,
 	},
 }

@@ -125,9 +125,11 @@ func TestPartsOfAGroupOwnTheirFields(t *testing.T) {
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}}
 	engine, _ := (&types.Config{Error: func(error) {}}).Check("engine", set, files, info) // imported types do not matter here
 	parts := map[types.Type]string{}
-	for f := range engine.Scope().Lookup("Group").Type().Underlying().(*types.Struct).Fields() {
-		if f.Type().String() == "engine."+f.Name() {
-			parts[f.Type()] = f.Name()
+	for _, owner := range []string{"Group", "node"} {
+		for f := range engine.Scope().Lookup(owner).Type().Underlying().(*types.Struct).Fields() {
+			if f.Type().String() == "engine."+f.Name() && !f.Embedded() {
+				parts[f.Type()] = f.Name()
+			}
 		}
 	}
 	require.GreaterOrEqual(t, len(parts), 10)
@@ -151,6 +153,33 @@ func TestPartsOfAGroupOwnTheirFields(t *testing.T) {
 			}
 			return true
 		})
+	}
+	assert.Greater(t, checked, 100)
+}
+
+// Other types and plain functions may pass a Group on as a handle, but use none of its fields and methods.
+func TestPartsDoNotSeeTheirGroup(t *testing.T) {
+	allowed := []string{"*Group", "*Engine", "*world", "*groupStorage", "*snapshotTurns.next", "*node.target", ".NewGroup", ".mustBeStored"}
+	set, files := parse(t, "internal/replica/engine")
+	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
+	_, _ = (&types.Config{Error: func(error) {}}).Check("engine", set, files, info) // imported types do not matter here
+	checked := 0
+	for _, f := range files {
+		var receiver, name string
+		for n := range ast.Preorder(f) {
+			switch n := n.(type) {
+			case *ast.FuncDecl:
+				receiver, name = "", n.Name.Name
+				if n.Recv != nil {
+					receiver = types.ExprString(n.Recv.List[0].Type)
+				}
+			case *ast.SelectorExpr:
+				if of := info.TypeOf(n.X); of != nil && slices.Contains([]string{"engine.Group", "engine.world"}, strings.TrimPrefix(of.String(), "*")) {
+					assert.True(t, slices.Contains(allowed, receiver) || slices.Contains(allowed, receiver+"."+name), "%v uses a Group", set.Position(n.Pos()))
+					checked++
+				}
+			}
+		}
 	}
 	assert.Greater(t, checked, 100)
 }

@@ -27,6 +27,8 @@ type applying struct {
 	replayed replay
 }
 
+func (a *applying) busy() bool { return len(a.deferred) > 0 }
+
 // Handed returns the index of the last entry that was given to the state machine.
 func (g *Group) Handed() uint64 { return g.applying.index }
 
@@ -107,7 +109,7 @@ func (g *Group) commitDeferred() error {
 func (g *Group) commit(entries []*raftpb.Entry) error {
 	for len(entries) > 0 && g.err == nil {
 		if g.restores.needsAssembly(entries[0]) {
-			g.beginAssembly(entries[0])
+			g.restores.beginAssembly(&g.node, entries[0], g.retention.total)
 			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
 			break
 		}
@@ -140,7 +142,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	t := Task{Group: g, Entries: entries}
 	for i, e := range entries {
 		var c *Call
-		if g.restores.work != nil || wire.IsPiece(e) {
+		if g.restores.busy() || wire.IsPiece(e) {
 			c = g.followRestore(e, &t)
 		}
 		if e.Term > g.applying.term {
@@ -173,14 +175,14 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 	g.applying.index = entries[len(entries)-1].Index
 	g.health.Handed(g.applying.index, g.engine.now)
 	g.snapshots.failure.advanced()
-	g.noteReplay(entries)
+	g.applying.noteReplay(&g.node, entries)
 	g.belong(belonging.Applied{})
 	g.calls.retry()
 	g.calls.checkFence(g.applying.index)
 	if t.Restore != nil {
-		g.stateRestored(t.Restore.Index)
+		g.verifying.stateRestored(&g.node, t.Restore.Index, g.promote)
 	}
-	t.Digest = g.beginDigest(entries[len(entries)-1])
+	t.Digest = g.verifying.beginDigest(&g.node, entries[len(entries)-1], g.promote)
 	t.Save = g.saveSnapshot()
 	g.engine.out.Tasks = append(g.engine.out.Tasks, t)
 	g.freeBroken()
@@ -220,13 +222,13 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.applying.index, g.applying.term = info.Index, info.Term
 	g.health.Handed(info.Index, g.engine.now)
 	g.calls.replaced(info.Term)
-	g.dropRestore()
+	g.restores.drop(&g.node)
 	g.setMembers(info.Members)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true})
 	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Restore: info})
-	g.keepInstalled(info)
-	g.stateReceived(info.Index)
+	g.snapshots.keepInstalled(&g.node, info)
+	g.verifying.stateReceived(&g.node, info.Index, g.promote)
 }
 
 // askedFor handles a FrameAskApplied. The first index counts: a slow machine would never reach an index
@@ -255,9 +257,9 @@ type replay struct {
 // A restarted member logs its progress after every replayLogBytes applied bytes.
 const replayLogBytes = 256 << 20
 
-func (g *Group) noteReplay(entries []*raftpb.Entry) {
-	r := &g.applying.replayed
-	if g.applying.index >= r.last {
+func (a *applying) noteReplay(n *node, entries []*raftpb.Entry) {
+	r := &a.replayed
+	if a.index >= r.last {
 		return
 	}
 	for _, e := range entries {
@@ -265,6 +267,6 @@ func (g *Group) noteReplay(entries []*raftpb.Entry) {
 	}
 	if r.bytes >= replayLogBytes {
 		r.bytes = 0
-		g.logger.Info("applying the log", "done", g.applying.index, "of", r.last)
+		n.logger.Info("applying the log", "done", a.index, "of", r.last)
 	}
 }

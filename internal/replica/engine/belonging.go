@@ -51,7 +51,7 @@ func (g *Group) IsForeign(id uint64) bool { return g.belonging.IsForeign(id) }
 func (g *Group) isRemoved() bool { return g.belonging.Phase() == belonging.Leaving }
 
 // votes reports whether this member is a voter.
-func (g *Group) votes() bool { return slices.Contains(g.members.Conf.GetVoters(), g.engine.self) }
+func (n *node) votes() bool { return slices.Contains(n.members.Conf.GetVoters(), n.engine.self) }
 
 // tellAll passes an event to all groups.
 func (e *Engine) tellAll(event belonging.Event) {
@@ -135,7 +135,7 @@ func (g *Group) takePart(founders map[uint64]string) error {
 		return err
 	}
 	if hs != nil || founders[g.engine.self] == "" {
-		g.campaignIfFirst(g.members.Conf.GetVoters())
+		g.leader.campaignIfFirst(&g.node, g.members.Conf.GetVoters())
 		return nil
 	}
 	var peers []raft.Peer
@@ -144,7 +144,7 @@ func (g *Group) takePart(founders map[uint64]string) error {
 		details := belonging.ChangeDetails{Addresses: map[uint64]string{id: founders[id]}}
 		peers = append(peers, raft.Peer{ID: id, Context: details.Context()})
 	}
-	g.campaignIfFirst(ids)
+	g.leader.campaignIfFirst(&g.node, ids)
 	return g.rn.Bootstrap(peers)
 }
 
@@ -167,7 +167,8 @@ func (g *Group) logFor(a belonging.Log) {
 		if now < r.next || a.Reason != "" && a.Reason == r.reason && now < r.reasonAt+repeatTicks {
 			return
 		}
-		if r.next = now + logPauseTicks; a.Reason != "" {
+		r.next = now + logPauseTicks
+		if a.Reason != "" {
 			r.reason, r.reasonAt = a.Reason, now
 		}
 	}

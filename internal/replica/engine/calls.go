@@ -33,6 +33,8 @@ type calls struct {
 	order       *order // nil unless commands are ordered
 }
 
+func (q *calls) busy() bool { return len(q.waiting)+len(q.proposed) > 0 }
+
 // mostProposed limits the bytes of a member's proposals that are not committed yet. Further calls wait
 // here. Otherwise a burst would overflow the leader's queues, and refused commands would cross the
 // network again and again. A follower also slows down when it falls behind, because it learns of its
@@ -50,24 +52,25 @@ const (
 // also waits while mostUnsynced bytes are on their way to its disk, so that a write fits into a file of the log.
 const mostUnsynced = 3 << 20
 
-// propose proposes waiting calls, as far as the limits allow.
-func (g *Group) propose() {
-	e, q := g.engine, &g.calls
+// proposeWaiting proposes waiting calls, as far as the limits allow.
+func (q *calls) proposeWaiting(n *node, restoring bool, unsynced int) {
+	e := n.engine
 	e.proposed += q.bytes - q.counted
-	if q.counted = q.bytes; len(q.waiting) > 0 && !g.isRestoring() {
+	q.counted = q.bytes
+	if len(q.waiting) > 0 && !restoring {
 		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
-		if g.leader.isSelf {
-			left = min(left, mostInFlight-q.bytes, mostUnsynced-g.writes.unsynced)
+		if n.leader.isSelf {
+			left = min(left, mostInFlight-q.bytes, mostUnsynced-unsynced)
 		}
-		q.propose(g.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)))
+		q.propose(n.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)))
 		e.proposed, q.counted = e.proposed+q.bytes-q.counted, q.bytes
 	}
 }
 
 // endCalls fails all commands and changes.
-func (g *Group) endCalls(cause error) {
-	g.calls.end(cause)
-	g.engine.proposed, g.calls.counted = g.engine.proposed-g.calls.counted, 0
+func (q *calls) endCalls(n *node, cause error) {
+	q.end(cause)
+	n.engine.proposed, q.counted = n.engine.proposed-q.counted, 0
 }
 
 // fence detects proposals that were lost on their way to the leader. This member sends the leader a
@@ -231,7 +234,8 @@ func (q *calls) proposeAgain(end uint64, lost func(term uint64) bool) {
 	for i := uint64(0); i < uint64(len(q.proposed)) && q.first+i < end; i++ {
 		if c := q.proposed[i]; c != nil && lost(c.term) {
 			q.forget(int(i))
-			if q.noteGap(c); c.again() {
+			q.noteGap(c)
+			if c.again() {
 				q.putBack(c)
 			}
 		}
@@ -360,16 +364,17 @@ func (q *calls) refuseSome(why error, chosen func(*Call) bool) {
 	})
 }
 
-// askFence asks the leader for its last log index if a call has waited so long that its proposal
+// sendFence asks the leader for its last log index if a call has waited so long that its proposal
 // may be lost.
-func (g *Group) askFence() {
-	now := g.engine.now
-	c := g.calls.oldest()
-	if c == nil || now < c.at+ElectionTicks || g.leader.id == raft.None || g.leader.isSelf {
+func (q *calls) sendFence(n *node) {
+	now := n.engine.now
+	c := q.oldest()
+	if c == nil || now < c.at+ElectionTicks || n.leader.id == raft.None || n.leader.isSelf {
 		return
 	}
-	if term := g.rn.BasicStatus().Term; g.calls.askFence(term, now) {
-		g.sendNumbers(g.leader.id, wire.FrameFence, wire.Numbers{term, g.calls.fence.number})
+	term := n.rn.BasicStatus().Term
+	if asked := q.askFence(term, now); asked {
+		n.sendNumbers(n.leader.id, wire.FrameFence, wire.Numbers{term, q.fence.number})
 	}
 }
 
@@ -382,7 +387,8 @@ func (q *calls) releaseMemory() {
 
 // Proposal returns the tag with which a call was proposed, if it still waits for that proposal.
 func (g *Group) Proposal(c *Call) (t wire.Tag, waits bool) {
-	if t = wire.ReadTag(c.Data); c.change != nil {
+	t = wire.ReadTag(c.Data)
+	if c.change != nil {
 		t = wire.ReadTag(c.change.GetContext())
 	}
 	i := t.Seq - g.calls.first

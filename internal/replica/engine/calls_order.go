@@ -118,7 +118,8 @@ func (g *Group) forwardedInOrder(m *raftpb.Message) {
 		return
 	}
 	o, after := g.calls.ordered(), m.Index
-	if m.Index = 0; after != 0 && o.accepted[m.From] != after || g.rn.BasicStatus().RaftState != raft.StateLeader {
+	m.Index = 0
+	if after != 0 && o.accepted[m.From] != after || g.rn.BasicStatus().RaftState != raft.StateLeader {
 		g.refuseForwarded(m, tryAgain)
 		return
 	}

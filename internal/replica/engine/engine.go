@@ -55,7 +55,7 @@ type Engine struct {
 	// memberships lets groups with the same members share one copy of the list.
 	memberships memberships
 	batches     sync.Pool // written batches, whose memory later writes use again
-	// snapshots and stalledSnapshots are the results of Group.turns.
+	// snapshots and stalledSnapshots are the results of Engine.turns.
 	snapshots, stalledSnapshots snapshotTurns
 	proposed                    int    // the sum of calls.bytes over all groups
 	verifyTicks                 uint64 // Config.VerifyTicks
@@ -185,7 +185,8 @@ func (e *Engine) touch(g *Group) {
 // waited for that. It keeps the batch for reuse, unless the batch is large.
 func (e *Engine) written(b *Batch) {
 	for _, a := range b.acks {
-		if a.g.durable(a.mark, a.bytes, a.began); a.g.writes.waitsForDisk {
+		a.g.writes.durable(&a.g.node, a.mark, a.bytes, a.began)
+		if a.g.writes.waitsForDisk {
 			e.touch(a.g)
 		}
 	}
@@ -231,7 +232,8 @@ func (e *Engine) deliver(frames []wire.Frame) {
 			(*next).prefetchNode()
 		}
 		f := &frames[i]
-		if e.alive(f); f.Kind == wire.FrameExtent {
+		e.alive(f)
+		if f.Kind == wire.FrameExtent {
 			e.toldExtent(f)
 		} else if g != nil && f.Kind != wire.FrameAlive && f.Kind != wire.FrameMissing && e.losses.of(g) == nil {
 			g.received(f)

@@ -37,10 +37,11 @@ func (e *Engine) tellExtent() {
 // a copy that was started by mistake could make the real member look outdated.
 func (e *Engine) toldExtent(f *wire.Frame) {
 	there := e.remotes.dialed[f.From]
-	if e.extents.synced == nil || !f.Known || there == nil || there.Run != f.Remote.Run || f.Numbers[0] <= e.extents.heard[f.From] {
+	extent := f.Numbers.One()
+	if e.extents.synced == nil || !f.Known || there == nil || there.Run != f.Remote.Run || extent <= e.extents.heard[f.From] {
 		return
 	}
-	e.extents.heard[f.From] = f.Numbers[0]
+	e.extents.heard[f.From] = extent
 	e.out.Effects = append(e.out.Effects, Witnessed{Host: f.From, Extent: f.Extent()})
 }
 

@@ -19,29 +19,18 @@ const ElectionTicks = belonging.ElectionTicks
 
 // Group is this host's member of one Raft group. It has no goroutine of its own: the engine calls
 // its methods.
-//
-// Each part owns its fields. Any file may read them, but only files whose names begin with the name
-// of the part may change them.
 type Group struct {
-	id      uint64
-	engine  *Engine
-	logger  *slog.Logger
-	rn      *raft.RawNode
-	log     *raftlog.Group
-	runner  Runner
-	members *belonging.Membership
-	dirty   bool  // the group is in Engine.dirty
-	err     error // why the group has ended
+	node
+	runner Runner
+	dirty  bool  // the group is in Engine.dirty
+	err    error // why the group has ended
 
-	leader    leader          // who leads, and who should
 	heard     heard           // when the other members were last heard
 	rest      rest            // whether the group needs ticks
 	writes    writes          // what is on its way to the disk
 	spares    spares          // which followers may delay their syncs
-	notices   notices         // when followers learn of commits
 	calls     calls           // the commands and changes for which callers wait
 	reads     reads           // the reads for which callers wait
-	applying  applying        // what is on its way to the state machine
 	health    health.State    // which members work
 	belonging belonging.State // the cluster of this member, and whom it believes
 	snapshots snapshots       // the snapshot files, and their transfers
@@ -49,6 +38,20 @@ type Group struct {
 	restores  restores        // the backup that passes through the log
 	verifying verifying       // whether the states of the members are equal
 	counts    Counts
+}
+
+// node is what all parts of a group may use. They get other facts as arguments.
+type node struct {
+	id       uint64
+	group    *Group // only a handle, for tasks, effects and queues
+	engine   *Engine
+	logger   *slog.Logger
+	rn       *raft.RawNode
+	log      *raftlog.Group
+	members  *belonging.Membership
+	leader   leader   // who leads, and who should
+	applying applying // what is on its way to the state machine
+	notices  notices  // when followers learn of commits
 }
 
 // Runner performs the tasks of a group. The engine only keeps it for the host.
@@ -114,11 +117,11 @@ func (g *Group) begin(c *Call) {
 	case c.Kind == CallPiece:
 		g.addPiece(c)
 	case c.Kind == CallSnapshot:
-		g.addSnapshotCall(c)
+		g.snapshots.add(c, g.present().Index)
 	case c.Kind == CallVerify:
-		g.addVerify(c)
+		g.verifying.add(&g.node, c)
 	default:
-		prefetch.Object(g.log) // Group.save will need it
+		prefetch.Object(g.log) // writes.save will need it
 		g.calls.add(c)
 	}
 }
@@ -148,13 +151,15 @@ func (g *Group) process() error {
 			g.calls.refuseCommands(why)
 		}
 		if !g.belonging.IsHealing() {
-			g.propose()
+			g.calls.proposeWaiting(&g.node, g.restores.holdsProposals(&g.node), g.writes.unsynced)
 			g.reads.ask(g.rn)
 		}
-		g.askForRound()
+		g.verifying.askForRound(&g.node, g.restores.holdsProposals(&g.node))
 		g.borrowLimit()
-		if !g.rn.HasReady() && !g.campaignIfAlone() {
-			break
+		if !g.rn.HasReady() {
+			if campaigned := g.campaignIfAlone(); !campaigned {
+				break
+			}
 		}
 		rd, err := g.rn.Ready()
 		if err != nil {
@@ -163,7 +168,7 @@ func (g *Group) process() error {
 		if s := rd.SoftState; s != nil {
 			g.leadChanged(s)
 		}
-		mayOmit := g.notices.mayOmit(g.rn.BasicStatus().Commit)
+		mayOmit := g.notices.advance(g.rn.BasicStatus().Commit)
 		for _, m := range rd.Messages {
 			if mayOmit && g.onlyCommits(m) {
 				g.notices.omitted(g.engine.now)
@@ -173,7 +178,7 @@ func (g *Group) process() error {
 				return err
 			}
 		}
-		if err := g.save(&rd); err != nil {
+		if err := g.writes.save(&g.node, &rd, &g.spares, g.isWatched()); err != nil {
 			return err
 		}
 		if rd.Snapshot != nil {
@@ -190,10 +195,10 @@ func (g *Group) process() error {
 		}
 		g.reads.answer(rd.ReadStates)
 	}
-	g.finishReads()
-	g.endSyncDelay()
-	g.askFence()
-	g.askForNotice()
+	g.reads.finish(&g.node)
+	g.spares.endSyncDelay(&g.node, g.writes.writingMark != 0, g.isWatched())
+	g.calls.sendFence(&g.node)
+	g.notices.askForNotice(&g.node)
 	g.reportApplied()
 	g.saveWanted()
 	g.saveAsked()
@@ -225,7 +230,7 @@ func (g *Group) View() View {
 // entries the state machine has applied.
 func (g *Group) acknowledge() error {
 	g.skipTicks(g.engine.now)
-	if err := g.acknowledgeWrites(); err != nil {
+	if err := g.writes.acknowledge(&g.node); err != nil {
 		return err
 	}
 	return g.acknowledgeApplied()
@@ -249,7 +254,8 @@ func (g *Group) tick() {
 		g.engine.Remove(g, err)
 		return
 	}
-	if g.restIfIdle(); g.rest.resting {
+	g.restIfIdle()
+	if g.rest.resting {
 		return // send no heartbeat after the rest has begun: it would wake the other members
 	}
 	if g.engine.now == g.rest.wokeAt+1 {
@@ -259,19 +265,22 @@ func (g *Group) tick() {
 	g.rn.Tick()
 	g.calls.retry()
 	g.reads.retry()
-	g.watchSnapshots(periodic)
-	g.tickRestores()
-	g.tickVerifying(periodic)
+	g.snapshots.tick(&g.node, periodic)
+	if g.restores.busy() {
+		g.restores.tick(&g.node, g.anyFull())
+	}
+	g.verifying.tick(&g.node, periodic, g.promote)
 	if g.isRemoved() {
 		g.calls.refuse(ErrRemoved)
 		g.reads.end(ErrRemoved)
 	}
-	if g.belong(belonging.Ticked{}); g.err != nil {
+	g.belong(belonging.Ticked{})
+	if g.err != nil {
 		return
 	}
 	g.askCandidates()
 	g.tickLeader()
-	if periodic && g.retention.holds() && g.err == nil {
+	if periodic && g.retention.busy() && g.err == nil {
 		g.compact()
 	}
 }
@@ -293,9 +302,9 @@ func (g *Group) end(err error) {
 		g.engine.load.lead(false)
 	}
 	g.err = err
-	g.endSaving()
+	g.snapshots.endSaving(&g.node)
 	g.returnLimit()
-	g.endCalls(err)
+	g.calls.endCalls(&g.node, err)
 	g.reads.end(err)
 	g.restores.end(err)
 	g.verifying.answer(math.MaxUint64, err)

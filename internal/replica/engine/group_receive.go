@@ -25,7 +25,8 @@ func (g *Group) received(f *wire.Frame) {
 		g.toldReport(f)
 		return
 	case f.Kind == wire.FrameHealth:
-		g.health.Told(f.From, health.Report{About: f.Numbers[0], Signs: health.Signs(f.Numbers[1])}, g.leader.id, g.engine.now)
+		about, signs := f.Numbers.Two()
+		g.health.Told(f.From, health.Report{About: about, Signs: health.Signs(signs)}, g.leader.id, g.engine.now)
 		return
 	}
 	switch {
@@ -45,7 +46,6 @@ func (g *Group) received(f *wire.Frame) {
 
 // handle handles a frame that this member believes.
 func (g *Group) handle(f *wire.Frame) {
-	n := f.Numbers
 	switch f.Kind {
 	case wire.FrameMessage, wire.FrameSpare:
 		g.step(f)
@@ -54,45 +54,53 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FramePieces:
 		g.receivedPieces(f)
 	case wire.FrameRestoring:
-		g.keepHolding(n[0])
+		id := f.Numbers.One()
+		g.restores.keepHolding(&g.node, id)
 	case wire.FrameVerify:
-		g.mark(wire.MarkDigests)
+		g.verifying.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node))
 	case wire.FrameFence:
-		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == n[0] {
-			g.sendNumbers(f.From, wire.FrameFenced, wire.Numbers{n[0], n[1], s.LastIndex})
+		term, fence := f.Numbers.Two()
+		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == term {
+			g.sendNumbers(f.From, wire.FrameFenced, wire.Numbers{term, fence, s.LastIndex})
 		}
 	case wire.FrameFenced:
-		g.calls.fenced(n[0], n[1], n[2])
+		term, fence, last := f.Numbers.Three()
+		g.calls.fenced(term, fence, last)
 		g.calls.checkFence(g.applying.index)
-		g.pieceFenced(n[0], n[1], n[2])
-		if n[0] == g.rn.BasicStatus().Term {
-			g.health.LeaderReached(n[2], g.engine.now)
+		g.restores.pieceFenced(&g.node, term, fence, last)
+		if term == g.rn.BasicStatus().Term {
+			g.health.LeaderReached(last, g.engine.now)
 		}
 	case wire.FrameFetching:
 		g.snapshots.alive(f.From, g.engine.now)
 	case wire.FrameFetchFailed:
-		g.fetchFailed(f.From, n[0], n[1] != 0)
+		index, refused := f.Numbers.Two()
+		g.snapshots.fetchFailed(&g.node, f.From, index, refused != 0)
 	case wire.FrameDropped:
-		why := error(refusal(n[1]))
+		seq, reason := f.Numbers.Two()
+		why := error(refusal(reason))
 		if why == refusedFull {
 			why = g.fullDisks()
 		}
-		g.calls.dropped(n[0], why)
+		g.calls.dropped(seq, why)
 	case wire.FrameWake:
 		g.askedToWake(f)
 	case wire.FrameRest:
 		g.askedToRest(f)
 	case wire.FrameAskApplied:
-		g.applying.askedFor(n[0])
+		index := f.Numbers.One()
+		g.applying.askedFor(index)
 	case wire.FrameApplied:
-		g.vetAndPromote(f.From, n[1] != 0)
-		g.health.ToldApplied(f.From, n[0], g.engine.now)
+		index, wholeLog := f.Numbers.Two()
+		g.vetAndPromote(f.From, wholeLog != 0)
+		g.health.ToldApplied(f.From, index, g.engine.now)
 	case wire.FrameOrphaned:
-		g.toldOrphaned(f.From, n)
+		g.leader.toldOrphaned(&g.node, f.From, f.Numbers)
 	case wire.FrameStalled:
 		g.health.Told(f.From, health.Report{About: f.From, Signs: health.Stalled}, g.leader.id, g.engine.now)
 	case wire.FrameAwaits:
-		g.askedForNotice(f.From, n[0])
+		index := f.Numbers.One()
+		g.notices.askedForNotice(&g.node, f.From, index)
 	}
 }
 
@@ -105,10 +113,15 @@ func (g *Group) step(f *wire.Frame) {
 		return
 	case m.Type == raftpb.MsgPreVoteResp && !m.Reject && g.health.HoldsBack(g.leader.since, g.engine.now):
 		return
-	case m.Type == raftpb.MsgSnap && !g.haveSnapshot(f):
+	case m.Type == raftpb.MsgSnap && g.snapshots.lacksFile(&g.node, m):
+		if begun := g.snapshots.fetch(&g.node, f); begun {
+			g.health.FellBehind()
+		}
 		return
-	case m.Type == raftpb.MsgApp && !g.storable(m):
-		return
+	case m.Type == raftpb.MsgApp && g.engine.full != nil:
+		if spent := g.engine.spendAllowance(m); !spent {
+			return
+		}
 	case m.Type == raftpb.MsgProp:
 		g.forwarded(m)
 		return
@@ -116,12 +129,12 @@ func (g *Group) step(f *wire.Frame) {
 		return // m.From is the target
 	}
 	if len(m.Entries) > 0 {
-		prefetch.Object(g.log) // Group.save will need it
+		prefetch.Object(g.log) // writes.save will need it
 	}
 	if m.Type == raftpb.MsgApp && g.health.NeedsGoal() && m.Term >= g.rn.BasicStatus().Term {
 		g.health.LeaderReached(m.Commit, g.engine.now)
 	}
-	g.noteSpare(f)
+	g.spares.noteSpare(&g.node, f)
 	if err := g.rn.Step(m); err != nil {
 		g.logger.Debug("a message had no effect", "from", f.From, "type", m.Type, "err", err)
 	}
@@ -130,7 +143,7 @@ func (g *Group) step(f *wire.Frame) {
 // forwarded proposes entries that a follower has forwarded, and reports whether that has worked.
 func (g *Group) forwarded(m *raftpb.Message) bool {
 	err := g.judgeForwarded(m)
-	if err == nil && g.holdsForwarded() {
+	if err == nil && g.restores.holdsForwarded(&g.node) {
 		err = tryAgain
 	}
 	if err == nil {
@@ -145,10 +158,10 @@ func (g *Group) forwarded(m *raftpb.Message) bool {
 }
 
 // refuseForwarded sends the reason for a refusal to the member that has proposed the entries.
-func (g *Group) refuseForwarded(m *raftpb.Message, err error) {
+func (n *node) refuseForwarded(m *raftpb.Message, err error) {
 	for _, e := range m.Entries {
 		if t := wire.TagOf(e); t.Origin != raft.None {
-			g.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err))})
+			n.sendNumbers(t.Origin, wire.FrameDropped, wire.Numbers{t.Seq, uint64(refusalOf(err))})
 		}
 	}
 }

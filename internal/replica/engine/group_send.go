@@ -8,7 +8,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-func (g *Group) target() wire.Target { return wire.Target{Group: g.id, Cluster: g.belonging.Cluster()} }
+func (n *node) target() wire.Target {
+	return wire.Target{Group: n.id, Cluster: n.group.belonging.Cluster()}
+}
 
 func (g *Group) send(m *raftpb.Message) error {
 	if _, added := g.members.Candidates[m.To]; added && g.engine.dirOf(m.To) == "" {
@@ -29,28 +31,32 @@ func (g *Group) send(m *raftpb.Message) error {
 		}
 		return g.sendMessage(g.calls.kindOfProposal(m), m)
 	case raftpb.MsgReadIndexResp:
-		if err := g.tellReader(m); err != nil {
+		if m.Reject {
+			break
+		}
+		// The follower must know that the log is committed up to the read index.
+		if err := g.notices.makeUpNotice(&g.node, m.To, m.Index); err != nil {
 			return err
 		}
 	}
 	kind := wire.FrameMessage
-	if g.isSpare(m) {
+	if g.spares.isSpare(&g.node, m) {
 		kind = wire.FrameSpare
 	}
 	return g.sendMessage(kind, m)
 }
 
-func (g *Group) sendMessage(kind wire.Kind, m *raftpb.Message) error {
-	return g.encode(&g.engine.out.Frames, kind, m)
+func (n *node) sendMessage(kind wire.Kind, m *raftpb.Message) error {
+	return n.encode(&n.engine.out.Frames, kind, m)
 }
 
 // encode adds a message to the frames for its route.
-func (g *Group) encode(frames *framesByRoute, kind wire.Kind, m *raftpb.Message) error {
+func (n *node) encode(frames *framesByRoute, kind wire.Kind, m *raftpb.Message) error {
 	buf := frames.to(wire.Route{Host: m.To, Lane: wire.LaneOf(m)})
 	if len(*buf) > wire.MaxQueued {
 		return nil // too many frames wait already: peer.send will drop some, and report the loss
 	}
-	b, err := wire.AppendMessage(*buf, g.target(), kind, m)
+	b, err := wire.AppendMessage(*buf, n.target(), kind, m)
 	if err != nil {
 		return fmt.Errorf("replica: encoding %v: %w", m.Type, err)
 	}
@@ -61,18 +67,18 @@ func (g *Group) encode(frames *framesByRoute, kind wire.Kind, m *raftpb.Message)
 // smallPacket is a size that passes every link.
 const smallPacket = 1100
 
-func (g *Group) sendData(to uint64, kind wire.Kind, data []byte) {
+func (n *node) sendData(to uint64, kind wire.Kind, data []byte) {
 	route := wire.Route{Host: to}
 	if kind == wire.FrameStatus && len(data) > smallPacket {
 		route.Lane = wire.LaneBulk // on a link that drops large packets, it would stop the heartbeats
 	}
-	buf := g.engine.out.Frames.to(route)
-	*buf = wire.AppendData(*buf, g.target(), kind, data)
+	buf := n.engine.out.Frames.to(route)
+	*buf = wire.AppendData(*buf, n.target(), kind, data)
 }
 
-func (g *Group) sendNumbers(to uint64, kind wire.Kind, n wire.Numbers) {
-	buf := g.engine.out.Frames.to(routeOf(to, kind))
-	*buf = wire.AppendNumbers(*buf, g.target(), kind, n)
+func (n *node) sendNumbers(to uint64, kind wire.Kind, numbers wire.Numbers) {
+	buf := n.engine.out.Frames.to(routeOf(to, kind))
+	*buf = wire.AppendNumbers(*buf, n.target(), kind, numbers)
 }
 
 // routeOf returns the route of a frame that holds no Raft message.

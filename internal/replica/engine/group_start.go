@@ -49,11 +49,10 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	if n := len(cfg.Snapshots); n > 0 {
 		from = cfg.Snapshots[n-1]
 	}
-	g := new(Group)
+	g, start := new(Group), applying{index: from.Index, term: from.Term, replayed: replay{last: last}}
 	*g = Group{
-		id: cfg.ID, logger: cfg.Logger, log: cfg.Log, runner: cfg.Runner, members: from.Members,
+		node: node{id: cfg.ID, group: g, logger: cfg.Logger, log: cfg.Log, members: from.Members, applying: start}, runner: cfg.Runner,
 		calls:     calls{self: cfg.Self, judge: g.judge, first: wire.FirstSeq(cfg.Random.Uint64()), fence: fence{number: cfg.Random.Uint64()}},
-		applying:  applying{index: from.Index, term: from.Term, replayed: replay{last: last}},
 		snapshots: snapshots{kept: cfg.Snapshots, interval: cfg.Interval, persistent: cfg.Persistent, stateAt: cfg.StateAt},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
 		verifying: verifying{digester: cfg.Digester},

@@ -199,7 +199,7 @@ func (g *Group) Summary() Summary {
 	s := Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.Cluster(), Leads: g.leader.isSelf,
 		Resting: g.rest.resting, Split: g.belonging.Split() != "", Counts: g.counts,
-		Diverged: g.hasMark(comparison.Diverged), Differs: g.hasMark(comparison.Differs),
+		Diverged: g.verifying.hasMark(&g.node, comparison.Diverged), Differs: g.verifying.hasMark(&g.node, comparison.Differs),
 	}
 	if g.engine == nil || g.err != nil { // Engine.Admit may not have been called yet
 		return s
@@ -249,7 +249,7 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	}
 	var reasons []string
 	if w := g.verifying.work; kind == CallVerify && w != nil && w.Busy() {
-		reasons = append(reasons, w.Explain(g.comparisonView()))
+		reasons = append(reasons, w.Explain(g.verifying.view(&g.node)))
 	}
 	since := func(at uint64) time.Duration { return time.Duration(g.engine.now-at) * tick }
 	if g.leader.id == raft.None {
@@ -277,7 +277,7 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	if g.belonging.IsHealing() {
 		reasons = append(reasons, "this new member answers when it has caught up and has its place")
 	}
-	if why := g.explainRestore(); why != "" {
+	if why := g.restores.explain(); why != "" {
 		reasons = append(reasons, why)
 	}
 	if why := g.explainStall(tick, activity); why != "" {

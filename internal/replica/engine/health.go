@@ -92,7 +92,7 @@ func (g *Group) observe() {
 		g.logFor(belonging.Log{Level: slog.LevelWarn, Text: "a member only half works", Args: []any{"id", r.About, "cause", cause, "remedy", remedy}, Rare: e.many})
 	}
 	if g.health.MachineLags(e.now) {
-		g.yieldTurn()
+		g.snapshots.yieldTurn(&g.node)
 	}
 	switch {
 	case a.StepDown:

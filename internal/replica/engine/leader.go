@@ -18,6 +18,8 @@ type leader struct {
 	succession *succession // nil unless a leader seems to be gone
 }
 
+func (l *leader) busy() bool { return l.campaignAt != 0 }
+
 // expect is called when this member begins to take part. The time without a leader counts from now.
 func (l *leader) expect(now uint64) { l.since = now }
 
@@ -47,7 +49,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 			g.leader.campaignAt, g.leader.succession = 0, nil
 		}
 		g.viewChanged()
-		g.repeatReports()
+		g.verifying.repeatReports(&g.node, g.promote)
 	}
 }
 
@@ -62,9 +64,9 @@ func (g *Group) tickLeader() {
 // campaignIfFirst makes this member campaign soon if it is the first choice among the voters. The
 // group then need not wait for an election timeout. The choice depends on the group's number. So all
 // members of a group choose the same voter, and the leaders of many groups spread over the hosts.
-func (g *Group) campaignIfFirst(voters []uint64) {
-	if len(voters) > 0 && voters[g.id%uint64(len(voters))] == g.engine.self {
-		g.leader.campaignAt = g.engine.now + successionTicks
+func (l *leader) campaignIfFirst(n *node, voters []uint64) {
+	if len(voters) > 0 && voters[n.id%uint64(len(voters))] == n.engine.self {
+		l.campaignAt = n.engine.now + successionTicks
 	}
 }
 

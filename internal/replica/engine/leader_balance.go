@@ -38,7 +38,7 @@ func (e *Engine) handOver(to *neighbour, most uint64) (handed uint64) {
 			break
 		}
 		// The next leader would lack the log that is held.
-		free := g.leader.isSelf && !g.retention.holds() && !g.isRestoring() && g.rn.BasicStatus().LeadTransferee == raft.None
+		free := g.leader.isSelf && !g.retention.busy() && !g.restores.holdsProposals(&g.node) && g.rn.BasicStatus().LeadTransferee == raft.None
 		if free && g.members.IsVoter(to.id) && g.health.Choose(g.facts(), health.Wish{Relief: to.id}) == to.id {
 			g.transfer(to.id)
 			to.Load.Leads++ // an estimate, until the neighbour reports its load again

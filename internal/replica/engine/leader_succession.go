@@ -38,7 +38,7 @@ func (e *Engine) succeedGone() {
 		for _, g := range e.order {
 			if s := g.rn.BasicStatus(); s.Lead == host && g.belonging.TakesPart() {
 				g.loseLeader(host)
-				g.reportOrphaned(host)
+				g.leader.reportOrphaned(&g.node, host)
 			}
 		}
 	}
@@ -50,58 +50,60 @@ func (g *Group) loseLeader(host uint64) {
 	g.wake()
 	_ = g.rn.ForgetLeader() // ignore an error here: Group.settle gets it, too, and ends the group
 	g.engine.touch(g)
-	g.campaignIfFirst(g.heirsOf(host))
+	g.leader.campaignIfFirst(&g.node, g.heirsOf(host))
 }
 
 // heirsOf returns the voters other than the leader that are not known to be down.
-func (g *Group) heirsOf(leader uint64) []uint64 {
-	return slices.DeleteFunc(slices.Clone(g.members.Conf.GetVoters()), func(id uint64) bool {
-		n := g.engine.neighbour[id]
-		return id == leader || n != nil && (n.Silent() || n.cutOff)
+func (n *node) heirsOf(leader uint64) []uint64 {
+	return slices.DeleteFunc(slices.Clone(n.members.Conf.GetVoters()), func(id uint64) bool {
+		host := n.engine.neighbour[id]
+		return id == leader || host != nil && (host.Silent() || host.cutOff)
 	})
 }
 
-func (g *Group) reportOrphaned(leader uint64) {
-	s := g.rn.BasicStatus()
-	lastTerm, err := g.rn.Term(s.LastIndex)
-	if err != nil || !g.votes() {
+func (l *leader) reportOrphaned(n *node, leader uint64) {
+	s := n.rn.BasicStatus()
+	lastTerm, err := n.rn.Term(s.LastIndex)
+	if err != nil || !n.votes() {
 		return
 	}
 	report := wire.Numbers{s.Term, lastTerm, s.LastIndex}
-	for _, id := range g.members.Conf.GetVoters() {
-		if id != g.engine.self && id != leader {
-			g.sendNumbers(id, wire.FrameOrphaned, report)
+	for _, id := range n.members.Conf.GetVoters() {
+		if id != n.engine.self && id != leader {
+			n.sendNumbers(id, wire.FrameOrphaned, report)
 		}
 	}
-	g.successionIn(s.Term).gone = leader
-	g.toldOrphaned(g.engine.self, report)
+	l.joinSuccession(s.Term).gone = leader
+	l.toldOrphaned(n, n.engine.self, report)
 }
 
-func (g *Group) successionIn(term uint64) *succession {
-	if s := g.leader.succession; s == nil || s.term != term {
-		g.leader.succession = &succession{term: term, reports: map[uint64]logEnd{}}
+func (l *leader) joinSuccession(term uint64) *succession {
+	if s := l.succession; s == nil || s.term != term {
+		l.succession = &succession{term: term, reports: map[uint64]logEnd{}}
 	}
-	return g.leader.succession
+	return l.succession
 }
 
 // toldOrphaned handles a FrameOrphaned.
-func (g *Group) toldOrphaned(from uint64, n wire.Numbers) {
-	now := g.rn.BasicStatus()
-	if n[0] != now.Term {
+func (l *leader) toldOrphaned(n *node, from uint64, report wire.Numbers) {
+	term, lastTerm, last := report.Three()
+	now := n.rn.BasicStatus()
+	if term != now.Term {
 		return
 	}
-	s := g.successionIn(now.Term)
-	maps.DeleteFunc(s.reports, func(_ uint64, r logEnd) bool { return g.engine.now > r.at+reportTicks })
-	s.reports[from] = logEnd{term: n[1], index: n[2], at: g.engine.now}
-	heirs := g.heirsOf(s.gone)
+	s := l.joinSuccession(now.Term)
+	maps.DeleteFunc(s.reports, func(_ uint64, r logEnd) bool { return n.engine.now > r.at+reportTicks })
+	s.reports[from] = logEnd{term: lastTerm, index: last, at: n.engine.now}
+	heirs := n.heirsOf(s.gone)
 	if s.gone == raft.None || now.Lead != raft.None || len(heirs) == 0 || slices.ContainsFunc(heirs, func(id uint64) bool { return s.reports[id] == logEnd{} }) {
 		return
 	}
-	first := int(g.id % uint64(len(heirs))) // of equal logs, the choice of campaignIfFirst wins
+	first := int(n.id % uint64(len(heirs))) // of equal logs, the choice of campaignIfFirst wins
 	best := slices.MaxFunc(slices.Concat(heirs[first:], heirs[:first]), func(a, b uint64) int {
 		return cmp.Or(cmp.Compare(s.reports[a].term, s.reports[b].term), cmp.Compare(s.reports[a].index, s.reports[b].index))
 	})
-	if g.leader.campaignAt = 0; best == g.engine.self {
-		_ = g.rn.Campaign() // after a refusal, the election timeout applies
+	l.campaignAt = 0
+	if best == n.engine.self {
+		_ = n.rn.Campaign() // after a refusal, the election timeout applies
 	}
 }

@@ -68,7 +68,7 @@ func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
 
 func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
 	e := testEngine()
-	g := &Group{engine: e, members: &belonging.Membership{Addresses: map[uint64]string{1: "a:1", 2: "a:2"}}}
+	g := &Group{node: node{engine: e, members: &belonging.Membership{Addresses: map[uint64]string{1: "a:1", 2: "a:2"}}}}
 	e.groups[7], e.order = g, []*Group{g}
 	alive := func(needed uint64) {
 		for range ReleaseTicks {
@@ -92,7 +92,7 @@ func TestHostForgetsHostsWithoutCommonGroups(t *testing.T) {
 // sends no messages. For this purpose, each sign of life says whether its sender's disk is full.
 func TestDiskFullOnOtherHosts(t *testing.T) {
 	e := testEngine()
-	g := &Group{rn: newEngineMember(t).g.rn, engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}
+	g := &Group{node: node{rn: newEngineMember(t).g.rn, engine: e, members: &belonging.Membership{Conf: &raftpb.ConfState{Voters: []uint64{1, 2, 3}}}}}
 	alive := func(host, flags uint64) {
 		e.Step(&Input{Frames: []wire.Frame{known(wire.Frame{From: host, Kind: wire.FrameAlive, Numbers: wire.Numbers{0, 0, flags}}, 0)}})
 	}

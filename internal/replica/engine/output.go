@@ -26,7 +26,8 @@ type Output struct {
 }
 
 func (o *Output) reset() {
-	if o.Frames.reset(); o.Frugal {
+	o.Frames.reset()
+	if o.Frugal {
 		o.Frames.releaseMemory()
 	}
 	o.Frugal = false

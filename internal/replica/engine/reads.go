@@ -14,6 +14,8 @@ type reads struct {
 	due   []readRound // answered rounds that wait for the state machine to reach their index
 }
 
+func (r *reads) busy() bool { return len(r.waiting) > 0 || r.pending() }
+
 // readRound is one ReadIndex request, and the reads that share it.
 type readRound struct {
 	// id identifies the request, and index is the leader's answer.
@@ -107,12 +109,12 @@ func (r *reads) end(cause error) {
 	*r = reads{}
 }
 
-// finishReads lets reads run if the state machine was given all entries that they need.
-func (g *Group) finishReads() {
-	if len(g.reads.due) == 0 {
+// finish lets reads run if the state machine was given all entries that they need.
+func (r *reads) finish(n *node) {
+	if len(r.due) == 0 {
 		return
 	}
-	if calls := g.reads.ready(g.applying.index); len(calls) > 0 {
-		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Reads: calls})
+	if calls := r.ready(n.applying.index); len(calls) > 0 {
+		n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Reads: calls})
 	}
 }

@@ -80,7 +80,7 @@ func (g *Group) restIfIdle() {
 		case p.ID == e.self || p.Match == last && g.seemsAlive(p, last) && !g.members.Voteless[p.ID]:
 		case g.isAbsent(p.ID):
 			absent.Add(p.ID)
-		case !e.watch(p.ID).Silent() || g.members.Voteless[p.ID]:
+		case !e.hostOf(p.ID).Silent() || g.members.Voteless[p.ID]:
 			complete = false
 		}
 	})
@@ -131,10 +131,8 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.waitsForDisk && !g.belonging.Busy() && g.leader.campaignAt == 0 && !g.retention.holds() && !g.health.Busy(g.engine.now) &&
-		g.restores.work == nil && !g.verifying.busy() &&
-		len(g.calls.waiting)+len(g.calls.proposed)+len(g.reads.waiting)+len(g.reads.asked)+len(g.reads.due)+len(g.applying.deferred) == 0 &&
-		g.snapshots.fetching == nil && g.snapshots.asked == nil && len(g.snapshots.sending) == 0
+	return !g.writes.busy() && !g.belonging.Busy() && !g.leader.busy() && !g.retention.busy() && !g.health.Busy(g.engine.now) &&
+		!g.restores.busy() && !g.verifying.busy() && !g.calls.busy() && !g.reads.busy() && !g.applying.busy() && !g.snapshots.busy()
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.
@@ -154,7 +152,7 @@ func (g *Group) askedToRest(f *wire.Frame) {
 // prove that it is alive. If it says that it has ended, it no longer counts as heard.
 func (g *Group) askedToWake(f *wire.Frame) {
 	g.rest.oldAcksUpTo = g.rn.BasicStatus().LastIndex
-	if f.Numbers[0] != 0 {
+	if ended := f.Numbers.One(); ended != 0 {
 		g.heard.forget(f.From)
 	}
 }

@@ -49,7 +49,8 @@ func (g *Group) pauseTicks() {
 		return
 	}
 	due := &g.engine.awake[g.rest.awakeIndex].due
-	if *due = g.writes.wroteAt + restAfter; g.leader.id == raft.None {
+	*due = g.writes.wroteAt + restAfter
+	if g.leader.id == raft.None {
 		*due = 0
 	}
 	if g.waitsForNothing() && g.writes.writingFor(g.engine.now) < waitPauseTicks && (!g.leader.isSelf || g.allHaveLog()) {
@@ -69,7 +70,7 @@ func (g *Group) allHaveLog() bool {
 	all := s.Commit == s.LastIndex
 	if all {
 		g.rn.WithProgress(func(p raft.PeerStatus) {
-			all = all && (p.ID == g.engine.self || p.Match == s.LastIndex || g.engine.watch(p.ID).Silent())
+			all = all && (p.ID == g.engine.self || p.Match == s.LastIndex || g.engine.hostOf(p.ID).Silent())
 		})
 	}
 	return all

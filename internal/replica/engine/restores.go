@@ -20,6 +20,8 @@ type restores struct {
 	work *restoreWork // nil for most groups
 }
 
+func (r *restores) busy() bool { return r.work != nil }
+
 type restoreWork struct {
 	sender    restore.Sender[*Call]
 	hold      restore.Hold
@@ -61,11 +63,11 @@ func (w *restoreWork) busy(v restore.View) bool {
 	return w.sender.Busy() || w.hold.Busy(v) || w.assembler.Busy()
 }
 
-func (g *Group) restoreView() restore.View {
-	s := g.rn.BasicStatus()
+func (n *node) restoreView() restore.View {
+	s := n.rn.BasicStatus()
 	return restore.View{
-		Now: g.engine.now, Term: s.Term, Leader: s.Lead, Leads: s.RaftState == raft.StateLeader,
-		Last: s.LastIndex, Commit: s.Commit, Handed: g.applying.index,
+		Now: n.engine.now, Term: s.Term, Leader: s.Lead, Leads: s.RaftState == raft.StateLeader,
+		Last: s.LastIndex, Commit: s.Commit, Handed: n.applying.index,
 	}
 }
 
@@ -75,24 +77,24 @@ func (r *restores) needsAssembly(e *raftpb.Entry) bool {
 }
 
 // beginAssembly is called with the last piece of a restore.
-func (g *Group) beginAssembly(e *raftpb.Entry) {
-	g.logger.Info("restoring a backup", "index", e.Index, "bytes", g.restores.work.assembler.Bytes())
-	g.assemble(&SnapshotInfo{Index: e.Index, Term: e.Term, Members: g.members, at: g.retention.total + int64(len(e.Data))})
+func (r *restores) beginAssembly(n *node, e *raftpb.Entry, logSize int64) {
+	n.logger.Info("restoring a backup", "index", e.Index, "bytes", r.work.assembler.Bytes())
+	r.assemble(n, &SnapshotInfo{Index: e.Index, Term: e.Term, Members: n.members, at: logSize + int64(len(e.Data))})
 }
 
-func (g *Group) assemble(file *SnapshotInfo) {
-	a := &g.restores.work.assembler
+func (r *restores) assemble(n *node, file *SnapshotInfo) {
+	a := &r.work.assembler
 	a.Write(file)
-	g.adjustReserve()
-	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Assemble: &Assembly{Log: g.log, First: a.Before().Index + 1, Info: file}})
+	r.adjustReserve(n)
+	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Assemble: &Assembly{Log: n.log, First: a.Before().Index + 1, Info: file}})
 }
 
 // adjustReserve lets the host reserve the room that the assembler wants.
-func (g *Group) adjustReserve() {
-	w := g.restores.work
+func (r *restores) adjustReserve(n *node) {
+	w := r.work
 	if wanted := w.assembler.Reserve(); w.reserved != wanted {
 		w.reserved = wanted
-		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Reserve: &wanted})
+		n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Reserve: &wanted})
 	}
 }
 
@@ -127,7 +129,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		w.endPieces(w.assembler.ID(), func(wire.Piece) error { return NoEffect(why) })
 		w.assembler.End()
 		w.broken = true
-		g.adjustReserve()
+		g.restores.adjustReserve(&g.node)
 	}
 	if !wire.IsPiece(e) {
 		return nil
@@ -141,7 +143,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 	if p.Number == 0 {
 		g.compact() // see Group.isShortOfRoom
 	}
-	g.adjustReserve()
+	g.restores.adjustReserve(&g.node)
 	if p.Last {
 		t.Restore = w.assembler.File()
 		w.assembler.End()
@@ -170,12 +172,12 @@ func (g *Group) freeBroken() {
 	}
 }
 
-// dropRestore is called when a received snapshot replaces the state. It may include the running restore.
-func (g *Group) dropRestore() {
-	if !g.restores.running() {
+// drop is called when a received snapshot replaces the state. It may include the running restore.
+func (r *restores) drop(n *node) {
+	if !r.running() {
 		return
 	}
-	w := g.restores.work
+	w := r.work
 	w.endPieces(w.assembler.ID(), func(p wire.Piece) error {
 		if p.Last {
 			return UnknownOutcome(errSnapshot)
@@ -183,31 +185,28 @@ func (g *Group) dropRestore() {
 		return NoEffect(ErrInterrupted)
 	})
 	w.assembler.End()
-	g.adjustReserve()
+	r.adjustReserve(n)
 }
 
-// tickRestores does what is due, and frees the machines when none is busy.
-func (g *Group) tickRestores() {
-	w := g.restores.work
-	if w == nil {
-		return
+// tick does what is due, and frees the machines when none is busy.
+func (r *restores) tick(n *node, anyFull bool) {
+	w := r.work
+	if n.engine.now >= w.assembler.Due() {
+		r.assemble(n, w.assembler.File())
 	}
-	if g.engine.now >= w.assembler.Due() {
-		g.assemble(w.assembler.File())
-	}
-	g.tickSender()
-	g.tickHold()
-	if !w.busy(g.restoreView()) {
-		g.restores.work = nil
+	r.tickSender(n, anyFull)
+	r.tickHold(n, anyFull)
+	if !w.busy(n.restoreView()) {
+		r.work = nil
 	}
 }
 
-// explainRestore says why commands wait, if a restore is the reason.
-func (g *Group) explainRestore() string {
-	if !g.restores.running() {
+// explain says why commands wait, if a restore is the reason.
+func (r *restores) explain() string {
+	if !r.running() {
 		return ""
 	}
-	a := &g.restores.work.assembler
+	a := &r.work.assembler
 	if a.Due() != restore.Never {
 		return fmt.Sprintf("this member cannot store a restored state of %d bytes: its log names the cause", a.Bytes())
 	}

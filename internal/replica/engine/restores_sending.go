@@ -37,25 +37,25 @@ func (g *Group) addPiece(c *Call) {
 		c.Finish(ErrAbandoned)
 	default:
 		w.sender.Add(c, p, g.restoreView())
-		g.stepSender()
+		g.restores.stepSender(&g.node, g.anyFull())
 	}
 }
 
 // CancelRestore lets commands go on at once, after a caller has given up a restore.
 func (e *Engine) CancelRestore(g *Group, id uint64) {
 	if g.err == nil && g.belonging.TakesPart() {
-		g.sendPiece(wire.Piece{ID: id, Number: wire.CancelPiece}.Encode())
+		g.restores.sendPiece(&g.node, wire.Piece{ID: id, Number: wire.CancelPiece}.Encode(), g.anyFull())
 		e.touch(g)
 	}
 }
 
-func (g *Group) sendPiece(data []byte) {
-	self, lead := g.engine.self, g.rn.BasicStatus().Lead
+func (r *restores) sendPiece(n *node, data []byte, anyFull bool) {
+	self, lead := n.engine.self, n.rn.BasicStatus().Lead
 	if lead == self {
-		g.appendPiece(self, data)
+		r.appendPiece(n, self, data, anyFull)
 	} else if lead != raft.None {
 		m := &raftpb.Message{Type: raftpb.MsgProp, From: self, To: lead, Entries: []*raftpb.Entry{{Data: data}}}
-		_ = g.sendMessage(wire.FramePieces, m) // like a lost frame
+		_ = n.sendMessage(wire.FramePieces, m) // like a lost frame
 	}
 }
 
@@ -84,75 +84,75 @@ func (r *restores) end(cause error) {
 	}
 }
 
-func (g *Group) tickSender() {
-	for _, c := range g.restores.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
+func (r *restores) tickSender(n *node, anyFull bool) {
+	for _, c := range r.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
 		c.Finish(ErrAbandoned)
 	}
-	g.stepSender()
+	r.stepSender(n, anyFull)
 }
 
 // stepSender does what the sender has to do now.
-func (g *Group) stepSender() {
-	s, v := &g.restores.work.sender, g.restoreView()
+func (r *restores) stepSender(n *node, anyFull bool) {
+	s, v := &r.work.sender, n.restoreView()
 	if v.Now < s.Due(v) {
 		return
 	}
 	for _, a := range s.Step(v) {
 		switch a.Kind {
 		case restore.Send:
-			g.sendPiece(a.Call.Data)
+			r.sendPiece(n, a.Call.Data, anyFull)
 		case restore.Ask:
-			g.askAfterPiece(a.Fence, v)
+			r.askAfterPiece(n, a.Fence, v)
 		case restore.KeepAlive:
-			g.keepAlive(a.ID, v)
+			r.keepAlive(n, a.ID, v)
 		case restore.GiveUp:
 			a.Call.Finish(NoEffect(ErrInterrupted))
 		}
 	}
 }
 
-func (g *Group) askAfterPiece(fence uint64, v restore.View) {
+func (r *restores) askAfterPiece(n *node, fence uint64, v restore.View) {
 	if v.Leads {
-		g.pieceFenced(v.Term, fence, v.Last)
+		r.pieceFenced(n, v.Term, fence, v.Last)
 	} else {
-		g.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, fence})
+		n.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, fence})
 	}
 }
 
 // pieceFenced handles a FrameFenced.
-func (g *Group) pieceFenced(term, fence, last uint64) {
-	if w := g.restores.work; w != nil {
-		w.sender.Fenced(term, fence, last, g.restoreView())
+func (r *restores) pieceFenced(n *node, term, fence, last uint64) {
+	if w := r.work; w != nil {
+		w.sender.Fenced(term, fence, last, n.restoreView())
 	}
 }
 
-func (g *Group) keepAlive(id uint64, v restore.View) {
+func (r *restores) keepAlive(n *node, id uint64, v restore.View) {
 	if v.Leads {
-		g.keepHolding(id)
+		r.keepHolding(n, id)
 	} else {
-		g.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{id})
+		n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{id})
 	}
 }
 
 // keepHolding handles a FrameRestoring.
-func (g *Group) keepHolding(id uint64) {
-	if w := g.restores.work; w != nil {
-		w.hold.Heard(id, g.engine.now)
+func (r *restores) keepHolding(n *node, id uint64) {
+	if w := r.work; w != nil {
+		w.hold.Heard(id, n.engine.now)
 	}
 }
 
 // holdsForwarded reports whether this leader must refuse the proposals of other members. They are never bound to its
 // leadership, so they need not wait for its machine.
-func (g *Group) holdsForwarded() bool {
-	w := g.restores.work
-	return w != nil && w.hold.Open(g.restoreView())
+func (r *restores) holdsForwarded(n *node) bool {
+	w := r.work
+	return w != nil && w.hold.Open(n.restoreView())
 }
 
-// isRestoring reports whether this member must propose nothing, because of a restore. That begins with its own
+// holdsProposals reports whether this member must propose nothing, because of a restore. That begins with its own
 // first piece: the leader would refuse later commands, but the next piece would wait behind them on the link.
-func (g *Group) isRestoring() bool {
-	w := g.restores.work
-	return w != nil && w.busy(g.restoreView())
+func (r *restores) holdsProposals(n *node) bool {
+	w := r.work
+	return w != nil && w.busy(n.restoreView())
 }
 
 // receivedPieces handles a FramePieces.
@@ -161,49 +161,49 @@ func (g *Group) receivedPieces(f *wire.Frame) {
 	if m := f.Message; m.Type != raftpb.MsgProp {
 		g.step(f)
 	} else if len(m.Entries) == 1 && wire.IsPiece(m.Entries[0]) && !spent {
-		g.appendPiece(f.From, m.Entries[0].Data)
+		g.restores.appendPiece(&g.node, f.From, m.Entries[0].Data, g.anyFull())
 	}
 }
 
 // appendPiece appends a piece if this member leads, and expects that piece.
-func (g *Group) appendPiece(origin uint64, data []byte) {
-	g.restores.begin()
-	h, p, v := &g.restores.work.hold, wire.ReadPiece(data), g.restoreView()
+func (r *restores) appendPiece(n *node, origin uint64, data []byte, anyFull bool) {
+	r.begin()
+	h, p, v := &r.work.hold, wire.ReadPiece(data), n.restoreView()
 	if p.Number != wire.CancelPiece {
 		h.Heard(p.ID, v.Now)
 	}
-	if !h.Expects(p, v) || p.Number != wire.CancelPiece && g.anyFull() {
+	if !h.Expects(p, v) || p.Number != wire.CancelPiece && anyFull {
 		return
 	}
-	if err := g.rn.ProposeIn(v.Term, data); err != nil {
+	if err := n.rn.ProposeIn(v.Term, data); err != nil {
 		return // like a lost frame
 	}
 	h.Appended(p, origin, v)
-	g.notices.noteUrgent(v.Last + 1)
+	n.notices.noteUrgent(v.Last + 1)
 }
 
 // tickHold cancels a restore that cannot go on.
-func (g *Group) tickHold() {
-	h, v := &g.restores.work.hold, g.restoreView()
+func (r *restores) tickHold(n *node, anyFull bool) {
+	h, v := &r.work.hold, n.restoreView()
 	h.Tick(v)
-	if v.Now >= h.Due(v) || h.Open(v) && g.anyFull() {
-		g.logger.Warn("cancelling a restore, because its member sends no more, or a disk is full", "id", h.Origin())
-		g.appendPiece(g.engine.self, h.Cancellation().Encode())
+	if v.Now >= h.Due(v) || h.Open(v) && anyFull {
+		n.logger.Warn("cancelling a restore, because its member sends no more, or a disk is full", "id", h.Origin())
+		r.appendPiece(n, n.engine.self, h.Cancellation().Encode(), anyFull)
 	}
 }
 
 // probes reports whether this leader searches for the end of a follower's log.
-func (g *Group) probes(id uint64) (probing bool) {
-	g.rn.WithProgress(func(p raft.PeerStatus) { probing = probing || p.ID == id && p.State == progress.Probe })
+func (n *node) probes(id uint64) (probing bool) {
+	n.rn.WithProgress(func(p raft.PeerStatus) { probing = probing || p.ID == id && p.State == progress.Probe })
 	return probing
 }
 
 // sendPieces sends an append that holds pieces. A probe goes without them: it is repeated at each heartbeat until it
 // is answered, and the copies would pile up on a slow link.
-func (g *Group) sendPieces(m *raftpb.Message) error {
-	g.engine.out.Frugal = true
-	if g.probes(m.To) {
+func (n *node) sendPieces(m *raftpb.Message) error {
+	n.engine.out.Frugal = true
+	if n.probes(m.To) {
 		m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit, Epoch: m.Epoch}
 	}
-	return g.sendMessage(wire.FramePieces, m)
+	return n.sendMessage(wire.FramePieces, m)
 }

@@ -20,7 +20,7 @@ func TestSnapshotEndsTheCallsOfARestore(t *testing.T) {
 		g := &Group{restores: restores{work: &restoreWork{}}}
 		g.restores.work.assembler.Add(wire.Piece{ID: 7}, SnapshotInfo{})
 		g.restores.work.sender.Add(c, p, restore.View{})
-		g.dropRestore()
+		g.restores.drop(&g.node)
 		assert.ErrorIs(t, c.Err, want)
 		assert.Equal(t, !last, errors.Is(c.Err, ErrInterrupted), "only then may Restore begin again")
 		assert.False(t, g.restores.running())

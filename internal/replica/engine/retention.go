@@ -11,7 +11,7 @@ import (
 //   - Each member keeps the log since its older snapshot, for its own restart.
 //   - A leader also keeps what a follower still needs, if that follower runs. That is the log
 //     after the follower's last entry, or after the snapshot that it is receiving.
-//   - But it keeps at most Group.mostRetained bytes for a follower. Beyond that, a new snapshot is
+//   - But it keeps at most retention.mostRetained bytes for a follower. Beyond that, a new snapshot is
 //     cheaper than the log, and one bad link must not fill the leader's disk.
 
 const (
@@ -42,7 +42,7 @@ type need struct{ id, index uint64 }
 // outage must not make a long transfer worthless.
 const holdTicks = 20 * ElectionTicks
 
-func (r *retention) holds() bool { return len(r.held) > 0 }
+func (r *retention) busy() bool { return len(r.held) > 0 }
 
 // offered is called when a follower is offered the snapshot at an index.
 func (r *retention) offered(id, index uint64) {
@@ -89,24 +89,22 @@ func (r *retention) before(index uint64) cut {
 }
 
 // mostRetained limits the log that a leader keeps for a follower.
-func (g *Group) mostRetained() int64 {
-	e := g.engine
-	return max(e.snapshotInterval(e.leastRetained), retainedIntervals*e.snapshotInterval(g.snapshots.interval)) + retainedStates*g.retention.state
+func (r *retention) mostRetained(n *node, interval int64) int64 {
+	e := n.engine
+	return max(e.snapshotInterval(e.leastRetained), retainedIntervals*e.snapshotInterval(interval)) + retainedStates*r.state
 }
 
-// cutLog removes the part of the log that neither this member nor a follower needs.
-func (g *Group) cutLog() {
-	r, own := &g.retention, g.snapshots.restartsFrom(g.isShortOfRoom())
-	upTo, lagging := own, g.needsBefore(own)
+// cutLog removes the part of the log up to an index that no lagging follower needs.
+func (r *retention) cutLog(n *node, s *snapshots, upTo uint64, lagging []need) {
 	r.held = nil
-	for _, n := range lagging {
-		from := r.before(n.index)
-		if most := g.mostRetained(); r.total-from.at <= most {
-			upTo, r.held = min(upTo, from.index), append(r.held, n)
+	for _, f := range lagging {
+		from := r.before(f.index)
+		if most := r.mostRetained(n, s.interval); r.total-from.at <= most {
+			upTo, r.held = min(upTo, from.index), append(r.held, f)
 		} else {
-			g.logger.Warn("a member falls too far behind, and will get a new snapshot: its link or its disk is slower than the writes",
-				"id", n.id, "behind_bytes", r.total-from.at, "most", most)
-			g.abortTransfer(n.id)
+			n.logger.Warn("a member falls too far behind, and will get a new snapshot: its link or its disk is slower than the writes",
+				"id", f.id, "behind_bytes", r.total-from.at, "most", most)
+			s.abortTransfer(n, f.id)
 		}
 	}
 	if upTo <= r.begin.index {
@@ -114,36 +112,36 @@ func (g *Group) cutLog() {
 	}
 	r.begin = cut{index: upTo, at: r.before(upTo).at}
 	r.cuts = slices.DeleteFunc(r.cuts, func(c cut) bool { return c.index <= upTo })
-	if err := g.engine.batch().Compact(g.log, upTo); err != nil {
-		g.engine.Remove(g, err)
+	if err := n.engine.batch().Compact(n.log, upTo); err != nil {
+		n.engine.Remove(n.group, err)
 	}
 }
 
 // needsBefore returns the needs of the running followers that can go on with this log, but have not
 // reached an index, or still wait for a snapshot.
-func (g *Group) needsBefore(index uint64) (needs []need) {
-	e, r := g.engine, &g.retention
-	if !g.leader.isSelf || e.full != nil {
+func (r *retention) needsBefore(n *node, index uint64, heard *heard, hears func(id uint64) bool) (needs []need) {
+	e := n.engine
+	if !n.leader.isSelf || e.full != nil {
 		return nil
 	}
-	g.rn.WithProgress(func(p raft.PeerStatus) {
+	n.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.ID == e.self || e.hostOf(p.ID).Full {
 			return // a full disk takes no entries, whatever is kept
 		}
-		n := need{id: p.ID, index: p.Match}
+		f := need{id: p.ID, index: p.Match}
 		if p.State != progress.Replicate {
-			n.index = max(p.Match, p.Next-1, p.PendingSnapshot)
+			f.index = max(p.Match, p.Next-1, p.PendingSnapshot)
 		}
-		runs, lags := g.hears(p.ID) && !e.watch(p.ID).cutOff, n.index < index
+		runs, lags := hears(p.ID) && (e.neighbour[p.ID] == nil || !e.neighbour[p.ID].cutOff), f.index < index
 		if i := slices.IndexFunc(r.held, func(before need) bool { return before.id == p.ID }); i >= 0 {
-			at, heard := g.heard.get(p.ID)
-			runs, lags = heard && e.now < at+holdTicks, lags || p.State != progress.Replicate
-			if n.index < r.begin.index {
-				n = r.held[i] // its transfer was interrupted, and may go on
+			at, ever := heard.get(p.ID)
+			runs, lags = ever && e.now < at+holdTicks, lags || p.State != progress.Replicate
+			if f.index < r.begin.index {
+				f = r.held[i] // its transfer was interrupted, and may go on
 			}
 		}
-		if runs && lags && n.index >= r.begin.index {
-			needs = append(needs, n)
+		if runs && lags && f.index >= r.begin.index {
+			needs = append(needs, f)
 		}
 	})
 	return needs

@@ -205,7 +205,7 @@ func TestLogLimitForFollowers(t *testing.T) {
 		{100 << 20, 0, 800 << 20},
 		{1 << 20, 100 << 20, 464 << 20},
 	} {
-		g := &Group{engine: testEngine(), snapshots: snapshots{interval: tt.interval}, retention: retention{state: tt.state}}
-		assert.Equal(t, tt.most, g.mostRetained(), "%+v", tt)
+		g := &Group{node: node{engine: testEngine()}, snapshots: snapshots{interval: tt.interval}, retention: retention{state: tt.state}}
+		assert.Equal(t, tt.most, g.retention.mostRetained(&g.node, g.snapshots.interval), "%+v", tt)
 	}
 }

@@ -46,8 +46,8 @@ func (g *Group) freeLog() {
 	s := &g.snapshots
 	// Take no snapshot at the same index as the newest one. The new file would replace the old file,
 	// which a follower may be fetching.
-	if last := s.newest(); s.logged > 0 && (last == nil || last.Index < g.present().Index) && g.maySave() {
-		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
+	if last := s.newest(); s.logged > 0 && (last == nil || last.Index < g.present().Index) {
+		g.addSaveTask(g.beginSnapshot())
 	}
 }
 
@@ -83,19 +83,15 @@ func (g *Group) majorityFull() bool {
 	return tooMany
 }
 
-// storable reports whether this host accepts the entries of a message. While the log is full, the
-// entries must fit into Engine.allowance, which then shrinks by their size.
-func (g *Group) storable(m *raftpb.Message) bool {
-	if g.engine.full == nil {
-		return true
-	}
+// spendAllowance takes the size of a message's entries from Engine.allowance, if they fit.
+func (e *Engine) spendAllowance(m *raftpb.Message) (spent bool) {
 	size := 0
-	for _, e := range m.Entries {
-		size += len(e.Data)
+	for _, entry := range m.Entries {
+		size += len(entry.Data)
 	}
-	if size > g.engine.allowance {
+	if size > e.allowance {
 		return false
 	}
-	g.engine.allowance -= size
+	e.allowance -= size
 	return true
 }

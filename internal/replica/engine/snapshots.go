@@ -60,6 +60,8 @@ type snapshots struct {
 	asked *[]*Call
 }
 
+func (s *snapshots) busy() bool { return s.fetching != nil || s.asked != nil || len(s.sending) > 0 }
+
 func (s *snapshots) newest() *SnapshotInfo {
 	if len(s.kept) == 0 {
 		return nil
@@ -89,15 +91,10 @@ func (g *Group) saveSnapshot() *SnapshotInfo {
 	if last := s.newest(); last != nil {
 		limit = max(limit, last.Size)
 	}
-	if s.logged < limit || g.restores.running() || !g.maySave() {
+	if s.logged < limit || g.restores.running() {
 		return nil
 	}
 	return g.beginSnapshot()
-}
-
-// maySave reports whether a snapshot may begin now. If other groups keep it from that, the group is queued.
-func (g *Group) maySave() bool {
-	return !g.snapshots.saving && !g.mustQueue()
 }
 
 // present describes the state after all entries that were given to the state machine. While a restore passes
@@ -109,13 +106,15 @@ func (g *Group) present() *SnapshotInfo {
 	return &SnapshotInfo{Index: g.applying.index, Term: g.applying.term, Members: g.members, at: g.retention.total}
 }
 
-// beginSnapshot begins a snapshot of the current state and returns its description.
+// beginSnapshot begins a snapshot of the current state and returns its description, or nil if it must wait.
 func (g *Group) beginSnapshot() *SnapshotInfo {
 	s := &g.snapshots
+	if claimed := s.claimTurn(&g.node, g.health.MachineLags(g.engine.now)); !claimed {
+		return nil
+	}
 	if !g.restores.running() { // otherwise the pieces stay in the log
 		s.logged = 0
 	}
-	g.setSaving()
 	info := g.present()
 	info.Stateless = s.persistent
 	return info
@@ -133,22 +132,25 @@ func (g *Group) saveWanted() {
 		// index would apply them twice.
 		return
 	}
-	if !g.maySave() {
-		return
+	if claimed := s.claimTurn(&g.node, g.health.MachineLags(g.engine.now)); claimed {
+		s.wanted, s.savesForOther = false, g.applying.index
+		g.addSaveTask(g.present())
 	}
-	info := g.present()
-	s.wanted, s.savesForOther = false, g.applying.index
-	g.setSaving()
-	g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: info})
 }
 
-// addSnapshotCall handles a CallSnapshot.
-func (g *Group) addSnapshotCall(c *Call) {
-	s := &g.snapshots
+// addSaveTask lets the runner write a snapshot, if one has begun.
+func (n *node) addSaveTask(info *SnapshotInfo) {
+	if info != nil {
+		n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Save: info})
+	}
+}
+
+// add handles a CallSnapshot.
+func (s *snapshots) add(c *Call, present uint64) {
 	if s.asked == nil {
 		s.asked = new([]*Call)
 	}
-	c.after, *s.asked = g.present().Index, append(*s.asked, c)
+	c.after, *s.asked = present, append(*s.asked, c)
 }
 
 // saveAsked answers the calls that the newest snapshot satisfies, and takes one for the others.
@@ -157,8 +159,9 @@ func (g *Group) saveAsked() {
 	if s.asked == nil {
 		return
 	}
-	if s.answer(cmp.Or(s.newest(), &SnapshotInfo{}).Index, nil); s.asked != nil && g.maySave() {
-		g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: g.beginSnapshot()})
+	s.answer(cmp.Or(s.newest(), &SnapshotInfo{}).Index, nil)
+	if s.asked != nil {
+		g.addSaveTask(g.beginSnapshot())
 	}
 }
 
@@ -219,7 +222,7 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if g.err != nil {
 		return
 	}
-	g.endSaving()
+	g.snapshots.endSaving(&g.node)
 	e.touch(g)
 	if errors.Is(err, ErrReplaced) {
 		return // the file of the new state takes the place of this snapshot
@@ -270,20 +273,21 @@ func (s *snapshots) restartsFrom(shortOfRoom bool) uint64 {
 
 // compact deletes the log and the snapshot files that are not needed any more.
 func (g *Group) compact() {
-	if g.cutLog(); g.err != nil {
-		return
-	}
 	s := &g.snapshots
 	oldest := s.restartsFrom(g.isShortOfRoom())
+	g.retention.cutLog(&g.node, s, oldest, g.retention.needsBefore(&g.node, oldest, &g.heard, g.hears))
+	if g.err != nil {
+		return
+	}
 	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {
 		return info.Index < oldest && !g.retention.needsSnapshot(info.Index) &&
 			!slices.ContainsFunc(s.sending, func(f sending) bool { return f.index == info.Index })
 	})
-	g.dropSnapshots()
+	g.snapshots.dropSnapshots(&g.node)
 }
 
 // dropSnapshots deletes all files except those in snapshots.kept and snapshots.restoring.
-func (g *Group) dropSnapshots() {
-	keep := slices.Concat(g.snapshots.restoring, g.snapshots.kept)
-	g.engine.out.Effects = append(g.engine.out.Effects, DropSnapshots{Group: g, Keep: keep})
+func (s *snapshots) dropSnapshots(n *node) {
+	keep := slices.Concat(s.restoring, s.kept)
+	n.engine.out.Effects = append(n.engine.out.Effects, DropSnapshots{Group: n.group, Keep: keep})
 }

@@ -152,7 +152,8 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 func TestSlowSnapshotsDoNotFillTheMemory(t *testing.T) {
 	e := testEngine()
 	for range 1000 {
-		g := &Group{engine: e, snapshots: snapshots{interval: 1, logged: 2}}
+		g := &Group{node: node{engine: e}, snapshots: snapshots{interval: 1, logged: 2}}
+		g.group = g
 		g.saveSnapshot()
 	}
 	require.Equal(t, mostSaving, e.snapshots.saving)

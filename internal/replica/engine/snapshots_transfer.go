@@ -42,44 +42,42 @@ func (s *snapshots) endTransfer(to uint64) bool {
 }
 
 // fetchFailed handles a FrameFetchFailed. refused says that the receiver found the file damaged, missing or unreadable.
-func (g *Group) fetchFailed(receiver, index uint64, refused bool) {
+func (s *snapshots) fetchFailed(n *node, receiver, index uint64, refused bool) {
 	if refused {
-		g.logger.Error("the receiver of a snapshot cannot get it intact, so it is not offered again", "index", index, "receiver", receiver)
-		g.snapshots.refused = append(g.snapshots.refused, index)
+		n.logger.Error("the receiver of a snapshot cannot get it intact, so it is not offered again", "index", index, "receiver", receiver)
+		s.refused = append(s.refused, index)
 	}
-	g.abortTransfer(receiver)
+	s.abortTransfer(n, receiver)
 }
 
 // abortTransfer gives up the transfer to a follower, if there is one. Package raft then offers the
 // newest snapshot again.
-func (g *Group) abortTransfer(to uint64) {
-	if g.snapshots.endTransfer(to) {
-		g.rn.ReportSnapshot(to, raft.SnapshotFailure)
+func (s *snapshots) abortTransfer(n *node, to uint64) {
+	if ended := s.endTransfer(to); ended {
+		n.rn.ReportSnapshot(to, raft.SnapshotFailure)
 	}
 }
 
-// haveSnapshot reports whether a MsgSnap can go to package raft now: the snapshot's file has
-// arrived, or is not needed. If the file is missing, haveSnapshot begins to fetch it, unless the
-// disk is full. When the file has arrived, Engine.Fetched passes the message on.
-func (g *Group) haveSnapshot(f *wire.Frame) bool {
+// lacksFile reports whether a MsgSnap must wait for its file. Package raft answers an outdated one without the file.
+func (s *snapshots) lacksFile(n *node, m *raftpb.Message) bool {
+	meta, status := m.Snapshot.GetMetadata(), n.rn.BasicStatus()
+	return m.Term >= status.Term && meta.GetIndex() > status.Commit && s.find(meta) == nil
+}
+
+// fetch begins to fetch the file for a MsgSnap, if it can. When the file has arrived, Engine.Fetched passes the message on.
+func (s *snapshots) fetch(n *node, f *wire.Frame) (begun bool) {
 	meta := f.Message.Snapshot.GetMetadata()
-	s := g.rn.BasicStatus()
 	switch {
-	case f.Message.Term < s.Term || meta.GetIndex() <= s.Commit:
-		return true // the snapshot is outdated, so package raft can answer without the file
-	case g.find(meta) != nil:
-		return true
-	case g.engine.full != nil || g.snapshots.failure.kind == health.NoState && g.engine.now < g.snapshots.failure.retryAt:
+	case n.engine.full != nil || s.failure.kind == health.NoState && n.engine.now < s.failure.retryAt:
 		return false // there is no room for the file, or there was none a moment ago
-	case g.snapshots.fetching != nil && !supersedes(f.Message, g.snapshots.announced.Message):
+	case s.fetching != nil && !supersedes(f.Message, s.announced.Message):
 		return false
 	}
-	g.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
-	g.health.FellBehind()
+	n.logger.Info("receiving a snapshot", "index", meta.GetIndex(), "from", f.From)
 	kept := *f
-	g.snapshots.announced, g.snapshots.fetching = &kept, &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
-	g.engine.out.Effects = append(g.engine.out.Effects, FetchSnapshot{Group: g, Cluster: g.belonging.Cluster(), From: f.From, Info: g.snapshots.fetching})
-	return false
+	s.announced, s.fetching = &kept, &SnapshotInfo{Index: meta.GetIndex(), Term: meta.GetTerm()}
+	n.engine.out.Effects = append(n.engine.out.Effects, FetchSnapshot{Group: n.group, Cluster: n.target().Cluster, From: f.From, Info: s.fetching})
+	return true
 }
 
 // supersedes reports whether an offer replaces an earlier one. A leader offers a newer snapshot only
@@ -90,8 +88,8 @@ func supersedes(offer, earlier *raftpb.Message) bool {
 }
 
 // find returns the received file for the snapshot that meta describes, or nil.
-func (g *Group) find(meta *raftpb.SnapshotMetadata) *SnapshotInfo {
-	if info := g.snapshots.received; info != nil && info.Index == meta.GetIndex() && info.Term == meta.GetTerm() {
+func (s *snapshots) find(meta *raftpb.SnapshotMetadata) *SnapshotInfo {
+	if info := s.received; info != nil && info.Index == meta.GetIndex() && info.Term == meta.GetTerm() {
 		return info
 	}
 	return nil
@@ -121,7 +119,7 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 
 // receivedSnapshot returns the received snapshot that package raft wants to install.
 func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, error) {
-	info := g.find(meta)
+	info := g.snapshots.find(meta)
 	if info == nil {
 		return nil, fmt.Errorf("replica: the core installs the snapshot at %d, which was not received", meta.GetIndex())
 	}
@@ -131,11 +129,10 @@ func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, 
 
 // keepInstalled makes a received snapshot the only one to keep. The log now begins after it, so older
 // files are useless.
-func (g *Group) keepInstalled(info *SnapshotInfo) {
-	s := &g.snapshots
+func (s *snapshots) keepInstalled(n *node, info *SnapshotInfo) {
 	s.logged, s.received, s.stateAt = 0, nil, 0
 	s.kept, s.restoring = []*SnapshotInfo{info}, append(s.restoring, info)
-	g.dropSnapshots()
+	s.dropSnapshots(n)
 }
 
 // restored is called when the state machine has reached an index, and needs no earlier files.
@@ -143,24 +140,24 @@ func (s *snapshots) restored(index uint64) {
 	s.restoring = slices.DeleteFunc(s.restoring, func(info *SnapshotInfo) bool { return info.Index <= index })
 }
 
-// watchSnapshots has one job for each role. A follower that is receiving a snapshot sends the
+// tick has one job for each role. A follower that is receiving a snapshot sends the
 // leader signs of life. A leader reports a transfer to package raft as failed if these signs stop.
-func (g *Group) watchSnapshots(periodic bool) {
-	now := g.engine.now
-	if info := g.snapshots.fetching; info != nil && periodic {
-		g.sendNumbers(g.snapshots.announced.From, wire.FrameFetching, wire.Numbers{info.Index})
+func (s *snapshots) tick(n *node, periodic bool) {
+	now := n.engine.now
+	if info := s.fetching; info != nil && periodic {
+		n.sendNumbers(s.announced.From, wire.FrameFetching, wire.Numbers{info.Index})
 	}
-	if len(g.snapshots.sending) == 0 {
+	if len(s.sending) == 0 {
 		return
 	}
 	pending := map[uint64]bool{}
-	g.rn.WithProgress(func(p raft.PeerStatus) { pending[p.ID] = p.PendingSnapshot != 0 })
-	for _, f := range slices.Clone(g.snapshots.sending) {
+	n.rn.WithProgress(func(p raft.PeerStatus) { pending[p.ID] = p.PendingSnapshot != 0 })
+	for _, f := range slices.Clone(s.sending) {
 		switch {
 		case !pending[f.to]:
-			g.snapshots.endTransfer(f.to)
+			s.endTransfer(f.to)
 		case now >= f.heard+fetchTicks:
-			g.abortTransfer(f.to)
+			s.abortTransfer(n, f.to)
 		}
 	}
 }

@@ -40,50 +40,46 @@ type snapshotTurns struct {
 
 func (t *snapshotTurns) free() bool { return t.saving-t.stuck < t.most }
 
-// turns returns the turns in which this group takes part. Groups whose machines have stalled share their
+// turns returns the turns in which a group takes part. Groups whose machines have stalled share their
 // own: their snapshots wait behind the commands, and must not hold up the other groups.
-func (g *Group) turns(stalled bool) *snapshotTurns {
+func (e *Engine) turns(stalled bool) *snapshotTurns {
 	if stalled {
-		return &g.engine.stalledSnapshots
+		return &e.stalledSnapshots
 	}
-	return &g.engine.snapshots
+	return &e.snapshots
 }
 
-// mustQueue reports whether too many other groups are taking a snapshot. If so, it queues g.
-func (g *Group) mustQueue() bool {
-	t, s := g.turns(g.health.MachineLags(g.engine.now)), &g.snapshots
-	if t.free() {
-		return false
+// claimTurn notes that a snapshot begins, unless one is being written. If too many other groups are taking one, it
+// queues this group instead.
+func (s *snapshots) claimTurn(n *node, stalled bool) (claimed bool) {
+	switch t := n.engine.turns(stalled); {
+	case s.saving:
+	case t.free():
+		s.saving, s.savesStalled = true, stalled
+		t.saving, t.last = t.saving+1, n.engine.now
+		return true
+	case !s.queued:
+		s.queued, t.queued = true, append(t.queued, n.group)
 	}
-	if !s.queued {
-		s.queued = true
-		t.queued = append(t.queued, g)
-	}
-	return true
-}
-
-func (g *Group) setSaving() {
-	g.snapshots.saving, g.snapshots.savesStalled = true, g.health.MachineLags(g.engine.now)
-	t := g.turns(g.snapshots.savesStalled)
-	t.saving, t.last = t.saving+1, g.engine.now
+	return false
 }
 
 // endSaving notes that the group is no longer taking a snapshot, so a queued group may begin one.
-func (g *Group) endSaving() {
-	if !g.snapshots.saving {
+func (s *snapshots) endSaving(n *node) {
+	if !s.saving {
 		return
 	}
-	g.snapshots.saving, g.snapshots.savesForOther = false, 0
-	g.turns(g.snapshots.savesStalled).release()
+	s.saving, s.savesForOther = false, 0
+	n.engine.turns(s.savesStalled).release()
 }
 
 // yieldTurn is called while the group's machine is stalled. Its snapshot then counts among those of
 // stalled groups.
-func (g *Group) yieldTurn() {
-	if s := &g.snapshots; s.saving && !s.savesStalled {
+func (s *snapshots) yieldTurn(n *node) {
+	if s.saving && !s.savesStalled {
 		s.savesStalled = true
-		g.turns(true).saving++
-		g.turns(false).release()
+		n.engine.turns(true).saving++
+		n.engine.turns(false).release()
 	}
 }
 
@@ -121,9 +117,7 @@ func (g *Group) takeTurn() {
 	case g.engine.full != nil:
 		g.freeLog()
 	default:
-		if info := g.saveSnapshot(); info != nil {
-			g.engine.out.Tasks = append(g.engine.out.Tasks, Task{Group: g, Save: info})
-		}
+		g.addSaveTask(g.saveSnapshot())
 	}
 	g.saveWanted()
 	g.saveAsked()

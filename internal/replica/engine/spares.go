@@ -36,10 +36,10 @@ func (s *spares) releaseMemory() { s.followers = unlessEmpty(s.followers) }
 
 // delaySync decides whether the sync of this Ready is delayed, because no caller waits for it. That
 // is so only on a follower, and only if the leader sent all the entries in a FrameSpare.
-func (g *Group) delaySync(rd *raft.Ready) (delayed bool) {
-	g.spares.syncDelayed = !g.leader.isSelf && g.writes.termAndVoteMark != rd.Mark && len(rd.Entries) > 0 &&
-		rd.Entries[0].Index > g.spares.urgentIndex && !g.isWatched()
-	return g.spares.syncDelayed
+func (s *spares) delaySync(n *node, rd *raft.Ready, newTermOrVote bool, watched bool) (delayed bool) {
+	s.syncDelayed = !n.leader.isSelf && !newTermOrVote && len(rd.Entries) > 0 &&
+		rd.Entries[0].Index > s.urgentIndex && !watched
+	return s.syncDelayed
 }
 
 // isWatched reports whether a caller on this member waits for the state machine.
@@ -47,32 +47,32 @@ func (g *Group) isWatched() bool { return g.reads.pending() || g.notices.waiters
 
 // endSyncDelay makes a delayed write urgent if reads are waiting. The reads may need the entries of
 // that write, and the state machine applies only durable entries.
-func (g *Group) endSyncDelay() {
-	if g.spares.syncDelayed && g.writes.writingMark != 0 && g.isWatched() {
-		g.spares.syncDelayed = false
-		g.engine.batch().Urgent = true // an urgent batch ends the delay, even if the batch is empty
+func (s *spares) endSyncDelay(n *node, writing bool, watched bool) {
+	if s.syncDelayed && writing && watched {
+		s.syncDelayed = false
+		n.engine.batch().Urgent = true // an urgent batch ends the delay, even if the batch is empty
 	}
 }
 
 // isSpare reports whether the receiver of a message may delay the sync of the message's entries.
 // The receiver must be a spare follower, and no call made on that follower may wait for the
 // entries. There must also be few entries: with many, a delay would save nothing.
-func (g *Group) isSpare(m *raftpb.Message) bool {
-	return m.Type == raftpb.MsgApp && m.Index == g.applying.index && len(m.Entries) <= fewEntries && g.notices.firstUrgent == 0 &&
-		slices.Contains(g.spares.followers, m.To)
+func (s *spares) isSpare(n *node, m *raftpb.Message) bool {
+	return m.Type == raftpb.MsgApp && m.Index == n.applying.index && len(m.Entries) <= fewEntries && n.notices.firstUrgent == 0 &&
+		slices.Contains(s.followers, m.To)
 }
 
 // noteSpare is called before this member handles a message. A follower records the last entry whose
 // sync must not be delayed. A leader records which followers are spare: those that acknowledge
 // entries only after they are committed.
-func (g *Group) noteSpare(f *wire.Frame) {
+func (s *spares) noteSpare(n *node, f *wire.Frame) {
 	switch m := f.Message; {
 	case m.Type == raftpb.MsgApp && f.Kind != wire.FrameSpare:
-		g.spares.urgentIndex = max(g.spares.urgentIndex, m.Index+uint64(len(m.Entries)))
-	case m.Type != raftpb.MsgAppResp || m.Reject || !g.leader.isSelf:
-	case m.Index > g.applying.index: // the entry may not be committed yet
-		g.spares.followers = slices.DeleteFunc(g.spares.followers, func(id uint64) bool { return id == m.From })
-	case !slices.Contains(g.spares.followers, m.From):
-		g.spares.add(m.From)
+		s.urgentIndex = max(s.urgentIndex, m.Index+uint64(len(m.Entries)))
+	case m.Type != raftpb.MsgAppResp || m.Reject || !n.leader.isSelf:
+	case m.Index > n.applying.index: // the entry may not be committed yet
+		s.followers = slices.DeleteFunc(s.followers, func(id uint64) bool { return id == m.From })
+	case !slices.Contains(s.followers, m.From):
+		s.add(m.From)
 	}
 }

@@ -10,7 +10,7 @@ import (
 )
 
 func TestLeaderFindsSpareFollowers(t *testing.T) {
-	g := &Group{leader: leader{isSelf: true}, applying: applying{index: 5}}
+	g := &Group{node: node{leader: leader{isSelf: true}, applying: applying{index: 5}}}
 	next := &raftpb.Message{Type: raftpb.MsgApp, To: 2, Index: 5, Entries: make([]*raftpb.Entry, 1)}
 	for _, tt := range []struct {
 		name  string
@@ -21,14 +21,14 @@ func TestLeaderFindsSpareFollowers(t *testing.T) {
 		{"the entry is not committed yet", 6, false},
 		{"the next entry is already committed, too", 5, true},
 	} {
-		g.noteSpare(&wire.Frame{Message: &raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Index: tt.index}})
-		require.Equal(t, tt.want, g.isSpare(next), tt.name)
+		g.spares.noteSpare(&g.node, &wire.Frame{Message: &raftpb.Message{Type: raftpb.MsgAppResp, From: 2, Index: tt.index}})
+		require.Equal(t, tt.want, g.spares.isSpare(&g.node, next), tt.name)
 	}
 	g.notices.noteUrgent(6)
-	require.False(t, g.isSpare(next), "a caller waits on another member")
+	require.False(t, g.spares.isSpare(&g.node, next), "a caller waits on another member")
 	g.notices = notices{}
 	next.Index++
-	require.False(t, g.isSpare(next), "earlier entries are not committed yet")
+	require.False(t, g.spares.isSpare(&g.node, next), "earlier entries are not committed yet")
 }
 
 // receiveSpare makes the member receive an entry from member 2, the leader.

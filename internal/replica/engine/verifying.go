@@ -38,11 +38,10 @@ type verifyWork struct {
 // Digest is the task to hash the state at a marker. The runner then calls Engine.Digested.
 type Digest struct{ Index uint64 }
 
-func (v *verifying) getWork() *verifyWork {
+func (v *verifying) begin() {
 	if v.work == nil {
 		v.work = &verifyWork{}
 	}
-	return v.work
 }
 
 func (v *verifying) busy() bool {
@@ -84,19 +83,19 @@ func (g *Group) withholdsSnapshots() bool {
 }
 
 // hasMark reports whether a present member has this mark.
-func (g *Group) hasMark(mark comparison.Mark) bool {
-	if g.verifying.work == nil {
+func (v *verifying) hasMark(n *node, mark comparison.Mark) bool {
+	if v.work == nil {
 		return false
 	}
-	return slices.ContainsFunc(g.comparisonView().Members, func(m comparison.Member) bool { return g.verifying.finding(m.ID).Mark == mark })
+	return slices.ContainsFunc(v.view(n).Members, func(m comparison.Member) bool { return v.finding(m.ID).Mark == mark })
 }
 
-func (g *Group) comparisonView() comparison.View {
-	v := comparison.View{Now: g.engine.now, Self: g.engine.self, Handed: g.applying.index, Restored: g.verifying.restored, Received: g.verifying.received}
-	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
-		v.Members = append(v.Members, g.engine.comparing(id))
+func (v *verifying) view(n *node) comparison.View {
+	view := comparison.View{Now: n.engine.now, Self: n.engine.self, Handed: n.applying.index, Restored: v.restored, Received: v.received}
+	for _, id := range slices.Sorted(maps.Keys(n.members.Addresses)) {
+		view.Members = append(view.Members, n.engine.comparing(id))
 	}
-	return v
+	return view
 }
 
 func (e *Engine) comparing(id uint64) comparison.Member {
@@ -106,41 +105,43 @@ func (e *Engine) comparing(id uint64) comparison.Member {
 	return comparison.Member{ID: id, Earlier: e.lacks(id, wire.FeatureReport), Down: !e.isUp(id)}
 }
 
-// addVerify handles a CallVerify.
-func (g *Group) addVerify(c *Call) {
-	w := g.verifying.getWork()
-	c.after, w.calls, w.askAt = g.applying.index, append(w.calls, c), 0
+// add handles a CallVerify.
+func (v *verifying) add(n *node, c *Call) {
+	v.begin()
+	w := v.work
+	c.after, w.calls, w.askAt = n.applying.index, append(w.calls, c), 0
 }
 
 // askForRound asks the leader for a marker, if calls or new members wait for one.
-func (g *Group) askForRound() {
-	w := g.verifying.work
-	if w == nil || w.InRound() || g.engine.now < w.askAt || len(w.calls)+len(w.unvetted) == 0 {
+func (v *verifying) askForRound(n *node, restoring bool) {
+	w := v.work
+	if w == nil || w.InRound() || n.engine.now < w.askAt || len(w.calls)+len(w.unvetted) == 0 {
 		return
 	}
-	w.askAt = g.engine.now + ElectionTicks
+	w.askAt = n.engine.now + ElectionTicks
 	switch {
-	case !g.leader.isSelf:
+	case !n.leader.isSelf:
 		w.unvetted = nil
-		if len(w.calls) > 0 && g.leader.id != raft.None {
-			g.sendNumbers(g.leader.id, wire.FrameVerify, wire.Numbers{})
+		if len(w.calls) > 0 && n.leader.id != raft.None {
+			n.sendNumbers(n.leader.id, wire.FrameVerify, wire.Numbers{})
 		}
 	case len(w.unvetted) > 0:
-		g.mark(wire.MarkAddition)
+		v.mark(n, wire.MarkAddition, restoring)
 	default:
-		g.mark(wire.MarkDigests)
+		v.mark(n, wire.MarkDigests, restoring)
 	}
 }
 
 // mark appends a marker if this member leads, and no round is under way.
-func (g *Group) mark(m wire.Marker) {
-	s, w := g.rn.BasicStatus(), g.verifying.getWork()
-	if s.RaftState != raft.StateLeader || w.InRound() || w.markedIn == s.Term && w.marked > g.applying.index || g.isRestoring() {
+func (v *verifying) mark(n *node, m wire.Marker, restoring bool) {
+	v.begin()
+	s, w := n.rn.BasicStatus(), v.work
+	if s.RaftState != raft.StateLeader || w.InRound() || w.markedIn == s.Term && w.marked > n.applying.index || restoring {
 		return
 	}
-	if g.rn.ProposeIn(s.Term, []byte{byte(m)}) == nil {
+	if err := n.rn.ProposeIn(s.Term, []byte{byte(m)}); err == nil {
 		w.marked, w.markedIn = s.LastIndex+1, s.Term
-		g.notices.noteUrgent(w.marked)
+		n.notices.noteUrgent(w.marked)
 	}
 }
 
@@ -154,7 +155,7 @@ func (e *Engine) verifyInTurn() {
 	for _, g := range e.order[n*turn/e.verifyTicks : n*(turn+1)/e.verifyTicks] {
 		if g.leader.isSelf && e.full == nil {
 			g.wake()
-			g.mark(wire.MarkDigests)
+			g.verifying.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node))
 			e.touch(g)
 		}
 	}
@@ -164,7 +165,8 @@ func (e *Engine) verifyInTurn() {
 func (g *Group) vetAndPromote(id uint64, wholeLog bool) {
 	_, candidate := g.members.Candidates[id]
 	if candidate && wholeLog && g.verifying.digester && g.leader.isSelf {
-		if w := g.verifying.getWork(); !w.vetted.Has(id) {
+		g.verifying.begin()
+		if w := g.verifying.work; !w.vetted.Has(id) {
 			w.unvetted.Add(id)
 			return
 		}
@@ -173,18 +175,19 @@ func (g *Group) vetAndPromote(id uint64, wholeLog bool) {
 }
 
 // beginDigest is called with the last entry of a task. If that is a marker, it may return the task for it.
-func (g *Group) beginDigest(e *raftpb.Entry) (d *Digest) {
+func (v *verifying) beginDigest(n *node, e *raftpb.Entry, promote func(id uint64)) (d *Digest) {
 	marker := wire.MarkerOf(e)
-	if marker == 0 || g.members.Addresses[g.engine.self] == "" {
+	if marker == 0 || n.members.Addresses[n.engine.self] == "" {
 		return nil
 	}
 	// The round for a marker from before the start is probably over, and a machine on disk may have a later state.
-	replayed := e.Index <= g.applying.replayed.last
-	able := !replayed && (marker == wire.MarkDigests || g.verifying.digester)
-	if hash := g.verifying.getWork().Reach(g.comparisonView(), e.Index, marker, able); hash {
+	replayed := e.Index <= n.applying.replayed.last
+	able := !replayed && (marker == wire.MarkDigests || v.digester)
+	v.begin()
+	if hash := v.work.Reach(v.view(n), e.Index, marker, able); hash {
 		d = &Digest{Index: e.Index}
 	}
-	g.advanceComparison()
+	v.advance(n, promote)
 	return d
 }
 
@@ -199,8 +202,9 @@ func (e *Engine) Digested(g *Group, d *Digest, sum uint64, err error) {
 	} else if g.verifying.digester {
 		own.Outcome = comparison.OfDigest
 	}
-	g.verifying.getWork().Hashed(g.comparisonView(), own)
-	g.advanceComparison()
+	g.verifying.begin()
+	g.verifying.work.Hashed(g.verifying.view(&g.node), own)
+	g.verifying.advance(&g.node, g.promote)
 	e.touch(g)
 }
 
@@ -210,93 +214,94 @@ func (g *Group) toldReport(f *wire.Frame) {
 	if err != nil || !g.belonging.TakesPart() {
 		return
 	}
-	w, self := g.verifying.getWork(), g.engine.self
+	g.verifying.begin()
+	w, self := g.verifying.work, g.engine.self
 	before := w.Finding(self)
-	w.Receive(g.comparisonView(), g.engine.comparing(f.From), report)
-	g.advanceComparison()
+	w.Receive(g.verifying.view(&g.node), g.engine.comparing(f.From), report)
+	g.verifying.advance(&g.node, g.promote)
 	if w.InRound() || w.Finding(self) != before {
 		g.wake()
 	}
 }
 
 // stateRestored is called when the machine gets the state of a backup.
-func (g *Group) stateRestored(index uint64) {
-	g.verifying.restored = index
-	g.advanceComparison()
+func (v *verifying) stateRestored(n *node, index uint64, promote func(id uint64)) {
+	v.restored = index
+	v.advance(n, promote)
 }
 
 // stateReceived is called when the machine gets the snapshot of another member.
-func (g *Group) stateReceived(index uint64) {
-	g.verifying.received = index
-	g.advanceComparison()
+func (v *verifying) stateReceived(n *node, index uint64, promote func(id uint64)) {
+	v.received = index
+	v.advance(n, promote)
 }
 
 // repeatReports is called every ElectionTicks ticks, and for a new leader, which may have forgotten the findings.
-func (g *Group) repeatReports() {
-	if w := g.verifying.work; w != nil && !w.Empty() {
-		w.Repeat(g.comparisonView())
-		g.advanceComparison()
+func (v *verifying) repeatReports(n *node, promote func(id uint64)) {
+	if w := v.work; w != nil && !w.Empty() {
+		w.Repeat(v.view(n))
+		v.advance(n, promote)
 	}
 }
 
-func (g *Group) tickVerifying(periodic bool) {
-	if g.verifying.busy() {
-		g.verifying.work.calls = slices.DeleteFunc(g.verifying.work.calls, (*Call).dropAbandoned)
-		g.advanceComparison()
+func (v *verifying) tick(n *node, periodic bool, promote func(id uint64)) {
+	if v.busy() {
+		v.work.calls = slices.DeleteFunc(v.work.calls, (*Call).dropAbandoned)
+		v.advance(n, promote)
 	}
 	if periodic {
-		g.repeatReports()
+		v.repeatReports(n, promote)
 	}
 }
 
-// advanceComparison does what the comparison asks for.
-func (g *Group) advanceComparison() {
-	if g.verifying.work == nil {
+// advance does what the comparison asks for.
+func (v *verifying) advance(n *node, promote func(id uint64)) {
+	if v.work == nil {
 		return
 	}
-	out := g.verifying.work.Advance(g.comparisonView())
+	out := v.work.Advance(v.view(n))
 	for _, m := range out.Messages {
 		if m.To.Earlier {
-			g.sendNumbers(m.To.ID, wire.FrameDigest, m.Report.Numbers())
+			n.sendNumbers(m.To.ID, wire.FrameDigest, m.Report.Numbers())
 		} else {
-			g.sendData(m.To.ID, wire.FrameReport, m.Report.Encode())
+			n.sendData(m.To.ID, wire.FrameReport, m.Report.Encode())
 		}
 	}
 	for _, r := range out.Results {
-		g.verifying.work.askAt = 0
+		v.work.askAt = 0
 		if r.Marker == wire.MarkAddition {
-			g.additionCompared(r)
+			v.additionCompared(n, r, promote)
 		} else {
-			g.statesCompared(r)
+			v.statesCompared(n, r)
 		}
 	}
 }
 
-func (g *Group) statesCompared(r comparison.Result) {
+func (v *verifying) statesCompared(n *node, r comparison.Result) {
 	switch {
 	case r.Again:
-		g.verifying.work.askAt = g.engine.now + ElectionTicks
+		v.work.askAt = n.engine.now + ElectionTicks
 		return
 	case r.Proven:
-		g.logger.Error("members have diverged: mend the machine, keep a copy of their directories, and replace them", "err", r.Err)
+		n.logger.Error("members have diverged: mend the machine, keep a copy of their directories, and replace them", "err", r.Err)
 	case r.Err != nil:
-		g.logger.Warn("a comparison could not show that the states are equal", "err", r.Err)
+		n.logger.Warn("a comparison could not show that the states are equal", "err", r.Err)
 	case len(r.LeftOut) > 0:
-		g.logger.Info("the states are equal, but some members were left out", "index", r.Index, "absent", r.LeftOut)
+		n.logger.Info("the states are equal, but some members were left out", "index", r.Index, "absent", r.LeftOut)
 	}
-	g.verifying.answer(r.Index, r.Err)
+	v.answer(r.Index, r.Err)
 }
 
 // additionCompared lets the promotions go on, whatever the result.
-func (g *Group) additionCompared(r comparison.Result) {
+func (v *verifying) additionCompared(n *node, r comparison.Result, promote func(id uint64)) {
 	if r.Proven {
-		g.logger.Error("members have different states after the same commands. A machine may have had state before Open, "+
+		n.logger.Error("members have different states after the same commands. A machine may have had state before Open, "+
 			"which no other member gets: take a Backup on a member that has all data, and Restore it", "err", r.Err)
 	}
-	w := g.verifying.work
+	w := v.work
 	waiting := w.unvetted
 	w.unvetted, w.vetted = nil, append(w.vetted, waiting...)
 	for _, id := range waiting {
-		g.promote(id)
+		promote(id)
 	}
 }

@@ -29,6 +29,8 @@ type writes struct {
 	slow         uint8 // the latest writes that have each taken at least slowWriteTicks
 }
 
+func (w *writes) busy() bool { return w.waitsForDisk }
+
 const slowWriteTicks = 2
 
 // writingFor returns the ticks that the write in progress has taken, or 0.
@@ -53,56 +55,56 @@ type termAndVote struct{ term, vote, incarnation uint64 }
 
 // save adds the hard state, the entries and the snapshot of a Ready to the batch. A new commit
 // index alone causes no write: it is stored together with the next write.
-func (g *Group) save(rd *raft.Ready) error {
-	if rd.Mark == g.writes.lastMark {
+func (w *writes) save(n *node, rd *raft.Ready, s *spares, watched bool) error {
+	if rd.Mark == w.lastMark {
 		return nil
 	}
-	g.writes.lastMark = rd.Mark
+	w.lastMark = rd.Mark
 	if hs := rd.HardState; hs != nil {
-		g.writes.hard = hs
-		if p := (termAndVote{term: hs.Term, vote: hs.Vote, incarnation: hs.Incarnation}); p != g.writes.termAndVote {
-			g.writes.termAndVote, g.writes.termAndVoteMark = p, rd.Mark
+		w.hard = hs
+		if p := (termAndVote{term: hs.Term, vote: hs.Vote, incarnation: hs.Incarnation}); p != w.termAndVote {
+			w.termAndVote, w.termAndVoteMark = p, rd.Mark
 		}
 	}
 	if !rd.MustSync {
-		if g.writes.writingMark == 0 {
-			g.writes.durableMark = g.writes.lastMark
-		} // otherwise Group.durable advances durableMark when the write in progress ends
+		if w.writingMark == 0 {
+			w.durableMark = w.lastMark
+		} // otherwise writes.durable advances durableMark when the write in progress ends
 		return nil
 	}
 	bytes, pieces := 0, false
 	for _, e := range rd.Entries {
 		bytes, pieces = bytes+len(e.Data), pieces || wire.IsPiece(e)
 		if e.Type != raftpb.EntryNormal {
-			g.notices.noteUrgent(e.Index)
+			n.notices.noteUrgent(e.Index)
 		}
 	}
 	if len(rd.Entries) > 0 {
-		g.writes.wroteAt = g.engine.now
+		w.wroteAt = n.engine.now
 	}
 	entries := rd.Entries
-	if pieces && rd.Snapshot == nil && g.writes.termAndVoteMark != rd.Mark { // entries must not be stored before their term
-		saved, err := g.savePiecesApart(entries)
+	if pieces && rd.Snapshot == nil && w.termAndVoteMark != rd.Mark { // entries must not be stored before their term
+		saved, err := w.savePiecesApart(n, entries)
 		if err != nil {
 			return err
 		}
 		entries = entries[saved:]
 	}
-	b := g.engine.batch()
-	if err := b.Save(g.log, rd.Snapshot, entries, g.writes.hard); err != nil {
+	b := n.engine.batch()
+	if err := b.Save(n.log, rd.Snapshot, entries, w.hard); err != nil {
 		return err
 	}
-	b.Piece, g.writes.hard = pieces, nil
-	if g.writes.writingMark == 0 {
-		g.writes.slow, g.writes.writingAt = uint8(g.writes.slowInARow(g.engine.now)), g.engine.now
+	b.Piece, w.hard = pieces, nil
+	if w.writingMark == 0 {
+		w.slow, w.writingAt = uint8(w.slowInARow(n.engine.now)), n.engine.now
 	}
-	g.writes.writingMark = rd.Mark
-	if delayed := g.delaySync(rd); !delayed {
+	w.writingMark = rd.Mark
+	if delayed := s.delaySync(n, rd, w.termAndVoteMark == rd.Mark, watched); !delayed {
 		b.Urgent = true
 	}
-	b.acks, g.writes.unsynced = append(b.acks, ack{g: g, mark: rd.Mark, bytes: bytes, began: g.engine.now}), g.writes.unsynced+bytes
-	for _, m := range g.rn.TakeAcks() {
-		if err := g.encode(&b.answers, wire.FrameMessage, m); err != nil {
+	b.acks, w.unsynced = append(b.acks, ack{g: n.group, mark: rd.Mark, bytes: bytes, began: n.engine.now}), w.unsynced+bytes
+	for _, m := range n.rn.TakeAcks() {
+		if err := n.encode(&b.answers, wire.FrameMessage, m); err != nil {
 			return err
 		}
 	}
@@ -111,13 +113,13 @@ func (g *Group) save(rd *raft.Ready) error {
 
 // savePiecesApart gives each piece a batch of its own, except the last one. It returns the number of entries in these
 // batches. A crash between them leaves the log as if the leader had sent fewer entries.
-func (g *Group) savePiecesApart(entries []*raftpb.Entry) (saved int, _ error) {
+func (w *writes) savePiecesApart(n *node, entries []*raftpb.Entry) (saved int, _ error) {
 	for i, e := range entries {
 		if !wire.IsPiece(e) || !slices.ContainsFunc(entries[i+1:], wire.IsPiece) {
 			continue
 		}
-		b := g.engine.batch()
-		if err := b.Save(g.log, nil, entries[saved:i+1], nil); err != nil {
+		b := n.engine.batch()
+		if err := b.Save(n.log, nil, entries[saved:i+1], nil); err != nil {
 			return 0, err
 		}
 		b.Piece, b.Urgent, saved = true, true, i+1
@@ -126,28 +128,27 @@ func (g *Group) savePiecesApart(entries []*raftpb.Entry) (saved int, _ error) {
 }
 
 // durable is called when the group's writes up to the given mark are durable. The last of them had that many bytes.
-func (g *Group) durable(mark uint64, bytes int, began uint64) {
-	g.writes.unsynced -= bytes
-	if g.engine.now >= g.writes.writingAt+slowWriteTicks {
-		g.writes.slow = min(g.writes.slow+1, 100)
-	} else if g.engine.now < began+slowWriteTicks { // otherwise it has shared the sync of a slow write
-		g.writes.slow = 0
+func (w *writes) durable(n *node, mark uint64, bytes int, began uint64) {
+	w.unsynced -= bytes
+	if n.engine.now >= w.writingAt+slowWriteTicks {
+		w.slow = min(w.slow+1, 100)
+	} else if n.engine.now < began+slowWriteTicks { // otherwise it has shared the sync of a slow write
+		w.slow = 0
 	}
-	g.writes.writingAt = g.engine.now
-	if mark == g.writes.writingMark {
-		g.writes.writingMark = 0
-		mark = g.writes.lastMark // any later writes changed only the commit index, so they count as durable, too
+	w.writingAt = n.engine.now
+	if mark == w.writingMark {
+		w.writingMark = 0
+		mark = w.lastMark // any later writes changed only the commit index, so they count as durable, too
 	}
-	g.writes.durableMark = mark
+	w.durableMark = mark
 }
 
-func (g *Group) acknowledgeWrites() error {
-	w := &g.writes
+func (w *writes) acknowledge(n *node) error {
 	if w.ackedMark == w.durableMark {
 		return nil
 	}
 	w.ackedMark = w.durableMark
-	return g.rn.AckAppend(w.ackedMark)
+	return n.rn.AckAppend(w.ackedMark)
 }
 
 // noteWaitForDisk decides whether the end of the write in progress gives the group work.

@@ -72,6 +72,15 @@ func LaneOf(m *raftpb.Message) lane {
 // Numbers are the content of a frame that holds neither a message nor data. Unused ones are 0.
 type Numbers [3]uint64
 
+// One returns the first number.
+func (n Numbers) One() uint64 { return n[0] }
+
+// Two returns the first two numbers.
+func (n Numbers) Two() (_, _ uint64) { return n[0], n[1] }
+
+// Three returns all numbers.
+func (n Numbers) Three() (_, _, _ uint64) { return n[0], n[1], n[2] }
+
 // Kind is the kind of a frame. During an upgrade, hosts of several versions send each other
 // frames, so the meaning of a number must not change.
 type Kind byte
