@@ -289,7 +289,7 @@ func (g *Group) tick() {
 func (g *Group) dropAbandoned(periodic bool) {
 	g.calls.dropAbandoned()
 	g.reads.dropAbandoned()
-	g.snapshots.dropAbandoned()
+	g.snapshots.removeCalls((*Call).dropAbandoned)
 	if periodic {
 		g.calls.replaceAbandoned()
 		g.runner.DropAbandoned()

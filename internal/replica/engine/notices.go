@@ -60,12 +60,13 @@ func (c *notices) omitted(now uint64) { c.knownBy = now + restAfter + heartbeatT
 
 // onlyCommits reports whether a message only announces the commit index. An empty MsgApp to a
 // follower that is being probed does more: it finds out which entries the follower has.
-func (n *node) onlyCommits(m *raftpb.Message) (only bool) {
-	if m.Type != raftpb.MsgApp || len(m.Entries) > 0 {
-		return false
-	}
-	n.rn.WithProgress(func(p raft.PeerStatus) { only = only || p.ID == m.To && p.State == progress.Replicate })
-	return only
+func (n *node) onlyCommits(m *raftpb.Message) bool {
+	return m.Type == raftpb.MsgApp && len(m.Entries) == 0 && n.isIn(m.To, progress.Replicate)
+}
+
+func (n *node) isIn(follower uint64, state progress.State) (is bool) {
+	n.rn.WithProgress(func(p raft.PeerStatus) { is = is || p.ID == follower && p.State == state })
+	return is
 }
 
 // After heartbeatTicks ticks with heartbeats, the followers know the commit index. One heartbeat is

@@ -94,7 +94,9 @@ func (g *Group) restIfIdle() {
 	g.rest.oldAcksUpTo, g.rest.absent = last, absent
 	g.rn.WithProgress(func(p raft.PeerStatus) {
 		if p.ID != e.self && !absent.Has(p.ID) {
-			g.askToRest(p, term, last)
+			// An error does no harm: the follower stays awake, campaigns, and so wakes this leader.
+			_ = g.sendCommitted(wire.FrameRest, p, term, last)
+			e.watch(p.ID)
 		}
 	})
 	g.beginRest()
@@ -113,14 +115,6 @@ func (g *Group) isAbsent(id uint64) bool {
 func (g *Group) seemsAlive(p raft.PeerStatus, last uint64) bool {
 	at, ever := g.heard.get(p.ID)
 	return ever && at > g.rest.busyAt || p.RecentActive && last > g.rest.oldAcksUpTo
-}
-
-// askToRest tells a follower that everything up to the last entry is committed, and asks it to rest.
-func (g *Group) askToRest(p raft.PeerStatus, lastTerm, last uint64) {
-	err := g.sendCommitted(wire.FrameRest, p, lastTerm, last)
-	if err == nil { // an error does no harm: the follower stays awake, campaigns, and so wakes this leader
-		g.engine.watch(p.ID)
-	}
 }
 
 // idle reports whether this member has nothing to do and nothing to wait for, except that its state

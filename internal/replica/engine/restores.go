@@ -152,11 +152,13 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		g.viewChanged()
 		g.keepRestored(t.Restore)
 	}
-	c := w.take(p)
-	if c == nil || p.Last {
-		return c
+	calls := w.sender.Remove(func(_ *Call, sent wire.Piece) bool { return sent.ID == p.ID && sent.Number == p.Number })
+	if len(calls) == 0 {
+		return nil
+	} else if p.Last {
+		return calls[0]
 	}
-	c.Finish(nil) // the machine has nothing to do with this piece, and may have a backlog
+	calls[0].Finish(nil) // the machine has nothing to do with this piece, and may have a backlog
 	return nil
 }
 
@@ -194,7 +196,10 @@ func (r *restores) tick(n *node, anyFull bool) {
 	if n.engine.now >= w.assembler.Due() {
 		r.assemble(n, w.assembler.File())
 	}
-	r.tickSender(n, anyFull)
+	for _, c := range r.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
+		c.Finish(ErrAbandoned)
+	}
+	r.stepSender(n, anyFull)
 	r.tickHold(n, anyFull)
 	if !w.busy(n.restoreView()) {
 		r.work = nil

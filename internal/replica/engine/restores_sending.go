@@ -59,15 +59,6 @@ func (r *restores) sendPiece(n *node, data []byte, anyFull bool) {
 	}
 }
 
-// take removes the call for a piece and returns it, or nil if there is none.
-func (w *restoreWork) take(p wire.Piece) *Call {
-	calls := w.sender.Remove(func(_ *Call, sent wire.Piece) bool { return sent.ID == p.ID && sent.Number == p.Number })
-	if len(calls) == 0 {
-		return nil
-	}
-	return calls[0]
-}
-
 // endPieces finishes the calls for a restore.
 func (w *restoreWork) endPieces(id uint64, why func(wire.Piece) error) {
 	for _, c := range w.sender.Remove(func(_ *Call, p wire.Piece) bool { return p.ID == id }) {
@@ -84,13 +75,6 @@ func (r *restores) end(cause error) {
 	}
 }
 
-func (r *restores) tickSender(n *node, anyFull bool) {
-	for _, c := range r.work.sender.Remove(func(c *Call, _ wire.Piece) bool { return c.state.Load() == callAbandoned }) {
-		c.Finish(ErrAbandoned)
-	}
-	r.stepSender(n, anyFull)
-}
-
 // stepSender does what the sender has to do now.
 func (r *restores) stepSender(n *node, anyFull bool) {
 	s, v := &r.work.sender, n.restoreView()
@@ -98,24 +82,20 @@ func (r *restores) stepSender(n *node, anyFull bool) {
 		return
 	}
 	for _, a := range s.Step(v) {
-		switch a.Kind {
-		case restore.Send:
+		switch {
+		case a.Kind == restore.Send:
 			r.sendPiece(n, a.Call.Data, anyFull)
-		case restore.Ask:
-			r.askAfterPiece(n, a.Fence, v)
-		case restore.KeepAlive:
-			r.keepAlive(n, a.ID, v)
-		case restore.GiveUp:
+		case a.Kind == restore.Ask && v.Leads:
+			r.pieceFenced(n, v.Term, a.Fence, v.Last)
+		case a.Kind == restore.Ask:
+			n.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, a.Fence})
+		case a.Kind == restore.KeepAlive && v.Leads:
+			r.keepHolding(n, a.ID)
+		case a.Kind == restore.KeepAlive:
+			n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{a.ID})
+		case a.Kind == restore.GiveUp:
 			a.Call.Finish(NoEffect(ErrInterrupted))
 		}
-	}
-}
-
-func (r *restores) askAfterPiece(n *node, fence uint64, v restore.View) {
-	if v.Leads {
-		r.pieceFenced(n, v.Term, fence, v.Last)
-	} else {
-		n.sendNumbers(v.Leader, wire.FrameFence, wire.Numbers{v.Term, fence})
 	}
 }
 
@@ -123,14 +103,6 @@ func (r *restores) askAfterPiece(n *node, fence uint64, v restore.View) {
 func (r *restores) pieceFenced(n *node, term, fence, last uint64) {
 	if w := r.work; w != nil {
 		w.sender.Fenced(term, fence, last, n.restoreView())
-	}
-}
-
-func (r *restores) keepAlive(n *node, id uint64, v restore.View) {
-	if v.Leads {
-		r.keepHolding(n, id)
-	} else {
-		n.sendNumbers(v.Leader, wire.FrameRestoring, wire.Numbers{id})
 	}
 }
 
@@ -192,17 +164,11 @@ func (r *restores) tickHold(n *node, anyFull bool) {
 	}
 }
 
-// probes reports whether this leader searches for the end of a follower's log.
-func (n *node) probes(id uint64) (probing bool) {
-	n.rn.WithProgress(func(p raft.PeerStatus) { probing = probing || p.ID == id && p.State == progress.Probe })
-	return probing
-}
-
 // sendPieces sends an append that holds pieces. A probe goes without them: it is repeated at each heartbeat until it
 // is answered, and the copies would pile up on a slow link.
 func (n *node) sendPieces(m *raftpb.Message) error {
 	n.engine.out.Frugal = true
-	if n.probes(m.To) {
+	if n.isIn(m.To, progress.Probe) {
 		m = &raftpb.Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Index: m.Index, LogTerm: m.LogTerm, Commit: m.Commit, Epoch: m.Epoch}
 	}
 	return n.sendMessage(wire.FramePieces, m)

@@ -181,27 +181,20 @@ func (g *Group) explainSnapshot(tick time.Duration, activity string) string {
 
 // answer finishes the calls for which a snapshot at this index is new enough.
 func (s *snapshots) answer(index uint64, err error) {
-	if s.asked == nil {
-		return
-	}
-	*s.asked = slices.DeleteFunc(*s.asked, func(c *Call) bool {
+	s.removeCalls(func(c *Call) bool {
 		answered := c.after <= index
 		if answered {
 			c.Finish(err)
 		}
 		return answered
 	})
-	if len(*s.asked) == 0 {
-		s.asked = nil
-	}
 }
 
-// dropAbandoned finishes the calls whose callers have given up.
-func (s *snapshots) dropAbandoned() {
+func (s *snapshots) removeCalls(finish func(*Call) bool) {
 	if s.asked == nil {
 		return
 	}
-	*s.asked = slices.DeleteFunc(*s.asked, (*Call).dropAbandoned)
+	*s.asked = slices.DeleteFunc(*s.asked, finish)
 	if len(*s.asked) == 0 {
 		s.asked = nil
 	}
@@ -255,17 +248,13 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 // restore, these hold two states that a further one has no use for.
 func (g *Group) isShortOfRoom() bool { return g.engine.full != nil || g.restores.running() }
 
-// keeps returns how many snapshot files a member keeps for itself.
-func keeps(shortOfRoom bool) int {
-	if shortOfRoom {
-		return 1
-	}
-	return keptSnapshots
-}
-
 // restartsFrom returns the index after which this member needs its log for a restart.
 func (s *snapshots) restartsFrom(shortOfRoom bool) uint64 {
-	if i := len(s.kept) - keeps(shortOfRoom); i >= 0 {
+	i := len(s.kept) - keptSnapshots
+	if shortOfRoom {
+		i = len(s.kept) - 1
+	}
+	if i >= 0 {
 		return s.kept[i].Index
 	}
 	return 0

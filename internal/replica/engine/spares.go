@@ -23,13 +23,6 @@ type spares struct {
 	inline      [2]uint64 // the first elements of followers, to save an allocation
 }
 
-func (s *spares) add(follower uint64) {
-	if s.followers == nil {
-		s.followers = s.inline[:0]
-	}
-	s.followers = append(s.followers, follower)
-}
-
 func (s *spares) forget() { s.followers = s.followers[:0] }
 
 func (s *spares) releaseMemory() { s.followers = unlessEmpty(s.followers) }
@@ -73,6 +66,9 @@ func (s *spares) noteSpare(n *node, f *wire.Frame) {
 	case m.Index > n.applying.index: // the entry may not be committed yet
 		s.followers = slices.DeleteFunc(s.followers, func(id uint64) bool { return id == m.From })
 	case !slices.Contains(s.followers, m.From):
-		s.add(m.From)
+		if s.followers == nil {
+			s.followers = s.inline[:0]
+		}
+		s.followers = append(s.followers, m.From)
 	}
 }
