@@ -260,3 +260,16 @@ func TestRestartedMemberIsUnreadyUntilAllVotersReachIt(t *testing.T) {
 		c.requireHealthy(t)
 	})
 }
+
+func TestStatusNamesAForgottenMove(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newWard(t, 2)
+		require.NoError(t, c.Stop(1))
+		c.Start(1, at("elsewhere"))
+		time.Sleep(time.Minute)
+		assert.Contains(t, fmt.Sprint(c.Member(2).Status().Warnings), "call Move")
+		require.NoError(t, c.Member(2).Move(within(t, time.Second), 1, "elsewhere"))
+		c.serve(t, time.Second, time.Second)
+		c.requireHealthy(t)
+	})
+}

@@ -8,7 +8,6 @@ type Addresses struct {
 	// an old address. So after a failure, the others are tried.
 	list   []string
 	worked string // the address of the last connection that succeeded
-	failed string // the last address from the list that has failed
 	// claimed: the addresses are from greetings. Any host can claim any id there.
 	claimed bool
 	// announced is from the last greeting with the stored directory id. It takes turns with the list,
@@ -99,7 +98,7 @@ func (a *Addresses) Failed(address string) {
 		a.announcedNext = a.announced != ""
 	}
 	if address == a.list[0] {
-		a.list, a.failed = append(a.list[1:], address), address
+		a.list = append(a.list[1:], address)
 	}
 }
 

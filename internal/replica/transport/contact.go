@@ -26,9 +26,10 @@ const (
 // contact holds what a host knows of another one, for all groups: its addresses, and why it cannot be
 // reached. It logs when that changes.
 type contact struct {
-	id     uint64
-	logger *slog.Logger
-	needed func(host uint64) bool // Config.Needs
+	id       uint64
+	logger   *slog.Logger
+	needed   func(host uint64) bool                      // Config.Needs
+	unlessAt func(address string, host uint64, f func()) // Transport.unlessAt
 	// received is the result of Transport.Received.
 	received atomic.Uint64
 
@@ -38,7 +39,7 @@ type contact struct {
 	address  string
 	answer   *wire.Answer
 	outage   outage
-	unlisted string // the last address of which compareAddress has warned
+	unlisted string // the last address at which the host has answered, while the known one failed
 	// calls counts the open connections from the other host. greeted is set if one has begun since
 	// the last connection to it ended: an older one may be dead.
 	calls   int
@@ -209,7 +210,7 @@ func (c *contact) describe() belonging.Contact {
 	switch {
 	case c.answer != nil:
 		known := belonging.Contact{KnownAs: c.answer.KnownAs}
-		if c.unlisted != "" && c.address == c.unlisted && c.addresses.failed == c.addresses.list[0] && !slices.Contains(c.addresses.list, c.address) {
+		if c.unlisted != "" && c.address == c.unlisted && !slices.Contains(c.addresses.list, c.address) {
 			known.AnswersAt = c.address
 		}
 		return known
@@ -230,13 +231,15 @@ func (c *contact) compareAddress() {
 	c.mu.Lock()
 	address, named := c.address, c.addresses.list[0]
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
-	if unknown {
-		c.unlisted = address
-	}
 	c.mu.Unlock()
 	if unknown {
 		c.logger.Warn("a member answers at another address than the cluster knows, so new members may not reach it: if it has moved, call Move",
 			"peer", c.id, "address", address, "known", named)
+		c.unlessAt(named, c.id, func() { // otherwise the two are only different names
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			c.unlisted = address
+		})
 	}
 }
 

@@ -112,7 +112,7 @@ func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
 	defer t.mu.Unlock()
 	h := t.hosts[id]
 	if h == nil {
-		h = &otherHost{contact: &contact{id: id, gone: t.cfg.Events.Gone, needed: t.cfg.Needs, logger: t.cfg.Logger}}
+		h = &otherHost{contact: &contact{id: id, gone: t.cfg.Events.Gone, needed: t.cfg.Needs, unlessAt: t.unlessAt, logger: t.cfg.Logger}}
 		t.hosts[id] = h
 	}
 	h.located = true

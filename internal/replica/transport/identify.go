@@ -26,6 +26,15 @@ func (t *Transport) Identify(address string) {
 	})
 }
 
+// unlessAt calls f in the background, unless the host answers at the address.
+func (t *Transport) unlessAt(address string, host uint64, f func()) {
+	t.crew.start(jobConnection, func() {
+		if t.Ask(t.ctx, address, func(belonging.Identity) {}).ID != host {
+			f()
+		}
+	})
+}
+
 // takeQuestion reports whether Identify was called for an address since the last time.
 func (t *Transport) takeQuestion(address string) bool {
 	t.mu.Lock()
