@@ -6,11 +6,11 @@ import (
 	"io"
 	"log/slog"
 	"maps"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,7 +31,7 @@ type Network struct {
 	t         testing.TB
 	founders  uint64
 	configure []func(*replica.Config)
-	root      string // no such directory exists: the disks are mounted below it
+	root      string // the disks are mounted below this temporary directory
 	began     time.Time
 	net       memnet.Net
 
@@ -52,9 +52,6 @@ type process struct {
 	fence   *fence
 }
 
-// networks counts the calls of NewNetwork, so that parallel tests get different directories.
-var networks atomic.Uint64
-
 // NewNetwork returns a network on which nothing runs yet. The members with the ids 1 to founders
 // found a cluster. Each member with a higher id waits until it is added.
 //
@@ -69,7 +66,7 @@ func NewNetwork(t testing.TB, founders int, configure ...func(*replica.Config)) 
 	}
 	n := &Network{
 		t: t, founders: uint64(founders), configure: configure, began: time.Now(), servers: map[uint64]*server{},
-		root: filepath.FromSlash(fmt.Sprintf("/rafttest-in-memory/%d", networks.Add(1))),
+		root: t.TempDir(),
 	}
 	for id := range n.founders {
 		n.server(id + 1)
@@ -144,7 +141,8 @@ func Peers(n int) func(*replica.Config) {
 	}
 }
 
-// Dir returns the Config.Dir of a member. It exists only on the member's Disk. While the member does
+// Dir returns the Config.Dir of a member. The library's files there exist only on the member's Disk. A program may
+// make a real directory at that path for its own files, which Crash does not touch and Wipe removes. While the member does
 // not run, replica.Inspect, Recover and RecoverGroups accept it.
 func (n *Network) Dir(id uint64) string { return filepath.Join(n.root, n.Address(id)) }
 
@@ -303,6 +301,9 @@ func (n *Network) Wipe(id uint64) {
 	n.t.Helper()
 	n.Crash(id)
 	n.SlowDisk(id, 0)
+	if err := os.RemoveAll(n.Dir(id)); err != nil {
+		n.t.Fatalf("rafttest: wiping member %d: %v", id, err)
+	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.servers[id].disk = n.newDisk(id)
