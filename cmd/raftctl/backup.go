@@ -14,6 +14,7 @@ import (
 	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/wholefile"
+	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // stream is the name of the standard input or output.
@@ -26,8 +27,16 @@ var errNoBackup = errors.New("this is no backup of package replica. If it is com
 // scan reads a backup to its end, checks it, and describes it. verb is for the report of its progress.
 func (s *session) scan(r io.Reader, verb string) (string, error) {
 	p := s.startProgress(func(n int64) string { return verb + " " + size(n) })
-	b, err := snapshot.ReadBackup(io.Discard, io.TeeReader(r, p))
-	p.end()
+	defer p.end()
+	in := bufio.NewReader(io.TeeReader(r, p))
+	if isDatabase(in) {
+		sealed, err := sqlitefile.Copy(io.Discard, namedLike(r, in))
+		if !sealed {
+			return size(p.bytes.Load()) + ", a SQLite database without a checksum", err
+		}
+		return size(p.bytes.Load()) + ", a SQLite database", err
+	}
+	b, err := snapshot.ReadBackup(io.Discard, in)
 	switch {
 	case err != nil:
 		return "", err
@@ -45,6 +54,24 @@ func (s *session) scan(r io.Reader, verb string) (string, error) {
 		text += ", taken " + b.Taken.Format(time.RFC3339)
 	}
 	return text, nil
+}
+
+// isDatabase reports whether a stream begins like a database of SQLite, as the backups of package raftsql do.
+func isDatabase(in *bufio.Reader) bool {
+	first, _ := in.Peek(len(sqlitefile.Magic)) // the next read meets an error again
+	return string(first) == sqlitefile.Magic
+}
+
+// namedLike gives a reader the name of its source, if that has one. So sqlitefile.Copy can look beside the file.
+func namedLike(source, r io.Reader) io.Reader {
+	type named interface{ Name() string }
+	if name, has := source.(named); has {
+		return struct {
+			io.Reader
+			named
+		}{r, name}
+	}
+	return r
 }
 
 func (s *session) backup(ctx context.Context, args []string) error {
@@ -120,7 +147,7 @@ func requireBackup(r io.Reader) (io.Reader, error) {
 	if err != nil && err != io.EOF {
 		return nil, err
 	}
-	if b, err := snapshot.ReadBackup(io.Discard, bytes.NewReader(first)); b == nil && err == nil {
+	if b, err := snapshot.ReadBackup(io.Discard, bytes.NewReader(first)); b == nil && err == nil && !isDatabase(in) {
 		return nil, errNotBare
 	}
 	return in, nil
@@ -145,7 +172,7 @@ func (s *session) examine(f *os.File) (source, error) {
 	case !info.Mode().IsRegular():
 		return source{Reader: f, about: f.Name()}, nil
 	}
-	about, err := s.scan(io.NewSectionReader(f, 0, info.Size()), "checked")
+	about, err := s.scan(namedLike(f, io.NewSectionReader(f, 0, info.Size())), "checked")
 	if errors.Is(err, errNoBackup) && s.bare {
 		about, err = "a bare state of "+size(info.Size()), nil
 	} else if errors.Is(err, errNoBackup) {

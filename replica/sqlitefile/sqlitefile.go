@@ -1,0 +1,140 @@
+// Package sqlitefile checks the backups of package raftsql, and other database files of SQLite, without SQLite.
+//
+// Such a backup is a database file with a seal behind its last page, where SQLite does not look. The seal consists of
+// "raftsql1", the change counter from the header of the database, and the CRC-32C of all pages, big-endian. SQLite
+// raises that counter when it changes the file. The file then counts as an ordinary database, without a seal.
+package sqlitefile
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+	"os"
+	"path/filepath"
+)
+
+// Magic is the beginning of each database file.
+const Magic = "SQLite format 3\x00"
+
+// The header of a database has these fields.
+const (
+	atPageSize = 16
+	atCounter  = 24
+	atPages    = 28
+	// atValidFor has the counter, too, if the number of pages is right.
+	atValidFor = 92
+	headerSize = 100
+)
+
+// sealer computes the seal of the pages that it gets.
+type sealer struct {
+	header []byte
+	sum    hash.Hash32
+}
+
+func newSealer() *sealer { return &sealer{sum: crc32.New(crc32.MakeTable(crc32.Castagnoli))} }
+
+func (s *sealer) Write(b []byte) (int, error) {
+	s.header = append(s.header, b[:min(len(b), headerSize-len(s.header))]...)
+	return s.sum.Write(b)
+}
+
+func (s *sealer) seal() []byte {
+	return s.sum.Sum(append([]byte("raftsql1"), s.header[atCounter:][:4]...))
+}
+
+var errNoDatabase = errors.New("this is not a database of SQLite. If it is compressed or encrypted, unpack it; if it is SQL, let sqlite3 read it into a file")
+
+// Seal writes a backup of the database file that `write` writes.
+func Seal(w io.Writer, write func(io.Writer) error) error {
+	s := newSealer()
+	if err := write(io.MultiWriter(w, s)); err != nil {
+		return err
+	}
+	if len(s.header) < headerSize {
+		return errNoDatabase
+	}
+	_, err := w.Write(s.seal())
+	return err
+}
+
+// Copy copies the pages of a database or backup to w, and reads r to its end. It fails if pages are missing, or do not
+// fit their seal. If r is a file, it also fails if a write-ahead log or a journal lies beside that. After an error,
+// discard what was written.
+func Copy(w io.Writer, r io.Reader) (sealed bool, _ error) {
+	if f, is := r.(interface{ Name() string }); is {
+		if err := requireAlone(f.Name()); err != nil {
+			return false, err
+		}
+	}
+	header, err := io.ReadAll(io.LimitReader(r, headerSize))
+	if err != nil {
+		return false, err
+	}
+	size, err := sizeOf(header)
+	if err != nil {
+		return false, err
+	}
+	s := newSealer()
+	if n, err := io.CopyN(io.MultiWriter(w, s), io.MultiReader(bytes.NewReader(header), r), size); err == io.EOF {
+		return false, fmt.Errorf("the database is damaged: it ends after %d of %d bytes", n, size)
+	} else if err != nil {
+		return false, err
+	}
+	want := s.seal()
+	found, err := io.ReadAll(io.LimitReader(r, int64(len(want))))
+	if err != nil {
+		return false, err
+	}
+	sealed = bytes.HasPrefix(found, want[:len(want)-crc32.Size])
+	if cut := len(found) > 0 && bytes.HasPrefix(want, found); (sealed || cut) && !bytes.Equal(found, want) {
+		return false, errors.New("the backup is damaged: its checksum is wrong or incomplete")
+	}
+	_, err = io.Copy(io.Discard, r)
+	return sealed, err
+}
+
+func sizeOf(header []byte) (int64, error) {
+	switch {
+	case len(header) == 0:
+		return 0, errors.New("the input is empty, and not a database")
+	case !bytes.HasPrefix(header, []byte(Magic)):
+		return 0, errNoDatabase
+	case len(header) < headerSize:
+		return 0, errors.New("the database is damaged: it ends within its header")
+	}
+	page, pages := int64(binary.BigEndian.Uint16(header[atPageSize:])), int64(binary.BigEndian.Uint32(header[atPages:]))
+	if page == 1 {
+		page = 1 << 16
+	}
+	if page < 512 || pages == 0 || !bytes.Equal(header[atCounter:][:4], header[atValidFor:][:4]) {
+		return 0, errors.New("the header of the database is damaged, or SQLite before 3.7 has written it: make a copy with VACUUM INTO")
+	}
+	return page * pages, nil
+}
+
+// requireAlone fails if a part of a database lies in another file.
+func requireAlone(path string) error {
+	if target, err := filepath.EvalSymlinks(path); err == nil {
+		path = target
+	}
+	for _, beside := range []struct{ suffix, name string }{{"-wal", "write-ahead log"}, {"-journal", "journal"}} {
+		f, err := os.Open(path + beside.suffix)
+		if err != nil && !errors.Is(err, os.ErrPermission) {
+			continue
+		}
+		first := []byte{0} // a journal that is not in use is empty, or begins with zeros
+		if err == nil {
+			_, err = f.Read(first)
+			_ = f.Close() // it was only read
+		}
+		if first[0] != 0 || err != nil && err != io.EOF {
+			return fmt.Errorf("the %s %s may hold changes that the database lacks: make a copy with VACUUM INTO, and use that", beside.name, path+beside.suffix)
+		}
+	}
+	return nil
+}
