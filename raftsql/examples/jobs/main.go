@@ -1,0 +1,77 @@
+// Jobs is a replicated queue behind HTTP. Without flags, it runs as a single member:
+//
+//	go run ./raftsql/examples/jobs
+//
+//	curl -d 'send the invoice' http://127.0.0.1:8001/jobs        # adds a job
+//	curl -X POST 'http://127.0.0.1:8001/leases?for=30s&wait=1m'  # takes one, and waits up to a minute for it
+//	curl -X DELETE http://127.0.0.1:8001/leases/LEASE            # finishes it
+//	curl http://127.0.0.1:8001/jobs                              # counts the jobs
+//
+// A job that is not finished in time goes to the next worker. A request with the header Idempotency-Key takes effect
+// once, so repeat it after any failure, on any member. For three members, run this with N = 1, 2 and 3:
+//
+//	jobs -dir jobs-N -http 127.0.0.1:800N -address 127.0.0.1:700N -peers 127.0.0.1:7001,127.0.0.1:7002,127.0.0.1:7003
+//
+// http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
+// with a secret in the environment variable RAFT_TOKEN.
+package main
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"errors"
+	"flag"
+	"log"
+	"net"
+	"net/http"
+	"os"
+	"os/signal"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/raft/raft/replica"
+	"github.com/raft/raft/replica/certs"
+)
+
+func main() {
+	dir := flag.String("dir", "jobs-data", "the `directory` for the data of this member")
+	address := flag.String("address", "127.0.0.1:7001", "the `address` at which the other members reach this one")
+	peers := flag.String("peers", "", "the `addresses` of all members, with commas (default: only this one)")
+	clients := flag.String("http", "127.0.0.1:8001", "the `address` for clients and operators")
+	certificates := flag.String("tls", "", "the `directory` with the files of raftctl certs, for members and clients")
+	flag.Parse()
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	listener, err := net.Listen("tcp", *clients)
+	if err == nil {
+		err = run(ctx, replica.Config{Dir: *dir, Address: *address, Peers: strings.Split(cmp.Or(*peers, *address), ","), VerifyEvery: time.Hour}, listener, *certificates)
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}
+
+func run(ctx context.Context, cfg replica.Config, clients net.Listener, certificates string) (err error) {
+	scheme := "http"
+	if certificates != "" {
+		if cfg.TLS, err = certs.Load(certificates); err != nil {
+			return err
+		}
+		scheme, clients = "https", tls.NewListener(clients, &tls.Config{GetCertificate: cfg.TLS.GetCertificate}) // clients need no certificates
+	}
+	db, err := app.Open(ctx, cfg)
+	if err != nil {
+		return err
+	}
+	server, failed := &http.Server{Handler: handler(db), ReadHeaderTimeout: 5 * time.Second}, make(chan error, 1)
+	go func() { failed <- server.Serve(clients) }()
+	log.Printf("to add a job, type: curl -d hello %s://%s/jobs", scheme, clients.Addr())
+	select {
+	case <-ctx.Done():
+	case <-db.Member().Done():
+	case err = <-failed:
+	}
+	return errors.Join(err, server.Close(), db.Close())
+}

@@ -1,0 +1,92 @@
+package raftsql_test
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/sqltest"
+)
+
+const notes = "CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT UNIQUE)"
+
+// program has commands that run any SQL.
+type program struct {
+	*raftsql.App
+	exec  *raftsql.Command[string, int64]
+	query *raftsql.Command[string, string]
+}
+
+func newProgram(migrations ...string) program {
+	app := raftsql.New(migrations...)
+	return program{App: app, query: raftsql.Define(app, "query", show), exec: raftsql.Define(app, "exec", func(tx *raftsql.Tx, query string) (int64, error) {
+		r, err := tx.Exec(query)
+		if err != nil {
+			return 0, err
+		}
+		return r.LastInsertId()
+	})}
+}
+
+// show returns the only column of all rows, with spaces between them.
+func show(tx *raftsql.Tx, query string) (string, error) {
+	rows, err := tx.Query(query)
+	if err != nil {
+		return "", err
+	}
+	var all []string
+	for rows.Next() {
+		var value any
+		if err := rows.Scan(&value); err != nil {
+			return "", err
+		}
+		all = append(all, fmt.Sprint(value))
+	}
+	return strings.Join(all, " "), rows.Err()
+}
+
+func soon(t *testing.T) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func (p program) must(t *testing.T, db *raftsql.DB, query string, options ...raftsql.Option) int64 {
+	t.Helper()
+	id, err := p.exec.Do(soon(t), db, query, options...)
+	require.NoError(t, err)
+	return id
+}
+
+func read(t *testing.T, db *raftsql.DB, query string) (rows string) {
+	t.Helper()
+	require.NoError(t, db.Read(soon(t), func(tx *raftsql.Tx) (err error) { rows, err = show(tx, query); return err }))
+	return rows
+}
+
+// onThree runs a test on three members in simulated time, and compares their states afterwards.
+func (p program) onThree(t *testing.T, test func(*testing.T, *sqltest.Cluster)) {
+	synctest.Test(t, func(t *testing.T) {
+		c := sqltest.NewCluster(t, 3, p.App)
+		test(t, c)
+		require.NoError(t, c.DB(1).Member().Verify(soon(t)))
+		for id := range uint64(3) {
+			require.NoError(t, c.DB(id+1).Member().Err())
+		}
+	})
+}
+
+func (p program) restart(t *testing.T, c *sqltest.Cluster, id uint64) *raftsql.DB {
+	t.Helper()
+	require.NoError(t, c.Stop(id))
+	db, err := c.Open(id, p.App)
+	require.NoError(t, err)
+	time.Sleep(3 * time.Second)
+	return db
+}

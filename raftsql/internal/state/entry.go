@@ -1,0 +1,83 @@
+package state
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"time"
+)
+
+// Kind says what an Entry does. It is stored in the log, so the meaning of a number must not change.
+type Kind byte
+
+const (
+	// Call runs the command Name with Input.
+	Call Kind = iota + 1
+	// Tick runs the command Name, unless it has run within the last Number nanoseconds.
+	Tick
+	// Migrate runs Input as the migration with this Number, counted from 1, unless that has been done.
+	Migrate
+	// Announce stores Input, a list in JSON, as the abilities of the member with the id Number.
+	Announce
+)
+
+// Entry is a command of the state machine. In the log, it consists of the Kind, Time and Number (8 bytes each,
+// little-endian), Seed, Name and Key (each after a byte with its length), and Input.
+type Entry struct {
+	Kind Kind
+	// Time is the clock of the proposer, in nanoseconds since 1970.
+	Time   int64
+	Number uint64
+	Seed   [16]byte
+	Name   string
+	// Key is the hash of the key of a request that takes effect once, or empty.
+	Key   string
+	Input []byte
+}
+
+// MaxName limits the bytes of Entry.Name.
+const MaxName = 255
+
+const fixedSize = 1 + 8 + 8 + len(Entry{}.Seed)
+
+// Encode returns the bytes for the log.
+func (e *Entry) Encode() []byte {
+	b := append(make([]byte, 0, fixedSize+2+len(e.Name)+len(e.Key)+len(e.Input)), byte(e.Kind))
+	b = binary.LittleEndian.AppendUint64(b, uint64(e.Time))
+	b = append(binary.LittleEndian.AppendUint64(b, e.Number), e.Seed[:]...)
+	for _, text := range []string{e.Name, e.Key} {
+		b = append(append(b, byte(len(text))), text...)
+	}
+	return append(b, e.Input...)
+}
+
+func decode(b []byte) (e Entry, _ error) {
+	if len(b) < fixedSize || Kind(b[0]) < Call || Kind(b[0]) > Announce {
+		return e, fmt.Errorf("the entry %.20q is of another program, or of a later version of raftsql", b)
+	}
+	e = Entry{Kind: Kind(b[0]), Time: int64(binary.LittleEndian.Uint64(b[1:])), Number: binary.LittleEndian.Uint64(b[9:]), Seed: [16]byte(b[17:])}
+	b = b[fixedSize:]
+	for _, text := range []*string{&e.Name, &e.Key} {
+		if len(b) == 0 || len(b) <= int(b[0]) {
+			return e, errors.New("an entry ends too early")
+		}
+		*text, b = string(b[1:][:b[0]]), b[1:][b[0]:]
+	}
+	e.Input = b
+	return e, nil
+}
+
+// request identifies the command and its input.
+func (e *Entry) request() []byte {
+	sum := sha256.Sum256((&Entry{Name: e.Name, Input: e.Input}).Encode())
+	return sum[:]
+}
+
+// Stamped returns the bytes for the log, with the present time and a random Seed.
+func (e Entry) Stamped() []byte {
+	e.Time = time.Now().UnixNano()
+	_, _ = rand.Read(e.Seed[:]) // it never fails
+	return e.Encode()
+}

@@ -1,0 +1,157 @@
+package raftsql
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/raftsql/internal/state"
+	"github.com/raft/raft/replica"
+)
+
+// One loop brings the database in line with this program: it runs the missing migrations, and announces the abilities of
+// this member. It begins again whenever the catalog changes, also by a restore. Calls wait for it.
+
+// agreement is the result of that loop for one revision of the catalog. It is never changed.
+type agreement struct {
+	*state.Catalog
+	// problem says why this program cannot use the database.
+	problem error
+	// common are the abilities that all members have.
+	common map[string]bool
+}
+
+func (a *agreement) has(abilities []string) bool {
+	return a != nil && !slices.ContainsFunc(abilities, func(ability string) bool { return !a.common[ability] })
+}
+
+// agreement returns the agreement for the present catalog, or nil.
+func (db *DB) agreement() *agreement {
+	if a := db.agreed.Load(); a != nil && a.Revision == db.machine.Revision() {
+		return a
+	}
+	return nil
+}
+
+// retryPause is the time between two attempts that no event ends.
+const retryPause = 20 * time.Millisecond
+
+func (db *DB) converge(ctx context.Context) {
+	for ctx.Err() == nil {
+		err := db.member.Wait(ctx, func(*state.Machine) bool { return db.agreement() == nil })
+		if err == nil {
+			err = db.step(ctx)
+		}
+		if db.obstacle.Store(&err); err != nil {
+			pause(ctx, 10*retryPause)
+		}
+	}
+}
+
+// step proposes the next entry that is missing, or makes the agreement.
+func (db *DB) step(ctx context.Context) error {
+	catalog, err := db.machine.Catalog()
+	if err != nil {
+		return err
+	}
+	program, done := &db.app.program, len(catalog.Migrations)
+	a := &agreement{Catalog: catalog, problem: program.Check(catalog.Migrations)}
+	if a.problem == nil && done < len(program.Migrations) {
+		db.log.Info("migrating the database", "migration", done+1)
+		r, err := db.member.Do(ctx, program.Migration(done).Stamped())
+		if a.problem = r.Err; a.problem == nil {
+			return err
+		}
+	}
+	if a.problem != nil {
+		db.log.Error("this program cannot use the database, and refuses all calls", "err", a.problem)
+	}
+	// Reads need no announcement, so they also work while a full disk refuses that.
+	db.agreed.Store(db.withCommon(a))
+	own := db.member.Status().ID
+	if announced, known := catalog.Abilities[own]; known && slices.Equal(announced, db.abilities) {
+		return nil
+	}
+	for ctx.Err() == nil && db.agreement() != nil {
+		if _, err := db.do(ctx, state.Announcement(own, db.abilities)); err != nil {
+			pause(ctx, 10*retryPause)
+		}
+	}
+	return nil
+}
+
+// withCommon returns a copy of an agreement, for the present members.
+func (db *DB) withCommon(a *agreement) *agreement {
+	next, status := &agreement{Catalog: a.Catalog, problem: a.problem, common: map[string]bool{}}, db.member.Status()
+	for _, ability := range db.abilities {
+		lacking, _ := a.lacking(status, ability)
+		next.common[ability] = lacking == "" && a.problem == nil
+	}
+	return next
+}
+
+// lacking returns the address of a member that lacks an ability, or "". A member that has announced nothing is new.
+// If it is a voter that works, it will do so soon. Otherwise it must not hold up the others.
+func (a *agreement) lacking(s replica.Status, ability string) (address string, certain bool) {
+	for _, m := range s.Members {
+		announced, known := a.Abilities[m.ID]
+		if _, has := slices.BinarySearch(announced, ability); has || m.ID == s.ID {
+			continue
+		}
+		if known {
+			return m.Address, true
+		} else if m.Voter && !m.Unfit {
+			address = m.Address
+		}
+	}
+	return address, false
+}
+
+// require waits until this member has all commands that were answered before, and its migrations have run. It fails if
+// another member lacks one of these abilities.
+func (db *DB) require(ctx context.Context, abilities []string) error {
+	for wait := time.Millisecond; ; wait = min(2*wait, retryPause) {
+		if err := db.member.Read(ctx, func(*state.Machine) {}); err != nil {
+			return err
+		}
+		final, err := db.judge(abilities)
+		if final {
+			return err
+		}
+		if pause(ctx, wait); ctx.Err() != nil {
+			return fmt.Errorf("%w: %v", ctx.Err(), err)
+		}
+	}
+}
+
+// judge returns why a call with these abilities cannot be made now. Unless that is final, the call should wait.
+func (db *DB) judge(abilities []string) (final bool, _ error) {
+	a := db.agreement()
+	switch obstacle := db.obstacle.Load(); {
+	case a == nil && obstacle != nil && *obstacle != nil:
+		return false, fmt.Errorf("raftsql: the migrations have not run yet: %w", *obstacle)
+	case a == nil:
+		return false, errors.New("raftsql: the migrations have not run yet")
+	case a.problem != nil || a.has(abilities):
+		return true, a.problem
+	}
+	status := db.member.Status()
+	for _, ability := range abilities {
+		if address, certain := a.lacking(status, ability); certain {
+			return true, fmt.Errorf("raftsql: member %s does not know %s: upgrade or remove that member first", address, ability)
+		} else if address != "" {
+			return false, fmt.Errorf("raftsql: member %s has not said yet which commands it knows", address)
+		}
+	}
+	db.agreed.CompareAndSwap(a, db.withCommon(a)) // the members have changed
+	return true, nil
+}
+
+func pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
