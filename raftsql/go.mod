@@ -4,5 +4,15 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0
+	github.com/raft/raft v0.0.0-20261227045548-43b3f816f3f7
 	github.com/stretchr/testify v1.12.1
+)
+
+require (
+	github.com/anishathalye/porcupine v1.3.1 // indirect
+	github.com/ncruces/go-sqlite3-wasm/v6 v6.7.35401 // indirect
+	github.com/ncruces/julianday v1.0.0 // indirect
+	go.yaml.in/yaml/v3 v3.0.5 // indirect
+	golang.org/x/sys v0.50.0 // indirect
+	google.golang.org/protobuf v1.36.12 // indirect
 )
