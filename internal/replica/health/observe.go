@@ -52,7 +52,10 @@ func (s *State) Observe(v *View) (a Actions) {
 		if v.leads() && !a.StepDown {
 			s.considerHandover(v, &a)
 		}
-		s.recent = v.Commit
+		if s.recent = s.next; v.Now > s.nextAt+round {
+			s.recent = v.Commit // ticks have paused
+		}
+		s.next, s.nextAt = v.Commit, v.Now
 	}
 	s.tidy(v)
 	return a

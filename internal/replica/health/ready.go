@@ -34,7 +34,7 @@ func (s *State) LeaderReached(index, now uint64) {
 
 // Elected is called when this member becomes the leader.
 func (s *State) Elected(commit, last, now uint64) {
-	s.recent = commit
+	s.recent, s.next, s.nextAt = commit, commit, now
 	s.LeaderReached(last, now)
 }
 

@@ -7,10 +7,11 @@ import "slices"
 type State struct {
 	// machine follows the applied index. Its goal is the last entry that the machine has got.
 	machine gauge
-	// recent is a commit index that is at most a round old. A follower has caught up if it has stored that.
-	recent  uint64
-	arrival arrival
-	notes   *notes
+	// recent is a commit index that is up to two rounds old. A follower has caught up if it has stored that, so a
+	// distant one can, too. next takes its place in the round after the tick nextAt.
+	recent, next, nextAt uint64
+	arrival              arrival
+	notes                *notes
 }
 
 type notes struct {
