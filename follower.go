@@ -97,9 +97,20 @@ func (r *raft) acknowledge(m *raftpb.Message, index uint64) {
 	if m.NoAck && index <= r.log.durable {
 		return
 	}
+	if len(m.Entries) == 0 && r.repeatsProbe(m) {
+		index = r.log.last()
+	}
 	resp := r.newMessage(raftpb.MsgAppResp, m.From)
 	resp.Index, resp.Epoch = index, m.Epoch
 	r.send(resp)
+}
+
+// repeatsProbe reports whether m, which has no entries, may repeat a probe whose entries are being
+// written. An answer that left them out would make the leader send them again. The answer may cover
+// the whole log: its last entry is of this term, so it matches the leader's (§5.3).
+func (r *raft) repeatsProbe(m *raftpb.Message) bool {
+	return m.Type == raftpb.MsgApp && !m.NoAck && m.Index <= r.log.durable && r.log.durable < r.log.last() &&
+		r.log.lastID().term == r.term && !r.cfg.formerRules
 }
 
 // rejectAppend rejects an append whose previous entry is not in this log. The response has a hint:

@@ -395,3 +395,20 @@ func TestReplicationRepeatsProbeWithoutEntries(t *testing.T) {
 		})
 	}
 }
+
+func TestReplicationAnswerToRepeatedProbeCoversItsEntries(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		term, acked uint64
+	}{{"entries of this leader", 2, 3}, {"entries of an earlier leader may differ", 3, 1}} {
+		t.Run(tt.name, func(t *testing.T) {
+			f := startMember(t, stored{log: []uint64{1}, term: 2})
+			f.slow = true
+			f.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: 2, Index: 1, LogTerm: 1, Entries: entries(2, 2, 2)})
+			f.receive(&raftpb.Message{Type: raftpb.MsgApp, From: 2, Term: tt.term, Index: 1, LogTerm: 1})
+			f.finishWrites(len(f.writes))
+			require.Len(t, f.allSent, 1)
+			require.Equal(t, tt.acked, f.allSent[0].Index)
+		})
+	}
+}
