@@ -166,7 +166,8 @@ func (s *simulation) Run() Result {
 		s.c.ExplainHistory(&s.workload.Model)
 	}
 	if s.c.Violation == nil && whole && s.faults.SlowDisk > 0 {
-		s.stayOnSlowDisks() // after the check of the history, which takes too long if all requests overlap
+		s.stayOnSlowDisks()      // after the check of the history, which takes too long if all requests overlap
+		s.options.Pulse.judges() // the pulse of every finished run says so
 	}
 	stopped := s.c.Violation == cluster.Interrupted
 	if stopped {
