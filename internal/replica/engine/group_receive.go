@@ -131,9 +131,6 @@ func (g *Group) step(f *wire.Frame) {
 	if len(m.Entries) > 0 {
 		prefetch.Object(g.log) // writes.save will need it
 	}
-	if m.Type == raftpb.MsgApp && g.health.NeedsGoal() && m.Term >= g.rn.BasicStatus().Term {
-		g.health.LeaderReached(m.Commit, g.engine.now)
-	}
 	g.spares.noteSpare(&g.node, f)
 	if err := g.rn.Step(m); err != nil {
 		g.logger.Debug("a message had no effect", "from", f.From, "type", m.Type, "err", err)

@@ -66,16 +66,26 @@ func (g *Group) tickHealth() {
 		return
 	}
 	s := g.rn.BasicStatus()
-	if g.health.NeedsGoal() && follows && now%AliveTicks == 0 {
-		g.sendNumbers(g.leader.id, wire.FrameFence, wire.Numbers{s.Term})
-	} else if g.leader.isSelf {
-		g.health.LeaderReached(s.LastIndex, now)
+	if now%AliveTicks == 0 {
+		g.findGoal()
 	}
 	works := s.Commit < s.LastIndex || g.writes.writingMark != 0 || now < g.writes.wroteAt+ElectionTicks || g.calls.oldest() != nil ||
 		g.snapshots.saving || g.snapshots.failure.sign(now) != 0
 	routine := follows && g.hears(g.leader.id) || g.leader.isSelf && now%ElectionTicks != 0
 	if works || !routine || !g.health.Calm() {
 		g.observe()
+	}
+}
+
+// findGoal finds out how far this member must catch up. The commit index in an append would not do: that may have
+// waited in a queue since before the start.
+func (g *Group) findGoal() {
+	switch s := g.rn.BasicStatus(); {
+	case !g.health.NeedsGoal() || s.Lead == raft.None:
+	case s.Lead == g.engine.self:
+		g.health.LeaderReached(s.LastIndex, g.engine.now)
+	default:
+		g.sendNumbers(s.Lead, wire.FrameFence, wire.Numbers{s.Term})
 	}
 }
 

@@ -49,6 +49,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 			g.leader.campaignAt, g.leader.succession = 0, nil
 		}
 		g.viewChanged()
+		g.findGoal()
 		g.verifying.repeatReports(&g.node, g.promote)
 	}
 }

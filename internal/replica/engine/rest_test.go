@@ -64,6 +64,7 @@ func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 	m.engine.rests = true
 	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
 	m.settle()
+	m.g.health.LeaderReached(4, m.engine.now)
 	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 4, LogTerm: 5, Commit: 4, NoAck: true})
 	m.in.Frames[0].Kind = wire.FrameRest
 	m.settle()

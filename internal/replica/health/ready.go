@@ -23,7 +23,7 @@ func (a *arrival) reached(applied, now uint64) {
 // NeedsGoal reports whether this member must learn how far its leader is.
 func (s *State) NeedsGoal() bool { return !s.arrival.arrived && s.arrival.goal == 0 }
 
-// LeaderReached is called with the commit index or the last index of the leader. A follower's own commit index
+// LeaderReached is called with the last index of the leader. A follower's own commit index
 // does not show how much it lacks.
 func (s *State) LeaderReached(index, now uint64) {
 	if s.NeedsGoal() {
