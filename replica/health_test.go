@@ -273,3 +273,12 @@ func TestStatusNamesAForgottenMove(t *testing.T) {
 		c.requireHealthy(t)
 	})
 }
+
+// Each write arrives as a whole, after almost three seconds.
+func TestLargeCommandPassesLinksThatShowNoProgress(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := (&links{rate: 3e3}).begin(t)
+		_, err := c.Member(1).Do(within(t, 5*time.Minute), Add{strings.Repeat("k", 10<<10), 1})
+		assert.NoError(t, err)
+	})
+}

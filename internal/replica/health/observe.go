@@ -98,17 +98,23 @@ func (s *State) observeOffice(v *View, a *Actions) {
 		*o = office{term: v.Term}
 	}
 	if !v.leads() {
+		if s.of(v.Self).seen.valid(v.Now).Has(NotStoring) {
+			n.unconfirmed = 0
+		}
 		return
 	}
 	advanced := v.Commit > o.commits.index
 	if advanced {
 		o.pace, o.starved = o.pending, 0
 	}
+	if v.Now >= n.isolatedAt+isolatedTicks<<n.unconfirmed {
+		n.unconfirmed = 0
+	}
 	o.commits.observe(v.Commit, v.Last, v.Now)
 	o.pending = o.commits.stuckFor(v.Now)
 	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
-	if o.starved.hasLasted(stuckTicks, v.Now) {
-		a.StepDown, n.isolatedAt = true, v.Now
+	if o.starved.hasLasted(stuckTicks<<n.unconfirmed, v.Now) {
+		a.StepDown, n.isolatedAt, n.unconfirmed = true, v.Now, min(n.unconfirmed+1, mostDoublings)
 	}
 }
 

@@ -20,6 +20,9 @@ type notes struct {
 	snapshot, steps gauge
 	// isolatedAt is the tick at which this member has stepped down as Isolated, or 0.
 	isolatedAt uint64
+	// unconfirmed counts the recent such steps after which no successor has done better. Each doubles the patience: a
+	// proxy may hide the progress of a slow link, and a large command must still get through.
+	unconfirmed uint8
 	// slower: its writes take much longer than those of the others.
 	slower spell
 	office office

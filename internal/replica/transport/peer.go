@@ -2,12 +2,12 @@ package transport
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -26,6 +26,10 @@ const (
 	// writePiece limits the bytes of one write to a connection. So each write ends before its
 	// deadline, even on a slow network.
 	writePiece = 256 << 10
+	// A program's connection may limit the rate, and pass each write on as a whole. So that the receiver sees progress, its
+	// writes begin with firstPiece bytes, and grow only while they take less than quickWrite.
+	firstPiece = 8 << 10
+	quickWrite = 50 * time.Millisecond
 	// A worker itself sends at most maxDirect bytes at a time. The peer's goroutine sends larger
 	// amounts.
 	maxDirect = 256 << 10
@@ -308,14 +312,24 @@ func (p *peer) use(ctx context.Context, conn net.Conn) error {
 
 // write writes all of buf, unless the connection makes no progress for too long.
 func (p *peer) write(conn net.Conn, buf []byte) error {
-	for piece := range slices.Chunk(buf, writePiece) {
-		if err := conn.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
+	size := firstPiece
+	switch conn.(type) {
+	case *net.TCPConn, *tls.Conn:
+		size = writePiece
+	}
+	for len(buf) > 0 {
+		piece, began := buf[:min(size, len(buf))], time.Now()
+		if err := conn.SetWriteDeadline(began.Add(wire.SilenceTimeout)); err != nil {
 			return err
 		}
 		if _, err := conn.Write(piece); err != nil {
 			return err
 		}
 		p.written.Add(uint64(len(piece)))
+		buf = buf[len(piece):]
+		if time.Since(began) < quickWrite {
+			size = min(8*size, writePiece)
+		}
 	}
 	return conn.SetWriteDeadline(time.Time{}) // clear the deadline, or later direct writes would fail
 }
