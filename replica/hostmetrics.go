@@ -26,6 +26,9 @@ type HostMetrics struct {
 	Diverged, Differing int
 	// Split is the number of running groups that have met the other side of a recovery: see Status.Split.
 	Split int
+	// Unready is the number of running groups that have a Status.Unready, and Troubled that of those whose member on this
+	// host has a MemberStatus.Trouble. Spare is the lowest Status.Spare of the groups in which this host takes part, or 0.
+	Unready, Troubled, Spare int
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
 	// of all groups.
 	Commands, Reads, Failed                          uint64
@@ -54,6 +57,8 @@ type PeerMetrics struct {
 	Up bool
 	// Lag counts the committed entries that it lacks, in the groups that this host leads.
 	Lag uint64
+	// Unfit is MemberStatus.Unfit, in any group.
+	Unfit bool
 }
 
 // Peers describes the hosts that share groups with this one, by ascending id.
@@ -71,7 +76,8 @@ func (h *Host) Metrics() HostMetrics {
 	commands, reads := histogramOf(&h.host.commands), histogramOf(&h.host.reads)
 	m := HostMetrics{
 		ID: h.host.ID(), Running: t.Running, Stopped: t.Stopped, Leading: t.Leading, Leaderless: t.Leaderless, Degraded: t.Degraded, Resting: t.Resting, Diverged: t.Diverged,
-		Differing: t.Differing, Split: t.Split, Commands: commands.Count, Reads: reads.Count, Failed: h.host.failed.Load(),
+		Differing: t.Differing, Split: t.Split, Unready: t.Unready, Troubled: t.Troubled, Spare: t.Spare,
+		Commands: commands.Count, Reads: reads.Count, Failed: h.host.failed.Load(),
 		Elections: t.Counts.Elections, SnapshotsSaved: t.Counts.Saved, SnapshotsSent: t.Counts.Sent, SnapshotsReceived: t.Counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: h.host.Log().Full() != nil,
 		Backlog: t.Backlog.Unapplied, LogSize: log.Size, SnapshotSize: t.Backlog.SnapshotSize, CertificateEnd: h.host.CertificateEnd(),
@@ -79,7 +85,7 @@ func (h *Host) Metrics() HostMetrics {
 	}
 	var peers []PeerMetrics
 	for _, id := range slices.Sorted(maps.Keys(t.Up)) {
-		peers, m.peers = append(peers, PeerMetrics{ID: id, Up: t.Up[id], Lag: t.Backlog.Lag[id]}), &peers
+		peers, m.peers = append(peers, PeerMetrics{ID: id, Up: t.Up[id], Lag: t.Backlog.Lag[id], Unfit: t.Unfit[id]}), &peers
 	}
 	return m
 }

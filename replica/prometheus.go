@@ -40,6 +40,9 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	p.gauge("groups_resting", "Groups on this host that rest.", m.Resting)
 	p.gauge("groups_diverged", "Groups on this host whose members have different states.", m.Diverged)
 	p.gauge("groups_differing", "Groups on this host whose members have snapshots with different bytes. Their states may be equal.", m.Differing)
+	p.gauge("groups_unready", "Groups whose member on this host is not ready.", m.Unready)
+	p.gauge("troubled", troubledHelp, oneIf(m.Troubled > 0))
+	p.gauge("voters_spare", spareHelp, m.Spare)
 	p.gauge("split", splitHelp, oneIf(m.Split > 0))
 	for _, peer := range m.Peers() {
 		p.addPeer(peer, true)
@@ -47,7 +50,11 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 	return p.write(w)
 }
 
-const splitHelp = "1 if a recovered member and its former cluster both run."
+const (
+	splitHelp    = "1 if a recovered member and its former cluster both run."
+	troubledHelp = "1 if this member does not count in majorities, or should not lead. For a host, in any group."
+	spareHelp    = "How many more voters may fail; negative without a working majority. For a host, in its worst group."
+)
 
 // addCommon adds the metrics that a member and a host have in common.
 func (p *page) addCommon(m *Metrics, backlog uint64) {
@@ -82,19 +89,24 @@ func (p *page) addStatus(s *Status) {
 	p.gauge("applied_index", "The last command that the machine has applied.", s.Applied)
 	p.gauge("last_index", "The end of the log.", s.LastIndex)
 	p.gauge("snapshot_index", "The last command in the newest snapshot.", s.Snapshot)
-	voters, votersUp, diverged, differs := 0, 0, false, false
+	voters, votersUp, diverged, differs, troubled := 0, 0, false, false, false
 	for _, m := range s.Members {
 		// Only a leader hears from each member. The others know at least whether its host is up.
 		up := m.Silent == 0 && m.LastError == "" && (m.Active || !leads)
 		voters, votersUp = voters+oneIf(m.Voter), votersUp+oneIf(m.Voter && up)
 		diverged, differs = diverged || m.Diverged, differs || m.Differs
 		if m.ID != s.ID {
-			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match)}, leads)
+			p.addPeer(PeerMetrics{ID: m.ID, Up: up, Lag: s.Committed - min(s.Committed, m.Match), Unfit: m.Unfit}, leads)
+		} else {
+			troubled = m.Trouble != ""
 		}
 	}
 	p.gauge("split", splitHelp, oneIf(s.Split != ""))
 	p.gauge("voters", "The members that vote.", voters)
 	p.gauge("voters_up", "The voters that answer, including this member.", votersUp)
+	p.gauge("voters_spare", spareHelp, s.Spare)
+	p.gauge("ready", "1 if this member is ready.", oneIf(s.Unready == "" && len(s.Members) > 0))
+	p.gauge("troubled", troubledHelp, oneIf(troubled))
 	p.gauge("diverged", "1 if the states of the members differ.", oneIf(diverged))
 	p.gauge("differs", "1 if the snapshots of the members have different bytes. Their states may be equal.", oneIf(differs))
 }
@@ -102,6 +114,7 @@ func (p *page) addStatus(s *Status) {
 func (p *page) addPeer(peer PeerMetrics, knowsLag bool) {
 	label := fmt.Sprintf(`,peer="%d"`, peer.ID)
 	p.sample(p.family("peer_up", "gauge", "1 if the peer answers."), "", label, oneIf(peer.Up))
+	p.sample(p.family("peer_unfit", "gauge", "1 if the peer cannot help a majority, whether or not it answers."), "", label, oneIf(peer.Unfit))
 	if knowsLag {
 		p.sample(p.family("peer_lag_entries", "gauge", "Committed entries that the peer lacks. Only a leader knows them."), "", label, peer.Lag)
 	}

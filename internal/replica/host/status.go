@@ -117,6 +117,10 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 // Totals counts the groups of a host. replica.HostMetrics describes the fields.
 type Totals struct {
 	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged, Differing, Split int
+	Unready, Troubled, Spare                                                             int
+	hasSpare                                                                             bool
+	// Unfit holds the hosts that have an unfit member.
+	Unfit map[uint64]bool
 	// Counts include the groups that have ended.
 	Counts engine.Counts
 	// Backlog sums up the running groups. Up says for each other host whether it is up.
@@ -140,7 +144,7 @@ func (h *Host) Totals() (t Totals) {
 		}
 		return s
 	})
-	t.Up, t.Backlog.Lag = map[uint64]bool{}, map[uint64]uint64{}
+	t.Up, t.Unfit, t.Backlog.Lag = map[uint64]bool{}, map[uint64]bool{}, map[uint64]uint64{}
 	for _, g := range groups {
 		maps.Copy(t.Up, g.up)
 		if t.Counts.Add(g.Counts); g.Err != nil {
@@ -151,29 +155,32 @@ func (h *Host) Totals() (t Totals) {
 		for id, lag := range g.Lag {
 			t.Backlog.Lag[id] += lag
 		}
-		t.Running++
-		if g.Degraded {
-			t.Degraded++
-		}
-		if g.Diverged {
-			t.Diverged++
-		}
-		if g.Differs {
-			t.Differing++
-		}
-		if g.Split {
-			t.Split++
-		}
-		if g.Resting {
-			t.Resting++
-		}
-		switch g.Lead {
-		case h.cfg.ID:
-			t.Leading++
-		case raft.None:
-			t.Leaderless++
-		}
+		t.addRunning(&g.Summary, h.cfg.ID)
 	}
 	t.Stopped = max(0, len(h.Groups())-t.Running)
 	return t
+}
+
+func (t *Totals) addRunning(g *engine.Summary, self uint64) {
+	if takesPart := g.Cluster != 0; takesPart && (!t.hasSpare || g.Spare < t.Spare) {
+		t.Spare, t.hasSpare = g.Spare, true
+	}
+	t.Running++
+	for _, id := range g.Unfit {
+		t.Unfit[id] = true
+	}
+	count := func(total *int, applies bool) {
+		if applies {
+			*total++
+		}
+	}
+	count(&t.Leading, g.Lead == self)
+	count(&t.Leaderless, g.Lead == raft.None)
+	count(&t.Degraded, g.Degraded)
+	count(&t.Unready, g.Unready)
+	count(&t.Troubled, g.Troubled)
+	count(&t.Diverged, g.Diverged)
+	count(&t.Differing, g.Differs)
+	count(&t.Split, g.Split)
+	count(&t.Resting, g.Resting)
 }

@@ -14,6 +14,14 @@ groups:
         for: 30s
         labels: {severity: page}
         annotations: {summary: "No member of {{ $labels.job }} reaches a majority, so no command is answered: start the missing members"}
+      - alert: ReplicaMajorityUnfit
+        # A member that has ended or is cut off knows nothing of the others. Hosts have different groups, so each counts.
+        expr: >-
+          max by (job, group) (replica_voters_spare and replica_voters_up > replica_voters / 2) < 0
+          or min by (job) (replica_voters_spare and replica_groups_leaderless == 0) < 0
+        for: 30s
+        labels: {severity: page}
+        annotations: {summary: "A majority of {{ $labels.job }} runs, but cannot store or apply commands: raftctl status names the causes"}
       - alert: ReplicaNoLeader
         expr: max by (job, group) (replica_leader_known) == 0 and max by (job, group) (replica_voters_up - replica_voters / 2) > 0
         for: 30s
@@ -52,6 +60,21 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations: {summary: "{{ $value }} members of {{ $labels.job }} do not hear from member {{ $labels.peer }}: start it, or replace it"}
+      - alert: ReplicaPeerUnfit
+        expr: count by (job, group, peer) (replica_peer_unfit == 1 and replica_peer_up == 1)
+        for: 1m
+        labels: {severity: warn}
+        annotations: {summary: "Member {{ $labels.peer }} of {{ $labels.job }} answers, but counts as failed: raftctl status names the cause"}
+      - alert: ReplicaMemberTroubled
+        expr: replica_troubled == 1
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} has trouble with its disk, its machine, its snapshots or its network: raftctl status names the cause"}
+      - alert: ReplicaTwoVoters
+        expr: max by (job, group) (replica_voters) == 2
+        for: 1h
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.job }} has only two voters, so neither may stop: add a third"}
       - alert: ReplicaMemberWithoutLeader
         expr: replica_leader_known == 0 and on (job, group) replica_leader == 1
         for: 2m
