@@ -29,8 +29,10 @@ const remoteFlags = " group url url-file token token-file ca cert key insecure-t
 const aboutMember = "MEMBER is the address or the id of a member."
 
 var commands = []*command{
-	{"status", "", "json wait all" + remoteFlags, (*session).status, "who leads, who lags or is silent, and what to do",
+	{"status", "", "json wait all" + remoteFlags, (*session).status, "who leads, who is in trouble, and what to do",
 		"One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning or while a member joins,\nand 5 if it is critical."},
+	{"ok-to-stop", "", "wait" + remoteFlags, (*session).okToStop, "ask whether a member may stop",
+		"Give only the URL of that member. It may stop if the others are a working majority\nwithout it; for a Host, in all its groups. The exit status is 0 if so, 4 if not,\nand 1 if it does not answer. The answer reserves nothing: stop one at a time."},
 	{"members", "", "json" + remoteFlags, (*session).members, "list the members", ""},
 	{"members list", "", "json" + remoteFlags, (*session).members, "", ""},
 	{"members add", "[ID] ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",
@@ -115,7 +117,7 @@ func (o *options) flags() *flag.FlagSet {
 	set.BoolVar(&o.insecureToken, "insecure-token", false, "send the token to other machines without https, too")
 	set.Func("group", "the `NUMBER` of a group of a Host", o.addGroups)
 	set.Func("timeout", "give up after this `TIME`; by default, transfers have no limit", duration(&o.timeout))
-	set.Func("wait", "wait for up to this `TIME` until all is well", duration(&o.wait))
+	set.Func("wait", "wait for up to this `TIME` for the exit status 0", duration(&o.wait))
 	set.BoolVar(&o.json, "json", false, "print JSON")
 	set.BoolVar(&o.all, "all", false, fmt.Sprintf("list all groups of a Host, not only the first %d", shownGroups))
 	set.BoolVar(&o.nonVoter, "non-voter", false, "the member never votes or leads")

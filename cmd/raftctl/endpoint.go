@@ -55,8 +55,17 @@ func (e *endpoint) send(ctx context.Context, route string, parameters url.Values
 	if strings.Contains(string(text), "HTTP request to an HTTPS server") {
 		return nil, errors.New("the server has TLS: use https://, and give its authority with --ca")
 	}
+	if reason := strings.TrimSpace(string(text)); response.StatusCode == http.StatusServiceUnavailable && reason != "" &&
+		strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") {
+		return nil, &unavailable{reason}
+	}
 	return nil, fmt.Errorf("the answer is %q: %w", response.Status, errNoHandler)
 }
+
+// unavailable is the status 503 with a text, as a probe gives it.
+type unavailable struct{ reason string }
+
+func (u *unavailable) Error() string { return `the answer is "503 Service Unavailable": ` + u.reason }
 
 var errNoHandler = errors.New("the URL must end with the path of admin.Handler, such as /raft/")
 

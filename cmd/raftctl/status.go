@@ -42,7 +42,7 @@ func (s *session) status(ctx context.Context, _ []string) error {
 	return &exit{status: exitCritical}
 }
 
-// settled reports whether all is well, and no member is still joining. Only then may a script stop the next member.
+// settled reports whether all is well, and no member is still joining.
 func (a *answer) settled() bool {
 	return a.Level == admin.OK && !slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.Role == admin.RoleJoining })
 }
@@ -53,18 +53,27 @@ func (s *session) await(ctx context.Context) (*answer, error) {
 	if err != nil {
 		return nil, err
 	}
-	for end := time.Now().Add(s.wait); ; {
-		a, err := choose(ctx, all, s.timeout)
+	var a *answer
+	s.repeat(ctx, func() bool {
+		a, err = choose(ctx, all, s.timeout)
 		if err == nil && a.Totals != nil {
 			err = s.addGroups(ctx, a)
 		}
-		if err == nil && a.settled() || !time.Now().Before(end) {
-			return a, err
+		return err == nil && a.settled()
+	})
+	return a, err
+}
+
+// repeat calls try until it succeeds, or --wait has passed.
+func (s *session) repeat(ctx context.Context, try func() bool) {
+	for end := time.Now().Add(s.wait); ; {
+		if succeeded := try(); succeeded || !time.Now().Before(end) {
+			return
 		}
 		select {
 		case <-time.After(200 * time.Millisecond):
 		case <-ctx.Done():
-			return a, err
+			return
 		}
 	}
 }

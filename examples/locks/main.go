@@ -18,7 +18,7 @@
 //	curl -f -o locks.backup http://127.0.0.1:8001/raft/backup
 //	curl -X POST -T locks.backup http://127.0.0.1:8001/raft/restore
 //
-// A member that has lost its directory only needs a restart. Stop no other member until its path /raft/ready
+// A member that has lost its directory only needs a restart. Stop a member only if its path /raft/ok-to-stop
 // answers 200. The directory deploy has files for Kubernetes and systemd.
 package main
 
@@ -50,7 +50,7 @@ func main() {
 	listen := flag.String("listen", "", "the `address` to listen on (default: -address)")
 	dir := flag.String("dir", "", "the `directory` for the data of this member (default: one below locks-data)")
 	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. Any holder of a certificate of ca.crt may do everything")
-	probes := flag.String("probes", "", "a second `address` to listen on, for /raft/health and /raft/ready without a certificate")
+	probes := flag.String("probes", "", "a second `address` to listen on, for /raft/health, /raft/ready and /raft/ok-to-stop without a certificate")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()

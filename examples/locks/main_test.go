@@ -67,6 +67,11 @@ func TestProbesNeedNoCertificate(t *testing.T) {
 	for _, path := range paths {
 		c.Await(t.Context(), 1, path[1])
 	}
+	hook := regexp.MustCompile(`(?s)preStop:.*?path: /(\S+=)10m`).FindStringSubmatch(string(text))
+	require.NotNil(t, hook)
+	status, _, err := c.Request(t.Context(), http.MethodGet, 1, hook[1]+"10ms")
+	require.NoError(t, err)
+	assert.Equal(t, http.StatusServiceUnavailable, status, "the only member must stay")
 	for _, path := range []string{"raft/status", "raft/backup"} {
 		status, _, err := c.Request(t.Context(), http.MethodGet, 1, path)
 		require.NoError(t, err)

@@ -19,8 +19,12 @@ type Cluster struct {
 	Older []string
 	// Recovered are the Silent voters whose directories have become a cluster of their own.
 	Recovered []string
-	// LogFull says that the Full voters have no room for any command.
-	LogFull bool
+	// Unfit are the voters that answer, but cannot help with any command.
+	Unfit []string
+	// AtMost, if set, limits Spare. The lists show neither broken links nor a change of the members.
+	AtMost *int
+	// Electing says that the lack of a Leader is that of a usual election.
+	Electing bool
 }
 
 // Needed returns the size of a majority.
@@ -30,7 +34,13 @@ func (c Cluster) Needed() int { return c.Voters/2 + 1 }
 func (c Cluster) Working() int { return c.Voters - len(c.Silent) }
 
 // Spare returns how many more voters may fail. It is negative if too many have failed already.
-func (c Cluster) Spare() int { return c.Working() - len(c.Full) - c.Needed() }
+func (c Cluster) Spare() int {
+	spare := c.Working() - len(c.Full) - len(c.Unfit) - c.Needed()
+	if c.AtMost != nil {
+		return min(spare, *c.AtMost)
+	}
+	return spare
+}
 
 // Summary says in one line who leads, and how many more members may fail.
 func (c Cluster) Summary() string {
@@ -40,16 +50,23 @@ func (c Cluster) Summary() string {
 	} else if n > 1 {
 		away = fmt.Sprintf(", %d of %d voters do not answer", n, c.Voters)
 	}
-	if c.Leader == "" {
+	if n := len(c.Unfit); n == 1 {
+		away += ", " + Named("member", c.Unfit) + " is unfit"
+	} else if n > 1 {
+		away += ", " + Named("member", c.Unfit) + " are unfit"
+	}
+	if c.Electing {
+		return "A leader is being elected" + away
+	} else if c.Leader == "" {
 		return "No leader" + away
 	}
 	leads := fmt.Sprintf("Member %s leads in term %d%s", c.Leader, c.Term, away)
-	if c.Spare() < 0 && c.LogFull {
+	if c.Spare() < 0 && len(c.Full) == 0 {
 		return leads + "; commands are refused"
 	} else if c.Spare() < 0 {
 		return leads + "; values are refused"
 	}
-	return leads + "; " + MayFail("member", c.Spare(), len(c.Silent)+len(c.Full) > 0)
+	return leads + "; " + MayFail("member", c.Spare(), len(c.Silent)+len(c.Full)+len(c.Unfit) > 0)
 }
 
 // MayFail says how many members or hosts may fail. With `other`, some have failed already.
@@ -75,14 +92,20 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 	case c.Working() < c.Needed():
 		return []string{fmt.Sprintf("Writes are refused: %d of %d voters answer, and %d are needed. %s %s",
 			c.Working(), c.Voters, c.Needed(), c.regainMajority(), r.Recover)}
-	case c.Leader == "":
+	case c.Electing:
+		advice = append(advice, "Commands wait for the next leader. Ask again in a moment.")
+	case c.Leader == "" && c.Spare() >= 0:
 		advice = append(advice, "Writes are refused until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
 	case len(c.Silent) > 0:
 		advice = append(advice, Restart("member", c.Silent, c.Older, c.Recovered)+" "+r.Replace)
 	}
-	if c.Spare() < 0 && c.LogFull {
-		advice = append(advice, fmt.Sprintf("Commands are refused until there is room on %s: the other voters are no majority.", Named("member", c.Full)))
-	} else if c.Spare() < 0 {
+	switch {
+	case c.Spare() >= 0:
+	case len(c.Unfit) > 0:
+		advice = append(advice, fmt.Sprintf("No command is answered until the trouble of %s ends: the other voters are no majority.", Named("member", c.Unfit)))
+	case len(c.Full) == 0:
+		advice = append(advice, "The member that was asked finds no working majority. Ask the others. If the members are being changed, the former voters need a majority, too.")
+	default:
 		advice = append(advice, fmt.Sprintf("No member writes values: the disks of %s are nearly full, and the others are no majority.", Named("member", c.Full)))
 	}
 	return advice

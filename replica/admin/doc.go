@@ -14,6 +14,7 @@
 //	GET  groups              Groups, on a Host. Parameters: offset, and limit (default 100)
 //	GET  health              text; 200 or 503
 //	GET  ready               text; 200 or 503
+//	GET  ok-to-stop          text; 200 or 503. Parameter: wait
 //	GET  metrics             the text format of Prometheus
 //	POST add        Change   Result. Needs Address, or Member to give or take its vote
 //	POST replace    Change   Result. Needs Member, and the Address of the new member
@@ -31,7 +32,7 @@
 //
 // Each call does what the method of replica.Member with its name does. If it fails, the answer is
 // an [Error]. On a Host, the parameter group=N chooses the group. Without it, status, health, ready,
-// metrics and replace apply to the whole host.
+// ok-to-stop, metrics and replace apply to the whole host.
 //
 // The parameter timeout=90s limits a call. The default is 15 seconds for remove, move and lead, and an
 // hour for replacing a host. The others take as long as the size of the state requires. But they give up
@@ -44,17 +45,25 @@
 // health is for a liveness probe. It fails only if the member or host has ended, and never because of
 // other members: a restart would not help then.
 //
-// ready is for load balancers and readiness probes. It succeeds if the member has joined, knows a
-// leader, has caught up with that leader, and has not diverged. So a rolling restart waits until the
-// restarted member counts again. With the parameter leader, it succeeds only on the leader. It answers
-// within a second.
+// ready is for load balancers and readiness probes. It succeeds unless the member has ended, or has a
+// replica.Status.Unready: it counts in majorities, has caught up, and all voters that run can reach it. So a rolling
+// restart waits until the restarted member counts again. A usual election leaves it ready. With the parameter leader, it
+// succeeds only on the leader. It asks no other member, and answers at once.
 //
 // No member is ready until all founders run. So a StatefulSet of Kubernetes needs
 // podManagementPolicy: Parallel, and its headless Service needs publishNotReadyAddresses: true.
 //
 // A Host becomes ready when each of its groups has started and caught up once. That leaves out groups
 // that have failed, that it has not joined yet, or that lack a majority. It then stays ready while any
-// group has a leader, so that one group in trouble does not take all hosts out of service.
+// group is, so that one group in trouble does not take all hosts out of service.
+//
+// # Stopping a member
+//
+// ok-to-stop succeeds if the other voters are a working majority without this member. It asks them, and counts only
+// those that answer and have caught up. Otherwise the text names the reason. With wait=10m, or timeout=10m, it waits that
+// long for a success. A Host may stop if that holds in each group that it runs. A member that has ended may stop.
+//
+// The answer reserves nothing: two members that ask at the same moment may both succeed. Like the probes, the route needs no token.
 //
 // # Access
 //

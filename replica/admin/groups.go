@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/replica"
 )
 
@@ -69,12 +70,13 @@ const (
 	stopped trouble = iota
 	split
 	noMajority
-	noRoom
+	tooFewFit
 	diverged
 	noLeader
 	// The group still answers commands, as far as the host knows.
 	waiting
 	degraded
+	troubled
 	warned
 	lagging
 	differing
@@ -91,33 +93,54 @@ func (t trouble) level() Level {
 	return Warning
 }
 
-// assess describes a group from the status of its member on this host.
-func assess(s replica.GroupStatus) (Group, trouble) {
-	g := Group{Group: ID(s.Group), Leader: ID(s.Leader), Term: s.Term, Committed: s.Committed, Applied: s.Applied}
-	var silent, full, different, otherBytes, behind []string
+// findings lists the members of a group by what is wrong with them.
+type findings struct {
+	voters, answering int
+	// These hold addresses. In troubled, the cause and the remedy follow.
+	silent, troubled, different, otherBytes []string
+}
+
+// answers reports whether a member of a group runs, and can be reached. Its host may run without this group.
+func answers(s *replica.Status, m replica.MemberStatus) bool {
+	return m.ID == s.ID || reachable(m) && m.Trouble != health.Silent.Cause()
+}
+
+func findingsOf(s *replica.Status) (f findings) {
 	for _, m := range s.Members {
-		// Only the leader hears from all members. It also notices if their host runs, but not this group.
-		up := m.ID == s.ID || reachable(m) && (m.Active || s.Leader != s.ID)
+		up := answers(s, m)
 		if m.Voter {
-			g.Voters++
+			f.voters++
 		}
 		if !up {
-			silent = append(silent, m.Address)
+			f.silent = append(f.silent, m.Address)
 		} else if m.Voter {
-			g.Working++
+			f.answering++
 		}
-		if up && m.Voter && m.Full {
-			full = append(full, m.Address)
+		if up && m.Trouble != "" {
+			f.troubled = append(f.troubled, m.Address+": "+withRemedy(m.Trouble))
 		}
 		if m.Diverged {
-			different = append(different, m.Address)
+			f.different = append(f.different, m.Address)
 		} else if m.Differs {
-			otherBytes = append(otherBytes, m.Address)
-		}
-		if up && s.Leader == s.ID && m.Match+lagLimit < s.Committed || m.ID == s.ID && s.Applied+lagLimit < s.Committed {
-			behind = append(behind, m.Address)
+			f.otherBytes = append(f.otherBytes, m.Address)
 		}
 	}
+	return f
+}
+
+// causes names the silent and the troubled members.
+func (f findings) causes() string {
+	all := f.troubled
+	if len(f.silent) > 0 {
+		all = append([]string{"no answer from " + strings.Join(f.silent, ", ")}, all...)
+	}
+	return strings.Join(all, "; ")
+}
+
+// assess describes a group from the status of its member on this host.
+func assess(s replica.GroupStatus) (Group, trouble) {
+	f := findingsOf(&s.Status)
+	g := Group{Group: ID(s.Group), Leader: ID(s.Leader), Term: s.Term, Voters: f.voters, Working: f.answering, Committed: s.Committed, Applied: s.Applied}
 	t := none
 	switch {
 	case s.Stopped != "":
@@ -128,30 +151,28 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 		t, g.Problem = split, s.Split
 	case s.Waiting != "":
 		t, g.Problem = waiting, "this host waits: "+s.Waiting
-	case g.Voters > 0 && g.spare() < 0:
-		t, g.Problem = noMajority, "no majority: no answer from "+strings.Join(silent, ", ")
-	case len(full) > 0 && g.spare() < len(full):
-		t, g.Problem = noRoom, "full disks on "+strings.Join(full, ", ")
-	case len(different) > 0:
-		t, g.Problem = diverged, "another state on "+strings.Join(different, ", ")
-	case s.Leader == 0:
+	case s.Spare < 0 && len(f.troubled) > 0 && f.answering > f.voters/2:
+		t, g.Problem = tooFewFit, f.causes()
+	case s.Spare < 0 && len(f.silent) > 0:
+		t, g.Problem = noMajority, "no majority: "+f.causes()
+	case len(f.different) > 0:
+		t, g.Problem = diverged, "another state on "+strings.Join(f.different, ", ")
+	case s.Leader == 0 && s.Unready != "": // a member stays ready during a handover
 		t, g.Problem = noLeader, "no leader"
-	case len(silent) > 0:
-		t, g.Problem = degraded, "no answer from "+strings.Join(silent, ", ")
+	case len(f.silent) > 0 && len(f.troubled) == 0:
+		t, g.Problem = degraded, f.causes()
+	case len(f.troubled) > 0:
+		t, g.Problem = troubled, f.causes()
 	case len(s.Warnings) > 0:
 		t, g.Problem = warned, s.Warnings[0]
-	case len(full) > 0:
-		t, g.Problem = warned, "a full disk on "+strings.Join(full, ", ")
-	case len(behind) > 0:
-		t, g.Problem = lagging, "far behind on "+strings.Join(behind, ", ")
-	case len(otherBytes) > 0:
-		t, g.Problem = differing, "other bytes on "+strings.Join(otherBytes, ", ")
+	case s.Unready != "":
+		t, g.Problem = lagging, s.Unready
+	case len(f.otherBytes) > 0:
+		t, g.Problem = differing, "other bytes on "+strings.Join(f.otherBytes, ", ")
 	}
 	g.Level = t.level()
 	return g, t
 }
-
-func (g Group) spare() int { return g.Working - advice.Cluster{Voters: g.Voters}.Needed() }
 
 // describeHost describes all groups of a host. It asks no other host, so thousands of groups cost no messages.
 func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
@@ -162,7 +183,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		if by[t] = append(by[t], g); t == stopped || t == waiting {
 			spares = append(spares, 0) // the group lacks this host, and may need all others
 		} else {
-			spares = append(spares, g.spare())
+			spares = append(spares, s.Spare)
 		}
 		for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings-min(len(warnings), maxWarnings))] {
 			warnings[warning] = true
@@ -194,6 +215,10 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		all.Advice = append(all.Advice, "This host: "+warning)
 	}
+	// A program may choose the size of each group, so this leaves the level as it is.
+	if pairs := slices.DeleteFunc(slices.Clone(by[none]), func(g Group) bool { return g.Voters != 2 }); len(pairs) > 0 {
+		all.Advice = append(all.Advice, fmt.Sprintf("No voter is spare in %s. %s", some(len(pairs), uint64(pairs[0].Group), "only two voters"), needsThird))
+	}
 	return all
 }
 
@@ -202,15 +227,24 @@ const maxWarnings = 5
 
 func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
 	groups, leads := map[uint64]int{}, map[uint64]int{}
+	worst := map[uint64]Member{} // the State and the Problem of each host that has a member in trouble
 	for _, s := range statuses {
 		leads[s.Leader]++
 		for _, m := range s.Members {
 			groups[m.ID]++
+			if state := worst[m.ID].State; m.Trouble != "" && answers(&s.Status, m) && (state == "" || state == StateImpaired && m.Unfit) {
+				state = StateImpaired
+				if m.Unfit {
+					state = StateUnfit
+				}
+				worst[m.ID] = Member{State: state, Problem: fmt.Sprintf("in group %d, %s", s.Group, m.Trouble)}
+			}
 		}
 	}
 	members := []Member{}
 	for _, host := range hostsOf(statuses) {
-		m := Member{ID: ID(host.ID), Address: host.Address, Role: RoleHost, State: StateUp, Groups: groups[host.ID], Leads: leads[host.ID]}
+		m := Member{ID: ID(host.ID), Address: host.Address, Role: RoleHost, Groups: groups[host.ID], Leads: leads[host.ID]}
+		m.State, m.Problem = cmp.Or(worst[host.ID].State, StateUp), worst[host.ID].Problem
 		if host.ID != self && !reachable(host) {
 			m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(host), host.Silent.Seconds()
 		}
@@ -245,12 +279,13 @@ var groupAdvice = [none]string{
 	split:   "Decide at once on %s.",
 	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: if they keep running, nothing is lost. " +
 		"If no majority can come back, because disks are gone for good or hold older copies, see “raftctl recover”.",
-	noRoom:    "Writes are refused in %s. Make room on those disks.",
+	tooFewFit: "Writes are refused, because too many members are unfit in %s.",
 	diverged:  "The states differ in %s. Find out where Apply depends on more than the state and the command. The status of the group says whether to replace a member.",
 	noLeader:  "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
 	waiting:   "This host does not take part yet in %s.",
 	degraded:  "A member is missing in %s. Make sure that its host runs, and has started the group.",
-	lagging:   "A member lags in %s. Restart no other host until it has caught up.",
+	troubled:  "A member runs, but is in trouble in %s.",
+	lagging:   "This host is not ready in %s. Restart no other host until it is.",
 	differing: "The snapshots differ in %s. " + bothCauses,
 }
 

@@ -13,7 +13,10 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
+	"time"
 
+	"github.com/raft/raft/internal/logqueue"
 	"github.com/raft/raft/internal/webpage"
 	"github.com/raft/raft/replica"
 )
@@ -58,12 +61,19 @@ type handler struct {
 	log     *slog.Logger
 	guard   *guard
 	tickets tickets
-	warmup  warmup
+	// warm: all groups of the Host have caught up, and since then one has always been ready.
+	warm atomic.Bool
+	// surveying holds a value while all groups of the Host are being surveyed.
+	surveying chan struct{}
 }
+
+// logPatience is how long a call waits for a logger that blocks.
+const logPatience = 2 * time.Second
 
 // Handler returns the handler for a member or a host. It panics if the target is neither.
 func Handler(target Target, options Options) http.Handler {
-	h := &handler{restore: options.Restore, log: cmp.Or(options.Logger, slog.Default())}
+	log := logqueue.New(cmp.Or(options.Logger, slog.Default()), logPatience).Logger()
+	h := &handler{restore: options.Restore, log: log, surveying: make(chan struct{}, 1)}
 	switch t := target.(type) {
 	case replica.AnyMember:
 		h.member = t
@@ -84,20 +94,21 @@ type route struct {
 }
 
 var routes = map[string]route{
-	"health":   {http.MethodGet, probing, (*handler).getHealth},
-	"ready":    {http.MethodGet, probing, (*handler).getReady},
-	"status":   {http.MethodGet, reading, (*handler).getStatus},
-	"groups":   {http.MethodGet, reading, (*handler).getGroups},
-	"metrics":  {http.MethodGet, reading, (*handler).getMetrics},
-	"add":      {http.MethodPost, managing, changing(add, 0)},
-	"replace":  {http.MethodPost, managing, (*handler).postReplace},
-	"remove":   {http.MethodPost, managing, changing(remove, shortCall)},
-	"move":     {http.MethodPost, managing, changing(move, shortCall)},
-	"lead":     {http.MethodPost, managing, changing(lead, shortCall)},
-	"snapshot": {http.MethodPost, managing, changing(snapshot, 0)},
-	"verify":   {http.MethodPost, managing, changing(verify, 0)},
-	"backup":   {http.MethodGet, managing, (*handler).getBackup},
-	"restore":  {http.MethodPost, managing, (*handler).postRestore},
+	"health":     {http.MethodGet, probing, (*handler).getHealth},
+	"ready":      {http.MethodGet, probing, (*handler).getReady},
+	"ok-to-stop": {http.MethodGet, probing, (*handler).getOKToStop},
+	"status":     {http.MethodGet, reading, (*handler).getStatus},
+	"groups":     {http.MethodGet, reading, (*handler).getGroups},
+	"metrics":    {http.MethodGet, reading, (*handler).getMetrics},
+	"add":        {http.MethodPost, managing, changing(add, 0)},
+	"replace":    {http.MethodPost, managing, (*handler).postReplace},
+	"remove":     {http.MethodPost, managing, changing(remove, shortCall)},
+	"move":       {http.MethodPost, managing, changing(move, shortCall)},
+	"lead":       {http.MethodPost, managing, changing(lead, shortCall)},
+	"snapshot":   {http.MethodPost, managing, changing(snapshot, 0)},
+	"verify":     {http.MethodPost, managing, changing(verify, 0)},
+	"backup":     {http.MethodGet, managing, (*handler).getBackup},
+	"restore":    {http.MethodPost, managing, (*handler).postRestore},
 	// These are for the page only: see tickets. A ticket is its own permission.
 	"ticket":   {http.MethodPost, managing, (*handler).postTicket},
 	"download": {http.MethodGet, probing, (*handler).getDownload},

@@ -32,7 +32,7 @@ type Level string
 // The values of Level.
 const (
 	OK       Level = "ok"
-	Warning  Level = "warning"  // commands are answered, but something needs repair
+	Warning  Level = "warning"  // commands are answered, or wait for a usual election; but something needs attention
 	Critical Level = "critical" // commands are not answered, or states differ
 )
 
@@ -53,7 +53,7 @@ type Status struct {
 	Leader ID     `json:"leader"`
 	Term   uint64 `json:"term"`
 	// Working of the Voters answer, and Needed are a majority. Spare more may fail; it is negative without a majority.
-	// A voter with a full disk counts as failed for Spare.
+	// A voter that answers, but is unfit, counts as failed for Spare.
 	Voters  int `json:"voters"`
 	Working int `json:"working"`
 	Needed  int `json:"needed"`
@@ -91,6 +91,9 @@ const (
 	StateWaiting  State = "waiting" // it is new, and does not take part yet
 	StateDiverged State = "diverged"
 	StateSilent   State = "silent"
+	StateUnfit    State = "unfit"    // it runs, but cannot help a majority: see replica.MemberStatus.Unfit
+	StateImpaired State = "impaired" // it counts, but has a replica.MemberStatus.Trouble
+	StateUnready  State = "unready"  // see replica.Status.Unready
 )
 
 // Member describes a member, or a host.

@@ -33,19 +33,15 @@ type patience struct {
 
 // newPatience begins a call. If m is not nil, the call ends when that member lacks a leader for too long.
 func newPatience(w http.ResponseWriter, r *http.Request, m replica.AnyMember, timeout time.Duration) (*patience, error) {
-	if text := r.URL.Query().Get("timeout"); text != "" {
-		var err error
-		if timeout, err = time.ParseDuration(text); err != nil || timeout <= 0 {
-			return nil, errorf(CodeInvalid, "timeout=%q: give a duration such as 30s or 10m", text)
-		}
+	timeout, err := duration(r, "timeout", timeout)
+	if err != nil {
+		return nil, err
 	}
 	ctx, giveUp := context.WithCancelCause(r.Context())
-	p := &patience{ctx: ctx, cancel: func() {}, control: http.NewResponseController(w), finished: make(chan struct{})}
+	p := &patience{ctx: ctx, cancel: func() {}, control: liftDeadlines(w), finished: make(chan struct{})}
 	if timeout > 0 {
 		p.ctx, p.cancel = context.WithTimeout(ctx, timeout)
 	}
-	_ = p.control.SetReadDeadline(time.Time{})
-	_ = p.control.SetWriteDeadline(time.Time{})
 	watching, unwatch := context.WithCancel(p.ctx)
 	p.unwatch = unwatch
 	go func() {
@@ -55,6 +51,27 @@ func newPatience(w http.ResponseWriter, r *http.Request, m replica.AnyMember, ti
 		}
 	}()
 	return p, nil
+}
+
+// duration returns the value of a parameter, or `usual` if the request has none.
+func duration(r *http.Request, name string, usual time.Duration) (time.Duration, error) {
+	text := r.URL.Query().Get(name)
+	if text == "" {
+		return usual, nil
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil || d <= 0 {
+		return 0, errorf(CodeInvalid, "%s=%q: give a duration such as 30s or 10m", name, text)
+	}
+	return d, nil
+}
+
+// liftDeadlines frees a request from the server's ReadTimeout and WriteTimeout.
+func liftDeadlines(w http.ResponseWriter) *http.ResponseController {
+	control := http.NewResponseController(w)
+	_ = control.SetReadDeadline(time.Time{})
+	_ = control.SetWriteDeadline(time.Time{})
+	return control
 }
 
 // staysLeaderless returns true when the member has had no leader for too long, or false when ctx ends.

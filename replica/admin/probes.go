@@ -2,20 +2,13 @@ package admin
 
 import (
 	"cmp"
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
-	"sync"
-	"time"
 
-	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/replica"
 )
-
-// probeTime limits a probe. Kubernetes waits for a second.
-const probeTime = 700 * time.Millisecond
 
 // answerProbe answers with the problem, or with "ok" if that is empty.
 func answerProbe(w http.ResponseWriter, problem string) {
@@ -71,156 +64,62 @@ func hasFailed(g replica.GroupStatus) bool {
 }
 
 func (h *handler) getReady(w http.ResponseWriter, r *http.Request) error {
-	ctx, cancel := context.WithTimeout(r.Context(), probeTime)
-	defer cancel()
 	onlyLeader := r.URL.Query().Has("leader")
 	if onlyLeader && h.wholeHost(r) {
 		return errorf(CodeInvalid, "each group of a Host has its own leader: choose one, with the parameter group=N")
 	}
-	return h.probe(w, r, func() string { return h.warmup.unready(ctx, h.host) }, func(m replica.AnyMember) string {
-		problem := unready(ctx, m)
-		if problem == "" && onlyLeader {
-			if s := m.Status(); s.Leader != s.ID {
-				return "this member does not lead"
-			}
+	return h.probe(w, r, h.checkHost, func(m replica.AnyMember) string {
+		s := m.Status()
+		problem := cmp.Or(ended(m), s.Unready)
+		switch {
+		case problem == "" && len(s.Members) == 0: // Done is closed only when the machine has returned
+			return "this member is ending"
+		case problem == "" && onlyLeader && s.Leader != s.ID:
+			return "this member does not lead"
 		}
 		return problem
 	})
 }
 
-// unready returns why a member is not ready, or "".
-func unready(ctx context.Context, m replica.AnyMember) string {
-	own := m.Status()
-	self, known := roster(own.Members).byID(own.ID)
-	switch {
-	case ended(m) != "":
-		return ended(m)
-	case own.Waiting != "":
-		return "this member does not take part yet: " + own.Waiting
-	case !known || !self.Voter && !self.NonVoter:
-		return "this member is being added, and has not caught up yet"
-	case self.Diverged:
-		return "this member has another state than most members"
-	case own.Leader == 0:
-		return "this member knows no leader"
-	}
-	goal, problem := leaderCommitted(ctx, m, own)
-	if problem != "" {
-		return problem
-	}
-	// A follower of a resting group learns late that the last entries are committed. It is enough that it has them.
-	for own = m.Status(); own.LastIndex < goal || own.Applied < min(goal, own.Committed); own = m.Status() {
-		if !pause(ctx, 10*time.Millisecond) {
-			return fmt.Sprintf("this member is catching up: it has applied %s of %s entries", advice.Number(own.Applied), advice.Number(goal))
-		}
-	}
-	return ""
-}
-
-// leaderCommitted returns the commit index of the leader. A follower's own index does not show how much it lacks.
-func leaderCommitted(ctx context.Context, m replica.AnyMember, own replica.Status) (index uint64, problem string) {
-	if own.Leader == own.ID {
-		return own.Committed, ""
-	}
-	ctx, cancel := context.WithTimeout(ctx, probeTime*2/3) // a third member may hang
-	defer cancel()
-	for _, r := range m.Survey(ctx) {
-		if r.ID == own.Leader && r.Leader == r.ID {
-			if self, _ := roster(r.Members).byID(own.ID); self.Diverged { // after a restart, this member may not know it yet
-				return 0, "this member had another state than most members at the last comparison: replace it, or verify again"
-			}
-			return r.Committed, ""
-		} else if r.ID == own.Leader {
-			return 0, "the leader has stepped down"
-		}
-	}
-	leader, _ := roster(m.Status().Members).byID(own.Leader)
-	return 0, "the leader does not answer: " + whySilent(leader)
-}
-
-// checkedTogether limits how many groups are checked at the same time.
-const checkedTogether = 256
-
-// warmup remembers which groups of a Host have caught up, so that one probe goes on where the last has ended.
-type warmup struct {
-	mu       sync.Mutex
-	caughtUp map[uint64]bool
-	over     bool
-}
-
-// unready returns why a host is not ready, or "".
-func (w *warmup) unready(ctx context.Context, host *replica.Host) string {
-	if why := hostEnded(host); why != "" {
+// checkHost returns why the host is not ready, or "". It remembers whether the groups have caught up.
+func (h *handler) checkHost() string {
+	if why := hostEnded(h.host); why != "" {
 		return why
 	}
-	groups := host.Status()
+	groups := h.host.Status()
 	if len(groups) == 0 {
 		return "this host has no groups"
 	}
-	if !slices.ContainsFunc(groups, func(g replica.GroupStatus) bool { return g.Leader != 0 }) {
-		g, _ := assess(groups[0])
-		return fmt.Sprintf("no group of this host has a leader; group %d: %s", g.Group, g.Problem)
+	var why string
+	if !slices.ContainsFunc(groups, func(g replica.GroupStatus) bool { return unready(g) == "" }) {
+		why = nameGroups("no group of this host has a leader and is ready: ", groups, unready)
+	} else if !h.warm.Load() {
+		why = nameGroups("waiting for ", groups, awaited)
 	}
-	pending := w.pending(groups)
-	problems := make([]string, len(pending))
-	var checking sync.WaitGroup
-	free := make(chan struct{}, checkedTogether)
-	for i, group := range pending {
-		m := host.Member(group)
-		if problems[i] = notStarted; m == nil {
-			continue
-		}
-		free <- struct{}{}
-		checking.Go(func() {
-			defer func() { <-free }()
-			if problems[i] = "not checked yet"; !isLate(ctx) {
-				problems[i] = unready(ctx, m)
-			}
-		})
-	}
-	checking.Wait()
-	return w.note(pending, problems)
+	h.warm.Store(why == "")
+	return why
 }
 
-// isLate reports whether too little time is left to ask a leader.
-func isLate(ctx context.Context) bool {
-	deadline, _ := ctx.Deadline()
-	return ctx.Err() != nil || time.Until(deadline) < probeTime/4
+func unready(g replica.GroupStatus) string { return cmp.Or(g.Stopped, g.Unready) }
+
+// awaited is like unready, but leaves out a group that would not become ready by waiting.
+func awaited(g replica.GroupStatus) string {
+	if _, t := assess(g); g.Stopped != notStarted && slices.Contains([]trouble{stopped, waiting, noMajority, tooFewFit, diverged}, t) {
+		return ""
+	}
+	return unready(g)
 }
 
-// pending returns the groups that the host still has to wait for.
-func (w *warmup) pending(groups []replica.GroupStatus) (pending []uint64) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, g := range groups {
-		if w.over || w.caughtUp[g.Group] {
-			continue
-		}
-		if _, t := assess(g); g.Stopped == notStarted || t != stopped && t != waiting && t != noMajority && t != diverged {
-			pending = append(pending, g.Group)
+// nameGroups describes the groups that have a problem, after a prefix. It returns "" if none has one.
+func nameGroups(prefix string, groups []replica.GroupStatus, problem func(replica.GroupStatus) string) string {
+	n, first := 0, replica.GroupStatus{}
+	for _, g := range slices.Backward(groups) {
+		if problem(g) != "" {
+			n, first = n+1, g
 		}
 	}
-	return pending
-}
-
-// note records the result for each group, and describes the problems.
-func (w *warmup) note(groups []uint64, problems []string) string {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if w.caughtUp == nil {
-		w.caughtUp = map[uint64]bool{}
+	if n == 0 {
+		return ""
 	}
-	left, last := 0, 0
-	for i, group := range groups {
-		if problems[i] == "" {
-			w.caughtUp[group] = true
-		} else {
-			left, last = left+1, i
-		}
-	}
-	if left > 0 {
-		return "waiting for " + some(left, groups[last], problems[last])
-	}
-	w.over, w.caughtUp = true, nil
-	return ""
+	return prefix + some(n, first.Group, problem(first))
 }

@@ -7,15 +7,12 @@ import (
 	"net/http"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/replica"
 )
-
-// surveyTime limits the wait for the reports of other members.
-const surveyTime = 750 * time.Millisecond
 
 // lagLimit is the lag from which a member counts as lagging. A busy cluster commits thousands of
 // entries between the reports of two members.
@@ -33,6 +30,7 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 		if s = survey(r.Context(), m); h.host != nil {
 			s.Group = new(ID(group))
 		}
+		noteTwoVoters(&s)
 	}
 	s.Locked = h.guard.admit(r)
 	writeJSON(w, http.StatusOK, s)
@@ -51,11 +49,8 @@ func ended(m replica.AnyMember) string {
 
 // survey asks all members, and describes their cluster.
 func survey(ctx context.Context, m replica.AnyMember) Status {
-	ctx, cancel := context.WithTimeout(ctx, surveyTime)
-	defer cancel()
-	reports := m.Survey(ctx)
-	own := m.Status()
-	why := ended(m)
+	v := look(ctx, m)
+	own, why := v.own, ended(m)
 	if own.Removed {
 		why = replica.ErrRemoved.Error()
 	}
@@ -65,7 +60,6 @@ func survey(ctx context.Context, m replica.AnyMember) Status {
 			Advice: []string{"This member has ended: " + why + ". Ask another member about the cluster."},
 		}
 	}
-	v := newView(own, reports)
 	return v.withSplit(v.describe())
 }
 
@@ -77,63 +71,6 @@ func (v *view) withSplit(s Status) Status {
 	}
 	return s
 }
-
-// view holds what the members have reported.
-type view struct {
-	own     replica.Status
-	reports []replica.Status // of the members that have answered, with own first
-	members roster           // according to the member that knows best
-	leader  uint64
-	term    uint64
-}
-
-func newView(own replica.Status, reports []replica.Status) *view {
-	v := &view{own: own, reports: []replica.Status{own}}
-	best := own
-	for _, r := range reports {
-		if r.ID == own.ID {
-			continue
-		}
-		if v.reports = append(v.reports, r); len(r.Members) > 0 && r.Committed > best.Committed {
-			best = r
-		}
-	}
-	v.members = best.Members
-	for _, r := range v.reports {
-		v.term = max(v.term, r.Term)
-	}
-	for _, r := range v.reports {
-		if r.Leader == 0 || r.Term != v.term {
-			continue
-		}
-		// Followers still name a leader for a while after it has failed or stepped down.
-		if said := v.report(r.Leader); said != nil && said.Leader == said.ID || said == nil && v.heardBy(r.Leader) != nil {
-			v.leader = r.Leader
-		}
-	}
-	return v
-}
-
-// report returns what a member has said, or nil.
-func (v *view) report(id uint64) *replica.Status {
-	if at := slices.IndexFunc(v.reports, func(r replica.Status) bool { return r.ID == id }); at >= 0 {
-		return &v.reports[at]
-	}
-	return nil
-}
-
-// heardBy returns the report of a member that is in contact with the given one, or nil. So a member counts
-// as up if only the asked member cannot reach it.
-func (v *view) heardBy(id uint64) *replica.Status {
-	for i, r := range v.reports {
-		if m, _ := roster(r.Members).byID(id); m.Active && reachable(m) {
-			return &v.reports[i]
-		}
-	}
-	return nil
-}
-
-func reachable(m replica.MemberStatus) bool { return m.LastError == "" && m.Silent == 0 }
 
 // whySilent explains why a member does not answer.
 func whySilent(m replica.MemberStatus) string {
@@ -149,23 +86,10 @@ func (v *view) describe() Status {
 		s.Level, s.Summary = Critical, "This member does not take part yet"
 		s.Advice = append(s.Advice, "This member waits: "+cmp.Or(v.own.Waiting, "no cluster has added it yet"))
 	}
-	majority := advice.Cluster{Term: v.term, LogFull: true}
 	for _, known := range sortedByAddress(v.members) {
-		m := v.member(known)
-		if s.Members = append(s.Members, m); !known.Voter {
-			continue
-		}
-		if majority.Voters++; m.State == StateSilent || m.State == StateWaiting {
-			majority.Silent = append(majority.Silent, v.members.name(known.ID))
-			if m.State == StateSilent && endedOnOlderCopy(m.Problem) {
-				majority.Older = append(majority.Older, v.members.name(known.ID))
-			} else if m.State == StateSilent && strings.Contains(m.Problem, wire.RecoveredText) {
-				majority.Recovered = append(majority.Recovered, v.members.name(known.ID))
-			}
-		} else if known.Full {
-			majority.Full = append(majority.Full, v.members.name(known.ID))
-		}
+		s.Members = append(s.Members, v.member(known))
 	}
+	majority := v.majority(s.Members)
 	s.Voters, s.Working, s.Needed, s.Spare = majority.Voters, majority.Working(), majority.Needed(), majority.Spare()
 	if s.Level == Critical {
 		return s
@@ -195,13 +119,68 @@ func (v *view) describe() Status {
 	if len(differing) > 0 {
 		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
 	}
-	if s.Leader == 0 || s.Spare < 0 {
+	if s.Leader == 0 && !majority.Electing || s.Spare < 0 {
 		s.Level = Critical
 	} else if s.Level == OK && len(s.Advice) > 0 {
 		s.Level = Warning
 	}
 	return s
 }
+
+// majority sorts the voters by what they lack.
+func (v *view) majority(members []Member) advice.Cluster {
+	c := advice.Cluster{Term: v.term, AtMost: new(v.spare())}
+	for _, m := range members {
+		known, _ := v.members.byID(uint64(m.ID))
+		if !known.Voter {
+			continue
+		}
+		c.Voters++
+		name := v.members.name(known.ID)
+		if m.State == StateSilent || m.State == StateWaiting {
+			c.Silent = append(c.Silent, name)
+		} else if v.judged(known.ID).Unfit {
+			c.Unfit = append(c.Unfit, name)
+		}
+		if m.State == StateSilent && endedOnOlderCopy(m.Problem) {
+			c.Older = append(c.Older, name)
+		} else if m.State == StateSilent && strings.Contains(m.Problem, wire.RecoveredText) {
+			c.Recovered = append(c.Recovered, name)
+		}
+	}
+	c.Electing = v.electing() && c.Spare() >= 0
+	return c
+}
+
+// judged returns the health of a member that is up, from a report whose author is in contact with it.
+func (v *view) judged(id uint64) (m replica.MemberStatus) {
+	said := v.report(id)
+	if own, known := roster(v.own.Members).byID(id); known && said != nil && reachable(own) {
+		return own
+	}
+	if by := cmp.Or(said, v.heardBy(id)); by != nil {
+		m, _ = roster(by.Members).byID(id)
+	}
+	return m
+}
+
+// withRemedy adds what to do to a replica.MemberStatus.Trouble.
+func withRemedy(trouble string) string {
+	return strings.TrimSuffix(trouble+": "+health.Remedy(trouble), ": ")
+}
+
+// noteTwoVoters advises a third voter. The level of a Host's group stays, because its program chooses its size.
+func noteTwoVoters(s *Status) {
+	if s.Voters != 2 || s.Level == Critical || slices.ContainsFunc(s.Members, func(m Member) bool { return m.Role == RoleJoining }) {
+		return
+	}
+	s.Advice = append(s.Advice, "There are only two voters. "+needsThird)
+	if s.Group == nil {
+		s.Level = Warning
+	}
+}
+
+const needsThird = "If either of them stops, no command is answered: add a third."
 
 // bothCauses explains replica.MemberStatus.Differs.
 const bothCauses = "Either Apply depends on more than the state and the command. Or equal states give different bytes, as with maps, " +
@@ -238,7 +217,8 @@ func (v *view) member(known replica.MemberStatus) Member {
 		m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(seen), seen.Silent.Seconds()
 		return m
 	}
-	if said == nil && !seen.Outdated {
+	judged := v.judged(known.ID)
+	if said == nil && !seen.Outdated && !judged.Unfit {
 		m.Warnings = []string{"it has not answered the member that was asked. It may have just failed or started, or only that connection fails: ask again"}
 	} else if said != nil {
 		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
@@ -260,8 +240,15 @@ func (v *view) member(known replica.MemberStatus) Member {
 		m.State, m.Problem = StateDiverged, "the last comparison found another state on it than on most members"
 	case said != nil && said.Waiting != "":
 		m.State, m.Problem = StateWaiting, said.Waiting
+	case judged.Unfit && m.Role != RoleJoining:
+		m.State, m.Problem = StateUnfit, judged.Trouble
 	case m.Lag != nil && *m.Lag > lagLimit:
 		m.State, m.Problem = StateLagging, advice.Number(*m.Lag)+" entries behind"
+	case m.Role == RoleJoining: // it is expected to lack entries
+	case judged.Trouble != "":
+		m.State, m.Problem = StateImpaired, judged.Trouble
+	case said != nil && said.Unready != "" && v.leader != 0:
+		m.State, m.Problem = StateUnready, said.Unready
 	}
 	return m
 }
@@ -269,9 +256,8 @@ func (v *view) member(known replica.MemberStatus) Member {
 // brokenLinks describes the connections that fail from a member to others that are up.
 func (v *view) brokenLinks(from *replica.Status) (broken []string) {
 	for _, to := range from.Members {
-		// A member that has just restarted is up before the others connect again. They have heard from it, though.
-		if to.LastError != "" && to.Silent > 0 && (v.report(to.ID) != nil || v.heardBy(to.ID) != nil) {
-			broken = append(broken, fmt.Sprintf("it cannot reach member %s, although others can: %s", v.members.name(to.ID), to.LastError))
+		if to.LastError != "" && (v.report(to.ID) != nil || v.heardBy(to.ID) != nil) {
+			broken = append(broken, fmt.Sprintf("it cannot reach member %s, which runs: %s", v.members.name(to.ID), to.LastError))
 		}
 	}
 	return broken
@@ -326,11 +312,19 @@ func adviceOn(m Member, name string, undecided bool) (all []string) {
 		all = append(all, fmt.Sprintf("Member %s is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", name, m.ID))
 	case m.State == StateSilent && m.Role == RoleNonVoter:
 		all = append(all, fmt.Sprintf("Start the non-voter %s again, or remove it. No majority depends on it.", name))
+	case m.State == StateUnfit:
+		all = append(all, fmt.Sprintf("Member %s runs, but counts as failed: %s.", name, withRemedy(m.Problem)))
+	case m.State == StateImpaired:
+		all = append(all, fmt.Sprintf("Member %s counts, but %s.", name, withRemedy(m.Problem)))
+	case m.State == StateUnready:
+		all = append(all, fmt.Sprintf("Member %s is not ready: %s. Restart no other member until it is.", name, m.Problem))
 	case m.State == StateLagging && m.Role != RoleJoining:
 		all = append(all, fmt.Sprintf("Member %s is %s. Restart no other member until it has caught up. If the lag grows, look at its disk, its network and its log.", name, m.Problem))
 	}
 	for _, warning := range m.Warnings {
-		all = append(all, fmt.Sprintf("Member %s: %s", name, warning))
+		if warning != withRemedy(m.Problem) {
+			all = append(all, fmt.Sprintf("Member %s: %s", name, warning))
+		}
 	}
 	return all
 }

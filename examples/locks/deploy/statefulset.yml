@@ -23,6 +23,7 @@ spec:
     metadata:
       labels: {app: locks}
     spec:
+      terminationGracePeriodSeconds: 630 # longer than the wait of the hook
       securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
       affinity:
         podAntiAffinity:
@@ -54,6 +55,11 @@ spec:
           readinessProbe: # an update waits until the restarted member has caught up and votes
             httpGet: {path: /raft/ready, port: probes}
             periodSeconds: 2
+          lifecycle:
+            preStop: # the member keeps running until the others are a majority without it
+              httpGet:
+                path: /raft/ok-to-stop?wait=10m
+                port: 8080
           volumeMounts:
             - {name: data, mountPath: /data}
             - {name: tls, mountPath: /tls, readOnly: true}

@@ -3,7 +3,7 @@
 import {$, el, svg, number, size} from './dom.js';
 import {chip, logBar, memberButton, memberRow, scale, showRows} from './roster.js';
 
-const levels = {lagging: 'warning', waiting: 'warning', diverged: 'critical', silent: 'critical'};
+const levels = {lagging: 'warning', waiting: 'warning', unready: 'warning', impaired: 'warning', unfit: 'critical', diverged: 'critical', silent: 'critical'};
 
 const note = (text, kind = '') => el('p', {class: `small ${kind}`}, text);
 
@@ -25,7 +25,7 @@ function share(m, totals) {
 function details(m, status, at) {
   if (m.state === 'silent') return [note(m.problem, 'bad'), m.groups ? note(`has a member in ${number(m.groups)} groups`) : null];
   const all = status.totals ? share(m, status.totals) : m.log ? logBar(m.log, at) : [note('gives no report, but other members hear from it')];
-  if (m.problem) all.push(note(m.problem, m.state === 'diverged' ? 'bad' : 'warning'));
+  if (m.problem) all.push(note(m.problem, levels[m.state] === 'critical' ? 'bad' : 'warning'));
   if (m.differs) all.push(note('its snapshot had other bytes at the last comparison; its state may be equal', 'warning'));
   if (m.log?.restoring_bytes) all.push(note(`has got ${size(m.log.restoring_bytes)} of a backup that is being restored`));
   return [...all, ...(m.warnings ?? []).map((text) => note(text, 'warning'))];
@@ -35,7 +35,7 @@ function row(m, status, at) {
   const button = (action, label, disabled) => memberButton(action, m.id, m.address, label, disabled || Boolean(status.locked));
   const silent = m.state === 'silent';
   const facts = [`id ${m.id}`, m.lag > 0 && m.state === 'up' && `${number(m.lag)} behind`];
-  const first = m.role === 'non-voter' ? button('promote', 'Make voter', silent) : button('lead', 'Make leader', silent || m.role !== 'follower');
+  const first = m.role === 'non-voter' ? button('promote', 'Make voter', silent) : button('lead', 'Make leader', silent || m.state === 'unfit' || m.role !== 'follower');
   const result = memberRow(m.id, m.role, [
     el('b', {}, m.address),
     m.role === 'host' || silent && m.role === 'follower' ? null : chip(m.role, m.role),

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+// stopTimeout is how long one answer of ok-to-stop may take, unless --timeout is set. A Host asks about each group.
+const stopTimeout = time.Minute
+
+func (s *session) okToStop(ctx context.Context, _ []string) error {
+	all, err := s.endpoints()
+	if err != nil {
+		return err
+	}
+	if len(all) > 1 {
+		return usagef("give only the URL of the member that is to stop, with --url")
+	}
+	var why string
+	s.repeat(ctx, func() bool {
+		why, err = all[0].mustStay(ctx, cmp.Or(s.timeout, stopTimeout))
+		return err == nil && why == ""
+	})
+	switch {
+	case err != nil:
+		return fmt.Errorf("%s: %w", all[0].url, err)
+	case why != "":
+		return &exit{exitWarning, "do not stop it: " + why}
+	}
+	s.printf("ok\n")
+	return nil
+}
+
+// mustStay returns why the member or host may not stop, or "".
+func (e *endpoint) mustStay(ctx context.Context, timeout time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
+	defer cancel()
+	body, err := e.send(ctx, "ok-to-stop", nil, nil)
+	if no, is := errors.AsType[*unavailable](err); is {
+		return no.reason, nil
+	}
+	if refusal, is := errors.AsType[*admin.Error](err); is && refusal.Code == admin.CodeNotFound {
+		return e.mustStayByStatus(ctx)
+	}
+	if err != nil {
+		return "", err
+	}
+	defer body.Close()
+	text, err := io.ReadAll(io.LimitReader(body, 16))
+	if err == nil && string(text) != "ok\n" {
+		err = fmt.Errorf("the answer is not that of a member: %w", errNoHandler)
+	}
+	return "", err
+}
+
+// mustStayByStatus is for commit 127d18f5, which lacks the route. Such a member may stop only if all is well.
+func (e *endpoint) mustStayByStatus(ctx context.Context) (string, error) {
+	var a answer
+	if err := e.call(ctx, "status", nil, nil, &a.Status); err != nil {
+		return "", err
+	}
+	votes := !slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.ID == a.Asked && m.Role == admin.RoleNonVoter })
+	if a.settled() && (a.Spare > 0 || !votes) {
+		return "", nil
+	}
+	return "it runs an earlier version, so all must be well, with no member joining and one to spare. Its status is " + string(a.Level) + ": " + a.Summary, nil
+}

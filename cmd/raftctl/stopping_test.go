@@ -1,0 +1,43 @@
+package main
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica/admin"
+)
+
+func TestOKToStop(t *testing.T) {
+	n, u := startCluster(t, 3)
+	handler := admin.Handler(n[1].Member, admin.Options{})
+	earlier := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.URL.Path = strings.Replace(r.URL.Path, "ok-to-stop", "unknown", 1)
+		handler.ServeHTTP(w, r)
+	}))
+	foreign := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "welcome") }))
+	u.expect(exitUsage, "ok-to-stop", "only the URL")
+	u.expect(exitFailed, "ok-to-stop --url "+foreign, "not that of a member")
+	u.expect(exitFailed, "ok-to-stop --group 7 --url "+n[1].url, "no group 7")
+	for _, url := range []string{n[1].url, earlier} {
+		u.expect(0, "ok-to-stop --wait 50s --url "+url, "^ok")
+	}
+	require.NoError(t, n[3].Close())
+	u.expect(exitWarning, "ok-to-stop --wait 300ms --url "+n[1].url, "do not stop it", n[3].address)
+	u.expect(exitWarning, "ok-to-stop --url "+earlier, "do not stop it", "earlier version")
+}
+
+// Commit 127d18f5 calls two voters "ok".
+func TestOKToStopNeedsASpareVoterOfAnEarlierVersion(t *testing.T) {
+	url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if strings.HasSuffix(r.URL.Path, "/status") {
+			_, _ = io.WriteString(w, `{"level": "ok", "summary": "no member may fail", "voters": 2, "spare": 0}`)
+		} else {
+			http.Error(w, `{"error": "there is no route", "code": "not-found"}`, http.StatusNotFound)
+		}
+	}))
+	user{t: t}.expect(exitWarning, "ok-to-stop --url "+url, "no member may fail")
+}

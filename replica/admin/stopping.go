@@ -1,0 +1,88 @@
+package admin
+
+import (
+	"context"
+	"math/rand/v2"
+	"net/http"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+const (
+	// stopPause is the mean time between two checks of a request that waits.
+	stopPause = 300 * time.Millisecond
+	// stopSurveys is how often one check asks members that seem well, but do not answer in time.
+	stopSurveys = 3
+	// surveyedTogether limits how many groups of a Host are surveyed at the same time.
+	surveyedTogether = 256
+)
+
+func (h *handler) getOKToStop(w http.ResponseWriter, r *http.Request) error {
+	wait, err := duration(r, "timeout", 0)
+	if err == nil {
+		wait, err = duration(r, "wait", wait)
+	}
+	if err != nil {
+		return err
+	}
+	liftDeadlines(w)
+	ctx, end := r.Context(), time.Now().Add(wait)
+	// The pauses are random, so that members which wait for the same one do not get their answers together.
+	repeat := func(check func() string) string {
+		why := check()
+		for why != "" && time.Now().Before(end) && pause(ctx, min(time.Until(end), stopPause/2+rand.N(stopPause))) {
+			why = check()
+		}
+		return why
+	}
+	return h.probe(w, r,
+		func() string { return repeat(func() string { return h.hostMustStay(ctx) }) },
+		func(m replica.AnyMember) string { return repeat(func() string { return mustStay(ctx, m) }) })
+}
+
+// mustStay asks the other members, and returns why this one may not stop, or "". A member that has ended may stop.
+func mustStay(ctx context.Context, m replica.AnyMember) (why string) {
+	for range stopSurveys {
+		reports, heard := m.Survey(ctx), m.Status()
+		why = ownReport(reports, heard).MustStay
+		if why == "" || heard.MustStay != "" {
+			break
+		}
+	}
+	return why
+}
+
+// hostMustStay returns why one of the running groups needs this host, or "".
+func (h *handler) hostMustStay(ctx context.Context) string {
+	// Anyone may ask, and thousands of surveys are costly. So requests take turns.
+	select {
+	case h.surveying <- struct{}{}:
+		defer func() { <-h.surveying }()
+	case <-ctx.Done():
+		return ctx.Err().Error()
+	}
+	groups := h.host.Status()
+	if why := neededBy(groups); why != "" {
+		return why
+	}
+	for part := range slices.Chunk(groups, surveyedTogether) {
+		var surveys sync.WaitGroup
+		for i := range part {
+			if m := h.host.Member(part[i].Group); m != nil {
+				surveys.Go(func() { part[i].MustStay = mustStay(ctx, m) })
+			}
+		}
+		surveys.Wait()
+		if why := neededBy(part); why != "" {
+			return why
+		}
+	}
+	return neededBy(h.host.Status()) // a host may have failed since the first survey
+}
+
+func neededBy(groups []replica.GroupStatus) string {
+	return nameGroups("this host is needed in ", groups, func(g replica.GroupStatus) string { return g.MustStay })
+}
