@@ -115,6 +115,11 @@ const (
 	// Converges: once names and lists are right, the members of a cluster with Config.Peers become the Peers, each
 	// once. A voter that answers is not replaced.
 	Converges Rule = machine.Converges
+	// TrueStatus: the status names a member that half works, and refusals name a true reason. Commands go on after an
+	// operator has stopped the members that the status allows to stop.
+	TrueStatus Rule = machine.TrueStatus
+	// Advice: a fault of a disk or a machine ends if an operator does what the member's warnings say.
+	Advice Rule = machine.Advice
 	// Recovers: members start again after crashes, and the cluster serves its clients.
 	Recovers Rule = machine.Recovers
 )

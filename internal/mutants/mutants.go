@@ -69,6 +69,9 @@ const (
 	Roles              = "roles"
 	TableOfCalls       = "table of calls"
 	Convergence        = "convergence"
+	Progress           = "progress"
+	TrueStatus         = "true status"
+	Advice             = "advice"
 	Recovery           = "recovery"
 )
 

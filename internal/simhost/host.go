@@ -60,6 +60,9 @@ const (
 	Later
 )
 
+// tick is the time that a call of Host.Tick stands for.
+const tick = 50 * time.Millisecond
+
 // Host runs members of groups. Its time, disk and network are simulated. It works only during
 // calls of its methods and of its members' methods.
 type Host struct {
@@ -74,6 +77,7 @@ type Host struct {
 	many      bool // Options.Many
 	dial      func(address string) *Host
 	peers     map[uint64]*peer
+	received  map[uint64]uint64 // counts the messages of the bulk lane, by their sender
 	reader    *bufio.Reader
 	atTick    []func() // the ends of the effects SaveDirs, StoreLoss and Identify, which wait for the next tick
 	listed    []string // Options.Peers
@@ -86,12 +90,14 @@ type Host struct {
 
 	// waiting are the batches for the next write. writing are those of the current write.
 	waiting, writing []pendingBatch
+	writingAt        int           // the tick at which the current write began
 	submitted        int           // the number of batches so far
 	attempted        int           // the number of batches whose write has ended, with or without success
 	waited           time.Duration // the total time of the writes since the load was last measured
 	measured         uint64        // the number of these writes
 	full             bool          // the log was full at the last tick
 	ticks            int           // the number of ticks so far
+	steps            int           // the number of calls of Step
 }
 
 type worker struct {
@@ -123,6 +129,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	h = &Host{
 		machines: machines, fs: o.FS, log: log, neighbour: idleGroup{Neighbour: o.Neighbour, log: log},
 		members: map[*engine.Group]*Member{}, version: o.Version, dial: o.Dial, peers: map[uint64]*peer{}, listed: o.Peers, many: o.Many,
+		received: map[uint64]uint64{},
 	}
 	if h.identity, err = host.OpenIdentity(o.FS, ".", host.IdentityRecord{ID: o.ID, DirID: o.DirID}, log); err != nil {
 		return nil, err
@@ -150,7 +157,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	for i := range workers {
 		e := engine.New(engine.Config{
 			Self: h.greeter.Self, Dirs: h.identity.DirOf, Synced: synced, Rests: o.Rests, Many: o.Many, Worker: uint64(i), Workers: uint64(workers), Load: &h.load,
-			VerifyTicks:   o.VerifyTicks,
+			VerifyTicks: o.VerifyTicks, Tick: tick, Contact: h.contact, Received: func(from uint64) uint64 { return h.received[from] },
 			MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 			LeastRetained: 1, // so that the few simulated commands reach the limit
 		})
@@ -187,7 +194,7 @@ func (h *Host) Start(o MemberOptions) (_ *Member, err error) {
 		return nil, err
 	}
 	m := &Member{
-		machine: machine, log: h.log.Group(o.Group), host: h, worker: w, release: release,
+		machine: machine, log: h.log.Group(o.Group), host: h, worker: w, release: release, summaryAt: -1,
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
 	quiet := slog.New(slog.DiscardHandler)
@@ -257,6 +264,9 @@ func (h *Host) Tick() {
 	if h.load.Measured(h.measured, h.waited) {
 		h.waited, h.measured = 0, 0
 	}
+	if len(h.writing) > 0 {
+		h.load.Waits(time.Duration(h.ticks-h.writingAt) * tick)
+	}
 	h.watchRoom()
 	if h.ticks%host.WitnessTicks == 0 {
 		_ = h.witness.Save() // the next attempt follows
@@ -292,6 +302,7 @@ func (h *Host) submit(w *worker, b *engine.Batch) {
 
 // Step lets all members handle their inputs. The returned frames are valid until the next Step.
 func (h *Host) Step() (sent []Frames) {
+	h.steps++
 	for _, w := range h.workers {
 		in := w.in
 		w.in = engine.Input{}
@@ -354,7 +365,7 @@ func (h *Host) perform(w *worker, e engine.Effect) {
 
 // BeginWrite begins to write all pending records to the log. It returns false if there are none.
 func (h *Host) BeginWrite() bool {
-	h.writing, h.waiting = h.waiting, nil
+	h.writing, h.waiting, h.writingAt = h.waiting, nil, h.ticks
 	return len(h.writing) > 0
 }
 

@@ -110,6 +110,9 @@ type Member struct {
 	applied uint64
 	wanted  *engine.FetchSnapshot
 	view    engine.View
+	// summary is that of the group after the Step with the number summaryAt. The checks need it several times a step.
+	summary   engine.Summary
+	summaryAt int
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
 	resigning int
 	err       error  // why the group has ended, or nil
@@ -228,7 +231,10 @@ func (m *Member) Ended() error {
 
 // View returns what the member knows of the cluster.
 func (m *Member) View() View {
-	now := m.group.Summary()
+	if m.summaryAt != m.host.steps {
+		m.summary, m.summaryAt = m.group.Summary(), m.host.steps
+	}
+	now := &m.summary
 	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}
 	v.Diverged, v.Ended = now.Diverged, now.Err != nil
 	if s := m.view.Members; s != nil {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/transport"
@@ -26,10 +27,16 @@ type Frames struct {
 	Bytes      []byte
 }
 
+// BulkLane is the Frames.Lane of commands.
+const BulkLane = int(wire.LaneBulk)
+
 // peer replaces the peers of both lanes to a host. Greetings take no time.
 type peer struct {
 	addresses transport.Addresses
 	link      *link // nil if there is no connection
+	// failing: no attempt to connect has worked since the tick failingSince.
+	failing      bool
+	failingSince int
 }
 
 // link is a connection.
@@ -88,15 +95,27 @@ func (h *Host) send(to wire.Route, frames []byte) (Frames, bool) {
 		address, claimed := p.addresses.Next()
 		if p.link = h.connect(to.Host, address, claimed); p.link == nil {
 			p.addresses.Failed(address)
+			if !p.failing {
+				p.failing, p.failingSince = true, h.ticks
+			}
 			h.Lost(to.Host)
 			return Frames{}, false
 		}
 		p.addresses.Worked(address)
+		p.failing = false
 	}
 	if h.version == Later {
 		frames = wire.AppendNumbers(frames, wire.Target{}, wire.LastFrameKind+1, wire.Numbers{})
 	}
 	return Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: frames, Connection: p.link}, true
+}
+
+// contact does the same as Transport.Contact for a host that answers nothing: that takes a while to show.
+func (h *Host) contact(id uint64) belonging.Contact {
+	if p := h.peers[id]; p != nil && p.failing && h.ticks >= p.failingSince+2*engine.ElectionTicks {
+		return belonging.Contact{Trouble: "nothing answers there"}
+	}
+	return belonging.Contact{}
 }
 
 func (h *Host) connect(id uint64, address string, claimed bool) *link {
@@ -176,6 +195,9 @@ func (h *Host) Receive(connection any, b []byte) error {
 			return err
 		case f.Kind == 0, h.version == Earlier && f.Kind > wire.FrameOrphaned:
 			continue
+		}
+		if f.Message != nil && wire.LaneOf(f.Message) == wire.LaneBulk {
+			h.received[f.From]++
 		}
 		for i, w := range h.workers {
 			if host.IsFor(&f, i, len(h.workers)) {

@@ -1,12 +1,19 @@
 package machine
 
 import (
+	"slices"
 	"time"
 
 	"github.com/raft/raft/internal/simhost"
 )
 
 func (r *machineRun) performEvent(e machineEvent) {
+	if slices.Contains(lastingKinds, e.what) {
+		if f := r.newFault(e); f != nil {
+			r.inflict(f)
+		}
+		return
+	}
 	h, other := r.host(e.member), r.host(e.other)
 	if h == nil || h.sim == nil {
 		return

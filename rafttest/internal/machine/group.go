@@ -23,6 +23,9 @@ type machineGroup struct {
 	// left is the view of the member that had applied most when it ended. leftAt is that index.
 	left   simhost.View
 	leftAt uint64
+	// In a run of trials, the leader of the term ledIn has led since the step ledSince.
+	ledIn    uint64
+	ledSince int
 	// over: the whole group is being removed.
 	over bool
 }

@@ -11,10 +11,14 @@ import (
 // healSteps is the largest number of steps that waitUntil waits for the cluster.
 const healSteps = 6000
 
+// probationSteps is the longest probation. A group does not rest while a preferred member waits for the end of one.
+const probationSteps = 2560 * stepsPerTick
+
 // heal ends all faults. It then checks that all members apply the same entries, and that each
 // member can serve a client.
 func (r *machineRun) heal() {
 	clear(r.cut)
+	r.lasting = nil
 	for _, h := range r.hosts {
 		h.stalledUntil, h.slowUntil, h.lagUntil, h.fullUntil, h.startAt, h.powerIn = 0, 0, 0, 0, 0, -1
 		for _, m := range h.members {
@@ -37,6 +41,7 @@ func (r *machineRun) heal() {
 	r.waitUntil(r.atRest, "serve a client on each member after all faults")
 	r.waitUntil(r.named, "get an id")
 	r.waitUntil(r.atRest, "apply the entry with its id")
+	r.checkAlarmsEnd()
 	if groups := r.running(); r.failure == nil && len(groups) > 0 && r.plan.noise(16)%6 == 0 {
 		r.checkStalledLeader(groups[0])
 	}
@@ -195,7 +200,11 @@ func (r *machineRun) wake(g *machineGroup) {
 }
 
 func (r *machineRun) waitUntil(done func() bool, to string) {
-	for end := r.now + healSteps; r.failure == nil && !done(); {
+	end := r.now + healSteps
+	if r.plan.rests && r.plan.priorityOf(preferredHost) > 0 {
+		end += probationSteps
+	}
+	for r.failure == nil && !done() {
 		if r.step(); r.now == end {
 			r.fail(Recovers, "the cluster does not %s%s", to, r.describe())
 		}

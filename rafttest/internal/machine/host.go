@@ -64,7 +64,10 @@ func (r *machineRun) addHost(id uint64) *machineHost {
 func (h *machineHost) newDisk() {
 	h.fs, h.neighbour, h.fullUntil = memfs.New(), simhost.Neighbour{First: 1}, 0
 	h.fs.Windows = (h.run.plan.seed+h.id)%3 == 0 // draws no random number, so a schedule keeps its meaning
-	h.fs.Fault = func(memfs.Op) error {
+	h.fs.Fault = func(op memfs.Op) error {
+		if h.refuses(op) {
+			return errNoSnapshots
+		}
 		if h.powerIn < 0 {
 			return nil
 		}
@@ -99,8 +102,8 @@ func (r *machineRun) start(h *machineHost) {
 func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 	o := simhost.Options{
 		ID: h.id, DirID: fmt.Sprintf("%s-%d-%d", r.name, h.id, h.lives), Address: r.address(h.id, h.port), Version: h.version,
-		Run: fmt.Sprint(h.lives),
-		FS:  h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
+		Run: fmt.Sprint(h.lives), Priority: r.plan.priorityOf(h.id),
+		FS: h.fs, Many: !h.single, Workers: r.plan.workers(), Rests: r.plan.rests, Neighbour: &h.neighbour,
 		Dial: func(address string) *simhost.Host {
 			if to := r.reach(h, address); to != nil {
 				to.active = true
@@ -111,9 +114,6 @@ func (r *machineRun) hostOptions(h *machineHost) simhost.Options {
 	}
 	if r.plan.verifyTicks > 0 && r.verifiable() {
 		o.VerifyTicks = r.plan.verifyTicks
-	}
-	if r.plan.seed%4 == 0 && h.id == 2 {
-		o.Priority = 1
 	}
 	return o
 }
@@ -193,13 +193,16 @@ func (r *machineRun) work(h *machineHost) {
 		r.fail(Recovers, "host %d: %v", h.id, err)
 		return
 	}
-	if h.active {
+	stepped := h.active
+	if stepped {
 		h.active = false
 		r.send(h, h.sim.Step())
 	}
 	for _, m := range h.members {
 		if m.sim != nil {
-			r.checkBelongs(m)
+			if stepped {
+				r.checkBelongs(m)
+			}
 			m.group.truth.observe(m)
 			r.checkEnded(m)
 		}
@@ -215,7 +218,7 @@ func (r *machineRun) write(h *machineHost) error {
 	if h.writeEnds == 0 && h.sim.BeginWrite() {
 		h.writeBegan, h.writeEnds = r.now, r.now+r.writeDelay(h)
 	}
-	if h.writeEnds == 0 || r.now < h.writeEnds {
+	if h.writeEnds == 0 || r.now < h.writeEnds || h.suffers(faultStuck) != nil {
 		return nil
 	}
 	h.writeEnds, h.active = 0, true
@@ -225,6 +228,9 @@ func (r *machineRun) write(h *machineHost) error {
 // writeDelay draws the number of steps that a write to a host's log takes.
 func (r *machineRun) writeDelay(h *machineHost) int {
 	noise := int(r.plan.noise(uint64(r.now), h.id, 0) % 1000)
+	if f := h.suffers(faultSlow, faultAllSlow); f != nil {
+		return f.size + noise%4
+	}
 	if r.now < h.slowUntil {
 		return noise % 100
 	}

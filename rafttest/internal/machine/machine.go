@@ -33,6 +33,8 @@ const (
 	Roles           cluster.Rule = "roles"
 	TableOfCalls    cluster.Rule = "table of calls"
 	Converges       cluster.Rule = "convergence"
+	TrueStatus      cluster.Rule = "true status"
+	Advice          cluster.Rule = "advice"
 	Recovers        cluster.Rule = "recovery"
 )
 
@@ -87,6 +89,11 @@ func brokenAlone(v *contract.Mistake) *Broken {
 func (t *Test) Simulate(seed uint64) *Broken {
 	if f := brokenAlone(t.Alone.Seed(seed)); f != nil {
 		return f
+	}
+	if seed%trialsEvery == 0 {
+		if f := t.run(newTrialsPlan(seed)); f != nil {
+			return f
+		}
 	}
 	if f := t.run(newPlan(seed)); f != nil || seed%peersEvery != 0 {
 		return f

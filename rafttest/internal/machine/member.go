@@ -39,6 +39,8 @@ type machineMember struct {
 	hangsUntil  int
 	onlyFollows bool // the member is a non-voter, and does not lead
 	waitsUntil  int  // the step at which the last client stops waiting for a change of the state, or 0
+	// In a run of trials, aside is set if the member is new, has restarted or was taken away, and leaves if that was asked for.
+	aside, leaves bool
 	// dir is the directory of a persistent machine. synced is the path of a copy of that directory,
 	// made when the machine's state was last durable.
 	dir, synced string
@@ -196,7 +198,7 @@ func (m *machineMember) close() {
 // runJobs performs the member's jobs that are due, such as applying entries or writing snapshots.
 func (r *machineRun) runJobs(m *machineMember) error {
 	for kind := range simhost.Kinds {
-		if m.sim.Jobs(kind) == 0 || kind == simhost.Apply && r.now < m.hangsUntil {
+		if m.sim.Jobs(kind) == 0 || r.hangs(m, kind) {
 			continue
 		}
 		if m.due[kind] == 0 {
@@ -215,6 +217,14 @@ func (r *machineRun) runJobs(m *machineMember) error {
 		}
 	}
 	return nil
+}
+
+// hangs reports whether a fault holds up the jobs of a kind.
+func (r *machineRun) hangs(m *machineMember, kind simhost.Kind) bool {
+	if kind == simhost.Apply {
+		return r.now < m.hangsUntil || m.suffers(faultMachine)
+	}
+	return m.suffers(faultSnapshot) || m.host.suffers(faultStuck) != nil
 }
 
 // dawdles reports whether a snapshot that is due takes longer. In a third of the seeds, snapshots are so slow during
@@ -244,13 +254,14 @@ func (r *machineRun) fetchSnapshot(m *machineMember, byID func(uint64) *machineM
 	if wanted := m.sim.Wanted(); wanted != nil {
 		m.fetch, m.fetchDue = wanted, r.now+3+int(r.plan.noise(uint64(r.now), m.host.id, 4, m.group.id)%60)
 	}
-	if m.fetch == nil || r.now < m.fetchDue {
+	if m.fetch == nil || r.now < m.fetchDue || m.host.suffers(faultStuck) != nil {
 		return
 	}
 	wanted := m.fetch
 	m.fetch, m.host.active = nil, true
 	from := byID(wanted.From)
-	if from == nil || from.sim == nil || r.isCut(from.host.id, m.host.id) || r.plan.noise(uint64(r.now), m.host.id, 5)%4 == 0 {
+	breaks := !r.plan.trials && r.plan.noise(uint64(r.now), m.host.id, 5)%4 == 0
+	if breaks || from == nil || from.sim == nil || r.isCut(m.host.id, from.host.id) || dropsLarge(from.host, m.host) {
 		m.sim.Fetched(wanted, nil, errBroken)
 		return
 	}

@@ -100,8 +100,9 @@ func (r *machineRun) seemsGone(gone, to *machineHost) {
 	}
 }
 
+// isCut reports whether host a cannot connect to host b.
 func (r *machineRun) isCut(a, b uint64) bool {
-	return r.now < r.cut[[2]uint64{min(a, b), max(a, b)}]
+	return r.now < r.cut[[2]uint64{min(a, b), max(a, b)}] || r.isBarred(a, b)
 }
 
 func (r *machineRun) send(h *machineHost, frames []simhost.Frames) {
@@ -111,7 +112,7 @@ func (r *machineRun) send(h *machineHost, frames []simhost.Frames) {
 			continue // the host has lost its power while it answered a greeting
 		}
 		lane := &to.linkFrom(h).lanes[f.Lane]
-		due := to.run.now + 1 + int(r.plan.noise(uint64(r.now), h.id, f.To)%3)
+		due := to.run.now + 1 + int(r.plan.noise(uint64(r.now), h.id, f.To)%3) + r.distance(h, to)
 		if r.now < h.lagUntil {
 			due += int(r.plan.noise(uint64(r.now), h.id, f.To, 1) % 100)
 		}
@@ -127,7 +128,7 @@ func (r *machineRun) deliver(h *machineHost) error {
 	for _, link := range h.incoming {
 		for i := range link.lanes {
 			lane := &link.lanes[i]
-			for len(*lane) > 0 && (*lane)[0].due <= r.now {
+			for len(*lane) > 0 && (*lane)[0].due <= r.now && (i != simhost.BulkLane || !dropsLarge(link.from, h)) {
 				if err := h.sim.Receive((*lane)[0].Connection, (*lane)[0].Bytes); err != nil {
 					return err
 				}

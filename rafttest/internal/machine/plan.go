@@ -28,6 +28,7 @@ type machinePlan struct {
 	beside, earlier bool
 	unnamed         bool // the groups begin without an id (unnamed.go)
 	peers           bool // the members have replica.Config.Peers (peers.go)
+	trials          bool // the events are lasting faults and trials (trials.go)
 	// nonVoter is the number of the server that has replica.Config.NonVoter, or 0.
 	nonVoter uint64
 	// verifyTicks is the value of replica.Config.VerifyEvery.
@@ -96,6 +97,7 @@ func newPlan(seed uint64) *machinePlan {
 	p := &machinePlan{seed: seed, groups: 1, founders: []uint64{3, 3, 3, 3, 1, 2, 5}[rng.IntN(7)], snapshotBytes: 200 + rng.Int64N(3000)}
 	p.rests = rng.IntN(3) == 0
 	defer p.unname()
+	defer p.addLasting()
 	defer p.addImages()
 	defer p.addPrograms()
 	if p.noise(20)%25 == 0 {
@@ -267,7 +269,7 @@ func (p *machinePlan) slots() []uint64 {
 // foundersOf returns the hosts on which a group begins.
 func (p *machinePlan) foundersOf(group uint64) (hosts []uint64) {
 	for id := uint64(1); id <= p.founders; id++ {
-		if group == 0 || p.noise(group, id, 7)%4 > 0 {
+		if group == 0 || p.trials && id <= 3 || p.noise(group, id, 7)%4 > 0 {
 			hosts = append(hosts, id)
 		}
 	}
@@ -293,6 +295,9 @@ func (p *machinePlan) text(command func(n uint64) string) string {
 	}
 	if p.peers {
 		b.WriteString(peersSign)
+	}
+	if p.trials {
+		b.WriteString(trialsSign)
 	}
 	if p.nonVoter > 0 {
 		fmt.Fprintf(&b, nonVoterSign+"%d", p.nonVoter)
@@ -336,7 +341,7 @@ const (
 
 func parsePlan(text string) (*machinePlan, error) {
 	lines := strings.Split(strings.TrimSpace(text), "\n")
-	p := &machinePlan{groups: 1, peers: strings.Contains(lines[0], peersSign), unnamed: strings.Contains(lines[0], unnamedSign)}
+	p := &machinePlan{groups: 1, peers: strings.Contains(lines[0], peersSign), trials: strings.Contains(lines[0], trialsSign), unnamed: strings.Contains(lines[0], unnamedSign)}
 	if _, err := fmt.Sscanf(lines[0], "seed %d, %d members, snapshots after %d bytes", &p.seed, &p.founders, &p.snapshotBytes); err != nil {
 		return nil, fmt.Errorf("rafttest: the first line of a schedule is %q: %w", lines[0], err)
 	}
@@ -365,7 +370,7 @@ func parsePlan(text string) (*machinePlan, error) {
 		if err != nil {
 			return nil, fmt.Errorf("rafttest: a line of the schedule is %q: %w", line, err)
 		}
-		if known := slices.Concat(eventKinds, programKinds, imageKinds, nameKinds, volumeKinds); !slices.Contains(known, e.what) {
+		if known := slices.Concat(eventKinds, programKinds, imageKinds, nameKinds, volumeKinds, lastingKinds, trialKinds); !slices.Contains(known, e.what) {
 			return nil, fmt.Errorf("rafttest: the schedule has the unknown event %q; known are %v", e.what, known)
 		}
 		p.events = append(p.events, e)
@@ -375,7 +380,7 @@ func parsePlan(text string) (*machinePlan, error) {
 
 // lossless reports whether the plan's faults only cause delays. If so, every client must get a result.
 func (p *machinePlan) lossless() bool {
-	return !p.earlier && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign,
+	return !p.earlier && !p.trials && !p.has(eventKill, eventPower, eventAdd, eventReplace, eventRemove, eventMove, eventFull, eventStop, eventRenew, eventWipe, eventDamage, eventForeign,
 		eventObserver, eventDemote, eventPromote, eventImage)
 }
 

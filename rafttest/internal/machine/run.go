@@ -28,6 +28,7 @@ type machineRun struct {
 	// cut maps a pair of hosts, the lower id first, to the step until which these hosts cannot
 	// reach each other.
 	cut     map[[2]uint64]int
+	lasting []*lastingFault
 	mending bool   // the faults have ended, and an operator looks after the groups
 	served  uint64 // the number of commands that serve has sent in addition to the plan
 	failure *Broken
@@ -42,6 +43,9 @@ func (t *Test) run(p *machinePlan) *Broken {
 	t.avoidWaiting()
 	if p.peers {
 		return t.newPeersRun(p).perform()
+	}
+	if p.trials {
+		return t.newTrialsRun(p).perform()
 	}
 	return t.newRun(p).perform()
 }
@@ -125,6 +129,7 @@ func (r *machineRun) step() {
 		r.stepOtherCluster()
 	}
 	r.now++
+	r.keepFaults()
 	if r.mending && r.now%200 == 0 {
 		r.operate()
 	}

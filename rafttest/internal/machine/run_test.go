@@ -77,3 +77,27 @@ func TestPeersRunDependsOnlyOnItsSchedule(t *testing.T) {
 	assert.Greater(t, healed, 10)
 	assert.Greater(t, foundedAgain, 2)
 }
+
+func TestTrialsDependOnlyOnTheirSchedule(t *testing.T) {
+	race.Skip(t)
+	test, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
+	require.NoError(t, err)
+	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
+	var kinds []string
+	for seed := range uint64(50) {
+		plan := newTrialsPlan(seed)
+		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
+		require.NoError(t, err)
+		require.Equal(t, plan, again)
+		first, second := test.newTrialsRun(plan), test.newTrialsRun(again)
+		require.Nil(t, first.perform())
+		require.Nil(t, second.perform())
+		require.Equal(t, first.now, second.now, "seed %d", seed)
+		require.Equal(t, first.served, second.served, "seed %d", seed)
+		for _, e := range plan.events {
+			kinds = append(kinds, e.what)
+		}
+	}
+	assert.Subset(t, kinds, lastingKinds)
+	assert.Subset(t, kinds, trialKinds)
+}

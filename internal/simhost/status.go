@@ -1,0 +1,44 @@
+package simhost
+
+import "github.com/raft/raft/internal/replica/engine"
+
+// Status and MemberStatus have the fields of their namesakes in package replica.
+type (
+	Status       = engine.Status
+	MemberStatus = engine.MemberStatus
+)
+
+// SurveyTicks is the longest time for which replica.Member.Survey waits.
+const SurveyTicks = engine.ElectionTicks
+
+// Status is like replica.Member.Status. Call it only after a Step.
+func (m *Member) Status() Status { return m.worker.engine.Status(m.group) }
+
+// Survey is a call like replica.Member.Survey.
+type Survey struct {
+	member *Member
+	survey engine.Survey
+}
+
+// Survey asks the other members for their status, with the next Step. The id must be new.
+func (m *Member) Survey(id uint64) *Survey {
+	s := &Survey{member: m, survey: engine.Survey{ID: id, Complete: make(chan struct{}, 1)}}
+	m.worker.event(func(e *engine.Engine) { e.BeginSurvey(m.group, &s.survey) })
+	return s
+}
+
+// Complete reports whether all members have answered that are expected to.
+func (s *Survey) Complete() bool { return len(s.survey.Complete) > 0 }
+
+// End returns the entry of the member that has asked.
+func (s *Survey) End() (own Status) {
+	for _, status := range s.member.worker.engine.EndSurvey(&s.survey) {
+		if status.ID == s.member.host.greeter.Self.ID {
+			own = status
+		}
+	}
+	return own
+}
+
+// Full reports whether the log cannot grow.
+func (h *Host) Full() bool { return h.log.Full() != nil }

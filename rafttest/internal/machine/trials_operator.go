@@ -1,0 +1,211 @@
+package machine
+
+import (
+	"errors"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/replica"
+)
+
+// This file has an operator who believes what the members say.
+
+// knowable reports whether the members can know who is needed. They cannot foresee that a link fails again, or that a
+// follower could not send entries if it led. And without a majority, no commands meet a fault.
+func (r *trialsRun) knowable(g *machineGroup) bool {
+	return g.hasMajority(sound) && !slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultFlap || f.kind == faultLargeOut })
+}
+
+// votersFrom returns the voters that run, beginning with the chosen member.
+func (g *machineGroup) votersFrom(host uint64) []*machineMember {
+	voters, first := g.newest().Voters, max(0, slices.Index(g.members, g.chosen(host)))
+	return slices.DeleteFunc(slices.Concat(g.members[first:], g.members[:first]), func(m *machineMember) bool {
+		return m.sim == nil || !slices.Contains(voters, m.host.id)
+	})
+}
+
+func (g *machineGroup) votersWithout(m *machineMember) []uint64 {
+	return slices.DeleteFunc(slices.Clone(g.newest().Voters), func(id uint64) bool { return id == m.host.id })
+}
+
+// turnOff stops the host of a member. how is the argument of faultDown.
+func (r *trialsRun) turnOff(m *machineMember, how uint64) *lastingFault {
+	f := &lastingFault{kind: faultDown, group: m.group, host: m.host, size: int(how), since: r.now, until: r.now + noTimeout/2}
+	r.inflict(f)
+	r.changed = r.now
+	return f
+}
+
+// tryStop asks the voters in turn whether they may stop, and stops each one that says so. The next one is asked at once,
+// before it can have missed the former.
+func (r *trialsRun) tryStop(g *machineGroup, e machineEvent) {
+	if !r.knowable(g) {
+		return
+	}
+	var stopped []uint64
+	for _, m := range g.votersFrom(e.member) {
+		survey := m.sim.Survey(uint64(r.now))
+		m.host.active = true
+		if r.work(simhost.SurveyTicks*stepsPerTick, survey.Complete); r.failure != nil {
+			return
+		}
+		if why := survey.End().MustStay; why == "" {
+			r.turnOff(m, e.other)
+			stopped = append(stopped, m.host.id)
+		} else if stopped == nil && survey.Complete() && m.condition() == sound && g.spare(g.newest().Voters, sound) > 0 {
+			r.failIn(g, TrueStatus, "%v must stay (%s), although the others are a majority that works", m, why)
+		}
+	}
+	if stopped != nil {
+		r.goesOn(g, "members %v have said that they may stop", stopped)
+	}
+}
+
+// trySpare stops as many voters as a member says may fail, and those first that work best.
+func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
+	m := g.chosen(e.member)
+	if m == nil || !r.knowable(g) {
+		return
+	}
+	voters, spare := g.votersFrom(e.other%3), m.sim.Status().Spare
+	slices.SortStableFunc(voters, func(a, b *machineMember) int { return int(b.condition() - a.condition()) })
+	for _, voter := range voters[:min(max(spare, 0), len(voters))] {
+		r.turnOff(voter, e.other)
+	}
+	if spare > 0 {
+		r.goesOn(g, "%v has said that %d voters may fail", m, spare)
+	}
+}
+
+// request makes a request on a sound member other than `not`, and waits for the answer. It returns nil if it cannot be made.
+func (r *trialsRun) request(g *machineGroup, not *machineMember, e machineEvent) *machineClient {
+	members := slices.DeleteFunc(g.those(sound), func(m *machineMember) bool { return m == not })
+	if len(members) == 0 || !g.hasMajority(sound) {
+		return nil
+	}
+	c := r.askFor(members[r.plan.noise(uint64(r.now), 403)%uint64(len(members))], e)
+	if c != nil && !r.work(3*r.patience(), func() bool { return c.over }) {
+		r.failIn(g, cluster.Progress, "%v does not answer %s", c.member, c.describe())
+	}
+	if r.failure != nil {
+		return nil
+	}
+	return c
+}
+
+// tryRemove takes a voter away. If that is accepted, commands must go on. If not, the reason must be true.
+func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
+	m := g.chosen(e.member)
+	if m == nil || !r.knowable(g) || len(g.newest().Voters) < 3 {
+		return
+	}
+	what, left := []string{eventRemove, eventDemote}[e.other%2], g.votersWithout(m)
+	safe := 2*len(slices.DeleteFunc(g.those(sound), func(m *machineMember) bool { return !slices.Contains(left, m.host.id) })) > len(left)
+	m.leaves = true
+	switch c := r.request(g, m, machineEvent{what: what, other: m.host.id}); {
+	case c == nil:
+	case c.err == nil:
+		m.aside = true
+		r.goesOn(g, "the request to %s %v was accepted", what, m)
+	case errors.Is(c.err, replica.ErrNoEffect) && (safe || !strings.Contains(c.err.Error(), "majority")):
+		r.failIn(g, TrueStatus, "the request to %s %v is refused for a reason that is not true: %v", what, m, c.err)
+	}
+}
+
+// tryAdd checks that a new member gets the state and its role, although the faults go on.
+func (r *trialsRun) tryAdd(g *machineGroup, e machineEvent) {
+	id := uint64(len(r.hosts)) + 1
+	if id > mostMachineHosts || !g.hasMajority(sound) || len(g.those(sound)) == 0 {
+		return
+	}
+	m := r.join(g, id, false)
+	m.aside, m.hangsUntil = true, 0
+	switch c := r.request(g, m, machineEvent{what: []string{eventAdd, eventObserver}[e.other%2], other: id}); {
+	case c == nil:
+	case errors.Is(c.err, replica.ErrNoEffect):
+		r.failIn(g, TrueStatus, "%v is refused, although a majority works: %v", m, c.err)
+	case c.err == nil && !r.work(snapshotSteps+3*r.patience(), func() bool { return m.sim != nil && m.sim.Applied() > c.knownIndex && !m.sim.View().Adds }):
+		r.failIn(g, cluster.Progress, "the new %v does not get the state and its role", m)
+	}
+}
+
+// tryRestore checks that commands go on after a restore, also if a member cannot store it.
+func (r *trialsRun) tryRestore(g *machineGroup, e machineEvent) {
+	if c := r.request(g, nil, machineEvent{what: eventRestore, other: firstProgramCommand + e.other, length: noTimeout}); c != nil {
+		r.goesOn(g, "a restore has ended with the error %v", c.err)
+	}
+}
+
+// hindrances are the faults with which a member may come back in a roll. Each ends after hinderedSteps, unless the member is ready by then.
+var hindrances = []string{faultHidden, faultHidden, faultMachine, faultLargeIn, faultStuck}
+
+const hinderedSteps = 40 * stepsPerTick
+
+// tryRoll restarts the voters of a healthy group, each as soon as the former one is ready.
+func (r *trialsRun) tryRoll(g *machineGroup, e machineEvent) {
+	if r.mend(); len(g.newest().Voters) < 3 {
+		return
+	}
+	for _, m := range g.votersFrom(e.member) {
+		noise := r.plan.noise(e.other, m.host.id, 404)
+		hindrance := r.newFault(machineEvent{what: hindrances[noise%uint64(len(hindrances))], group: g.slot, member: m.host.id, length: noTimeout})
+		r.turnOff(m, noise/10)
+		r.goesOn(g, "%v was stopped when the others had been ready", m)
+		for _, same := range m.host.members {
+			same.aside = true
+		}
+		if r.lasting, m.host.startAt = nil, 0; hindrance != nil && noise/100%3 > 0 {
+			r.inflict(hindrance)
+		}
+		known := g.truth.highest
+		ready := func() bool {
+			return !slices.ContainsFunc(m.host.members, func(m *machineMember) bool { return m.group.has(m) && (m.sim == nil || m.sim.Status().Unready != "") })
+		}
+		if !r.work(hinderedSteps, ready) {
+			if r.lasting = nil; !r.work(2*progressSteps, ready) {
+				r.failIn(g, cluster.NoFalseAlarm, "%v does not become ready after a restart", m)
+				return
+			}
+		}
+		if m.sim.Applied() < known {
+			r.failIn(g, TrueStatus, "%v is ready, although it lacks the entry at %d, which was answered before its start", m, known)
+		}
+	}
+	r.lasting = nil
+	r.settle()
+}
+
+// remedies has the words of an advice, and the faults that end if the operator does what they say.
+var remedies = []struct {
+	words string
+	ends  []string
+}{
+	{"make room", []string{faultFull}},
+	{"check that disk", []string{faultStuck, faultSlow}},
+	{"its log", []string{faultFiles}},
+	{"restart", []string{faultMachine, faultSnapshot}},
+}
+
+// followAdvice does what the warnings say, on the member that gives them. That must end each known fault of a disk or machine.
+func (r *trialsRun) followAdvice() {
+	for _, f := range slices.Clone(r.lasting) {
+		m := f.group.member(f.host.id)
+		if m.sim == nil || !f.named {
+			continue
+		}
+		advice, ended := strings.Join(m.sim.Status().Warnings, "; "), false
+		for _, remedy := range remedies {
+			ended = ended || strings.Contains(advice, remedy.words) && slices.Contains(remedy.ends, f.kind)
+		}
+		switch {
+		case strings.Contains(advice, "delete") || strings.Contains(advice, "empty"):
+			r.failIn(f.group, Advice, "the advice of %v destroys data", m)
+		case !ended && causes[f.kind] != "" && f.group.has(m):
+			r.failIn(f.group, Advice, "no advice of %v ends its fault", m)
+		case strings.Contains(advice, "restart"):
+			r.crash(f.host, false, 0)
+		}
+	}
+}

@@ -1,0 +1,218 @@
+package machine
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/rafttest/internal/cluster"
+)
+
+// This file compares what the members say with what the simulator knows.
+
+// condition is the truth about a member. It follows from the faults, and not from what the library says.
+type condition int
+
+const (
+	// disabled: the member cannot help a majority, and the status must say so.
+	disabled condition = iota
+	// doubtful: the member works in part or at times, so the status may say either.
+	doubtful
+	// sound: the member can store, apply and talk.
+	sound
+)
+
+func (m *machineMember) condition() condition {
+	if m.sim == nil {
+		return disabled
+	}
+	c := sound
+	if m.aside {
+		c = doubtful
+	}
+	for _, f := range m.host.run.lasting {
+		c = min(c, f.leaves(m))
+	}
+	return c
+}
+
+// leaves returns the best condition that a member can have with this fault.
+func (f *lastingFault) leaves(m *machineMember) condition {
+	if m.host != f.host && m.host != f.other {
+		return sound
+	}
+	switch f.kind {
+	case faultAllSlow, faultFar:
+		return sound
+	case faultDown, faultStuck, faultFull, faultLargeIn, faultLarge:
+		return disabled
+	case faultMachine:
+		if m.group == f.group {
+			return disabled
+		}
+		return sound
+	}
+	return doubtful
+}
+
+// those returns the members in at least this condition.
+func (g *machineGroup) those(least condition) []*machineMember {
+	return slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return m.condition() < least })
+}
+
+// spare returns by how many the voters in at least this condition exceed a majority. Of the two ends of a broken link, one counts.
+func (g *machineGroup) spare(voters []uint64, least condition) int {
+	count := 0
+	for _, id := range voters {
+		m := g.member(id)
+		faults := slices.DeleteFunc(slices.Clone(m.host.run.lasting), func(f *lastingFault) bool { return f.leaves(m) == sound })
+		if m.condition() >= least || len(faults) == 1 && faults[0].other == m.host && m.sim != nil && !m.aside {
+			count++
+		}
+	}
+	return count - (len(voters)/2 + 1)
+}
+
+func (g *machineGroup) hasMajority(least condition) bool {
+	v := g.newest()
+	return g.spare(v.Voters, least) >= 0 && (len(v.Outgoing) == 0 || g.spare(v.Outgoing, least) >= 0)
+}
+
+// alarm returns what a member reports that it should not in a healthy group, or "".
+func alarm(s simhost.Status) string {
+	voters := 0
+	for _, m := range s.Members {
+		if m.Unfit || m.Trouble != "" {
+			return fmt.Sprintf("member %d has trouble", m.ID)
+		}
+		if m.Voter {
+			voters++
+		}
+	}
+	switch {
+	case s.Unready != "":
+		return "it is not ready"
+	case len(s.Warnings) > 0:
+		return s.Warnings[0]
+	case s.Spare != (voters-1)/2:
+		return fmt.Sprintf("%d of %d voters may fail", s.Spare, voters)
+	case s.MustStay != "" && voters > 2:
+		return "it must stay: " + s.MustStay
+	}
+	return ""
+}
+
+// checkAlarmsEnd checks that all alarms end after the faults, without a command that wakes the group.
+func (r *machineRun) checkAlarmsEnd() {
+	for end := r.now + alarmSteps; r.failure == nil; {
+		var alarmed *machineMember
+		for _, g := range r.running() {
+			for _, m := range g.members {
+				if m.sim != nil && g.has(m) && alarm(m.sim.Status()) != "" {
+					alarmed = m
+				}
+			}
+		}
+		if alarmed == nil {
+			break
+		}
+		if r.now >= end {
+			r.failIn(alarmed.group, cluster.NoFalseAlarm, "%d ticks after all faults, %v still says that %s", alarmSteps/stepsPerTick, alarmed, alarm(alarmed.sim.Status()))
+		}
+		for range 5 * stepsPerTick {
+			r.step()
+		}
+	}
+	r.waitUntil(r.atRest, "come to rest after its alarms")
+}
+
+// alarmSteps is the time in which all alarms must end. That of a failed snapshot of a persistent machine lasts longest.
+const alarmSteps = 2000 * stepsPerTick
+
+// checkCalm checks that a group raises no alarm while all its members are sound.
+func (r *trialsRun) checkCalm(g *machineGroup) {
+	// An election on slow disks takes so long that members are rightly unready. A priority or the balance may cause one.
+	elects := r.hosts[0].suffers(faultAllSlow) != nil && r.now < g.ledSince+2*judgeSteps
+	if elects || r.now < r.calmAt || slices.ContainsFunc(g.members, func(m *machineMember) bool { return m.condition() != sound || m.leaves }) {
+		return
+	}
+	for _, m := range g.members {
+		s := m.sim.Status()
+		if m.host.suffers(faultAllSlow) != nil { // it is true that a write takes long
+			s.Warnings = slices.DeleteFunc(s.Warnings, func(warning string) bool { return strings.Contains(warning, "busy with a write") })
+		}
+		if what := alarm(s); what != "" {
+			r.failIn(g, cluster.NoFalseAlarm, "%v says that %s, although all members work", m, what)
+		}
+	}
+}
+
+// causes has, for some faults, a word that the others must use for it.
+var causes = map[string]string{faultStuck: "disk", faultFull: "full", faultMachine: "machine", faultSnapshot: "snapshot", faultFiles: "snapshot"}
+
+// checkStatus checks what the members say once the faults must be known.
+func (r *trialsRun) checkStatus() {
+	for _, g := range r.groups {
+		if r.failure != nil || !g.hasMajority(sound) {
+			continue // without commands, a fault may not show
+		}
+		if slices.ContainsFunc(g.members, func(m *machineMember) bool {
+			return m.host.suffers(faultFlap) != nil && m.sim != nil && m.sim.View().Leads.Term != 0
+		}) {
+			continue // the outages are too short for an election, so all members suffer from them
+		}
+		for _, m := range g.members {
+			switch c := m.condition(); {
+			case c == sound:
+				r.checkSound(m)
+			case c == disabled && m.sim != nil && m.sim.Status().Unready == "":
+				r.failIn(g, TrueStatus, "%v says that it is ready", m)
+			}
+		}
+	}
+}
+
+func (r *trialsRun) checkSound(m *machineMember) {
+	g, s, voters := m.group, m.sim.Status(), m.sim.View().Voters
+	if s.Spare > g.spare(voters, doubtful) || s.Spare < g.spare(voters, sound) {
+		r.failIn(g, TrueStatus, "%v says that %d voters may fail", m, s.Spare)
+	}
+	if s.Unready != "" {
+		r.failIn(g, cluster.NoFalseAlarm, "%v is not ready, although it belongs to a majority that works", m)
+	}
+	for _, said := range s.Members {
+		other := g.member(said.ID)
+		switch c := other.condition(); {
+		case c == sound && (said.Unfit || said.Trouble != ""):
+			r.failIn(g, cluster.NoFalseAlarm, "%v blames %v, which works", m, other)
+		case c == disabled && !said.Unfit:
+			r.failIn(g, TrueStatus, "%v does not say that %v is unfit", m, other)
+		}
+		for _, f := range r.lasting {
+			if !r.shows(f, other) {
+				continue
+			}
+			f.named = f.named || f.group == g
+			switch {
+			case said.Trouble == "" || !strings.Contains(said.Trouble, causes[f.kind]):
+				r.failIn(g, TrueStatus, "%v does not name the trouble of %v", m, other)
+			case s.Leader == said.ID:
+				r.failIn(g, cluster.Progress, "%v still leads", other)
+			}
+		}
+	}
+}
+
+// shows reports whether the status must name this fault of a member.
+func (r *trialsRun) shows(f *lastingFault, m *machineMember) bool {
+	switch {
+	case f.host != m.host || m.aside:
+		return false
+	case f.kind == faultSnapshot:
+		return f.group == m.group && r.now >= f.since+snapshotSteps
+	case f.kind == faultFiles:
+		return f.group == m.group && !r.persistent // the usual snapshots of a persistent machine hold no state
+	}
+	return f.leaves(m) == disabled
+}
