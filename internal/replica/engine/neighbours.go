@@ -189,6 +189,7 @@ func (e *Engine) tickNeighbours() {
 	for _, n := range e.neighbours {
 		wasSilent := n.Silent()
 		n.Tick(e.now)
+		n.CompareDisks(e.own.Load, e.now)
 		if n.Silent() && (due || !wasSilent) {
 			e.tellMissing(n)
 		}

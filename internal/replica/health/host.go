@@ -15,8 +15,10 @@ type Host struct {
 
 	heardAt     uint64
 	met, silent bool
-	probation   probation
-	missed      []miss
+	// equalUntil is the first tick at which its disk may count as much faster than that of this host.
+	equalUntil uint64
+	probation  probation
+	missed     []miss
 }
 
 // miss says that a host does not hear the one with this id, or hears it again since that tick.
@@ -92,8 +94,15 @@ func (l Load) slower(other Load) bool {
 	return l.Write >= slowWrite && l.Write/slowFactor >= other.Write
 }
 
+// CompareDisks is called at each tick, for other hosts, with the load of this one.
+func (h *Host) CompareDisks(own Load, now uint64) {
+	if !own.slower(h.Load) {
+		h.equalUntil = now + slowerTicks
+	}
+}
+
 // Surplus returns how many groups a host should hand over to another one:
-//   - all of them, if its disk is much slower;
+//   - all of them, if its disk has been much slower for a while;
 //   - otherwise a quarter of the difference, if it leads more groups. Half would be too many, because
 //     further hosts may hand groups to the same one.
 func (h *Host) Surplus(other *Host, now uint64) uint64 {
@@ -101,7 +110,7 @@ func (h *Host) Surplus(other *Host, now uint64) uint64 {
 	switch {
 	case other.silent || other.Closing || other.probation.lasts(now) || other.Priority != h.Priority:
 		return 0
-	case own.slower(its):
+	case own.slower(its) && now >= other.equalUntil:
 		return own.Leads
 	case its.slower(own) || own.Leads < its.Leads+2:
 		return 0

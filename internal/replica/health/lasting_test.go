@@ -74,6 +74,7 @@ func TestVerdictOutlastsItsLeaderUnlessTheMemberIsElected(t *testing.T) {
 		g.elect(next)
 		g.v.Member(3).Heard, g.v.Member(3).Match = false, 0
 		g.pass(1)
+		g.elect(0)
 		assert.Equal(t, want, g.signsOf(3), "member %d leads", next)
 	}
 }
@@ -90,8 +91,28 @@ func TestDiskIsSlowOnlyIfTheOthersStayFaster(t *testing.T) {
 	g.v.Own.SlowWrites, g.v.Member(1).Host.Load.Write = 10, 500_000
 	g.pass(round)
 	assert.Zero(t, g.signsOf(1))
+	assert.True(t, g.Busy(g.v.Now))
 	g.pass(3 * round)
 	assert.Equal(t, SlowDisk, g.signsOf(1))
+}
+
+func TestHostGivesItsGroupsUpOnlyIfAnotherStaysFaster(t *testing.T) {
+	own, other := Host{Load: Load{Leads: 3}}, Host{Load: Load{Leads: 3}}
+	other.CompareDisks(own.Load, 100)
+	own.Load.Write = 500_000
+	other.CompareDisks(own.Load, 110)
+	assert.Zero(t, own.Surplus(&other, 110))
+	assert.EqualValues(t, 3, own.Surplus(&other, 130))
+}
+
+func TestLeaderMeasuresAnewInEachTerm(t *testing.T) {
+	g := newTrio(1)
+	g.v.Member(3).Match = 9
+	g.pass(1)
+	g.v.Now += hangTicks // as a follower whose ticks pause
+	g.elect(1)
+	g.pass(1)
+	assert.Zero(t, g.signsOf(3))
 }
 
 func TestGuardCountsAFollowerThatTrailsButAdvances(t *testing.T) {

@@ -96,6 +96,9 @@ func (s *State) observeOffice(v *View, a *Actions) {
 	o := &n.office
 	if o.term != v.Term || !v.leads() {
 		*o = office{term: v.Term}
+		for i := range n.records {
+			n.records[i].stored = gauge{}
+		}
 	}
 	if !v.leads() {
 		if s.of(v.Self).seen.valid(v.Now).Has(NotStoring) {
@@ -143,14 +146,12 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 		return
 	}
 	r := s.open(m.ID)
+	r.seen.signs = r.seen.signs.when(m.ID != v.Leader)
 	switch {
 	case m.ID == v.Self:
-		r.seen.signs = r.seen.signs.when(!v.leads())
 		r.publish(&r.own, own, v.Now, a)
 	case v.leads():
 		r.publish(&r.seen, s.judge(v, m, r), v.Now, a)
-	default:
-		r.stored = gauge{}
 	}
 	r.probation.observe(missed || r.signs(v.Now).BarsLeading() || r.complaint.repeated && r.complaint.isRecent(v.Now), v.Now)
 }

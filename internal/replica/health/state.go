@@ -196,7 +196,8 @@ func (s *State) Signs(v *View, m *Member) Signs {
 
 // Busy reports whether a report is valid or due, so that the group needs ticks.
 func (s *State) Busy(now uint64) bool {
-	return s.MachineLags(now) || s.notes != nil && slices.ContainsFunc(s.notes.records, func(r record) bool { return r.signs(now)&^Silent != 0 })
+	return s.MachineLags(now) || s.known().slower != 0 ||
+		s.notes != nil && slices.ContainsFunc(s.notes.records, func(r record) bool { return r.signs(now)&^Silent != 0 })
 }
 
 // Calm reports whether nothing is being watched. Then Observe finds nothing, unless the group has work or misses a member.
