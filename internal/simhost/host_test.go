@@ -62,7 +62,7 @@ func TestTicksWhileCommandsAreRefused(t *testing.T) {
 			h.Tick()
 		}
 	}
-	for range 60 {
+	for range 62 { // between two rounds, so that the leader hears of all full disks before it considers a handover
 		tick()
 	}
 	for _, h := range hosts {
