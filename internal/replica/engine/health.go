@@ -30,6 +30,7 @@ func (g *Group) facts() *health.View {
 	if s.Lead != g.leader.id {
 		v.LeaderSince = e.now // the Ready with this change is still to come
 	}
+	v.Own.Committed = uint64(g.retention.total)
 	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
 	if v.Own.Saving || g.health.IsApplying() {
 		v.Own.Steps, v.Own.Saved = g.runner.Progress()
@@ -47,6 +48,7 @@ func (g *Group) facts() *health.View {
 		}
 	}
 	g.rn.WithProgress(func(p raft.PeerStatus) {
+		v.Own.InFlight = max(v.Own.InFlight, p.InflightBytes)
 		if m := v.Member(p.ID); m != nil {
 			m.Match, m.NeedsSnapshot = p.Match, p.PendingSnapshot != 0 || p.Next <= g.retention.begin.index
 		}

@@ -10,6 +10,8 @@ const (
 	isolatedTicks = 20 * round
 	// A disk must be the slower one for slowerTicks. If all become slow at once, the others need time to measure and say that.
 	slowerTicks = 3 * round
+	// leastStuck is about the size of a packet, in bytes.
+	leastStuck = 1 << 10
 	// A trouble is logged when it has lasted for logTicks. Shorter ones are usual after a restart.
 	logTicks = 14 * round
 )
@@ -101,16 +103,13 @@ func (s *State) observeOffice(v *View, a *Actions) {
 		}
 	}
 	if !v.leads() {
-		if s.of(v.Self).seen.valid(v.Now).Has(NotStoring) {
-			n.unconfirmed = 0
-		}
 		return
 	}
 	advanced := v.Commit > o.commits.index
 	if advanced {
 		o.pace, o.starved = o.pending, 0
 	}
-	if v.Now >= n.isolatedAt+isolatedTicks<<n.unconfirmed {
+	if v.Own.Committed >= n.confirmedBy || v.Now >= n.isolatedAt+isolatedTicks<<n.unconfirmed {
 		n.unconfirmed = 0
 	}
 	o.commits.observe(v.Commit, v.Last, v.Now)
@@ -118,6 +117,7 @@ func (s *State) observeOffice(v *View, a *Actions) {
 	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
 	if o.starved.hasLasted(stuckTicks<<n.unconfirmed, v.Now) {
 		a.StepDown, n.isolatedAt, n.unconfirmed = true, v.Now, min(n.unconfirmed+1, mostDoublings)
+		n.confirmedBy = v.Own.Committed + max(v.Own.InFlight, leastStuck)
 	}
 }
 

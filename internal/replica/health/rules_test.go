@@ -114,3 +114,15 @@ func TestDistantFollowerHasCaughtUpUnderLoad(t *testing.T) {
 		assert.True(t, g.CaughtUp(g.v.Member(3)))
 	}
 }
+
+func TestLeaderGrowsPatientUnlessASuccessorDidBetter(t *testing.T) {
+	for committed, stepsDown := range map[uint64]bool{100: false, 5000: true} {
+		g := newTrio(1)
+		g.v.Last, g.v.Own.InFlight = 11, 5000
+		g.pass(stuckTicks + 1)
+		g.v.Own.Committed = committed
+		g.elect(1)
+		g.pass(stuckTicks + 1)
+		assert.Equal(t, stepsDown, g.HoldsBack(g.v.Now, g.v.Now))
+	}
+}

@@ -22,7 +22,9 @@ type notes struct {
 	isolatedAt uint64
 	// unconfirmed counts the recent such steps after which no successor has done better. Each doubles the patience: a
 	// proxy may hide the progress of a slow link, and a large command must still get through.
+	// A successor has done better if it has committed as many bytes as were stuck, so that Work.Committed is confirmedBy.
 	unconfirmed uint8
+	confirmedBy uint64
 	// slower: its writes take much longer than those of the others.
 	slower spell
 	office office

@@ -65,6 +65,8 @@ type Work struct {
 	// WritingFor is how long the present write has taken. SlowWrites counts the slow ones in a row, if they are recent.
 	WritingFor uint64
 	SlowWrites int
+	// Committed counts the bytes of committed entries. InFlight is the most that a follower has not acknowledged.
+	Committed, InFlight uint64
 	// Steps grows while the machine works on a batch of entries, or reads a snapshot.
 	Steps uint64
 	// Saving: a snapshot is being taken. Saved changes while that advances.
