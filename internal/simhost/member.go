@@ -110,7 +110,7 @@ type Member struct {
 	applied uint64
 	wanted  *engine.FetchSnapshot
 	view    engine.View
-	// summary is that of the group after the Step with the number summaryAt. The checks need it several times a step.
+	// summary is the outline of the group after the Step with the number summaryAt. The checks need it several times a step.
 	summary   engine.Summary
 	summaryAt int
 	// resigning counts down the ticks for which a stopping member waits for another member to lead.
@@ -232,7 +232,7 @@ func (m *Member) Ended() error {
 // View returns what the member knows of the cluster.
 func (m *Member) View() View {
 	if m.summaryAt != m.host.steps {
-		m.summary, m.summaryAt = m.group.Summary(), m.host.steps
+		m.summary, m.summaryAt = m.group.Outline(), m.host.steps
 	}
 	now := &m.summary
 	v := View{Lead: m.view.Lead, Leads: m.view.Leads, Index: m.group.Handed(), Resting: now.Resting, Begun: m.log.Note() != nil, Cluster: uint64(now.Cluster)}

@@ -194,13 +194,18 @@ type Summary struct {
 	Unfit    []uint64
 }
 
-// Summary describes the group.
-func (g *Group) Summary() Summary {
-	s := Summary{
+// Outline returns the part of the Summary that needs no judgement of health, and is much cheaper.
+func (g *Group) Outline() Summary {
+	return Summary{
 		Err: g.err, Lead: g.leader.id, Cluster: g.belonging.Cluster(), Leads: g.leader.isSelf,
 		Resting: g.rest.resting, Split: g.belonging.Split() != "", Counts: g.counts,
 		Diverged: g.verifying.hasMark(&g.node, comparison.Diverged), Differs: g.verifying.hasMark(&g.node, comparison.Differs),
 	}
+}
+
+// Summary describes the group.
+func (g *Group) Summary() Summary {
+	s := g.Outline()
 	if g.engine == nil || g.err != nil { // Engine.Admit may not have been called yet
 		return s
 	}

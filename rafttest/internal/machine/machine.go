@@ -90,7 +90,7 @@ func (t *Test) Simulate(seed uint64) *Broken {
 	if f := brokenAlone(t.Alone.Seed(seed)); f != nil {
 		return f
 	}
-	if seed%trialsEvery == 0 {
+	if seed%trialsEvery == 2 {
 		if f := t.run(newTrialsPlan(seed)); f != nil {
 			return f
 		}

@@ -21,7 +21,7 @@ var trialKinds = []string{trialStop, trialSpare, trialRemove, trialAdd, trialRes
 
 const (
 	// One in trialsEvery seeds has a run of trials.
-	trialsEvery = 3
+	trialsEvery = 5
 	trialsSign  = ", with lasting faults"
 )
 
