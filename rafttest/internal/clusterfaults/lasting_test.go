@@ -250,8 +250,10 @@ func TestRollKeepsTheMajority(t *testing.T) {
 						require.NoError(t, s.Stop(id))
 						s.checkProgress([]uint64{id%sh.servers + 1})
 						time.Sleep(2 * time.Second)
+						s.CutOff(id) // or it might catch up before its disk hangs
 						s.start(id)
 						s.SlowDisk(id, time.Hour)
+						s.Heal()
 						time.AfterFunc(2*progressTime, func() { s.SlowDisk(id, 0) })
 						for end := time.Now().Add(time.Minute); route == "ready" && s.get(id, route) != yes; time.Sleep(50 * time.Millisecond) {
 							require.True(t, time.Now().Before(end), s.get(id, route))
