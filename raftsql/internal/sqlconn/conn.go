@@ -42,6 +42,7 @@ type Conn struct {
 	inUse   map[*statement]bool
 	running *statement
 	session session
+	altered bool // by the last session
 	// failure is the first error of the computer, as opposed to one of the SQL. The connection is useless afterwards.
 	failure error
 }
@@ -59,7 +60,7 @@ type Session struct {
 type session struct {
 	Session
 	active, seeded, altered bool
-	highestRowID            bool // that is the refusal
+	failedWritesBefore      uint64
 	steps                   int64
 	changesBefore           int64
 	// denied explains the last veto of the authorizer. refusal ends the command, even if that ignores the error.
@@ -88,6 +89,11 @@ func open(path, vfs string) (*Conn, error) {
 		return nil, err
 	}
 	raw.Limit(sqlite3.LIMIT_LENGTH, maxValue)
+	// The driver's stack is too small for SQLite's usual limits, and an overflow would end all members.
+	raw.Limit(sqlite3.LIMIT_LIKE_PATTERN_LENGTH, 2000)
+	raw.Limit(sqlite3.LIMIT_EXPR_DEPTH, 250)
+	raw.Limit(sqlite3.LIMIT_PARSER_DEPTH, 200)
+	raw.Limit(sqlite3.LIMIT_COMPOUND_SELECT, 100)
 	return &Conn{raw: raw, cached: map[cacheKey]*statement{}, inUse: map[*statement]bool{}}, nil
 }
 
@@ -95,7 +101,7 @@ func uriOf(path, vfs string) string {
 	if path == ":memory:" {
 		return path
 	}
-	return "file:" + url.PathEscape(filepath.ToSlash(path)) + "?vfs=" + cmp.Or(vfs, "os")
+	return "file:" + url.PathEscape(filepath.ToSlash(path)) + "?vfs=" + watch(cmp.Or(vfs, "os"))
 }
 
 // Close closes the connection, and rolls back its transaction.
@@ -150,7 +156,12 @@ func (c *Conn) guard(f func() error) (err error) {
 	code, ofSQLite := errors.AsType[sqlite3.ErrorCode](err)
 	switch s := &c.session; {
 	case !ofSQLite:
-	case s.refusal != nil && (code == sqlite3.INTERRUPT || code == sqlite3.FULL && s.highestRowID): // AUTOINCREMENT says FULL after the highest rowid
+	case s.refusal != nil && code == sqlite3.INTERRUPT:
+		return s.refusal
+	case s.active && code == sqlite3.FULL && failedWrites.Load() == s.failedWritesBefore:
+		if s.refusal == nil || errors.Is(s.refusal, sqlite3.FULL) {
+			s.refusal = errors.New("raftsql: an AUTOINCREMENT has reached 2^63-1: delete its row in sqlite_sequence")
+		}
 		return s.refusal
 	case !s.active || !isFaultOfSQL(code):
 		c.failure = err
@@ -178,7 +189,7 @@ func (c *Conn) Run(s Session, f func(*sql.DB) error) (err error) {
 			c.db = sql.OpenDB(view{c})
 		}
 		c.raw.SetLastInsertRowID(0)
-		c.session = session{Session: s, active: true, changesBefore: c.raw.TotalChanges()}
+		c.session = session{Session: s, active: true, changesBefore: c.raw.TotalChanges(), failedWritesBefore: failedWrites.Load()}
 		return nil
 	})
 	if err != nil {
@@ -192,7 +203,7 @@ func (c *Conn) Run(s Session, f func(*sql.DB) error) (err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		err = cmp.Or(c.failure, c.session.refusal, err, late)
-		c.session = session{}
+		c.session, c.altered = session{}, c.session.altered
 	}()
 	return f(c.db)
 }
@@ -221,6 +232,9 @@ func (c *Conn) endSession() error {
 }
 
 var errForeignKey = errors.New("raftsql: FOREIGN KEY constraint failed at the end of the command")
+
+// Altered reports whether the last Run may have changed the schema.
+func (c *Conn) Altered() bool { return c.altered }
 
 // InTransaction reports whether a transaction is open.
 func (c *Conn) InTransaction() bool { return c.failure == nil && !c.raw.GetAutocommit() }

@@ -40,6 +40,8 @@ func (c *Conn) authorize(action sqlite3.AuthorizerActionCode, first, second, sch
 		s.denied = "virtual tables are not supported"
 	case action == sqlite3.AUTH_FUNCTION && s.Reading == nil && slices.Contains(ofTheBuild, second):
 		s.denied = fmt.Sprintf("%s could differ between members", second)
+	case action == sqlite3.AUTH_FUNCTION && s.Reading == nil && strings.HasPrefix(second, "decimal"):
+		s.denied = "the extension decimal reports a large number as a lack of memory, which would end all members"
 	case writes && first == "sqlite_sequence" && (action == sqlite3.AUTH_INSERT || second == "seq"):
 		s.denied = "only AUTOINCREMENT may set its counters; insert a row with the wanted id"
 	case isReserved(first) || isReserved(second):
@@ -59,7 +61,7 @@ func altersSchema(action sqlite3.AuthorizerActionCode) bool {
 // checkRowID is called for each row that is written.
 func (c *Conn) checkRowID(_ sqlite3.AuthorizerActionCode, _, table string, id int64) {
 	if id == math.MaxInt64 && c.session.active && c.session.refusal == nil {
-		c.session.refusal, c.session.highestRowID = HighestRowID(table), true
+		c.session.refusal = HighestRowID(table)
 	}
 }
 

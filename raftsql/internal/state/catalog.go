@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/raft/raft/raftsql/internal/sqlconn"
 )
@@ -32,6 +33,22 @@ func setUp(c *sqlconn.Conn) (added bool, _ error) {
 		err = fmt.Errorf("it has the format %v, of a newer version of raftsql: upgrade the program", format)
 	}
 	return false, err
+}
+
+// checkReserved returns an error if the schema could make the SQL of the library fail. The authorizer does not see the
+// new name of a table, the target of a foreign key, or a restored file.
+func checkReserved(c *sqlconn.Conn) error {
+	found, err := c.Texts(`SELECT sql FROM sqlite_schema
+		WHERE lower(sql) GLOB '*[^a-z0-9_]raftsql_*' OR lower(name) GLOB 'pragma_*' ORDER BY name`)
+	for _, text := range found {
+		if !strings.Contains(tables, text+";") {
+			return fmt.Errorf("raftsql: names that begin with raftsql_ or pragma_ are reserved: %.300q", text)
+		}
+	}
+	if err == nil && len(found) != strings.Count(tables, "CREATE") {
+		err = fmt.Errorf("one of the tables of raftsql was dropped: drop the other %d, too, whose names begin with raftsql_", len(found))
+	}
+	return err
 }
 
 // Catalog says what the database knows of the programs that use it.

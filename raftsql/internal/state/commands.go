@@ -86,6 +86,9 @@ func (m *Machine) run(a *applied, steps int64, body Body) (value any, err error)
 		value, err = body(db, s.Now)
 		return err
 	})
+	if err == nil && m.writer.Altered() {
+		err = checkReserved(m.writer)
+	}
 	return value, err
 }
 
@@ -151,6 +154,9 @@ func (m *Machine) migrate(a *applied) error {
 			err = fmt.Errorf("it leaves %d rows whose FOREIGN KEY leads nowhere; ON DELETE has no effect in a migration", after)
 		}
 	}
+	if err == nil {
+		err = m.checkDeferred(a)
+	}
 	if err != nil {
 		return fmt.Errorf("raftsql: migration %d has failed, and changed nothing: %w", a.Number, err)
 	}
@@ -164,6 +170,20 @@ func (m *Machine) orphans(a *applied) (n int64, err error) {
 		return nil, db.QueryRow("SELECT count(*) FROM pragma_foreign_key_check").Scan(&n)
 	})
 	return n, err
+}
+
+// checkDeferred refuses orphans in a table with a deferred foreign key. SQLite only counts the violations of those
+// keys. A command that mends old orphans could take that count below zero, and the commit of its batch would fail.
+func (m *Machine) checkDeferred(a *applied) error {
+	var table sql.NullString
+	_, err := m.run(a, migrationSteps, func(db *sql.DB, _ time.Time) (any, error) {
+		return nil, db.QueryRow(`SELECT min(name) FROM sqlite_schema s
+			WHERE iif(type = 'table' AND sql LIKE '%initially%deferred%', EXISTS (SELECT 1 FROM pragma_foreign_key_check(s.name)), 0)`).Scan(&table)
+	})
+	if err == nil && table.Valid {
+		err = fmt.Errorf("the table %q has a deferred FOREIGN KEY, and rows that lead nowhere: correct those that PRAGMA foreign_key_check lists", table.String)
+	}
+	return err
 }
 
 // requireSame ignores white space, which editors and git may change.

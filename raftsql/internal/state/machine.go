@@ -144,7 +144,7 @@ func (m *Machine) attempt(a *applied) (r Result) {
 		return r
 	}
 	if m.writer.InTransaction() {
-		m.exec("ROLLBACK TO raftsql_entry; RELEASE raftsql_entry")
+		m.exec("ROLLBACK TO raftsql_entry; RELEASE raftsql_entry; SELECT 1 FROM raftsql_state") // a query makes SQLite forget an undone schema
 	}
 	return Result{Err: r.Err}
 }

@@ -60,9 +60,6 @@ func check(c *sqlconn.Conn) error {
 	}
 	for _, t := range all {
 		query := "SELECT ? FROM " + sqlconn.Quote(t.name) + " WHERE " + t.rowID + " = 9223372036854775807"
-		if t.name == "sqlite_sequence" {
-			query = "SELECT ifnull(name, ?) FROM sqlite_sequence WHERE CAST(seq AS INTEGER) = 9223372036854775807"
-		}
 		if full, _ := c.Texts(query, t.name); len(full) > 0 {
 			return sqlconn.HighestRowID(full[0])
 		}
@@ -72,7 +69,7 @@ func check(c *sqlconn.Conn) error {
 
 func (m *Machine) adopt(present *Catalog) error {
 	plain, err := setUp(m.writer)
-	if err != nil {
+	if err = cmp.Or(err, checkReserved(m.writer)); err != nil {
 		return err
 	}
 	if plain {
@@ -98,6 +95,10 @@ func (m *Machine) adopt(present *Catalog) error {
 		} else if r.Err != nil {
 			return r.Err
 		}
+	}
+	m.begin()
+	if err := m.checkDeferred(&applied{}); err != nil {
+		return err
 	}
 	m.exec("DELETE FROM raftsql_members")
 	for id, abilities := range present.Abilities {
