@@ -124,3 +124,15 @@ func TestGuardCountsAFollowerThatTrailsButAdvances(t *testing.T) {
 	g.pass(1)
 	assert.Equal(t, Safe, g.Guard(&g.v, []uint64{1, 3}))
 }
+
+func TestLeaderStaysPatientAfterItsOwnSlowWrite(t *testing.T) {
+	g := newTrio(1)
+	g.v.Last = 11
+	for tick := range uint64(5 * round) {
+		if g.v.Own.WritingFor = tick; tick > 4*round {
+			g.v.Own.WritingFor = 0 // the others take a little longer
+		}
+		g.pass(1, Report{About: 2, Signs: Writing}, Report{About: 3, Signs: Writing})
+	}
+	assert.Equal(t, 1, g.Spare(&g.v))
+}

@@ -112,6 +112,7 @@ func (s *State) observeOffice(v *View, a *Actions) {
 	if v.Own.Committed >= n.confirmedBy || v.Now >= n.isolatedAt+isolatedTicks<<n.unconfirmed {
 		n.unconfirmed = 0
 	}
+	o.pace = max(o.pace, v.Own.WritingFor)
 	o.commits.observe(v.Commit, v.Last, v.Now)
 	o.pending = o.commits.stuckFor(v.Now)
 	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
@@ -174,7 +175,7 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 	r.stored.observe(m.Match, v.Last, v.Now)
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
 	o := &s.notes.office
-	patience := min(hangTicks, max(stuckTicks, 3*o.pace, 3*v.Own.WritingFor))
+	patience := min(hangTicks, max(stuckTicks, 3*o.pace))
 	excused := m.Match >= v.Commit && (m.Host.Receives || o.starved != 0) || !unchanged && o.starved.hasLasted(round, v.Now)
 	stuck := unchanged || r.stored.stuckFor(v.Now) >= patience
 	switch {

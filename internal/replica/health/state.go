@@ -34,7 +34,7 @@ type notes struct {
 type office struct {
 	term    uint64
 	commits gauge
-	// pace is how long the last commit has taken, and pending how long the present one has.
+	// pace is how long the last commit has taken, or this leader's longest write since. pending is the age of the present commit.
 	pace, pending uint64
 	// starved: nothing is committed, although a majority of the others has no reason not to store it.
 	starved spell
