@@ -28,6 +28,11 @@ func TestOKToStop(t *testing.T) {
 		{"a follower is killed", func(c cluster) { c.Kill(3) }, http.StatusServiceUnavailable, "member-3"},
 		{"a follower has lost power", func(c cluster) { c.Crash(3) }, http.StatusServiceUnavailable, "member-3"},
 		{"the leader is cut off", func(c cluster) { c.CutOff(1) }, http.StatusServiceUnavailable, "member-1"},
+		{"a disk hangs since the last command", func(c cluster) {
+			c.SlowDisk(3, time.Hour)
+			c.do(1)
+			synctest.Wait()
+		}, http.StatusServiceUnavailable, "member-3"},
 		{"two voters are left", func(c cluster) { c.on(2).post("remove", admin.Change{Member: "3"}) }, http.StatusServiceUnavailable, "1 of 2 voters"},
 		{"it has no vote", func(c cluster) {
 			c.on(2).post("add", admin.Change{Member: "2", NonVoter: true})
@@ -46,6 +51,19 @@ func TestOKToStop(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOKToStopCountsAMemberThatTrails(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		time.Sleep(2 * time.Second)
+		c.SlowDisk(3, 150*time.Millisecond)
+		for range 20 {
+			c.do(1)
+			c.do(1)
+			require.Equal(t, "ok\n", c.on(1).get("ok-to-stop").Body.String())
+		}
+	})
 }
 
 func TestOKToStopWaits(t *testing.T) {

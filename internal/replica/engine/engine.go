@@ -252,6 +252,9 @@ func (e *Engine) tick() {
 	}
 	e.skipStuck()
 	e.verifyInTurn()
+	for _, s := range e.surveys {
+		s.askAgain()
+	}
 	for i := 0; i < len(e.awake); {
 		g := e.awake[i].g
 		if e.now >= e.awake[i].due || e.now%pausedTicks == 0 {

@@ -31,6 +31,7 @@ func (g *Group) facts() *health.View {
 		v.LeaderSince = e.now // the Ready with this change is still to come
 	}
 	v.Own.Committed = uint64(g.retention.total)
+	v.Own.Stored = s.Durable
 	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
 	if v.Own.Saving || g.health.IsApplying() {
 		v.Own.Steps, v.Own.Saved = g.runner.Progress()

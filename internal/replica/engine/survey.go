@@ -19,6 +19,33 @@ type Survey struct {
 	group    *Group
 	awaited  belonging.IDs
 	answers  map[uint64]Status
+	first    map[uint64]*health.Answer // the first answer of each member
+	last     uint64                    // the end of this member's log when the survey began
+}
+
+// needsProof reports whether a voter has answered, but has yet to show that it stores entries.
+func (s *Survey) needsProof(id uint64) bool {
+	g, status := s.group, s.answers[id]
+	if status.Answer == nil || g.err != nil || !g.members.IsVoter(id) {
+		return false
+	}
+	goal := s.last // a follower learns the commit index late
+	if term, err := g.rn.Term(goal); err != nil || term != status.Term {
+		goal = min(goal, g.rn.BasicStatus().Commit) // the entries of a former leader may never arrive
+	}
+	return status.Answer.NeedsProof(s.first[id], goal)
+}
+
+// askAgain is called at each tick. In a busy group it does not wait for a first answer: the second one of a distant
+// member would come too late.
+func (s *Survey) askAgain() {
+	g := s.group
+	busy := g.err == nil && g.engine.now%2 == 0 && g.rn.BasicStatus().LastIndex > s.last
+	for _, id := range s.awaited {
+		if busy || s.needsProof(id) {
+			g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
+		}
+	}
 }
 
 // statusAnswer is the content of a FrameStatus.
@@ -29,7 +56,10 @@ type statusAnswer struct {
 
 // BeginSurvey asks the other members for their status. Call EndSurvey afterwards.
 func (e *Engine) BeginSurvey(g *Group, s *Survey) {
-	s.group, s.answers = g, map[uint64]Status{}
+	s.group, s.answers, s.first = g, map[uint64]Status{}, map[uint64]*health.Answer{}
+	if g.err == nil {
+		s.last = g.rn.BasicStatus().LastIndex
+	}
 	e.surveys = append(e.surveys, s)
 	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
 		if id == e.self || g.err != nil {
@@ -48,6 +78,9 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 // EndSurvey returns the answers so far, and the status of this member, by ascending id.
 func (e *Engine) EndSurvey(s *Survey) []Status {
 	e.surveys = slices.DeleteFunc(e.surveys, func(other *Survey) bool { return other == s })
+	for id, status := range s.answers {
+		status.Answer.Unproven = s.awaited.Has(id) && s.needsProof(id)
+	}
 	s.answers[e.self] = e.status(s.group, s.answers)
 	return slices.SortedFunc(maps.Values(s.answers), func(a, b Status) int { return cmp.Compare(a.ID, b.ID) })
 }
@@ -79,8 +112,8 @@ func (g *Group) toldStatus(f *wire.Frame) {
 		if s.ID != answer.Survey || s.group != g {
 			continue
 		}
-		s.answers[f.From] = answer.Status
-		if s.awaited.Has(f.From) {
+		s.answers[f.From], s.first[f.From] = answer.Status, cmp.Or(s.first[f.From], answer.Status.Answer)
+		if s.awaited.Has(f.From) && !s.needsProof(f.From) {
 			if s.awaited.Remove(f.From); len(s.awaited) == 0 {
 				s.Complete <- struct{}{}
 			}
@@ -96,7 +129,7 @@ func (s *Status) guessHealth(commit uint64) {
 	if s.Leader == 0 || s.Applied+lateEntries < commit {
 		s.Unready = "this member knows no leader, or is catching up"
 	}
-	s.Answer, s.MustStay = &health.Answer{Lags: s.Unready}, "this member runs an earlier version, which cannot tell"
+	s.Answer, s.MustStay = &health.Answer{Lags: s.Unready, Stored: s.LastIndex}, "this member runs an earlier version, which cannot tell"
 	for _, m := range s.Members {
 		if m.LastError != "" || m.Silent > 0 {
 			s.Answer.Misses = append(s.Answer.Misses, m.ID)

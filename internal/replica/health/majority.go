@@ -63,11 +63,21 @@ type Answer struct {
 	Misses []uint64
 	// Voters and Outgoing are those of its View.
 	Voters, Outgoing []uint64
+	// Stored is the last durable entry of its log.
+	Stored uint64
+	// Unproven is set by the member that asks, if NeedsProof still holds at the end of the survey.
+	Unproven bool `json:"-"`
+}
+
+// NeedsProof reports whether a member seems well, but lacks entries up to a goal, and has stored none since its first
+// answer to a survey. It may have a fault that is too recent for a sign.
+func (a *Answer) NeedsProof(first *Answer, goal uint64) bool {
+	return a.Lags == "" && a.Stored < goal && a.Stored <= first.Stored
 }
 
 // Answer returns the answer of this member.
 func (s *State) Answer(v *View) *Answer {
-	a := &Answer{Lags: s.lags(v), Voters: v.Voters, Outgoing: v.Outgoing}
+	a := &Answer{Lags: s.lags(v), Voters: v.Voters, Outgoing: v.Outgoing, Stored: v.Own.Stored}
 	if self := v.Member(v.Self); self != nil {
 		a.Signs = s.Signs(v, self)
 		for m := range v.others {
@@ -150,6 +160,8 @@ func (s *State) obstacle(v *View, m *Member) string {
 		return "it is stopping"
 	case m.Joining:
 		return "it is being added"
+	case m.Answer != nil && m.Answer.Unproven:
+		return "it has not stored the latest commands yet"
 	case m.Answer != nil:
 		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
 	case v.Surveyed:

@@ -65,6 +65,8 @@ type Work struct {
 	// WritingFor is how long the present write has taken. SlowWrites counts the slow ones in a row, if they are recent.
 	WritingFor uint64
 	SlowWrites int
+	// Stored is the last durable entry of its log.
+	Stored uint64
 	// Committed counts the bytes of committed entries. InFlight is the most that a follower has not acknowledged.
 	Committed, InFlight uint64
 	// Steps grows while the machine works on a batch of entries, or reads a snapshot.
