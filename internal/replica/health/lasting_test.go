@@ -67,6 +67,15 @@ func TestLeaderHandsOverOnlyIfThatMayEndAComplaint(t *testing.T) {
 	}
 }
 
+func TestIdleLeaderHandsOverOnceIfItsEntriesCeaseToArrive(t *testing.T) {
+	for match, heir := range map[uint64]uint64{9: 2, 0: 0} {
+		g := newTrio(1)
+		g.v.Member(3).Match = match
+		g.pass(10 * round)
+		assert.Equal(t, heir, g.heir, "the follower has stored up to %d", match)
+	}
+}
+
 func TestVerdictOutlastsItsLeaderUnlessTheMemberIsElected(t *testing.T) {
 	for next, want := range map[uint64]Signs{1: NotStoring, 3: 0} {
 		g := newTrio(2)

@@ -121,7 +121,22 @@ func (s *State) ownRank(v *View, self *Member) rank {
 			return min(own, rankDoubtful)
 		}
 	}
+	if s.mayStarveFollower(v) {
+		return min(own, rankDoubtful)
+	}
 	return own
+}
+
+// mayStarveFollower reports whether entries have ceased to reach a voter in this term, and no recent commit shows that
+// they still reach the others. If the cause is the follower's, it stores nothing of the next leader, which then stays.
+func (s *State) mayStarveFollower(v *View) bool {
+	for m := range v.others {
+		ceased := m.Match > 0 && !m.Host.Receives && !m.Host.Earlier && s.Signs(v, m)&(unfit|Writing) == NotStoring
+		if ceased && v.votes(m.ID) && s.recent == v.Last {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *State) isOnProbation(v *View, m *Member) bool {
@@ -194,7 +209,7 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	a.HandTo, o.term, o.heir, o.pauseUntil = heir, v.Term, heir, v.Now+2*round
 	if self := v.Member(v.Self); self != nil && s.ownRank(v, self) < rankFit {
 		a.Tell = append(a.Tell, Report{About: v.Self, Signs: s.ownSigns(v) | Relieved})
-		a.Because = cmp.Or(s.Signs(v, self).Cause(), "the commands of other members do not reach it")
+		a.Because = cmp.Or(s.Signs(v, self).Cause(), "commands do not pass between it and another member")
 		if self.Outvoted {
 			a.Because = "the last comparison has found it to differ from most members"
 		}
