@@ -70,18 +70,18 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		plain, err := io.ReadAll(edited(t, nil, oneNote))
 		require.NoError(t, err)
 		for why, input := range map[string]io.Reader{
-			"empty":               strings.NewReader(""),
-			"not a database":      strings.NewReader(oneNote),
-			"ends after":          bytes.NewReader(good[:len(good)/2]),
-			"checksum":            bytes.NewReader(bytes.ReplaceAll(good, []byte("kept"), []byte("lost"))),
-			"database is damaged": bytes.NewReader(bytes.Replace(plain, []byte("own"), []byte("now"), 1)),
-			"may hold changes":    edited(t, plain, "PRAGMA journal_mode = WAL; DELETE FROM notes"),
-			"no tables":           io.MultiReader(edited(t, nil, "PRAGMA journal_mode = WAL;"+oneNote)),
-			"newer schema":        edited(t, good, "INSERT INTO raftsql_migrations VALUES (2, '')"),
-			"newer version":       edited(t, good, "UPDATE raftsql_state SET format = 2"),
-			"was edited":          edited(t, good, "UPDATE raftsql_migrations SET text = ''"),
-			"fit no version":      edited(t, nil, "CREATE TABLE notes (other)"),
-			"2^63-1":              edited(t, plain, "UPDATE notes SET id = 9223372036854775807"),
+			"empty":                   strings.NewReader(""),
+			"not a database":          strings.NewReader(oneNote),
+			"ends after":              bytes.NewReader(good[:len(good)/2]),
+			"checksum":                bytes.NewReader(bytes.ReplaceAll(good, []byte("kept"), []byte("lost"))),
+			"database is damaged":     bytes.NewReader(bytes.Replace(plain, []byte("own"), []byte("now"), 1)),
+			"may hold changes":        edited(t, plain, "PRAGMA journal_mode = WAL; DELETE FROM notes"),
+			"no tables":               io.MultiReader(edited(t, nil, "PRAGMA journal_mode = WAL;"+oneNote)),
+			"newer schema":            edited(t, good, "INSERT INTO raftsql_migrations VALUES (2, '')"),
+			"newer version":           edited(t, good, "UPDATE raftsql_state SET format = 2"),
+			"was edited":              edited(t, good, "UPDATE raftsql_migrations SET text = ''"),
+			"lacks column notes.body": edited(t, nil, "CREATE TABLE notes (other)"),
+			"2^63-1":                  edited(t, plain, "UPDATE notes SET id = 9223372036854775807"),
 		} {
 			err := c.DB(2).Restore(soon(t), input)
 			assert.ErrorIs(t, err, replica.ErrNoEffect, why)

@@ -8,6 +8,7 @@ import (
 	"io"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -72,9 +73,10 @@ func (m *Machine) adopt(present *Catalog) error {
 	if err = cmp.Or(err, checkReserved(m.writer)); err != nil {
 		return err
 	}
+	var lacks []string
 	if plain {
-		version, err := m.program.versionOf(m.writer)
-		if err != nil {
+		var version int
+		if version, lacks, err = m.program.versionOf(m.writer); err != nil {
 			return err
 		}
 		for i, text := range m.program.Migrations[:version] {
@@ -90,8 +92,8 @@ func (m *Machine) adopt(present *Catalog) error {
 	}
 	m.now = max(m.now, present.clock)
 	for i := len(done); i < len(m.program.Migrations); i++ {
-		if r := m.Apply(m.program.Migration(i).Stamped()); r.Err != nil && plain {
-			return fmt.Errorf("the tables, columns and indexes of the database fit no version of the program: %w", r.Err)
+		if r := m.Apply(m.program.Migration(i).Stamped()); r.Err != nil && len(lacks) > 0 {
+			return fmt.Errorf("the tables, columns and indexes of the database fit no version of the program; of the latest, it lacks %.500s: %w", strings.Join(lacks, ", "), r.Err)
 		} else if r.Err != nil {
 			return r.Err
 		}
@@ -108,11 +110,11 @@ func (m *Machine) adopt(present *Catalog) error {
 }
 
 // versionOf returns how many migrations a database from elsewhere has behind it. That is the first version with the
-// same tables, columns, indexes, views and triggers, or else 0. Those that no migration makes do not matter.
-func (p *Program) versionOf(c *sqlconn.Conn) (int, error) {
+// same tables, columns, indexes, views and triggers, or else 0, with what it lacks. Those that no migration makes do not matter.
+func (p *Program) versionOf(c *sqlconn.Conn) (version int, lacks []string, _ error) {
 	model, err := sqlconn.Open(":memory:", "")
 	if err != nil {
-		return 0, err
+		return 0, nil, err
 	}
 	defer model.Close()
 	_, err = setUp(model)
@@ -126,14 +128,17 @@ func (p *Program) versionOf(c *sqlconn.Conn) (int, error) {
 	}
 	has := partsOf(c)
 	maps.DeleteFunc(has, func(part string, _ bool) bool { return !ever[part] })
-	version := slices.IndexFunc(versions, func(v map[string]bool) bool { return maps.Equal(v, has) })
-	return max(0, version), cmp.Or(err, m.failure, c.Failure())
+	version = slices.IndexFunc(versions, func(v map[string]bool) bool { return maps.Equal(v, has) })
+	if version < 0 {
+		lacks = slices.DeleteFunc(slices.Sorted(maps.Keys(versions[len(versions)-1])), func(part string) bool { return has[part] })
+	}
+	return max(0, version), lacks, cmp.Or(err, m.failure, c.Failure())
 }
 
 // partsOf leaves an error to the connection.
 func partsOf(c *sqlconn.Conn) map[string]bool {
 	parts := map[string]bool{}
-	_ = c.Each(`SELECT lower(json_array(s.type, s.name, c.name)) FROM sqlite_schema s LEFT JOIN pragma_table_xinfo(iif(s.type = 'table', s.name, '')) c
+	_ = c.Each(`SELECT lower(ifnull('column ' || s.name || '.' || c.name, s.type || ' ' || s.name)) FROM sqlite_schema s LEFT JOIN pragma_table_xinfo(iif(s.type = 'table', s.name, '')) c
 		WHERE s.name NOT GLOB 'sqlite_*' AND s.name NOT GLOB 'raftsql_*'`, nil, func(r sqlconn.Row) { parts[r.ColumnText(0)] = true })
 	return parts
 }
