@@ -62,7 +62,7 @@ func (c Cluster) Summary() string {
 	}
 	leads := fmt.Sprintf("Member %s leads in term %d%s", c.Leader, c.Term, away)
 	if c.Spare() < 0 && len(c.Full) == 0 {
-		return leads + "; commands are refused"
+		return leads + "; commands are refused or not answered"
 	} else if c.Spare() < 0 {
 		return leads + "; values are refused"
 	}

@@ -59,14 +59,19 @@ func (s *State) Unready(v *View, name func(id uint64) string) string {
 	}
 	for m := range v.others {
 		switch {
-		case !v.votes(m.ID) || m.Joining:
+		case !v.votes(m.ID) || m.Joining || v.isMissedByMost(m):
 		case hearsInstead(v.Member(v.Leader), m), !m.Host.met && v.mayRun(m):
 			return fmt.Sprintf("member %s runs, but nothing arrives from it: it may still have a former address of this member", name(m.ID))
-		case m.Undialed && m.Host.met && !m.Host.silent:
+		case m.Undialed && m.Host.met && !m.Host.probation.lasts(v.Now): // not if it is silent, or has just returned
 			return fmt.Sprintf("this member has not been able to connect to member %s", name(m.ID))
 		}
 	}
 	return ""
+}
+
+// isMissedByMost reports whether a majority, with this member, does not hear another one. Then that one has the fault.
+func (v *View) isMissedByMost(m *Member) bool {
+	return v.margin(func(w *Member) bool { return w.ID == v.Self || w != m && w.Host.Misses(m.ID) }) >= 0
 }
 
 // mayRun reports whether no other voter has said that it misses a member which this one has never heard.

@@ -126,3 +126,16 @@ func TestLeaderGrowsPatientUnlessASuccessorDidBetter(t *testing.T) {
 		assert.Equal(t, stepsDown, g.HoldsBack(g.v.Now, g.v.Now))
 	}
 }
+
+func TestVoterThatReachesOnlyTheLeaderMakesNoOtherUnready(t *testing.T) {
+	g := newTrio(2)
+	g.v.Voters = append(g.v.Voters, 4, 5)
+	g.v.Members = append(g.v.Members, Member{ID: 4, Host: &Host{met: true}}, Member{ID: 5, Host: &Host{silent: true}})
+	g.arrival.arrived = true
+	name := func(id uint64) string { return fmt.Sprint(id) }
+	for _, id := range []uint64{3, 4} {
+		assert.Contains(t, g.Unready(&g.v, name), "member 5 runs")
+		g.v.Member(id).Host.ToldMissing(5, true, g.v.Now)
+	}
+	assert.Empty(t, g.Unready(&g.v, name))
+}

@@ -61,7 +61,7 @@ func (s Signs) BarsLeading() bool { return s.Has(unfit | impaired) }
 
 const (
 	largePackets = "check whether the network drops large packets (MTU)"
-	slowMachine  = "if a machine has stalled or is too slow for long, restart or replace its member"
+	slowMachine  = "if a machine has stalled or is too slow for long, restart or replace its member; if all members stall at one command, correct the program"
 )
 
 // texts has the cause and the remedy of each sign. The first row that matches counts.
