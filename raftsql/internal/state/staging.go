@@ -129,7 +129,7 @@ func (p *Program) versionOf(c *sqlconn.Conn) (version int, lacks []string, _ err
 	has := partsOf(c)
 	maps.DeleteFunc(has, func(part string, _ bool) bool { return !ever[part] })
 	version = slices.IndexFunc(versions, func(v map[string]bool) bool { return maps.Equal(v, has) })
-	if version < 0 {
+	if version <= 0 {
 		lacks = slices.DeleteFunc(slices.Sorted(maps.Keys(versions[len(versions)-1])), func(part string) bool { return has[part] })
 	}
 	return max(0, version), lacks, cmp.Or(err, m.failure, c.Failure())
