@@ -95,7 +95,8 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
-		tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership)
+		tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership,
+		heldOutReplica)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.
