@@ -139,3 +139,15 @@ func TestVoterThatReachesOnlyTheLeaderMakesNoOtherUnready(t *testing.T) {
 	}
 	assert.Empty(t, g.Unready(&g.v, name))
 }
+
+func TestMemberCatchesUpWithTheShorterLogOfANewLeader(t *testing.T) {
+	var s State
+	s.LeaderReached(100, 1)
+	s.LeaderChanged()
+	assert.True(t, s.NeedsGoal())
+	s.LeaderReached(90, 2)
+	s.Applied(89, 90, 3)
+	assert.False(t, s.arrival.arrived)
+	s.Applied(90, 90, 4)
+	assert.True(t, s.arrival.arrived)
+}

@@ -43,6 +43,8 @@ func TestSnapshotRestoreFails(t *testing.T) {
 		"damage that the machine does not read": {damaged: true, restore: ignore, want: engine.ErrSnapshotDamaged},
 		"damage that the machine ignores": {damaged: true, want: engine.ErrSnapshotDamaged,
 			restore: func(r io.Reader) error { _, _ = io.ReadAll(r); return nil }},
+		"an error of the machine after it has read all": {want: errSnapshotDisk,
+			restore: func(r io.Reader) error { _, _ = io.ReadAll(r); return errSnapshotDisk }},
 		"an error of the machine": {restore: func(io.Reader) error { return errSnapshotDisk }, want: errSnapshotDisk},
 		"the member has ended":    {restore: ignore, stopped: context.Canceled, want: context.Canceled},
 	} {
