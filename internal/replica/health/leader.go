@@ -114,7 +114,7 @@ func (s *State) ownRank(v *View, self *Member) rank {
 	suffers := func(m *Member) bool { return complains(m) || s.Signs(v, m)&(unfit|Writing) == NotStoring }
 	for m := range v.others {
 		switch {
-		case !v.votes(m.ID) || !complains(m):
+		case !complains(m):
 		case v.margin(suffers) >= 0:
 			return min(own, rankImpaired)
 		case !s.of(m.ID).complaint.repeated && !s.Signs(v, m).Unfit():
