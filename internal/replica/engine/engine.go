@@ -253,7 +253,7 @@ func (e *Engine) tick() {
 	e.skipStuck()
 	e.verifyInTurn()
 	for _, s := range e.surveys {
-		s.askAgain()
+		s.group.askAgain(s)
 	}
 	for i := 0; i < len(e.awake); {
 		g := e.awake[i].g

@@ -24,8 +24,8 @@ type Survey struct {
 }
 
 // needsProof reports whether a voter has answered, but has yet to show that it stores entries.
-func (s *Survey) needsProof(id uint64) bool {
-	g, status := s.group, s.answers[id]
+func (g *Group) needsProof(s *Survey, id uint64) bool {
+	status := s.answers[id]
 	if status.Answer == nil || g.err != nil || !g.members.IsVoter(id) {
 		return false
 	}
@@ -38,11 +38,10 @@ func (s *Survey) needsProof(id uint64) bool {
 
 // askAgain is called at each tick. In a busy group it does not wait for a first answer: the second one of a distant
 // member would come too late.
-func (s *Survey) askAgain() {
-	g := s.group
+func (g *Group) askAgain(s *Survey) {
 	busy := g.err == nil && g.engine.now%2 == 0 && g.rn.BasicStatus().LastIndex > s.last
 	for _, id := range s.awaited {
-		if busy || s.needsProof(id) {
+		if busy || g.needsProof(s, id) {
 			g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
 		}
 	}
@@ -79,7 +78,7 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 func (e *Engine) EndSurvey(s *Survey) []Status {
 	e.surveys = slices.DeleteFunc(e.surveys, func(other *Survey) bool { return other == s })
 	for id, status := range s.answers {
-		status.Answer.Unproven = s.awaited.Has(id) && s.needsProof(id)
+		status.Answer.Unproven = s.awaited.Has(id) && s.group.needsProof(s, id)
 	}
 	s.answers[e.self] = e.status(s.group, s.answers)
 	return slices.SortedFunc(maps.Values(s.answers), func(a, b Status) int { return cmp.Compare(a.ID, b.ID) })
@@ -113,7 +112,7 @@ func (g *Group) toldStatus(f *wire.Frame) {
 			continue
 		}
 		s.answers[f.From], s.first[f.From] = answer.Status, cmp.Or(s.first[f.From], answer.Status.Answer)
-		if s.awaited.Has(f.From) && !s.needsProof(f.From) {
+		if s.awaited.Has(f.From) && !g.needsProof(s, f.From) {
 			if s.awaited.Remove(f.From); len(s.awaited) == 0 {
 				s.Complete <- struct{}{}
 			}
