@@ -74,7 +74,7 @@ var texts = []struct {
 	{Full, "its disk is full", "make room"},
 	{Hanging, "its disk hangs", "check that disk"},
 	{NoState, "it cannot store the state that it needs", "make room on its disk, or see its log for another cause"},
-	{Stalled | Arriving, "its state machine has stalled while it catches up", "wait if Restore or a command may take so long, because a restart would begin that again; otherwise restart it"},
+	{Stalled | Arriving, "its state machine has stalled while it catches up", "wait if Restore or a command may take so long, because a restart would begin that again; " + slowMachine},
 	{Stalled, "its state machine has stalled", slowMachine},
 	{NotStoring | Writing, "its disk hangs or is very slow, so it stores no entries", "check that disk"},
 	{Isolated, "its entries reached no majority while it led, although its heartbeats did", largePackets},
