@@ -64,8 +64,8 @@
 // A member that catches up may have an old URL of its leader, and learns the new one only if its
 // answers arrive. So if a peer is connected to this member and its URL fails, the Transport tries
 // the peer's Config.AdvertiseURL, and then the URL at which the peer last answered. The checks of
-// the handshake and of TLS apply there, too. Each new connection begins with the URL from AddPeer,
-// which PeerStats.URL shows. The Transport logs a warning if it uses another URL, or if none has
+// the handshake and of TLS apply there, too. Each new connection begins with the URL from AddPeer.
+// PeerStats.URL shows the one in use. The Transport logs a warning if it uses another URL, or if none has
 // worked for Config.IdleTimeout.
 //
 // # Handshake

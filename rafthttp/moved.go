@@ -18,6 +18,9 @@ import (
 func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 	base := p.base()
 	c, err := t.dialAt(ctx, p, base, h)
+	if err == nil {
+		p.detour.Store(nil)
+	}
 	if err == nil || ctx.Err() != nil || reachedPeer(err) {
 		return c, err
 	}
@@ -26,11 +29,15 @@ func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 			t.log.logByKey(slog.LevelWarn, fmt.Sprintf("moved %d", p.id),
 				"a peer answers only at another URL; unless this member is catching up, correct the URL",
 				"peer", p.id, "url", base.String(), "answers_at", other.String(), "err", err)
+			p.detour.Store(&detour{failed: base.String(), used: other.String()})
 			return c, nil
 		}
 	}
 	return nil, err
 }
+
+// detour says that the latest connection to a peer has used another URL, because its own had failed.
+type detour struct{ failed, used string }
 
 // reachedPeer reports whether err is a refusal by the peer itself, which shows that its URL is right.
 func reachedPeer(err error) bool {

@@ -72,6 +72,7 @@ func TestOldURLOfConnectedPeer(t *testing.T) {
 				require.Len(t, b.raft.got(raftpb.MsgHeartbeat), 1)
 				require.Equal(t, []snapshotReport{{2, raft.SnapshotFinish}}, a.raft.snapshotReports())
 				require.Contains(t, log.String(), "answers_at=http://m2")
+				require.Equal(t, "http://m2", a.Stats().Peers[0].URL)
 			})
 		})
 	}

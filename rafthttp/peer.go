@@ -24,6 +24,7 @@ type peer struct {
 
 	// answeredAt is the URL at which the peer last accepted a connection, or nil.
 	answeredAt atomic.Pointer[url.URL]
+	detour     atomic.Pointer[detour]
 	// maxFrame is the largest frame that both sides accept, as far as this side knows.
 	maxFrame atomic.Int64
 	// removedUs is set when the peer says that this member was removed from the cluster. While it
@@ -138,6 +139,9 @@ func (p *peer) stats() PeerStats {
 		Control:   p.streamStats(kindControl),
 		Bulk:      p.streamStats(kindBulk),
 		Snapshots: p.snapshots.stats(),
+	}
+	if d := p.detour.Load(); d != nil && d.failed == out.URL && out.Control.Active {
+		out.URL = d.used
 	}
 	out.Snapshots.Receiving = p.t.hasInbound(inboundKey{from: p.id, kind: kindSnapshot})
 	return out
