@@ -14,6 +14,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/state"
 	"github.com/raft/raft/replica"
 )
@@ -58,8 +59,8 @@ func Define[In, Out any](app *App, name string, f func(*Tx, In) (Out, error)) *C
 	c.in, err = replica.NewCodec[In]()
 	if _, taken := app.program.Commands[name]; taken {
 		err = errors.New("it is defined twice")
-	} else if name == "" || len(name) > state.MaxName || !utf8.ValidString(name) || f == nil {
-		err = fmt.Errorf("it needs a function, and a name of 1 to %d bytes in UTF-8", state.MaxName)
+	} else if name == "" || len(name) > entry.MaxName || !utf8.ValidString(name) || f == nil {
+		err = fmt.Errorf("it needs a function, and a name of 1 to %d bytes in UTF-8", entry.MaxName)
 	}
 	app.note(name, err)
 	app.abilities = append(app.abilities, c.abilities...)
@@ -140,8 +141,8 @@ func (c *Command[In, Out]) Do(ctx context.Context, db *DB, in In, options ...Opt
 	return out, err
 }
 
-func (c *Command[In, Out]) entry(app *App, in In, options []Option) (e state.Entry, err error) {
-	e = state.Entry{Kind: state.Call, Name: c.name}
+func (c *Command[In, Out]) entry(app *App, in In, options []Option) (e entry.Entry, err error) {
+	e = entry.Entry{Kind: entry.Call, Name: c.name}
 	for _, o := range options {
 		e.Key = cmp.Or(o.key, e.Key)
 	}

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/state"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
@@ -91,7 +92,7 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 			continue
 		}
 		began, due := time.Now(), period
-		value, err := db.do(leading, state.Entry{Kind: state.Tick, Name: name, Number: uint64(period)})
+		value, err := db.do(leading, entry.Entry{Kind: entry.Tick, Name: name, Number: uint64(period)})
 		switch {
 		case err == nil:
 			due = value.(time.Duration)
@@ -104,7 +105,7 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 	}
 }
 
-func (db *DB) do(ctx context.Context, e state.Entry) (any, error) {
+func (db *DB) do(ctx context.Context, e entry.Entry) (any, error) {
 	r, err := db.member.Do(ctx, e.Stamped())
 	if p, is := r.Err.(*state.Panic); is {
 		db.log.Error("a command has panicked, and changed nothing", "command", p.Name, "reason", p.Reason, "stack", string(p.Stack))

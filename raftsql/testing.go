@@ -4,14 +4,15 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/state"
 )
 
 type anyCommand interface {
-	entryOfAny(app *App, input any, options []Option) (state.Entry, error)
+	entryOfAny(app *App, input any, options []Option) (entry.Entry, error)
 }
 
-func (c *Command[In, Out]) entryOfAny(app *App, input any, options []Option) (state.Entry, error) {
+func (c *Command[In, Out]) entryOfAny(app *App, input any, options []Option) (entry.Entry, error) {
 	return c.entry(app, input.(In), options)
 }
 
@@ -20,7 +21,7 @@ func init() {
 		a := app.(*App)
 		return &a.program, slices.Sorted(maps.Keys(a.periods)), a.mistakes
 	}
-	state.ForTests.Entry = func(app, command, input, options any) (state.Entry, error) {
+	state.ForTests.Entry = func(app, command, input, options any) (entry.Entry, error) {
 		return command.(anyCommand).entryOfAny(app.(*App), input, options.([]Option))
 	}
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/state"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -122,7 +123,7 @@ func (m Machine) Run(t testing.TB) {
 		Seeds: cmp.Or(m.Seeds, 5), Schedule: m.Schedule, Local: []string{"Machine"},
 		New: func(dir string) subject { return newSubject(program, dir) },
 		Command: func(r *rand.Rand) request {
-			var e state.Entry
+			var e entry.Entry
 			if len(periodic) > 0 && r.IntN(5) == 0 {
 				e.Name = periodic[r.IntN(len(periodic))]
 			} else {
@@ -177,7 +178,7 @@ func newSubject(p *state.Program, dir string) subject {
 
 func (s subject) Apply(r request) outcome {
 	input, _ := strconv.Unquote(r.Input) // Run has quoted it
-	e := state.Entry{Kind: state.Call, Name: r.Name, Input: []byte(input), Key: string(r.Key), Time: max(s.Clock(), epoch.UnixNano()) + int64(r.After)}
+	e := entry.Entry{Kind: entry.Call, Name: r.Name, Input: []byte(input), Key: string(r.Key), Time: max(s.Clock(), epoch.UnixNano()) + int64(r.After)}
 	binary.LittleEndian.PutUint64(e.Seed[:], r.Seed)
 	result := s.Machine.Apply(e.Encode())
 	if result.Err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/sqlconn"
 )
 
@@ -94,12 +95,12 @@ func (p *Program) Check(done []string) error {
 }
 
 // Migration returns the entry for the migration after the first `done` ones.
-func (p *Program) Migration(done int) Entry {
-	return Entry{Kind: Migrate, Number: uint64(done + 1), Input: []byte(p.Migrations[done])}
+func (p *Program) Migration(done int) entry.Entry {
+	return entry.Entry{Kind: entry.Migrate, Number: uint64(done + 1), Input: []byte(p.Migrations[done])}
 }
 
 // Announcement returns the entry by which a member says what it can run.
-func Announcement(id uint64, abilities []string) Entry {
+func Announcement(id uint64, abilities []string) entry.Entry {
 	list, _ := json.Marshal(abilities) // strings always work
-	return Entry{Kind: Announce, Number: id, Input: list}
+	return entry.Entry{Kind: entry.Announce, Number: id, Input: list}
 }

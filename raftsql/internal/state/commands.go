@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/sqlconn"
 )
 
@@ -46,13 +47,13 @@ func (p *Panic) Unwrap() error {
 
 func (m *Machine) perform(a *applied) (any, error) {
 	switch {
-	case a.Kind == Announce:
+	case a.Kind == entry.Announce:
 		m.revised = true
 		m.exec("REPLACE INTO raftsql_members VALUES (?, ?)", int64(a.Number), string(a.Input))
 		return nil, nil
-	case a.Kind == Migrate:
+	case a.Kind == entry.Migrate:
 		return nil, m.migrate(a)
-	case a.Kind == Tick:
+	case a.Kind == entry.Tick:
 		return m.tick(a)
 	case a.Key != "":
 		return m.callOnce(a)
@@ -93,7 +94,7 @@ func (m *Machine) run(a *applied, steps int64, body Body) (value any, err error)
 }
 
 func (m *Machine) callOnce(a *applied) (value any, err error) {
-	key, request, expired := []byte(a.Key), a.request(), a.now-int64(rememberFor)
+	key, request, expired := []byte(a.Key), a.Request(), a.now-int64(rememberFor)
 	m.each("SELECT request, result FROM raftsql_once WHERE key = ? AND at > ?", []any{key, expired}, func(r sqlconn.Row) {
 		if value = Remembered(r.ColumnBlob(1, nil)); !bytes.Equal(r.ColumnRawBlob(0), request) {
 			err = ErrKeyReused

@@ -13,6 +13,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/raftsql/internal/sqlconn"
 	"github.com/raft/raft/replica"
 )
@@ -64,7 +65,7 @@ type Machine struct {
 }
 
 type applied struct {
-	Entry
+	entry.Entry
 	now int64
 }
 
@@ -103,7 +104,7 @@ func (m *Machine) At(p replica.Position) { m.index = p.Index }
 
 // Apply implements replica.Machine. data is an encoded Entry.
 func (m *Machine) Apply(data []byte) (r Result) {
-	e, err := decode(data)
+	e, err := entry.Decode(data)
 	if m.failure = cmp.Or(m.failure, err); m.failure != nil {
 		return Result{Err: m.failure}
 	}

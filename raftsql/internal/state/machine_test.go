@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/replica"
 )
 
@@ -53,7 +54,7 @@ func start(t *testing.T, d Disk) (m *Machine, applied uint64) {
 
 func apply(m *Machine, index uint64, query string) Result {
 	m.At(replica.Position{Index: index})
-	return m.Apply((&Entry{Kind: Call, Name: "sql", Time: int64(index) * 1e12, Seed: [16]byte{byte(index)}, Input: []byte(query)}).Encode())
+	return m.Apply((&entry.Entry{Kind: entry.Call, Name: "sql", Time: int64(index) * 1e12, Seed: [16]byte{byte(index)}, Input: []byte(query)}).Encode())
 }
 
 func digest(t *testing.T, m *Machine) string {
@@ -265,7 +266,7 @@ func TestEndlessSQLIsRefusedEvenIfTheCommandIgnoresThat(t *testing.T) {
 func TestClockNeverGoesBackAndKeysExpire(t *testing.T) {
 	m, _ := start(t, inMemory(t, memfs.New()))
 	at := func(hours time.Duration, key string) any {
-		return m.Apply((&Entry{Kind: Call, Name: "sql", Key: key, Time: int64(hours * time.Hour), Input: []byte("SELECT time()")}).Encode()).Value
+		return m.Apply((&entry.Entry{Kind: entry.Call, Name: "sql", Key: key, Time: int64(hours * time.Hour), Input: []byte("SELECT time()")}).Encode()).Value
 	}
 	assert.Equal(t, "05:00:00 <nil>\n", at(5, "a"))
 	assert.Equal(t, "05:00:00 <nil>\n", at(3, "b"))
@@ -278,15 +279,6 @@ func TestClockNeverGoesBackAndKeysExpire(t *testing.T) {
 
 func TestUnknownCommandEndsTheMember(t *testing.T) {
 	m, _ := start(t, inMemory(t, memfs.New()))
-	m.Apply(Entry{Kind: Call, Name: "later"}.Stamped())
+	m.Apply(entry.Entry{Kind: entry.Call, Name: "later"}.Stamped())
 	assert.ErrorContains(t, m.Commit(1), `"later" that this version of the program cannot run`)
-}
-
-func FuzzEntry(f *testing.F) {
-	f.Add(Entry{Kind: Call, Name: "name", Key: "key", Input: []byte("input")}.Stamped())
-	f.Fuzz(func(t *testing.T, data []byte) {
-		if e, err := decode(data); err == nil {
-			require.Equal(t, data, e.Encode())
-		}
-	})
 }

@@ -1,4 +1,5 @@
-package state
+// Package entry is the format of the commands of package raftsql in the log.
+package entry
 
 import (
 	"crypto/rand"
@@ -53,7 +54,8 @@ func (e *Entry) Encode() []byte {
 	return append(b, e.Input...)
 }
 
-func decode(b []byte) (e Entry, _ error) {
+// Decode reads the result of Encode. Input shares its memory with b.
+func Decode(b []byte) (e Entry, _ error) {
 	if len(b) < fixedSize || Kind(b[0]) < Call || Kind(b[0]) > Announce {
 		return e, fmt.Errorf("the entry %.20q is of another program, or of a later version of raftsql", b)
 	}
@@ -69,8 +71,8 @@ func decode(b []byte) (e Entry, _ error) {
 	return e, nil
 }
 
-// request identifies the command and its input.
-func (e *Entry) request() []byte {
+// Request identifies the command and its input.
+func (e *Entry) Request() []byte {
 	sum := sha256.Sum256((&Entry{Name: e.Name, Input: e.Input}).Encode())
 	return sum[:]
 }
