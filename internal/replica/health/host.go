@@ -19,6 +19,8 @@ type Host struct {
 	equalUntil uint64
 	probation  probation
 	missed     []miss
+	// Until this tick, some group has trouble with the disk or the link of the host. Idle groups would meet that, too.
+	ailsUntil uint64
 }
 
 // miss says that a host does not hear the one with this id, or hears it again since that tick.
@@ -108,7 +110,7 @@ func (h *Host) CompareDisks(own Load, now uint64) {
 func (h *Host) Surplus(other *Host, now uint64) uint64 {
 	own, its := h.Load, other.Load
 	switch {
-	case other.silent || other.Closing || other.probation.lasts(now) || other.Priority != h.Priority:
+	case other.silent || other.Closing || other.probation.lasts(now) || now < other.ailsUntil || other.Priority != h.Priority:
 		return 0
 	case own.slower(its) && now >= other.equalUntil:
 		return own.Leads

@@ -29,3 +29,11 @@ func TestLeaderBalanceSurplus(t *testing.T) {
 		assert.Zero(t, busy.Surplus(&other, 0), "%+v", other)
 	}
 }
+
+func TestHostGetsNoGroupsWhileOneHasTroubleWithIt(t *testing.T) {
+	g, busy := newTrio(1), Host{Load: Load{Leads: 9}}
+	g.says(3, Isolated)
+	assert.Zero(t, busy.Surplus(g.v.Member(3).Host, g.v.Now))
+	g.pass(2 * reportTicks)
+	assert.NotZero(t, busy.Surplus(g.v.Member(3).Host, g.v.Now))
+}

@@ -154,6 +154,9 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 	case v.leads():
 		r.publish(&r.seen, s.judge(v, m, r), v.Now, a)
 	}
+	if r.signs(v.Now).Has(Hanging | Isolated | NotStoring) {
+		m.Host.ailsUntil = v.Now + reportTicks
+	}
 	r.probation.observe(missed || r.signs(v.Now).BarsLeading() || r.complaint.repeated && r.complaint.isRecent(v.Now), v.Now)
 }
 
