@@ -116,7 +116,12 @@ func (s *site) suffer(f lastingFault, victim uint64) {
 
 func (s *site) checkProgress(ids []uint64) {
 	s.t.Helper()
-	end := time.Now().Add(progressTime)
+	s.checkProgressWithin(progressTime, ids)
+}
+
+func (s *site) checkProgressWithin(limit time.Duration, ids []uint64) {
+	s.t.Helper()
+	end := time.Now().Add(limit)
 	for _, id := range ids {
 		for group := range s.answered {
 			require.NoError(s.t, s.do(s.programs[id], group, commandBytes, time.Until(end)), "server %d, group %d", id, group)
@@ -153,12 +158,15 @@ func (s *site) checkStopping(f lastingFault, victim uint64) {
 		require.NotEqual(s.t, yes, s.get(victim, "ready"))
 	}
 	healthy := without(s.ids, victim)
-	spare := s.status(healthy[0]).Spare
+	spare, limit := s.status(healthy[0]).Spare, progressTime
+	if f.name == "disk slow" {
+		limit *= 3 // the election, and the command of each group, now wait for syncs of that disk
+	}
 	for i, id := range healthy[:spare] {
 		require.Equal(s.t, yes, s.get(id, "ok-to-stop?wait=5s"))
 		require.NoError(s.t, s.Stop(id))
 		for _, left := range healthy[i+1:] { // each has the whole time, because a slow victim may be needed now
-			s.checkProgress([]uint64{left})
+			s.checkProgressWithin(limit, []uint64{left})
 		}
 	}
 	for _, id := range healthy[spare:] {
