@@ -69,7 +69,8 @@ const smallPacket = 1100
 
 func (n *node) sendData(to uint64, kind wire.Kind, data []byte) {
 	route := wire.Route{Host: to}
-	if kind == wire.FrameStatus && len(data) > smallPacket {
+	// With more than three members, a status and the frames that share its packet are often too large together.
+	if kind == wire.FrameStatus && (len(data) > smallPacket || len(n.members.Addresses) > 3) {
 		route.Lane = wire.LaneBulk // on a link that drops large packets, it would stop the heartbeats
 	}
 	buf := n.engine.out.Frames.to(route)
