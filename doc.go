@@ -43,7 +43,7 @@
 // The caller writes Snapshot, Entries and HardState of a Ready in one atomic batch. If the storage
 // has no atomic batches, the caller writes them in this order. The library recovers from a crash
 // between any two of these writes. The interface Storage defines what the caller must be able to
-// read back. docs/storage.md describes what a crash may leave behind.
+// read back. docs/core/storage.md describes what a crash may leave behind.
 //
 // # Acknowledgement
 //

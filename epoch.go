@@ -9,7 +9,7 @@ import (
 )
 
 // This file decides what a message without an epoch may do. Members of etcd's raft send such
-// messages, and a transport may drop the field. docs/configuration-changes.md, "Messages without an
+// messages, and a transport may drop the field. docs/core/configuration-changes.md, "Messages without an
 // epoch", has the proofs.
 
 // removals lists the members that a leader has removed in its term, by ascending id.

@@ -5,7 +5,7 @@ package raft
 // may have been catching up. It must then stop waiting for the missing entries.
 //
 // A member that returns with an empty disk may also be the only voter of an old configuration, and
-// must go on waiting. docs/configuration-changes.md, "A forced cluster of one", shows why the
+// must go on waiting. docs/core/configuration-changes.md, "A forced cluster of one", shows why the
 // conditions below exclude that member.
 
 // mayBeForced reports whether a member that starts with this stored commit index lacks committed

@@ -143,7 +143,7 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 
 // confirmsLeader reports whether the read request m can take the place of a heartbeat round. Its
 // sender accepts the answer only while it is in this term. So if the sender and this leader are a
-// quorum, no later leader was elected before the read began. docs/reads.md, "In one round trip",
+// quorum, no later leader was elected before the read began. docs/core/reads.md, "In one round trip",
 // has the proof.
 func (r *raft) confirmsLeader(m *raftpb.Message) bool {
 	pr := r.leader.table.Get(m.From)

@@ -339,13 +339,13 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 	require.NoError(t, err)
 	loop := function(t, "example_test.go", "drive")
 	for document, programs := range map[string][][]string{
-		"README.md":                      {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
-		filepath.Join("docs", "core.md"): {loop},
-		filepath.Join("docs", "replica", "testing.md"): {
+		"README.md": {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
+		filepath.Join("docs", "core", "start.md"): {loop},
+		filepath.Join("docs", "program", "testing.md"): {
 			function(t, filepath.Join("examples", "counters", "simulation_test.go"), "TestCounters"),
 			function(t, filepath.Join("examples", "counters", "cluster_test.go"), "TestCountersSurviveFaults"),
 		},
-		filepath.Join("docs", "simulation.md"): {
+		filepath.Join("docs", "core", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
 		},
 	} {
@@ -476,12 +476,12 @@ func requirements(t *testing.T, name string) (paths []string) {
 }
 
 func TestDocsDependencies(t *testing.T) {
-	page := filepath.Join("docs", "developing.md")
+	page := filepath.Join("docs", "develop", "developing.md")
 	_, list, found := strings.Cut(documents(t)[page], "\n## Dependencies\n")
 	require.True(t, found)
 	list, _, _ = strings.Cut(list, "\n## ")
 	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftsql/go.mod", "compare/go.mod", "tools/go.mod"} {
-		_, section, found := strings.Cut(list, "](../"+mod+")")
+		_, section, found := strings.Cut(list, "](../../"+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
 		listed := regexp.MustCompile(`\w+(\.\w+)+/[\w./-]+`).FindAllString(section, -1)

@@ -9,7 +9,7 @@ import (
 
 // This file keeps a cluster working whose writes take as long as an election timeout, or longer.
 // Its rules depend on the time of writes, and not on failed elections, so a partition or lost
-// messages make no timeout longer. See docs/storage.md, "Slow disks".
+// messages make no timeout longer. See docs/core/storage.md, "Slow disks".
 
 const (
 	// slowFactor is the number of slow writes that a member waits for. An election takes two writes

@@ -229,7 +229,7 @@ func TestDeployAlertMetrics(t *testing.T) {
 }
 
 func readGuide() string {
-	text := must.Do(os.ReadFile(filepath.Join("..", "docs", "operating.md")))
+	text := must.Do(os.ReadFile(filepath.Join("docs", "operating.md")))
 	return strings.ReplaceAll(string(text), "`raftexample_`", "")
 }
 

@@ -113,7 +113,7 @@ type Config struct {
 	// OnRemoved is called when a peer answers that this member was removed from the cluster. This
 	// member should then keep running for some more election timeouts before it stops for good: if
 	// the leader fails in that time, the others may still need this member's vote
-	// (docs/configuration-changes.md).
+	// (docs/core/configuration-changes.md).
 	//
 	// OnRemoved is called once for each peer, and again only if that peer has accepted a connection
 	// since. It must return soon and must not call Stop; it may start a timer, close a channel or

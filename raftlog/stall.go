@@ -10,7 +10,7 @@ import (
 
 // A lack of room or of descriptors, or a file that another program has open, does not stop the log.
 // It refuses writes with ErrFull until the cause has passed. A failed sync is never such a case.
-// docs/raftlog.md, "Failures that pass", says for each step why it is safe to go on.
+// docs/core/raftlog.md, "Failures that pass", says for each step why it is safe to go on.
 
 // stall holds the steps that have failed for a cause that may pass. Log.Full returns an error until
 // they have succeeded.

@@ -11,5 +11,5 @@
 // A command is a Go function that runs as a transaction on every member. Its SQL gives the same result everywhere, or
 // is refused. Its Go code must do so, too: it may depend only on its input and its Tx. Package sqltest checks that.
 //
-// docs/sql.md is the manual, with upgrades, backups and limits.
+// docs/program/sql.md is the manual, with upgrades, backups and limits.
 package raftsql

@@ -30,7 +30,7 @@
 //
 // A member stops with an ApplyError if a command uses a field that its type lacks. So use a new
 // field only when all members have it, and keep an old field while a log holds commands that use
-// it. docs/replica/commands.md has the details.
+// it. docs/program/commands.md has the details.
 //
 // Results are never encoded. Do returns the value that Apply has returned on this member. So a
 // result may even be an error.
@@ -38,6 +38,6 @@
 // # Data
 //
 // The log and the snapshots are below Config.Dir. Config.SnapshotBytes says how often a snapshot
-// is written. That happens in the background. docs/replica/operating.md says how to run a member,
-// and docs/membership.md how to found a cluster, and how to add and replace members.
+// is written. That happens in the background. docs/operate/deploy.md says how to run a member,
+// and docs/operate/members.md how to found a cluster, and how to add and replace members.
 package replica

@@ -17,7 +17,7 @@ import (
 //
 // Restore runs alone. Beside Apply and Persistent.Commit, only Persistent.Sync and the functions of
 // Snapshot and Digest may run. Functions given to Member.Read only read, so several of them may run at
-// the same time, and together with Snapshot. docs/replica/machine.md has the table of all calls.
+// the same time, and together with Snapshot. docs/program/state-machine.md has the table of all calls.
 //
 // The member never closes its machine. Do that when Member.Close has returned, or Open has failed.
 type Machine[C, R any] interface {

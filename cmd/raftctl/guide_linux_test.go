@@ -72,7 +72,7 @@ func TestGuide(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		ci.Missing(t, err)
 	}
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/replica/operating.md"))), -1)
+	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/operate/deploy.md"))), -1)
 	require.Len(t, blocks, len(guideSteps))
 	script := "set -ex" + guideFunctions
 	for i, step := range guideSteps {

@@ -4,7 +4,7 @@
 //	go install github.com/raft/raft/cmd/raftctl@main
 //	raftctl help
 //
-// docs/replica/operating.md shows it at work.
+// docs/operate/deploy.md shows it at work.
 package main
 
 import (

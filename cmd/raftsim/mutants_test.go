@@ -116,7 +116,7 @@ func TestMutantsAreListedWithoutSource(t *testing.T) {
 
 // If this test fails, run the copies that have changed, and put their results on the page.
 func TestMutantsMatchTheirPage(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "kill-table.md"))
+	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "develop", "kill-table.md"))
 	require.NoError(t, err)
 	page := string(text)
 
@@ -130,7 +130,7 @@ func TestMutantsMatchTheirPage(t *testing.T) {
 		chosen, err := chooseMutants("", heldOut, false)
 		require.NoError(t, err)
 		row := fmt.Sprintf("| %s | %d | %d |", title, len(chosen), len(chosen)-survivors[heldOut])
-		assert.True(t, strings.Contains(page, row), "docs/kill-table.md lacks the row %q", row)
+		assert.True(t, strings.Contains(page, row), "docs/develop/kill-table.md lacks the row %q", row)
 	}
 }
 

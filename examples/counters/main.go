@@ -13,7 +13,7 @@
 // A member whose directory is deleted gets the counters back from the others when it starts again.
 //
 // http://127.0.0.1:8001/raft/ shows the cluster. To change it there, or to take backups, start the members
-// with a secret in the environment variable RAFT_TOKEN. docs/replica/operating.md runs this program on three machines.
+// with a secret in the environment variable RAFT_TOKEN. docs/operate/deploy.md runs this program on three machines.
 package main
 
 import (

@@ -1,5 +1,5 @@
 // Package calltable asserts which calls of a state machine may overlap, and in which order they come. The simulations
-// of package replica report each call to a Checker. docs/replica/machine.md has the table for users.
+// of package replica report each call to a Checker. docs/program/state-machine.md has the table for users.
 package calltable
 
 import (

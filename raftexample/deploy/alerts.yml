@@ -1,4 +1,4 @@
-# Alert rules for Prometheus. docs/operating.md says what to do about each alert.
+# Alert rules for Prometheus. raftexample/docs/operating.md says what to do about each alert.
 groups:
   - name: raftexample
     rules:

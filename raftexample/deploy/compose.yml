@@ -1,7 +1,7 @@
 # Three members on one machine, for trials: docker compose -f raftexample/deploy/compose.yml up
 #
 # --insecure is acceptable here: the network contains only the members, and only this machine can
-# reach the ports for clients. With several machines, use TLS: see docs/security.md.
+# reach the ports for clients. With several machines, use TLS: see raftexample/docs/security.md.
 name: raftexample
 
 x-member: &member

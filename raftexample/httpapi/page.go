@@ -116,8 +116,8 @@ type advised struct {
 }
 
 var remedies = advice.Remedies{
-	Replace: "If a disk is gone, replace the member: “Replacing a member” in docs/operating.md.",
-	Recover: "If their disks are gone, read “Losing a majority” in docs/operating.md first.",
+	Replace: "If a disk is gone, replace the member: “Replacing a member” in raftexample/docs/operating.md.",
+	Recover: "If their disks are gone, read “Losing a majority” in raftexample/docs/operating.md first.",
 }
 
 func advise(c Cluster) advised {

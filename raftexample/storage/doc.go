@@ -43,7 +43,7 @@
 //
 // # What Open checks
 //
-// Open reads the whole log, which reveals damage (see docs/raftlog.md), and compares the log, the
+// Open reads the whole log, which reveals damage (see docs/core/raftlog.md), and compares the log, the
 // hard state and the applied index. Pebble checks its tables only when it reads them, so Open does
 // not find damage there. Two kinds of files reveal other damage:
 //

@@ -16,7 +16,7 @@ import (
 
 var pairSeeds = flag.Int("pairseeds", int(race.Fewer(200)), "how many seeds compare one member of each library; with the first 5,000, every difference is demanded")
 
-const document = "../../../docs/differences-from-etcd.md"
+const document = "../../../docs/move/differences-from-etcd.md"
 
 // zeros is a random source that returns only zeros. With it, etcd's raft uses the shortest
 // election timeout, as this library does with atOnce.

@@ -192,7 +192,7 @@ func TestDeposedLeaderHandsOutNoNumber(t *testing.T) {
 }
 
 func TestPageShowsTheTestedCode(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/moving.md")
+	page, err := os.ReadFile("../../../docs/move/moving.md")
 	require.NoError(t, err)
 	var blocks []string
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {

@@ -10,7 +10,7 @@ import (
 
 // lingerTicks is how long a removed member still votes after another member has confirmed its
 // removal. Some voters may not know yet that the removal is committed, and may still need the
-// removed member's vote (docs/configuration-changes.md, "When a removed member may be stopped").
+// removed member's vote (docs/core/configuration-changes.md, "When a removed member may be stopped").
 const lingerTicks = 3 * ElectionTicks
 
 // byRecovery is the number in a FrameRemoved for a member that Recover has removed.

@@ -53,7 +53,7 @@ func (a *applying) releaseMemory() { a.deferred = unlessEmpty(a.deferred) }
 // deferred is work for the state machine that must wait until the write with this mark is durable.
 // All later work waits, too. There are two cases:
 //   - A change of the members waits until the commit index is durable. Otherwise this member could
-//     forget the change in a crash, and then need the vote of a removed member (docs/storage.md).
+//     forget the change in a crash, and then need the vote of a removed member (docs/core/storage.md).
 //   - A received snapshot waits until it has replaced the log. Otherwise, after a crash, the
 //     machine's database could have the new state while the log is still the old one.
 type deferred struct {

@@ -12,7 +12,7 @@ import (
 // calls are the commands and the membership changes for which callers of this group wait.
 //
 // Each call must take effect at most once. So a call is proposed again only if its former proposal
-// is certainly lost (docs/proposals.md).
+// is certainly lost (docs/core/proposals.md).
 type calls struct {
 	self uint64
 	// judge applies this package's own checks to a change of the members, before it is proposed.

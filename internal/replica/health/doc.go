@@ -12,5 +12,5 @@
 //	majority.go   the guard for changes, how many members may fail, and whether this one may stop
 //	ready.go      whether this member is ready
 //
-// docs/replica/health.md describes the rules for users.
+// docs/operate/health.md describes the rules for users.
 package health

@@ -9,7 +9,7 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 )
 
-// gate keeps apart the calls of a machine that must not overlap. The table is in docs/replica/machine.md, and package
+// gate keeps apart the calls of a machine that must not overlap. The table is in docs/program/state-machine.md, and package
 // calltable asserts it. Each call passes the gate in one of these ways:
 //
 //   - A change (At, Apply, Commit, Restore) has the state lock for writing, and a read has it for reading.

@@ -9,7 +9,7 @@ import (
 )
 
 // A removed member may return under its old id with an empty disk, if no other member still relies
-// on its earlier votes and acknowledgements. See docs/configuration-changes.md, "Reused ids".
+// on its earlier votes and acknowledgements. See docs/core/configuration-changes.md, "Reused ids".
 
 // removedSince returns the log index of the newest configuration. It returns 0 if that configuration
 // contains the member.

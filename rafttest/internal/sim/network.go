@@ -76,7 +76,7 @@ func (s *simulation) Sent(p *cluster.Packet) {
 		s.lose(p)
 		return
 	}
-	// Never duplicate proposals: transports must not deliver a MsgProp twice (docs/proposals.md).
+	// Never duplicate proposals: transports must not deliver a MsgProp twice (docs/core/proposals.md).
 	if m.GetType() != raftpb.MsgProp && !p.Copied && s.chance(f.Duplicate*scale) {
 		s.copyLater(p)
 	}

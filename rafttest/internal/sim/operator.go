@@ -160,7 +160,7 @@ func (s *simulation) repeatOldMessages(id uint64) {
 }
 
 // stopRemoved stops the removed members once the leader reports that the configuration without them
-// is settled. docs/configuration-changes.md does not allow stopping them earlier.
+// is settled. docs/core/configuration-changes.md does not allow stopping them earlier.
 func (s *simulation) stopRemoved() {
 	lead, n := s.c.Leader(), len(s.c.Truth.Configs)
 	if n == 0 || lead == nil || !lead.Status().ConfigSettled || lead.Applied < s.c.Truth.Configs[n-1].Index {

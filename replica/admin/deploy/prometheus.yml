@@ -1,4 +1,4 @@
-# A configuration of Prometheus for the cluster of docs/replica/operating.md. Put alerts.yml and ca.crt beside it.
+# A configuration of Prometheus for the cluster of docs/operate/deploy.md. Put alerts.yml and ca.crt beside it.
 global:
   scrape_interval: 10s
   evaluation_interval: 10s
