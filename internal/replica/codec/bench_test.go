@@ -44,6 +44,8 @@ func measureProto[M any, C interface {
 func BenchmarkCodec(b *testing.B) {
 	measure(b, "bytes", make([]byte, 128), func(c []byte) ([]byte, error) { return c, nil }, func([]byte) error { return nil })
 	measureJSON(b, "struct", grown[int]{"visits", 1})
+	measureJSON(b, "invoice", anInvoice)
+	measureJSON(b, "map", of(map[string]string{"app": "web", "city": "Zürich", "motto": "\"a\" & b\n"}))
 	measureJSON(b, "time", grown[time.Time]{"visits", time.Now()})
 	measureJSON(b, "any", grown[any]{"visits", "text"})
 	measureJSON(b, "own-json", own[Put]{Put{"key", "value"}})

@@ -5,7 +5,8 @@
 //   - A decoded time does not depend on the zone of the host (zones.go).
 //   - A strict Decode fails if the sender has used a field that the type lacks (unknown.go, proto.go).
 //
-// The bytes are plain JSON, protobuf or the result of MarshalBinary, without a header.
+// The bytes are plain JSON, protobuf or the result of MarshalBinary, without a header. Usual JSON is written
+// and read in one pass, by a layout for each type (writer.go, reader.go). Package json does the rest.
 package codec
 
 import (
@@ -30,6 +31,9 @@ type format[C any] struct {
 	// command certainly decodes to the same command.
 	marshal   func(room int, c C) (data []byte, safe bool, err error)
 	unmarshal func(data []byte) (C, error)
+	// read does the work of unmarshal, unknown and pinZones in one pass. It reports false if the data are
+	// unusual. It is nil unless the encoding is JSON.
+	read func(data []byte) (C, bool)
 	// unknown finds a field in data that unmarshal has passed over when it returned c. It is nil if
 	// the encoding has no fields.
 	unknown func(data []byte, c C) *fault
@@ -138,6 +142,16 @@ func (f *format[C]) check(given C, data []byte) error {
 }
 
 func (f *format[C]) decode(data []byte, strict bool) (C, error) {
+	if f.read != nil {
+		if c, ok := f.read(data); ok {
+			return c, nil
+		}
+	}
+	return f.decodeInSteps(data, strict)
+}
+
+// decodeInSteps decodes any data, and is the only source of refusals.
+func (f *format[C]) decodeInSteps(data []byte, strict bool) (C, error) {
 	c, err := f.unmarshal(data)
 	if err != nil {
 		return c, err

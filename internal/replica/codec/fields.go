@@ -4,13 +4,15 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"time"
 	"unicode"
 )
 
 // field is a field of a struct in JSON. It may belong to an embedded struct.
 type field struct {
 	name   string
-	index  []int // as for reflect.Value.FieldByIndex
+	label  string // the name in quotes
+	index  []int  // as for reflect.Value.FieldByIndex
 	typ    reflect.Type
 	layout *layout
 	// These come from the tag. tagged means that it gives the name.
@@ -20,6 +22,10 @@ type field struct {
 	// anchor is set for the first field behind each embedded pointer. JSON has no other way to show
 	// that the pointer is not nil, so this field is written if none of its siblings is.
 	anchor bool
+	// oddName is set if mayHideZeros may take the name for a value.
+	oddName bool
+	// ownZero is the method IsZero of the field's type, or nil.
+	ownZero func(reflect.Value) bool
 }
 
 // isExcluded reports whether the program leaves the field out on purpose.
@@ -114,7 +120,23 @@ func newField(sf *reflect.StructField, target reflect.Type) field {
 	if f.tagged {
 		f.name = name
 	}
+	f.label, f.oddName = `"`+f.name+`"`, f.name == "0" || strings.ContainsAny(f.name, "]}")
+	f.ownZero = zeroMethod(f.typ)
 	return f
+}
+
+// zeroMethod returns a function that calls the method IsZero of a type, or nil.
+func zeroMethod(t reflect.Type) func(reflect.Value) bool {
+	type zeroer interface{ IsZero() bool }
+	switch {
+	case t == timeType: // without an allocation
+		return func(v reflect.Value) bool { at, _ := reflect.TypeAssert[time.Time](v); return at.IsZero() }
+	case implements[zeroer](t):
+		return func(v reflect.Value) bool { return v.Interface().(zeroer).IsZero() }
+	case implements[zeroer](reflect.PointerTo(t)):
+		return func(v reflect.Value) bool { return addressable(v).Addr().Interface().(zeroer).IsZero() }
+	}
+	return nil
 }
 
 // in returns the field's value in a struct. It reports false if an embedded pointer is nil.
@@ -129,6 +151,21 @@ func (f *field) in(v reflect.Value) (reflect.Value, bool) {
 		v = v.Field(i)
 	}
 	return v, true
+}
+
+// reach returns the field's value in an addressable struct. It allocates the embedded pointers on the way,
+// which are exported (lostField).
+func (f *field) reach(v reflect.Value) reflect.Value {
+	for _, i := range f.index {
+		if v.Kind() == reflect.Pointer {
+			if v.IsNil() {
+				v.Set(reflect.New(v.Type().Elem()))
+			}
+			v = v.Elem()
+		}
+		v = v.Field(i)
+	}
+	return v
 }
 
 // omits reports whether the field's tag leaves this value out.
@@ -149,14 +186,11 @@ func (f *field) omits(v reflect.Value) bool {
 	if !f.omitZero {
 		return false
 	}
-	type zeroer interface{ IsZero() bool }
 	switch kind := v.Kind(); {
 	case (kind == reflect.Pointer || kind == reflect.Interface) && v.IsNil():
 		return true
-	case implements[zeroer](f.typ):
-		return v.Interface().(zeroer).IsZero()
-	case implements[zeroer](reflect.PointerTo(f.typ)):
-		return addressable(v).Addr().Interface().(zeroer).IsZero()
+	case f.ownZero != nil:
+		return f.ownZero(v)
 	}
 	return isBlank(v, f.layout)
 }

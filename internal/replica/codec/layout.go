@@ -12,6 +12,7 @@ type layout struct {
 	typ    reflect.Type
 	form   form
 	elem   *layout // of a pointer, slice, array or map
+	key    *layout // of a map
 	fields []field
 	byName map[string]*layout
 	// lossy is set if JSON may lose a part of the value, for example a field that another one hides.
@@ -19,6 +20,13 @@ type layout struct {
 	// custom is set if the zero value contains a value with its own encoding. Such a value is always
 	// written, because its Unmarshal method may do more than leave it zero.
 	custom bool
+	// fromText is set if package json decodes the value by its UnmarshalText, and it holds no time.
+	fromText bool
+	// growth is the least number of elements by which the reader grows a slice.
+	growth int
+	// values is the type of a slice into which the writer copies the values of a map. It is nil if package json may
+	// encode a part of them, because that calls other methods for an addressable value.
+	values reflect.Type
 	// effective is for markIgnored.
 	effective effective
 }
@@ -62,6 +70,8 @@ func (s *layouts) of(t reflect.Type) *layout {
 	case t == reflect.TypeFor[json.Number]():
 	case marshalsItself(t) || unmarshalsItself(t):
 		l.custom, s.limited, s.times = true, true, max(s.times, timesIn(t))
+		p := reflect.PointerTo(t)
+		l.fromText = t.Name() != "" && implements[encoding.TextUnmarshaler](p) && !implements[json.Unmarshaler](p) && timesIn(t) == noTimes
 	case isScalar(kind) && kind != reflect.Complex64 && kind != reflect.Complex128:
 		l.form = formScalar
 	case kind == reflect.Pointer:
@@ -71,14 +81,19 @@ func (s *layouts) of(t reflect.Type) *layout {
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !marshalsItself(t.Elem()):
 		l.form = formBytes
 	case kind == reflect.Slice:
-		l.form = formSlice
+		l.form, l.growth = formSlice, max(1, min(firstElements, firstBytes/max(1, int(t.Elem().Size()))))
 		l.elem = s.of(t.Elem())
 	case kind == reflect.Array:
 		l.form, l.custom, s.limited = formArray, holdsCustom(t), true
 		l.elem = s.of(t.Elem())
 	case kind == reflect.Map && isKey(t.Key()):
-		l.form, l.lossy = formMap, s.of(t.Key()).form != formScalar
+		l.form, l.key = formMap, s.of(t.Key())
+		l.lossy = l.key.form != formScalar
 		l.elem = s.of(t.Elem())
+		isInterface := func(t reflect.Type) bool { return t.Kind() == reflect.Interface }
+		if !holdsCustom(t.Elem()) && !holds(t.Elem(), isInterface, map[reflect.Type]bool{}) {
+			l.values = reflect.SliceOf(t.Elem())
+		}
 	case kind == reflect.Struct:
 		l.form, l.custom, s.limited = formStruct, holdsCustom(t), true
 		l.fields, l.lossy = fieldsOf(t)

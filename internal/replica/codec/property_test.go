@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"math"
 	"math/rand/v2"
+	"net/netip"
 	"reflect"
 	"testing"
 	"time"
@@ -64,16 +65,24 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 		v.Set(reflect.ValueOf(time.Unix(r.Int64N(1<<38), r.Int64N(1e9)).In(time.FixedZone("", r.IntN(9)*450))))
 	case t == reflect.TypeFor[json.Number]():
 		v.Set(pick[json.Number](r, "1", "-0.5", "1e999"))
+	case t == rawType:
+		v.SetBytes([]byte(pick(r, "null", "0", `"\"]"`, `{"a":[0],"b":{}}`, "[1,2.5]").String()))
+	case t == reflect.TypeFor[netip.Addr]():
+		v.Set(pick(r, netip.IPv6Loopback(), netip.IPv4Unspecified()))
+	case t == reflect.TypeFor[seconds]():
+		v.Set(reflect.ValueOf(seconds(time.Unix(r.Int64N(1<<32), 0).UTC())))
 	case t.Kind() == reflect.String:
-		v.Set(pick(r, "a", "b", "null", `"\`, "<é\u2028>", "\x00\t:", "\ufffd", "}],", "\xc3"))
+		v.SetString(pick(r, "a", "b", "null", `"\`, "<é\u2028>", "\x00\t:", "\ufffd", "}],", "\xc3",
+			"0", `"0`, "[0 ]", "more than eight bytes\b\f\r\n/\x7f 日本語 😀").String())
 	case t.Kind() == reflect.Bool:
 		v.SetBool(true)
 	case v.CanInt():
-		v.SetInt(int64(r.Uint64()))
+		v.SetInt(int64(r.Uint64()) >> r.IntN(64))
 	case v.CanUint():
-		v.SetUint(r.Uint64())
+		v.SetUint(r.Uint64() >> r.IntN(64))
 	case v.CanFloat():
-		v.SetFloat(pick(r, math.Copysign(0, -1), r.NormFloat64(), r.Float64()*math.Pow10(r.IntN(70)-35)).Float())
+		v.SetFloat(pick(r, math.Copysign(0, -1), r.Float64()-0.5, float64(r.Int64()>>r.IntN(64))/math.Pow10(r.IntN(7)),
+			r.Float64()*math.Pow10(r.IntN(70)-35)).Float())
 	case t.Kind() == reflect.Interface:
 		v.Set(pick[any](r, "", 1.5, false, []any{nil}, map[string]any{"k": "v"}, 1, []string{"a"}))
 	case t.Kind() == reflect.Pointer:

@@ -26,6 +26,26 @@ type (
 	Paint  struct{ Color string }
 )
 
+// invoice is a usual command of about 250 bytes.
+type invoice struct {
+	Number  string
+	Account uint64
+	Due     time.Time
+	Lines   []line
+	Remark  string
+}
+
+type line struct {
+	Article string
+	Pieces  int
+	Amount  float64
+}
+
+var anInvoice = invoice{
+	Number: "0b7d41c8-93fe-4a26-8c15-d07e6a3f59b2", Account: 7_310_442, Due: time.Unix(1_800_000_000, 25e7).UTC(),
+	Lines: []line{{"chair-2041", 4, 89.9}, {"table-0310", 12, 7.75}}, Remark: "payable within two weeks",
+}
+
 type node struct{ Left, Right *node }
 
 // chain returns a list of n nodes.

@@ -34,9 +34,6 @@ func looksZero(tree any) bool {
 	return tree == "0" || isZero(tree)
 }
 
-// zeroTexts are the texts for which isZero holds. An empty list has only its first bracket before the last one.
-var zeroTexts = []string{"null", "false", "0", `""`, `"` + zeroTime + `"`, "["}
-
 // mayHideZeros is true if looksZero holds for a field in a valid JSON text, but isZero does not. Such a field is
 // "0", or has a zero before a closing bracket. It is false for most other texts, and does not parse them.
 func mayHideZeros(text []byte) bool {
@@ -55,9 +52,12 @@ func cutByte(text []byte, b byte) (before, after []byte, found bool) {
 	return bytes.Cut(text, []byte{b})
 }
 
+// endsWithZero reports whether isZero may hold for the last value of a text. An empty list has only its first bracket there.
 func endsWithZero(text []byte) bool {
-	if n := len(text); n > 1 && text[n-2] >= '0' && text[n-2] <= '9' {
+	n := len(text)
+	if n == 0 || n > 1 && text[n-2] >= '0' && text[n-2] <= '9' {
 		return false // as in 10
 	}
-	return slices.ContainsFunc(zeroTexts, func(zero string) bool { return bytes.HasSuffix(text, []byte(zero)) })
+	ends := func(zero string) bool { return n >= len(zero) && string(text[n-len(zero):]) == zero }
+	return ends("null") || ends("false") || ends("0") || ends(`""`) || ends(`"`+zeroTime+`"`) || ends("[")
 }

@@ -37,22 +37,32 @@ func timesIn(t reflect.Type) timeSource {
 func (f *format[C]) pinZones(c C, data []byte) C {
 	var implied map[site]bool
 	eachTime(&c, func(t time.Time, at site) time.Time {
-		name, offset := t.Zone()
-		local := t.Location() == time.Local
-		switch {
-		case offset == 0 && (local || name == ""):
-			return t.UTC()
-		case !local:
-			return t
-		case f.times == ownTimes && implied == nil:
-			implied = f.impliedOffsets(data)
+		if _, offset := t.Zone(); f.times == ownTimes && offset != 0 && t.Location() == time.Local {
+			if implied == nil {
+				implied = f.impliedOffsets(data)
+			}
+			if implied[at] {
+				return t.UTC()
+			}
 		}
-		if implied[at] {
-			return t.UTC()
-		}
-		return t.In(time.FixedZone("", offset))
+		return pinned(t)
 	})
 	return c
+}
+
+// pinned moves a time whose offset comes from the data.
+func pinned(t time.Time) time.Time {
+	if t.Location() == time.UTC {
+		return t
+	}
+	name, offset := t.Zone()
+	switch local := t.Location() == time.Local; {
+	case offset == 0 && (local || name == ""):
+		return t.UTC()
+	case local:
+		return t.In(time.FixedZone("", offset))
+	}
+	return t
 }
 
 // impliedOffsets returns the sites at which the offset of a time comes from the host, and not from

@@ -17,8 +17,8 @@ func setLocal(t *testing.T, zone *time.Location) {
 	time.Local = zone
 }
 
-// reader encodes a command at once. The result decodes it, and returns the time that pick finds.
-func reader[C any](c C, pick func(C) time.Time) func() time.Time {
+// timeOf encodes a command at once. The result decodes it, and returns the time that pick finds.
+func timeOf[C any](c C, pick func(C) time.Time) func() time.Time {
 	data := must(encode(c))
 	return func() time.Time { return pick(must(must(New[C]()).Decode(data, false))) }
 }
@@ -38,16 +38,16 @@ func TestDecodedTimeDoesNotDependOnHost(t *testing.T) {
 			read func() time.Time
 			want time.Time
 		}{
-			"command":         {reader(at, func(c time.Time) time.Time { return c }), kept},
-			"field":           {reader(of(at), func(c one[time.Time]) time.Time { return c.V }), kept},
-			"pointer":         {reader([]*time.Time{&at}, func(c []*time.Time) time.Time { return *c[0] }), kept},
-			"key":             {reader(times{at: {at}}, key), kept},
-			"value":           {reader(times{at: {at}}, func(c times) time.Time { return c[key(c)][0] }), kept},
-			"embedded":        {reader(of(embeds{at}), func(c one[embeds]) time.Time { return c.V.Time }), kept},
-			"interface":       {reader(pack[any](at), func(c packed[any]) time.Time { return c.V.(time.Time) }), kept},
-			"stored offset":   {reader(lease{at, at}, func(c lease) time.Time { return c.From }), kept},
-			"implied offset":  {reader(lease{at, at}, func(c lease) time.Time { return c.until }), at.UTC()},
-			"implied in JSON": {reader(seconds(at), func(c seconds) time.Time { return time.Time(c) }), at.UTC()},
+			"command":         {timeOf(at, func(c time.Time) time.Time { return c }), kept},
+			"field":           {timeOf(of(at), func(c one[time.Time]) time.Time { return c.V }), kept},
+			"pointer":         {timeOf([]*time.Time{&at}, func(c []*time.Time) time.Time { return *c[0] }), kept},
+			"key":             {timeOf(times{at: {at}}, key), kept},
+			"value":           {timeOf(times{at: {at}}, func(c times) time.Time { return c[key(c)][0] }), kept},
+			"embedded":        {timeOf(of(embeds{at}), func(c one[embeds]) time.Time { return c.V.Time }), kept},
+			"interface":       {timeOf(pack[any](at), func(c packed[any]) time.Time { return c.V.(time.Time) }), kept},
+			"stored offset":   {timeOf(lease{at, at}, func(c lease) time.Time { return c.From }), kept},
+			"implied offset":  {timeOf(lease{at, at}, func(c lease) time.Time { return c.until }), at.UTC()},
+			"implied in JSON": {timeOf(seconds(at), func(c seconds) time.Time { return time.Time(c) }), at.UTC()},
 		} {
 			for _, host := range []int{0, 3600, 7200, -12600} {
 				setLocal(t, time.FixedZone("host", host))

@@ -1,0 +1,321 @@
+package codec
+
+import (
+	"bytes"
+	"encoding"
+	"encoding/base64"
+	"encoding/json"
+	"reflect"
+	"strconv"
+)
+
+// reader decodes the usual output of the writer in one pass: known fields in their order, without white space.
+//
+// It never refuses a command. Its methods report false for anything else, valid or not, and then package json
+// decides. If it does read a command, the result is that of json.Unmarshal and pinZones, and findUnknown would
+// find nothing. Each string and slice of the result has memory of its own.
+type reader struct {
+	data  []byte
+	at    int
+	depth int
+	// unescaped is the buffer for strings with escapes.
+	unescaped []byte
+}
+
+// command decodes the whole text into v, which is zero and addressable.
+func (r *reader) command(data []byte, v reflect.Value, l *layout) bool {
+	r.data, r.at, r.depth = data, 0, 0
+	ok := r.value(v, l)
+	r.take(exactMark)
+	r.data = nil
+	return ok && r.at == len(data)
+}
+
+// take passes over the next byte if it is b.
+func (r *reader) take(b byte) bool {
+	if r.at < len(r.data) && r.data[r.at] == b {
+		r.at++
+		return true
+	}
+	return false
+}
+
+// takeText passes over the text if it comes next.
+func (r *reader) takeText(text string) bool {
+	if rest := r.data[r.at:]; len(rest) >= len(text) && string(rest[:len(text)]) == text {
+		r.at += len(text)
+		return true
+	}
+	return false
+}
+
+func (r *reader) value(v reflect.Value, l *layout) bool {
+	switch l.form {
+	case formScalar:
+		return r.scalar(v)
+	case formTime:
+		return r.time(v)
+	case formRaw:
+		return r.raw(v)
+	case formOpaque:
+		return l.fromText && r.ownText(v)
+	}
+	if l.lossy || r.depth > safeDepth {
+		return false
+	}
+	r.depth++
+	ok := r.container(v, l)
+	r.depth--
+	return ok
+}
+
+func (r *reader) container(v reflect.Value, l *layout) bool {
+	switch {
+	case l.form == formStruct:
+		return r.fields(v, l)
+	case l.form == formArray:
+		return r.array(v, l)
+	case r.takeText("null"):
+		return true
+	case l.form == formSlice:
+		return r.slice(v, l)
+	case l.form == formMap:
+		return r.entries(v, l)
+	case l.form == formBytes:
+		return r.bytes(v)
+	}
+	v.Set(reflect.New(l.elem.typ))
+	return r.value(v.Elem(), l.elem)
+}
+
+// fields reads each field at most once. Package json would merge the values of a repeated name.
+func (r *reader) fields(s reflect.Value, l *layout) bool {
+	if !r.take('{') {
+		return false
+	}
+	if r.take('}') {
+		return true
+	}
+	for i := range l.fields {
+		f := &l.fields[i]
+		if !r.takeText(f.label) {
+			continue
+		}
+		r.take(unusedMark)
+		v := f.reach(s)
+		if !r.take(':') || !v.CanSet() {
+			return false
+		}
+		if f.quoted && !r.quoted(v, f.layout) || !f.quoted && !r.value(v, f.layout) {
+			return false
+		}
+		if !r.take(',') {
+			return r.take('}')
+		}
+	}
+	return false
+}
+
+// quoted reads a number or a boolean inside a string.
+func (r *reader) quoted(v reflect.Value, l *layout) bool {
+	return l.form == formScalar && v.Kind() != reflect.String && r.take('"') && r.scalar(v) && r.take('"')
+}
+
+func (r *reader) array(v reflect.Value, l *layout) bool {
+	if !r.take('[') {
+		return false
+	}
+	for i := range v.Len() {
+		if i > 0 && !r.take(',') || !r.value(v.Index(i), l.elem) {
+			return false
+		}
+	}
+	return r.take(']')
+}
+
+// A slice begins with room for firstElements, as far as they fit into firstBytes. More would save allocations, but
+// a state machine that keeps the slice keeps that room, too.
+const (
+	firstElements = 4
+	firstBytes    = 64
+)
+
+func (r *reader) slice(v reflect.Value, l *layout) bool {
+	if !r.take('[') {
+		return false
+	}
+	if r.take(']') {
+		v.Set(reflect.MakeSlice(l.typ, 0, 0))
+		return true
+	}
+	for i := 0; ; i++ {
+		if i == v.Cap() {
+			v.Grow(l.growth)
+		}
+		v.SetLen(i + 1)
+		if !r.value(v.Index(i), l.elem) {
+			return false
+		}
+		if !r.take(',') {
+			return r.take(']')
+		}
+	}
+}
+
+func (r *reader) entries(m reflect.Value, l *layout) bool {
+	if !r.take('{') {
+		return false
+	}
+	m.Set(reflect.MakeMap(l.typ))
+	if r.take('}') {
+		return true
+	}
+	key, value := reflect.New(l.key.typ).Elem(), reflect.New(l.elem.typ).Elem()
+	for {
+		named := key.Kind() == reflect.String && r.scalar(key) || r.quoted(key, l.key)
+		if !named || !r.take(':') || !r.value(value, l.elem) {
+			return false
+		}
+		m.SetMapIndex(key, value)
+		if !r.take(',') {
+			return r.take('}')
+		}
+		value.SetZero()
+	}
+}
+
+func (r *reader) bytes(v reflect.Value) bool {
+	text, ok := r.plainString()
+	if !ok {
+		return false
+	}
+	b := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
+	n, err := base64.StdEncoding.Decode(b, text)
+	v.SetBytes(b[:n])
+	return err == nil
+}
+
+func (r *reader) time(v reflect.Value) bool {
+	t := timeAt(v)
+	text, ok := r.plainString()
+	if !ok || t.UnmarshalText(text) != nil {
+		return false
+	}
+	*t = pinned(*t)
+	return true
+}
+
+// ownText calls UnmarshalText. It passes a copy, in case the method keeps the text.
+func (r *reader) ownText(v reflect.Value) bool {
+	text, ok := r.string()
+	return ok && v.Addr().Interface().(encoding.TextUnmarshaler).UnmarshalText(bytes.Clone(text)) == nil
+}
+
+// raw reads a json.RawMessage. It only finds the end, and lets package json check the text.
+func (r *reader) raw(v reflect.Value) bool {
+	start := r.at
+	for depth := 0; r.at < len(r.data); {
+		b := r.data[r.at]
+		if depth == 0 && (b <= ' ' || b == ',' || b == ']' || b == '}') {
+			break
+		}
+		switch b {
+		case '"':
+			if _, ok := r.string(); !ok {
+				return false
+			}
+			continue
+		case '[', '{':
+			if depth++; depth > safeDepth {
+				return false
+			}
+		case ']', '}':
+			depth--
+		}
+		r.at++
+	}
+	v.SetBytes(bytes.Clone(r.data[start:r.at]))
+	return json.Valid(v.Bytes())
+}
+
+func (r *reader) scalar(v reflect.Value) bool {
+	switch {
+	case v.Kind() == reflect.String:
+		text, ok := r.string()
+		v.SetString(string(text))
+		return ok
+	case v.Kind() == reflect.Bool:
+		v.SetBool(r.takeText("true"))
+		return v.Bool() || r.takeText("false")
+	case v.CanInt():
+		negative := r.take('-')
+		size, ok := r.natural()
+		n := int64(size)
+		if negative {
+			n = -n
+		}
+		v.SetInt(n)
+		return ok && n < 0 == negative && v.Int() == n
+	case v.CanUint():
+		n, ok := r.natural()
+		v.SetUint(n)
+		return ok && v.Uint() == n
+	}
+	return r.float(v)
+}
+
+// digits reads decimal digits, and appends them to those of n. The result may overflow.
+func (r *reader) digits(n uint64) (result uint64, count int) {
+	for _, b := range r.data[r.at:] {
+		if b -= '0'; b > 9 {
+			break
+		}
+		n, count = n*10+uint64(b), count+1
+	}
+	r.at += count
+	return n, count
+}
+
+// natural reads a number without a sign or leading zeros.
+func (r *reader) natural() (uint64, bool) {
+	const largest = "18446744073709551615"
+	if r.take('0') {
+		return 0, true
+	}
+	n, count := r.digits(0)
+	return n, count > 0 && count < len(largest) || count == len(largest) && string(r.data[r.at-count:r.at]) <= largest
+}
+
+// powersOfTen are exact as a float64, and so is each whole number below the last one.
+var powersOfTen = [...]float64{1, 1e1, 1e2, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9, 1e10, 1e11, 1e12, 1e13, 1e14, 1e15}
+
+func (r *reader) float(v reflect.Value) bool {
+	start := r.at
+	negative := r.take('-')
+	var n uint64
+	var whole, decimals int
+	if !r.take('0') {
+		if n, whole = r.digits(0); whole == 0 {
+			return false
+		}
+	}
+	if r.take('.') {
+		if n, decimals = r.digits(n); decimals == 0 {
+			return false
+		}
+	}
+	if r.take('e') {
+		_ = r.take('-') || r.take('+')
+		r.digits(0)
+	} else if whole+decimals < len(powersOfTen) && v.Kind() == reflect.Float64 {
+		f := float64(n) / powersOfTen[decimals] // both are exact, so the quotient is rounded correctly
+		if negative {
+			f = -f
+		}
+		v.SetFloat(f)
+		return true
+	}
+	f, err := strconv.ParseFloat(string(r.data[start:r.at]), v.Type().Bits())
+	v.SetFloat(f)
+	return err == nil
+}
