@@ -80,7 +80,7 @@ func TestDeployGuideFilesOfEachMachine(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("the guide is for Linux")
 	}
-	_, section, found := strings.Cut(readGuide(), "\n## Three machines with TLS\n")
+	_, section, found := strings.Cut(readGuide(), "\n## Three servers with TLS\n")
 	require.True(t, found)
 	blocks := regexp.MustCompile(`(?m)(^    .*\n)+`).FindAllString(section, 2)
 	require.Len(t, blocks, 2)
