@@ -43,7 +43,7 @@
 // The caller writes Snapshot, Entries and HardState of a Ready in one atomic batch. If the storage
 // has no atomic batches, the caller writes them in this order. The library recovers from a crash
 // between any two of these writes. The interface Storage defines what the caller must be able to
-// read back. docs/core/storage.md describes what a crash may leave behind.
+// read back. docs/core/storage.md says when to sync.
 //
 // # Acknowledgement
 //
@@ -96,7 +96,7 @@
 //
 // # Files
 //
-// For those who change this package; ARCHITECTURE.md follows a write through them.
+// For those who change this package; docs/develop/durable-writes.md follows a write through them.
 //
 //	rawnode.go, bootstrap.go  the synchronous API; how the log of a new cluster begins
 //	node*.go                  a goroutine and queues around a RawNode; no protocol

@@ -10,6 +10,20 @@ import (
 // This file keeps a cluster working whose writes take as long as an election timeout, or longer.
 // Its rules depend on the time of writes, and not on failed elections, so a partition or lost
 // messages make no timeout longer. See docs/core/storage.md, "Slow disks".
+//
+// A write of a term or vote is slow once it has taken half of ElectionTick.
+//   - During a slow write, a member does not campaign by its timer, and grants no pre-vote. A quorum
+//     of faster members elects without it.
+//   - While its vote for another member waits for the disk, it grants no pre-vote, which would
+//     overtake the vote.
+//   - If it knows no leader when a slow write ends, it restarts its timer. The shortest timeout doubles
+//     with each such write, up to slowFactor times the time of the write.
+//   - It returns to the usual timeout when it learns of a leader, or stores a term or vote fast.
+//   - A candidate that has timed out and asks for pre-votes still counts the votes of its term.
+//
+// A leader with a stalled disk still sends heartbeats, so no other member would replace it. With
+// check-quorum, it steps down if the others commit without it, and an entry has waited too long for its
+// own disk: an election timeout, and slowFactor times as long as a commit takes.
 
 const (
 	// slowFactor is the number of slow writes that a member waits for. An election takes two writes

@@ -34,7 +34,7 @@
 //
 // # Files
 //
-// frame.go, record.go and entries.go define the format, which docs/core/raftlog.md describes. recover.go
+// frame.go, record.go and entries.go define the format, which format.go describes. recover.go
 // reads the log's files at start, room.go makes and recycles them, move.go empties old ones, and mark.go
 // notices missing and shortened ones. stall.go and reserve.go get the log through failures that pass.
 package raftlog

@@ -9,7 +9,7 @@ import (
 	"hash/crc64"
 )
 
-// docs/core/raftlog.md describes the format. The first page of a file holds its header and its mark.
+// format.go describes the format. The first page of a file holds its header and its mark.
 // Then come frames, each with the records of one write. A frame begins at a multiple of 8 bytes.
 const (
 	formatVersion   = 1

@@ -10,7 +10,20 @@ import (
 
 // A lack of room or of descriptors, or a file that another program has open, does not stop the log.
 // It refuses writes with ErrFull until the cause has passed. A failed sync is never such a case.
-// docs/core/raftlog.md, "Failures that pass", says for each step why it is safe to go on.
+//
+// No acknowledged write is lost if one of these steps fails:
+//   - Making a spare file, writing its header, or renaming it. The file is not part of the log before
+//     it has its new name, and the next attempt writes the whole header again. If the file is in use,
+//     the log takes another one.
+//   - After that rename: opening the directory or the file, or writing the mark of the former file.
+//     The new header says where the former file ends. So neither file gets a frame, not even a vote,
+//     until all these steps are done.
+//   - Writing a frame, or the mark after it. All earlier frames are synced, and a write changes only
+//     its own bytes. If the header of the frame was stored, the log overwrites it with an empty frame
+//     and syncs; if that fails, the log stops. The next attempt writes each byte again.
+//   - Writing the empty frame after a write. The write itself is durable.
+//   - Deleting a file. A durable record says that it is not needed. The log deletes it later, or Open
+//     takes it as a spare file.
 
 // stall holds the steps that have failed for a cause that may pass. Log.Full returns an error until
 // they have succeeded.

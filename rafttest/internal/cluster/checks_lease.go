@@ -10,8 +10,8 @@ import (
 )
 
 // checkLease checks that a leader's lease is valid. An invalid lease rarely leads to a wrong answer,
-// so checks of the answers alone would miss it. These conditions must hold (docs/core/reads.md, "By
-// lease"):
+// so checks of the answers alone would miss it. These conditions must hold (docs/develop/proofs.md,
+// "Leases"):
 //
 //   - A quorum has promised to grant no votes. Each promise still holds by its member's clock.
 //   - The leader has told no member to campaign in this term.
