@@ -22,10 +22,10 @@ type Host struct {
 // shared is what the members on a host share.
 type shared struct {
 	*host.Host
-	// The calls of all groups.
-	commands, reads host.Durations
-	failed          atomic.Uint64
-	pending         sync.Map // a *sync.Pool for each type of result: see pendingOf
+	// The calls of all groups. Host.Commands counts the commands.
+	reads   host.Durations
+	failed  atomic.Uint64
+	pending sync.Map // a *sync.Pool for each type of result: see pendingOf
 }
 
 // Group names a group of a Host, and the members that it begins with.

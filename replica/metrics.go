@@ -67,7 +67,7 @@ func (m *Member[M, C, R]) counted(kind engine.CallKind, began time.Duration, err
 		m.host.reads.Add(time.Since(m.opened) - began)
 	default:
 		m.counts.commands.Add(1)
-		m.host.commands.Add(time.Since(m.opened) - began)
+		m.host.Commands.Add(time.Since(m.opened) - began)
 	}
 }
 
@@ -81,6 +81,6 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 		Elections: counts.Elections, SnapshotsSaved: counts.Saved, SnapshotsSent: counts.Sent, SnapshotsReceived: counts.Received,
 		LogWrites: log.Writes, LogBytes: log.Bytes, LogTime: log.Time, LogFull: m.host.Log().Full() != nil,
 		Group: m.member.Group(), LogSize: log.Size, SnapshotSize: status.SnapshotSize, CertificateEnd: certificateEnd,
-		CommandTime: histogramOf(&m.host.commands), ReadTime: histogramOf(&m.host.reads), SyncTime: histogramOf(m.host.Syncs),
+		CommandTime: histogramOf(&m.host.Commands), ReadTime: histogramOf(&m.host.reads), SyncTime: histogramOf(m.host.Syncs),
 	}
 }

@@ -51,6 +51,23 @@ type Status struct {
 	// MustStay says why this member may not stop. It is empty if the others are a majority that works. Before you stop
 	// a member, use its own entry in Survey: there only members count that have just answered.
 	MustStay string
+
+	// Usage is set only by Survey. It is nil for a member whose version does not report it.
+	Usage *Usage `json:",omitzero"`
+}
+
+// Usage describes the load and the disk of a member. On a Host, it covers all groups together. The counters
+// begin at 0 with each start, so the difference of two readings gives rates and mean latencies.
+type Usage struct {
+	// Uptime is the time since the member or the Host was opened.
+	Uptime time.Duration
+	// Commands counts the commands that were called on this member and answered. LogWrites counts the synced writes of its log.
+	Commands, LogWrites uint64
+	// CommandTime and LogTime are the sums of their durations.
+	CommandTime, LogTime time.Duration
+	// LogSize is the size of the log's files in bytes. DiskFree and DiskSize describe the disk of Config.Dir, and are read
+	// every 5 seconds. DiskSize is 0 if they are not known: only Linux, macOS and FreeBSD report them.
+	LogSize, DiskFree, DiskSize int64
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -132,7 +149,7 @@ func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Split: s.Split, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, Removed: s.Removed, HasPeers: s.HasPeers,
-		Unready: s.Unready, Spare: s.Spare, MustStay: s.MustStay,
+		Unready: s.Unready, Spare: s.Spare, MustStay: s.MustStay, Usage: (*Usage)(s.Usage),
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

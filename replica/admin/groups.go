@@ -30,7 +30,9 @@ func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 	if !given {
 		limit = defaultLimit
 	}
-	all := h.hostStatus()
+	statuses := h.host.Status()
+	all := h.hostStatus(statuses)
+	h.askForUsage(r.Context(), all.Members, statuses)
 	all.Offset = int(min(offset, uint64(len(all.Groups))))
 	all.Groups = all.Groups[all.Offset:]
 	all.Groups = all.Groups[:min(limit, uint64(len(all.Groups)))]
@@ -39,14 +41,14 @@ func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 	return nil
 }
 
-func (h *handler) hostStatus() Groups {
+func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
 	select {
 	case <-h.host.Done():
 		return Groups{Groups: []Group{}, Status: Status{
 			Level: Critical, Summary: "This host has ended", Advice: []string{"This host has ended. Ask another host about the groups."}, Members: []Member{}, Totals: &Totals{},
 		}}
 	default:
-		return describeHost(h.host.ID(), h.host.Status())
+		return describeHost(h.host.ID(), statuses)
 	}
 }
 
@@ -241,12 +243,15 @@ func hostMembers(self uint64, statuses []replica.GroupStatus) []Member {
 			}
 		}
 	}
-	members := []Member{}
+	members, lags := []Member{}, lagsOfHosts(statuses)
 	for _, host := range hostsOf(statuses) {
 		m := Member{ID: ID(host.ID), Address: host.Address, Role: RoleHost, Groups: groups[host.ID], Leads: leads[host.ID]}
 		m.State, m.Problem = cmp.Or(worst[host.ID].State, StateUp), worst[host.ID].Problem
 		if host.ID != self && !reachable(host) {
 			m.State, m.Problem, m.SilentSeconds = StateSilent, whySilent(host), host.Silent.Seconds()
+		}
+		if lag, known := lags[host.ID]; known {
+			m.Lag = &lag
 		}
 		members = append(members, m)
 	}

@@ -111,7 +111,11 @@ type Member struct {
 	// SilentSeconds is for how long the member has been silent, or 0 if that is not known.
 	SilentSeconds float64 `json:"silent_seconds,omitempty"`
 	// Lag is the number of committed entries that the member has not applied, or nil if that is not known.
+	// For the host that was asked, it is the sum over its groups. For another host, it counts the committed
+	// entries that this one has not stored, in the groups that the asked host leads.
 	Lag *uint64 `json:"lag,omitempty"`
+	// Usage is nil if the member has not reported it. For hosts, only the route groups sets it.
+	Usage *Usage `json:"usage,omitempty"`
 	// Log is the member's own report. It is nil for a host, and for a member that is silent.
 	Log *Log `json:"log,omitempty"`
 	// Groups is the number of groups that a host shares with the one that was asked. It leads Leads of them.
@@ -129,6 +133,18 @@ type Log struct {
 	Applied    uint64 `json:"applied"`
 	Snapshot   uint64 `json:"snapshot"`
 	Restoring  int64  `json:"restoring_bytes,omitempty"`
+}
+
+// Usage holds the fields of replica.Usage, with times in seconds.
+type Usage struct {
+	UptimeSeconds  float64 `json:"uptime_seconds"`
+	Commands       uint64  `json:"commands"`
+	CommandSeconds float64 `json:"command_seconds"`
+	LogWrites      uint64  `json:"log_writes"`
+	LogSeconds     float64 `json:"log_seconds"`
+	LogSize        int64   `json:"log_size_bytes"`
+	DiskFree       int64   `json:"disk_free_bytes"`
+	DiskSize       int64   `json:"disk_size_bytes"`
 }
 
 // Totals counts the groups of a Host: all, and those of each Level.

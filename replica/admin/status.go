@@ -21,7 +21,7 @@ const lagLimit = 10_000
 func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 	var s Status
 	if h.wholeHost(r) {
-		s = h.hostStatus().Status
+		s = h.hostStatus(h.host.Status()).Status
 	} else {
 		m, group, err := h.memberOf(r)
 		if err != nil {
@@ -222,19 +222,13 @@ func (v *view) member(known replica.MemberStatus) Member {
 		m.Warnings = []string{"it has not answered the member that was asked. It may have just failed or started, or only that connection fails: ask again"}
 	} else if said != nil {
 		m.Warnings = slices.Concat(said.Warnings, v.brokenLinks(said))
+		m.Usage = usageOf(said.Usage)
 		m.Log = &Log{
 			Term: said.Term, FirstIndex: said.FirstIndex, LastIndex: said.LastIndex, LastTerm: said.LastTerm,
 			Committed: said.Committed, Applied: said.Applied, Snapshot: said.Snapshot, Restoring: said.Restoring,
 		}
 	}
-	if leader := v.report(v.leader); leader != nil {
-		tracked, _ := roster(leader.Members).byID(known.ID)
-		has := tracked.Match
-		if said != nil {
-			has = said.Applied
-		}
-		m.Lag = new(leader.Committed - min(has, leader.Committed))
-	}
+	m.Lag = lagOf(known.ID, v.report(v.leader), said)
 	switch {
 	case seen.Diverged:
 		m.State, m.Problem = StateDiverged, "the last comparison found another state on it than on most members"

@@ -73,6 +73,7 @@ type Engine struct {
 	// tickLength and warnings are Config.Tick and Config.Warnings.
 	tickLength time.Duration
 	warnings   func() []string
+	usage      func() *wire.Usage // Config.Usage
 }
 
 // Config describes the host of an engine.
@@ -104,6 +105,8 @@ type Config struct {
 	// Tick and Warnings change only a Status. Warnings says what is wrong with the host, and may be nil.
 	Tick     time.Duration
 	Warnings func() []string
+	// Usage returns the figures of the host for a survey. It may be nil.
+	Usage func() *wire.Usage
 }
 
 // New returns an engine without groups.
@@ -113,7 +116,7 @@ func New(cfg Config) *Engine {
 		workerIndex: cfg.Worker, workerCount: cfg.Workers, load: cfg.Load, leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)}, verifyTicks: cfg.VerifyTicks, tickLength: cfg.Tick, warnings: cfg.Warnings,
 		groups: map[uint64]*Group{}, neighbour: map[uint64]*neighbour{}, priorities: map[uint64]int{},
-		own: health.Host{Priority: cfg.Self.Priority}, received: cfg.Received,
+		own: health.Host{Priority: cfg.Self.Priority}, received: cfg.Received, usage: cfg.Usage,
 		losses:  losses{groups: map[*Group]error{}},
 		extents: extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
 		remotes: remotes{dirs: cfg.Dirs, contacts: cfg.Contact, features: map[uint64]wire.Features{}, dialed: map[uint64]*wire.Remote{}},

@@ -29,17 +29,18 @@ type Status struct {
 	Unready, MustStay               string   `json:",omitzero"`
 	Spare                           int
 	Answer                          *health.Answer // for the member that makes a survey
+	Usage                           *wire.Usage    `json:",omitzero"`
 	SnapshotSize                    int64          `json:"-"` // for replica.Metrics
 }
 
 // MemberStatus has the fields of replica.MemberStatus.
 type MemberStatus struct {
 	ID        uint64
-	Address   string `json:",omitzero"`
-	Voter     bool   `json:",omitzero"`
-	NonVoter  bool   `json:",omitzero"`
-	Active    bool   `json:",omitzero"`
-	Match     uint64
+	Address   string        `json:",omitzero"`
+	Voter     bool          `json:",omitzero"`
+	NonVoter  bool          `json:",omitzero"`
+	Active    bool          `json:",omitzero"`
+	Match     uint64        `json:",omitzero"`
 	LastError string        `json:",omitzero"`
 	Diverged  bool          `json:",omitzero"`
 	Silent    time.Duration `json:",omitzero"`

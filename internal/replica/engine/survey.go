@@ -80,13 +80,21 @@ func (e *Engine) EndSurvey(s *Survey) []Status {
 	for id, status := range s.answers {
 		status.Answer.Unproven = s.awaited.Has(id) && s.group.needsProof(s, id)
 	}
-	s.answers[e.self] = e.status(s.group, s.answers)
+	s.answers[e.self] = e.withUsage(e.status(s.group, s.answers))
 	return slices.SortedFunc(maps.Values(s.answers), func(a, b Status) int { return cmp.Compare(a.ID, b.ID) })
+}
+
+// withUsage adds the figures of the host to the status of a member that knows its group.
+func (e *Engine) withUsage(s Status) Status {
+	if e.usage != nil && len(s.Members) > 0 {
+		s.Usage = e.usage()
+	}
+	return s
 }
 
 // askedForStatus handles a FrameAskStatus.
 func (g *Group) askedForStatus(f *wire.Frame) {
-	answer := statusAnswer{Survey: f.Numbers[0], Status: g.engine.Status(g)}
+	answer := statusAnswer{Survey: f.Numbers[0], Status: g.engine.withUsage(g.engine.Status(g))}
 	if data, err := json.Marshal(answer); err == nil && len(data) <= wire.MaxData {
 		g.sendData(f.From, wire.FrameStatus, data)
 	}

@@ -56,13 +56,13 @@ func (v *View) FullDisks() (ids []uint64, tooMany bool) {
 
 // Answer is what a member says of itself when it is surveyed.
 type Answer struct {
-	Signs Signs
+	Signs Signs `json:",omitzero"`
 	// Lags says why it could not help a majority at once, or is empty.
-	Lags string
+	Lags string `json:",omitzero"`
 	// Misses are the members with which it has no link.
-	Misses []uint64
+	Misses []uint64 `json:",omitzero"`
 	// Voters and Outgoing are those of its View.
-	Voters, Outgoing []uint64
+	Voters, Outgoing []uint64 `json:",omitzero"`
 	// Stored is the last durable entry of its log.
 	Stored uint64
 	// Unproven is set by the member that asks, if NeedsProof still holds at the end of the survey.

@@ -72,6 +72,9 @@ type Host struct {
 	broken error
 	// failure is the error of closing this host.
 	failure error
+	space   diskSpace
+	// Commands holds the durations of the answered commands of all groups.
+	Commands Durations
 }
 
 const (
@@ -166,6 +169,7 @@ func (h *Host) run() {
 	h.running.Go(h.forgetHosts)
 	h.running.Go(h.tick)
 	h.running.Go(h.watchRoom)
+	h.running.Go(h.watchSpace)
 	h.running.Go(h.saveWitness)
 	if h.cfg.TLS != nil {
 		h.running.Go(h.watchCertificate)

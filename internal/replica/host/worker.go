@@ -41,7 +41,7 @@ func newWorker(h *Host, index, all int) *worker {
 	e := engine.New(engine.Config{
 		Self: h.greeter.Self, Dirs: h.identity.DirOf, Dialable: h.cfg.isDialable, Rests: h.cfg.Quiesce, Many: h.many,
 		Worker: uint64(index), Workers: uint64(all), Load: &h.load, Contact: h.contact, VerifyTicks: uint64(h.cfg.VerifyEvery / h.cfg.Tick),
-		Synced: h.greeter.Extents.Synced, Tick: h.cfg.Tick, Warnings: h.warnings, Received: func(id uint64) uint64 { return h.transport.Received(id) },
+		Synced: h.greeter.Extents.Synced, Tick: h.cfg.Tick, Warnings: h.warnings, Usage: h.usage, Received: func(id uint64) uint64 { return h.transport.Received(id) },
 	})
 	return &worker{
 		host: h, engine: e, wake: make(chan struct{}, 1),

@@ -1,0 +1,7 @@
+//go:build darwin || freebsd
+
+package disk
+
+import "syscall"
+
+func blockSize(info *syscall.Statfs_t) int64 { return int64(info.Bsize) }

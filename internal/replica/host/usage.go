@@ -1,0 +1,40 @@
+package host
+
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
+)
+
+// spacePause lies between two readings of the disk space.
+const spacePause = 5 * time.Second
+
+// diskSpace is the last result of disk.Space.
+type diskSpace struct{ free, size atomic.Int64 }
+
+// watchSpace reads the disk space until the host ends. A worker must not do that, because the disk may hang.
+func (h *Host) watchSpace() {
+	for disk.Of(h.cfg.Dir) == raftlog.OS() {
+		free, size := disk.Space(h.cfg.Dir)
+		h.space.free.Store(free)
+		h.space.size.Store(size)
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-time.After(spacePause):
+		}
+	}
+}
+
+// usage implements engine.Config.Usage.
+func (h *Host) usage() *wire.Usage {
+	log := h.log.Stats()
+	_, commands, took := h.Commands.Get()
+	return &wire.Usage{
+		Uptime: time.Since(h.started), Commands: commands, CommandTime: took, LogWrites: log.Writes, LogTime: log.Time,
+		LogSize: log.Size, DiskSize: h.space.size.Load(), DiskFree: h.space.free.Load(),
+	}
+}

@@ -1,0 +1,44 @@
+package wire
+
+import (
+	"encoding/binary"
+	"encoding/json"
+	"time"
+)
+
+// Usage has the fields of replica.Usage, which describes them. It is a part of a FrameStatus.
+type Usage struct {
+	Uptime                      time.Duration
+	Commands, LogWrites         uint64
+	CommandTime, LogTime        time.Duration
+	LogSize, DiskFree, DiskSize int64
+}
+
+// MarshalJSON returns the fields as varints in base64, because a status must fit into a small packet.
+func (u Usage) MarshalJSON() ([]byte, error) {
+	var b []byte
+	for _, n := range []uint64{
+		uint64(u.Uptime.Milliseconds()), u.Commands, u.LogWrites, uint64(u.CommandTime) / 1000, uint64(u.LogTime) / 1000,
+		uint64(u.LogSize), uint64(u.DiskFree), uint64(u.DiskSize),
+	} {
+		b = binary.AppendUvarint(b, n)
+	}
+	return json.Marshal(b)
+}
+
+// UnmarshalJSON reads missing fields as 0, and ignores further ones. So a later version can add fields.
+func (u *Usage) UnmarshalJSON(text []byte) error {
+	var b []byte
+	err := json.Unmarshal(text, &b)
+	next := func() uint64 {
+		n, size := binary.Uvarint(b)
+		b = b[max(size, 0):]
+		return n
+	}
+	*u = Usage{
+		Uptime: time.Duration(next()) * time.Millisecond, Commands: next(), LogWrites: next(),
+		CommandTime: time.Duration(next() * 1000), LogTime: time.Duration(next() * 1000),
+		LogSize: int64(next()), DiskFree: int64(next()), DiskSize: int64(next()),
+	}
+	return err
+}
