@@ -1,12 +1,14 @@
-# Three members. Supply an image whose entry point is the program, and the secret locks-tls with ca.crt,
-# tls.crt and tls.key. The certificate must name locks-0.locks, locks-1.locks and locks-2.locks, and allow
-# server and client authentication. Clients use these names, too.
+# Three members. docs/operate/kubernetes.md says how to start, update and scale them.
+# Supply an image with the program as its entry point and raftctl in its PATH, and the secret locks-tls.
+# Members and clients use the names locks-0.locks, locks-1.locks and locks-2.locks.
+#
+# If the very first start fails, apply the correction and then delete the pods. An update alone would wait for ever.
 apiVersion: v1
 kind: Service
 metadata: {name: locks}
 spec:
   clusterIP: None
-  publishNotReadyAddresses: true
+  publishNotReadyAddresses: true # members must find each other to become ready
   selector: {app: locks}
   ports: [{name: https, port: 8000}]
 ---
@@ -24,33 +26,51 @@ spec:
       labels: {app: locks}
     spec:
       terminationGracePeriodSeconds: 630 # longer than the wait of the hook
-      securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
+      automountServiceAccountToken: false
+      securityContext:
+        runAsNonRoot: true
+        runAsUser: 65532
+        runAsGroup: 65532
+        fsGroup: 65532
+        fsGroupChangePolicy: OnRootMismatch # leaves the modes of the member's files alone
+        seccompProfile: {type: RuntimeDefault}
       affinity:
-        podAntiAffinity:
+        podAntiAffinity: # a failed node takes only one member with it
           requiredDuringSchedulingIgnoredDuringExecution:
             - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app: locks}
       containers:
         - name: locks
-          image: registry.example.com/locks
+          image: registry.example.com/locks:1
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            capabilities: {drop: [ALL]}
+          resources: # pods without requests are evicted first; adjust these to your state
+            requests: {cpu: 100m, memory: 128Mi}
           env:
             - name: POD
               valueFrom:
                 fieldRef: {fieldPath: metadata.name}
-          args:
+            # For raftctl in "kubectl exec":
+            - {name: RAFTCTL_URL, value: "https://$(POD).locks:8000/raft/"}
+            - {name: RAFTCTL_CA, value: /tls/ca.crt}
+            - {name: RAFTCTL_CERT, value: /tls/tls.crt}
+            - {name: RAFTCTL_KEY, value: /tls/tls.key}
+          args: # with a fixed address and the list of all pods, a member heals after a lost volume
             - -address=$(POD).locks:8000
             - -peers=locks-0.locks:8000,locks-1.locks:8000,locks-2.locks:8000
             - -listen=:8000
             - -dir=/data/locks
             - -tls=/tls
-            - -probes=:8080
+            - -probes=:8080 # a second port, because probes have no certificate
           ports: [{name: https, containerPort: 8000}, {name: probes, containerPort: 8080}]
           startupProbe: # a restart first reads the log
             httpGet: {path: /raft/health, port: probes}
             periodSeconds: 2
             failureThreshold: 300
-          livenessProbe:
+          livenessProbe: # never fails because of other members
             httpGet: {path: /raft/health, port: probes}
           readinessProbe: # an update waits until the restarted member has caught up and votes
             httpGet: {path: /raft/ready, port: probes}
@@ -62,7 +82,7 @@ spec:
                 port: 8080
           volumeMounts:
             - {name: data, mountPath: /data}
-            - {name: tls, mountPath: /tls, readOnly: true}
+            - {name: tls, mountPath: /tls, readOnly: true} # with subPath, new certificates would not arrive
       volumes:
         - name: tls
           secret: {secretName: locks-tls}
