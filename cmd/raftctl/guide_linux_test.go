@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,7 +17,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/ci"
-	"github.com/raft/raft/replica/certs"
 )
 
 // standIns take the place of programs that the guide needs. A machine is a directory below $MACHINES,
@@ -26,7 +26,6 @@ var standIns = map[string]string{
 	"ssh":      `[ "$1" != -t ] || shift; export HOME=$MACHINES/$1; mkdir -p "$HOME" && cd && exec sh -c "$2"`,
 	"scp":      `for to; do :; done; while [ $# -gt 1 ]; do cp "$1" "$MACHINES/${to%%:*}/${to#*:}/" || exit; shift; done`,
 	"loginctl": `[ "$*" = enable-linger ]`,
-	"kubectl":  `for arg; do case $arg in --from-file=*) [ -d "${arg#*=}" ] || exit;; esac; done`,
 	// This one starts the program as the unit says.
 	"systemctl": `set -e
 setting() { sed -n "s|%h|$HOME|g; s/^$1=//p" "$HOME/unit"; }
@@ -50,15 +49,17 @@ voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|f
 var guideSteps = []struct{ begins, then string }{
 	{"HOSTS=", ""},
 	{"go install", `visits 10.0.0.3 1 3; voters 3; [ -z "$(find "$MACHINES" -name ca.key)" ]`},
-	{"raftctl certs issue --dir", ""},
+	{"raftctl ok-to-stop", ""},
+	{"raftctl verify", ""},
 	{"raftctl status", ""},
 	{"raftctl backup", "visits 10.0.0.2 10 13"},
 	{"raftctl restore", "visits 10.0.0.1 1 4; raftctl members --json >before"},
 	{"ssh 10.0.0.2", `voters 3; visits 10.0.0.2 1 5; [ "$(raftctl members --json | cat - before | grep '"id"' | sort -u | wc -l)" = 4 ]; lose 10.0.0.3`},
 	{"raftctl members remove", `voters 3; visits 10.0.0.4 1 6; cat "$MACHINES"/*/pid >before`},
-	{"for host", `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
+	{"for host in $HOSTS", `voters 3; visits 10.0.0.1 1 7; cat "$MACHINES"/*/pid >pids; [ "$(sort -u before pids | wc -l)" = 6 ]`},
 	{"spread()", `cmp certs/members/tls.crt "$MACHINES/10.0.0.4/counters/tls/tls.crt"; cp certs/ca.crt former.crt`},
-	{"raftctl certs rotate", `cat "$MACHINES"/*/pid | cmp - pids
+	{"raftctl certs rotate", "raftctl status --ca former.crt --wait 1m"},
+	{"raftctl certs renew", `cat "$MACHINES"/*/pid | cmp - pids
 		if raftctl status --ca former.crt; then false; fi
 		deploy 10.0.0.2; raftctl status --url https://10.0.0.2:8000/raft/ --wait 1m
 		visits 10.0.0.1 1 8; lose 10.0.0.2; lose 10.0.0.4
@@ -67,19 +68,34 @@ var guideSteps = []struct{ begins, then string }{
 	{"for host in 10.0.0.2", "voters 3; visits 10.0.0.4 1 9; raftctl verify"},
 }
 
+// guideScript joins the shell blocks of the pages for operators, in the order of guideSteps.
+func guideScript(t *testing.T) string {
+	var blocks []string
+	for _, page := range must(filepath.Glob("../../docs/operate/*.md")) {
+		if filepath.Base(page) == "kubernetes.md" {
+			continue // internal/kubetrial runs these
+		}
+		for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile(page))), -1) {
+			blocks = append(blocks, match[1])
+		}
+	}
+	script := "set -ex" + guideFunctions
+	for _, step := range guideSteps {
+		i := slices.IndexFunc(blocks, func(block string) bool { return strings.HasPrefix(block, step.begins) })
+		require.NotEqual(t, -1, i, "no block begins with %q", step.begins)
+		script += blocks[i] + "[ $? = 0 ]\n" + step.then + "\n" // set -e ignores a failure before &&
+		blocks = slices.Delete(blocks, i, i+1)
+	}
+	require.Empty(t, blocks, "these blocks need an element in guideSteps")
+	return script
+}
+
 // The test runs all commands of the guide in one shell, with real members at loopback addresses.
 func TestGuide(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		ci.Missing(t, err)
 	}
-	blocks := regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile("../../docs/operate/deploy.md"))), -1)
-	require.Len(t, blocks, len(guideSteps))
-	script := "set -ex" + guideFunctions
-	for i, step := range guideSteps {
-		require.True(t, strings.HasPrefix(blocks[i][1], step.begins), blocks[i][1])
-		script += blocks[i][1] + "[ $? = 0 ]\n" + step.then + "\n" // set -e ignores a failure before &&
-	}
-	script = strings.ReplaceAll(script, "10.0.0.", fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)))
+	script := strings.ReplaceAll(guideScript(t), "10.0.0.", fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)))
 
 	dir, built, machines := t.TempDir(), t.TempDir(), t.TempDir()
 	out, err := exec.Command("go", "build", "-o", built, "../../examples/counters").CombinedOutput()
@@ -107,10 +123,4 @@ func TestGuide(t *testing.T) {
 		t.Logf("%s:\n%s", log, must(os.ReadFile(log)))
 	}
 	require.NoError(t, err)
-
-	secret := must(certs.Load(filepath.Join(dir, "locks-certs", "members")))
-	_, peers, _ := strings.Cut(string(must(os.ReadFile("../../examples/locks/deploy/statefulset.yml"))), "-peers=")
-	for _, host := range must(parseHosts(strings.Fields(peers)[:1])) {
-		require.NoError(t, must(secret.GetCertificate(nil)).Leaf.VerifyHostname(host))
-	}
 }

@@ -1,6 +1,6 @@
 package mutants
 
-// tableIdentity are mutants that break the rules of docs/operate/members.md.
+// tableIdentity are mutants that break the rules of docs/develop/one-cluster.md.
 var tableIdentity = []Mutant{
 	{
 		Number: "63a", Name: "majority-founds", File: "internal/replica/belonging/admission.go",

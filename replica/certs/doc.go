@@ -4,5 +4,5 @@
 //	cfg.TLS, err = certs.Load("/etc/app/tls")
 //
 // Most programs need only [Load]. It accepts PEM files in the encodings and with the line ends of common
-// editors. docs/operate/deploy.md shows how to make, copy and renew them.
+// editors. docs/operate/deploy.md shows how to make and copy them, and docs/operate/network.md how to renew them.
 package certs

@@ -18,7 +18,7 @@
 //
 // # The rules, and their files
 //
-// The numbers are those of docs/operate/members.md.
+// The numbers are those of docs/develop/one-cluster.md.
 //
 //	1, 4  admission.go  whether a member without a log founds, joins or is refused
 //	2     lineage.go    the id of a cluster; naming.go gives one to a cluster that has none
