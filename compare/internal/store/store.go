@@ -57,7 +57,7 @@ var products = []product{{Ours, startOurs}, {Etcd, startEtcd}, {EtcdBatched, sta
 // Settings describes the settings of the stores.
 func Settings() string {
 	return fmt.Sprintf("Store: %d clients share one of either library, all of them at the leader; "+
-		"this library with write buffers of %d MiB, and AtMostOnce; etcd as embed.NewConfig has it, "+
+		"this library with write buffers of %d MiB, and AtMostOnce; etcd with BackendBatchInterval 1 s and BackendBatchLimit 100,000, "+
 		"batched in transactions of at most %d operations", sharing, writeBuffer>>20, maxTxnOps)
 }
 
