@@ -3,6 +3,7 @@ module github.com/raft/raft/compare
 go 1.26.0
 
 require (
+	github.com/goccy/go-json v0.12.0
 	github.com/hashicorp/go-hclog v1.6.3
 	github.com/hashicorp/raft v1.8.0
 	github.com/hashicorp/raft-wal v0.4.0

@@ -6,7 +6,7 @@
 //
 // With -manual, it measures only the cases that the manual shows, and writes their table and plot:
 //
-//	go run ./compare -manual docs/move/comparison.md -rounds 3
+//	go run ./compare -manual docs/figures.md -rounds 3
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
 // log on disk, and store the key-value store and etcd. Package child gives each of their members a
@@ -40,6 +40,7 @@ var others = []string{
 	"github.com/hashicorp/raft",
 	"github.com/hashicorp/raft-wal",
 	"github.com/lni/dragonboat/v4",
+	"github.com/goccy/go-json",
 	"go.etcd.io/etcd/server/v3",
 }
 
@@ -243,7 +244,7 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.run, "run", "", "a regular expression: only cases with a matching title are measured, such as 'apart-1x64|size-'")
 	flags.BoolVar(&o.alone, "alone", false, "measure this library alone")
 	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
-	flags.StringVar(&o.manual, "manual", "", "a page, such as docs/move/comparison.md: measure the cases that it shows, and write its table and its plot")
+	flags.StringVar(&o.manual, "manual", "", "a page, such as docs/figures.md: measure the cases that it shows, and write its table and its plot")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		flags.SetOutput(usage)

@@ -159,8 +159,8 @@ func TestManualIsWrittenBetweenMarkers(t *testing.T) {
 }
 
 func TestManualShowsAFullRun(t *testing.T) {
-	const remedy = "run: go run ./compare -manual docs/move/comparison.md -rounds 3"
-	p, err := readManual(filepath.Join("..", "docs", "move", "comparison.md"))
+	const remedy = "run: go run ./compare -manual docs/figures.md -rounds 3"
+	p, err := readManual(filepath.Join("..", "docs", "figures.md"))
 	require.NoError(t, err)
 	require.Contains(t, p.generated, "Medians of", remedy)
 	assert.NotContains(t, p.generated, "of the full one", remedy)

@@ -33,8 +33,8 @@ type Load struct {
 
 	// Size is the size of a command. Default valueSize.
 	Size int
-	// If Read is set, the requests are reads, and each stays in the machine for ReadTime.
-	Read     bool
+	// Reads is the share of reads among the requests, from 0 to 1. Each stays in the machine for ReadTime.
+	Reads    float64
 	ReadTime time.Duration
 	// Requests go to the groups First to Last in turn. Default: all groups. With ToLeaders, each goes
 	// to the group's leader, which must be in this process.
@@ -49,6 +49,7 @@ type Load struct {
 // Outcome is the result of a Load. The rate and the latencies are those of the successful requests.
 type Outcome struct {
 	Done, Failed uint64
+	Reads        uint64 // among those that are done
 	PerSecond    float64
 	P50, P99     time.Duration
 }
@@ -64,9 +65,9 @@ type loadRun struct {
 	fail    context.CancelCauseFunc
 	end     time.Time
 
-	failed    atomic.Uint64
-	mu        sync.Mutex
-	latencies []time.Duration
+	failed, reads atomic.Uint64
+	mu            sync.Mutex
+	latencies     []time.Duration
 }
 
 func (l Load) run(members [members + 1]*member) (Outcome, error) {
@@ -91,7 +92,7 @@ func (l Load) run(members [members + 1]*member) (Outcome, error) {
 	default:
 		r.clients()
 	}
-	o := Outcome{Done: uint64(len(r.latencies)), Failed: r.failed.Load()}
+	o := Outcome{Done: uint64(len(r.latencies)), Failed: r.failed.Load(), Reads: r.reads.Load()}
 	if o.Done > 0 {
 		o.PerSecond = float64(o.Done) / time.Since(begun).Seconds()
 		slices.Sort(r.latencies)
@@ -114,15 +115,19 @@ func (r *loadRun) request(ctx context.Context, n int) bool {
 		defer cancel()
 	}
 	group := r.groups[n%len(r.groups)]
+	read := r.Reads > 0 && rand.Float64() < r.Reads
 	for again := false; ; again = true {
 		var err error
-		if m := r.target(group, again); r.Read {
+		if m := r.target(group, again); read {
 			err = m.read(ctx, group, func() { time.Sleep(r.ReadTime) })
 		} else {
 			err = m.write(ctx, group, r.command)
 		}
 		switch {
 		case err == nil:
+			if read {
+				r.reads.Add(1)
+			}
 			return true
 		case errors.Is(err, errNotTaken) && ctx.Err() == nil:
 			time.Sleep(ms)

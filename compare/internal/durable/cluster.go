@@ -142,9 +142,12 @@ func (c *cluster) await(id, n uint64) { c.until(func() bool { return c.status(id
 
 // start starts the members, and waits until each knows a leader for each group.
 func (c *cluster) start(s setup) {
-	s.Library, s.Groups, s.Far, s.Members = c.library, max(1, s.Groups), s.roundTrip > 0, map[uint64]string{}
+	s.Library, s.Groups, s.RoundTrip, s.Members = c.library, max(1, s.Groups), s.roundTrip, map[uint64]string{}
 	if c.library == Dragonboat && s.Groups >= manyGroups {
 		c.check(writeSoftSettings(c.dir))
+	}
+	if s.TLS {
+		c.check(issueCertificate(c.dir))
 	}
 	addresses, err := load.FreeAddresses(members)
 	c.check(err)
@@ -194,6 +197,13 @@ func (c *cluster) kill(id uint64) {
 	c.killed[id] = true
 }
 
+// freeze suspends a member until it is killed. Its connections stay open.
+func (c *cluster) freeze(id uint64) {
+	if p := c.processes[id]; p != nil {
+		c.check(p.Freeze())
+	}
+}
+
 // restart starts a member again that was killed.
 func (c *cluster) restart(id uint64) {
 	if p := c.processes[id]; p != nil {
@@ -234,11 +244,12 @@ func (c *cluster) used(ids ...uint64) child.Usage {
 func (c *cluster) load(id uint64, l Load) Outcome {
 	l.Member = id
 	o := call[Outcome](c, id, "Member.Load", l)
-	if !l.Read {
-		c.written.Add(o.Done)
-	}
+	c.written.Add(o.Done - o.Reads)
 	return o
 }
+
+// followersServe reports whether the library takes requests on a follower.
+func (c *cluster) followersServe() bool { return c.library != Hashicorp }
 
 // warmUp opens all connections, and lets the leader find out where the followers are.
 func (c *cluster) warmUp() {

@@ -45,6 +45,9 @@ func openDragonboat(cfg Config) (node, error) {
 		NodeHostDir: cfg.Dir, RTTMillisecond: dragonTick, RaftAddress: cfg.Members[cfg.ID], ListenAddress: cfg.Listen,
 		Expert: config.ExpertConfig{Engine: config.GetDefaultEngineConfig(), LogDB: config.GetSmallMemLogDBConfig()},
 	}
+	if cfg.TLS {
+		c.MutualTLS, c.CAFile, c.CertFile, c.KeyFile = true, tlsFiles.CA, tlsFiles.Cert, tlsFiles.Key
+	}
 	e := &c.Expert
 	e.Engine.ExecShards, e.Engine.CommitShards, e.Engine.ApplyShards, e.LogDB.Shards = 1, 1, 1, 1
 	e.LogDB.KVWriteBufferSize, e.LogDB.KVLRUCacheSize = 16<<20, 0

@@ -8,9 +8,10 @@ package durable
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
-	"github.com/raft/raft/compare/internal/load"
+	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
 )
 
@@ -26,6 +27,8 @@ const (
 	// valueSize is the usual size of a command in bytes.
 	valueSize = 256
 	ms        = time.Millisecond
+	// near is a round trip between the zones of a region, and far one between regions.
+	near, far = 2 * ms, 40 * ms
 )
 
 var (
@@ -74,6 +77,12 @@ func (s scenario) and(figure, text string) scenario {
 	return s
 }
 
+// unlisted keeps a scenario out of the manual.
+func (s scenario) unlisted() scenario {
+	s.Headlines = nil
+	return s
+}
+
 // atMost adds a limit for a figure as a goal.
 func (s scenario) atMost(figure string, limit float64) scenario {
 	s.Goals = append(s.Goals, measure.Goal{Figure: figure, AtMost: limit})
@@ -83,40 +92,61 @@ func (s scenario) atMost(figure string, limit float64) scenario {
 // Settings describes the settings of the libraries for one group.
 func Settings() string {
 	return fmt.Sprintf("One group: package replica with its defaults, snapshots included; "+
-		"hashicorp/raft with raft-wal, BatchApplyCh, MaxAppendEntries %d, a LogCache of %d, and MaxRPCsInFlight %d at 40 ms; "+
-		"dragonboat with tan, and one shard of each kind; all with elections after 500 ms", hashicorpBatch, hashicorpCache, hashicorpInFlight)
+		"hashicorp/raft with raft-wal, BatchApplyCh, MaxAppendEntries %d, a LogCache of %d, and MaxRPCsInFlight %d at 2 ms and %d at 40 ms; "+
+		"dragonboat with tan, and one shard of each kind; both with goccy/go-json for structs; all with elections after 500 ms",
+		hashicorpBatch, hashicorpCache, hashicorpInFlightNear, hashicorpInFlight)
 }
 
 // OneGroup returns the cases with one group. The members keep their files below dir.
 func OneGroup(dir string) func(measure.Scale) []measure.Case {
-	const far = 40 * ms
 	return func(scale measure.Scale) []measure.Case {
-		var writes []scenario
-		for _, w := range []struct {
-			clients int
-			goal    float64
-		}{{1, 0}, {64, 2.5}, {512, 2}} {
-			s := describe(fmt.Sprint("apart-1x", w.clients), "writes of "+measure.Count(w.clients, "client", "clients"),
-				measure.Throughput, w.goal, all, apart(1, w.clients))
-			s.Concurrency = w.clients
-			writes = append(writes, s)
-		}
-		return append(cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced", writes...),
+		return slices.Concat(
+			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
+				writes("service", "structs over TLS", service, 1, 0),
+				writes("service", "structs over TLS", service, 64, 0),
+				writes("service", "structs over TLS", service, 512, 2.5),
+				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, 1.7, all, balanced).
+					and(mostlyReads, "calls, if 90 % are reads"),
+			),
+			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
+			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
+				writes("apart", "bytes without TLS", Config{}, 1, 0).unlisted(),
+				writes("apart", "bytes without TLS", Config{}, 64, 2.5).unlisted(),
+				writes("apart", "bytes without TLS", Config{}, 512, 2),
+			),
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
 				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, 1.5, all, ordered(0)),
-				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, 0.97, all, ordered(far)),
-				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)),
+				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, 0.97, all, ordered(far)).unlisted(),
+				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)).unlisted(),
 				describe("size-1024k", "commands of 1 MiB", bandwidth, 1.2, all, large(1<<20, 16)),
-				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)).
-					and(atRate+load.P50, "median latency at 5,000 writes a second"),
-				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", "read on a follower", 0, all, latency(far)).
-					and("write on the leader", "a write on the leader").
-					atMost("read on a follower", 1.05),
-				describe("kill-equal", "pause when the leader's process is killed", longestGap, 10, all, failover),
+				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)),
+				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, 0, all, latency(far)).
+					and(leaderWrite, "a write on the leader").
+					and(followerWrite, "a write on a follower").
+					and(leaderRead+duringWrites, "a read on the leader, while a follower takes writes").
+					and(followerRead+duringWrites, "a read on a follower, meanwhile").
+					atMost(followerRead, 1.05).atMost(followerWrite, 1.1).
+					atMost(leaderRead+duringWrites, 1.1).atMost(followerRead+duringWrites, 1.1),
 				describe("catchup-log", "a follower catches up with 100,000 writes", caughtUp, 0, all, catchUp).
 					and(leaderGrowth, "growth of the leader's memory meanwhile").atMost(leaderGrowth, 32),
-			)...)
+			),
+		)
 	}
+}
+
+// writes returns a point of a plot: the throughput of clients on the leader of one group.
+func writes(name, about string, cfg Config, clients int, goal float64) scenario {
+	s := describe(fmt.Sprint(name, "-1x", clients), about+": writes of "+measure.Count(clients, "client", "clients"),
+		measure.Throughput, goal, all, apart(cfg, clients))
+	s.Concurrency = clients
+	return s
+}
+
+func failovers() (s []scenario) {
+	if child.CanFreeze {
+		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, 0, all, silence))
+	}
+	return append(s, describe("kill-equal", "pause when the leader's process is killed", longestGap, 10, all, failover))
 }
 
 // Restarts returns a case in which a member applies a long log again.

@@ -2,6 +2,7 @@ package durable
 
 import (
 	"encoding/binary"
+	"encoding/json"
 	"os"
 	"path/filepath"
 	"slices"
@@ -32,9 +33,13 @@ func TestScenariosYieldTheirHeadlines(t *testing.T) {
 	var running errgroup.Group
 	running.SetLimit(4) // more than t.Parallel allows on two cores: they mostly wait for elections
 	for name, libraries := range map[string][]string{
+		"service-2ms": all, "freeze-equal": alone,
 		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
-		"size-64k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
+		"size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
 	} {
+		if name == "freeze-equal" && !child.CanFreeze {
+			continue
+		}
 		c := cases[slices.IndexFunc(cases, func(c measure.Case) bool { return strings.HasPrefix(c.Name, name+":") })]
 		for _, side := range c.Sides {
 			if !slices.Contains(libraries, side.Library) || race.Enabled && side.Library != Ours {
@@ -80,6 +85,17 @@ func TestStateCountsDisorder(t *testing.T) {
 	}
 	assert.EqualValues(t, 7, s.applied.Load())
 	assert.EqualValues(t, 2, s.disorder.Load())
+}
+
+func TestStateCountsOnlyCompleteBookings(t *testing.T) {
+	command, err := json.Marshal(theBooking)
+	require.NoError(t, err)
+	assert.Len(t, command, valueSize)
+	assert.Equal(t, theBooking, decodeBooking(command))
+	s := &state{cfg: &Config{Structs: true}}
+	s.apply(command)
+	s.apply([]byte("{}"))
+	assert.EqualValues(t, 1, s.applied.Load())
 }
 
 func TestProxyDelays(t *testing.T) {

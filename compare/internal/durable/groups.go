@@ -30,10 +30,10 @@ func Groups(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		busy, idle := max(members, scale.Of(4096)), max(members, scale.Of(10_000))
 		return cases(dir, scale, "Groups: 3 hosts on loopback, writes of 256 B, synced",
-			describe("apart-64x512", "writes to 64 groups, 512 clients", measure.Throughput, 4, withGroups, apart(64, 512)),
+			describe("apart-64x512", "writes to 64 groups, 512 clients", measure.Throughput, 4, withGroups, apart(Config{Groups: 64}, 512)),
 			describe("slow-neighbour", "p99 of writes while another group has reads of 30 ms", load.P99, 0, withGroups, slowNeighbour).
-				atMost(slowdown, 1.5),
-			describe("apart-4096x512", "writes to 4,096 groups, 512 clients", measure.Throughput, 0, alone, apart(busy, 512)).
+				atMost(slowdown, 1.5).unlisted(),
+			describe("apart-4096x512", "writes to 4,096 groups, 512 clients", measure.Throughput, 0, alone, apart(Config{Groups: busy}, 512)).
 				and(processorTime, "processor time of a write, all hosts"),
 			describe("rest-10000", "memory of a member in 10,000 idle groups", idleMemory, 0, alone, resting(idle)).
 				and(idleTime, "processor time a second, all hosts").
@@ -58,7 +58,7 @@ func slowNeighbour(c *cluster) {
 	}
 	without := beside(func() {})
 	with := beside(func() {
-		c.load(c.leader, Load{Clients: 1, Last: 1, ToLeaders: true, Read: true, ReadTime: 30 * ms, Pause: 220 * ms, For: d})
+		c.load(c.leader, Load{Clients: 1, Last: 1, ToLeaders: true, Reads: 1, ReadTime: 30 * ms, Pause: 220 * ms, For: d})
 	})
 	c.reportLatency("", with)
 	c.reportLatency("without the slow read, ", without)
@@ -93,7 +93,7 @@ func resting(groups int) func(*cluster) {
 
 		begun = time.Now()
 		c.restart(victim)
-		c.load(victim, Load{Clients: 512, Count: groups, Read: true})
+		c.load(victim, Load{Clients: 512, Count: groups, Reads: 1})
 		c.reportTime(allServed, time.Since(begun))
 	}
 }

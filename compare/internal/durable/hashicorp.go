@@ -2,6 +2,7 @@ package durable
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -26,6 +27,8 @@ const (
 	hashicorpCache = 4096 // entries
 	// hashicorpInFlight is what the documentation of MaxRPCsInFlight suggests for long round trips.
 	hashicorpInFlight = 130
+	// hashicorpInFlightNear is faster than that, and than the default, with round trips of 2 ms.
+	hashicorpInFlightNear = 8
 )
 
 func openHashicorp(cfg Config) (node, error) { return &hashicorpNode{cfg: cfg}, nil }
@@ -48,10 +51,38 @@ func (n *hashicorpNode) listen(logger hclog.Logger) (raft.Transport, error) {
 		return nil, err
 	}
 	c := &raft.NetworkTransportConfig{Logger: logger, MaxPool: 3, MaxRPCsInFlight: 2, Timeout: 10 * time.Second}
-	if n.cfg.Far {
+	switch n.cfg.RoundTrip {
+	case near:
+		c.MaxRPCsInFlight = hashicorpInFlightNear
+	case far:
 		c.MaxRPCsInFlight = hashicorpInFlight
 	}
-	return raft.NewTCPTransportWithConfig(n.cfg.Listen, advertised, c)
+	if !n.cfg.TLS {
+		return raft.NewTCPTransportWithConfig(n.cfg.Listen, advertised, c)
+	}
+	stream := hashicorpTLS{address: advertised}
+	if stream.mutual, err = tlsFiles.Load(nil); err != nil {
+		return nil, err
+	}
+	if stream.Listener, err = tls.Listen("tcp", n.cfg.Listen, stream.mutual); err != nil {
+		return nil, err
+	}
+	c.Stream = stream
+	return raft.NewNetworkTransportWithConfig(c), nil
+}
+
+// hashicorpTLS is a raft.StreamLayer with mutual TLS.
+type hashicorpTLS struct {
+	net.Listener
+	address net.Addr // as the other members know it
+	mutual  *tls.Config
+}
+
+func (s hashicorpTLS) Addr() net.Addr { return s.address }
+
+func (s hashicorpTLS) Dial(to raft.ServerAddress, limit time.Duration) (net.Conn, error) {
+	dialer := tls.Dialer{NetDialer: &net.Dialer{Timeout: limit}, Config: s.mutual}
+	return dialer.Dial("tcp", string(to))
 }
 
 func (n *hashicorpNode) start(_ int, s *state) error {

@@ -20,8 +20,12 @@ type Config struct {
 	Listen  string
 	Members map[uint64]string
 	Groups  int
-	// Far is set if round trips are long.
-	Far bool
+	// RoundTrip is the delay that proxies add between the members.
+	RoundTrip time.Duration
+	// With Structs, each write proposes theBooking instead of its bytes, and each member decodes it.
+	Structs bool
+	// With TLS, the members use the certificate in their working directory.
+	TLS bool
 	// SnapshotAfter is the number of commands of valueSize after which a snapshot is due. With 0,
 	// package replica keeps its default, and the others take no snapshots.
 	SnapshotAfter int
@@ -79,6 +83,9 @@ func (m *Member) Open(cfg Config, _ *bool) (err error) {
 	n.empty = measure.Memory()
 	if n.node, err = openers[cfg.Library](cfg); err != nil {
 		return err
+	}
+	if cfg.Structs && cfg.Library != Ours {
+		n.node = encodingNode{n.node}
 	}
 	var starting errgroup.Group
 	starting.SetLimit(64)

@@ -8,32 +8,47 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-type ourMachine = replica.Machine[[]byte, struct{}]
+type ourMachine[C any] = replica.Machine[C, struct{}]
 
-type ourNode struct {
+// ourNode has commands of type C.
+type ourNode[C any] struct {
+	machine func(*state) ourMachine[C]
+	command func([]byte) C
+
 	cfg     replica.Config
 	host    *replica.Host // nil for a single group
-	members []*replica.Member[ourMachine, []byte, struct{}]
+	members []*replica.Member[ourMachine[C], C, struct{}]
 }
 
-// openOurs uses the default settings, and Quiesce if there are several groups.
 func openOurs(cfg Config) (node, error) {
-	n := &ourNode{members: make([]*replica.Member[ourMachine, []byte, struct{}], cfg.Groups+1), cfg: replica.Config{
+	if cfg.Structs {
+		n := &ourNode[booking]{machine: forBookings, command: func([]byte) booking { return theBooking }}
+		return n, n.open(cfg)
+	}
+	n := &ourNode[[]byte]{machine: forBytes, command: func(b []byte) []byte { return b }}
+	return n, n.open(cfg)
+}
+
+// open uses the default settings, and Quiesce if there are several groups.
+func (n *ourNode[C]) open(cfg Config) (err error) {
+	n.members = make([]*replica.Member[ourMachine[C], C, struct{}], cfg.Groups+1)
+	n.cfg = replica.Config{
 		ID: cfg.ID, Dir: cfg.Dir, Members: cfg.Members, Listen: cfg.Listen, Logger: slog.New(slog.DiscardHandler),
 		Quiesce: cfg.Groups > 1, SnapshotBytes: int64(cfg.SnapshotAfter) * (valueSize + 16),
-	}}
-	var err error
+	}
+	if cfg.TLS {
+		if n.cfg.TLS, err = tlsFiles.Load(nil); err != nil {
+			return err
+		}
+	}
 	if cfg.Groups > 1 {
 		n.host, err = replica.NewHost(n.cfg)
 	}
-	return n, err
+	return err
 }
 
-func (n *ourNode) start(group int, s *state) (err error) {
-	var machine ourMachine = inMemory{s}
-	if s.file != nil {
-		machine = persistent{inMemory{s}}
-	}
+func (n *ourNode[C]) start(group int, s *state) (err error) {
+	machine := n.machine(s)
 	if n.host == nil {
 		n.members[group], err = replica.Open(context.Background(), n.cfg, machine)
 	} else {
@@ -42,30 +57,37 @@ func (n *ourNode) start(group int, s *state) (err error) {
 	return err
 }
 
-func (n *ourNode) write(ctx context.Context, group int, command []byte) error {
-	_, err := n.members[group].Do(ctx, command)
+func (n *ourNode[C]) write(ctx context.Context, group int, command []byte) error {
+	_, err := n.members[group].Do(ctx, n.command(command))
 	return err
 }
 
-func (n *ourNode) submit(ctx context.Context, command []byte) func() error {
-	future := n.members[1].Submit(ctx, command)
+func (n *ourNode[C]) submit(ctx context.Context, command []byte) func() error {
+	future := n.members[1].Submit(ctx, n.command(command))
 	return func() error {
 		_, err := future.Result()
 		return err
 	}
 }
 
-func (n *ourNode) read(ctx context.Context, group int, f func()) error {
-	return n.members[group].Read(ctx, func(ourMachine) { f() })
+func (n *ourNode[C]) read(ctx context.Context, group int, f func()) error {
+	return n.members[group].Read(ctx, func(ourMachine[C]) { f() })
 }
 
-func (n *ourNode) leader(group int) uint64 { return n.members[group].Status().Leader }
+func (n *ourNode[C]) leader(group int) uint64 { return n.members[group].Status().Leader }
 
-func (n *ourNode) close() error {
+func (n *ourNode[C]) close() error {
 	if n.host != nil {
 		return n.host.Close()
 	}
 	return n.members[1].Close()
+}
+
+func forBytes(s *state) ourMachine[[]byte] {
+	if s.file != nil {
+		return persistent{inMemory{s}}
+	}
+	return inMemory{s}
 }
 
 type inMemory struct{ *state }
@@ -82,3 +104,12 @@ type persistent struct{ inMemory }
 func (m persistent) Applied() (uint64, error)  { return 0, nil }
 func (m persistent) Commit(index uint64) error { return m.commit(index) }
 func (m persistent) Sync() error               { return nil }
+
+type bookings struct{ inMemory }
+
+func forBookings(s *state) ourMachine[booking] { return bookings{inMemory{s}} }
+
+func (m bookings) Apply(b booking) struct{} {
+	m.book(b)
+	return struct{}{}
+}

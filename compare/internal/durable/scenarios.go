@@ -18,20 +18,27 @@ const (
 	longestGap     = "longest gap"
 	caughtUp       = "until it has caught up"
 	leaderGrowth   = "growth of the leader"
+	mostlyReads    = "throughput with 90 % reads"
+	firstWrite     = "until a new leader has answered a write"
+	leaderWrite    = "write on the leader"
+	leaderRead     = "read on the leader"
+	followerWrite  = "write on a follower"
+	followerRead   = "read on a follower"
+	duringWrites   = ", during writes on a follower"
 )
 
 // apart measures clients that each make one write after the other. They are spread over the
 // processes as the leaders are.
-func apart(groups, clients int) func(*cluster) {
+func apart(cfg Config, clients int) func(*cluster) {
 	return func(c *cluster) {
-		c.start(setup{Config: Config{Groups: groups}})
+		c.start(setup{Config: cfg})
 		each(func(id uint64) {
 			c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
 		})
 		var o [members + 1]Outcome
 		before := c.used(1, 2, 3)
 		each(func(id uint64) {
-			o[id] = c.load(id, Load{Clients: clients, For: c.scaled(2 * time.Second), OwnGroups: true})
+			o[id] = c.load(id, Load{Clients: clients, For: c.scaled(1500 * ms), OwnGroups: true})
 		})
 		after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
 		c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
@@ -85,14 +92,63 @@ func latency(roundTrip time.Duration) func(*cluster) {
 		c.warmUp()
 		unit, err := realRoundTrip(roundTrip)
 		c.check(err)
-		for _, kind := range []string{"write", "read"} {
-			l := Load{Clients: 1, Pause: ms, Read: kind == "read", For: c.scaled(250*ms + 10*roundTrip)}
-			c.report(kind+" on the leader", "round trips", float64(c.load(c.leader, l).P50)/float64(unit))
-			if c.library != Hashicorp { // its followers take no requests
-				c.report(kind+" on a follower", "round trips", float64(c.load(c.follower, l).P50)/float64(unit))
-			}
+		report := func(name string, d time.Duration) { c.report(name, "round trips", float64(d)/float64(unit)) }
+		writer := Load{Clients: 1, Pause: ms, For: c.scaled(250*ms + 10*roundTrip)}
+		reader := writer
+		reader.Reads = 1
+		report(leaderWrite, c.load(c.leader, writer).P50)
+		report(leaderRead, c.load(c.leader, reader).P50)
+		if !c.followersServe() {
+			return
 		}
+		report(followerWrite, c.load(c.follower, writer).P50)
+		report(followerRead, c.load(c.follower, reader).P50)
+
+		// A read must see each write that a follower has answered, so such writes may delay it.
+		var reads [members + 1]time.Duration
+		together(func() { c.load(c.follower, Load{Rate: 300, For: reader.For + 4*roundTrip}) }, func() {
+			c.sleep(2 * roundTrip)
+			each(func(id uint64) { reads[id] = c.load(id, reader).P50 })
+		})
+		report(leaderRead+duringWrites, reads[c.leader])
+		report(followerRead+duringWrites, max(reads[c.follower], reads[c.second]))
 	}
+}
+
+// balanced measures 48 clients that a load balancer spreads over three zones. If only the leader
+// takes requests, it has all clients, and their way to it costs nothing.
+func balanced(c *cluster) {
+	const clients = 48
+	c.start(setup{Config: service, roundTrip: near})
+	c.warmUp()
+	perSecond := func(reads float64) float64 {
+		l := Load{Clients: clients, Reads: reads, For: c.scaled(1500 * ms)}
+		if !c.followersServe() {
+			return c.load(c.leader, l).PerSecond
+		}
+		l.Clients = clients / members
+		var rates [members + 1]float64
+		each(func(id uint64) { rates[id] = c.load(id, l).PerSecond })
+		return rates[1] + rates[2] + rates[3]
+	}
+	c.reportRate(measure.Throughput, "/s", perSecond(0))
+	c.reportRate(mostlyReads, "/s", perSecond(0.9))
+}
+
+// silence freezes the leader, so the others learn of its failure only by a timeout. The write goes
+// straight to the new leader, so no timeout of a client adds to the result.
+func silence(c *cluster) {
+	c.start(setup{})
+	c.warmUp()
+	c.sleep(rand.N(50 * ms)) // any time between two heartbeats
+	c.freeze(c.leader)
+	defer c.kill(c.leader)
+	frozen := time.Now()
+	tookOver := func(id uint64) bool {
+		return c.status(id).Leader == id && c.load(id, Load{Clients: 1, Count: 1, Attempt: time.Second}).Done > 0
+	}
+	c.until(func() bool { return tookOver(c.follower) || tookOver(c.second) })
+	c.reportTime(firstWrite, time.Since(frozen))
 }
 
 // failover kills the leader while each member has a client. The gap is the longest time in which a

@@ -30,12 +30,27 @@ func (s *state) open(cfg *Config) (err error) {
 }
 
 func (s *state) apply(command []byte) {
+	if s.cfg.Structs {
+		s.book(decodeBooking(command))
+		return
+	}
 	if position := binary.BigEndian.Uint64(command); position > 0 {
 		if position != s.position+1 {
 			s.disorder.Add(1)
 		}
 		s.position = position
 	}
+	s.count()
+}
+
+// book counts only a booking that was decoded up to its last field.
+func (s *state) book(b booking) {
+	if b.Wish == theBooking.Wish {
+		s.count()
+	}
+}
+
+func (s *state) count() {
 	if s.cfg.Gaps {
 		now := time.Now()
 		if !s.appliedAt.IsZero() {
