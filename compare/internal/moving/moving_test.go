@@ -1,6 +1,7 @@
 package moving
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -186,8 +187,38 @@ func TestDeposedLeaderHandsOutNoNumber(t *testing.T) {
 			time.AfterFunc(5*time.Second, c.Heal)
 			_, err = nextNumber(lead, c.Member(id), stores[id])
 			require.ErrorIs(t, err, replica.ErrDeposed)
+			require.ErrorIs(t, err, replica.ErrUnknownOutcome, "proposed before the leadership ended")
+			_, err = nextNumber(lead, c.Member(id), stores[id])
+			require.ErrorIs(t, err, replica.ErrDeposed)
+			require.ErrorIs(t, err, replica.ErrNoEffect, "called after the leadership ended")
 			time.Sleep(10 * time.Second)
 		}
+	})
+}
+
+func TestCallsOnAMemberThatIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startReplica(t)
+		leader := c.Leader()
+		follower := c.Member(1 + leader%3)
+		require.NoError(t, follower.Read(t.Context(), func(*machine) {}))
+		time.Sleep(time.Minute)
+		require.True(t, follower.Status().Members[leader-1].Active)
+		c.CutOff(1 + leader%3)
+		for _, tc := range []struct {
+			name string
+			call func(context.Context) error
+			want error
+		}{
+			{"ReadStale", func(ctx context.Context) error { return follower.ReadStale(ctx, 30*time.Second, func(*machine) {}) }, context.DeadlineExceeded},
+			{"Snapshot", follower.Snapshot, context.DeadlineExceeded},
+			{"ReadLocal", func(ctx context.Context) error { return follower.ReadLocal(ctx, func(*machine) {}) }, nil},
+		} {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			assert.ErrorIs(t, tc.call(ctx), tc.want, tc.name)
+			cancel()
+		}
+		assert.False(t, follower.Status().Members[leader-1].Active)
 	})
 }
 

@@ -10,14 +10,6 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// nextNumber hands out a number that no other call gets. lead is a context of Member.Leading, and
-// only one goroutine uses it. After an error, call Leading again.
-func nextNumber(lead context.Context, m *member, s *store) (int, error) {
-	n, _ := strconv.Atoi(s.get("number")) // Leading has applied all earlier commands
-	_, err := m.Do(lead, []byte("number="+strconv.Itoa(n+1)))
-	return n + 1, err
-}
-
 // machine runs an unchanged raft.FSM. Start it with replica.Open(ctx, cfg, &machine{fsm: fsm}).
 type machine struct {
 	fsm raft.FSM
@@ -61,6 +53,14 @@ func get(ctx context.Context, m *member, s *store, key string) (string, error) {
 		return "", err
 	}
 	return s.get(key), nil
+}
+
+// nextNumber hands out a number that no other call gets. lead is a context of Member.Leading, and
+// only one goroutine uses it. After an error, call Leading again.
+func nextNumber(lead context.Context, m *member, s *store) (int, error) {
+	n, _ := strconv.Atoi(s.get("number")) // Leading has applied all earlier commands
+	_, err := m.Do(lead, []byte("number="+strconv.Itoa(n+1)))
+	return n + 1, err
 }
 
 // move copies the state from the leader of the old cluster to the new cluster. scratch is a new FSM.
