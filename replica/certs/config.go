@@ -36,6 +36,8 @@ func Load(dir string) (*tls.Config, error) {
 // restart. While the files are damaged or do not belong together, the last good ones stay in use, and
 // log gets an error; nil means slog.Default(). An expired certificate is no error of Load: the member reports it.
 //
+// A server offers the NextProtos of the result, such as "h2". Set them there: it cannot see those of a clone.
+//
 // For a server whose clients have no certificates, use &tls.Config{GetCertificate: config.GetCertificate}.
 func (f Files) Load(log *slog.Logger) (*tls.Config, error) {
 	if f.CA == "" {
@@ -51,7 +53,7 @@ func (f Files) Load(log *slog.Logger) (*tls.Config, error) {
 		}
 		return cs.PeerCertificates[0].VerifyHostname(cs.ServerName)
 	})
-	config.GetConfigForClient = s.Server(tls.VersionTLS13, nil).GetConfigForClient
+	config.GetConfigForClient = s.forClient(config, tls.VersionTLS13, nil)
 	config.GetCertificate = func(*tls.ClientHelloInfo) (*tls.Certificate, error) { return s.current().cert, nil }
 	return config, nil
 }
@@ -84,22 +86,30 @@ func verify(chain []*x509.Certificate, o x509.VerifyOptions) error {
 // Server returns the configuration of a server. If the files name a CA, each client needs a
 // certificate signed by it. check may be nil; otherwise it must accept the connection, too.
 func (s *Source) Server(minVersion uint16, check func(tls.ConnectionState) error) *tls.Config {
-	return &tls.Config{
-		MinVersion: minVersion,
-		GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) {
-			now := s.current()
-			cfg := &tls.Config{
-				MinVersion:   minVersion,
-				Certificates: []tls.Certificate{*now.cert},
-				// A session ticket could admit a client whose certificate is no longer accepted.
-				SessionTicketsDisabled: true,
-				VerifyConnection:       check,
-			}
-			if now.pool != nil {
-				cfg.ClientCAs, cfg.ClientAuth = now.pool, tls.RequireAndVerifyClientCert
-			}
-			return cfg, nil
-		},
+	config := &tls.Config{MinVersion: minVersion}
+	config.GetConfigForClient = s.forClient(config, minVersion, check)
+	return config
+}
+
+// forClient returns the GetConfigForClient of outer.
+func (s *Source) forClient(outer *tls.Config, minVersion uint16, check func(tls.ConnectionState) error) func(*tls.ClientHelloInfo) (*tls.Config, error) {
+	return func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		now := s.current()
+		cfg := &tls.Config{
+			MinVersion:   minVersion,
+			Certificates: []tls.Certificate{*now.cert},
+			// A session ticket could admit a client whose certificate is no longer accepted.
+			SessionTicketsDisabled: true,
+			VerifyConnection:       check,
+		}
+		// Read only if needed: net/http sets the field when it starts, and a member may run by then.
+		if hello != nil && len(hello.SupportedProtos) > 0 {
+			cfg.NextProtos = outer.NextProtos
+		}
+		if now.pool != nil {
+			cfg.ClientCAs, cfg.ClientAuth = now.pool, tls.RequireAndVerifyClientCert
+		}
+		return cfg, nil
 	}
 }
 
