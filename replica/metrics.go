@@ -34,7 +34,7 @@ type Metrics struct {
 	// CommandTime, ReadTime and SyncTime count how long answered commands, answered reads, and writes of the
 	// log took. Like LogSize, they are those of the Host.
 	CommandTime, ReadTime, SyncTime Histogram
-	// CertificateEnd is when the certificate in Config.TLS expires. It is zero if that is not known.
+	// CertificateEnd is when the certificate in Config.TLS expires, or its authority if that is earlier. It is zero if that is not known.
 	CertificateEnd time.Time `json:",omitzero"`
 }
 

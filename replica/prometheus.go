@@ -76,7 +76,7 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.histogram("read_duration_seconds", "How long answered reads took on this host.", m.ReadTime)
 	p.histogram("log_sync_duration_seconds", "How long writes of the log took, with their syncs.", m.SyncTime)
 	if !m.CertificateEnd.IsZero() {
-		p.gauge("certificate_expiry_timestamp_seconds", "When the certificate of this member expires.", m.CertificateEnd.Unix())
+		p.gauge("certificate_expiry_timestamp_seconds", "When the certificate of this member expires, or its authority if that is earlier.", m.CertificateEnd.Unix())
 	}
 }
 

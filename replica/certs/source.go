@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/certchain"
 	"github.com/raft/raft/internal/logqueue"
 )
 
@@ -72,9 +73,10 @@ func (f Files) parse(c contents) (*credentials, error) {
 	}
 	p.pool = poolOf(known)
 	// While certificates are being replaced, the CA file may list both the old and the new authority.
-	// It does no harm if the old one expires. So only the authority that expires last limits p.ends.
+	// It does no harm if the old one expires, unless it has signed this certificate.
 	last := slices.MaxFunc(known, func(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) })
 	p.ends = earlier(p.ends, last.NotAfter)
+	p.ends = earlier(p.ends, certchain.Chain(p.chain).Complete(p.pool).FirstToEnd().NotAfter)
 	return p, nil
 }
 
@@ -181,8 +183,7 @@ func whyInvalid(p *credentials, now time.Time) string {
 // Leaf returns the current certificate.
 func (s *Source) Leaf() *x509.Certificate { return s.current().cert.Leaf }
 
-// Ends returns the expiry time of the current certificate. If all authorities expire earlier, it
-// returns the expiry time of the one that expires last.
+// Ends returns when the current certificate expires, or its authority, or the last of all authorities, whichever is first.
 func (s *Source) Ends() time.Time { return s.current().ends }
 
 const (

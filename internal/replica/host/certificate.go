@@ -1,10 +1,14 @@
 package host
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"fmt"
+	"slices"
 	"time"
+
+	"github.com/raft/raft/internal/certchain"
 )
 
 const (
@@ -15,49 +19,79 @@ const (
 	expiryLogPause   = 6 * time.Hour
 )
 
-// validity is the period of a certificate.
-type validity struct{ begins, ends time.Time }
+// validity holds the certificates that must be valid for a new connection.
+type validity struct{ chain certchain.Chain }
 
+// warning names the certificate that expires first, of those that expire soon. If an authority ends at the same
+// time, it names that, because a renewal would not help.
 func (v *validity) warning() string {
-	if v == nil || time.Until(v.ends) >= min(expiryNotice, v.ends.Sub(v.begins)/10) {
+	if v == nil {
 		return ""
 	}
-	verb := "expires"
-	if time.Until(v.ends) < 0 {
+	var due certchain.Chain
+	for _, cert := range slices.Backward(v.chain) {
+		if time.Until(cert.NotAfter) < min(expiryNotice, cert.NotAfter.Sub(cert.NotBefore)/10) {
+			due = append(due, cert)
+		}
+	}
+	if len(due) == 0 {
+		return ""
+	}
+	first, subject, verb, remedy := due.FirstToEnd(), "its certificate", "expires", "renew it"
+	if first != v.chain[0] {
+		subject, remedy = "the authority of its certificate", `replace the authority, as with "raftctl certs rotate"`
+	}
+	if time.Until(first.NotAfter) < 0 {
 		verb = "has expired"
 	}
-	return fmt.Sprintf("its certificate %s on %s: renew it, because no new connection works after that", verb, v.ends.UTC().Format(time.RFC3339))
+	return fmt.Sprintf("%s %s on %s: %s, because no new connection works after that", subject, verb, first.NotAfter.UTC().Format(time.RFC3339), remedy)
 }
 
-// CertificateEnd returns when the certificate of this host expires, or the zero time if that is not known.
+// CertificateEnd returns when the certificate of this host or its authority expires, or the zero time if that is not known.
 func (h *Host) CertificateEnd() time.Time {
 	v := ownCertificate(h.cfg.TLS)
 	if h.certificate.Store(v); v == nil {
 		return time.Time{}
 	}
-	return v.ends
+	return v.chain.FirstToEnd().NotAfter
 }
 
-// ownCertificate returns the period of the certificate in the host's chain that expires first, or nil.
-func ownCertificate(c *tls.Config) (v *validity) {
-	var chain *tls.Certificate
+// ownCertificate returns the host's certificate with its authorities, or nil.
+func ownCertificate(c *tls.Config) *validity {
+	var own *tls.Certificate
 	switch {
 	case c == nil:
 	case c.GetClientCertificate != nil:
 		defer func() { _ = recover() }() // the callback may need a request from a real handshake
-		chain, _ = c.GetClientCertificate(&tls.CertificateRequestInfo{})
+		own, _ = c.GetClientCertificate(&tls.CertificateRequestInfo{})
 	case len(c.Certificates) > 0:
-		chain = &c.Certificates[0]
+		own = &c.Certificates[0]
 	}
-	if chain == nil {
+	if own == nil {
 		return nil
 	}
-	for _, der := range chain.Certificate {
-		if cert, err := x509.ParseCertificate(der); err == nil && (v == nil || cert.NotAfter.Before(v.ends)) {
-			v = &validity{begins: cert.NotBefore, ends: cert.NotAfter}
+	var chain certchain.Chain
+	for _, der := range own.Certificate {
+		if cert, err := x509.ParseCertificate(der); err == nil {
+			chain = append(chain, cert)
 		}
 	}
-	return v
+	if len(chain) == 0 {
+		return nil
+	}
+	return &validity{chain.Complete(authorities(c))}
+}
+
+// authorities returns the authorities that the host trusts, or nil. The other hosts are taken to trust the same.
+func authorities(c *tls.Config) *x509.CertPool {
+	if pool := cmp.Or(c.ClientCAs, c.RootCAs); pool != nil || c.GetConfigForClient == nil {
+		return pool
+	}
+	defer func() { _ = recover() }() // as in ownCertificate
+	if current, _ := c.GetConfigForClient(&tls.ClientHelloInfo{}); current != nil {
+		return current.ClientCAs
+	}
+	return nil
 }
 
 // watchCertificate logs if the certificate expires soon, until the host ends.
