@@ -3,10 +3,11 @@ groups:
   - name: raftexample
     rules:
       - alert: RaftNoLeader
-        expr: max by (job) (raftexample_has_leader) == 0
+        # This also fires if all members are down, or vanish from discovery. Silence it for a cluster that you retire.
+        expr: count by (job) (last_over_time(raftexample_has_leader[1w])) unless on (job) raftexample_has_leader == 1
         for: 30s
         labels: {severity: page}
-        annotations: {summary: "No member of {{ $labels.job }} knows a leader: the cluster serves no requests"}
+        annotations: {summary: "No member of {{ $labels.job }} reports a leader: the cluster serves no requests, or Prometheus cannot reach it"}
       - alert: RaftMemberWithoutLeader
         expr: raftexample_has_leader == 0
         for: 1m
@@ -66,4 +67,4 @@ groups:
       - alert: RaftCertificateExpires
         expr: raftexample_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warn}
-        annotations: {summary: "The certificate of {{ $labels.instance }} for {{ $labels.for }} expires in {{ $value | humanizeDuration }}"}
+        annotations: {summary: "The certificate of {{ $labels.instance }} for {{ $labels.for }}, or its authority, expires in {{ $value | humanizeDuration }}"}

@@ -5,7 +5,8 @@ groups:
     rules:
       - alert: ReplicaClusterDown
         # Jobs may have any name. So this covers all that had a member within the last week.
-        expr: max by (job) (up) == 0 and on (job) last_over_time(replica_log_full[1w])
+        # Targets that vanish from discovery have no "up" at all. Silence this for a cluster that you retire.
+        expr: count by (job) (last_over_time(replica_log_full[1w])) unless on (job) up == 1
         for: 30s
         labels: {severity: page}
         annotations: {summary: "No member of {{ $labels.job }} answers Prometheus"}
@@ -36,7 +37,7 @@ groups:
         # Only a comparison with a replica.Digester finds this: set Config.VerifyEvery, or run "raftctl verify".
         expr: max by (job, group) (replica_diverged) > 0
         labels: {severity: page}
-        annotations: {summary: "The members of {{ $labels.job }} have different states: mend the machine, and replace the diverged members"}
+        annotations: {summary: "The members of {{ $labels.job }} have different states: fix the state machine, and replace the diverged members"}
       - alert: ReplicaGroupsDiverged
         expr: max by (job) (replica_groups_diverged) > 0
         labels: {severity: page}
@@ -49,7 +50,7 @@ groups:
         expr: replica_log_full == 1
         for: 30s
         labels: {severity: page}
-        annotations: {summary: "The disk of {{ $labels.instance }} has no room for the log, so it refuses commands"}
+        annotations: {summary: "The disk of {{ $labels.instance }} has no space for the log, so it refuses commands"}
       - alert: ReplicaMemberDown
         expr: up == 0 and on (job, instance) last_over_time(replica_log_full[1w])
         for: 2m
@@ -69,7 +70,7 @@ groups:
         expr: replica_troubled == 1
         for: 5m
         labels: {severity: warn}
-        annotations: {summary: "{{ $labels.instance }} has trouble with its disk, its machine, its snapshots or its network: raftctl status names the cause"}
+        annotations: {summary: "{{ $labels.instance }} has trouble with its disk, its state machine, its snapshots or its network: raftctl status names the cause"}
       - alert: ReplicaTwoVoters
         expr: max by (job, group) (replica_voters) == 2
         for: 1h
@@ -104,7 +105,7 @@ groups:
         expr: replica_apply_backlog_entries > 10000
         for: 5m
         labels: {severity: warn}
-        annotations: {summary: "The machine on {{ $labels.instance }} still has to apply {{ $value }} entries"}
+        annotations: {summary: "The state machine on {{ $labels.instance }} still has to apply {{ $value }} entries"}
       - alert: ReplicaSlowDisk
         expr: histogram_quantile(0.99, rate(replica_log_sync_duration_seconds_bucket[5m])) > 0.25
         for: 10m
@@ -119,4 +120,4 @@ groups:
         # For certificates that last less than a month, choose a shorter time.
         expr: replica_certificate_expiry_timestamp_seconds - time() < 14 * 86400
         labels: {severity: warn}
-        annotations: {summary: "The certificate of {{ $labels.instance }} expires in {{ $value | humanizeDuration }}: renew it"}
+        annotations: {summary: "The certificate of {{ $labels.instance }}, or its authority, expires in {{ $value | humanizeDuration }}: renew it"}
