@@ -96,6 +96,8 @@ func (h *handler) postRestore(w http.ResponseWriter, r *http.Request) error {
 	if err != nil {
 		return err
 	}
+	r = r.Clone(r.Context())
+	r.Body = &upload{ReadCloser: r.Body}
 	return h.call(w, r, m, 0, func(ctx context.Context) (string, error) {
 		return "The state of the cluster is that of the backup now.", h.restore(ctx, group, steadyReader{r.Body, http.NewResponseController(w)})
 	})

@@ -49,12 +49,15 @@ func (h *handler) call(w http.ResponseWriter, r *http.Request, m replica.AnyMemb
 		return err
 	}
 	defer p.end()
+	alive, err := startKeepAlive(w, r)
+	if err != nil {
+		return err
+	}
+	defer alive.stop() // f may panic
 	done, err := f(p.ctx)
 	err = p.explain(err)
-	if h.record(r, done, err); err == nil {
-		writeJSON(w, http.StatusOK, Result{Message: done})
-	}
-	return err
+	h.record(r, done, err)
+	return alive.answer(Result{Message: done}, err)
 }
 
 // record logs what a request has done, or why it has failed.
@@ -329,7 +332,9 @@ func successor(s Status) (uint64, error) {
 
 func snapshot(ctx context.Context, m replica.AnyMember, _ Change) (string, error) {
 	err := m.Snapshot(ctx)
-	return fmt.Sprintf("This member has a snapshot at index %d.", m.Status().Snapshot), err
+	status := m.Status()
+	own, _ := roster(status.Members).byID(status.ID)
+	return fmt.Sprintf("Member %s (id %d) has a snapshot at index %d.", own.Address, status.ID, status.Snapshot), err
 }
 
 func verify(ctx context.Context, m replica.AnyMember, _ Change) (string, error) {

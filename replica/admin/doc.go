@@ -40,6 +40,9 @@
 // ReadTimeout and WriteTimeout do not apply, provided that any wrapper of the ResponseWriter has the
 // method Unwrap. If a backup fails after its first byte, the connection is broken off, and the cause is logged.
 //
+// A proxy may end a call that is silent for long. With the parameter keepalive=5s, a POST sends a line end at that
+// interval once its body is read. The status is then 200 even if the call fails, so check whether the JSON is an [Error].
+//
 // # Health and readiness
 //
 // health is for a liveness probe. It fails only if the member or host has ended, and never because of
