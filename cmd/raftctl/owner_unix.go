@@ -5,7 +5,9 @@ package main
 import (
 	"fmt"
 	"os"
+	osuser "os/user"
 	"path/filepath"
+	"runtime"
 	"syscall"
 )
 
@@ -18,8 +20,44 @@ func checkOwner(dir string) error {
 			continue // replica.Inspect reports it
 		}
 		if stat, ok := info.Sys().(*syscall.Stat_t); ok && os.Geteuid() == 0 && stat.Uid != 0 {
-			return fmt.Errorf("%s belongs to another user, who could not open files that root writes there: run raftctl with sudo -u '#%d'", path, stat.Uid)
+			return fmt.Errorf("%s belongs to another user, who could not open files that root writes there: %s", path, asOwner(dir, stat.Uid, stat.Gid))
 		}
 	}
 	return nil
+}
+
+// asOwner says how to run raftctl as the owner of dir. With systemd's DynamicUser, or the volume of a container,
+// sudo does not know that user, and only root may pass the directories above.
+func asOwner(dir string, uid, gid uint32) string {
+	become := fmt.Sprintf("sudo -u '#%d'", uid)
+	if _, err := osuser.LookupId(fmt.Sprint(uid)); err != nil && runtime.GOOS == "linux" {
+		become = fmt.Sprintf("setpriv --reuid=%d --regid=%d --clear-groups", uid, gid)
+	}
+	if mayReach(dir, uid, gid) {
+		return "run raftctl with " + become
+	}
+	return fmt.Sprintf(`as root, change to %s, which that user cannot reach. There, run raftctl with %s, and name the directory as "."`, dir, become)
+}
+
+// mayReach reports whether the modes of the directories above dir let a user pass.
+func mayReach(dir string, uid, gid uint32) bool {
+	dir, err := filepath.Abs(dir)
+	if err == nil {
+		dir, err = filepath.EvalSymlinks(dir)
+	}
+	for err == nil && dir != "/" {
+		dir = filepath.Dir(dir)
+		var stat syscall.Stat_t
+		err = syscall.Stat(dir, &stat)
+		mode := stat.Mode
+		if stat.Uid == uid {
+			mode >>= 6
+		} else if stat.Gid == gid {
+			mode >>= 3
+		}
+		if mode&1 == 0 {
+			return false
+		}
+	}
+	return err == nil
 }

@@ -73,6 +73,12 @@ func run(ctx context.Context, cfg replica.Config, listen, probes, certificates s
 	defer l.Close()
 	peers := newTunnel(l.Addr(), config)
 	cfg.Listener, cfg.Dial, cfg.Plaintext = peers, peers.Dial, true // the port has TLS already
+	var files *certs.Source
+	if certificates != "" {
+		if files, err = certs.Open(certs.In(certificates), nil, nil); err != nil {
+			return err
+		}
+	}
 	member, err := replica.Open(ctx, cfg, NewLocks())
 	if err != nil {
 		return err
@@ -81,6 +87,9 @@ func run(ctx context.Context, cfg replica.Config, listen, probes, certificates s
 	go s.keepTime(ctx)
 	mux := s.routes()
 	mux.Handle("GET /peer", peers)
+	if files != nil {
+		mux.Handle("GET /raft/metrics", metricsWithExpiry(member, files))
+	}
 	server := &http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second}
 	defer server.Close() // after the member, which needs the port to hand its leadership over
 	failed := make(chan error, 2)
@@ -96,6 +105,16 @@ func run(ctx context.Context, cfg replica.Config, listen, probes, certificates s
 	case err = <-failed:
 	}
 	return errors.Join(err, member.Close())
+}
+
+// metricsWithExpiry adds the end of the port's certificate to the metrics. A member knows only that of Config.TLS.
+func metricsWithExpiry(member replica.AnyMember, files *certs.Source) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		metrics := member.Metrics()
+		metrics.CertificateEnd = files.Ends()
+		w.Header().Set("Content-Type", "text/plain; version=0.0.4; charset=utf-8")
+		_ = metrics.WritePrometheus(w) // a write fails only if the client has gone
+	}
 }
 
 // openPort listens with mutual TLS, or on loopback without it.

@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -78,6 +80,24 @@ func TestProbesNeedNoCertificate(t *testing.T) {
 		assert.Equal(t, http.StatusForbidden, status, path)
 	}
 	c.Stop(1)
+}
+
+func TestMetricsNameTheEndOfTheCertificate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		end, w := time.Now().Add(time.Hour), httptest.NewRecorder()
+		files, err := certs.Open(certs.In(newCertificates(t)), nil, nil)
+		require.NoError(t, err)
+		metricsWithExpiry(newCluster(t).Member(1), files)(w, nil)
+		assert.Regexp(t, fmt.Sprint(`certificate_expiry_timestamp_seconds\S+ `, end.Unix()), w.Body.String())
+	})
+}
+
+// systemd copies credentials only at the start, and hides the directory of a dynamic user from raftctl.
+func TestUnitAllowsRenewalAndRecovery(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join("deploy", "locks.service"))
+	require.NoError(t, err)
+	assert.NotRegexp(t, `LoadCredential|DynamicUser`, string(text))
+	assert.Contains(t, string(text), "\nUser=locks")
 }
 
 func TestPortBeyondLoopbackNeedsTLS(t *testing.T) {
