@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/x509"
 	"fmt"
@@ -129,7 +130,13 @@ func (s *session) issue(_ context.Context, args []string) error {
 	} else if !os.IsNotExist(err) {
 		return err
 	}
+	_, missing := os.Stat(filepath.Join(s.dir, "ca.key"))
 	a, err := s.openAuthority()
+	if err == nil && missing != nil {
+		whole, _ := filepath.Abs(s.dir) // only for people
+		s.notef("Created a NEW authority in %s, because there was none.\n"+
+			"An existing cluster refuses its certificates: for that, name the cluster's authority with --dir.\n", cmp.Or(whole, s.dir))
+	}
 	if err == nil {
 		err = s.write(a, dir, hosts)
 	}

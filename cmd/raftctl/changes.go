@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/cmdline"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -32,7 +33,28 @@ func (s *session) replace(ctx context.Context, args []string) error {
 }
 
 func (s *session) remove(ctx context.Context, args []string) error {
-	return s.change(ctx, "remove", admin.Change{Member: args[0]})
+	a, err := s.connect(ctx)
+	if err != nil {
+		return err
+	}
+	// Unlike restore, this needs no --yes in a script.
+	if !s.yes && cmdline.IsTerminal(s.in) && cmdline.IsTerminal(s.err) {
+		s.notef("Member %s will be removed for good, and cannot return with its data.\n", a.nameOf(args[0]))
+		if err := s.confirm(ctx); err != nil {
+			return err
+		}
+	}
+	return s.changeAt(ctx, a, "remove", admin.Change{Member: args[0]})
+}
+
+// nameOf returns both the address and the id of a member, given one of them.
+func (a *answer) nameOf(member string) string {
+	for _, m := range a.Members {
+		if member == m.Address || member == fmt.Sprint(m.ID) {
+			return fmt.Sprintf("%s (id %d)", m.Address, m.ID)
+		}
+	}
+	return member
 }
 
 func (s *session) move(ctx context.Context, args []string) error {
@@ -72,12 +94,16 @@ func parseID(text string) (admin.ID, error) {
 }
 
 func (s *session) change(ctx context.Context, route string, c admin.Change) error {
-	c.NonVoter, c.Force = s.nonVoter, s.force
-	body, err := json.Marshal(c)
+	a, err := s.connect(ctx)
 	if err != nil {
 		return err
 	}
-	a, err := s.connect(ctx)
+	return s.changeAt(ctx, a, route, c)
+}
+
+func (s *session) changeAt(ctx context.Context, a *answer, route string, c admin.Change) error {
+	c.NonVoter, c.Force = s.nonVoter, s.force
+	body, err := json.Marshal(c)
 	if err != nil {
 		return err
 	}
@@ -85,13 +111,20 @@ func (s *session) change(ctx context.Context, route string, c admin.Change) erro
 	return s.post(ctx, a, route, bytes.NewReader(body), p)
 }
 
+// keepAlive is how often a member sends a byte during a long call. It is well below the usual timeouts of proxies.
+const keepAlive = 2 * time.Second
+
 // post makes a call that may change the cluster, ends p, and prints the result.
 func (s *session) post(ctx context.Context, a *answer, route string, body io.Reader, p *progress) error {
 	ctx, cancel, parameters := s.limit(ctx)
 	defer cancel()
+	parameters.Set("keepalive", keepAlive.String())
 	var result admin.Result
 	err := a.call(ctx, route, parameters, body, &result)
 	p.end()
+	if errors.Is(err, errTooLarge) {
+		return fmt.Errorf("%s: %w", a.url, err)
+	}
 	if _, answered := errors.AsType[*admin.Error](err); err != nil && !answered {
 		return &exit{exitUnknown, fmt.Sprintf("%s: %v", a.url, err)}
 	}
@@ -104,7 +137,7 @@ func (s *session) post(ctx context.Context, a *answer, route string, body io.Rea
 // limit applies --timeout to a call. The member gives up first, because its error says what it has waited for.
 func (s *session) limit(ctx context.Context) (context.Context, context.CancelFunc, url.Values) {
 	if s.timeout == 0 {
-		return ctx, func() {}, nil
+		return ctx, func() {}, url.Values{}
 	}
 	ctx, cancel := context.WithTimeoutCause(ctx, s.timeout+2*time.Second, fmt.Errorf("no answer within %v", s.timeout))
 	return ctx, cancel, url.Values{"timeout": {s.timeout.String()}}

@@ -124,7 +124,7 @@ func TestMembersAndStatus(t *testing.T) {
 	require.NotContains(t, u.expect(0, "members", ` 4 +follower`, ` 5 +non-voter`), n[1].address)
 	u.expect(0, "members remove "+n[5].address)
 	<-n[5].Done()
-	u.expect(0, "snapshot --url "+n[3].url)
+	u.expect(0, "snapshot --url "+n[3].url, n[3].address+` \(id 3\) has a snapshot`)
 	require.NotZero(t, n[3].Status().Snapshot)
 
 	u.expect(0, "verify", "equal")
@@ -155,7 +155,7 @@ func TestURLsAndTokens(t *testing.T) {
 		{url, "wrong", "token"},
 		{url, "\n", "token is empty"},
 		{url, "# the token\n" + token, "several lines"},
-		{strings.TrimSuffix(url, "raft/"), token, "404 Not Found.*such as /raft/"},
+		{strings.TrimSuffix(url, "raft/") + "other/", token, "404 Not Found.*such as /raft/"},
 		{"https://" + bare, token, "use http://"},
 		{url + "," + startAlone(t, 9, false).url, token, "is in cluster .* but"},
 		{serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })), token, "no status"},

@@ -39,7 +39,8 @@ var commands = []*command{
 		"Start it with Join and a new directory. Without ID, the host at ADDRESS is asked\nfor its id, for up to a minute. The command ends when the member has caught up.\nA member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter."},
 	{"members replace", "MEMBER [ID] ADDRESS", "non-voter force" + remoteFlags, (*session).replace, "add a member in place of another",
 		aboutMember + " Start the new one as for add.\nOn a Host without --group, this applies to all groups of the host that is asked:\nrepeat it with the URL of each other host."},
-	{"members remove", "MEMBER", "force" + remoteFlags, (*session).remove, "remove a member for good", aboutMember},
+	{"members remove", "MEMBER", "yes force" + remoteFlags, (*session).remove, "remove a member for good",
+		aboutMember + " On a terminal, the command asks first."},
 	{"members move", "MEMBER ADDRESS", remoteFlags, (*session).move, "give a member a new address",
 		aboutMember + " Then restart it with the new address."},
 	{"lead", "[MEMBER]", remoteFlags, (*session).lead, "hand leadership over", aboutMember + " Default: the best follower."},
@@ -61,6 +62,7 @@ var commands = []*command{
 		"It marks the newest log. A DIR may also be a file with the output of\n\"inspect --json\" on another machine."},
 	{"recover", "DIR...", "yes group", (*session).recover, "go on after a majority is lost for good",
 		"Stop all members that are left, and name all their directories. For those on\nother machines, name a file with the output of \"inspect --json\". The directory\nwith the newest log becomes a cluster of one member. The command first says what\nmay be lost. For a Host, name the groups that have lost their majority:\n--group 7,9."},
+	{"version", "", "", (*session).version, "print the version of raftctl", ""},
 }
 
 // find returns the command with the longest name that the words begin with, or nil.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
@@ -10,6 +11,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"path"
 	"slices"
 	"strings"
 	"time"
@@ -49,7 +51,7 @@ func (e *endpoint) send(ctx context.Context, route string, parameters url.Values
 	}
 	defer response.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(response.Body, 1<<20)) // the status is the error
-	if refusal := new(admin.Error); json.Unmarshal(text, refusal) == nil && refusal.Code != "" && refusal.Message != "" {
+	if refusal := refusalIn(text); refusal != nil {
 		return nil, e.explain(refusal)
 	}
 	if strings.Contains(string(text), "HTTP request to an HTTPS server") {
@@ -59,7 +61,34 @@ func (e *endpoint) send(ctx context.Context, route string, parameters url.Values
 		strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") {
 		return nil, &unavailable{reason}
 	}
-	return nil, fmt.Errorf("the answer is %q: %w", response.Status, errNoHandler)
+	return nil, fmt.Errorf("the answer is %q: %w", response.Status, causeOf(response))
+}
+
+// refusalIn returns the error of admin.Handler that a body holds, or nil.
+func refusalIn(body []byte) *admin.Error {
+	if refusal := new(admin.Error); json.Unmarshal(body, refusal) == nil && refusal.Code != "" && refusal.Message != "" {
+		return refusal
+	}
+	return nil
+}
+
+var errTooLarge = errors.New("a proxy limits the size of requests: raise the limit (nginx: client_max_body_size), or give the URL of a member itself")
+
+// causeOf explains a failure that does not come from admin.Handler.
+func causeOf(response *http.Response) error {
+	switch code := response.StatusCode; {
+	case code == http.StatusRequestEntityTooLarge:
+		return errTooLarge
+	case code == http.StatusBadGateway || code == http.StatusServiceUnavailable:
+		return errors.New("a proxy cannot reach the member, or has lost its connection: check that the member runs and is ready")
+	case code == http.StatusGatewayTimeout || code == http.StatusRequestTimeout:
+		return errors.New("a proxy has stopped waiting: raise its timeout (nginx: proxy_read_timeout, HAProxy: timeout server), or give the URL of a member itself")
+	case code/100 == 3:
+		return fmt.Errorf("raftctl follows no redirect, here to %q, and %w", response.Header.Get("Location"), errNoHandler)
+	case response.Request.Method == http.MethodGet && (code < 300 || code == http.StatusNotFound || code == http.StatusMethodNotAllowed):
+		return errNoHandler // a POST goes only to a URL that has given a status
+	}
+	return errors.New("it comes from a proxy or from the program, not from admin.Handler: see their logs")
 }
 
 // unavailable is the status 503 with a text, as a probe gives it.
@@ -105,10 +134,42 @@ func (e *endpoint) call(ctx context.Context, route string, parameters url.Values
 	}
 	defer answer.Close()
 	text, err := io.ReadAll(answer)
+	if refusal := refusalIn(text); refusal != nil { // after a keep-alive, a failure has the status 200, too
+		return e.explain(refusal)
+	}
+	if err == nil && body != nil && len(bytes.TrimSpace(text)) == 0 || errors.Is(err, io.ErrUnexpectedEOF) {
+		return errors.New("the member or a proxy has closed the connection before the end of the answer")
+	}
 	if err == nil && json.Unmarshal(text, result) != nil {
 		err = fmt.Errorf("the answer is not the expected JSON: %w", errNoHandler)
 	}
 	return err
+}
+
+func (e *endpoint) status(ctx context.Context) (status admin.Status, err error) {
+	if err = e.call(ctx, "status", nil, nil, &status); err == nil && status.Level == "" {
+		err = fmt.Errorf("the answer is no status: %w", errNoHandler)
+	}
+	return status, err
+}
+
+func (e *endpoint) hasUsualPath() bool { return path.Base(e.url.Path) == "raft" }
+
+// locate returns the status. If the handler is not at the URL but at raft/ below it, locate corrects the URL.
+func (e *endpoint) locate(ctx context.Context) (admin.Status, error) {
+	status, err := e.status(ctx)
+	if err == nil || e.hasUsualPath() {
+		return status, err
+	}
+	below := *e
+	below.url = e.url.JoinPath("raft/")
+	status, errBelow := below.status(ctx)
+	if _, refused := errors.AsType[*admin.Error](errBelow); errBelow == nil || refused {
+		e.url = below.url
+	} else if !errors.Is(err, errNoHandler) {
+		return status, err
+	}
+	return status, errBelow
 }
 
 // answer is the status that an endpoint has given.
@@ -157,9 +218,7 @@ func choose(ctx context.Context, all []*endpoint, timeout time.Duration) (*answe
 		a := &answer{endpoint: e}
 		answers[i] = a
 		go func() {
-			if a.err = e.call(ctx, "status", nil, nil, &a.Status); a.err == nil && a.Level == "" {
-				a.err = fmt.Errorf("the answer is no status: %w", errNoHandler)
-			}
+			a.Status, a.err = e.locate(ctx)
 			arrived <- a
 		}()
 	}

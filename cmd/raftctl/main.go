@@ -18,6 +18,8 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"runtime"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -108,9 +110,13 @@ func (s *session) parse(args []string) (c *command, rest []string, err error) {
 	help := false
 	set.BoolVar(&help, "h", false, "")
 	set.BoolVar(&help, "help", false, "")
+	version := set.Bool("version", false, "")
 	words, err := cmdline.Parse(set, args)
 	if err != nil {
 		return nil, nil, usagef("%v", err)
+	}
+	if *version && len(args) == 1 {
+		return s.parse([]string{"version"})
 	}
 	if len(words) > 0 && words[0] == "help" {
 		help, words = true, words[1:]
@@ -133,6 +139,15 @@ func (s *session) parse(args []string) (c *command, rest []string, err error) {
 		err = c.checkCount(rest)
 	}
 	return c, rest, err
+}
+
+func (s *session) version(context.Context, []string) error {
+	version := "(devel)"
+	if info, ok := debug.ReadBuildInfo(); ok && info.Main.Version != "" {
+		version = info.Main.Version
+	}
+	s.printf("raftctl %s %s %s/%s\n", version, runtime.Version(), runtime.GOOS, runtime.GOARCH)
+	return nil
 }
 
 // printf writes a result, and notef anything else. Texts come from members and files, so control

@@ -94,6 +94,12 @@ func TestHelp(t *testing.T) {
 	}
 }
 
+func TestVersion(t *testing.T) {
+	for _, line := range []string{"version", "--version"} {
+		user{t: t}.expect(0, line, `^raftctl \S+ .*go1`)
+	}
+}
+
 func TestWrongCommandLines(t *testing.T) {
 	t.Chdir(t.TempDir())
 	for line, says := range map[string]string{

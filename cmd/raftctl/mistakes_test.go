@@ -2,9 +2,12 @@ package main
 
 import (
 	"encoding/json"
+	"io"
 	"net/http"
 	"os"
+	"runtime"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -91,5 +94,33 @@ func TestRecoverNamesOnlyAbsentMembersAsMissing(t *testing.T) {
 		"answered. They can only be in a newer copy of d2 or d3,":       {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
 	} {
 		require.Contains(t, logs.risks()[0], says)
+	}
+}
+
+func TestRemoveAsksOnlyOnATerminal(t *testing.T) {
+	null := must(os.Open(os.DevNull))
+	defer null.Close()
+	for _, tt := range []struct {
+		in            io.Reader
+		flag          string
+		asks, removes bool
+	}{
+		{terminal{Reader: strings.NewReader("no\n")}, "", true, false},
+		{terminal{Reader: strings.NewReader("yes\n")}, "", true, true},
+		{terminal{}, "--yes", false, true},
+		{strings.NewReader(""), "", false, true},
+		{null, "", runtime.GOOS == "windows", runtime.GOOS != "windows"},
+	} {
+		var removed atomic.Bool
+		url := serve(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			removed.Store(r.Method == http.MethodPost)
+			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Members: []admin.Member{{ID: 3, Address: "c:7000"}}})
+		}))
+		var screen strings.Builder
+		s := &session{in: tt.in, out: io.Discard, err: terminal{Writer: &screen}, env: func(string) string { return "" }}
+		status := s.run(t.Context(), strings.Fields("members remove 3 --url "+url+" "+tt.flag))
+		require.Equal(t, tt.asks, strings.Contains(screen.String(), "c:7000 (id 3) will be removed"), screen.String())
+		require.Equal(t, tt.removes, removed.Load())
+		require.Equal(t, tt.removes, status == 0)
 	}
 }

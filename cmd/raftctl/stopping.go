@@ -23,11 +23,7 @@ func (s *session) okToStop(ctx context.Context, _ []string) error {
 	if len(all) > 1 {
 		return usagef("give only the URL of the member that is to stop, with --url")
 	}
-	var why string
-	s.repeat(ctx, func() bool {
-		why, err = all[0].mustStay(ctx, cmp.Or(s.timeout, stopTimeout))
-		return err == nil && why == ""
-	})
+	why, err := s.awaitLeave(ctx, all[0])
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", all[0].url, err)
@@ -38,10 +34,34 @@ func (s *session) okToStop(ctx context.Context, _ []string) error {
 	return nil
 }
 
+// stopGrace is how long an answer may take beyond the end of --wait, unless --timeout is set.
+const stopGrace = 5 * time.Second
+
+// awaitLeave repeats mustStay until the member may stop, or --wait has passed.
+func (s *session) awaitLeave(ctx context.Context, e *endpoint) (why string, err error) {
+	if s.wait > 0 && s.timeout == 0 {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeoutCause(ctx, s.wait+stopGrace, fmt.Errorf("no answer within %v", s.wait+stopGrace))
+		defer cancel()
+	}
+	s.repeat(ctx, func() bool {
+		former := why
+		why, err = e.mustStay(ctx, cmp.Or(s.timeout, stopTimeout))
+		if err != nil && ctx.Err() != nil && former != "" { // a slow Host has had no time for another answer
+			why, err = former, nil
+		}
+		return err == nil && why == ""
+	})
+	return why, err
+}
+
 // mustStay returns why the member or host may not stop, or "".
 func (e *endpoint) mustStay(ctx context.Context, timeout time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
 	defer cancel()
+	if !e.hasUsualPath() {
+		_, _ = e.locate(ctx) // the probe may be open although the status is not
+	}
 	body, err := e.send(ctx, "ok-to-stop", nil, nil)
 	if no, is := errors.AsType[*unavailable](err); is {
 		return no.reason, nil

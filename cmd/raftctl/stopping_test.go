@@ -1,10 +1,14 @@
 package main
 
 import (
+	"context"
 	"io"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -40,4 +44,30 @@ func TestOKToStopNeedsASpareVoterOfAnEarlierVersion(t *testing.T) {
 		}
 	}))
 	user{t: t}.expect(exitWarning, "ok-to-stop --url "+url, "no member may fail")
+}
+
+// slowMember refuses to stop, after this time.
+type slowMember time.Duration
+
+func (d slowMember) RoundTrip(r *http.Request) (*http.Response, error) {
+	select {
+	case <-r.Context().Done():
+		return nil, context.Cause(r.Context())
+	case <-time.After(time.Duration(d)):
+		w := httptest.NewRecorder()
+		http.Error(w, "needed", http.StatusServiceUnavailable)
+		return w.Result(), nil
+	}
+}
+
+func TestOKToStopEndsSoonAfterItsWait(t *testing.T) {
+	for delay, want := range map[time.Duration]string{time.Hour: "", 9 * time.Second: "needed"} {
+		synctest.Test(t, func(t *testing.T) {
+			s, began := &session{options: options{wait: 10 * time.Second}}, time.Now()
+			why, err := s.awaitLeave(t.Context(), &endpoint{url: must(parseURL("localhost/raft/", false)), client: &http.Client{Transport: slowMember(delay)}})
+			require.Equal(t, want, why)
+			require.Equal(t, want == "", err != nil, err)
+			require.Equal(t, 15*time.Second, time.Since(began))
+		})
+	}
 }

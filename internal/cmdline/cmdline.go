@@ -4,6 +4,8 @@ package cmdline
 import (
 	"flag"
 	"io/fs"
+	"os"
+	"runtime"
 	"strings"
 	"unicode"
 )
@@ -35,12 +37,17 @@ func Items(list string) []string {
 	})
 }
 
-// IsTerminal reports whether a stream is a terminal or another character device.
+// IsTerminal reports whether a stream is a terminal, or another character device than /dev/null.
 func IsTerminal(stream any) bool {
 	f, ok := stream.(interface{ Stat() (fs.FileInfo, error) })
 	if !ok {
 		return false
 	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&fs.ModeCharDevice != 0
+	if err != nil || info.Mode()&fs.ModeCharDevice == 0 {
+		return false
+	}
+	null, err := os.Stat(os.DevNull) // cron and systemd pass this device
+	// On Windows, all devices look like the same file.
+	return err != nil || runtime.GOOS == "windows" || !os.SameFile(info, null)
 }
