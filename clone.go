@@ -78,7 +78,7 @@ func (o *outbox) detach() {
 func (rd *reads) detach() {
 	rd.states.detach()
 	rd.arrived = withoutRoom(rd.arrived)
-	rd.rounds = owned(rd.rounds)
+	rd.rounds, rd.held = owned(rd.rounds), owned(rd.held)
 	rd.roundStarts = withoutRoom(rd.roundStarts)
 	rd.asked = owned(rd.asked)
 	for i := range rd.asked {

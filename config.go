@@ -110,6 +110,12 @@ type Config struct {
 	// clocks differ. It must be less than ElectionTick. Default: ElectionTick/5, at least 1.
 	LeaseDriftTicks int
 
+	// FollowerCommit lets a follower commit its own proposals in one round trip instead of two, if it
+	// and the leader are a quorum. It takes effect between members that both set it. A follower's
+	// commit index may then be higher than the leader's, so linearizable reads must use ReadIndex.
+	// See docs/core/follower-commits.md.
+	FollowerCommit bool
+
 	// DisablePreVote lets a member begin an election, in a new term, without first asking
 	// whether it could win. Thesis §9.6 explains the danger.
 	DisablePreVote bool
@@ -156,6 +162,7 @@ type options struct {
 	MaxProposalSize, MaxInflightBytes                           uint64
 	LeaseReads, DisablePreVote, DisableCheckQuorum              bool
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
+	FollowerCommit                                              bool
 	// formerRules is set only to replay an old recording: see corehooks.UseFormerRules.
 	formerRules bool
 }
@@ -210,6 +217,7 @@ func (c *Config) options() *options {
 		MaxProposalSize:           c.MaxProposalSize,
 		MaxInflightBytes:          c.MaxInflightBytes,
 		LeaseReads:                c.LeaseReads,
+		FollowerCommit:            c.FollowerCommit,
 		DisablePreVote:            c.DisablePreVote,
 		DisableCheckQuorum:        c.DisableCheckQuorum,
 		DisableStepDownOnRemoval:  c.DisableStepDownOnRemoval,

@@ -231,6 +231,7 @@ func (e *encoder) outbox(r *raft) {
 	}
 	e.count(int(o.waitingOrEmpty().voteTicks))
 	e.flag(o.waitingOrEmpty().termDurable)
+	e.beyond(o.waitingOrEmpty().permitted, r.log.committed)
 	e.held(o)
 	ready := o.ready.pending
 	e.count(len(ready))
@@ -324,6 +325,11 @@ func (e *encoder) reads(r *raft) {
 		e.readList(r, a.reads)
 		e.until(a.at+r.readRetryTicks(), r.clock.now)
 	}
+	e.count(len(rd.held))
+	for _, h := range rd.held {
+		e.readList(r, []read{h.read})
+		e.number(h.index)
+	}
 	e.count(len(rd.states.pending))
 	for _, s := range rd.states.pending {
 		e.number(rd.nextID - s.ID)
@@ -343,6 +349,7 @@ func (e *encoder) readList(r *raft, list []read) {
 		e.readKey(x.key, x.from)
 		e.number(x.epoch)
 		e.flag(x.confirmed)
+		e.flag(x.holds)
 	}
 }
 
@@ -405,6 +412,8 @@ func (e *encoder) progress(r *raft, p *progress.Progress) {
 	e.flag(p.Due)
 	e.until(p.RepeatAt, r.clock.now)
 	e.number(p.SentCommit)
+	e.beyond(p.Awaited, r.log.committed)
+	e.beyond(p.Permitted, r.log.committed)
 	e.number(p.SearchedFrom)
 	e.number(p.PendingSnapshot)
 	e.number(p.Epoch)

@@ -38,6 +38,7 @@ var notEncoded = []struct {
 	{"ids of reads are encoded relative to the last one", "reads.nextID", nil, func(r *raft) {
 		r.reads.nextID += 10
 		r.reads.arrived[0].id += 10
+		r.reads.held[0].id += 10
 		r.reads.rounds[0].reads[1].id += 10
 		r.reads.asked[0].reads[0].id += 10
 		r.reads.states.pending[0].ID += 10

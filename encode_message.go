@@ -58,6 +58,7 @@ func (e *encoder) message(m *raftpb.Message) {
 	e.id(m.GetVote())
 	e.number(m.GetEpoch())
 	e.flag(m.GetNoAck())
+	e.flag(m.GetFollowerCommit())
 }
 
 // readKey encodes the key of a read. A key begins with the id of the member that asked for the

@@ -37,6 +37,9 @@ func (r *raft) appendEntries(m *raftpb.Message) error {
 	if err := r.heardFrom(m); err != nil {
 		return err
 	}
+	if m.FollowerCommit {
+		return r.takePermit(m)
+	}
 	if err := r.takeEntries(m); err != nil {
 		return err
 	}
@@ -226,6 +229,7 @@ func (r *raft) forwardProposal(proposed *raftpb.Message) error {
 	}
 	m := r.newMessageWith(raftpb.MsgProp, r.lead, size)
 	m.Term, m.Entries = proposed.Term, proposed.Entries
+	m.FollowerCommit = r.cfg.FollowerCommit
 	if !r.out.forward(m, r.cfg.MaxUncommittedSize) {
 		return dropped(DropTooMuchUncommitted)
 	}

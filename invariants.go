@@ -139,7 +139,7 @@ func (r *raft) readsAreCounted() (string, bool) {
 	if r.reads == nil {
 		return "", true
 	}
-	n := len(r.reads.arrived)
+	n := len(r.reads.arrived) + len(r.reads.held)
 	for _, b := range r.reads.rounds {
 		n += len(b.reads)
 	}

@@ -54,6 +54,8 @@ type waiting struct {
 	// forwarded is the number of proposals to the leader that were not handed out yet.
 	// forwardedBytes is the size of their data.
 	forwarded, forwardedBytes uint64
+	// permitted is the highest index that this follower may commit once it is durable: see takePermit.
+	permitted uint64
 	// voteTicks counts the ticks for which the next version has waited to become durable.
 	voteTicks int32
 	// termDurable is set while the next version only raises the incarnation, and the term has not changed.

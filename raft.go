@@ -277,7 +277,7 @@ func (r *raft) Step(m *raftpb.Message) error {
 func stepLeader(r *raft, m *raftpb.Message) error {
 	switch m.Type {
 	case raftpb.MsgProp:
-		return r.propose(m.Entries)
+		return r.proposed(m)
 	case raftpb.MsgAppResp:
 		return r.appendAcked(m)
 	case raftpb.MsgHeartbeatResp:
@@ -424,6 +424,8 @@ func (r *raft) enter(state StateType, term uint64) {
 		r.term, r.vote, r.leaderEpoch = term, None, 0
 		r.out.version++
 		r.out.dropHeld()
+		r.out.dropPermit()
+		r.reads.failHeld("the term has ended")
 	}
 	if r.state == StateLeader && state != StateLeader {
 		r.stopLeading()

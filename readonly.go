@@ -34,6 +34,9 @@ type reads struct {
 	leaseStart  uint64
 	leased      bool
 
+	// held holds reads that wait until their index is committed.
+	held []heldRead
+
 	// asked holds reads that wait for the leader's answer, oldest first.
 	asked []askedReads
 	// sequence is the number of read requests that this member has sent since its start. The first
@@ -90,6 +93,8 @@ type read struct {
 	epoch uint64
 	// confirmed is set if the read needs no round: see confirmsLeader.
 	confirmed bool
+	// holds is set if the other member holds the read by itself: see heldRead.
+	holds bool
 }
 
 type readRound struct {
@@ -137,7 +142,7 @@ func (r *raft) readRequested(m *raftpb.Message) error {
 	if r.reads.waiting() >= r.cfg.MaxPendingReads {
 		return r.refuseRead(m)
 	}
-	r.ensureReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch, confirmed: r.confirmsLeader(m)})
+	r.ensureReads().arrive(read{from: m.From, key: m.Entries[0].GetData(), epoch: m.Epoch, confirmed: r.confirmsLeader(m), holds: m.FollowerCommit})
 	return nil
 }
 
@@ -190,7 +195,7 @@ func (r *raft) flushReads() {
 		}
 		r.reads.arrived = nil
 	case r.state == StateLeader && r.committedInTerm():
-		batch := readRound{index: r.log.committed, reads: r.reads.arrived}
+		batch := readRound{index: r.indexForReads(), reads: r.reads.arrived}
 		r.reads.arrived = nil
 		if r.leaseHolds() {
 			r.answer(batch)
@@ -263,13 +268,22 @@ func (r *raft) answerReads() {
 
 func (r *raft) answer(batch readRound) {
 	r.reads.pending -= len(batch.reads)
+	uncommitted := batch.index > r.log.committed
 	for _, x := range batch.reads {
+		if uncommitted && !x.holds {
+			r.reads.hold(x, batch.index)
+			continue
+		}
 		if x.from == None {
 			r.reads.states.add(ReadState{ID: x.id, Index: batch.index})
 			continue
 		}
 		resp := r.newMessage(raftpb.MsgReadIndexResp, x.from)
 		resp.Index, resp.Entries, resp.Epoch = batch.index, []*raftpb.Entry{{Data: x.key}}, x.epoch
+		if uncommitted {
+			resp.FollowerCommit = true
+			r.noteAwaited(x.from, batch.index)
+		}
 		r.send(resp)
 	}
 }
@@ -305,6 +319,7 @@ func (rd *reads) failAll(reason string) {
 	if rd == nil {
 		return
 	}
+	rd.failHeld(reason)
 	var err error // allocated at most once, for the first local read that fails
 	failEach := func(waiting []read) {
 		for _, x := range waiting {
@@ -347,6 +362,7 @@ func (r *raft) askLeader(all ...askedReads) {
 	key := readKey(r.id, r.incarnation, r.reads.sequence, r.term, r.membershipTag())
 	m := r.newMessage(raftpb.MsgReadIndex, r.lead)
 	m.Term, m.Index, m.Epoch, m.Entries = 0, r.log.last(), r.leaderEpoch, []*raftpb.Entry{{Data: key}}
+	m.FollowerCommit = r.cfg.FollowerCommit
 	for _, a := range all {
 		if len(a.keys) == maxReadKeys {
 			a.keys = slices.Delete(a.keys, 0, 1)
@@ -440,7 +456,11 @@ func (r *raft) readAnswered(m *raftpb.Message) error {
 	for ; end < len(r.reads.asked) && answered(r.reads.asked[end]); end++ {
 		for _, x := range r.reads.asked[end].reads {
 			state.ID = x.id
-			r.reads.states.add(state)
+			if m.FollowerCommit && !m.Reject {
+				r.reads.hold(x, m.Index)
+			} else {
+				r.reads.states.add(state)
+			}
 			r.reads.pending--
 		}
 	}

@@ -196,6 +196,8 @@ func (r *raft) ackAppend(mark uint64) error {
 		r.selfAcked()
 	case r.state == StateCandidate && r.out.durableVersion == r.out.version:
 		r.countVote(r.id, true)
+	case r.cfg.FollowerCommit:
+		r.commitPermitted()
 	}
 	return nil
 }
@@ -207,7 +209,9 @@ func (r *raft) needsAckAppend() bool {
 	case r.failed != nil || len(r.out.waitingOrEmpty().held) > 0 || r.log.snapshot != nil || r.log.durable < r.log.committed:
 		return true
 	case r.state != StateLeader:
-		return r.state != StateFollower
+		return r.state != StateFollower || r.out.waitingOrEmpty().permitted > r.log.committed
+	case r.owesPermits():
+		return true
 	}
 	alone := true // without other voters, this leader's own write is enough to commit
 	for i := range r.leader.table {

@@ -97,6 +97,9 @@ func (r *raft) appendOwn(ents []*raftpb.Entry) {
 
 // selfAcked counts this leader's durable entries towards commitment (thesis §10.2.1).
 func (r *raft) selfAcked() {
+	if r.owesPermits() {
+		r.leader.replicate = true
+	}
 	if self := r.leader.table.Get(r.id); self != nil && self.Acked(r.log.durable) {
 		r.maybeCommit()
 	}
@@ -132,7 +135,7 @@ func (r *raft) configSettled() bool { return r.log.committed >= r.leader.settleI
 // flush creates the appends and read requests that are due. It runs when the caller asks for a
 // Ready, so that proposals which arrive together travel in one append.
 func (r *raft) flush() {
-	if (r.leader != nil && r.leader.replicate) || (r.reads != nil && len(r.reads.arrived) > 0) {
+	if (r.leader != nil && r.leader.replicate) || (r.reads != nil && len(r.reads.arrived)+len(r.reads.held) > 0) {
 		r.flushAll()
 	}
 }
@@ -141,6 +144,7 @@ func (r *raft) flushAll() {
 	if r.failed != nil {
 		return
 	}
+	r.releaseReads()
 	r.flushReads()
 	if r.state != StateLeader || !r.leader.replicate {
 		return
@@ -150,6 +154,9 @@ func (r *raft) flushAll() {
 	for i := range r.leader.table {
 		if pr := &r.leader.table[i]; pr.ID != r.id {
 			for r.replicateTo(pr) {
+			}
+			if pr.Awaited > r.log.committed {
+				r.sendPermit(pr)
 			}
 		}
 	}

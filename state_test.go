@@ -48,7 +48,7 @@ func everything(t *testing.T) *raft {
 		pr.Inflights.Add(22, 10)
 		pr.Inflights.Add(23, 10)
 		pr.RecentActive, pr.ProbeSent, pr.AckedRound, pr.LastHeartbeat = false, true, 8, &raftpb.Message{}
-		pr.SearchedFrom, pr.RepeatAt = 20, 101
+		pr.SearchedFrom, pr.RepeatAt, pr.Awaited, pr.Permitted = 20, 101, 26, 25
 	}
 	return r
 }
@@ -77,7 +77,7 @@ func fillOutbox(o *outbox) {
 	o.ensureWaiting().held = append(roomFor[heldMessage](), heldMessage{Message: &raftpb.Message{Type: raftpb.MsgVote, To: 3}, version: 6})
 	o.version, o.durableVersion, o.handedVersion = 7, 5, 6
 	o.handedCommit = 20
-	o.forwarded, o.forwardedBytes = 2, 10
+	o.forwarded, o.forwardedBytes, o.permitted = 2, 10, 25
 	o.soft = SoftState{Lead: 2, RaftState: StateFollower}
 	o.writes = append(roomFor[write](), write{mark: 11, version: 6, last: 22, snapshot: 15}, write{mark: 12, version: 6, last: 23})
 	o.mark = 12
@@ -92,6 +92,7 @@ func fillReads(rd *reads) {
 	local := func(id uint64) read { return read{id: id, key: []byte("none")} }
 	rd.arrived = append(roomFor[read](), local(19), foreign)
 	rd.rounds = append(roomFor[readRound](), readRound{round: 8, index: 20, reads: []read{foreign, local(17)}})
+	rd.held = append(roomFor[heldRead](), heldRead{read: local(15), index: 25}, heldRead{read: foreign, index: 25})
 	rd.roundStarts = append(roomFor[roundStart](), roundStart{round: 8, tick: 96})
 	keys := append(roomFor[[]byte](), readKey(1, 3, 4, 2, 4))
 	reads := append(roomFor[read](), local(16), foreign)
@@ -179,7 +180,7 @@ var replacedWhole = map[string]bool{
 	".restored.conf.Voters": true, ".restored.conf.Learners": true, ".restored.conf.Outgoing": true,
 	".restored.conf.Outgoing.Voters": true, ".restored.conf.Outgoing.LearnersNext": true,
 	".reads.arrived[].key": true, ".reads.rounds[].reads": true, ".reads.rounds[].reads[].key": true,
-	".reads.asked[].keys[]": true, ".reads.asked[].reads[].key": true,
+	".reads.asked[].keys[]": true, ".reads.held[].read.key": true, ".reads.asked[].reads[].key": true,
 }
 
 // unshared lists fields that must be empty in a clone. If they were copied, the clone would write to

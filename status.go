@@ -94,7 +94,7 @@ func (r *raft) basicStatus() BasicStatus {
 		ConfigVersion:    uint64(r.confVersion),
 		ConfigSettled:    r.state == StateLeader && r.configSettled() && !r.changesConfig(),
 		PendingConfIndex: pendingConf,
-		Lease:            r.failed == nil && r.state == StateLeader && r.committedInTerm() && r.leaseHolds(),
+		Lease:            r.failed == nil && r.state == StateLeader && r.committedInTerm() && r.leaseHolds() && r.indexForReads() == r.log.committed,
 	}
 }
 

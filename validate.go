@@ -94,6 +94,9 @@ func checkAppend(m *raftpb.Message) error {
 	if m.Index == 0 && m.LogTerm != 0 {
 		return malformed(m, "the entry before the first has a term")
 	}
+	if m.FollowerCommit && (len(m.Entries) > 0 || m.LogTerm != m.Term) {
+		return malformed(m, "it is a permit with entries, or for an entry of another term")
+	}
 	index, term := m.Index, m.LogTerm
 	for _, e := range m.Entries {
 		at := entryID{term: e.GetTerm(), index: e.GetIndex()}

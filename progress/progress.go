@@ -67,6 +67,9 @@ type Progress struct {
 	RepeatAt uint64
 	// SentCommit is the highest commit index that the appends sent so far let the follower learn.
 	SentCommit uint64
+	// With raft.Config.FollowerCommit, Awaited is the highest index for whose commit the follower waits.
+	// Permitted is the highest index that it may commit by itself.
+	Awaited, Permitted uint64
 	// SearchedFrom is where the search in state Probe began: the value of Next after the first
 	// rejection, and 0 before that.
 	SearchedFrom uint64

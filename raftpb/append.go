@@ -57,6 +57,8 @@ const (
 	tagMessageVote       = 13 << 3
 	tagMessageEpoch      = 100 << 3
 	tagMessageNoAck      = 101 << 3
+
+	tagMessageFollowerCommit = 102 << 3
 )
 
 // AppendMessage appends the encoding of m to b, and returns the longer slice. It appends
@@ -85,7 +87,8 @@ func AppendMessage(b []byte, m *Message) ([]byte, error) {
 	}
 	b = appendNumber(b, tagMessageVote, m.Vote)
 	b = appendNumber(b, tagMessageEpoch, m.Epoch)
-	return appendNumber(b, tagMessageNoAck, number(m.NoAck)), nil
+	b = appendNumber(b, tagMessageNoAck, number(m.NoAck))
+	return appendNumber(b, tagMessageFollowerCommit, number(m.FollowerCommit)), nil
 }
 
 // appendNumber appends a field that holds a number. It appends nothing if the number is 0.

@@ -49,6 +49,9 @@ func DescribeMessage(m *Message) string {
 	if m.GetNoAck() {
 		b.WriteString(" no-ack")
 	}
+	if m.GetFollowerCommit() {
+		b.WriteString(" follower-commit")
+	}
 	writeData(&b, " ctx:", m.GetContext())
 	return b.String()
 }

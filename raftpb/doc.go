@@ -18,11 +18,14 @@
 //	MsgHup              local; none
 //	MsgBeat             local; none
 //	MsgProp             term: the only term in which the entries may be appended,
-//	                    or 0 for any term; entries: type and data only
+//	                    or 0 for any term; entries: type and data only;
+//	                    follower_commit: the sender asks for a permit
 //	MsgApp              index, logTerm: the entry before the first one sent;
 //	                    entries; commit: the leader's commit index; epoch;
 //	                    no_ack: the receiver is known to have stored the entries,
-//	                    and only answers to reject the append
+//	                    and only answers to reject the append;
+//	                    follower_commit: a permit, without entries or an answer: the
+//	                    receiver may commit up to index, as far as its log is durable
 //	MsgAppResp          accepted: index: the last index that matches the leader's
 //	                    log and is durable;
 //	                    reject: index: the previous index that was rejected,
@@ -47,17 +50,19 @@
 //	MsgTransferLeader   from: the target of the transfer
 //	MsgTimeoutNow       epoch
 //	MsgReadIndex        no term; entries[0].data: the id of the read; epoch;
-//	                    index: the sender's last entry (0 from etcd's raft)
+//	                    index: the sender's last entry (0 from etcd's raft);
+//	                    follower_commit: the sender accepts an uncommitted index
 //	MsgReadIndexResp    index: the commit index that the read must see;
 //	                    entries[0].data: the id of the read;
-//	                    reject: the read gets no index, and must be repeated; epoch
+//	                    reject: the read gets no index, and must be repeated; epoch;
+//	                    follower_commit: index is not known to be committed
 //	MsgPreVote          as MsgVote; term: the term of the coming campaign
 //	MsgPreVoteResp      as MsgVoteResp; term: the term of the request if the pre-vote
 //	                    is granted, otherwise the sender's term
 //	MsgForgetLeader     local; none
 //	MsgTimeoutNowRefused  epoch
 //
-// etcd's raft does not know epoch, no_ack, MsgTimeoutNowRefused, the reject of MsgReadIndexResp,
+// etcd's raft does not know epoch, no_ack, follower_commit, MsgTimeoutNowRefused, the reject of MsgReadIndexResp,
 // and the committed change in votes. It does not send them, and it answers every append, even one
 // with no_ack. The field "vote" is only for messages that this library does not use.
 package raftpb

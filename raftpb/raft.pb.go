@@ -496,18 +496,20 @@ type Message struct {
 	Reject bool                   `protobuf:"varint,10,opt,name=reject,proto3" json:"reject,omitempty"`
 	// The receiver of this append need not acknowledge it, because the leader knows that
 	// the logs match. It must still reject the append if they do not.
-	NoAck      bool      `protobuf:"varint,101,opt,name=no_ack,json=noAck,proto3" json:"no_ack,omitempty"`
-	To         uint64    `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
-	From       uint64    `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
-	Term       uint64    `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
-	LogTerm    uint64    `protobuf:"varint,5,opt,name=log_term,json=logTerm,proto3" json:"log_term,omitempty"`
-	Index      uint64    `protobuf:"varint,6,opt,name=index,proto3" json:"index,omitempty"`
-	Entries    []*Entry  `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
-	Commit     uint64    `protobuf:"varint,8,opt,name=commit,proto3" json:"commit,omitempty"`
-	Snapshot   *Snapshot `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
-	RejectHint uint64    `protobuf:"varint,11,opt,name=reject_hint,json=rejectHint,proto3" json:"reject_hint,omitempty"`
-	Context    []byte    `protobuf:"bytes,12,opt,name=context,proto3" json:"context,omitempty"`
-	Vote       uint64    `protobuf:"varint,13,opt,name=vote,proto3" json:"vote,omitempty"`
+	NoAck bool `protobuf:"varint,101,opt,name=no_ack,json=noAck,proto3" json:"no_ack,omitempty"`
+	// Set only with raft.Config.FollowerCommit. The table of messages has its meaning for each type.
+	FollowerCommit bool      `protobuf:"varint,102,opt,name=follower_commit,json=followerCommit,proto3" json:"follower_commit,omitempty"`
+	To             uint64    `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
+	From           uint64    `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
+	Term           uint64    `protobuf:"varint,4,opt,name=term,proto3" json:"term,omitempty"`
+	LogTerm        uint64    `protobuf:"varint,5,opt,name=log_term,json=logTerm,proto3" json:"log_term,omitempty"`
+	Index          uint64    `protobuf:"varint,6,opt,name=index,proto3" json:"index,omitempty"`
+	Entries        []*Entry  `protobuf:"bytes,7,rep,name=entries,proto3" json:"entries,omitempty"`
+	Commit         uint64    `protobuf:"varint,8,opt,name=commit,proto3" json:"commit,omitempty"`
+	Snapshot       *Snapshot `protobuf:"bytes,9,opt,name=snapshot,proto3" json:"snapshot,omitempty"`
+	RejectHint     uint64    `protobuf:"varint,11,opt,name=reject_hint,json=rejectHint,proto3" json:"reject_hint,omitempty"`
+	Context        []byte    `protobuf:"bytes,12,opt,name=context,proto3" json:"context,omitempty"`
+	Vote           uint64    `protobuf:"varint,13,opt,name=vote,proto3" json:"vote,omitempty"`
 	// The number that the leader gave to this membership of the follower. Answers
 	// repeat it, so the leader can ignore those from before a removal. 0 if unknown.
 	Epoch         uint64 `protobuf:"varint,100,opt,name=epoch,proto3" json:"epoch,omitempty"`
@@ -562,6 +564,13 @@ func (x *Message) GetReject() bool {
 func (x *Message) GetNoAck() bool {
 	if x != nil {
 		return x.NoAck
+	}
+	return false
+}
+
+func (x *Message) GetFollowerCommit() bool {
+	if x != nil {
+		return x.FollowerCommit
 	}
 	return false
 }
@@ -1010,12 +1019,13 @@ const file_raft_raft_raftpb_raft_proto_rawDesc = "" +
 	"\x04term\x18\x03 \x01(\x04R\x04term\"b\n" +
 	"\bSnapshot\x12\x12\n" +
 	"\x04data\x18\x01 \x01(\fR\x04data\x12B\n" +
-	"\bmetadata\x18\x02 \x01(\v2&.raft.raft.v1.SnapshotMetadataR\bmetadata\"\xce\x03\n" +
+	"\bmetadata\x18\x02 \x01(\v2&.raft.raft.v1.SnapshotMetadataR\bmetadata\"\xf7\x03\n" +
 	"\aMessage\x125\n" +
 	"\x04type\x18\x01 \x01(\x0e2!.raft.raft.v1.MessageTypeR\x04type\x12\x16\n" +
 	"\x06reject\x18\n" +
 	" \x01(\bR\x06reject\x12\x15\n" +
-	"\x06no_ack\x18e \x01(\bR\x05noAck\x12\x0e\n" +
+	"\x06no_ack\x18e \x01(\bR\x05noAck\x12'\n" +
+	"\x0ffollower_commit\x18f \x01(\bR\x0efollowerCommit\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\x04R\x02to\x12\x12\n" +
 	"\x04from\x18\x03 \x01(\x04R\x04from\x12\x12\n" +
 	"\x04term\x18\x04 \x01(\x04R\x04term\x12\x19\n" +

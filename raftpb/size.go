@@ -62,6 +62,7 @@ func MessageSize(m *Message) int {
 		{tagMessageVote, m.Vote},
 		{tagMessageEpoch, m.Epoch},
 		{tagMessageNoAck, number(m.NoAck)},
+		{tagMessageFollowerCommit, number(m.FollowerCommit)},
 	} {
 		if f.v != 0 {
 			size += varintSize(f.tag) + varintSize(f.v)

@@ -70,6 +70,8 @@ func (m *Message) setNumber(tag, v uint64) bool {
 		m.Epoch = v
 	case tagMessageNoAck:
 		m.NoAck = v != 0
+	case tagMessageFollowerCommit:
+		m.FollowerCommit = v != 0
 	default:
 		return false
 	}

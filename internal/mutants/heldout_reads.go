@@ -14,15 +14,15 @@ var heldOutReads = []Mutant{
 		Number: "H58", Name: "read-one-behind", File: "readonly.go",
 		Change:   "A read gets the index before the commit index.",
 		Expected: rules(Linearizability),
-		Old:      `batch := readRound{index: r.log.committed,`,
-		New:      `batch := readRound{index: r.log.committed - 1,`,
+		Old:      `batch := readRound{index: r.indexForReads(),`,
+		New:      `batch := readRound{index: r.indexForReads() - 1,`,
 	},
 	{
 		Number: "H59", Name: "follower-answers-itself", File: "readonly.go",
 		Change:   "A follower answers reads with its own commit index.",
 		Expected: rules(Linearizability),
 		Old:      `r.askLeader(askedReads{reads: r.reads.arrived})`,
-		New:      `r.answer(readRound{index: r.log.committed, reads: r.reads.arrived})`,
+		New:      `r.answer(readRound{index: r.indexForReads(), reads: r.reads.arrived})`,
 	},
 	{
 		Number: "H61", Name: "rounds-outlive-their-term", File: "readonly.go",

@@ -94,7 +94,7 @@ func (m Mutant) Replacements() []Replacement {
 
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
-	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tableReplica, tableIdentity, tableStalls,
+	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableReplica, tableIdentity, tableStalls,
 		tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership,
 		heldOutReplica)
 }

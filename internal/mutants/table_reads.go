@@ -92,7 +92,7 @@ var tableReads = []Mutant{
 		Expected: rules(Linearizability),
 		Old:      "\tcase r.state == StateLeader && r.committedInTerm():\n",
 		New: "\tcase r.state == StateLeader && !r.committedInTerm():\n" +
-			"\t\tr.reads.arrived = r.answerConfirmed(readRound{index: r.log.committed, reads: r.reads.arrived})\n" +
+			"\t\tr.reads.arrived = r.answerConfirmed(readRound{index: r.indexForReads(), reads: r.reads.arrived})\n" +
 			"\tcase r.state == StateLeader:\n",
 	},
 	{

@@ -113,6 +113,9 @@ func (d digest) message(m *raftpb.Message) digest {
 	d = d.pair(uint64(m.GetType()), m.GetTo()).pair(m.GetFrom(), m.GetTerm())
 	d = d.pair(m.GetLogTerm(), m.GetIndex()).entries(m.GetEntries()).word(m.GetCommit())
 	d = d.snapshot(m.GetSnapshot()).flag(m.GetReject()).word(m.GetRejectHint()).bytes(m.GetContext())
+	if m.GetFollowerCommit() { // only then, so that the digests of earlier recordings stay the same
+		d = d.flag(true)
+	}
 	return d.pair(m.GetVote(), m.GetEpoch()).flag(m.GetNoAck())
 }
 

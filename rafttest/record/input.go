@@ -164,7 +164,7 @@ func (s *settings) flags() []*bool {
 	c := &s.config
 	return []*bool{
 		&s.digests, &s.storage, &s.rand, &c.LeaseReads, &c.DisablePreVote, &c.DisableCheckQuorum,
-		&c.DisableStepDownOnRemoval, &c.DisableProposalForwarding, &s.reports,
+		&c.DisableStepDownOnRemoval, &c.DisableProposalForwarding, &s.reports, &c.FollowerCommit,
 	}
 }
 

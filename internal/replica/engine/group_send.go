@@ -16,6 +16,9 @@ func (g *Group) send(m *raftpb.Message) error {
 	if _, added := g.members.Candidates[m.To]; added && g.engine.dirOf(m.To) == "" {
 		return nil // the host at that address may belong to another cluster, and must not get the log
 	}
+	if (m.Type == raftpb.MsgProp || m.Type == raftpb.MsgReadIndex) && g.anyLacks(wire.FeaturePermits) {
+		m.FollowerCommit = false // permits would be safe, but would slow the reads of that member
+	}
 	switch m.Type {
 	case raftpb.MsgApp:
 		if slices.ContainsFunc(m.Entries, wire.IsPiece) {
@@ -32,6 +35,10 @@ func (g *Group) send(m *raftpb.Message) error {
 		return g.sendMessage(g.calls.kindOfProposal(m), m)
 	case raftpb.MsgReadIndexResp:
 		if m.Reject {
+			break
+		}
+		if m.FollowerCommit { // the index is not committed yet
+			g.notices.noteUrgent(m.Index)
 			break
 		}
 		// The follower must know that the log is committed up to the read index.

@@ -62,7 +62,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	g.rn, err = raft.NewRawNode(&raft.Config{
 		ID: cfg.Self, Storage: &groupStorage{Group: g.log, group: g}, Applied: from.Index, ElectionTick: ElectionTicks,
 		MaxProposalSize: wire.MaxCommand + wire.TagSize, MaxCommittedSizePerReady: applyingLimit(cfg.Many),
-		MaxInflightBytes:   mostInFlight,
+		MaxInflightBytes: mostInFlight, FollowerCommit: true,
 		MaxUncommittedSize: mostUncommitted, Rand: cfg.Random, Logger: cfg.CoreLogger,
 	})
 	return g, err

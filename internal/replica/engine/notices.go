@@ -61,7 +61,7 @@ func (c *notices) omitted(now uint64) { c.knownBy = now + restAfter + heartbeatT
 // onlyCommits reports whether a message only announces the commit index. An empty MsgApp to a
 // follower that is being probed does more: it finds out which entries the follower has.
 func (n *node) onlyCommits(m *raftpb.Message) bool {
-	return m.Type == raftpb.MsgApp && len(m.Entries) == 0 && n.isIn(m.To, progress.Replicate)
+	return m.Type == raftpb.MsgApp && len(m.Entries) == 0 && !m.FollowerCommit && n.isIn(m.To, progress.Replicate)
 }
 
 func (n *node) isIn(follower uint64, state progress.State) (is bool) {

@@ -16,6 +16,8 @@ type remotes struct {
 	contacts func(host uint64) belonging.Contact
 	// features holds the features of this host, and of those whose directory ids are stored.
 	features map[uint64]wire.Features
+	// lacked are the features that any host has lacked since the start.
+	lacked wire.Features
 	// dialed holds the host that has last answered at the address that a Config or a log names.
 	dialed map[uint64]*wire.Remote
 	claim  belonging.Claim
@@ -45,6 +47,19 @@ func (e *Engine) supports(id uint64, f wire.Features) bool { return e.remotes.fe
 // lacks reports whether a host is known to lack a feature.
 func (e *Engine) lacks(id uint64, f wire.Features) bool {
 	return e.hasGreeted(id) && !e.supports(id, f)
+}
+
+// anyLacks reports whether the host of any member is known to lack a feature.
+func (n *node) anyLacks(f wire.Features) bool {
+	if !n.engine.remotes.lacked.Has(f) {
+		return false
+	}
+	for id := range n.members.Addresses {
+		if n.engine.lacks(id, f) {
+			return true
+		}
+	}
+	return false
 }
 
 // storeDirs begins to store directory ids. Afterwards g gets the event DirsStored.
@@ -89,6 +104,7 @@ func (e *Engine) DirsSaved(dirs map[uint64]string, err error) {
 // greeted notes the settings of a host whose directory id is the stored one.
 func (e *Engine) greeted(r *wire.Remote) {
 	e.priorities[r.ID], e.remotes.features[r.ID] = r.Priority, r.Features
+	e.remotes.lacked |= ^r.Features
 	if n := e.neighbour[r.ID]; n != nil {
 		n.Priority, n.Earlier = r.Priority, !r.Features.Has(wire.FeatureHealth)
 	}

@@ -43,12 +43,14 @@ const (
 
 	// FeatureHealth: the host sends and reads FrameHealth and FrameMissing.
 	FeatureHealth
+	// FeaturePermits: the host sets raft.Config.FollowerCommit.
+	FeaturePermits
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth
+	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth | FeaturePermits
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"report", "converge", "health"}
+var featureNames = []string{"report", "converge", "health", "permits"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

@@ -149,6 +149,9 @@ func digestOf(m *raftpb.Message) uint32 {
 	for _, n := range [...]uint64{m.Vote, m.RejectHint, m.Epoch, m.Snapshot.GetMetadata().GetIndex()} {
 		b = binary.AppendUvarint(b, n)
 	}
+	if m.FollowerCommit {
+		b = append(b, 2)
+	}
 	if m.NoAck {
 		b = append(b, 1)
 	}

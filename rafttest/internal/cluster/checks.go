@@ -144,6 +144,9 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 				term, t.committed[i].term).at(m, i)
 		}
 	}
+	if s.RaftState != raft.StateLeader && s.Commit >= known && s.Commit > t.bootstrapped {
+		c.checkFollowerCommit(m, s, known)
+	}
 	if s.RaftState == raft.StateLeader {
 		// A new leader may have learned its commit index from the answers to its vote requests. Then
 		// an earlier leader has committed the entries, perhaps with a quorum of another

@@ -68,6 +68,8 @@ func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 		c.watch.Answered(r.op)
 		m.Reads = slices.Delete(m.Reads, i, i+1)
 		return
+	case rs.Index >= uint64(len(c.Truth.committed)) && rs.Index > m.Node.BasicStatus().Commit:
+		c.broken(ReadsAreAnsweredOnce, m, "a read got index %d, which is not committed: it may wait for ever", rs.Index)
 	case rs.Index < r.floor:
 		c.Fail(&Violation{
 			Rule:    ReadsAreFresh,

@@ -27,6 +27,9 @@ type Setup struct {
 	LeaseReads, DisablePreVote, DisableCheckQuorum, DisableForwarding bool
 	LeaseDriftTicks                                                   int
 
+	// FollowerCommit means the same as in raft.Config.
+	FollowerCommit bool
+
 	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
 	// AckApply.
 	Advance bool
@@ -118,7 +121,8 @@ func MostDrift(s *Setup) float64 {
 
 // The options of ActRestart. Action.N is the sum of the chosen options.
 const (
-	// RestartOtherPreVote inverts Setup.DisablePreVote for this member until its next restart.
+	// RestartOtherPreVote inverts Setup.DisablePreVote for this member until its next restart. It also
+	// turns Setup.FollowerCommit off.
 	RestartOtherPreVote = 1 << iota
 	// RestartEmpty first erases the disk. Only a removed member can restart in this way, and only
 	// if MayBeEmptied allows it.
@@ -137,6 +141,7 @@ func (s *Setup) config(id uint64, restart uint64) *raft.Config {
 		MaxUncommittedSize:        s.MaxUncommittedSize,
 		MaxPendingReads:           s.MaxPendingReads,
 		LeaseReads:                s.LeaseReads,
+		FollowerCommit:            s.FollowerCommit && restart&RestartOtherPreVote == 0,
 		LeaseDriftTicks:           s.LeaseDriftTicks,
 		DisablePreVote:            s.DisablePreVote != (restart&RestartOtherPreVote != 0),
 		DisableCheckQuorum:        s.DisableCheckQuorum,
@@ -161,6 +166,7 @@ func Settings(c *Setup) []Setting {
 		numberOf("max-size-per-msg", &c.MaxSizePerMsg),
 		numberOf("max-committed-size-per-ready", &c.MaxCommittedSizePerReady),
 		numberOf("max-uncommitted-size", &c.MaxUncommittedSize), numberOf("lease-drift-ticks", &c.LeaseDriftTicks),
+		FlagOf("follower-commit", &c.FollowerCommit),
 		FlagOf("lease-reads", &c.LeaseReads), FlagOf("disable-pre-vote", &c.DisablePreVote),
 		FlagOf("disable-check-quorum", &c.DisableCheckQuorum), FlagOf("disable-forwarding", &c.DisableForwarding),
 		numberOf("max-pending-reads", &c.MaxPendingReads), FlagOf("advance", &c.Advance),

@@ -33,7 +33,7 @@ type Budget struct {
 	// These limit the number of requests of each kind:
 	//
 	//   - Proposals, Reads and Changes go to leaders. With Model.ReadAnywhere, followers also get
-	//     reads.
+	//     reads. With Setup.FollowerCommit, they also get proposals.
 	//   - Transfers move leadership from a leader to any other member.
 	//   - Compactions remove all applied entries from a member's log.
 	Proposals, Reads, Changes, Transfers, Compactions int

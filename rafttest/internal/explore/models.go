@@ -16,6 +16,9 @@ func Models() []Model {
 		"joint":       {Terms: 2, Timeouts: Many, Heartbeats: 1, Changes: 1},
 		"read":        {Terms: 3, Timeouts: Many, Heartbeats: 1, Proposals: 1, Reads: 1},
 		"lease":       {Terms: 3, Reads: 1},
+
+		"permits":         {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1},
+		"permits-members": {Terms: 3, Timeouts: 1, Proposals: 1, Changes: 1},
 	})
 }
 
@@ -30,6 +33,9 @@ func LargeModels() []Model {
 		"joint":       {Terms: 3, Timeouts: Many, Heartbeats: 1, Changes: 1},
 		"read":        {Terms: 3, Timeouts: Many, Heartbeats: 2, Proposals: 1, Reads: 2, Drops: 1},
 		"lease":       {Terms: 3, Proposals: 1, Reads: 1, Transfers: 1},
+
+		"permits":         {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1, Crashes: 1, Stalls: 1},
+		"permits-members": {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1, Changes: 1},
 	})
 }
 
@@ -40,6 +46,8 @@ func shipped(budgets map[string]Budget) []Model {
 	plain.DisablePreVote = true
 	two := plain
 	two.Members = 2
+	permits, permitsOfTwo := plain, two
+	permits.FollowerCommit, permitsOfTwo.FollowerCommit = true, true
 	timed := cluster.Setup{
 		Members: 3, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true,
 	}
@@ -60,6 +68,9 @@ func shipped(budgets map[string]Budget) []Model {
 			Changes: replace},
 		{Name: "read", About: "linearizable reads at leaders and followers", Setup: plain, Leader: true, ReadAnywhere: true},
 		{Name: "lease", About: "reads from a lease, with clocks that drift", Setup: timed, Leader: true, Ticks: 7, Drift: 1},
+		{Name: "permits", About: "followers commit their proposals, while the leader changes", Setup: permits, Leader: true, ReadAnywhere: true},
+		{Name: "permits-members", About: "the same, while two members become three", Setup: permitsOfTwo, Joiners: 1, Leader: true,
+			SlowApply: true, Changes: grow},
 	}
 	for i := range models {
 		models[i].Budget = budgets[models[i].Name]

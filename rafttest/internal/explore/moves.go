@@ -149,10 +149,12 @@ func (x *explorer) requests(n *node, id uint8, m *facts, to []move) []move {
 	if m.leads || x.model.ReadAnywhere {
 		to = x.addIfAllowed(n, to, move{kind: cluster.ActRead, spends: spendRead, member: id})
 	}
+	if m.leads || x.setup.FollowerCommit {
+		to = x.addIfAllowed(n, to, move{kind: cluster.ActPropose, spends: spendProposal, member: id})
+	}
 	if !m.leads {
 		return to
 	}
-	to = x.addIfAllowed(n, to, move{kind: cluster.ActPropose, spends: spendProposal, member: id})
 	for k := range x.model.Changes {
 		to = x.addIfAllowed(n, to, move{kind: cluster.ActChange, spends: spendChange, member: id, n: uint16(k)})
 	}

@@ -46,6 +46,7 @@ func drawRun(seed uint64) (*rand.Rand, *cluster.Setup, *Faults) {
 	// These settings are computed from the seed, not drawn from r. An additional draw would shift
 	// all later random numbers, and so change the run of every seed.
 	s.LateAcks = seed%4 == 3
+	s.FollowerCommit = seed%11 >= 6
 	if seed%6 == 2 {
 		f.TickPairs = 0.5 + 0.5*float64(seed/6%2)
 	}

@@ -1,0 +1,75 @@
+package mutants
+
+// tablePermits breaks each condition of docs/core/follower-commits.md.
+var tablePermits = []Mutant{
+	{
+		Number: "370", Name: "permit-before-the-sync", File: "permits.go", Members: 3,
+		Change:   "A leader permits entries that it has not synced.",
+		Expected: rules(CommittedIsDurable),
+		Old:      `min(pr.Awaited, r.log.durable, pr.Next-1)`,
+		New:      `min(pr.Awaited, pr.Next-1)`,
+	},
+	{
+		Number: "371", Name: "permit-for-any-voter", File: "permits.go", Members: 5,
+		Change:   "A leader sends permits to a voter, although the two are no majority.",
+		Expected: rules(CommittedIsDurable),
+		Old:      `r.leader.table.IsQuorum(r.id, pr.ID)`,
+		New:      `!pr.Learner()`,
+	},
+	{
+		Number: "372", Name: "permit-by-one-half", File: "permits.go", Members: 3, Faults: readsInChanges,
+		Change:   "A leader ignores the outgoing voters when it sends a permit.",
+		Expected: rules(CommittedIsDurable),
+		Old:      `r.leader.table.IsQuorum(r.id, pr.ID)`,
+		New:      `pr.Incoming && len(r.conf.Voters) <= 3 && slices.Contains(r.conf.Voters, r.id)`,
+	},
+	{
+		Number: "373", Name: "permit-during-a-change", File: "permits.go", Members: 3, Faults: readsInChanges,
+		Change:   "A leader permits entries while a configuration change is pending.",
+		Expected: rules(LeaderCompleteness, CommittedIsDurable),
+		Old:      `r.leader.pendingConf <= r.log.applied && `,
+		New:      ``,
+	},
+	{
+		Number: "374", Name: "permit-for-another-entry", File: "permits.go", Members: 3,
+		Change:   "A follower accepts a permit although it lacks the entry, and commits what it has.",
+		Expected: rules(StateMachineSafety, LeaderCompleteness),
+		Old:      `if hasEntry {`,
+		New:      `if hasEntry || m.Index > 0 {`,
+	},
+	{
+		Number: "375", Name: "follower-commits-before-the-sync", File: "permits.go", Members: 3,
+		Change:   "A follower commits a permitted entry that it has not synced.",
+		Expected: rules(CommittedIsDurable),
+		Old:      `permitted, r.log.durable))`,
+		New:      `permitted, r.log.last()))`,
+	},
+	{
+		Number: "376", Name: "permit-outlives-its-term", File: "raft.go", Members: 3,
+		Change:   "A follower uses a permit in a later term, whose leader may have replaced the entry.",
+		Expected: rules(StateMachineSafety, LeaderCompleteness),
+		Old:      `r.out.dropPermit()`,
+		New:      ``,
+	},
+	{
+		Number: "377", Name: "read-ignores-permits", File: "readonly.go", Members: 3,
+		Change:   "A read takes the leader's commit index, although a follower may have committed more.",
+		Expected: rules(Linearizability),
+		Old:      `index: r.indexForReads(),`,
+		New:      `index: r.log.committed,`,
+	},
+	{
+		Number: "378", Name: "leader-holds-no-read", File: "readonly.go", Members: 3,
+		Change:   "A leader hands out a read index that may never be committed.",
+		Expected: rules(Liveness),
+		Old:      `if uncommitted && !x.holds {`,
+		New:      `if false {`,
+	},
+	{
+		Number: "379", Name: "follower-holds-no-read", File: "readonly.go", Members: 3,
+		Change:   "A follower hands out a read index that may never be committed.",
+		Expected: rules(Liveness),
+		Old:      `if m.FollowerCommit && !m.Reject {`,
+		New:      `if false {`,
+	},
+}

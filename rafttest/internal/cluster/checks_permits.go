@@ -1,0 +1,27 @@
+package cluster
+
+import "github.com/raft/raft"
+
+// checkFollowerCommit checks the entries from index first on, which a follower commits before any other member. They
+// must be commands of its term, and durable on a quorum.
+func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint64) {
+	term, err := m.Node.Term(s.Commit)
+	config := c.Truth.configAt(s.Commit)
+	if err != nil {
+		return
+	}
+	if n := len(c.Truth.changes); n > 0 && c.Truth.changes[n-1] >= first || term != s.Term {
+		c.broken(LeaderCompleteness, m, "as a follower in term %d, it is the first to commit entries %d to %d, which are not all commands of that term",
+			s.Term, first, s.Commit).at(m, s.Commit)
+	}
+	if config == nil {
+		return
+	}
+	if half, holders := minority(config.State, func(id uint64) bool {
+		f := c.Member(id)
+		return f != nil && f.Disk.holds(s.Commit, term)
+	}); half != nil {
+		c.broken(CommittedIsDurable, m, "as a follower, it is the first to commit entry %d of term %d, but only %d of the voters %v have it on disk",
+			s.Commit, term, holders, half).at(m, s.Commit)
+	}
+}
