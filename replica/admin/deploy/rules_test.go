@@ -86,9 +86,8 @@ var ofStore = []incident{
 
 type object = map[string]any
 
-// test returns the incident as a test of promtool.
-func (in incident) test(alertPrefix, metricPrefix string) object {
-	var input, firing []object
+// render returns the series and the alerts of the incident, for promtool.
+func (in incident) render(job, alertPrefix, metricPrefix string) (input, firing []object) {
 	for key, values := range in.series {
 		name, labels, _ := strings.Cut(key, " ")
 		if name != "up" {
@@ -97,14 +96,24 @@ func (in incident) test(alertPrefix, metricPrefix string) object {
 		if !strings.HasPrefix(labels, "instance=") {
 			labels = `instance="a",` + labels
 		}
-		input = append(input, object{"series": name + `{job="app",` + labels + "}", "values": values})
+		input = append(input, object{"series": fmt.Sprintf("%s{job=%q,%s}", name, job, labels), "values": values})
 	}
 	for alert := range strings.FieldsSeq(in.alerts) {
-		firing = append(firing, object{"labels": fmt.Sprintf("{alertname=%q}", alertPrefix+alert), "value": 1})
+		firing = append(firing, object{"labels": fmt.Sprintf("{job=%q,alertname=%q}", job, alertPrefix+alert), "value": 1})
+	}
+	return input, firing
+}
+
+// asTest returns one test of promtool, with a job for each incident. So no cluster may hide the trouble of another.
+func asTest(incidents []incident, alertPrefix, metricPrefix string) object {
+	var input, firing []object
+	for i, in := range incidents {
+		series, alerts := in.render(fmt.Sprint("incident", i), alertPrefix, metricPrefix)
+		input, firing = append(input, series...), append(firing, alerts...)
 	}
 	return object{"interval": "1m", "input_series": input, "promql_expr_test": []object{
 		{"eval_time": "130m", "expr": "ALERTS"},
-		{"eval_time": "260m", "expr": `count by (alertname) (ALERTS{alertstate="firing"})`, "exp_samples": firing},
+		{"eval_time": "260m", "expr": `count by (job, alertname) (ALERTS{alertstate="firing"})`, "exp_samples": firing},
 	}}
 }
 
@@ -119,10 +128,10 @@ func TestEveryAlertFires(t *testing.T) {
 		{"alerts.yml", "Replica", "replica_", ofReplica},
 		{"../../../raftexample/deploy/alerts.yml", "Raft", "raftexample_", ofStore},
 	} {
-		var tests []object
+		tests := []object{asTest(tt.incidents, tt.alertPrefix, tt.metricPrefix)}
 		var covered []string
 		for _, in := range tt.incidents {
-			tests, covered = append(tests, in.test(tt.alertPrefix, tt.metricPrefix)), append(covered, strings.Fields(in.alerts)...)
+			covered = append(covered, strings.Fields(in.alerts)...)
 		}
 		for _, rule := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(read(tt.rules), -1) {
 			assert.Contains(t, covered, strings.TrimPrefix(rule[1], tt.alertPrefix), "each alert needs an incident")
