@@ -22,8 +22,12 @@ type field struct {
 	// anchor is set for the first field behind each embedded pointer. JSON has no other way to show
 	// that the pointer is not nil, so this field is written if none of its siblings is.
 	anchor bool
+	// simple is set for a scalar that is not embedded, and needs no special treatment for its tag. Most fields are.
+	simple bool
 	// oddName is set if mayHideZeros may take the name for a value.
 	oddName bool
+	// head is the label and the colon of a field that is used.
+	head string
 	// ownZero is the method IsZero of the field's type, or nil.
 	ownZero func(reflect.Value) bool
 }
@@ -121,7 +125,7 @@ func newField(sf *reflect.StructField, target reflect.Type) field {
 		f.name = name
 	}
 	f.label, f.oddName = `"`+f.name+`"`, f.name == "0" || strings.ContainsAny(f.name, "]}")
-	f.ownZero = zeroMethod(f.typ)
+	f.head, f.ownZero = f.label+":", zeroMethod(f.typ)
 	return f
 }
 

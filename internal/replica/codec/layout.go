@@ -101,6 +101,7 @@ func (s *layouts) of(t reflect.Type) *layout {
 		for i := range l.fields {
 			f := &l.fields[i]
 			f.layout = s.of(f.typ)
+			f.simple = f.layout.form == formScalar && len(f.index) == 1 && !f.quoted && !f.oddName && f.ownZero == nil
 			l.byName[f.name] = f.layout
 		}
 	}

@@ -33,7 +33,7 @@ func (r *reader) command(data []byte, v reflect.Value, l *layout) bool {
 
 // take passes over the next byte if it is b.
 func (r *reader) take(b byte) bool {
-	if r.at < len(r.data) && r.data[r.at] == b {
+	if uint(r.at) < uint(len(r.data)) && r.data[r.at] == b {
 		r.at++
 		return true
 	}
@@ -98,15 +98,16 @@ func (r *reader) fields(s reflect.Value, l *layout) bool {
 	}
 	for i := range l.fields {
 		f := &l.fields[i]
-		if !r.takeText(f.label) {
+		var ok bool
+		switch {
+		case f.simple && r.takeText(f.head):
+			ok = r.scalar(s.Field(f.index[0]))
+		case !f.simple && r.takeText(f.label):
+			ok = r.field(f.reach(s), f)
+		default:
 			continue
 		}
-		r.take(unusedMark)
-		v := f.reach(s)
-		if !r.take(':') || !v.CanSet() {
-			return false
-		}
-		if f.quoted && !r.quoted(v, f.layout) || !f.quoted && !r.value(v, f.layout) {
+		if !ok {
 			return false
 		}
 		if !r.take(',') {
@@ -114,6 +115,18 @@ func (r *reader) fields(s reflect.Value, l *layout) bool {
 		}
 	}
 	return false
+}
+
+// field reads the rest of a field after its name.
+func (r *reader) field(v reflect.Value, f *field) bool {
+	r.take(unusedMark)
+	switch {
+	case !r.take(':') || !v.CanSet():
+		return false
+	case f.quoted:
+		return r.quoted(v, f.layout)
+	}
+	return r.value(v, f.layout)
 }
 
 // quoted reads a number or a boolean inside a string.

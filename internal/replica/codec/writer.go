@@ -236,6 +236,16 @@ func (w *writer) fields(s reflect.Value, l *layout) *fault {
 	w.out = append(w.out, '{')
 	for i := range l.fields {
 		f := &l.fields[i]
+		if f.simple {
+			if v := s.Field(f.index[0]); !isBlank(v, f.layout) {
+				w.out = append(w.out, f.head...)
+				if bad := w.scalar(v); bad != nil {
+					return bad.inField(f.name)
+				}
+				w.out = append(w.out, ',')
+			}
+			continue
+		}
 		v, ok := f.in(s)
 		if !ok {
 			continue
