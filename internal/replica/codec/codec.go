@@ -32,7 +32,7 @@ type format[C any] struct {
 	marshal   func(room int, c C) (data []byte, safe bool, err error)
 	unmarshal func(data []byte) (C, error)
 	// read does the work of unmarshal, unknown and pinZones in one pass. It reports false if the data are
-	// unusual. It is nil unless the encoding is JSON.
+	// unusual. It is nil for other encodings than JSON, and if it would always report false.
 	read func(data []byte) (C, bool)
 	// unknown finds a field in data that unmarshal has passed over when it returned c. It is nil if
 	// the encoding has no fields.

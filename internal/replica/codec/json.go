@@ -12,7 +12,10 @@ func jsonFormat[C any](typ reflect.Type) *format[C] {
 	root := all.of(typ)
 	p := &plan[C]{root: root, limited: all.limited}
 	p.spaces.New = func() any { return new(workspace[C]) }
-	f := &format[C]{marshal: p.write, read: p.read, times: all.times}
+	f := &format[C]{marshal: p.write, times: all.times}
+	if !alwaysUnusual(root) {
+		f.read = p.read
+	}
 	f.unmarshal = func(data []byte) (c C, err error) {
 		err = json.Unmarshal(data, &c)
 		return c, err

@@ -6,6 +6,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"reflect"
+	"slices"
 	"strconv"
 )
 
@@ -20,6 +21,16 @@ type reader struct {
 	depth int
 	// unescaped is the buffer for strings with escapes.
 	unescaped []byte
+}
+
+// alwaysUnusual reports whether even the zero value is written with a part at which the reader gives up.
+func alwaysUnusual(l *layout) bool {
+	if l.form == formOpaque {
+		return l.custom && !l.fromText
+	}
+	return slices.ContainsFunc(l.fields, func(f field) bool {
+		return f.pointer == nil && !f.omitEmpty && !f.omitZero && alwaysUnusual(f.layout)
+	})
 }
 
 // command decodes the whole text into v, which is zero and addressable.

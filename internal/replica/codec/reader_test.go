@@ -49,6 +49,11 @@ func TestUsualCommandsAreReadInOnePass(t *testing.T) {
 		`"Remark":"payable within two weeks"}`)
 }
 
+func TestUnusualTypesSkipTheReader(t *testing.T) {
+	assert.Nil(t, must(New[grown[own[int]]]()).format.read)
+	assert.NotNil(t, must(New[grown[*own[int]]]()).format.read)
+}
+
 func TestWriterDoesNotAllocate(t *testing.T) {
 	c := grown[invoice]{Key: "é\n", Added: anInvoice}
 	v, l := reflect.ValueOf(&c).Elem(), layoutOf(reflect.TypeOf(c))
