@@ -355,6 +355,10 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		}
 		blocks, _ := fences(documents(t)[document])
 		blocks = slices.DeleteFunc(blocks, func(b fence) bool { return b.language != "go" })
+		if document == "README.md" {
+			require.Len(t, blocks, 4, ".ci/install runs these blocks by their numbers")
+			blocks = blocks[:1]
+		}
 		assert.Equal(t, want, blocks, document)
 	}
 	assert.LessOrEqual(t, len(loop), maxLoopLines)
