@@ -60,6 +60,8 @@ func isReference(machine reflect.Value) bool {
 // Snapshot makes this member store a snapshot with every command that was answered before the call, unless it has one.
 // Members take snapshots by themselves. This one shortens the next restart. For a Persistent machine, it
 // calls Sync and stores only the index; Backup gives a copy of the state.
+//
+// Like Read, it needs a majority, and waits for one until ctx ends.
 func (m *Member[M, C, R]) Snapshot(ctx context.Context) error { return m.member.Snapshot(ctx) }
 
 // Verify compares the states of all members at one index, while commands go on. If they differ, the error matches
