@@ -1,0 +1,118 @@
+package raft_test
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+)
+
+func TestDocsTableOfContents(t *testing.T) {
+	docs, contents := documents(t), filepath.Join("docs", "README.md")
+	listed := map[string]bool{contents: true}
+	for _, m := range link.FindAllStringSubmatch(docs[contents], -1) {
+		page, _, _ := strings.Cut(m[1], "#")
+		listed[filepath.Join("docs", page)] = true
+	}
+	for name := range docs {
+		assert.True(t, listed[name], "%s has no link to %s", contents, name)
+	}
+}
+
+// hexWord leaves out parts of longer names, such as module paths and versions of dependencies.
+var hexWord = regexp.MustCompile("(?i)(commits? `?|@|[^\\w-]|^)([0-9a-f]{7,40})\\b")
+
+// commits returns the commit hashes in a text. A word of only digits or only letters counts after "commit" or "@".
+func commits(text string) (hashes []string) {
+	for _, m := range hexWord.FindAllStringSubmatch(text, -1) {
+		announced := m[1] == "@" || strings.HasPrefix(strings.ToLower(m[1]), "commit")
+		if announced || strings.ContainsAny(m[2], "abcdef") && strings.ContainsAny(m[2], "0123456789") {
+			hashes = append(hashes, m[2])
+		}
+	}
+	return hashes
+}
+
+func TestDocsNameNoCommits(t *testing.T) {
+	docs := documents(t)
+	released := commits(docs["CHANGELOG.md"])
+	require.NotEmpty(t, released)
+	delete(docs, "CHANGELOG.md")
+	for name, text := range docs {
+		assert.Empty(t, commits(text), "%s: only CHANGELOG.md may name commits", name)
+		for _, hash := range released {
+			assert.False(t, strings.Contains(text, hash), "%s names the commit %s", name, hash)
+		}
+	}
+	assert.Equal(t, []string{"12ab34c", "1234567", "7654321"},
+		commits("Since `12ab34c`, commit 1234567 or raft@7654321, but not seed 5013000, defaced, or "+modulePath))
+}
+
+var mention = regexp.MustCompile(`([\w./-]*\w\.md)\b(?:#([\w-]+))?`)
+
+// brokenMentions returns the pages and headings that a source file names, but that do not exist. A path starts at the
+// root or at the file. A bare name may be that of any page.
+func brokenMentions(file, text string, docs map[string]string) (broken []string) {
+	for line := range strings.Lines(text) {
+		// Tests make up file names, so only their comments and their paths into the manual count.
+		madeUp := strings.HasSuffix(file, "_test.go") && !strings.Contains(line, "// ") && !strings.Contains(line, "docs/")
+		if madeUp || !strings.Contains(line, ".md") {
+			continue
+		}
+		for _, m := range mention.FindAllStringSubmatch(line, -1) {
+			path := strings.TrimPrefix(m[1], "//"+modulePath+"/blob/main/")
+			found := strings.HasPrefix(path, "//") // a URL of another project
+			for page, content := range docs {
+				if page == filepath.Clean(path) || page == filepath.Join(filepath.Dir(file), path) || filepath.Base(page) == path {
+					found = found || m[2] == "" || slices.Contains(anchors(content), m[2])
+				}
+			}
+			if !found {
+				broken = append(broken, m[0])
+			}
+		}
+	}
+	return broken
+}
+
+func TestDocsMentionedInCode(t *testing.T) {
+	docs := documents(t)
+	sources := []string{".go", ".proto", ".yml", ".service", ".json", ".html", ".js"}
+	require.NoError(t, filepath.WalkDir(".", func(name string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && (name == ".git" || d.Name() == "testdata"):
+			return fs.SkipDir
+		case d.IsDir() || !slices.Contains(sources, filepath.Ext(name)) || name == "manual_test.go":
+			return nil
+		}
+		text, err := os.ReadFile(name)
+		assert.Empty(t, brokenMentions(name, string(text), docs), name)
+		return err
+	}))
+}
+
+func TestDocsMentionRule(t *testing.T) {
+	docs := map[string]string{filepath.Join("docs", "a.md"): "# Here\n"}
+	for _, tt := range []struct {
+		file, text string
+		broken     int
+	}{
+		{"p/x.go", "// See docs/a.md, ../docs/a.md#here and a.md.", 0},
+		{"p/x.go", "// See docs/b.md, old/a.md and docs/a.md#gone.", 3},
+		{"p/x.go", `errors.New("see b.md")`, 1},
+		{"x.yml", "https://" + modulePath + "/blob/main/docs/b.md", 1},
+		{"x.yml", "https://example.com/b.md", 0},
+		{"x_test.go", `create("b.md")`, 0},
+		{"x_test.go", "// b.md\nread(`docs/b.md`)", 2},
+	} {
+		assert.Len(t, brokenMentions(tt.file, tt.text, docs), tt.broken, tt.text)
+	}
+}
