@@ -98,8 +98,9 @@ func (t trouble) level() Level {
 // findings lists the members of a group by what is wrong with them.
 type findings struct {
 	voters, answering int
-	// These hold addresses. In troubled, the cause and the remedy follow.
-	silent, troubled, different, otherBytes []string
+	// These hold addresses.
+	silent, different, otherBytes []string
+	troubled                      concerns
 }
 
 // answers reports whether a member of a group runs, and can be reached. Its host may run without this group.
@@ -119,7 +120,7 @@ func findingsOf(s *replica.Status) (f findings) {
 			f.answering++
 		}
 		if up && m.Trouble != "" {
-			f.troubled = append(f.troubled, m.Address+": "+withRemedy(m.Trouble))
+			f.troubled.add(m.Address, ": "+withRemedy(m.Trouble))
 		}
 		if m.Diverged {
 			f.different = append(f.different, m.Address)
@@ -132,7 +133,7 @@ func findingsOf(s *replica.Status) (f findings) {
 
 // causes names the silent and the troubled members.
 func (f findings) causes() string {
-	all := f.troubled
+	all := f.troubled.lines(func(addresses []string) string { return strings.Join(addresses, ", ") }, "; ")
 	if len(f.silent) > 0 {
 		all = append([]string{"no answer from " + strings.Join(f.silent, ", ")}, all...)
 	}
@@ -188,7 +189,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 			spares = append(spares, s.Spare)
 		}
 		for _, warning := range s.Warnings[:min(len(s.Warnings), maxWarnings-min(len(warnings), maxWarnings))] {
-			warnings[warning] = true
+			if !hasRemedy(slices.Collect(maps.Keys(warnings)), warning) {
+				warnings[warning] = true
+			}
 		}
 	}
 	all := Groups{Status: Status{Asked: ID(self), Level: OK, Members: hostMembers(self, statuses)}}
@@ -215,6 +218,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	all.Summary = summarizeHost(*all.Totals, all.Spare)
 	all.Advice = adviceOnGroups(by, silent, older)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
+		if hasRemedy(all.Advice, warning) {
+			warning, _ = health.CutRemedy(warning)
+		}
 		all.Advice = append(all.Advice, "This host: "+warning)
 	}
 	// A program may choose the size of each group, so this leaves the level as it is.

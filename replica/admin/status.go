@@ -112,10 +112,11 @@ func (v *view) describe() Status {
 		if m.Role == RoleLeader && s.Leader == 0 {
 			s.Members[i].Role = RoleFollower // it is about to step down
 		}
-		if s.Advice = append(s.Advice, adviceOn(m, v.members.name(uint64(m.ID)), undecided)...); m.State == StateDiverged {
+		if m.State == StateDiverged {
 			s.Level, s.Summary = Critical, majority.Summary()+"; the states differ"
 		}
 	}
+	s.Advice = append(s.Advice, v.adviceOnMembers(s.Members, undecided)...)
 	if len(differing) > 0 {
 		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
 	}
@@ -292,33 +293,44 @@ func (v *view) remedies() advice.Remedies {
 	return r
 }
 
-// adviceOn says what to do about one member, apart from its effect on the majority. undecided is noStatePrevails.
-func adviceOn(m Member, name string, undecided bool) (all []string) {
+// adviceOn says what to do about the State of a member, apart from its effect on the majority. The text follows
+// the member's name, or is empty. undecided is noStatePrevails.
+func adviceOn(m Member, undecided bool) string {
 	switch {
 	case m.State == StateDiverged && !undecided:
-		all = append(all, fmt.Sprintf("Member %s has another state than most members. Keep a copy of its directory, find out where Apply depends on "+
-			"more than the state and the command, and then replace the member.", name))
+		return "has another state than most members. Keep a copy of its directory, find out where Apply depends on " +
+			"more than the state and the command, and then replace the member."
 	case m.State == StateWaiting:
-		all = append(all, fmt.Sprintf("Member %s does not take part yet: %s", name, m.Problem))
+		return "does not take part yet: " + m.Problem
 	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && endedOnOlderCopy(m.Problem):
-		all = append(all, fmt.Sprintf("Member %s has ended on an older copy of its directory. Put the newer directory back, or remove the member. No majority depends on it.", name))
+		return "has ended on an older copy of its directory. Put the newer directory back, or remove the member. No majority depends on it."
 	case m.State == StateSilent && m.Role == RoleJoining:
-		all = append(all, fmt.Sprintf("Member %s is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", name, m.ID))
+		return fmt.Sprintf("is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", m.ID)
 	case m.State == StateSilent && m.Role == RoleNonVoter:
-		all = append(all, fmt.Sprintf("Start the non-voter %s again, or remove it. No majority depends on it.", name))
+		return "does not answer. Start the non-voter again, or remove it. No majority depends on it."
 	case m.State == StateUnfit:
-		all = append(all, fmt.Sprintf("Member %s runs, but counts as failed: %s.", name, withRemedy(m.Problem)))
+		return "runs, but counts as failed: " + withRemedy(m.Problem)
 	case m.State == StateImpaired:
-		all = append(all, fmt.Sprintf("Member %s counts, but %s.", name, withRemedy(m.Problem)))
+		return "counts, but " + withRemedy(m.Problem)
 	case m.State == StateUnready:
-		all = append(all, fmt.Sprintf("Member %s is not ready: %s. Restart no other member until it is.", name, m.Problem))
+		return "is not ready: " + m.Problem + ". Restart no other member until it is."
 	case m.State == StateLagging && m.Role != RoleJoining:
-		all = append(all, fmt.Sprintf("Member %s is %s. Restart no other member until it has caught up. If the lag grows, look at its disk, its network and its log.", name, m.Problem))
+		return "is " + m.Problem + ". Restart no other member until it has caught up. If the lag grows, look at its disk, its network and its log."
 	}
-	for _, warning := range m.Warnings {
-		if warning != withRemedy(m.Problem) {
-			all = append(all, fmt.Sprintf("Member %s: %s", name, warning))
+	return ""
+}
+
+// adviceOnMembers says what to do about the states and the warnings of all members.
+func (v *view) adviceOnMembers(members []Member, undecided bool) []string {
+	var all concerns
+	for _, m := range members {
+		name := v.members.name(uint64(m.ID))
+		if text := adviceOn(m, undecided); text != "" {
+			all.add(name, " "+text)
+		}
+		for _, warning := range m.Warnings {
+			all.add(name, ": "+warning)
 		}
 	}
-	return all
+	return all.sentences()
 }

@@ -1,5 +1,7 @@
 package health
 
+import "strings"
+
 // Signs is a set of findings about one member. Frames carry it, so the meaning of a bit must not change.
 type Signs uint32
 
@@ -112,6 +114,16 @@ func Remedy(cause string) string {
 		}
 	}
 	return ""
+}
+
+// CutRemedy splits a text that ends with a colon and a result of Remedy. Any other text has no remedy.
+func CutRemedy(text string) (before, remedy string) {
+	for _, t := range texts {
+		if before, found := strings.CutSuffix(text, ": "+t.remedy); found {
+			return before, t.remedy
+		}
+	}
+	return text, ""
 }
 
 func (s Signs) when(condition bool) Signs {

@@ -1,0 +1,70 @@
+package admin
+
+import (
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/replica/health"
+)
+
+// concerns collects what is wrong with members, so that each cause and each remedy is said once.
+type concerns []concern
+
+type concern struct {
+	names  []string
+	fact   string // it continues a sentence after the names
+	remedy string // one of package health, or empty
+}
+
+// add notes a text about a member, which may end with a remedy. A second reason for the same remedy is left out.
+func (cs *concerns) add(name, text string) {
+	fact, remedy := health.CutRemedy(text)
+	if remedy != "" && slices.ContainsFunc(*cs, func(c concern) bool { return c.remedy == remedy && slices.Contains(c.names, name) }) {
+		return
+	}
+	if at := slices.IndexFunc(*cs, func(c concern) bool { return c.fact == fact && c.remedy == remedy }); at >= 0 {
+		(*cs)[at].names = append((*cs)[at].names, name)
+	} else {
+		*cs = append(*cs, concern{names: []string{name}, fact: fact, remedy: remedy})
+	}
+}
+
+// lines returns one line for each remedy, and for each fact without one. The separator stands between facts.
+func (cs concerns) lines(subject func(names []string) string, separator string) (all []string) {
+	for i, c := range cs {
+		sameRemedy := func(other concern) bool { return c.remedy != "" && other.remedy == c.remedy }
+		if slices.ContainsFunc(cs[:i], sameRemedy) {
+			continue
+		}
+		line, remedy := subject(c.names)+c.fact, c.remedy
+		for k, other := range cs {
+			if k > i && sameRemedy(other) {
+				line += separator + subject(other.names) + other.fact
+			}
+			remedy = strings.TrimSuffix(remedy, "; "+other.remedy) // one remedy may end with another
+		}
+		all = append(all, strings.TrimSuffix(line+": "+remedy, ": "))
+	}
+	return all
+}
+
+// sentences returns the lines as Status.Advice.
+func (cs concerns) sentences() []string {
+	all := cs.lines(func(names []string) string {
+		if len(names) == 1 {
+			return "Member " + names[0]
+		}
+		return "Each of the " + advice.Named("member", names)
+	}, ". ")
+	for i := range all {
+		all[i] = strings.TrimSuffix(all[i], ".") + "."
+	}
+	return all
+}
+
+// hasRemedy reports whether the advice already has the remedy with which a warning ends.
+func hasRemedy(lines []string, warning string) bool {
+	_, remedy := health.CutRemedy(warning)
+	return remedy != "" && slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, remedy) })
+}
