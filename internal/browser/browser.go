@@ -61,6 +61,19 @@ for (const kind of ['error', 'warn']) console[kind] = (...words) => faults.push(
 func Open(t *testing.T, address string, w Window) *Page {
 	t.Helper()
 	p := start(t)
+	p.Resize(w)
+	p.call("Page.enable", nil, nil)
+	p.call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": errorCollector}, nil)
+	var opened struct{ ErrorText string }
+	p.call("Page.navigate", map[string]any{"url": address}, &opened)
+	require.Empty(t, opened.ErrorText, address)
+	p.Until("document.readyState === 'complete'")
+	return p
+}
+
+// Resize shows the page in another window.
+func (p *Page) Resize(w Window) {
+	p.t.Helper()
 	p.call("Emulation.setDeviceMetricsOverride", map[string]any{
 		"width": cmp.Or(w.Width, 1280), "height": cmp.Or(w.Height, 800), "deviceScaleFactor": 1, "mobile": false,
 	}, nil)
@@ -71,13 +84,6 @@ func Open(t *testing.T, address string, w Window) *Page {
 	p.call("Emulation.setEmulatedMedia", map[string]any{
 		"features": []map[string]string{{"name": "prefers-color-scheme", "value": scheme}},
 	}, nil)
-	p.call("Page.enable", nil, nil)
-	p.call("Page.addScriptToEvaluateOnNewDocument", map[string]any{"source": errorCollector}, nil)
-	var opened struct{ ErrorText string }
-	p.call("Page.navigate", map[string]any{"url": address}, &opened)
-	require.Empty(t, opened.ErrorText, address)
-	p.Until("document.readyState === 'complete'")
-	return p
 }
 
 // start starts Chromium with an empty page.

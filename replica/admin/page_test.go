@@ -3,6 +3,7 @@ package admin_test
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
@@ -11,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strconv"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,11 +31,15 @@ func openPage(t *testing.T, handler http.Handler, window browser.Window) *browse
 	p := browser.Open(t, server.URL+"/a/b/", window)
 	p.Until("!document.getElementById('unlock').hidden")
 	t.Logf("the page is complete after %s ms", p.See("Math.round(performance.now())"))
-	p.Click("token")
+	unlock(p)
+	return p
+}
+
+func unlock(p *browser.Page) {
+	p.See("document.getElementById('token').focus()") // a click may miss, because advice comes and goes above it
 	p.Type(" " + token + " ")
 	p.Press("Enter", false)
 	p.Until("document.getElementById('unlock').hidden")
-	return p
 }
 
 // shows waits until an element contains a text.
@@ -98,6 +104,46 @@ func TestPageKeepsTextAndLargeIDs(t *testing.T) {
 	require.Empty(t, saved)
 }
 
+// Between two answers, the first member answers 500 commands of 4 ms in one second. The second reports no Usage.
+func TestPageShowsOnlyWhatItKnows(t *testing.T) {
+	var seconds atomic.Uint64
+	var proxy atomic.Pointer[http.HandlerFunc]
+	files := admin.Handler(oddMember{}, withToken)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/status" {
+			files.ServeHTTP(w, r)
+		} else if answer := proxy.Load(); answer != nil {
+			(*answer)(w, r)
+		} else {
+			n := seconds.Add(1)
+			usage := admin.Usage{UptimeSeconds: float64(n), Commands: 500 * n, CommandSeconds: float64(2 * n), DiskFree: 25e9, DiskSize: 100e9}
+			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Leader: 1, Advice: []string{}, Members: []admin.Member{
+				{ID: 1, State: admin.StateUp, Usage: &usage}, {ID: 2, State: admin.StateUp},
+			}})
+		}
+	}))
+	t.Cleanup(server.Close)
+	p := browser.Open(t, server.URL, browser.Window{})
+	for _, text := range []string{"500 answered here", "Latency4 ms", "25 GB25%"} {
+		shows(p, "member-1", text)
+	}
+	holds(p, `all('#member-2 .value').filter((v) => v.textContent === 'not known').length === 4`)
+	for _, answer := range []http.HandlerFunc{
+		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },
+		func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "{}") },
+		func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() },
+	} {
+		p.Click("pause")
+		shows(p, "verdict", "Paused")
+		proxy.Store(&answer)
+		p.Click("pause")
+		shows(p, "verdict", "No contact")
+		holds(p, noActions)
+	}
+	proxy.Store(nil)
+	shows(p, "verdict", "Healthy")
+}
+
 // ADMIN_GROUPS sets another number of groups. The test logs how long the page takes.
 func TestPageOfHost(t *testing.T) {
 	browser.Find(t)
@@ -116,15 +162,16 @@ func TestPageOfHost(t *testing.T) {
 	require.NoError(t, memberOf(host, 77).Close())
 
 	p := openPage(t, c.handler, browser.Window{})
-	require.Equal(t, "group-77", p.See("document.getElementById('groups').firstChild.id"))
+	require.Equal(t, "group-77", p.See("document.querySelector('#groups li').id"))
 	shows(p, "summary", "1 critical; no other host may fail")
 	p.Screenshot("host")
 	p.Click("next")
-	shows(p, "range", "51 to 100 of ")
-	p.Click("open-60")
-	shows(p, "title", "Group 60")
+	shows(p, "range", "101 to ")
+	p.Click("open-110")
+	shows(p, "title", "Group 110")
+	shows(p, "summary", "leads")
 	p.Click("verify")
-	shows(p, "said", "Group 60: The states of the members are equal.")
+	shows(p, "said", "Group 110: The states of the members are equal.")
 	p.Click("back")
 	shows(p, "members-heading", "Hosts")
 
@@ -136,6 +183,8 @@ func TestPageOfHost(t *testing.T) {
 	p.Screenshot("host-phone")
 	require.Equal(t, "true", p.See("document.documentElement.scrollWidth <= innerWidth"))
 	startHost(t, network, 4, groups)
+	shows(p, "member-3", "leads 0 of")
+	shows(p, "member-3", "Replace")
 	p.Click("replace-3")
 	p.Type(network.Address(4))
 	p.Press("Tab", false)

@@ -74,7 +74,7 @@ func lagOf(id uint64, leader, said *replica.Status) *uint64 {
 	case said != nil:
 		// The plain difference also counts the entries that were committed between the two reports.
 		return new(min(behind(said.Applied, leader.Committed), unstored+behind(said.Applied, said.LastIndex)))
-	case tracked.Match == 0 && tracked.Voter: // this leader has never heard from it
+	case tracked.Match == 0 && tracked.Voter: // the leader does not know its log
 		return nil
 	}
 	return &unstored

@@ -55,7 +55,7 @@ function take(node, from) {
 
 // say shows a message in a status line.
 export function say(id, text, bad = false) {
-  $(id).textContent = text;
+  if ($(id).textContent !== text) $(id).textContent = text; // a screen reader would repeat it
   $(id).classList.toggle('bad', bad);
 }
 

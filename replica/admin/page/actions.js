@@ -7,10 +7,14 @@ import {call, chosenGroup} from './server.js';
 let status; // the Status that the page shows
 let refresh;
 
+// hasLeader reports whether the cluster, or any group of the host, can carry out an action.
+export const hasLeader = (s) => s.totals ? s.members.some((m) => m.leads > 0) : s.leader !== '0';
+
+export const mayAct = (s) => !s.locked && hasLeader(s);
+
 export function showTools(shown) {
   status = shown;
-  $('tools').hidden = Boolean(status.totals) || status.members.length === 0;
-  for (const button of $('tools').children) button.disabled = Boolean(status.locked);
+  $('tools').hidden = Boolean(status.totals) || !mayAct(status);
 }
 
 // run shows that an action is under way, and then its outcome.

@@ -1,44 +1,45 @@
-// The groups of a host: how many are in trouble, and one part of their list.
+// The groups of a host. Groups with the same problem stand together, so that it is said once.
 
-import {$, el, svg, number, settle} from './dom.js';
+import {$, el, number, say, settle} from './dom.js';
 import {chip} from './roster.js';
+import {rate} from './rates.js';
+import {withoutRemedy} from './members.js';
+import {count} from './figures.js';
 
 // part is the part of the list that the page asks for.
-export const part = {offset: 0, limit: 50};
+export const part = {offset: 0, limit: 100};
 
-function showTotals(totals) {
-  const names = {critical: 'critical', warning: 'with warnings', ok: 'ok'};
-  const levels = Object.keys(names).filter((level) => totals[level] > 0);
-  // One group among thousands must still be visible.
-  const weight = (level) => Math.max(totals[level], totals.groups / 100);
-  const sum = levels.reduce((n, level) => n + weight(level), 0);
-  let x = 0;
-  settle($('totals'), levels.map((level) => {
-    const width = 1000 * weight(level) / sum;
-    x += width;
-    return svg('rect', {class: level, x: x - width, width, height: 18});
-  }));
-  settle($('counts'), levels.map((level) => el('span', {}, el('span', {class: `swatch ${level}`}), `${number(totals[level])} ${names[level]}`)));
+// causeOf leaves out the indexes and durations, which differ between groups with the same problem.
+const causeOf = (g) => g.level + (g.problem ?? '').replace(/entry \d+|\d+ of \d+|for \d[\d.hms]*/g, '');
+
+function tile(g, leader) {
+  const commands = rate((s) => s.groups.find((other) => other.group === g.group)?.applied || undefined);
+  const title = g.voters ? `${leader ? `Led by ${leader}` : 'No leader'}; ${g.working} of ${g.voters} voters answer` : null;
+  return el('li', {id: `group-${g.group}`}, el('a', {id: `open-${g.group}`, href: `#group=${g.group}`, title},
+    el('b', {}, el('span', {class: 'spoken'}, 'Group '), g.group), ' ', el('span', {class: 'small'}, commands === null ? '–' : `${count(commands)}/s`)));
 }
 
-export function showGroups({totals, groups, offset, members}) {
-  $('groups-section').hidden = !totals;
+function heading(groups, paged, advice) {
+  const [{level, problem, group}] = groups;
+  const example = groups.some((g) => g.problem !== problem) ? `as in group ${group}: ` : '';
+  const cause = /: it.*: /.test(problem) ? withoutRemedy(problem, {advice}) : problem ?? ''; // as in "address: its disk hangs: remedy"
+  return el('h3', {}, chip(level === 'ok' ? 'healthy' : level, level), ' ',
+    el('b', {}, `${number(groups.length)} ${groups.length === 1 ? 'group' : 'groups'}${paged ? ' on this page' : ''}`), ' ', example + cause);
+}
+
+export function showGroups({totals, groups, offset, members, advice}) {
+  $('groups-section').hidden = !totals?.groups;
   if (!totals) return;
-  showTotals(totals);
   const addresses = new Map(members.map((m) => [m.id, m.address]));
-  const focused = document.activeElement;
-  settle($('groups'), groups.map((g) => el('tr', {id: `group-${g.group}`, 'data-level': g.level},
-    el('td', {}, el('a', {id: `open-${g.group}`, href: `#group=${g.group}`, 'aria-label': `Group ${g.group}`}, g.group)),
-    el('td', {}, ...(g.problem ? [chip(g.level, g.level), g.problem] : ['ok'])),
-    el('td', {}, addresses.get(g.leader) ?? '–'),
-    el('td', {class: 'figure'}, g.voters ? `${g.working} of ${g.voters}` : '–'),
-    el('td', {class: 'figure'}, number(g.applied)))));
-  $('range').textContent = groups.length > 0 ? `${number(offset + 1)} to ${number(offset + groups.length)} of ${number(totals.groups)}` : '';
-  $('pages').hidden = totals.groups <= part.limit && offset === 0;
-  $('previous').disabled = offset === 0;
-  $('next').disabled = offset + groups.length >= totals.groups;
-  // The row with the focus may have moved, or the button may have become disabled.
-  if (focused.disabled || !focused.isConnected) (!focused.disabled && $(focused.id) || $('groups-heading')).focus({preventScroll: true});
+  const paged = groups.length < totals.groups;
+  const causes = new Map();
+  for (const g of groups) causes.set(causeOf(g), [...causes.get(causeOf(g)) ?? [], g]);
+  settle($('groups'), [...causes.values()].map((same) => el('div', {class: 'cause', 'data-level': same[0].level},
+    heading(same, paged, advice), el('ul', {}, ...same.map((g) => tile(g, addresses.get(g.leader)))))));
+  say('range', groups.length > 0 ? `${number(offset + 1)} to ${number(offset + groups.length)} of ${number(totals.groups)}` : '');
+  $('pages').hidden = !paged;
+  $('previous').hidden = offset === 0;
+  $('next').hidden = offset + groups.length >= totals.groups;
 }
 
 export function groupsForm(refresh) {

@@ -5,7 +5,21 @@ import {showAdvice} from './roster.js';
 import {call, chosenGroup, hasToken, useToken} from './server.js';
 import {showMembers} from './members.js';
 import {groupsForm, part, showGroups} from './groups.js';
-import {actionForms, showTools} from './actions.js';
+import {actionForms, hasLeader, showTools} from './actions.js';
+import {forget, record} from './rates.js';
+import {showOverview} from './figures.js';
+
+// Each verdict has a word, the level that gives its colour, and the path of its symbol.
+const verdicts = {
+  ok: ['Healthy', 'ok', 'M13 25l8 8 14-17'],
+  warning: ['Warning', 'warning', 'M24 12v15m0 9v0'],
+  critical: ['Critical', 'critical', 'M16 16l16 16m0-16L16 32'],
+  lost: ['No contact', 'critical', 'M17 18a7 7 0 1 1 10 6q-3 2-3 5m0 8v0'],
+  refused: ['No status', 'critical', 'M14 24h20'],
+  locked: ['Locked', 'unknown', 'M16 24h16v9H16zm2 0v-6a6 6 0 0 1 12 0v6'],
+  paused: ['Paused', 'unknown', 'M19 15v18m10-18v18'],
+  asking: ['Connecting', 'unknown', 'M14 24v0m10 0v0m10 0v0'],
+};
 
 let mayBeHost = true;
 let shownAt = null; // when the Status on the page has arrived
@@ -27,51 +41,85 @@ async function load() {
 // showLock shows why nothing can be changed, and asks for the token if that helps.
 function showLock(locked) {
   const needsToken = locked?.code === 'token';
-  if (!needsToken && $('unlock').contains(document.activeElement)) $('members-heading').focus();
   $('unlock').hidden = !needsToken;
   say('locked', !locked || needsToken && !hasToken() ? '' : locked.error, needsToken);
 }
 
-function showTitle(title, level) {
-  $('title').textContent = title;
-  document.title = level === 'ok' ? title : `${title}: ${level}`;
+function showVerdict(name, summary) {
+  const [word, level, symbol] = verdicts[name];
+  say('verdict', word);
+  say('summary', summary);
+  $('symbol').setAttribute('d', symbol);
   document.body.dataset.level = level;
-  $('back').hidden = chosenGroup() === null;
+  document.title = `${word} · ${$('title').textContent}`;
+}
+
+const age = () => shownAt ? `The figures are those of ${shownAt.toLocaleTimeString('en-GB')}.` : '';
+
+// showPause takes the verdict back, because it may no longer be true.
+const showPause = () => showVerdict('paused', `This page is not being updated. ${age()}`);
+
+function scope(status) {
+  if (status.totals) return 'The lag of another host covers the groups that this one leads.';
+  return status.group === undefined ? '' : 'Latency and disk space cover all groups of a host.';
 }
 
 function show(status) {
   const own = status.members.find((m) => m.id === status.asked)?.address ?? status.asked;
-  showTitle(status.totals ? `Host ${own}` : status.group === undefined ? 'Cluster' : `Group ${status.group}`, status.level);
-  say('summary', status.summary, status.level === 'critical');
+  shownAt = new Date();
+  record(status);
+  say('title', status.totals ? `Host ${own}` : status.group === undefined ? 'Cluster' : `Group ${status.group}`);
+  if (paused() || document.hidden) showPause();
+  else showVerdict(status.level, status.summary);
   showAdvice(status.advice);
+  showOverview(status);
   showMembers(status);
   showGroups(status);
   showTools(status);
-  showLock(status.locked);
-  $('about').textContent = `As seen from ${own}${status.cluster ? ` · cluster id ${status.cluster}` : ''}`;
+  showLock(status.locked ?? (hasLeader(status) ? null : {error: 'Changes and backups need a leader.'}));
+  say('about', `As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are means of about 5 seconds. ${scope(status)}`);
 }
 
 function showFailure(e) {
-  showTitle(chosenGroup() === null ? $('title').textContent : `Group ${chosenGroup()}`, 'critical');
-  if (e.cause?.code) { // the handler has refused
-    say('summary', e.cause.code === 'token' ? 'This page needs the token' : e.message, true);
-    showAdvice([]);
-    showLock(e.cause.code === 'token' ? e.cause : null);
-    return;
-  }
-  say('summary', `The member that serves this page does not answer: ${e.message}`, true);
-  showAdvice([`${shownAt ? `This is its answer of ${shownAt.toLocaleTimeString('en-GB')}. ` : ''}Start it again, and open the page of another member meanwhile.`]);
+  const code = e.cause?.code; // set if the handler has refused
+  if (code === 'token') showVerdict('locked', 'This page needs the token');
+  else if (code) showVerdict('refused', e.message);
+  else showVerdict('lost', `The member that serves this page does not answer: ${e.message}`);
+  showAdvice(code ? [] : [`Open the page of another member: the cluster may still work. Then check this member, and your connection to it. ${age()}`]);
+  $('tools').hidden = true;
+  showLock(code === 'token' ? e.cause : null);
+}
+
+// keepingFocus makes a change that may move or hide the element with the focus.
+function keepingFocus(change) {
+  const focused = document.activeElement;
+  const near = [focused, focused.closest('.member'), focused.closest('section')?.querySelector('h2')];
+  change();
+  const visible = (e) => e?.getClientRects().length > 0;
+  if (!visible(focused)) near.map((e) => e && $(e.id)).find(visible)?.focus({preventScroll: true});
 }
 
 // refresh shows the present Status. With onlyLive, it leaves a paused page as it is.
 async function refresh(onlyLive = false) {
   const request = ++latest;
-  const outcome = await load().then((status) => ({status}), (error) => ({error}));
+  const {status, error} = await load().then((status) => status?.members ? {status} : {error: new Error('another server has answered')}, (error) => ({error}));
   if (request !== latest || onlyLive && paused()) return;
-  document.body.classList.toggle('stale', !outcome.status);
-  if (!outcome.status) return showFailure(outcome.error);
-  shownAt = new Date();
-  show(outcome.status);
+  keepingFocus(() => {
+    document.body.classList.toggle('stale', !status);
+    if (status) show(status);
+    else showFailure(error);
+  });
+}
+
+// clear removes the figures and the buttons of the former group.
+function clear() {
+  forget();
+  shownAt = null;
+  for (const id of ['advice', 'overview', 'members', 'about']) $(id).replaceChildren();
+  $('tools').hidden = $('groups-section').hidden = true;
+  $('back').hidden = chosenGroup() === null;
+  say('title', chosenGroup() === null ? 'Cluster' : `Group ${chosenGroup()}`);
+  showVerdict('asking', 'Asking the members …');
 }
 
 $('unlock').addEventListener('submit', (e) => {
@@ -86,13 +134,14 @@ $('unlock').addEventListener('submit', (e) => {
   refresh();
 });
 addEventListener('hashchange', async () => {
-  // The buttons on the page belong to the former group.
-  $('members').replaceChildren();
-  $('tools').hidden = $('legend').hidden = $('groups-section').hidden = true;
-  $('about').textContent = '';
+  clear();
   await refresh();
   $('title').focus();
 });
 actionForms(refresh);
 groupsForm(refresh);
+clear();
 live(() => refresh(true));
+const pauseOrResume = () => paused() || document.hidden ? showPause() : refresh(true);
+$('pause').addEventListener('click', pauseOrResume); // after live, whose listener toggles the button
+document.addEventListener('visibilitychange', pauseOrResume);

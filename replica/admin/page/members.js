@@ -1,54 +1,68 @@
 // The rows of members, or of hosts.
 
-import {$, el, svg, number, size} from './dom.js';
-import {chip, logBar, memberButton, memberRow, scale, showRows} from './roster.js';
+import {$, el, number, say, settle, size} from './dom.js';
+import {chip, memberButton} from './roster.js';
+import {mayAct} from './actions.js';
+import {entries, figuresOf} from './figures.js';
 
-const levels = {lagging: 'warning', waiting: 'warning', unready: 'warning', impaired: 'warning', unfit: 'critical', diverged: 'critical', silent: 'critical'};
+const phone = matchMedia('(max-width: 760px)');
 
-const note = (text, kind = '') => el('p', {class: `small ${kind}`}, text);
+function levelOf(m) {
+  if (['unfit', 'diverged', 'silent'].includes(m.state)) return 'critical';
+  return m.state !== 'up' || m.differs || m.warnings ? 'warning' : 'ok';
+}
+
+const rank = (m) => ['critical', 'warning', 'ok'].indexOf(levelOf(m));
 
 function duration(seconds) {
   if (seconds < 120) return `${Math.floor(seconds)} s`;
   return seconds < 7200 ? `${Math.floor(seconds / 60)} min` : `${Math.floor(seconds / 3600)} h`;
 }
 
-// share draws how many of the groups a host leads.
-function share(m, totals) {
-  return [
-    svg('svg', {class: 'log', viewBox: '0 0 1000 18', preserveAspectRatio: 'none', 'aria-hidden': 'true'},
-      svg('rect', {class: 'stored', width: 1000 * m.groups / totals.groups, height: 18}),
-      svg('rect', {class: 'applied', width: 1000 * (m.leads ?? 0) / totals.groups, height: 18})),
-    note(`leads ${number(m.leads ?? 0)} of its ${number(m.groups)} groups`),
+function who(m, status) {
+  const state = m.silent_seconds ? `silent for ${duration(m.silent_seconds)}` : m.state === 'up' ? 'warning' : m.state;
+  return el('div', {class: 'who'},
+    el('h3', {id: `name-${m.id}`}, el('b', {}, m.address)),
+    levelOf(m) === 'ok' ? null : chip(state, levelOf(m)),
+    m.role === 'host' || m.state === 'silent' && m.role === 'follower' ? null : chip(m.role, m.role),
+    el('span', {class: 'small'}, `id ${m.id}${status.totals ? ` · leads ${number(m.leads ?? 0)} of ${number(m.groups)}` : ''}`));
+}
+
+// withoutRemedy cuts a text at its last colon, if the advice says the rest.
+export function withoutRemedy(text, {advice}) {
+  const at = text.lastIndexOf(': ');
+  return at > 0 && !text.includes('(') && advice.some((line) => line.includes(text.slice(at))) ? text.slice(0, at) : text;
+}
+
+function notes(m, status) {
+  const problems = new Set([m.problem, ...(m.warnings ?? []).map((text) => withoutRemedy(text, status)), m.differs && 'its snapshot had other bytes at the last comparison; its state may be equal']);
+  const facts = [
+    m.state === 'silent' && m.lag > 0 && `${entries(m.lag)} behind`,
+    m.log?.restoring_bytes && `has got ${size(m.log.restoring_bytes)} of a backup that is being restored`,
   ];
+  const lines = (texts, kind) => [...texts].filter(Boolean).map((text) => el('p', {class: kind}, text));
+  const all = [...lines(problems, 'problem'), ...lines(facts, 'small')];
+  return all.length > 0 ? el('div', {class: 'notes', id: `notes-${m.id}`}, ...all) : null;
 }
 
-function details(m, status, at) {
-  if (m.state === 'silent') return [note(m.problem, 'bad'), m.groups ? note(`has a member in ${number(m.groups)} groups`) : null];
-  const all = status.totals ? share(m, status.totals) : m.log ? logBar(m.log, at) : [note('gives no report, but other members hear from it')];
-  if (m.problem) all.push(note(m.problem, levels[m.state] === 'critical' ? 'bad' : 'warning'));
-  if (m.differs) all.push(note('its snapshot had other bytes at the last comparison; its state may be equal', 'warning'));
-  if (m.log?.restoring_bytes) all.push(note(`has got ${size(m.log.restoring_bytes)} of a backup that is being restored`));
-  return [...all, ...(m.warnings ?? []).map((text) => note(text, 'warning'))];
+function buttons(m, status) {
+  const works = levelOf(m) !== 'critical' && m.state !== 'waiting';
+  const usable = [
+    m.role === 'follower' && works && ['lead', 'Make leader'],
+    m.role === 'non-voter' && works && ['promote', 'Make voter'],
+    ['replace', 'Replace …'],
+    !status.totals && (m.role !== 'leader' || status.voters > 1) && ['remove', 'Remove …'],
+  ].filter(Boolean);
+  return el('div', {class: 'buttons', id: `buttons-${m.id}`}, ...usable.map(([action, label]) => memberButton(action, m.id, m.address, label, false)));
 }
 
-function row(m, status, at) {
-  const button = (action, label, disabled) => memberButton(action, m.id, m.address, label, disabled || Boolean(status.locked));
-  const silent = m.state === 'silent';
-  const facts = [`id ${m.id}`, m.lag > 0 && m.state === 'up' && `${number(m.lag)} behind`];
-  const first = m.role === 'non-voter' ? button('promote', 'Make voter', silent) : button('lead', 'Make leader', silent || m.state === 'unfit' || m.role !== 'follower');
-  const result = memberRow(m.id, m.role, [
-    el('b', {}, m.address),
-    m.role === 'host' || silent && m.role === 'follower' ? null : chip(m.role, m.role),
-    m.state === 'up' ? null : chip(m.silent_seconds ? `silent for ${duration(m.silent_seconds)}` : m.state, levels[m.state]),
-    el('span', {class: 'small'}, facts.filter(Boolean).join(' · ')),
-  ], details(m, status, at), status.totals ? [button('replace', 'Replace …')] : [first, button('replace', 'Replace …'), button('remove', 'Remove …')]);
-  result.dataset.state = m.state;
-  return result;
-}
+const row = (m, status) => el('article', {
+  class: 'member', id: `member-${m.id}`, 'data-role': m.role, 'data-state': m.state, 'data-level': levelOf(m), 'aria-labelledby': `name-${m.id}`, tabindex: -1,
+}, who(m, status), m.state === 'silent' ? null : figuresOf(m, status), notes(m, status), mayAct(status) ? buttons(m, status) : null);
 
 export function showMembers(status) {
-  const logs = status.members.map((m) => m.log).filter(Boolean);
-  $('members-heading').textContent = status.totals ? 'Hosts' : 'Members';
-  $('legend').hidden = logs.length === 0;
-  showRows(status.members.length > 0 ? status.members.map((m) => row(m, status, scale(logs))) : [note('None are known.')]);
+  // A wide window shows all members at once, so they keep their places there.
+  const members = phone.matches ? [...status.members].sort((a, b) => rank(a) - rank(b)) : status.members;
+  say('members-heading', status.totals ? 'Hosts' : 'Members');
+  settle($('members'), members.length > 0 ? members.map((m) => row(m, status)) : [el('p', {class: 'small'}, 'None are known.')]);
 }
