@@ -17,6 +17,7 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"strings"
 	"time"
 )
 
@@ -65,7 +66,7 @@ func hosts() (text string) {
 	for _, service := range endpoints.Items {
 		for _, subset := range service.Subsets {
 			for _, a := range subset.Addresses {
-				text += fmt.Sprintf("%s %s.%s\n", a.IP, a.Hostname, service.Metadata.Name)
+				text += fmt.Sprintf("%s %s\n", a.IP, strings.TrimPrefix(a.Hostname+"."+service.Metadata.Name, "."))
 			}
 		}
 	}
@@ -76,7 +77,11 @@ type object = map[string]any
 
 // call sends a request to the API server, and reports whether it has succeeded. It logs failures.
 func call(method, path string, body object, result any) bool {
-	request := must(http.NewRequest(method, namespace+path, bytes.NewReader(must(json.Marshal(body)))))
+	var data []byte
+	if body != nil {
+		data = must(json.Marshal(body))
+	}
+	request := must(http.NewRequest(method, namespace+path, bytes.NewReader(data)))
 	if method == http.MethodPatch {
 		request.Header.Set("Content-Type", "application/strategic-merge-patch+json")
 	}

@@ -25,6 +25,7 @@ func read(name string) string {
 }
 
 // manifest returns the values of the manifest by their paths, such as "Service.spec.ports.0.name".
+// The paths of the Service locks-client begin with "Service-client".
 func manifest(t *testing.T) map[string]string {
 	values := map[string]string{}
 	var add func(path string, value any)
@@ -44,7 +45,7 @@ func manifest(t *testing.T) map[string]string {
 	for document := range strings.SplitSeq(read("../../examples/locks/deploy/statefulset.yml"), "\n---\n") {
 		var o object
 		require.NoError(t, yaml.Unmarshal([]byte(document), &o))
-		add(o["kind"].(string), o)
+		add(fmt.Sprint(o["kind"], strings.TrimPrefix(o["metadata"].(object)["name"].(string), "locks")), o)
 	}
 	return values
 }
@@ -58,6 +59,8 @@ func TestManifestSettings(t *testing.T) {
 		{"names", "Service.spec.clusterIP", "None"},
 		{"names", "Service.spec.selector", labels},
 		{"names", "Service.metadata.name", m["StatefulSet.spec.serviceName"]},
+		{"clients", "Service-client.spec.selector", labels},
+		{"clients", "Service-client.spec.publishNotReadyAddresses", ""},
 		{"Pod Security", podPath + "securityContext.runAsNonRoot", "true"},
 		{"Pod Security", podPath + "securityContext.seccompProfile.type", "RuntimeDefault"},
 		{"Pod Security", containerPath + "securityContext.allowPrivilegeEscalation", "false"},
@@ -87,7 +90,7 @@ func TestPeersAndCertificateNameEachPod(t *testing.T) {
 		names = append(names, fmt.Sprintf("%s-%d.%s", m["StatefulSet.metadata.name"], i, m["Service.metadata.name"]))
 	}
 	assert.Contains(t, m[containerPath+"args"], "-peers="+strings.Join(names, ":8000,")+":8000 ")
-	assert.Contains(t, read(guide), "raftctl certs issue --dir locks-certs "+strings.Join(names, " ")+"\n")
+	assert.Contains(t, read(guide), "raftctl certs issue --dir locks-certs "+strings.Join(names, " ")+" "+m["Service-client.metadata.name"]+"\n")
 }
 
 func TestTrialRunsEachProcedureOfTheGuide(t *testing.T) {

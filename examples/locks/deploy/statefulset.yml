@@ -1,6 +1,6 @@
 # Three members. docs/operate/kubernetes.md says how to start, update and scale them.
 # Supply an image with the program as its entry point and raftctl in its PATH, and the secret locks-tls.
-# Members and clients use the names locks-0.locks, locks-1.locks and locks-2.locks.
+# The members are locks-0.locks, locks-1.locks and locks-2.locks. Clients connect to locks-client.
 #
 # If the very first start fails, apply the correction and then delete the pods. An update alone would wait for ever.
 apiVersion: v1
@@ -9,6 +9,13 @@ metadata: {name: locks}
 spec:
   clusterIP: None
   publishNotReadyAddresses: true # members must find each other to become ready
+  selector: {app: locks}
+  ports: [{name: https, port: 8000}]
+---
+apiVersion: v1
+kind: Service
+metadata: {name: locks-client} # leads only to pods that are ready
+spec:
   selector: {app: locks}
   ports: [{name: https, port: 8000}]
 ---
