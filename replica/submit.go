@@ -15,12 +15,12 @@ type Future[R any] struct {
 }
 
 // Done returns a channel that is closed when Result no longer waits.
-func (f *Future[R]) Done() <-chan struct{} { return f.submission.Done }
+func (f *Future[R]) Done() <-chan struct{} { return f.submission.Done() }
 
 // Result waits until the command or its context has ended, and returns what Do would have returned.
 func (f *Future[R]) Result() (result R, err error) {
-	if <-f.submission.Done; f.submission.Err != nil {
-		return result, f.submission.Err
+	if err := f.submission.Wait(); err != nil {
+		return result, err
 	}
 	return f.result, nil
 }
@@ -35,12 +35,19 @@ func (f *Future[R]) Result() (result R, err error) {
 // applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
 // applied, then all later ones with that context or one derived from it, too. That includes a Do.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
-	f, began := &Future[R]{}, time.Since(m.opened)
-	f.submission.Prepare(func(err error) { m.counted(engine.CallCommand, began, err) })
+	f := &Future[R]{}
+	f.submission.Prepare((*counter[M, C, R])(m), time.Since(m.opened))
 	if data, err := m.encode(command); err != nil {
 		f.submission.End(err)
 	} else {
 		m.member.Submit(ctx, &f.submission, data, &f.result)
 	}
 	return f
+}
+
+// counter is a Member as a host.Counter. A function in its place would cost an allocation for each command.
+type counter[M Machine[C, R], C, R any] Member[M, C, R]
+
+func (c *counter[M, C, R]) CountCommand(began time.Duration, err error) {
+	(*Member[M, C, R])(c).counted(engine.CallCommand, began, err)
 }

@@ -4,7 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
-	"sync/atomic"
+	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 )
@@ -125,23 +125,62 @@ type Submission struct {
 	// watch is nil if ctx never ends, or has ended. previous and next are neighbours in its list.
 	watch          *watch
 	previous, next *Submission
-	count          func(error)
-	over           atomic.Bool
-	// Err may be read when Done is closed.
-	Done chan struct{}
-	Err  error
+	counter        Counter
+	began          time.Duration
+
+	mu   sync.Mutex
+	over bool
+	err  error
+	// done is nil until a caller needs it. Most commands have ended before their callers ask.
+	done chan struct{}
 }
 
-// Prepare must be called first. count gets the error with which s ends.
-func (s *Submission) Prepare(count func(error)) { s.count, s.Done = count, make(chan struct{}) }
+// Counter counts the commands that have ended.
+type Counter interface {
+	// CountCommand gets the time that Submission.Prepare got, and the command's error.
+	CountCommand(began time.Duration, err error)
+}
+
+// Prepare must be called first.
+func (s *Submission) Prepare(counter Counter, began time.Duration) {
+	s.counter, s.began = counter, began
+}
 
 // End ends a submission, unless it has ended already.
 func (s *Submission) End(err error) {
-	if s.over.CompareAndSwap(false, true) {
-		s.Err = err
-		s.count(err)
-		close(s.Done)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.over {
+		return
 	}
+	s.over, s.err = true, err
+	s.counter.CountCommand(s.began, err)
+	if s.done != nil {
+		close(s.done)
+	}
+}
+
+// Done returns a channel that is closed when the submission has ended.
+func (s *Submission) Done() <-chan struct{} {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.done == nil {
+		if s.done = make(chan struct{}); s.over {
+			close(s.done)
+		}
+	}
+	return s.done
+}
+
+// Wait returns the error with which the submission ends.
+func (s *Submission) Wait() error {
+	s.mu.Lock()
+	over := s.over
+	s.mu.Unlock()
+	if !over {
+		<-s.Done()
+	}
+	return s.err
 }
 
 // Submit implements replica.Member.Submit. result points to the variable for the result.
