@@ -1,7 +1,10 @@
 // Package reuse empties slices for their next use, unless they have grown too large to keep.
 package reuse
 
-import "unsafe"
+import (
+	"slices"
+	"unsafe"
+)
 
 // MaxKept is the size in bytes up to which a slice is reused. Larger slices are freed, so that the
 // memory for a burst is not tied up for ever.
@@ -32,4 +35,12 @@ func Buffer(b []byte) []byte {
 		return nil
 	}
 	return b[:0]
+}
+
+// Grow makes room for n more elements. It doubles a large slice, which append would grow in small steps.
+func Grow[S ~[]E, E any](s S, n int) S {
+	if cap(s)-len(s) >= n {
+		return s
+	}
+	return slices.Grow(s, max(n, len(s)))
 }

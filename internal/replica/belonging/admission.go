@@ -26,6 +26,10 @@ type admission struct {
 	// others are the members to ask: those in the Config, and those of the running cluster.
 	others  map[uint64]string
 	answers map[uint64]*answer
+	// welcomed are the founders whose introductions were answered in this period, over the present connections.
+	// They learn of changes by welcomeAll, so a repetition needs no answer. With thousands of new groups,
+	// such answers would delay all others, and so cause more repetitions.
+	welcomed IDs
 	// running is the last running cluster that has answered, or nil.
 	running *Lineage
 	// proposal is the id that this member would give to a new cluster, or 0. hasProposed stays set once it was not 0.

@@ -63,7 +63,7 @@ func (s *State) tickWithoutLog() {
 	if !s.isPeriodic() {
 		return
 	}
-	s.admission.overdue = true
+	s.admission.overdue, s.admission.welcomed = true, nil
 	if why := s.WaitsFor(); why != "" && s.world.Now() >= s.world.Leader().Since+2*ElectionTicks {
 		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true, Reason: why})
 	}
@@ -87,6 +87,7 @@ func (s *State) introduceAgain() {
 
 // askAgain is called when there is a new connection with a host, which may have missed the introduction.
 func (s *State) askAgain(host uint64) {
+	s.admission.welcomed.Remove(host)
 	if s.admission.others[host] != "" {
 		s.introduceTo(host)
 	}
@@ -146,6 +147,12 @@ func (s *State) welcomeAll() {
 func (s *State) receivedWithoutLog(f *wire.Frame) {
 	a := s.admission
 	if f.Kind == wire.FrameIntroduction {
+		if s.isOfFounder(f) {
+			if a.welcomed.Has(f.From) {
+				return
+			}
+			a.welcomed.Add(f.From)
+		}
 		s.welcome(f.From, string(f.Data))
 		s.identifySender(f)
 	}
@@ -157,6 +164,12 @@ func (s *State) receivedWithoutLog(f *wire.Frame) {
 	case a.answers[f.From] == nil || f.Cluster != 0:
 		s.askBack(f.From) // the sender may have missed the introduction, or has news
 	}
+}
+
+// isOfFounder reports whether a frame comes from a new member with which this one is about to found a group.
+func (s *State) isOfFounder(f *wire.Frame) bool {
+	a := s.admission
+	return f.Cluster == 0 && a.roster == nil && a.running == nil && a.members[f.From] != "" && s.isProven(f)
 }
 
 // answered handles a welcome for a member without a log.

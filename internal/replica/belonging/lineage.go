@@ -21,7 +21,7 @@ func newClusterID(parts ...any) wire.ClusterID {
 // foundedID returns the id of the group that these founders begin, or 0 if dirs lacks the directory
 // id of one of them.
 func foundedID(group uint64, founders, dirs map[uint64]string) wire.ClusterID {
-	parts := []any{"founded", group}
+	parts := append(make([]any, 0, 8), "founded", group)
 	for _, id := range ids(founders) {
 		if dirs[id] == "" {
 			return 0

@@ -1,7 +1,6 @@
 package belonging
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -110,7 +109,7 @@ func ReadDetails(context []byte) (d ChangeDetails, err error) {
 	if len(context) <= wire.TagSize {
 		return d, nil
 	}
-	if err := json.Unmarshal(context[wire.TagSize:], &d); err != nil {
+	if d, err = detailsCodec.Decode(context[wire.TagSize:], false); err != nil {
 		return d, fmt.Errorf("replica: decoding a change of the members: %w", err)
 	}
 	return d, nil

@@ -252,7 +252,14 @@ func (s *State) storeDirs(then uint64, dirs map[uint64]string) (stored bool) {
 }
 
 // ids returns the keys of a map in ascending order, so that equal inputs give equal actions.
-func ids[V any](m map[uint64]V) []uint64 { return slices.Sorted(maps.Keys(m)) }
+func ids[V any](m map[uint64]V) []uint64 {
+	all := make([]uint64, 0, len(m))
+	for id := range m {
+		all = append(all, id)
+	}
+	slices.Sort(all)
+	return all
+}
 
 // IDs is a small set of ids of hosts.
 type IDs []uint64

@@ -1,8 +1,6 @@
 package belonging
 
 import (
-	"encoding/json"
-	"fmt"
 	"log/slog"
 	"slices"
 
@@ -96,7 +94,10 @@ func (s *State) welcome(to uint64, dirID string) {
 	if r := s.survey.of(to); r != nil {
 		w.Obstacle = r.obstacle
 	}
-	named := merged(w.Founders, w.Members)
+	named := w.Founders
+	if len(w.Members) > 0 {
+		named = merged(w.Founders, w.Members)
+	}
 	if m.isSpent(to) || named[to] == "" {
 		w.Key = 0
 	}
@@ -106,28 +107,19 @@ func (s *State) welcome(to uint64, dirID string) {
 			w.Dirs[id] = dir
 		}
 	}
-	s.do(Send{To: to, Cluster: s.cluster, Kind: wire.FrameWelcome, Data: encode(w)})
+	s.do(Send{To: to, Cluster: s.cluster, Kind: wire.FrameWelcome, Data: w.encode()})
 }
 
 // readWelcome decodes a welcome. It returns nil for one that was meant for another directory: for
 // a former one of this host, or for a host of another cluster with the same id.
 func (s *State) readWelcome(f *wire.Frame) *welcome {
-	w := &welcome{}
-	if err := json.Unmarshal(f.Data, w); err != nil {
+	w, err := welcomeCodec.Decode(f.Data, false)
+	if err != nil {
 		s.log(slog.LevelDebug, "the answer to an introduction is malformed", "from", f.From, "err", err)
 		return nil
 	}
 	if w.DirID != s.world.Self().DirID {
 		return nil
 	}
-	return w
-}
-
-// encode returns the JSON of a value that holds only numbers and texts.
-func encode(v any) []byte {
-	data, err := json.Marshal(v)
-	if err != nil {
-		panic(fmt.Sprintf("replica: encoding %v: %v", v, err))
-	}
-	return data
+	return &w
 }

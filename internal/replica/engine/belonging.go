@@ -10,6 +10,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -107,7 +108,7 @@ func (g *Group) perform(a belonging.Action) error {
 func (g *Group) sendFor(a belonging.Send) {
 	buf, to := g.engine.out.Frames.to(routeOf(a.To, a.Kind)), wire.Target{Group: g.id, Cluster: a.Cluster}
 	if a.Data != nil {
-		*buf = wire.AppendData(*buf, to, a.Kind, a.Data)
+		*buf = wire.AppendData(reuse.Grow(*buf, 2*len(a.Data)), to, a.Kind, a.Data)
 	} else {
 		*buf = wire.AppendNumbers(*buf, to, a.Kind, a.Numbers)
 	}
@@ -181,11 +182,11 @@ func ReadRecord(log *raftlog.Group) (*belonging.Record, error) {
 	if note == nil {
 		return nil, nil
 	}
-	r := &belonging.Record{}
-	if err := json.Unmarshal(note, r); err != nil {
+	r, err := belonging.DecodeRecord(note)
+	if err != nil {
 		return nil, fmt.Errorf("replica: the record of group %d: %w", log.ID(), err)
 	}
-	return r, nil
+	return &r, nil
 }
 
 func addRecord(b *raftlog.Batch, log *raftlog.Group, r *belonging.Record) error {

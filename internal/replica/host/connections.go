@@ -11,6 +11,7 @@ import (
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
 )
 
 // This file ties the connections of a host to its engines.
@@ -109,14 +110,14 @@ func (h *Host) forgetHosts() {
 // deliver gives received frames to the workers of their groups.
 func (h *Host) deliver(frames []wire.Frame) {
 	if len(h.workers) == 1 {
-		h.workers[0].post(func(in *engine.Input) { in.Frames = append(in.Frames, frames...) })
+		h.workers[0].post(func(in *engine.Input) { in.Frames = append(reuse.Grow(in.Frames, len(frames)), frames...) })
 		return
 	}
 	for i, w := range h.workers {
 		w.post(func(in *engine.Input) {
 			for _, f := range frames {
 				if IsFor(&f, i, len(h.workers)) {
-					in.Frames = append(in.Frames, f)
+					in.Frames = append(reuse.Grow(in.Frames, 1), f)
 				}
 			}
 		})
