@@ -4,6 +4,7 @@ import (
 	"fmt"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -228,6 +229,6 @@ func (b *Batch) append(g *Group, r *record) error {
 		return err
 	}
 	r.size = len(buf) - start
-	b.buf, b.records = buf, append(b.records, batchRecord{record: *r, owner: g})
+	b.buf, b.records = buf, append(reuse.Grow(b.records, 1), batchRecord{record: *r, owner: g})
 	return nil
 }

@@ -87,8 +87,10 @@ func (s *State) introduceAgain() {
 
 // askAgain is called when there is a new connection with a host, which may have missed the introduction.
 func (s *State) askAgain(host uint64) {
-	s.admission.welcomed.Remove(host)
-	if s.admission.others[host] != "" {
+	a := s.admission
+	a.welcomed.Remove(host)
+	w := a.answers[host]
+	if agreed := w != nil && a.proposal != 0 && w.Cluster == a.proposal && w.Key == a.key; !agreed && a.others[host] != "" {
 		s.introduceTo(host)
 	}
 }

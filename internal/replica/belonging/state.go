@@ -123,7 +123,9 @@ func (s *State) handleWithoutLog(e Event) {
 	case Identified:
 		s.foundPeer(e.Address, s.trusted(e.Address, e.There))
 	case DirsStored:
-		s.welcomeAll()
+		if s.phase != Founding { // other founders need only the proposal, which has not changed
+			s.welcomeAll()
+		}
 		s.decide()
 	case Connected:
 		s.askAgain(e.Host)

@@ -146,6 +146,9 @@ func (g *Group) takePart(founders map[uint64]string) error {
 		peers = append(peers, raft.Peer{ID: id, Context: details.Context()})
 	}
 	g.leader.campaignIfFirst(&g.node, ids)
+	if g.engine.many {
+		g.leader.founded()
+	}
 	return g.rn.Bootstrap(peers)
 }
 

@@ -74,6 +74,8 @@ type Engine struct {
 	tickLength time.Duration
 	warnings   func() []string
 	usage      func() *wire.Usage // Config.Usage
+	// electing counts the recent ticks of groups that wait for their first leader. Each call of balance lowers it.
+	electing uint64
 }
 
 // Config describes the host of an engine.

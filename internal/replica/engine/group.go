@@ -254,6 +254,12 @@ func (g *Group) tick() {
 		g.engine.Remove(g, err)
 		return
 	}
+	if g.leader.awaitsFirst(g.engine.now) {
+		g.engine.electing++
+		if g.leader.defers {
+			return
+		}
+	}
 	g.restIfIdle()
 	if g.rest.resting {
 		return // send no heartbeat after the rest has begun: it would wake the other members

@@ -9,8 +9,11 @@ type leader struct {
 	// id is the leader, or None. It has had this value since the tick `since`.
 	id, since uint64
 	isSelf    bool
-	term      uint64 // the term in which this member leads, or 0
-	selfSince uint64 // the tick at which this member last became leader or stepped down
+	// unelected: this member of a Host has just founded its group, which has had no leader yet. defers: it
+	// leaves the first campaign to another founder.
+	unelected, defers bool
+	term              uint64 // the term in which this member leads, or 0
+	selfSince         uint64 // the tick at which this member last became leader or stepped down
 	// campaignAt is the tick at which this member will campaign, or 0.
 	campaignAt uint64
 	// resignedAt is the tick at which this leader last handed over in order to be removed, or 0.
@@ -47,6 +50,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 		g.leader.id, g.leader.since = s.Lead, g.engine.now
 		if g.leader.id != raft.None {
 			g.leader.campaignAt, g.leader.succession = 0, nil
+			g.leader.unelected = false
 		}
 		g.viewChanged()
 		g.findGoal()
@@ -57,8 +61,10 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 // tickLeader is called at the end of each tick. It begins a campaign that is due.
 func (g *Group) tickLeader() {
 	if g.leader.campaignAt != 0 && g.engine.now >= g.leader.campaignAt && !g.awaitsWitnesses() {
-		g.leader.campaignAt = 0
-		_ = g.rn.Campaign() // a refusal does no harm: another member may lead already
+		// A founder is refused until it has applied its first entries. Otherwise another member may lead already.
+		if err := g.rn.Campaign(); err == nil || !g.leader.awaitsFirst(g.engine.now) {
+			g.leader.campaignAt = 0
+		}
 	}
 }
 
@@ -70,6 +76,13 @@ func (l *leader) campaignIfFirst(n *node, voters []uint64) {
 		l.campaignAt = n.engine.now + successionTicks
 	}
 }
+
+// founded is called after campaignIfFirst, for a new group of a Host. When thousands are founded at once, an
+// election takes longer than its timeout. Rival campaigns would add to the load, and leave the leaders unbalanced.
+func (l *leader) founded() { l.unelected, l.defers = true, l.campaignAt == 0 }
+
+// awaitsFirst reports whether the first choice of a new group still has time for its campaign.
+func (l *leader) awaitsFirst(now uint64) bool { return l.unelected && now < l.since+4*ElectionTicks }
 
 // campaignIfAlone makes the only voter campaign without a timeout. It reports whether it has done so.
 func (g *Group) campaignIfAlone() bool {

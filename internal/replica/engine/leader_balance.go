@@ -17,9 +17,11 @@ const mostHandovers = 500
 // balance hands groups over to a neighbour that can lead some of them. It prefers the neighbour
 // that leads the fewest groups.
 func (e *Engine) balance() {
+	uncertain := e.electing // these elections may even out a surplus
+	e.electing /= 4
 	var targets []*neighbour
 	for _, n := range e.neighbours {
-		if e.own.Surplus(&n.Host, e.now) > 0 {
+		if e.own.Surplus(&n.Host, e.now) > uncertain {
 			targets = append(targets, n)
 		}
 	}
