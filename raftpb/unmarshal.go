@@ -1,7 +1,9 @@
 package raftpb
 
 import (
+	"bytes"
 	"encoding/binary"
+	"slices"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
@@ -9,7 +11,7 @@ import (
 
 // UnmarshalMessage decodes b into m, which must be empty. The result is the same as that of
 // proto.Unmarshal. Only snapshots and fields of later versions need reflection. m does not refer
-// to b: the data of all entries are copied into one new slice.
+// to b: the data of all small entries are copied into one new slice, and the others each into its own.
 func UnmarshalMessage(b []byte, m *Message) error {
 	var own []byte
 	var slab []Entry
@@ -29,9 +31,14 @@ func UnmarshalMessage(b []byte, m *Message) error {
 		case m.setNumber(tag, v):
 		case tag == tagMessageEntries && v <= uint64(len(rest)) && len(m.Entries) < len(slab):
 			e := &slab[len(m.Entries)]
-			own = append(own, rest[:v]...)
-			if err := UnmarshalEntry(own[len(own)-int(v):], e); err != nil {
+			if err := UnmarshalEntry(rest[:v], e); err != nil {
 				return err
+			}
+			if n+k+int(v) >= smallEntry {
+				e.Data = bytes.Clone(e.Data)
+			} else if e.Data != nil {
+				own = append(own, e.Data...)
+				e.Data = slices.Clip(own[len(own)-len(e.Data):])
 			}
 			m.Entries, rest = append(m.Entries, e), rest[v:]
 		case tag == tagMessageContext && v <= uint64(len(rest)):
@@ -78,11 +85,17 @@ func (m *Message) setNumber(tag, v uint64) bool {
 	return true
 }
 
-// entriesIn returns the number and total size of the entries in b. Both are 0 if b is damaged.
+// An entry is small if its field has less than smallEntry bytes. From there on, an allocation costs little
+// beside the copy, and lets a state machine keep the data without holding those of other entries.
+const smallEntry = 256
+
+// entriesIn returns the number of entries in b, and the total size of the small ones. Both are 0 if b is damaged.
 func entriesIn(b []byte) (count, size int) {
 	for len(b) > 0 {
 		n := entryField(b)
-		if n > 0 {
+		if n >= smallEntry {
+			count++
+		} else if n > 0 {
 			count, size = count+1, size+n
 		} else if _, _, n = protowire.ConsumeField(b); n < 0 {
 			return 0, 0

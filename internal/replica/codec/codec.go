@@ -169,7 +169,7 @@ func (f *format[C]) decodeInSteps(data []byte, strict bool) (C, error) {
 
 // behind returns a copy of data, preceded by `room` unused bytes.
 func behind(room int, data []byte) []byte {
-	b := make([]byte, room+len(data))
+	b := make([]byte, room+len(data), room+len(data)+1) // the spare byte shows that no other entry shares the array
 	copy(b[room:], data)
 	return b
 }

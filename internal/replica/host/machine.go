@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"runtime/debug"
+	"slices"
 
 	"github.com/raft/raft/internal/prefetch"
 	"github.com/raft/raft/internal/replica/codec"
@@ -121,15 +122,17 @@ func (t *Typed[M, C, R]) Failed(f Failure) error {
 	return fmt.Errorf("applying command %.200q at index %d: %v", f.Command, f.Index, f.Reason)
 }
 
-// The entries of one message, or of one read of the log, share an array of a few MiB at most. A machine that keeps a
-// command would hold all of that. So it gets a copy of each command that has less than largeCommand bytes.
+// The entries of one message, or of one read of the log, may share an array of a few MiB at most. A machine that keeps a
+// command would hold all of that. So it gets a copy of each such command that has less than largeCommand bytes.
+// Data with spare capacity share no array: an append would overwrite their neighbour.
 const largeCommand = 1 << 20
 
 // Apply implements AnyMachine.
 func (t *Typed[M, C, R]) Apply(command []byte, strict bool, result any) error {
-	if t.codec.SharesData() && len(command) < largeCommand {
+	if t.codec.SharesData() && len(command) < largeCommand && cap(command) == len(command) {
 		command = bytes.Clone(command)
 	}
+	command = slices.Clip(command)
 	c, err := t.codec.Decode(command, strict)
 	if err != nil {
 		return fmt.Errorf("replica: decoding a command: %w", err)

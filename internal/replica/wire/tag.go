@@ -54,5 +54,5 @@ func TagOf(e *raftpb.Entry) Tag {
 
 // CommandIn returns an entry's command without its tag. For an empty entry, the result is empty.
 func CommandIn(e *raftpb.Entry) []byte {
-	return e.Data[min(TagSize, len(e.Data)):len(e.Data):len(e.Data)]
+	return e.Data[min(TagSize, len(e.Data)):]
 }
