@@ -108,3 +108,20 @@ func TestLeaderBalanceIgnoresStoppedMembers(t *testing.T) {
 		})
 	}
 }
+
+// A slow disk stands for the load of thousands of foundings.
+func TestNewGroupsNeedOneElectionEach(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const groups = 30
+		h := newHosts(t, 3)
+		for id := uint64(1); id <= 3; id++ {
+			h.SlowDisk(id, 3*tick)
+		}
+		h.startEach(groups, 1, 2, 3)
+		time.Sleep(200 * tick)
+		for group, m := range h.members[1] {
+			require.Equal(t, group%3+1, m.Status().Leader, "group %d", group)
+			require.EqualValues(t, 2, m.Status().Term, "group %d", group)
+		}
+	})
+}

@@ -137,3 +137,26 @@ func TestHalfAddedMemberEndsWhenItsClusterWasRecovered(t *testing.T) {
 	require.Equal(t, "Reach Send", kinds(w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})))
 	require.Equal(t, []Action{End{Err: errExpelled}}, w.Handle(w.frame(2, wire.FrameRecovered, w.Cluster())))
 }
+
+func TestFounderAnswersARepeatedIntroductionOnlyIfItsAnswerMayBeLost(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		ticks   uint64
+		between Event
+		want    string
+	}{
+		{"a tick later", 1, Ticked{}, ""},
+		{"in the next period", ElectionTicks, Ticked{}, "Send"},
+		{"over a new connection", 0, Connected{Host: 2}, "Send"},
+		{"after a connection with another host", 0, Connected{Host: 3}, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			w := newTestWorld(t)
+			w.Handle(Started{How: Entrance{Members: listOf(1, 2, 3)}})
+			require.Equal(t, "Send", kinds(w.Handle(w.frame(2, wire.FrameIntroduction, 0))))
+			w.now += tt.ticks
+			w.Handle(tt.between)
+			assert.Equal(t, tt.want, kinds(w.Handle(w.frame(2, wire.FrameIntroduction, 0))))
+		})
+	}
+}

@@ -75,3 +75,44 @@ func TestReadRoundTrips(t *testing.T) {
 		})
 	}
 }
+
+// Each read begins when a follower has answered a command, perhaps before the leader knows of its commit.
+func TestWriteRoundTrips(t *testing.T) {
+	for _, tt := range []struct {
+		name    string
+		voters  int
+		quiesce bool
+		trips   float64 // of a call on a follower
+	}{
+		{"two voters", 2, false, 1},
+		{"three voters", 3, false, 1},
+		{"three voters that rest", 3, true, 1},
+		{"five voters", 5, false, 2},
+	} {
+		runInBubble(t, tt.name, func(t *testing.T) {
+			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })
+			sum := 0
+			trips := func(call func()) float64 {
+				start := time.Now()
+				call()
+				return float64(time.Since(start)) / float64(2*oneWay)
+			}
+			write := func(id uint64) { sum++; c.add(id, sum) }
+			read := func(id uint64) {
+				require.NoError(t, c.Member(id).Read(within(t, time.Minute), func(c Counters) { assert.Equal(t, sum, c["visits"]) }))
+			}
+			for id := range c.running { // the first calls make connections
+				write(id)
+				read(id)
+			}
+			follower := c.Leader()%uint64(tt.voters) + 1
+			for _, pause := range []time.Duration{0, 3 * tick, 100 * tick} {
+				for id := range c.running {
+					time.Sleep(pause)
+					assert.Equal(t, tt.trips, trips(func() { write(follower) }), "after %v", pause)
+					assert.LessOrEqual(t, trips(func() { read(id) }), tt.trips, "member %d", id)
+				}
+			}
+		})
+	}
+}
