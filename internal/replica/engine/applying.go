@@ -204,14 +204,13 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	case err != nil:
 		return nil, err
 	}
-	next, err := g.members.After(change, conf)
+	step, err := g.engine.memberships.after(g.members, e, change, conf)
 	if err != nil {
 		return nil, err
 	}
-	g.setMembers(g.engine.memberships.share(next))
+	g.setMembers(step.to)
 	g.viewChanged()
-	details, _ := belonging.ReadDetails(change.GetContext()) // After has checked the error
-	g.belong(belonging.Applied{Changed: true, Named: details.Named})
+	g.belong(belonging.Applied{Changed: true, Named: step.named})
 	g.wake() // the change may have removed this member, or added one that needs the log
 	return change, nil
 }

@@ -21,7 +21,7 @@ type Engine struct {
 	self   uint64      // the id of this host, and of its member in each group
 	remote wire.Remote // this host, as it greets others
 	groups map[uint64]*Group
-	order  []*Group // all groups, sorted by number
+	order  []*Group // the same groups, in the order of their starts
 	awake  []awake  // the groups that get ticks, unsorted (rest_ticks.go)
 	// used are the groups that were awake since their spare memory was last released.
 	used       []*Group
@@ -275,8 +275,7 @@ func (e *Engine) tick() {
 func (e *Engine) add(g *Group) {
 	g.engine = e
 	e.groups[g.id], e.regrouped = g, true
-	i, _ := slices.BinarySearchFunc(e.order, g.id, func(g *Group, id uint64) int { return cmp.Compare(g.id, id) })
-	e.order = slices.Insert(e.order, i, g)
+	e.order = append(e.order, g)
 	e.beginTicks(g)
 	g.viewChanged()
 	e.touch(g)

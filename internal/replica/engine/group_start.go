@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
 )
@@ -45,7 +44,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 	if err != nil {
 		return nil, err
 	}
-	from := &SnapshotInfo{Members: &belonging.Membership{}}
+	from := &SnapshotInfo{Members: noMembers}
 	if n := len(cfg.Snapshots); n > 0 {
 		from = cfg.Snapshots[n-1]
 	}

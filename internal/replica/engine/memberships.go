@@ -1,11 +1,45 @@
 package engine
 
-import "github.com/raft/raft/internal/replica/belonging"
+import (
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/raftpb"
+)
 
 // memberships caches recent membership values, so that groups with equal members can share one.
 type memberships struct {
 	newest [16]*belonging.Membership
 	next   int
+	// steps are the latest changes. Groups that are founded together, or replay their logs, all take the same ones.
+	steps    [8]membershipStep
+	nextStep int
+}
+
+// membershipStep is a change of the members, and its result.
+type membershipStep struct {
+	from, to  *belonging.Membership
+	entryType raftpb.EntryType
+	data      string
+	named     *belonging.Lineage
+}
+
+// noMembers is the membership before the first entry.
+var noMembers = &belonging.Membership{}
+
+// after returns the result of the change in an entry. conf is the new configuration.
+func (s *memberships) after(from *belonging.Membership, e *raftpb.Entry, change *raftpb.ConfChangeV2, conf *raftpb.ConfState) (membershipStep, error) {
+	for _, step := range s.steps {
+		if step.from == from && step.entryType == e.Type && step.data == string(e.Data) {
+			return step, nil
+		}
+	}
+	next, err := from.After(change, conf)
+	if err != nil {
+		return membershipStep{}, err
+	}
+	details, _ := belonging.ReadDetails(change.GetContext()) // After has checked the error
+	step := membershipStep{from: from, to: s.share(next), entryType: e.Type, data: string(e.Data), named: details.Named}
+	s.steps[s.nextStep], s.nextStep = step, (s.nextStep+1)%len(s.steps)
+	return step, nil
 }
 
 // share returns a cached membership that is equal to m. If there is none, it caches and returns m.
