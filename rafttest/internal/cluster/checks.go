@@ -236,6 +236,7 @@ func (c *Cluster) afterStep(m *Member, msg *raftpb.Message, err error) {
 		}
 	case raftpb.MsgApp, raftpb.MsgSnap, raftpb.MsgHeartbeat:
 		c.checkFollows(m, msg, err)
+		c.checkPermit(m, msg)
 	case raftpb.MsgReadIndex:
 		if c.timed && err == nil && m.seen.status.RaftState == raft.StateLeader {
 			c.noteRemoteRead(m, msg)

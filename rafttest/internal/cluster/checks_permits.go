@@ -1,6 +1,9 @@
 package cluster
 
-import "github.com/raft/raft"
+import (
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
 
 // checkFollowerCommit checks the entries from index first on, which a follower commits before any other member. They
 // must be commands of its term, and durable on a quorum.
@@ -23,5 +26,16 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 	}); half != nil {
 		c.broken(CommittedIsDurable, m, "as a follower, it is the first to commit entry %d of term %d, but only %d of the voters %v have it on disk",
 			s.Commit, term, holders, half).at(m, s.Commit)
+	}
+}
+
+// checkPermit checks that a follower uses a permit only if it has the entry. A wrong commit also needs a stale tail
+// in its log, which is rare, but this check fails whenever the follower could not rule that out.
+func (c *Cluster) checkPermit(m *Member, msg *raftpb.Message) {
+	if !msg.FollowerCommit || m.Node.BasicStatus().Commit == m.seen.status.Commit {
+		return
+	}
+	if term, _ := m.Node.Term(msg.Index); term != msg.Term {
+		c.brokenBy(StateMachineSafety, m, msg, "it commits by a permit for entry %d of term %d, which it lacks", msg.Index, msg.Term)
 	}
 }
