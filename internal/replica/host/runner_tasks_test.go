@@ -243,12 +243,20 @@ type keepingSum struct {
 
 func (s *keepingSum) Apply(c []byte) uint64 { s.kept = c; return 0 }
 
-// The entries of a message, or of a read of the log, share one array.
+// The small entries of a message share one array, as all of a read of the log do.
 func TestCommandHasItsOwnMemory(t *testing.T) {
-	array, machine := make([]byte, 1<<10), &keepingSum{}
-	connected(typed(machine), nil).perform(engine.Task{Entries: []*raftpb.Entry{{Index: 1, Data: array[:wire.TagSize+1]}}})
-	require.Len(t, machine.kept, 1)
-	assert.NotSame(t, &array[wire.TagSize], &machine.kept[0])
+	for size, copied := range map[int]bool{1: true, 200: true, 300: false} {
+		data := make([]byte, wire.TagSize+size)
+		encoded, err := raftpb.AppendMessage(nil, &raftpb.Message{Entries: []*raftpb.Entry{{Index: 1, Data: data}, {Index: 2, Data: data}}})
+		require.NoError(t, err)
+		m, machine := &raftpb.Message{}, &keepingSum{}
+		require.NoError(t, raftpb.UnmarshalMessage(encoded, m))
+		connected(typed(machine), nil).perform(engine.Task{Entries: m.Entries[:1]})
+		require.Len(t, machine.kept, size)
+		assert.Equal(t, size, cap(machine.kept), "an append must not write into the entry's array")
+		assert.Equal(t, copied, &m.Entries[0].Data[wire.TagSize] != &machine.kept[0], "%d bytes", size)
+		assert.Less(t, cap(m.Entries[0].Data), 2*len(data))
+	}
 }
 
 // The file would have right checksums, but only a part of the state.
