@@ -22,8 +22,8 @@ type layout struct {
 	custom bool
 	// fromText is set if package json decodes the value by its UnmarshalText, and it holds no time.
 	fromText bool
-	// growth is the least number of elements by which the reader grows a slice.
-	growth int
+	// capacities is the result of firstCapacities for a slice.
+	capacities []int
 	// values is the type of a slice into which the writer copies the values of a map. It is nil if package json may
 	// encode a part of them, because that calls other methods for an addressable value.
 	values reflect.Type
@@ -81,7 +81,7 @@ func (s *layouts) of(t reflect.Type) *layout {
 	case kind == reflect.Slice && t.Elem().Kind() == reflect.Uint8 && !marshalsItself(t.Elem()):
 		l.form = formBytes
 	case kind == reflect.Slice:
-		l.form, l.growth = formSlice, max(1, min(firstElements, firstBytes/max(1, int(t.Elem().Size()))))
+		l.form, l.capacities = formSlice, firstCapacities(t)
 		l.elem = s.of(t.Elem())
 	case kind == reflect.Array:
 		l.form, l.custom, s.limited = formArray, holdsCustom(t), true

@@ -164,6 +164,19 @@ const (
 	firstBytes    = 64
 )
 
+// firstCapacities returns the capacities that package json gives a slice of 1, 2, ... elements, as far as its first
+// room reaches. The reader gives the same ones, because a state machine that appends to the slice may depend on them.
+func firstCapacities(t reflect.Type) []int {
+	capacities := make([]int, min(firstElements, firstBytes/max(1, int(t.Elem().Size()))))
+	v := reflect.New(t).Elem()
+	for i := range capacities {
+		v.Grow(1)
+		v.SetLen(i + 1)
+		capacities[i] = v.Cap()
+	}
+	return capacities
+}
+
 func (r *reader) slice(v reflect.Value, l *layout) bool {
 	if !r.take('[') {
 		return false
@@ -172,15 +185,21 @@ func (r *reader) slice(v reflect.Value, l *layout) bool {
 		v.Set(reflect.MakeSlice(l.typ, 0, 0))
 		return true
 	}
+	if n := len(l.capacities); n > 0 {
+		v.Grow(l.capacities[n-1])
+	}
 	for i := 0; ; i++ {
 		if i == v.Cap() {
-			v.Grow(l.growth)
+			v.Grow(1)
 		}
 		v.SetLen(i + 1)
 		if !r.value(v.Index(i), l.elem) {
 			return false
 		}
 		if !r.take(',') {
+			if i < len(l.capacities) {
+				v.SetCap(l.capacities[i])
+			}
 			return r.take(']')
 		}
 	}
