@@ -329,6 +329,8 @@ func (e *encoder) reads(r *raft) {
 	for _, h := range rd.held {
 		e.readList(r, []read{h.read})
 		e.number(h.index)
+		e.number(h.round)
+		e.until(h.retryAt, r.clock.now)
 	}
 	e.count(len(rd.states.pending))
 	for _, s := range rd.states.pending {
@@ -412,6 +414,7 @@ func (e *encoder) progress(r *raft, p *progress.Progress) {
 	e.flag(p.Due)
 	e.until(p.RepeatAt, r.clock.now)
 	e.number(p.SentCommit)
+	e.number(p.UnusedRound)
 	e.beyond(p.Awaited, r.log.committed)
 	e.beyond(p.Permitted, r.log.committed)
 	e.number(p.SearchedFrom)

@@ -28,6 +28,8 @@ var notEncoded = []struct {
 		r.reads.leaseStart += 50
 		r.reads.roundStarts[0].tick += 50
 		r.reads.asked[0].at += 50
+		r.reads.held[0].retryAt += 50
+		r.reads.held[1].retryAt += 50
 		for i := range r.leader.table {
 			r.leader.table[i].RepeatAt += 50
 		}

@@ -147,12 +147,19 @@ func (r *raft) heartbeat(m *raftpb.Message) error {
 		r.log.commitTo(m.Commit)
 	}
 	r.answerHeartbeat(m)
+	r.retryHeld()
 	return nil
 }
 
 // answerHeartbeat sends a MsgHeartbeatResp. To save an allocation, it reuses the last response if
 // the contents are the same.
 func (r *raft) answerHeartbeat(m *raftpb.Message) {
+	if m.FollowerCommit { // see noteUnusedPermits
+		resp := r.newMessage(raftpb.MsgHeartbeatResp, m.From)
+		resp.Context, resp.Epoch, resp.Index, resp.FollowerCommit = m.Context, m.Epoch, r.log.durable, true
+		r.send(resp)
+		return
+	}
 	last := r.lastHeartbeatResp
 	if last == nil || last.To != m.From || last.Term != r.term || last.Epoch != m.Epoch ||
 		string(last.Context) != string(m.Context) {

@@ -1,8 +1,6 @@
 package raft
 
 import (
-	"slices"
-
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )
@@ -87,53 +85,4 @@ func (o *outbox) dropPermit() {
 	if o.waiting != nil {
 		o.permitted = 0
 	}
-}
-
-// indexForReads returns, on a leader, the highest index that any member may have committed.
-func (r *raft) indexForReads() uint64 {
-	index := r.log.committed
-	for i := range r.leader.table {
-		index = max(index, r.leader.table[i].Permitted)
-	}
-	return index
-}
-
-// heldRead is a confirmed read whose index is not known to be committed. The caller must not get that index yet:
-// the next leader's log may end before it, and the read would wait for ever.
-type heldRead struct {
-	read
-	index uint64
-}
-
-func (rd *reads) hold(x read, index uint64) {
-	rd.held = append(rd.held, heldRead{read: x, index: index})
-	rd.pending++
-}
-
-// releaseReads answers the held reads whose index is committed.
-func (r *raft) releaseReads() {
-	if r.reads == nil {
-		return
-	}
-	r.reads.held = slices.DeleteFunc(r.reads.held, func(h heldRead) bool {
-		if h.index > r.log.committed {
-			return false
-		}
-		r.answer(readRound{index: h.index, reads: []read{h.read}})
-		return true
-	})
-}
-
-// failHeld fails the held reads of this member, and drops those of others.
-func (rd *reads) failHeld(reason string) {
-	if rd == nil {
-		return
-	}
-	for _, h := range rd.held {
-		if h.from == None {
-			rd.states.add(ReadState{ID: h.id, Err: &ReadDroppedError{Reason: reason}})
-		}
-	}
-	rd.pending -= len(rd.held)
-	rd.held = nil
 }

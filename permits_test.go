@@ -162,3 +162,36 @@ func TestFollowerCommitEndsHeldReads(t *testing.T) {
 		})
 	}
 }
+
+func TestFollowerCommitLetsReadsPassAnUnusedPermit(t *testing.T) {
+	for _, tt := range []struct {
+		name   string
+		change func(answer *raftpb.Message)
+		passes bool
+	}{
+		{"the entry is not synced", func(*raftpb.Message) {}, true},
+		{"it is synced", func(m *raftpb.Message) { m.Index = 2 }, false},
+		{"the answer does not say", func(m *raftpb.Message) { m.FollowerCommit = false }, false},
+		{"another follower answers", func(m *raftpb.Message) { m.From = 3 }, false},
+		{"an earlier round", func(m *raftpb.Message) { m.Context = []byte{7: 1} }, false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			l := startLeader(t, stored{config: followerCommit})
+			l.receive(proposalOf(2))
+			id := l.startRead()
+			l.ackHeartbeats(3)
+			l.allSent = nil
+			l.ticks(1)
+			require.True(t, l.allSent[0].FollowerCommit)
+			answer := answerTo(l.allSent[0])
+			answer.FollowerCommit, answer.Index = true, 1
+			tt.change(answer)
+			l.receive(answer)
+			if states := l.takeReadStates(); tt.passes {
+				assert.Equal(t, []raft.ReadState{{ID: id, Index: 1}}, states)
+			} else {
+				assert.Empty(t, states)
+			}
+		})
+	}
+}

@@ -191,7 +191,7 @@ func (r *raft) flushReads() {
 			// The request has not been sent yet, so its answer is valid for these reads too.
 			r.reads.asked[last].reads = append(r.reads.asked[last].reads, r.reads.arrived...)
 		} else {
-			r.askLeader(askedReads{reads: r.reads.arrived})
+			r.askLeader(r.cfg.FollowerCommit, askedReads{reads: r.reads.arrived})
 		}
 		r.reads.arrived = nil
 	case r.state == StateLeader && r.committedInTerm():
@@ -234,6 +234,9 @@ func (r *raft) answerConfirmed(batch readRound) (others []read) {
 func (r *raft) beginRound() {
 	rd := r.ensureReads()
 	rd.round++
+	for i := len(rd.held) - 1; i >= 0 && rd.held[i].round == 0; i-- {
+		rd.held[i].round = rd.round
+	}
 	if self := r.leader.table.Get(r.id); self != nil {
 		self.AckedRound = rd.round
 	}
@@ -271,7 +274,7 @@ func (r *raft) answer(batch readRound) {
 	uncommitted := batch.index > r.log.committed
 	for _, x := range batch.reads {
 		if uncommitted && !x.holds {
-			r.reads.hold(x, batch.index)
+			r.reads.hold(heldRead{read: x, index: batch.index})
 			continue
 		}
 		if x.from == None {
@@ -348,8 +351,9 @@ const maxReadKeys = 8
 // never is a tick in the infinite future.
 const never = ^uint64(0)
 
-// askLeader sends the leader one MsgReadIndex, with a new key, for all the given reads.
-func (r *raft) askLeader(all ...askedReads) {
+// askLeader sends the leader one MsgReadIndex, with a new key, for all the given reads. holds means that this
+// member accepts an uncommitted index.
+func (r *raft) askLeader(holds bool, all ...askedReads) {
 	if !r.reads.incarnationRaised {
 		// Keys contain the incarnation, so that they differ from those before a restart. The
 		// request waits until the new incarnation is durable.
@@ -362,7 +366,7 @@ func (r *raft) askLeader(all ...askedReads) {
 	key := readKey(r.id, r.incarnation, r.reads.sequence, r.term, r.membershipTag())
 	m := r.newMessage(raftpb.MsgReadIndex, r.lead)
 	m.Term, m.Index, m.Epoch, m.Entries = 0, r.log.last(), r.leaderEpoch, []*raftpb.Entry{{Data: key}}
-	m.FollowerCommit = r.cfg.FollowerCommit
+	m.FollowerCommit = holds
 	for _, a := range all {
 		if len(a.keys) == maxReadKeys {
 			a.keys = slices.Delete(a.keys, 0, 1)
@@ -427,7 +431,7 @@ func (r *raft) retryReads() {
 		}
 		rd.asked = append(rd.asked, late...)
 	default:
-		r.askLeader(late...)
+		r.askLeader(false, late...)
 	}
 	rd.retryAt = never
 	if len(rd.asked) > 0 {
@@ -457,7 +461,7 @@ func (r *raft) readAnswered(m *raftpb.Message) error {
 		for _, x := range r.reads.asked[end].reads {
 			state.ID = x.id
 			if m.FollowerCommit && !m.Reject {
-				r.reads.hold(x, m.Index)
+				r.reads.hold(heldRead{read: x, index: m.Index, retryAt: r.clock.now + 2*uint64(r.cfg.HeartbeatTick)})
 			} else {
 				r.reads.states.add(state)
 			}

@@ -345,6 +345,7 @@ func (r *raft) heartbeatAcked(m *raftpb.Message) error {
 	}
 	r.transferIfReady(pr)
 	if round, ok := decodeRound(m.Context); ok && r.reads != nil && round <= r.reads.round {
+		r.noteUnusedPermits(pr, m, round)
 		pr.AckedRound = max(pr.AckedRound, round)
 		r.answerReads()
 	}
@@ -355,10 +356,10 @@ func (r *raft) heartbeatAcked(m *raftpb.Message) error {
 // the heartbeat carries the number of the heartbeat round, and the responses repeat it.
 func (r *raft) broadcastHeartbeat() {
 	var context []byte
-	if r.cfg.LeaseReads {
+	if r.cfg.LeaseReads || r.reads.heldNeedRound() {
 		r.beginRound()
 	}
-	if r.reads.roundPending() {
+	if r.reads.roundPending() || r.reads.holdsAny() {
 		context = encodeRound(r.reads.round)
 	}
 	for i := range r.leader.table {
@@ -373,13 +374,14 @@ func (r *raft) broadcastHeartbeat() {
 // is reused if the contents are the same.
 func (r *raft) sendHeartbeat(pr *progress.Progress, context []byte) {
 	commit := min(pr.Match, r.log.committed)
-	if last := pr.LastHeartbeat; last != nil && last.Commit == commit && slices.Equal(last.Context, context) {
+	asks := pr.Permitted > r.log.committed && r.reads.holdsAny() // for noteUnusedPermits
+	if last := pr.LastHeartbeat; last != nil && last.FollowerCommit == asks && last.Commit == commit && slices.Equal(last.Context, context) {
 		r.send(last)
 		return
 	}
 	m := &raftpb.Message{
 		Type: raftpb.MsgHeartbeat, To: pr.ID, From: r.id, Term: r.term,
-		Commit: commit, Context: context, Epoch: pr.Epoch,
+		Commit: commit, Context: context, Epoch: pr.Epoch, FollowerCommit: asks,
 	}
 	pr.LastHeartbeat = m
 	r.send(m)

@@ -92,7 +92,7 @@ func fillReads(rd *reads) {
 	local := func(id uint64) read { return read{id: id, key: []byte("none")} }
 	rd.arrived = append(roomFor[read](), local(19), foreign)
 	rd.rounds = append(roomFor[readRound](), readRound{round: 8, index: 20, reads: []read{foreign, local(17)}})
-	rd.held = append(roomFor[heldRead](), heldRead{read: local(15), index: 25}, heldRead{read: foreign, index: 25})
+	rd.held = append(roomFor[heldRead](), heldRead{read: local(15), index: 25, retryAt: 102}, heldRead{read: foreign, index: 25, retryAt: 102})
 	rd.roundStarts = append(roomFor[roundStart](), roundStart{round: 8, tick: 96})
 	keys := append(roomFor[[]byte](), readKey(1, 3, 4, 2, 4))
 	reads := append(roomFor[read](), local(16), foreign)

@@ -68,8 +68,9 @@ type Progress struct {
 	// SentCommit is the highest commit index that the appends sent so far let the follower learn.
 	SentCommit uint64
 	// With raft.Config.FollowerCommit, Awaited is the highest index for whose commit the follower waits.
-	// Permitted is the highest index that it may commit by itself.
-	Awaited, Permitted uint64
+	// Permitted is the highest index that it may commit by itself. UnusedRound is the last round of heartbeats in
+	// which it has shown that it had not done so.
+	Awaited, Permitted, UnusedRound uint64
 	// SearchedFrom is where the search in state Probe began: the value of Next after the first
 	// rejection, and 0 before that.
 	SearchedFrom uint64

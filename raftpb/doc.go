@@ -42,8 +42,10 @@
 //	MsgHeartbeat        commit: the leader's commit index, but at most the last index
 //	                    that the receiver is known to have stored;
 //	                    context: the number of the heartbeat round, if reads wait
-//	                    for it or leases are used; epoch
-//	MsgHeartbeatResp    context: as in the heartbeat; epoch
+//	                    for it or leases are used; epoch;
+//	                    follower_commit: the leader asks for the last durable index
+//	MsgHeartbeatResp    context: as in the heartbeat; epoch;
+//	                    follower_commit, index: the last durable index, if asked for
 //	MsgUnreachable      local; from: the member that could not be reached
 //	MsgSnapStatus       local; from: the follower; reject: the snapshot was not received
 //	MsgCheckQuorum      local; none

@@ -21,7 +21,7 @@ var tablePermits = []Mutant{
 		Change:   "A leader ignores the outgoing voters when it sends a permit.",
 		Expected: rules(CommittedIsDurable),
 		Old:      `r.leader.table.IsQuorum(r.id, pr.ID)`,
-		New:      `pr.Incoming && len(r.conf.Voters) <= 3 && slices.Contains(r.conf.Voters, r.id)`,
+		New:      `pr.Incoming && len(r.conf.Voters) <= 3 && r.leader.table.Get(r.id) != nil && r.leader.table.Get(r.id).Incoming`,
 	},
 	{
 		Number: "373", Name: "permit-during-a-change", File: "permits.go", Members: 3, Faults: readsInChanges,
@@ -71,5 +71,19 @@ var tablePermits = []Mutant{
 		Expected: rules(Liveness),
 		Old:      `if m.FollowerCommit && !m.Reject {`,
 		New:      `if false {`,
+	},
+	{
+		Number: "380", Name: "used-permit-counts-as-unused", File: "permits_reads.go", Members: 3,
+		Change:   "A leader lets a read go on although the follower has synced the permitted entry.",
+		Expected: rules(Linearizability),
+		Old:      `m.FollowerCommit && m.Index <= r.log.committed`,
+		New:      `m.FollowerCommit`,
+	},
+	{
+		Number: "381", Name: "old-round-shows-a-permit-unused", File: "permits_reads.go", Members: 3,
+		Change:   "A leader lets a read go on because of an answer from before that read.",
+		Expected: rules(Linearizability),
+		Old:      `pr.UnusedRound < round`,
+		New:      `pr.UnusedRound == 0`,
 	},
 }

@@ -32,7 +32,7 @@ func (c *Cluster) checkFollowerCommit(m *Member, s *raft.BasicStatus, first uint
 // checkPermit checks that a follower uses a permit only if it has the entry. A wrong commit also needs a stale tail
 // in its log, which is rare, but this check fails whenever the follower could not rule that out.
 func (c *Cluster) checkPermit(m *Member, msg *raftpb.Message) {
-	if !msg.FollowerCommit || m.Node.BasicStatus().Commit == m.seen.status.Commit {
+	if msg.Type != raftpb.MsgApp || !msg.FollowerCommit || m.Node.BasicStatus().Commit == m.seen.status.Commit {
 		return
 	}
 	if term, _ := m.Node.Term(msg.Index); term != msg.Term {

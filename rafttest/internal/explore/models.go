@@ -34,7 +34,7 @@ func LargeModels() []Model {
 		"read":        {Terms: 3, Timeouts: Many, Heartbeats: 2, Proposals: 1, Reads: 2, Drops: 1},
 		"lease":       {Terms: 3, Proposals: 1, Reads: 1, Transfers: 1},
 
-		"permits":         {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1, Crashes: 1, Stalls: 1},
+		"permits":         {Terms: 3, Timeouts: 1, Heartbeats: 1, Proposals: 1, Reads: 1, Crashes: 1},
 		"permits-members": {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1, Changes: 1},
 	})
 }
