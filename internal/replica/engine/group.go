@@ -256,7 +256,7 @@ func (g *Group) tick() {
 	}
 	if g.leader.awaitsFirst(g.engine.now) {
 		g.engine.electing++
-		if g.leader.defers {
+		if g.leader.defers && !g.missesFirstChoice() {
 			return
 		}
 	}

@@ -84,6 +84,17 @@ func (l *leader) founded() { l.unelected, l.defers = true, l.campaignAt == 0 }
 // awaitsFirst reports whether the first choice of a new group still has time for its campaign.
 func (l *leader) awaitsFirst(now uint64) bool { return l.unelected && now < l.since+4*ElectionTicks }
 
+// missesFirstChoice reports whether the connections to the host of the first choice have failed. Its silence
+// would prove little: under this load, one step can take longer than a timeout.
+func (n *node) missesFirstChoice() bool {
+	voters := n.members.Conf.GetVoters()
+	if len(voters) == 0 {
+		return false
+	}
+	host := n.engine.neighbour[voters[n.id%uint64(len(voters))]]
+	return host != nil && host.cutOff
+}
+
 // campaignIfAlone makes the only voter campaign without a timeout. It reports whether it has done so.
 func (g *Group) campaignIfAlone() bool {
 	conf := g.members.Conf
