@@ -234,11 +234,11 @@ func (r *raft) answerConfirmed(batch readRound) (others []read) {
 func (r *raft) beginRound() {
 	rd := r.ensureReads()
 	rd.round++
-	for i := len(rd.held) - 1; i >= 0 && rd.held[i].round == 0; i-- {
-		rd.held[i].round = rd.round
-	}
 	if self := r.leader.table.Get(r.id); self != nil {
 		self.AckedRound = rd.round
+	}
+	for i := len(rd.held) - 1; i >= 0 && rd.held[i].round == 0; i-- {
+		rd.held[i].round = rd.round
 	}
 	if r.cfg.LeaseReads {
 		rd.roundStarts = append(rd.roundStarts, roundStart{round: rd.round, tick: r.clock.now})

@@ -4,6 +4,7 @@ import (
 	"context"
 	"net"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -115,4 +116,27 @@ func TestWriteRoundTrips(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The leader has permitted member 2 to commit a command, and no follower can store it.
+func TestReadsGoOnWhileNoFollowerStores(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		c.add(1, 1)
+		require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+		c.add(2, 2)
+		readAll := func() {
+			for id := range c.running {
+				assert.NoError(t, c.Member(id).Read(within(t, 5*tick), func(c Counters) { assert.Equal(t, 2, c["visits"]) }), "member %d", id)
+			}
+		}
+		readAll() // the first read stores an incarnation
+		c.SlowDisk(2, 300*tick)
+		c.SlowDisk(3, 300*tick)
+		c.Member(2).Submit(t.Context(), Add{"visits", 1})
+		time.Sleep(tick / 10)
+		readAll()
+		c.SlowDisk(2, 0)
+		c.SlowDisk(3, 0)
+	})
 }

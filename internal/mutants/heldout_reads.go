@@ -21,7 +21,7 @@ var heldOutReads = []Mutant{
 		Number: "H59", Name: "follower-answers-itself", File: "readonly.go",
 		Change:   "A follower answers reads with its own commit index.",
 		Expected: rules(Linearizability),
-		Old:      `r.askLeader(askedReads{reads: r.reads.arrived})`,
+		Old:      `r.askLeader(r.cfg.FollowerCommit, askedReads{reads: r.reads.arrived})`,
 		New:      `r.answer(readRound{index: r.indexForReads(), reads: r.reads.arrived})`,
 	},
 	{
@@ -63,7 +63,7 @@ var heldOutReads = []Mutant{
 		Number: "H105", Name: "read-asked-once", File: "readonly.go",
 		Change:   "If the answer to a read is late, a follower does not ask again, and forgets the read.",
 		Expected: rules(Liveness),
-		Old:      "\t\tr.askLeader(late...)\n",
+		Old:      "\t\tr.askLeader(false, late...)\n",
 		New:      "",
 	},
 	{
