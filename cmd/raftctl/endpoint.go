@@ -85,7 +85,7 @@ func causeOf(response *http.Response) error {
 		return errors.New("a proxy has stopped waiting: raise its timeout (nginx: proxy_read_timeout, HAProxy: timeout server), or give the URL of a member itself")
 	case code/100 == 3:
 		return fmt.Errorf("raftctl follows no redirect, here to %q, and %w", response.Header.Get("Location"), errNoHandler)
-	case response.Request.Method == http.MethodGet && (code < 300 || code == http.StatusNotFound || code == http.StatusMethodNotAllowed):
+	case response.Request.Method == http.MethodGet && (code < 300 || code == http.StatusBadRequest || code == http.StatusNotFound || code == http.StatusMethodNotAllowed):
 		return errNoHandler // a POST goes only to a URL that has given a status
 	}
 	return errors.New("it comes from a proxy or from the program, not from admin.Handler: see their logs")
@@ -156,9 +156,10 @@ func (e *endpoint) status(ctx context.Context) (status admin.Status, err error) 
 func (e *endpoint) hasUsualPath() bool { return path.Base(e.url.Path) == "raft" }
 
 // locate returns the status. If the handler is not at the URL but at raft/ below it, locate corrects the URL.
+// After any other failure it does not look further: raft/ might belong to another cluster.
 func (e *endpoint) locate(ctx context.Context) (admin.Status, error) {
 	status, err := e.status(ctx)
-	if err == nil || e.hasUsualPath() {
+	if !errors.Is(err, errNoHandler) || e.hasUsualPath() {
 		return status, err
 	}
 	below := *e
@@ -166,8 +167,6 @@ func (e *endpoint) locate(ctx context.Context) (admin.Status, error) {
 	status, errBelow := below.status(ctx)
 	if _, refused := errors.AsType[*admin.Error](errBelow); errBelow == nil || refused {
 		e.url = below.url
-	} else if !errors.Is(err, errNoHandler) {
-		return status, err
 	}
 	return status, errBelow
 }

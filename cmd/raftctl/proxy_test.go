@@ -51,6 +51,8 @@ func TestURLNeedsNoPath(t *testing.T) {
 	handler := admin.Handler(n[1].Member, admin.Options{Token: token, Logger: quiet})
 	program := http.NewServeMux()
 	program.Handle("/app/raft/", handler)
+	program.Handle("/down/raft/", handler)
+	program.HandleFunc("/down/", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) })
 	program.HandleFunc("/", func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "ok\n") })
 	atRoot, beside := httptest.NewServer(handler), httptest.NewServer(program)
 	defer atRoot.Close()
@@ -60,4 +62,5 @@ func TestURLNeedsNoPath(t *testing.T) {
 		u.expect(exitWarning, "ok-to-stop --url "+url, "do not stop it")
 		u.expect(exitFailed, "status --group 7 --url "+url, "no group 7")
 	}
+	u.expect(exitFailed, "snapshot --url "+beside.URL+"/down/", "502")
 }
