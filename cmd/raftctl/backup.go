@@ -138,7 +138,7 @@ func (s *session) checkBackup(path string) error {
 	return nil
 }
 
-var errNotBare = fmt.Errorf("%w. If it holds the bare state of the machine, give --bare", errNoBackup)
+var errNotBare = fmt.Errorf("%w. If it holds the bare state of the state machine, give --bare", errNoBackup)
 
 // requireBackup checks that a stream begins like a backup. The member would take any other bytes for a bare state.
 func requireBackup(r io.Reader) (io.Reader, error) {

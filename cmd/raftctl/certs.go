@@ -141,7 +141,7 @@ func (s *session) issue(_ context.Context, args []string) error {
 		err = s.write(a, dir, hosts)
 	}
 	if err == nil {
-		s.printf("Copy %s to the machines, for certs.Load. Keep %s off them.\n", dir, filepath.Join(s.dir, "ca.key"))
+		s.printf("Copy %s to the servers, for certs.Load. Keep %s off them.\n", dir, filepath.Join(s.dir, "ca.key"))
 	}
 	return err
 }
@@ -178,7 +178,7 @@ func (s *session) renew(context.Context, []string) error {
 			return err
 		}
 	}
-	s.printf("Copy the files to the machines. The members need no restart.\n")
+	s.printf("Copy the files to the servers. The members need no restart.\n")
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (s *session) rotate(context.Context, []string) error {
 	if err != nil {
 		return err
 	}
-	return s.spreadTrust(a, all, `A new authority is trusted, beside the former one. Copy the files to all machines, and only then run "raftctl certs renew".`)
+	return s.spreadTrust(a, all, `A new authority is trusted, beside the former one. Copy the files to all servers, and only then run "raftctl certs renew".`)
 }
 
 func (s *session) dropFormer(context.Context, []string) error {
@@ -200,13 +200,13 @@ func (s *session) dropFormer(context.Context, []string) error {
 	}
 	for _, c := range all {
 		if c.CheckSignatureFrom(a.Trusted()[0]) != nil {
-			return fmt.Errorf("a former authority has signed %s: first run \"raftctl certs renew\", and copy the files to all machines", c.dir)
+			return fmt.Errorf("a former authority has signed %s: first run \"raftctl certs renew\", and copy the files to all servers", c.dir)
 		}
 	}
 	if err := a.DropFormer(); err != nil {
 		return err
 	}
-	return s.spreadTrust(a, all, "Only the newest authority is trusted. Copy the files to all machines.")
+	return s.spreadTrust(a, all, "Only the newest authority is trusted. Copy the files to all servers.")
 }
 
 func (s *session) spreadTrust(a *certs.Authority, all []issued, done string) error {

@@ -254,7 +254,7 @@ func TestRecoverChoosesTheNewestLog(t *testing.T) {
 	u.expect(exitFailed, "recover d1 missing --yes", "Nothing was changed")
 	u.typing("\n").expect(exitFailed, "recover d1", `Commands after index \d+ are lost`, n[2].address)
 	save(t, "two.json", utf16(u.expect(0, "inspect d2 --json")))
-	u.expect(exitFailed, "recover d1 two.json --yes", ":d2: run recover on that machine")
+	u.expect(exitFailed, "recover d1 two.json --yes", ":d2: run recover on that server")
 	save(t, "one.json", u.expect(0, "inspect d1 --json"))
 	require.NotContains(t, u.expect(0, "inspect d1 one.json two.json"), ":d1")
 	u.typing("\n").expect(exitFailed, "recover d2 d3", "is as new|d3 has the newest")

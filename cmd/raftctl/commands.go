@@ -53,15 +53,15 @@ var commands = []*command{
 	{"certs", "", "dir", (*session).listCerts, "list the certificates and their ends",
 		"The exit status is 4 if one has less than a third of its life left, and 5 if one\nhas expired."},
 	{"certs issue", "HOST...", "dir name days", (*session).issue, "make a certificate, and an authority",
-		"Each HOST is a name, an IP address, host:port, *.domain, or a list of them. They\nare added to those that the certificate has. The authority is made if there is\nnone. Copy certs/members to each machine, for certs.Load. Keep certs/ca.key off\nthe machines. For a key that only one machine has, give --name."},
+		"Each HOST is a name, an IP address, host:port, *.domain, or a list of them. They\nare added to those that the certificate has. The authority is made if there is\nnone. Copy certs/members to each machine, for certs.Load. Keep certs/ca.key off\nthe servers. For a key that only one machine has, give --name."},
 	{"certs renew", "", "dir days", (*session).renew, "renew all certificates", "Copy the directories again. The members need no restart."},
 	{"certs rotate", "", "dir", (*session).rotate, "begin to replace the authority",
-		"Run rotate, renew and drop-former, in this order. After each, copy the\ndirectories to all machines. The members need no restart."},
+		"Run rotate, renew and drop-former, in this order. After each, copy the\ndirectories to all servers. The members need no restart."},
 	{"certs drop-former", "", "dir", (*session).dropFormer, "stop trusting former authorities", "This is the last step after rotate and renew."},
 	{"inspect", "DIR...", "json group", (*session).inspect, "show the logs of stopped members",
-		"It marks the newest log. A DIR may also be a file with the output of\n\"inspect --json\" on another machine."},
+		"It marks the newest log. A DIR may also be a file with the output of\n\"inspect --json\" on another server."},
 	{"recover", "DIR...", "yes group", (*session).recover, "go on after a majority is lost for good",
-		"Stop all members that are left, and name all their directories. For those on\nother machines, name a file with the output of \"inspect --json\". The directory\nwith the newest log becomes a cluster of one member. The command first says what\nmay be lost. For a Host, name the groups that have lost their majority:\n--group 7,9."},
+		"Stop all members that are left, and name all their directories. For those on\nother servers, name a file with the output of \"inspect --json\". The directory\nwith the newest log becomes a cluster of one member. The command first says what\nmay be lost. For a Host, name the groups that have lost their majority:\n--group 7,9."},
 	{"version", "", "", (*session).version, "print the version of raftctl", ""},
 }
 
@@ -116,7 +116,7 @@ func (o *options) flags() *flag.FlagSet {
 	set.StringVar(&o.ca, "ca", "", "a `FILE` with the authority of the servers, for https")
 	set.StringVar(&o.cert, "cert", "", "a `FILE` with a certificate, if the servers demand one")
 	set.StringVar(&o.key, "key", "", "a `FILE` with its key")
-	set.BoolVar(&o.insecureToken, "insecure-token", false, "send the token to other machines without https, too")
+	set.BoolVar(&o.insecureToken, "insecure-token", false, "send the token to other servers without https, too")
 	set.Func("group", "the `NUMBER` of a group of a Host", o.addGroups)
 	set.Func("timeout", "give up after this `TIME`; by default, transfers have no limit", duration(&o.timeout))
 	set.Func("wait", "wait for up to this `TIME` for the exit status 0", duration(&o.wait))
@@ -126,7 +126,7 @@ func (o *options) flags() *flag.FlagSet {
 	set.BoolVar(&o.force, "force", false, "overwrite a backup; change members even if no majority remains")
 	set.BoolVar(&o.check, "check", false, "only read FILE, and say whether it is whole")
 	set.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
-	set.BoolVar(&o.bare, "bare", false, "FILE is no backup, but the bytes that the machine's Restore reads")
+	set.BoolVar(&o.bare, "bare", false, "FILE is no backup, but the bytes that the state machine's Restore reads")
 	set.StringVar(&o.dir, "dir", "certs", "the `DIR` of the authority")
 	set.StringVar(&o.name, "name", "members", "the `NAME` of the certificate's directory in DIR")
 	set.IntVar(&o.days, "days", 365, "certificates last this `NUMBER` of days")

@@ -33,7 +33,7 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 		}
 		s.printList(r.risks())
 		if best.report {
-			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is %s: run recover on that machine", ofGroup(best, ofHost), best.place()))
+			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is %s: run recover on that server", ofGroup(best, ofHost), best.place()))
 		} else {
 			here = append(here, best)
 		}
