@@ -106,7 +106,7 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 
 	c.Kill(2)
 	c.Kill(4)
-	shows("advice", "Writes are refused: 1 of 3 voters answer")
+	shows("advice", "Writes cannot complete: 1 of 3 voters answer")
 	p.Screenshot(name + "-lost")
 	c.Kill(1)
 	shows("summary", "does not answer:")

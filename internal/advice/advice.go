@@ -90,12 +90,12 @@ type Remedies struct {
 func (c Cluster) Advice(r Remedies) (advice []string) {
 	switch {
 	case c.Working() < c.Needed():
-		return []string{fmt.Sprintf("Writes are refused: %d of %d voters answer, and %d are needed. %s %s",
+		return []string{fmt.Sprintf("Writes cannot complete: %d of %d voters answer, and %d are needed. %s %s",
 			c.Working(), c.Voters, c.Needed(), c.regainMajority(), r.Recover)}
 	case c.Electing:
 		advice = append(advice, "Commands wait for the next leader. Ask again in a moment.")
 	case c.Leader == "" && c.Spare() >= 0:
-		advice = append(advice, "Writes are refused until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
+		advice = append(advice, "Writes cannot complete until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
 	case len(c.Silent) > 0:
 		advice = append(advice, Restart("member", c.Silent, c.Older, c.Recovered)+" "+r.Replace)
 	}

@@ -288,11 +288,11 @@ func summarizeHost(t Totals, spare int) string {
 var groupAdvice = [none]string{
 	stopped: "This host does not run %s. Start such a group again, unless it was moved or given up.",
 	split:   "Decide at once on %s.",
-	noMajority: "Writes are refused in %s. Start those hosts again with the data that they have: if they keep running, nothing is lost. " +
+	noMajority: "Writes cannot complete in %s. Start those hosts again with the data that they have: if they keep running, nothing is lost. " +
 		"If no majority can come back, because disks are gone for good or hold older copies, see “raftctl recover”.",
-	tooFewFit: "Writes are refused, because too many members are unfit in %s.",
+	tooFewFit: "Writes cannot complete, because too many members are unfit in %s.",
 	diverged:  "The states differ in %s. Find out where Apply depends on more than the state and the command. The status of the group says whether to replace a member.",
-	noLeader:  "Writes are refused in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
+	noLeader:  "Writes cannot complete in %s. An election takes a few seconds: if it takes longer, look at the network between the hosts, and at their logs.",
 	waiting:   "This host does not take part yet in %s.",
 	degraded:  "A member is missing in %s. Make sure that its host runs, and has started the group.",
 	troubled:  "A member runs, but is in trouble in %s.",
