@@ -33,7 +33,7 @@ func model(t *testing.T, name string) Model {
 // these numbers, check that this was intended.
 var statesOf = map[string]uint64{
 	"election": 52_753, "replication": 15_617, "durability": 29_909, "snapshot": 189_248, "members": 46_866, "joint": 13_865, "read": 109_008,
-	"lease": 239_653, "permits": 155_155, "permits-members": 190_262,
+	"lease": 239_653, "permits": 155_215, "permits-members": 190_262,
 }
 
 func TestEveryModelIsExploredToItsEnd(t *testing.T) {
