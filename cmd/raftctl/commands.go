@@ -126,7 +126,7 @@ func (o *options) flags() *flag.FlagSet {
 	set.BoolVar(&o.force, "force", false, "overwrite a backup; change members even if no majority remains")
 	set.BoolVar(&o.check, "check", false, "only read FILE, and say whether it is whole")
 	set.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
-	set.BoolVar(&o.bare, "bare", false, "FILE is no backup, but the bytes that the state machine's Restore reads")
+	set.BoolVar(&o.bare, "bare", false, "FILE is no backup, but what the state machine's Restore reads")
 	set.StringVar(&o.dir, "dir", "certs", "the `DIR` of the authority")
 	set.StringVar(&o.name, "name", "members", "the `NAME` of the certificate's directory in DIR")
 	set.IntVar(&o.days, "days", 365, "certificates last this `NUMBER` of days")
