@@ -19,6 +19,7 @@ import (
 	"sync"
 	"syscall"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -47,7 +48,9 @@ func TestMain(m *testing.M) {
 // terminal is a file that cmdline.IsTerminal treats as a terminal.
 type terminal struct{ *os.File }
 
-func (terminal) Stat() (fs.FileInfo, error) { return os.Stat(os.DevNull) }
+func (terminal) Stat() (fs.FileInfo, error) {
+	return fstest.MapFS{"tty": {Mode: fs.ModeDevice | fs.ModeCharDevice}}.Stat("tty")
+}
 
 // ran runs the program in this process. It returns the exit status, and what the program wrote.
 func ran(t *testing.T, args ...string) (status int, out, errs string) {
