@@ -38,7 +38,7 @@ type Options = sim.Options
 //   - DisableForwarding sets raft.Config.DisableProposalForwarding.
 //   - These fields mean the same as in raft.Config: ElectionTick, HeartbeatTick, MaxInflightMsgs,
 //     MaxSizePerMsg, MaxInflightBytes, MaxCommittedSizePerReady, MaxUncommittedSize,
-//     MaxPendingReads, LeaseReads, LeaseDriftTicks, DisablePreVote and DisableCheckQuorum.
+//     MaxPendingReads, LeaseReads, LeaseDriftTicks, FollowerCommit, DisablePreVote and DisableCheckQuorum.
 //
 // For details, run go doc rafttest/internal/cluster.Setup.
 type Setup = cluster.Setup
