@@ -217,6 +217,14 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 816 remove 3 3 85
 839 do 1 56 40
 872 kill 1 2 15`},
+		"a witness hears of a write just before its power fails": {false, `seed 5015907, 2 members, snapshots after 1068 bytes, beside another cluster
+145 move 2 1 91
+155 power 1 6 57
+183 do 2 16 1000000
+184 do 1 17 1000000
+414 lag 2 1 212
+440 image 2 0 8
+455 revert 2 1 12`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -112,7 +112,7 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	}
 	pair := [2]uint64{min(h.id, w.id), max(h.id, w.id)}
 	delete(r.cut, pair)
-	if r.pass(witnessSteps); r.witnessOf(h) != w {
+	if r.pass(w.linkFrom(h).backlog(r.now) + witnessSteps); r.witnessOf(h) != w {
 		return
 	}
 	if how%2 == 1 {

@@ -71,6 +71,16 @@ type delivery struct {
 	simhost.Frames
 }
 
+// backlog returns the steps until all present frames are due.
+func (l *machineLink) backlog(now int) (steps int) {
+	for _, lane := range l.lanes {
+		if n := len(lane); n > 0 {
+			steps = max(steps, lane[n-1].due-now)
+		}
+	}
+	return steps
+}
+
 func (h *machineHost) linkFrom(from *machineHost) *machineLink {
 	for _, link := range h.incoming {
 		if link.from == from {
