@@ -225,6 +225,9 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 414 lag 2 1 212
 440 image 2 0 8
 455 revert 2 1 12`},
+		"commands wait while a restore passes a distant leader": {false, `seed 5010647, 2 members, snapshots after 5248 bytes, with lasting faults
+3 far 0 13 1000000
+4 try-restore 5 84 1000000`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -13,6 +13,9 @@ import (
 
 // This file has the events and the rules for Member.Restore, Member.Snapshot and Member.Verify.
 
+// A restored state is cut into at most mostPieces. An empty piece comes before them, and another one after them.
+const mostPieces = 6
+
 // The id of an attempt to restore has the number of its client above these bits.
 const attemptBits = 32
 
@@ -33,7 +36,7 @@ func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 			return false
 		}
 		t.restores, c.giveUp = append(t.restores, c), r.now+e.length
-		pieces := 1 + int(r.plan.noise(e.other, 21)%6)
+		pieces := 1 + int(r.plan.noise(e.other, 21)%mostPieces)
 		c.call = m.sim.Restore(c.state, 1+len(c.state)/pieces, uint64(len(t.restores))<<attemptBits)
 	}
 	return true

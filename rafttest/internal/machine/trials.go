@@ -42,6 +42,8 @@ type trialsRun struct {
 	// promised is a group that must go on, whatever its faults are, because the library has said so in promise.
 	promised *machineGroup
 	promise  string
+	// restoring: commands wait for a restore.
+	restoring bool
 }
 
 // caller sends a member one command after the other.
@@ -249,6 +251,9 @@ func (r *trialsRun) patience() int {
 	for _, f := range r.lasting {
 		if f.kind == faultAllSlow || f.kind == faultSlow && (r.promised != nil || slices.ContainsFunc(f.group.members, func(m *machineMember) bool { return m.leaves })) {
 			steps += slowWrites * f.size
+		}
+		if f.kind == faultFar && r.restoring {
+			steps += (mostPieces + 2) * 4 * f.size // each piece takes two round trips
 		}
 	}
 	return steps

@@ -133,7 +133,10 @@ func (r *trialsRun) tryAdd(g *machineGroup, e machineEvent) {
 
 // tryRestore checks that commands go on after a restore, also if a member cannot store it.
 func (r *trialsRun) tryRestore(g *machineGroup, e machineEvent) {
-	if c := r.request(g, nil, machineEvent{what: eventRestore, other: firstProgramCommand + e.other, length: noTimeout}); c != nil {
+	r.restoring = true
+	c := r.request(g, nil, machineEvent{what: eventRestore, other: firstProgramCommand + e.other, length: noTimeout})
+	r.restoring = false
+	if c != nil {
 		r.goesOn(g, "a restore has ended with the error %v", c.err)
 	}
 }
