@@ -195,6 +195,22 @@ func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
 	}
 }
 
+func TestMachineStatusIsTrue(t *testing.T) {
+	for name, schedule := range map[string]string{
+		"a packet is lost during a removal": `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
+0 apart 1 47 1000000
+2 mend 1 22 1000000
+3 far 3 12 1000000
+4 try-remove 0 48 1000000`,
+	} {
+		t.Run(name, func(t *testing.T) {
+			machine := testmachine.InMemory
+			machine.Schedule = schedule
+			machine.Run(t)
+		})
+	}
+}
+
 func TestMachineDemandsNothingImpossible(t *testing.T) {
 	for name, tt := range map[string]struct {
 		onDisk   bool

@@ -146,3 +146,13 @@ func TestLeaderStaysPatientAfterItsOwnSlowWrite(t *testing.T) {
 	}
 	assert.Equal(t, 1, g.Spare(&g.v))
 }
+
+func TestGuardWaitsForALateAnswer(t *testing.T) {
+	g := newTrio(1)
+	g.v.Member(3).Heard, g.v.Member(3).HeardAt = false, g.v.Now
+	g.pass(SilentTicks - 1)
+	assert.Equal(t, Unclear, g.Guard(&g.v, []uint64{1, 3}))
+	g.pass(1)
+	assert.Equal(t, Unsafe, g.Guard(&g.v, []uint64{1, 3}))
+	assert.Equal(t, Silent, g.signsOf(3))
+}

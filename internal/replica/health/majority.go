@@ -34,10 +34,12 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 		stored := &s.of(m.ID).stored
 		return works(m) && (m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0 || stored.hasJustMoved(v.Now))
 	}
+	// One lost packet can delay an answer. A refusal waits until the status names the member.
+	mayWork := func(m *Member) bool { return works(m) || !s.Signs(v, m).Unfit() && v.Now < m.HeardAt+SilentTicks }
 	switch {
 	case v.marginOf(voters, advances) >= 0:
 		return Safe
-	case v.marginOf(voters, works) >= 0 || v.Now < v.ListensSince+round:
+	case v.marginOf(voters, mayWork) >= 0 || v.Now < v.ListensSince+round:
 		return Unclear
 	}
 	return Unsafe
