@@ -197,6 +197,9 @@ func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
 
 func TestMachineStatusIsTrue(t *testing.T) {
 	for name, schedule := range map[string]string{
+		"only the leader misses a member that stores nothing": `seed 5010012, 5 members, snapshots after 5240 bytes, idle groups rest, with lasting faults
+0 large 0 68 1000000
+1 hidden 3 49 1000000`,
 		"a packet is lost during a removal": `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
 0 apart 1 47 1000000
 2 mend 1 22 1000000

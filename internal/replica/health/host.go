@@ -68,6 +68,13 @@ func hearsInstead(witness, m *Member) bool {
 	return witness != nil && m.Host.silent && witness.Host.heardAt >= m.Host.heardAt+2*SilentTicks && witness.Host.hears(m.ID)
 }
 
+// leaderMisses reports whether the host of another leader says that a member is silent there. That leader
+// cannot judge the member, and reports nothing about it.
+func (v *View) leaderMisses(m *Member) bool {
+	leader := v.Member(v.Leader)
+	return leader != nil && !leader.Host.silent && leader.Host.Misses(m.ID)
+}
+
 // misses reports whether the frames between two members are known not to arrive, from what the first one has seen.
 func (v *View) misses(by, m *Member) bool {
 	switch {

@@ -156,3 +156,15 @@ func TestGuardWaitsForALateAnswer(t *testing.T) {
 	assert.Equal(t, Unsafe, g.Guard(&g.v, []uint64{1, 3}))
 	assert.Equal(t, Silent, g.signsOf(3))
 }
+
+func TestFollowerNamesAMemberThatItsLeaderMisses(t *testing.T) {
+	g := newTrio(2)
+	leader := g.v.Member(2).Host
+	leader.ToldMissing(3, true, g.v.Now)
+	assert.Equal(t, Silent, g.signsOf(3))
+	g.pass(1, Report{About: 3, Signs: Hanging})
+	assert.Equal(t, Hanging, g.signsOf(3), "its own report says more")
+	g.pass(1, Report{About: 3})
+	leader.Tick(g.v.Now)
+	assert.Zero(t, g.signsOf(3), "the word of a silent leader is outdated")
+}

@@ -189,6 +189,8 @@ func (s *State) Signs(v *View, m *Member) Signs {
 		signs = m.Answer.Signs&^verdicts | seen&^Silent
 	case m.Down || m.Host.silent:
 		signs |= Silent.when(!hearsInstead(v.Member(v.Leader), m))
+	case !signs.Unfit() && !m.Host.Full && v.leaderMisses(m):
+		signs |= Silent
 	}
 	if v.leads() && m.ID != v.Self { // it need not wait for the next observation
 		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
