@@ -34,20 +34,22 @@ func delayed(conn net.Conn, err error) (net.Conn, error) {
 	return conn, err
 }
 
+var tripCases = []struct {
+	name    string
+	voters  int
+	quiesce bool
+	trips   float64 // of a call on a follower
+}{
+	{"two voters", 2, false, 1},
+	{"three voters", 3, false, 1},
+	{"three voters that rest", 3, true, 1},
+	{"five voters", 5, false, 2},
+}
+
 // Each read follows a command, whose commit notice the leader omits. The pauses let the read arrive
 // before and after the heartbeats that make up for the notice, and while the group rests.
 func TestReadRoundTrips(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		voters  int
-		quiesce bool
-		trips   float64 // of a read on a follower
-	}{
-		{"two voters", 2, false, 1},
-		{"three voters", 3, false, 1},
-		{"three voters that rest", 3, true, 1},
-		{"five voters", 5, false, 2},
-	} {
+	for _, tt := range tripCases {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })
 			sum := 1
@@ -79,17 +81,7 @@ func TestReadRoundTrips(t *testing.T) {
 
 // Each read begins when a follower has answered a command, perhaps before the leader knows of its commit.
 func TestWriteRoundTrips(t *testing.T) {
-	for _, tt := range []struct {
-		name    string
-		voters  int
-		quiesce bool
-		trips   float64 // of a call on a follower
-	}{
-		{"two voters", 2, false, 1},
-		{"three voters", 3, false, 1},
-		{"three voters that rest", 3, true, 1},
-		{"five voters", 5, false, 2},
-	} {
+	for _, tt := range tripCases {
 		runInBubble(t, tt.name, func(t *testing.T) {
 			c := newCluster(t, tt.voters, slowLinks, func(cfg *replica.Config) { cfg.Quiesce = tt.quiesce })
 			sum := 0
