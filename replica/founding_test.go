@@ -323,3 +323,19 @@ func TestMembershipMoveCorrectsAddressOfStranger(t *testing.T) {
 		require.NoError(t, c.Member(1).Add(within(t, 30*time.Second), 2, address))
 	})
 }
+
+// The other founders of a host's group leave the first campaign to one of them. That is host 1 for group 3.
+func TestFoundingSurvivesItsFirstCandidate(t *testing.T) {
+	for name, fail := range map[string]func(*hosts, uint64){"its process is killed": (*hosts).Kill, "its power fails": (*hosts).Crash} {
+		runInBubble(t, name, func(t *testing.T) {
+			h := newHosts(t, 3)
+			h.start(3, 1, 2, 3)
+			second, third := h.members[2][3], h.members[3][3]
+			require.Eventually(t, func() bool { return second.Status().Applied > 0 && third.Status().Applied > 0 }, time.Minute, tick/10)
+			require.Zero(t, second.Status().Leader)
+			fail(h, 1)
+			_, err := second.Do(within(t, 150*tick), Add{"visits", 1})
+			assert.NoError(t, err)
+		})
+	}
+}
