@@ -157,6 +157,12 @@ func TestMachineNewMemberIsNotLedAstray(t *testing.T) {
 	for name, schedule := range map[string]string{
 		"a stranger claims the founder's id": `seed 319345, 2 members, snapshots after 3119 bytes
 40 stranger 2 1 398`,
+		"it has moved since it met the leader as a new member": `seed 6001780, 3 members, snapshots after 1173 bytes, with Peers
+562 add 1 0 7
+973 add 1 0 160
+1913 wipe 3 4 63
+1930 wipe 2 2 34
+2071 shift 4 3 274`,
 		"only a foreign learner answers for a while": `seed 302711, 1 members, snapshots after 201 bytes, beside another cluster
 173 foreign 1 2 74
 769 replace 1 3 1

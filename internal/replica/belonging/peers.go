@@ -74,11 +74,12 @@ func (s *State) lookFor(f *wire.Frame) {
 	}
 }
 
-// mayHaveMoved reports whether a new member is known by another address than this one of the Peers.
+// mayHaveMoved reports whether a new member may be known by another address than this one of the Peers. That includes
+// one that no log names: this member may have met it while both were new.
 func (s *State) mayHaveMoved(id uint64, address string) bool {
 	m := s.world.Members()
 	named := cmp.Or(m.Addresses[id], m.Removed[id], s.configured[id])
-	return s.peers != nil && s.world.DirOf(id) == "" && named != "" && named != address && slices.Contains(s.peers.list, address)
+	return s.peers != nil && id != 0 && s.world.DirOf(id) == "" && named != address && slices.Contains(s.peers.list, address)
 }
 
 // identified handles the result of an action Identify, on a member that takes part. So members find each

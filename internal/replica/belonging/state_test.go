@@ -92,7 +92,7 @@ func TestEachEventInEachPhase(t *testing.T) {
 		}, phases{member: ">Leaving"}},
 		{"the same host at an address", is(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}}), phases{member: "Reach", leaving: "Reach"}},
 		{"another host at an address", is(Identified{Address: "a:2", There: Identity{ID: 5, Address: "a:2"}}), phases{
-			asking: "Reach Send", founding: "Reach Send >Asking", joining: "Reach Send >Asking",
+			asking: "Reach Send", founding: "Reach Send >Asking", joining: "Reach Send >Asking", member: "Reach", leaving: "Reach",
 		}},
 		{"a name that leads elsewhere", is(Identified{Address: "a:2", There: Identity{ID: 5, Address: "b:5"}}), phases{}},
 		{"directory ids are stored", is(DirsStored{Hosts: []uint64{2}}), phases{joining: "StoreDirs", member: "Send", leaving: "Send"}},
