@@ -253,6 +253,11 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 		"commands wait while a restore passes a distant leader": {false, `seed 5010647, 2 members, snapshots after 5248 bytes, with lasting faults
 3 far 0 13 1000000
 4 try-restore 5 84 1000000`},
+		"two distant voters split their votes": {false, `seed 6000147, 3 members, snapshots after 2156 bytes, with lasting faults
+0 no-snapshots 1 65 1000000
+1 try-remove 1 37 1000000
+2 mend 1 77 1000000
+3 far 3 13 1000000`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -53,7 +53,7 @@ type caller struct {
 	// since is the step from which an answer is due. sent is that of the latest command, and served that
 	// of the latest one with a result.
 	since, sent, served int
-	// term is that of the member when the wait began.
+	// term is that of the group when the wait began.
 	term uint64
 }
 
@@ -228,7 +228,7 @@ func (r *trialsRun) call(m *machineMember, due bool) {
 	}
 	elections := 0
 	if m.sim != nil {
-		term, _ := m.sim.Vote()
+		term := m.group.highestTerm() // a non-voter hears of no election
 		if r.now <= c.since+stepsPerTick {
 			c.term = term
 		}
@@ -243,6 +243,16 @@ func (r *trialsRun) call(m *machineMember, due bool) {
 	default:
 		r.failIn(m.group, cluster.Progress, "%v has answered no command for %d ticks, although it belongs to a majority that works", m, waited/stepsPerTick)
 	}
+}
+
+func (g *machineGroup) highestTerm() (highest uint64) {
+	for _, m := range g.members {
+		if m.sim != nil {
+			term, _ := m.sim.Vote()
+			highest = max(highest, term)
+		}
+	}
+	return highest
 }
 
 // patience returns the steps in which a command must be answered.

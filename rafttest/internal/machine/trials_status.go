@@ -134,6 +134,9 @@ const alarmSteps = 2000 * stepsPerTick
 func (r *trialsRun) checkCalm(g *machineGroup) {
 	// An election on slow disks takes so long that members are rightly unready. A priority or the balance may cause one.
 	elects := r.hosts[0].suffers(faultAllSlow) != nil && r.now < g.ledSince+2*judgeSteps
+	// So may a lost packet, if the other voters are no majority. Then the votes can split again and again.
+	elects = elects || r.now < g.ledSince+judgeSteps && len(g.newest().Voters) == 2 &&
+		slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultFar })
 	if elects || r.now < r.calmAt || slices.ContainsFunc(g.members, func(m *machineMember) bool { return m.condition() != sound || m.leaves }) {
 		return
 	}
