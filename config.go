@@ -241,6 +241,11 @@ func init() {
 			r.becomeFollower(r.term, None)
 		}
 	}
+	corehooks.ProlongTransfer = func(node any, ticks uint64) {
+		if t := node.(*RawNode).raft.transfer; t.to() != None {
+			t.grace = ticks
+		}
+	}
 	corehooks.SetApplyLimit = func(node any, bytes uint64) {
 		r := node.(*RawNode).raft
 		o := *r.cfg

@@ -288,6 +288,7 @@ func (e *encoder) transfer(r *raft) {
 	e.id(t.target)
 	if t.target != None {
 		e.number(r.clock.now - t.began)
+		e.number(t.grace)
 	}
 	e.flag(t.timeoutNowSent)
 	e.id(t.awaitedTarget)

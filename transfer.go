@@ -12,8 +12,8 @@ import (
 type transfer struct {
 	// target is the member that should become the leader, or None if there is no transfer.
 	target uint64
-	// began is the tick at which the transfer began.
-	began uint64
+	// began is the tick at which the transfer began. It may take grace ticks longer than usual.
+	began, grace uint64
 	// timeoutNowSent is set if this leader has sent MsgTimeoutNow in this term. The target of that
 	// message may campaign at any later time, even if the transfer has failed.
 	timeoutNowSent bool
@@ -72,6 +72,7 @@ func (r *raft) transferLeader(target uint64) error {
 		r.endTransfer(fmt.Sprintf("%d is to lead instead", target))
 	}
 	r.transfer.target, r.transfer.began = target, r.clock.now
+	r.transfer.grace = 0
 	r.logger().Info("transferring leadership", "term", r.term, "target", target)
 	pr.Due = true
 	r.leader.replicate = true
@@ -100,7 +101,7 @@ func (r *raft) transferRefused(m *raftpb.Message) error {
 
 // transferTimedOut ends a transfer after an election timeout. Then proposals are accepted again.
 func (r *raft) transferTimedOut() {
-	if r.transfer.to() != None && r.clock.now-r.transfer.began >= uint64(r.cfg.ElectionTick) {
+	if r.transfer.to() != None && r.clock.now-r.transfer.began >= uint64(r.cfg.ElectionTick)+r.transfer.grace {
 		r.endTransfer("the target did not take over within an election timeout")
 	}
 }

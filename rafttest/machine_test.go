@@ -206,6 +206,15 @@ func TestMachineStatusIsTrue(t *testing.T) {
 		"only the leader misses a member that stores nothing": `seed 5010012, 5 members, snapshots after 5240 bytes, idle groups rest, with lasting faults
 0 large 0 68 1000000
 1 hidden 3 49 1000000`,
+		"on slow disks, the next leader campaigns late": `seed 5002837, 5 members, snapshots after 2106 bytes, 2 groups, idle groups rest, with lasting faults
+0 slow-disk 3 69 1000000 group 1
+1 try-restore 4 32 1000000 group 1
+2 mend 5 47 1000000 group 1
+3 slow-disks 2 47 1000000 group 2
+4 large-in 5 47 1000000 group 2`,
+		"on slow disks, the next leader catches up late": `seed 6007682, 5 members, snapshots after 2670 bytes, with lasting faults
+0 slow-disks 3 48 1000000
+1 stuck-machine 0 94 1000000`,
 		"a packet is lost during a removal": `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
 0 apart 1 47 1000000
 2 mend 1 22 1000000

@@ -8,6 +8,9 @@ var SetApplyLimit func(node any, bytes uint64)
 // StepDown makes a leader a follower, as if it had lost its quorum.
 var StepDown func(node any)
 
+// ProlongTransfer lets the running leadership transfer take this many ticks more than an election timeout.
+var ProlongTransfer func(node any, ticks uint64)
+
 // UseFormerRules makes a new *raft.RawNode behave as the versions did that wrote recordings of formats 1 and 2.
 // Package record replays those with it.
 var UseFormerRules func(node any)

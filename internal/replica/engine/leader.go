@@ -2,6 +2,7 @@ package engine
 
 import (
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 )
 
 // leader is what a member knows of the leadership of its group.
@@ -116,6 +117,8 @@ func (g *Group) transfer(to uint64) {
 	g.skipTicks(g.engine.now) // count skipped ticks now: counted later, they would make the transfer time out
 	if err := g.rn.TransferLeader(to); err != nil {
 		g.logger.Debug("leadership transfer refused", "to", to, "err", err)
+	} else {
+		corehooks.ProlongTransfer(g.rn, g.engine.hostOf(to).TakeoverTicks(g.engine.tickLength))
 	}
 	g.engine.touch(g)
 }

@@ -1,6 +1,9 @@
 package health
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Host is what all groups know of one host, mostly from its signs of life. So a group may rest, and still be judged.
 type Host struct {
@@ -101,6 +104,15 @@ const (
 
 func (l Load) slower(other Load) bool {
 	return l.Write >= slowWrite && l.Write/slowFactor >= other.Write
+}
+
+// TakeoverTicks returns the time that the disk of the host adds to a handover. It must store the last entries and then
+// its vote, and each may wait for an earlier write. If the leader accepted a command meanwhile, the host could not win.
+func (h *Host) TakeoverTicks(tick time.Duration) uint64 {
+	if h.Closing {
+		return 0
+	}
+	return min(4*h.Load.Write/uint64(max(1, tick.Microseconds())), mostTakeoverTicks)
 }
 
 // CompareDisks is called at each tick, for other hosts, with the load of this one.

@@ -189,7 +189,7 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	if s.MachineLags(v.Now) {
 		a.AskApplied = s.machine.mark
 	}
-	if v.Now < s.known().office.pauseUntil {
+	if v.HandsOver || v.Now < s.known().office.pauseUntil {
 		return
 	}
 	failed := s.known().office.heir

@@ -16,6 +16,8 @@ const (
 	hangTicks = 10 * round
 	// stallTicks is long enough for a large query, which should not move the leadership.
 	stallTicks = 6 * round
+	// mostTakeoverTicks limits how long commands wait for the disk of the next leader.
+	mostTakeoverTicks = 6 * round
 	// snapshotTicks is how long a snapshot may write nothing. A database may first copy itself.
 	snapshotTicks = 60 * round
 )
@@ -27,6 +29,8 @@ type View struct {
 	Leader, LeaderSince uint64
 	// ListensSince is the tick at which the leader has changed, or the group has woken.
 	ListensSince uint64
+	// HandsOver: this leader waits for another member to take over.
+	HandsOver bool
 	// Last and Commit are indexes of this member's log.
 	Last, Commit uint64
 	// Outgoing are the former voters in a joint configuration.
