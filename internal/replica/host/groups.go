@@ -122,7 +122,7 @@ func (w *worker) resign(ctx context.Context, tick time.Duration) {
 			return
 		}
 		w.event(func(*engine.Engine) {
-			handing = slices.DeleteFunc(handing, func(g *engine.Group) bool { s := g.Summary(); return s.Err != nil || !s.Leads })
+			handing = slices.DeleteFunc(handing, func(g *engine.Group) bool { s := g.Outline(); return s.Err != nil || !s.Leads })
 			left <- len(handing)
 		})
 	}

@@ -216,7 +216,7 @@ func (m *Member) Status() (engine.Status, engine.Counts) {
 	var status engine.Status
 	var counts engine.Counts
 	answered := make(chan struct{})
-	if m.worker.event(func(e *engine.Engine) { status, counts = e.Status(m.group), m.group.Summary().Counts; close(answered) }) {
+	if m.worker.event(func(e *engine.Engine) { status, counts = e.Status(m.group), m.group.Outline().Counts; close(answered) }) {
 		select {
 		case <-answered:
 			return status, counts

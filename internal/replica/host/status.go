@@ -22,7 +22,7 @@ type GroupStatus struct {
 // Status returns the status of all groups that run or have data on this host, by ascending number.
 func (h *Host) Status() []GroupStatus {
 	all, _ := ask(h, func(e *engine.Engine, g *engine.Group) GroupStatus {
-		if err := g.Summary().Err; err != nil {
+		if err := g.Outline().Err; err != nil {
 			return GroupStatus{Group: g.ID(), Stopped: whyStopped(err), Status: e.Status(g)}
 		}
 		return GroupStatus{Group: g.ID(), Status: e.Status(g)}
@@ -66,7 +66,7 @@ func (h *Host) noteFailure(group uint64, err error) {
 // noteEnd adds the counts of an ended group to the host's sums. It also stores and logs why the
 // group has ended. The mutex of the host must be held.
 func (h *Host) noteEnd(g *engine.Group, err error) {
-	h.ended.Add(g.Summary().Counts)
+	h.ended.Add(g.Outline().Counts)
 	h.endings[g.ID()] = err
 	level := slog.LevelError
 	switch {
