@@ -267,6 +267,14 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 1 try-remove 1 37 1000000
 2 mend 1 77 1000000
 3 far 3 13 1000000`},
+		"a new member knows only a founder that has lost its disk": {false, `seed 7003181, 1 members, snapshots after 1866 bytes, idle groups rest, beside another cluster
+881 add 1 3 2
+1620 joiners 3 7 1
+1648 image 1 0 4
+1842 revert 1 0 13
+1859 kill 3 1 1610
+1869 kill 7 1 5
+2012 read 2 4 33`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

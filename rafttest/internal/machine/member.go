@@ -125,7 +125,7 @@ func (r *machineRun) configured(m *machineMember) (members map[uint64]string, jo
 	case m.founder:
 		join = noise == 0 && id != g.founders[0] && !r.plan.unnamed
 	default:
-		join = noise < 3 && m.with == nil || r.plan.has(eventWipe, eventDamage)
+		join = noise < 3 && m.with == nil || r.plan.has(eventWipe, eventDamage, eventRevert)
 	}
 	members = map[uint64]string{}
 	if !join || noise > 1 || r.beside != nil && r.beside.reused == id {
