@@ -275,6 +275,21 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 1859 kill 3 1 1610
 1869 kill 7 1 5
 2012 read 2 4 33`},
+		"a leader changes just before the final check": {false, `seed 7008345, 2 members, snapshots after 1791 bytes, 5 groups, from an earlier version
+174 lead 3 1 1 group 5
+660 restore 3 10232 1000000 group 4
+666 remove 3 2 96 group 1
+2696 remove 3 1 10 group 5
+2722 snapshot 2 2 184 group 1
+4483 break 2 3 1
+4529 upgrade 2 1 53
+6263 full 2 3 10
+6526 wait 2 1 112 group 3
+7740 slow 2 3 366
+7770 do 1 307 1000000 group 3
+7774 stall 3 3 342
+7826 do 2 310 1000000 group 5
+8091 do 3 321 1000000 group 1`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -54,6 +54,7 @@ func (r *machineRun) heal() {
 	if r.plan.rests {
 		r.checkResting()
 	}
+	r.waitUntil(r.atRest, "apply the last entries") // the balance may have moved a leader meanwhile
 	for _, g := range r.groups {
 		if r.failure == nil {
 			g.truth.checkEnd()
@@ -146,8 +147,6 @@ func (r *machineRun) checkResting() {
 	}
 	i := slices.IndexFunc(groups, func(g *machineGroup) bool { return len(g.newest().Voters) >= 3 })
 	if i < 0 {
-		// A group may rest before its state machines have applied the last entries.
-		r.waitUntil(r.atRest, "apply the last entries")
 		return
 	}
 	silent := groups[i].newest().Lead
@@ -170,7 +169,6 @@ func (r *machineRun) checkResting() {
 	if r.failure == nil && len(groups[0].newest().Voters) > 1 {
 		r.checkStepDown(groups[0])
 	}
-	r.waitUntil(r.atRest, "apply the last entries when all hosts are back")
 }
 
 // checkStepDown stops all hosts except the leader's, while g rests. The leader must then step down.
