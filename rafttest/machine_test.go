@@ -290,6 +290,9 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 7774 stall 3 3 342
 7826 do 2 310 1000000 group 5
 8091 do 3 321 1000000 group 1`},
+		"a member without snapshots also loses its link to the leader": {false, `seed 7005377, 5 members, snapshots after 2851 bytes, with lasting faults
+0 no-snapshots 3 35 1000000
+1 hidden 1 33 1000000`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

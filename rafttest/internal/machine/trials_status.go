@@ -212,6 +212,8 @@ func (r *trialsRun) shows(f *lastingFault, m *machineMember) bool {
 	switch {
 	case f.host != m.host || m.aside:
 		return false
+	case f.leaves(m) != disabled && slices.ContainsFunc(r.lasting, func(link *lastingFault) bool { return link.other == m.host }):
+		return false // the status names only the worst trouble, which may be the broken link
 	case f.kind == faultSnapshot:
 		return f.group == m.group && r.now >= f.since+snapshotSteps
 	case f.kind == faultFiles:
