@@ -215,6 +215,9 @@ func TestMachineStatusIsTrue(t *testing.T) {
 		"on slow disks, the next leader catches up late": `seed 6007682, 5 members, snapshots after 2670 bytes, with lasting faults
 0 slow-disks 3 48 1000000
 1 stuck-machine 0 94 1000000`,
+		"the first answer to a new leader is late during a removal": `seed 7010357, 3 members, snapshots after 2954 bytes, 2 groups, idle groups rest, with lasting faults
+0 far 1 11 1000000 group 2
+1 try-remove 0 1 1000000 group 2`,
 		"a packet is lost during a removal": `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
 0 apart 1 47 1000000
 2 mend 1 22 1000000

@@ -35,7 +35,9 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 		return works(m) && (m.Host.Full || m.Match >= v.Commit || m.Match > stored.index || stored.mark == 0 || stored.hasJustMoved(v.Now))
 	}
 	// One lost packet can delay an answer. A refusal waits until the status names the member.
-	mayWork := func(m *Member) bool { return works(m) || !s.Signs(v, m).Unfit() && v.Now < m.HeardAt+SilentTicks }
+	mayWork := func(m *Member) bool {
+		return works(m) || !s.Signs(v, m).Unfit() && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
+	}
 	switch {
 	case v.marginOf(voters, advances) >= 0:
 		return Safe
