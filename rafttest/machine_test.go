@@ -296,6 +296,34 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 		"a member without snapshots also loses its link to the leader": {false, `seed 7005377, 5 members, snapshots after 2851 bytes, with lasting faults
 0 no-snapshots 3 35 1000000
 1 hidden 1 33 1000000`},
+		"the power fails just after a machine has stored a new entry": {true, `seed 7014836, 3 members, snapshots after 456 bytes, from an earlier version, without an id
+324 observer 2 4 0
+645 kill 1 4 6
+689 upgrade 1 3 36
+729 upgrade 1 3 193
+787 demote 2 1 274
+913 observer 3 5 2
+1004 upgrade 1 4 382
+1144 promote 3 5 282
+1186 restore 4 10456 1000000
+1507 observer 3 7 4
+1773 upgrade 3 4 9
+1816 power 1 10 56
+1850 promote 5 1 23
+1964 submit 3 10824 29
+1978 submit 3 10832 1000000
+1991 submit 3 10848 1000000
+1991 do 3 74 1000000
+1996 do 7 75 1000000
+2047 demote 3 5 90
+2055 upgrade 1 3 382
+2226 upgrade 7 1 357
+2233 submit 3 11000 1000000
+2468 kill 1 4 10
+2536 restore 5 11176 1000000
+2536 do 3 101 1000000
+2632 power 3 10 8
+2658 submit 2 11224 48`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -142,6 +142,7 @@ func (r *machineRun) crash(h *machineHost, power bool, down int) {
 	power = power || h.off
 	for _, m := range h.members {
 		if m.sim != nil {
+			m.group.truth.checkApplied(m) // a persistent machine may keep what it has applied in this step
 			m.group.truth.ended(m, replica.ErrUnknownOutcome)
 			m.close()
 		}

@@ -100,16 +100,20 @@ func (t *machineTruth) highestAt(step int) uint64 {
 	return t.highestByStep[i]
 }
 
-// observe checks the entries that m has applied, and the answers that m has given to clients.
-func (t *machineTruth) observe(m *machineMember) {
-	pieces := false
+// checkApplied checks the entries that m has applied since the last call. It reports whether they include pieces of a restore.
+func (t *machineTruth) checkApplied(m *machineMember) (pieces bool) {
 	for _, e := range m.sim.Handed() {
 		if !m.alone() {
 			t.applied(m, e)
 			pieces = pieces || e.Piece != nil
 		}
 	}
-	if pieces && t.r.failure == nil {
+	return pieces
+}
+
+// observe checks the entries that m has applied, and the answers that m has given to clients.
+func (t *machineTruth) observe(m *machineMember) {
+	if pieces := t.checkApplied(m); pieces && t.r.failure == nil {
 		t.checkRead(m, 0, "a look during a restore")
 	}
 	for _, c := range t.clients {
