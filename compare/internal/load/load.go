@@ -126,17 +126,31 @@ func Agreed(members ...*Counter) (first measure.Work, err error) {
 // FreeAddresses returns unused local addresses, for libraries that open their own listeners.
 func FreeAddresses(n int) (addresses []string, err error) {
 	for attempts := 0; len(addresses) < n; attempts++ {
-		// Choose a port that neither outgoing connections nor the examples of raftexample use. Such a
-		// port stays free between the return of this function and the library's Listen.
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 14_000+rand.IntN(4000)))
+		// Neither outgoing connections nor the examples of raftexample use these ports.
+		address := fmt.Sprintf("127.0.0.1:%d", 14_000+rand.IntN(4000))
+		err := claim(address)
 		if err != nil {
 			if attempts < 1000 {
 				continue
 			}
 			return nil, err
 		}
-		defer listener.Close()
-		addresses = append(addresses, listener.Addr().String())
+		addresses = append(addresses, address)
 	}
 	return addresses, nil
+}
+
+// claim keeps other callers, in any process, from choosing a free address before its member listens.
+// The UDP port with the same number serves as the lock.
+func claim(address string) error {
+	lock, err := net.ListenPacket("udp", address)
+	if err != nil {
+		return err
+	}
+	time.AfterFunc(time.Minute, func() { lock.Close() })
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	return listener.Close()
 }

@@ -56,8 +56,12 @@ func TestAgreedIgnoresCommandOrder(t *testing.T) {
 }
 
 func TestFreeAddresses(t *testing.T) {
-	addresses, err := FreeAddresses(50)
-	require.NoError(t, err)
+	var addresses []string
+	for range 100 {
+		more, err := FreeAddresses(3)
+		require.NoError(t, err)
+		addresses = append(addresses, more...)
+	}
 	for _, a := range addresses {
 		listener, err := net.Listen("tcp", a)
 		require.NoError(t, err)
