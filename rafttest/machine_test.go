@@ -218,6 +218,11 @@ func TestMachineStatusIsTrue(t *testing.T) {
 		"the first answer to a new leader is late during a removal": `seed 7010357, 3 members, snapshots after 2954 bytes, 2 groups, idle groups rest, with lasting faults
 0 far 1 11 1000000 group 2
 1 try-remove 0 1 1000000 group 2`,
+		"only the leader that is to be demoted reaches both other voters": `seed 8010452, 3 members, snapshots after 1953 bytes, with lasting faults
+1 try-add 1 9 1000000
+2 mend 3 57 1000000
+3 hidden 1 12 1000000
+4 try-remove 0 11 1000000`,
 		"a packet is lost during a removal": `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
 0 apart 1 47 1000000
 2 mend 1 22 1000000

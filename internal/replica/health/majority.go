@@ -39,12 +39,24 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 		return works(m) || !s.Signs(v, m).Unfit() && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
 	}
 	switch {
-	case v.marginOf(voters, advances) >= 0:
+	case v.hasLedMajority(voters, advances):
 		return Safe
-	case v.marginOf(voters, mayWork) >= 0 || v.Now < v.ListensSince+round:
+	case v.hasLedMajority(voters, mayWork) || v.Now < v.ListensSince+round:
 		return Unclear
 	}
 	return Unsafe
+}
+
+// hasLedMajority reports whether the chosen voters are a majority that one of them can lead. This leader hears them,
+// but if it loses its vote, another one needs links with them.
+func (v *View) hasLedMajority(voters []uint64, chosen func(*Member) bool) bool {
+	if slices.Contains(voters, v.Self) {
+		return v.marginOf(voters, chosen) >= 0
+	}
+	return slices.ContainsFunc(voters, func(id uint64) bool {
+		next := v.Member(id)
+		return next != nil && chosen(next) && v.marginOf(voters, func(m *Member) bool { return chosen(m) && v.linked(next, m) }) >= 0
+	})
 }
 
 // FullDisks returns the members whose logs cannot grow, and whether the other voters are too few to store a command.
