@@ -201,6 +201,16 @@ func TestMachineMajorityIsLostAfterAnUnknownChange(t *testing.T) {
 	}
 }
 
+// Two members whose large packets are lost have the longest logs.
+func TestMachineIsolatedLeadersDoNotTakeTurns(t *testing.T) {
+	machine := testmachine.OnDisk
+	machine.Schedule = `seed 8014712, 5 members, snapshots after 5488 bytes, with lasting faults
+0 large-out 2 34 1000000
+1 large 5 78 1000000
+2 try-add 4 97 1000000`
+	machine.Run(t)
+}
+
 func TestMachineStatusIsTrue(t *testing.T) {
 	for name, schedule := range map[string]string{
 		"only the leader misses a member that stores nothing": `seed 5010012, 5 members, snapshots after 5240 bytes, idle groups rest, with lasting faults

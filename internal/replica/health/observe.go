@@ -132,7 +132,11 @@ func (s *State) awaitsEntries(v *View, m *Member) bool {
 // log, it would win again. If the others elect no leader in time, it may.
 func (s *State) HoldsBack(leaderSince, now uint64) bool {
 	at := s.known().isolatedAt
-	return at != 0 && leaderSince <= at && now < at+6*round
+	if leaderSince <= at {
+		return at != 0 && now < at+6*round
+	}
+	// While it is unfit, the others also get a head start in later elections. Otherwise two such members could take turns.
+	return at != 0 && now < min(at+isolatedTicks, leaderSince+2*round)
 }
 
 func (s *State) observeMember(v *View, m *Member, a *Actions) {

@@ -123,7 +123,7 @@ func TestLeaderGrowsPatientUnlessASuccessorDidBetter(t *testing.T) {
 		g.v.Own.Committed = committed
 		g.elect(1)
 		g.pass(stuckTicks + 1)
-		assert.Equal(t, stepsDown, g.HoldsBack(g.v.Now, g.v.Now))
+		assert.Equal(t, stepsDown, g.known().isolatedAt == g.v.Now)
 	}
 }
 
