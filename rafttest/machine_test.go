@@ -339,6 +339,14 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 2536 do 3 101 1000000
 2632 power 3 10 8
 2658 submit 2 11224 48`},
+		"a member that advises a restart is busy once a round": {true, `seed 8017550, 5 members, snapshots after 1119 bytes, with Peers
+155 add 4 0 273
+331 wipe 3 1 215
+345 add 6 2 137
+404 wipe 1 0 5
+437 wipe 6 0 8
+1120 wipe 2 0 126
+1129 do 1 62 1000000`},
 		"a removed member knows only a non-voter": {false, `seed 1005592, 3 members, snapshots after 2686 bytes
 100 kill 3 2 1675
 200 remove 1 3 200

@@ -82,7 +82,8 @@ func (r *peersRun) needsRestart(s *peerServer) bool {
 	case len(s.listed) < len(r.servers):
 		return true // founders need the same list
 	}
-	return (len(r.groups) > 0 || r.shifted) && r.now%100 == 0 && !s.host.active && strings.Contains(s.sim.Explain(), "restart")
+	// A host may be active at each multiple of its own periods, so this period is a prime.
+	return (len(r.groups) > 0 || r.shifted) && r.now%101 == 0 && !s.host.active && strings.Contains(s.sim.Explain(), "restart")
 }
 
 func (r *peersRun) converged() bool {
