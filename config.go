@@ -246,6 +246,7 @@ func init() {
 			t.grace = ticks
 		}
 	}
+	corehooks.MayChangeAfter = func(node any, index uint64) bool { return node.(*RawNode).raft.mayChangeAfter(index) }
 	corehooks.SetApplyLimit = func(node any, bytes uint64) {
 		r := node.(*RawNode).raft
 		o := *r.cfg

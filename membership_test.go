@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -82,6 +83,15 @@ func TestMembershipOneChangeAtATime(t *testing.T) {
 	require.NoError(t, l.AckApply(2))
 	require.NoError(t, l.ProposeConfChange(changeOf(single(addVoter, 5))))
 	requirePending(3)
+}
+
+func TestMembershipUncommittedChangeIsFound(t *testing.T) {
+	l := startLeader(t, stored{})
+	require.NoError(t, l.ProposeConfChange(changeOf(single(addVoter, 4))))
+	require.NoError(t, l.Propose([]byte("x")))
+	for index, want := range []bool{true, true, false, false} {
+		assert.Equal(t, want, corehooks.MayChangeAfter(l.RawNode, uint64(index)), "after entry %d", index)
+	}
 }
 
 func TestMembershipJointNeedsBothMajorities(t *testing.T) {

@@ -152,6 +152,18 @@ func TestMachineRemovalIsToldByFormerLearner(t *testing.T) {
 	machine.Run(t)
 }
 
+// Only member 1 has met member 3 before that loses its disk. Then member 2 replaces member 1.
+func TestMachineLostDiskIsNoticedByLaterVoters(t *testing.T) {
+	machine := testmachine.InMemory
+	machine.Schedule = `seed 8019531, 1 members, snapshots after 2864 bytes
+153 restore 1 10016 13
+603 replace 1 2 1
+605 add 1 3 1
+656 wipe 3 1 147
+700 cut 1 3 1`
+	machine.Run(t)
+}
+
 // A new member must find its cluster in the end.
 func TestMachineNewMemberIsNotLedAstray(t *testing.T) {
 	for name, schedule := range map[string]string{

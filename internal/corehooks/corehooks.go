@@ -11,6 +11,9 @@ var StepDown func(node any)
 // ProlongTransfer lets the running leadership transfer take this many ticks more than an election timeout.
 var ProlongTransfer func(node any, ticks uint64)
 
+// MayChangeAfter reports whether the log may hold a configuration change after an index, committed or not.
+var MayChangeAfter func(node any, index uint64) bool
+
 // UseFormerRules makes a new *raft.RawNode behave as the versions did that wrote recordings of formats 1 and 2.
 // Package record replays those with it.
 var UseFormerRules func(node any)

@@ -147,10 +147,9 @@ func (s *State) welcomed(f *wire.Frame) {
 	d.foreign.Remove(f.From)
 	switch {
 	case !w.Begun:
-		// A member that was added completely, and has no log, has lost it. Only a founder may be late, and an id names its directory.
+		// Only a founder may be late, and an id names its directory.
 		joins := w.Added != nil && w.Added.same(own)
-		hadLog := m.IsVoter(f.From) || m.NonVoter(f.From) && !m.Adding(f.From)
-		if listed && (joins && !hadLog || s.cluster == 0 && record.Founders[f.From] != "") {
+		if listed && (joins && s.mayVouchFor(f.From) || s.cluster == 0 && record.Founders[f.From] != "") {
 			s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
 		}
 	case !w.same(own):
@@ -163,6 +162,12 @@ func (s *State) welcomed(f *wire.Frame) {
 	}
 }
 
+// mayVouchFor reports whether this member may store a first directory id for one that may have no log (rule 4).
+// A member that was added completely, and has no log, has lost it. An entry that is not applied here may have done that.
+func (s *State) mayVouchFor(id uint64) bool {
+	return s.world.DirOf(id) == "" && s.world.Members().isCandidate(id) && !s.world.MembersMayChange()
+}
+
 // believe takes over what a member of this cluster says in its welcome, once its directory id is stored.
 func (s *State) believe(f *wire.Frame, w *welcome) {
 	stored := s.storeDirs(f.From, map[uint64]string{f.From: f.Remote.DirID})
@@ -173,6 +178,9 @@ func (s *State) believe(f *wire.Frame, w *welcome) {
 	d.checked.Add(f.From)
 	for _, id := range ids(w.Members) {
 		d.named.Add(id)
+		if w.Dirs[id] != "" && s.mayVouchFor(id) {
+			s.storeDirs(id, map[uint64]string{id: w.Dirs[id]})
+		}
 	}
 	if len(s.world.Members().Addresses) == 0 {
 		s.do(Reach{Addresses: w.Members})
@@ -208,8 +216,13 @@ func (s *State) checkAll() {
 // stores its directory id, or learns that it is foreign. A new member may lack the address of this one, and
 // then could not ask for a welcome. So it gets one in advance, if its directory id is known.
 func (s *State) check(id uint64) {
-	if s.isUnchecked(id) {
-		s.invite(id)
+	if !s.isUnchecked(id) {
+		return
+	}
+	s.invite(id)
+	// The voters that have admitted it may be replaced before it has met this member.
+	if lead := s.world.Leader().ID; lead != 0 && s.world.DirOf(id) == "" && s.world.Members().isCandidate(id) {
+		s.askBack(lead)
 	}
 }
 

@@ -19,6 +19,8 @@ type World interface {
 	Ticks(seconds int) uint64
 	// Members returns the members after the last entry that the machine has got.
 	Members() *Membership
+	// MembersMayChange reports whether the log may hold a later change of the members. It reads the log.
+	MembersMayChange() bool
 	// Record returns the durable record, or nil.
 	Record() *Record
 	// Progress says how far this member has got.

@@ -25,6 +25,7 @@ type testWorld struct {
 	heard    IDs
 	dirs     map[uint64]string
 	claim    Claim
+	changing bool
 }
 
 func newTestWorld(t *testing.T) *testWorld {
@@ -38,6 +39,7 @@ func (w *testWorld) Group() uint64                      { return 0 }
 func (w *testWorld) Now() uint64                        { return w.now }
 func (w *testWorld) Ticks(int) uint64                   { return 0 }
 func (w *testWorld) Members() *Membership               { return w.members }
+func (w *testWorld) MembersMayChange() bool             { return w.changing }
 func (w *testWorld) Record() *Record                    { return w.record }
 func (w *testWorld) Progress() Progress                 { return w.progress }
 func (w *testWorld) Leader() Leader                     { return w.leader }

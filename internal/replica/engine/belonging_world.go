@@ -3,6 +3,7 @@ package engine
 import (
 	"time"
 
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -22,6 +23,8 @@ func (w *world) HasConnected(id uint64) bool         { return w.engine.hasGreete
 func (w *world) Contact(id uint64) belonging.Contact { return w.engine.remotes.contacts(id) }
 func (w *world) Dialable(address string) bool        { return w.engine.dialable(address) }
 func (w *world) Claim() belonging.Claim              { return w.engine.remotes.claim }
+
+func (w *world) MembersMayChange() bool { return corehooks.MayChangeAfter(w.rn, w.applying.index) }
 
 func (w *world) Ticks(seconds int) uint64 {
 	if w.engine.tickLength == 0 {
