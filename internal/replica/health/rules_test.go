@@ -123,7 +123,22 @@ func TestLeaderGrowsPatientUnlessASuccessorDidBetter(t *testing.T) {
 		g.v.Own.Committed = committed
 		g.elect(1)
 		g.pass(stuckTicks + 1)
-		assert.Equal(t, stepsDown, g.known().isolatedAt == g.v.Now)
+		assert.Equal(t, stepsDown, g.HoldsBack(g.v.Now, g.v.Now+2*round), "after the head start of the others")
+	}
+}
+
+func TestIsolatedLeaderHoldsBackOnlyForAWhile(t *testing.T) {
+	g := newTrio(1)
+	g.v.Last++
+	g.pass(stuckTicks + 1)
+	for name, tt := range map[string]struct{ leaderless, until uint64 }{
+		"after it has stepped down": {0, 6 * round},
+		"in a later election":       {10 * round, 12 * round},
+		"until it is fit again":     {isolatedTicks - 1, isolatedTicks},
+	} {
+		since, until := g.v.Now+tt.leaderless, g.v.Now+tt.until
+		assert.True(t, g.HoldsBack(since, until-1), name)
+		assert.False(t, g.HoldsBack(since, until), name)
 	}
 }
 
