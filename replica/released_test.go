@@ -7,8 +7,8 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// Commit 127d18f5 wrote the files of these tests. Never regenerate them.
+// The files of these tests are named after the released commit that wrote them. Never regenerate them.
 
 // openStored opens the members a, b and c of a cluster in the directories of these names below dir.
 func openStored(t *testing.T, dir string, peers bool) (members []*counterMember) {
@@ -47,7 +47,7 @@ func openStored(t *testing.T, dir string, peers bool) (members []*counterMember)
 	return members
 }
 
-// Both clusters have this history: 20 visits, a snapshot, 20 visits, a restore of {"restored": 7, "visits": 1000},
+// All clusters have this history: 20 visits, a snapshot, 20 visits, a restore of {"restored": 7, "visits": 1000},
 // and 5 visits. Member c stopped before the restore, so it gets the restore from the logs of the others.
 func TestFormatOfReleasedClustersOpens(t *testing.T) {
 	t.Parallel()
@@ -55,17 +55,20 @@ func TestFormatOfReleasedClustersOpens(t *testing.T) {
 		cluster string
 		ids     []uint64
 	}{
-		"members": {"035403d45bcd713a", []uint64{1, 2, 3}},
-		"peers":   {"5d71e8f527b24a3d", []uint64{7617177609506924, 7163367920792334, 5568587955205290}},
+		"127d18f5/members": {"035403d45bcd713a", []uint64{1, 2, 3}},
+		"127d18f5/peers":   {"5d71e8f527b24a3d", []uint64{7617177609506924, 7163367920792334, 5568587955205290}},
+		"f059914a/members": {"ff08ab74274be391", []uint64{1, 2, 3}},
+		"f059914a/peers":   {"a5f5116b457a0569", []uint64{6274583533909811, 1943716729110474, 5634267294708135}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			archive, err := zip.OpenReader(filepath.Join("testdata", "127d18f5.zip"))
+			commit, kind, _ := strings.Cut(name, "/")
+			archive, err := zip.OpenReader(filepath.Join("testdata", commit+".zip"))
 			require.NoError(t, err)
 			defer archive.Close()
 			dir, ctx := t.TempDir(), within(t, time.Minute)
 			require.NoError(t, os.CopyFS(dir, archive))
 			for restarts := range 2 {
-				members := openStored(t, filepath.Join(dir, name), name == "peers")
+				members := openStored(t, filepath.Join(dir, kind), kind == "peers")
 				for i, m := range members {
 					require.NoError(t, m.Read(ctx, func(c Counters) {
 						require.Equal(t, Counters{"restored": 7, "visits": 1005 + restarts}, c)
@@ -86,14 +89,16 @@ func TestFormatOfReleasedClustersOpens(t *testing.T) {
 }
 
 func TestFormatOfReleasedBackupIsRestored(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		backup, err := os.Open(filepath.Join("testdata", "backup-127d18f5"))
-		require.NoError(t, err)
-		defer backup.Close()
-		m := newCluster(t, 1).Member(1)
-		require.NoError(t, m.Restore(t.Context(), backup, Counters{}))
-		require.NoError(t, m.Read(t.Context(), func(c Counters) {
-			require.Equal(t, Counters{"restored": 7, "visits": 1005}, c)
-		}))
-	})
+	for _, commit := range []string{commitWithPeers, commitWithHealth} {
+		runInBubble(t, commit, func(t *testing.T) {
+			backup, err := os.Open(filepath.Join("testdata", "backup-"+commit))
+			require.NoError(t, err)
+			defer backup.Close()
+			m := newCluster(t, 1).Member(1)
+			require.NoError(t, m.Restore(t.Context(), backup, Counters{}))
+			require.NoError(t, m.Read(t.Context(), func(c Counters) {
+				require.Equal(t, Counters{"restored": 7, "visits": 1005}, c)
+			}))
+		})
+	}
 }

@@ -26,6 +26,7 @@ import (
 const (
 	commitWithoutClusterIDs = "8806283"
 	commitWithPeers         = "127d18f5"
+	commitWithHealth        = "f059914a"
 )
 
 // buildMembers builds the program testdata/member with the library of an earlier commit, and with this one.
@@ -277,10 +278,14 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 	})
 }
 
-func TestUpgradeFromVersionWithPeers(t *testing.T) {
+func TestUpgradeFromVersionWithPeers(t *testing.T) { testRollingUpgrade(t, commitWithPeers) }
+
+func TestUpgradeFromVersionWithHealth(t *testing.T) { testRollingUpgrade(t, commitWithHealth) }
+
+func testRollingUpgrade(t *testing.T, commit string) {
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	earlier, current := buildMembers(t, commitWithPeers)
+	earlier, current := buildMembers(t, commit)
 	for name, peers := range map[string]bool{"Members": false, "Peers": true} {
 		t.Run(name+"/one by one, and back", func(t *testing.T) {
 			c := startProcesses(t, peers, earlier, earlier, earlier)

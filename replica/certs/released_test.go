@@ -14,11 +14,17 @@ import (
 	"github.com/raft/raft/replica/certs"
 )
 
-// "raftctl certs issue a.example" of commit 127d18f5 wrote these files. Never regenerate them.
+// "raftctl certs issue a.example" of these commits wrote the files. Never regenerate them.
 func TestReleasedCertificatesWork(t *testing.T) {
+	for _, commit := range []string{"127d18f5", "f059914a"} {
+		t.Run(commit, func(t *testing.T) { testCertificatesOf(t, commit) })
+	}
+}
+
+func testCertificatesOf(t *testing.T, commit string) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", "127d18f5"))))
+		require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", commit))))
 		time.Sleep(time.Until(time.Date(2027, time.February, 1, 0, 0, 0, 0, time.UTC))) // they are valid then
 
 		stored := must(certs.Load(filepath.Join(dir, "members")))
