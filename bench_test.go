@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/memcluster"
+	"github.com/raft/raft/internal/testing/memcluster"
 )
 
 // BenchmarkClone and BenchmarkAppendState measure calls that the command "raftsim explore" makes

@@ -10,8 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/memcluster"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/memcluster"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftpb"
 )
 

@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/mutants"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/race"
-	"github.com/raft/raft/internal/testmachine"
+	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/testmachine"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )

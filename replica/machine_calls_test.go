@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/calltable"
+	"github.com/raft/raft/internal/testing/calltable"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )

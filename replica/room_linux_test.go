@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )

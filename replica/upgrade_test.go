@@ -17,8 +17,8 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/replica"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 )
 
 // standIns take the place of programs that the guide needs. A machine is a directory below $MACHINES,
@@ -73,7 +73,7 @@ func guideScript(t *testing.T) string {
 	var blocks []string
 	for _, page := range must(filepath.Glob("../../docs/operate/*.md")) {
 		if filepath.Base(page) == "kubernetes.md" {
-			continue // internal/kubetrial runs these
+			continue // internal/testing/kubetrial runs these
 		}
 		for _, match := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(must(os.ReadFile(page))), -1) {
 			blocks = append(blocks, match[1])

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/replicasim"
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/raftlog/memfs"
 )
 

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/mutants"
+	"github.com/raft/raft/internal/testing/mutants"
 	"github.com/raft/raft/rafttest"
 )
 

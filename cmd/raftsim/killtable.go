@@ -11,7 +11,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/raft/raft/internal/mutants"
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 // copyList describes broken copies that were not run.

@@ -12,7 +12,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/mutants"
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 const mutantsUsage = `raftsim mutants builds broken copies of the library, simulates each until a rule is

@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/mutants"
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 func names(chosen []mutants.Mutant) string {

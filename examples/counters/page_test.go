@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
-	"github.com/raft/raft/internal/browser"
+	"github.com/raft/raft/internal/testing/browser"
 )
 
 // An operator sees a killed member with its cause, replaces it, hands over, verifies, and takes a backup.

@@ -17,7 +17,7 @@ import (
 	"github.com/anishathalye/porcupine"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 

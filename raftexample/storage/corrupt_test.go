@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftpb"
 )

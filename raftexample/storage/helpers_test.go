@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/storagetest"

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/memcluster"
+	"github.com/raft/raft/internal/testing/memcluster"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/record"
 )

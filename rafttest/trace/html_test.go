@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/browser"
+	"github.com/raft/raft/internal/testing/browser"
 	. "github.com/raft/raft/rafttest/trace"
 )
 

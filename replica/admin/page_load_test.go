@@ -12,8 +12,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/browser"
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/testing/browser"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )

@@ -16,7 +16,7 @@ import (
 
 	"github.com/raft/raft/compare/internal/child"
 	"github.com/raft/raft/compare/internal/measure"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 func TestMain(m *testing.M) {

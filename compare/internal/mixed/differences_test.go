@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 var pairSeeds = flag.Int("pairseeds", int(race.Fewer(200)), "how many seeds compare one member of each library; with the first 5,000, every difference is demanded")

@@ -10,7 +10,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replicasim"
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 )
 
 func (t *Test) copies(n int) (copies []replicasim.Copy, err error) {

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 )
 
 func (r *machineRun) performEvent(e machineEvent) {

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 )
 
 // machineGroup is a Raft group with its own state machine. It has members on some of the hosts.

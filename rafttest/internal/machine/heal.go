@@ -4,7 +4,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/replica"
 )
 

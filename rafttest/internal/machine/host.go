@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/replica"
 )

@@ -9,7 +9,7 @@ import (
 	"os"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/replica"
 )
 

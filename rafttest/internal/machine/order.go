@@ -3,7 +3,7 @@ package machine
 import (
 	"errors"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/replica"
 )

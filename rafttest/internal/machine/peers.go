@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/replica"
 )
 

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 

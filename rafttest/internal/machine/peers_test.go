@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 // The others know a new member by its first address, and have not stored its directory id yet.

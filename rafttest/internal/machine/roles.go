@@ -3,7 +3,7 @@ package machine
 import (
 	"slices"
 
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 )
 
 // This file has the events and the rules for non-voters.

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 type sum struct{ Total int }

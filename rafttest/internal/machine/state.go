@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft/internal/replicasim"
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/replica"
 )

@@ -5,7 +5,7 @@ import (
 	"errors"
 
 	"github.com/raft/raft/internal/replicasim"
-	"github.com/raft/raft/internal/simhost"
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/contract"
 	"github.com/raft/raft/replica"

@@ -23,7 +23,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"

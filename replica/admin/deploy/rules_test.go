@@ -13,7 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 )
 
 // series maps a metric, without its prefix and with an optional label, to one value a minute in promtool's notation.

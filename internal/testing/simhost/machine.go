@@ -6,10 +6,10 @@ import (
 	"io"
 	"slices"
 
-	"github.com/raft/raft/internal/calltable"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replicasim"
+	"github.com/raft/raft/internal/testing/calltable"
 )
 
 // observedMachine asserts the table of calls, and records which commands the state machine has executed.

@@ -18,12 +18,12 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/mutants"
-	"github.com/raft/raft/internal/race"
+	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/race"
 )
 
 // root is the root of the module, seen from this directory.
-var root = filepath.Join("..", "..")
+var root = filepath.Join("..", "..", "..")
 
 var rules = []string{
 	mutants.LeaderCompleteness, mutants.ElectionSafety, mutants.CommittedIsDurable, mutants.MatchTruth,

@@ -8,7 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/mutants"
+	"github.com/raft/raft/internal/testing/mutants"
 )
 
 // Each mutant needs a build of its own, so this test runs only those whose names match the regular

@@ -26,7 +26,7 @@ var namespace string
 
 func main() {
 	if len(os.Args) != 2 {
-		log.Fatal("start internal/kubetrial/run instead")
+		log.Fatal("start internal/testing/kubetrial/run instead")
 	}
 	namespace = os.Args[1]
 	workers, published := map[string]*worker{}, ""

@@ -15,7 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/ci"
+	"github.com/raft/raft/internal/testing/ci"
 )
 
 // pageTimeout is how long a test waits for a page. Other tests may keep the processors busy.

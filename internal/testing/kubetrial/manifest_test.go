@@ -15,7 +15,7 @@ import (
 )
 
 const (
-	guide         = "../../docs/operate/kubernetes.md"
+	guide         = "../../../docs/operate/kubernetes.md"
 	podPath       = "StatefulSet.spec.template.spec."
 	containerPath = podPath + "containers.0."
 )
@@ -42,7 +42,7 @@ func manifest(t *testing.T) map[string]string {
 			}
 		}
 	}
-	for document := range strings.SplitSeq(read("../../examples/locks/deploy/statefulset.yml"), "\n---\n") {
+	for document := range strings.SplitSeq(read("../../../examples/locks/deploy/statefulset.yml"), "\n---\n") {
 		var o object
 		require.NoError(t, yaml.Unmarshal([]byte(document), &o))
 		add(fmt.Sprint(o["kind"], strings.TrimPrefix(o["metadata"].(object)["name"].(string), "locks")), o)
