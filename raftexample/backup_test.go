@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -49,7 +50,7 @@ func (c *machines) requireAll(values map[string]string) {
 func (c *machines) restore(file string) *machines {
 	c.t.Helper()
 	data := c.t.TempDir()
-	addrs := freePorts(c.t, 4)
+	addrs := ports.ReserveMany(c.t, 4)
 	one, two := "http://"+addrs[0], "http://"+addrs[1]
 	out := asked(c.t, "restore", file, "--data", data, "--cluster-name", "new", "--url", one)
 	require.Contains(c.t, out, "raftexample --id 1 --cluster-name new --cluster 1="+one+" --data "+data)

@@ -14,6 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
@@ -81,7 +82,7 @@ func TestGreetingWorksWithTLSAndToken(t *testing.T) {
 	files := must.Do(must.Do(certs.OpenAuthority(dir)).Member("raftexample", 1, []string{"localhost"}, time.Hour))
 	token := filepath.Join(dir, "token")
 	require.NoError(t, os.WriteFile(token, []byte("secret-secret-secret-secret\n"), 0o600))
-	peer := freePorts(t, 1)[0]
+	peer := ports.Reserve(t)
 	common := []string{"--id", "1", "--cluster", "1=https://" + peer, "--listen-client", ":0", "--tick", "30ms",
 		"--peer-cert", files.Cert, "--peer-key", files.Key, "--peer-ca", files.CA, "--client-cert", files.Cert, "--client-key", files.Key}
 	for _, extra := range [][]string{nil, {"--client-ca", files.CA}, {"--token-file", token}, {"--client-ca", files.CA, "--token-file", token}} {

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
@@ -54,7 +55,7 @@ func requireClosed(t *testing.T, conn net.Conn) {
 // alone starts a cluster of one member, and returns it with its addresses for clients and peers.
 func alone(t *testing.T, args ...string) (p *process, client, peer string) {
 	t.Helper()
-	addrs := freePorts(t, 2)
+	addrs := ports.ReserveMany(t, 2)
 	p = launch(t, append([]string{
 		"--id", "1", "--cluster", "1=http://" + addrs[1], "--listen-client", addrs[0], "--tick", "30ms", "--log-level", "error",
 	}, args...)...)
@@ -150,7 +151,7 @@ func newcomer(cfg *tls.Config) *http.Client {
 func aloneOverTLS(t *testing.T) (p *process, client, peer door) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "certs")
-	addrs := freePorts(t, 2)
+	addrs := ports.ReserveMany(t, 2)
 	cluster := "1=https://" + addrs[1]
 	asked(t, "certs", "--dir", dir, "--cluster", cluster)
 	file := func(name string) string { return filepath.Join(dir, name) }

@@ -13,13 +13,15 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/ports"
 )
 
 // memberInto starts a member that writes its standard error to the given file. It returns the
 // process, and the member's address for clients.
 func memberInto(t *testing.T, stderr *os.File, args ...string) (*process, string) {
 	t.Helper()
-	addrs := freePorts(t, 2)
+	addrs := ports.ReserveMany(t, 2)
 	p := launchAs(t, func(cmd *exec.Cmd) {
 		cmd.Stderr = stderr
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // without a terminal, like a service

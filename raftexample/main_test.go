@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -25,6 +23,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/raftnode"
@@ -139,24 +138,6 @@ func (p *process) kill(t *testing.T) {
 	p.wait(t)
 }
 
-// freePorts returns free addresses, from a range of ports that no other package's tests use. The
-// system gives outgoing connections higher ports, so no such connection can occupy the port of a
-// member that is down.
-func freePorts(t *testing.T, n int) []string {
-	t.Helper()
-	var addrs []string
-	for attempts := 0; len(addrs) < n; attempts++ {
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 18_000+rand.IntN(2000)))
-		if err != nil {
-			require.Less(t, attempts, 1000, "%v", err)
-			continue
-		}
-		defer listener.Close() //nolint:errcheck // the listener was not used
-		addrs = append(addrs, listener.Addr().String())
-	}
-	return addrs
-}
-
 // machines are three processes with one member each.
 type machines struct {
 	t       *testing.T
@@ -169,7 +150,7 @@ func newMachines(t *testing.T) *machines {
 	t.Helper()
 	c := &machines{t: t, args: map[int][]string{}, clients: map[int]string{}, running: map[int]*process{}}
 	var cluster []string
-	addrs := freePorts(t, 6)
+	addrs := ports.ReserveMany(t, 6)
 	for id := 1; id <= 3; id++ {
 		cluster = append(cluster, fmt.Sprintf("%d=http://%s", id, addrs[id-1]))
 		c.clients[id] = addrs[id+2]
@@ -261,7 +242,7 @@ func TestInterruptShutsDown(t *testing.T) {
 }
 
 func TestInterruptWhileWaitingForOthers(t *testing.T) {
-	addrs := freePorts(t, 3)
+	addrs := ports.ReserveMany(t, 3)
 	p := launch(t, "--id", "1", "--cluster", "1=http://"+addrs[0]+",2=http://"+addrs[1], "--listen-client", addrs[2])
 	eventually(t, 503, addrs[2], "GET", "/healthz", "")
 	p.signal(t, syscall.SIGTERM)
@@ -399,7 +380,7 @@ func TestFlagsWithWindowsLineEnds(t *testing.T) {
 func TestStartErrorExitStatus(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "file")
 	require.NoError(t, os.WriteFile(file, nil, 0o600))
-	one := "1=http://" + freePorts(t, 1)[0]
+	one := "1=http://" + ports.Reserve(t)
 	for _, tt := range []struct {
 		status int
 		says   string

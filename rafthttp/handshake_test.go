@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -192,7 +193,7 @@ func TestHandshakeAdmitsUnknownMember(t *testing.T) {
 						return id != 3
 					}
 				})
-				free := freeAddress(t)
+				free := ports.Reserve(t)
 				scheme := map[bool]string{false: "http://", true: "https://"}[c.pki != nil]
 				a = c.start(1, free, func(cfg *Config, _ *fakeRaft) { cfg.AdvertiseURL = scheme + free })
 				require.NoError(t, a.AddPeer(2, b.url))
@@ -214,13 +215,6 @@ func TestHandshakeAdmitsUnknownMember(t *testing.T) {
 			})
 		})
 	}
-}
-
-func freeAddress(t *testing.T) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
-	defer l.Close()
-	return l.Addr().String()
 }
 
 func TestHandshakeTLS(t *testing.T) {

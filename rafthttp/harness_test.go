@@ -26,6 +26,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -193,7 +194,7 @@ func (c *cluster) start(id uint64, addr string, options ...option) *member {
 	}
 	m := newMember(c.t, cfg, options)
 	if addr == "" {
-		addr = "127.0.0.1:0"
+		addr = ports.Reserve(c.t)
 	}
 	l, err := net.Listen("tcp", addr)
 	require.NoError(c.t, err)

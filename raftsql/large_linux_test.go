@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/replica"
 )
@@ -63,13 +63,7 @@ func obey(cfg replica.Config) {
 
 // Each member is a process. 1 GiB is written, backed up, restored, and sent to a fourth member. That needs 16 GiB of disk.
 func BenchmarkLargeDatabase(b *testing.B) {
-	dir, addresses, peak := b.TempDir(), []string(nil), int64(0)
-	for range 4 {
-		l, err := net.Listen("tcp", "127.0.0.1:0")
-		require.NoError(b, err)
-		addresses = append(addresses, l.Addr().String())
-		require.NoError(b, l.Close())
-	}
+	dir, addresses, peak := b.TempDir(), ports.ReserveMany(b, 4), int64(0)
 	start := func(i int) (order func(string)) {
 		cmd := exec.Command(os.Args[0], append([]string{"member", filepath.Join(dir, fmt.Sprint(i)), addresses[i]}, addresses[:max(3, i+1)]...)...)
 		in, _ := cmd.StdinPipe()

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica"
 )
 
@@ -72,7 +73,7 @@ func TestMembershipNeedsUsableAddresses(t *testing.T) {
 	require.ErrorContains(t, m.Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
 	require.ErrorContains(t, m.Add(ctx, 2, s.address(1)), "another member has this address; Replace puts the new member in its place")
 	require.ErrorContains(t, m.Remove(ctx, 1), "this is the last voter of the cluster")
-	require.ErrorContains(t, m.Add(within(t, 3*time.Second), 2, freeAddress(t)), "nothing answers there")
+	require.ErrorContains(t, m.Add(within(t, 3*time.Second), 2, ports.Reserve(t)), "nothing answers there")
 }
 
 // opensPort lets a member open the port at its address itself.
@@ -94,7 +95,7 @@ func TestLoneMemberGetsItsFirstPort(t *testing.T) {
 // The greeting of member 1 names no address that works. The new member must get it from the log.
 func TestMembershipAddIfMembersOnlySayWhereToListen(t *testing.T) {
 	t.Parallel()
-	s, address := newRealServers(t, 1), freeAddress(t)
+	s, address := newRealServers(t, 1), ports.Reserve(t)
 	m := s.start(1, opensPort(address))
 	add(t, m, 1)
 	require.NoError(t, m.Close())

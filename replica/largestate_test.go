@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica"
 )
 
@@ -61,7 +62,7 @@ func used() uint64 {
 func BenchmarkLargeState(b *testing.B) {
 	const size = 1 << 30
 	for range b.N {
-		addresses := map[uint64]string{1: freeAddress(b)}
+		addresses := map[uint64]string{1: ports.Reserve(b)}
 		dir := b.TempDir()
 		open := func(id uint64) *replica.Member[*filler, int, int] {
 			m, err := replica.Open(b.Context(), replica.Config{
@@ -98,7 +99,7 @@ func BenchmarkLargeState(b *testing.B) {
 			_, err := m.Do(b.Context(), 0)
 			require.NoError(b, err)
 		}
-		addresses = map[uint64]string{1: addresses[1], 2: freeAddress(b)}
+		addresses = map[uint64]string{1: addresses[1], 2: ports.Reserve(b)}
 		start := time.Now()
 		joiner := open(2)
 		require.NoError(b, m.Add(b.Context(), 2, addresses[2]))

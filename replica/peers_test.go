@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/testmachine"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -412,7 +413,7 @@ func TestPeersWithPersistentMachines(t *testing.T) {
 }
 
 func TestPeersOnRealSockets(t *testing.T) {
-	list, dir, secret := []string{freeAddress(t), freeAddress(t), freeAddress(t)}, t.TempDir(), newTLS(t)
+	list, dir, secret := []string{ports.Reserve(t), ports.Reserve(t), ports.Reserve(t)}, t.TempDir(), newTLS(t)
 	members := make([]*counterMember, len(list))
 	start := func(i int) {
 		cfg := replica.Config{

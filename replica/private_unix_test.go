@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica"
 )
 
@@ -19,7 +20,7 @@ func TestDiskDataArePrivate(t *testing.T) {
 	existing := t.TempDir()
 	require.NoError(t, os.Chmod(existing, 0o755))
 	m, err := replica.Open(t.Context(), replica.Config{
-		ID: 1, Dir: filepath.Join(existing, "new", "data"), Members: map[uint64]string{1: freeAddress(t)},
+		ID: 1, Dir: filepath.Join(existing, "new", "data"), Members: map[uint64]string{1: ports.Reserve(t)},
 		Tick: tick, Logger: slog.New(slog.DiscardHandler),
 	}, Counters{})
 	require.NoError(t, err)

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"path/filepath"
 	"sync/atomic"
@@ -102,26 +101,6 @@ func (l *sharedListener) Accept() (net.Conn, error) {
 func (l *sharedListener) Close() error {
 	l.closed.Store(true)
 	return l.SetDeadline(time.Unix(1, 0))
-}
-
-var lastPort atomic.Uint32
-
-func init() { lastPort.Store(rand.Uint32N(1 << 31)) }
-
-// freeAddress returns an unused loopback address, a different one each time, for a member that opens
-// its port itself. The port stays free while the member restarts: outgoing connections get higher ports,
-// and the tests of other packages use ports below 24,000.
-func freeAddress(t testing.TB) string {
-	for range 8000 {
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 24_000+lastPort.Add(1)%8000))
-		if err != nil {
-			continue
-		}
-		defer l.Close()
-		return l.Addr().String()
-	}
-	t.Fatal("no port is free")
-	return ""
 }
 
 // Three members write, restart, catch up through a snapshot and replace one of them.

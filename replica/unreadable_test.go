@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
@@ -158,7 +159,7 @@ func TestDiskGetsNoNewLogIfIdentityIsUnreadable(t *testing.T) {
 
 func TestDiskBehindDeadLinkIsNoDataLoss(t *testing.T) {
 	t.Parallel()
-	cfg := replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: freeAddress(t)}, Tick: tick}
+	cfg := replica.Config{ID: 1, Dir: t.TempDir(), Members: map[uint64]string{1: ports.Reserve(t)}, Tick: tick}
 	m, err := replica.Open(t.Context(), cfg, Counters{})
 	require.NoError(t, err)
 	for visits := 1; visits <= 3; visits++ {

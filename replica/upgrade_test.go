@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/replica"
 )
@@ -80,7 +81,7 @@ func newProcesses(t testing.TB, programs ...string) *processes {
 func startProcesses(t testing.TB, peers bool, programs ...string) *processes {
 	c := &processes{t: t, dir: t.TempDir(), members: map[uint64]string{}, running: map[uint64]*process{}, peers: peers}
 	for i := range programs {
-		c.members[uint64(i+1)] = freeAddress(t)
+		c.members[uint64(i+1)] = ports.Reserve(t)
 	}
 	t.Cleanup(func() {
 		for id := range c.running {
@@ -165,7 +166,7 @@ func (c *processes) rewind(from, on uint64) {
 
 func (c *processes) add(by, id uint64, program string) {
 	c.t.Helper()
-	c.members[id] = freeAddress(c.t)
+	c.members[id] = ports.Reserve(c.t)
 	c.start(id, program)
 	require.Equal(c.t, "ok", c.ask(by, "add", id, c.members[id]))
 	require.Equal(c.t, fmt.Sprint(c.count), c.ask(id, "read"))
@@ -226,7 +227,7 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 		c.restartAll(current, 1, 2, 3)
 	})
 	t.Run("a new member waits", func(t *testing.T) {
-		c, own := newProcesses(t, oldest), freeAddress(t)
+		c, own := newProcesses(t, oldest), ports.Reserve(t)
 		c.write(1)
 		for _, cfg := range []replica.Config{
 			{Address: own, Peers: []string{own, c.members[1]}},
@@ -258,7 +259,7 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 		c.write(2)
 		require.Empty(t, c.ask(1, "cluster"), "member 3 might know an id")
 		delete(c.members, 3)
-		c.members[4] = freeAddress(t)
+		c.members[4] = ports.Reserve(t)
 		c.start(4, current)
 		require.Equal(t, "ok", c.ask(1, "replace", 4, c.members[4], 3))
 		c.requireOneID()

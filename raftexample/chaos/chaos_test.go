@@ -366,13 +366,3 @@ func TestStallsEnd(t *testing.T) {
 	_, _, err = watchStalls("/no/such/directory")
 	require.Error(t, err)
 }
-
-func TestFreeAddressesDiffer(t *testing.T) {
-	seen := map[string]bool{}
-	for range 200 {
-		address, err := freeAddr()
-		require.NoError(t, err)
-		require.False(t, seen[address], address)
-		seen[address] = true
-	}
-}

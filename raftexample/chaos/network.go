@@ -6,12 +6,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/internal/testing/ports"
 )
 
 // link is the path from one member to another. It carries the data of all connections between the
@@ -52,12 +52,13 @@ type place struct {
 // The proxy knows both ends of each connection. Each member dials a separate port of the proxy,
 // which identifies the source. The member then sends the address of the destination.
 type network struct {
-	mu      sync.Mutex
-	members map[string]uint64 // member ids, by peer address
-	faults  map[link]fault
-	changed chan struct{} // closed when a fault changes
-	pipes   map[*pipe]bool
-	ports   map[uint64]net.Listener
+	mu       sync.Mutex
+	members  map[string]uint64 // member ids, by peer address
+	faults   map[link]fault
+	changed  chan struct{} // closed when a fault changes
+	pipes    map[*pipe]bool
+	ports    map[uint64]net.Listener
+	reserved ports.Set // the addresses of the members
 }
 
 // pipe is a connection that one member has dialled to another.
@@ -100,37 +101,15 @@ func (n *network) join(id uint64, addr string) (string, error) {
 }
 
 func (n *network) place(id uint64) (place, error) {
-	peer, err := freeAddr()
+	n.mu.Lock()
+	addresses, err := n.reserved.Addresses(2)
+	n.mu.Unlock()
 	if err != nil {
 		return place{}, err
 	}
-	client, err := freeAddr()
-	if err != nil {
-		return place{}, err
-	}
+	peer, client := addresses[0], addresses[1]
 	proxy, err := n.join(id, peer)
 	return place{peer: peer, client: client, proxy: proxy}, err
-}
-
-// freeAddr tries the ports in order, from a random start. Random ports could repeat: a port looks
-// free while its member is down or has not started yet.
-var (
-	firstPort  = rand.Int64N(1000)
-	portsTried atomic.Int64
-)
-
-// freeAddr returns an address on this machine whose port is free. The port lies between 23000 and
-// 23999. The system does not use those for outgoing connections, so the port normally stays free.
-func freeAddr() (string, error) {
-	var err error
-	for range 1000 {
-		var listener net.Listener
-		listener, err = net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 23_000+(firstPort+portsTried.Add(1))%1000))
-		if err == nil {
-			return listener.Addr().String(), listener.Close()
-		}
-	}
-	return "", err
 }
 
 func (n *network) err() error { return nil }
@@ -138,6 +117,7 @@ func (n *network) err() error { return nil }
 func (n *network) close() error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.reserved.Close()
 	for _, listener := range n.ports {
 		_ = listener.Close()
 	}

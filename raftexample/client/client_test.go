@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"os/exec"
@@ -20,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -91,9 +91,7 @@ func serve(t *testing.T, answers ...func(http.ResponseWriter)) (*script, string)
 // nobody returns an endpoint without a server.
 func nobody(t *testing.T) string {
 	t.Helper()
-	listener := must.Do(net.Listen("tcp", "127.0.0.1:0"))
-	require.NoError(t, listener.Close())
-	return "http://" + listener.Addr().String()
+	return "http://" + ports.Reserve(t)
 }
 
 func open(endpoints ...string) *client.Client {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
 	"net"
 	"net/http"
 	"path/filepath"
@@ -20,6 +19,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
@@ -146,17 +146,9 @@ func (c *cluster) closeAll() {
 // reserve opens the listener on which a member will accept its peers, and records the address.
 func (c *cluster) reserve(id uint64) net.Listener {
 	c.t.Helper()
-	// The port is below the range for outgoing connections. Otherwise, an outgoing connection
-	// could take the port while the member is down.
-	for attempts := 0; ; attempts++ {
-		listener, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", 20_000+rand.IntN(3000)))
-		if err != nil {
-			require.Less(c.t, attempts, 1000, "%v", err)
-			continue
-		}
-		c.addrs[id] = listener.Addr().String()
-		return listener
-	}
+	listener := ports.Listen(c.t)
+	c.addrs[id] = listener.Addr().String()
+	return listener
 }
 
 func (c *cluster) url(id uint64) string { return c.scheme + "://" + c.addrs[id] }

@@ -15,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -91,7 +92,7 @@ func listenAt(addr string) (listener net.Listener, url string) {
 
 // When other members have joined, the first member of a cluster must introduce itself to them.
 func TestIdentityOfFirstMemberIsKnown(t *testing.T) {
-	one, oneURL := listenAt("127.0.0.1:0")
+	one, oneURL := listenAt(ports.Reserve(t))
 	two, twoURL := listenAt("127.0.0.1:0")
 	both := []raftnode.Member{{ID: 1, URL: oneURL}, {ID: 2, URL: twoURL}}
 	first := Config{ID: 1, Dir: t.TempDir() + "/1", ClientAddr: "127.0.0.1:0", PeerListener: one, Cluster: both[:1]}

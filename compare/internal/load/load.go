@@ -4,8 +4,6 @@ package load
 import (
 	"context"
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"runtime"
 	"slices"
 	"sync"
@@ -14,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/internal/testing/ports"
 )
 
 // The names of the figures for latency.
@@ -124,33 +123,10 @@ func Agreed(members ...*Counter) (first measure.Work, err error) {
 }
 
 // FreeAddresses returns unused local addresses, for libraries that open their own listeners.
-func FreeAddresses(n int) (addresses []string, err error) {
-	for attempts := 0; len(addresses) < n; attempts++ {
-		// Neither outgoing connections nor the examples of raftexample use these ports.
-		address := fmt.Sprintf("127.0.0.1:%d", 14_000+rand.IntN(4000))
-		err := claim(address)
-		if err != nil {
-			if attempts < 1000 {
-				continue
-			}
-			return nil, err
-		}
-		addresses = append(addresses, address)
-	}
-	return addresses, nil
-}
-
-// claim keeps other callers, in any process, from choosing a free address before its member listens.
-// The UDP port with the same number serves as the lock.
-func claim(address string) error {
-	lock, err := net.ListenPacket("udp", address)
-	if err != nil {
-		return err
-	}
-	time.AfterFunc(time.Minute, func() { lock.Close() })
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	return listener.Close()
+// They are reserved for a minute, by which time their members listen.
+func FreeAddresses(n int) ([]string, error) {
+	var reserved ports.Set
+	addresses, err := reserved.Addresses(n)
+	time.AfterFunc(time.Minute, reserved.Close)
+	return addresses, err
 }

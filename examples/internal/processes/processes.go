@@ -6,8 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -19,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica/admin"
 )
 
@@ -60,38 +59,21 @@ const MaxID = 5
 // arguments of a member. The member must listen on port Port()+id for other members, and on port
 // Port()+1000+id for clients. All members end with the test.
 func New(t *testing.T, args func(id int) []string) *Cluster {
-	c := &Cluster{t: t, port: freePorts(t), args: args, cmds: map[int]*exec.Cmd{}}
+	var offsets []int
+	for id := 1; id <= MaxID; id++ {
+		offsets = append(offsets, id, 1000+id)
+	}
+	var reserved ports.Set
+	t.Cleanup(reserved.Close)
+	port, err := reserved.Base(offsets...)
+	require.NoError(t, err)
+	c := &Cluster{t: t, port: port, args: args, cmds: map[int]*exec.Cmd{}}
 	t.Cleanup(func() {
 		for id := range c.cmds {
 			c.Kill(id)
 		}
 	})
 	return c
-}
-
-// freePorts returns a base port p for which the ports of all members, p+id and p+1000+id, are free.
-// All these ports are below 14,000. Higher ports are left to the tests of other packages, which may
-// run at the same time.
-func freePorts(t *testing.T) int {
-	for range 100 {
-		port := 10_000 + rand.IntN(2900)
-		free := true
-		for id := 1; id <= MaxID; id++ {
-			for _, p := range []int{port + id, port + 1000 + id} {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", p))
-				if err != nil {
-					free = false
-					continue
-				}
-				require.NoError(t, l.Close())
-			}
-		}
-		if free {
-			return port
-		}
-	}
-	require.Fail(t, "no free ports")
-	return 0
 }
 
 // Port returns the base of the members' ports: see New.

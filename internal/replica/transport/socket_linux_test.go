@@ -5,13 +5,14 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/ports"
 )
 
 // While a program starts a child process, the child briefly has copies of all its descriptors. Such
 // a copy must not keep the port of a closed host in use.
 func TestPortIsReleasedDespiteCopiedDescriptor(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	require.NoError(t, err)
+	l := ports.Listen(t)
 	copied, err := l.(*net.TCPListener).File()
 	require.NoError(t, err)
 	defer copied.Close()

@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"
@@ -125,12 +126,11 @@ func startPrometheus(t *testing.T, dir string, targets [3]process) prometheus {
 	rules := regexp.MustCompile(`for: \w+`).ReplaceAllString(read("alerts.yml"), "for: 1s")
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "prometheus.yml"), []byte(config), 0o600))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "alerts.yml"), []byte(rules), 0o600))
-	l := must(net.Listen("tcp", "127.0.0.1:0"))
-	require.NoError(t, l.Close())
-	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--log.level=warn", "--web.listen-address="+l.Addr().String())
+	address := ports.Reserve(t)
+	cmd := exec.Command("prometheus", "--config.file=prometheus.yml", "--storage.tsdb.path=series", "--log.level=warn", "--web.listen-address="+address)
 	cmd.Dir = dir
 	start(t, cmd)
-	return prometheus("http://" + l.Addr().String())
+	return prometheus("http://" + address)
 }
 
 func (p prometheus) get(t require.TestingT, path string, data any) {
