@@ -138,6 +138,10 @@ func (l *Log) findSpare() error {
 		return nil
 	}
 	l.removeLeftovers()
+	// An attempt in the background may have failed long ago. Only a new one shows that room is lacking now.
+	if l.spares.made != nil && l.spares.take(<-l.spares.made) == nil {
+		return nil
+	}
 	l.spares.begin(l)
 	err := l.spares.take(<-l.spares.made)
 	if err == nil {

@@ -8,8 +8,10 @@ import (
 	"math/rand/v2"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"github.com/stretchr/testify/require"
 
@@ -202,4 +204,54 @@ func listed(t *testing.T, fs raftlog.FS) []string {
 	names, err := fs.List(dir)
 	require.NoError(t, err)
 	return names
+}
+
+// A spare file fails in the background, and the log learns of that only after the shortage has ended.
+func TestShortageThatHasEndedRefusesNothing(t *testing.T) {
+	for name, needRoom := range map[string]func(*raftlog.Log) error{
+		"MakeRoom": (*raftlog.Log).MakeRoom,
+		"Write":    func(log *raftlog.Log) error { return save(log, 2, entry(1, 63_000)) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				var short, failing atomic.Bool
+				fs, fail := memfs.New(), make(chan struct{})
+				opts := options(slowOpens{fs, func(name string) error {
+					if !short.Load() || filepath.Ext(name) != ".new" {
+						return nil
+					}
+					failing.Store(true)
+					<-fail
+					return syscall.EMFILE
+				}})
+				opts.Synchronous = false
+				log, err := raftlog.Open(dir, opts)
+				require.NoError(t, err)
+				defer log.Close()
+				require.NoError(t, log.MakeRoom())
+				short.Store(true)
+				for i := 1; !failing.Load(); i++ {
+					require.NoError(t, save(log, 1, entry(i, 10_000)))
+					synctest.Wait()
+				}
+				close(fail)
+				synctest.Wait()
+				short.Store(false)
+				require.NoError(t, needRoom(log))
+			})
+		})
+	}
+}
+
+// slowOpens calls `before` for each Open. Unlike memfs.FS.OpenFault, it may block.
+type slowOpens struct {
+	raftlog.FS
+	before func(name string) error
+}
+
+func (s slowOpens) Open(name string, create bool) (raftlog.File, error) {
+	if err := s.before(name); err != nil {
+		return nil, err
+	}
+	return s.FS.Open(name, create)
 }
