@@ -294,7 +294,7 @@ func TestRestartWaitsForASilentMemberAtMostAnElectionTimeout(t *testing.T) {
 		least, most time.Duration
 	}{
 		"all run":     {members: []uint64{1, 2, 3}, most: 4 * tick},
-		"one is down": {members: []uint64{1, 2}, least: 9 * tick, most: 13 * tick},
+		"one is down": {members: []uint64{2, 1}, least: 9 * tick, most: 13 * tick},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := newCluster(t, 3)
@@ -310,6 +310,8 @@ func TestRestartWaitsForASilentMemberAtMostAnElectionTimeout(t *testing.T) {
 			began := time.Now()
 			for _, id := range test.members {
 				c.Start(id)
+				// The wait of member 2 must end first. Otherwise it drops the first pre-vote, and a random timeout follows.
+				time.Sleep(tick / 4)
 			}
 			c.add(1, 2)
 			assert.GreaterOrEqual(t, time.Since(began), test.least)
