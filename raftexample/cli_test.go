@@ -232,14 +232,13 @@ func TestClientNamesMissingTLSFlags(t *testing.T) {
 		{[]string{"--ca", files.CA}, "give --cert"},
 	} {
 		for _, command := range []string{"get", "health", "status"} {
-			args := append([]string{command, "--endpoints", addr}, tt.flags...)
+			// A command that repeats a permanent error would never end.
+			args := append([]string{command, "--endpoints", addr, "--timeout", "24h"}, tt.flags...)
 			if command == "get" {
 				args = append(args, "a")
 			}
-			start := time.Now()
 			status, out, errs := ran(t, args...)
 			require.Equal(t, 1, status, args)
-			require.Less(t, time.Since(start), 9*time.Second, "the command does not retry a permanent error")
 			said := strings.ReplaceAll(out+errs, addr+"  -", "")
 			require.Contains(t, said, "\n"+tt.says, args)
 			require.Equal(t, 1, strings.Count(said, addr), "the address is named once: %s", said)

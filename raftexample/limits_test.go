@@ -248,7 +248,7 @@ func letThemGetStuck(t *testing.T, p *process, client, peer door) {
 }
 
 func TestLimitsIdleConnections(t *testing.T) {
-	_, client, peer := alone(t, "--max-clients", "20")
+	p, client, peer := alone(t, "--max-clients", "20")
 	for _, tt := range []struct {
 		name, addr string
 		most       int
@@ -258,10 +258,10 @@ func TestLimitsIdleConnections(t *testing.T) {
 			waiting = append(waiting, open(t, tt.addr, ""))
 		}
 		// There are too many connections, so the member must close the first one. The member also
-		// closes connections whose headers are slow, but only after more than 3 seconds. So a close
-		// within 3 seconds shows that the connection limit works.
-		require.NoError(t, waiting[0].SetReadDeadline(time.Now().Add(3*time.Second)))
+		// closes connections whose headers are slow, so the log must show the cause.
+		require.NoError(t, waiting[0].SetReadDeadline(time.Now().Add(patience)))
 		require.ErrorIs(t, must.Fail(waiting[0].Read(make([]byte, 1))), io.EOF, tt.name)
+		require.Eventually(t, func() bool { return strings.Contains(p.said(), `too many" port=`+tt.name) }, patience, time.Millisecond)
 		requireAnswer(t, open(t, tt.addr, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n"), "404")
 	}
 }

@@ -6,7 +6,6 @@ import (
 	"os/exec"
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -58,8 +57,12 @@ func TestInBrokenCoreFailuresAreRepeatedAndShrunk(t *testing.T) {
 		if failures > 2 {
 			continue
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Second)
-		short := s.Shrink(ctx, nil)
+		ctx, cancel := context.WithCancel(t.Context())
+		short := s.Shrink(ctx, func(actions, _ int) {
+			if actions < 20 {
+				cancel()
+			}
+		})
 		cancel()
 		require.True(t, schedule.Fails(short, nil))
 		assert.Less(t, len(short.Actions), 20, "%v", short)

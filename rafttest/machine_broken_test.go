@@ -1,7 +1,6 @@
 package rafttest_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -157,9 +156,7 @@ func TestMachineFailureShrinksToATestThatRepeatsIt(t *testing.T) {
 	}
 	f := findIn(t, machine.Simulate)
 	require.NotNil(t, f)
-	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-	defer cancel()
-	short, err := machine.Shrink(ctx, f)
+	short, err := machine.Shrink(t.Context(), f)
 	require.NoError(t, err)
 	assert.Equal(t, rafttest.SingleCopy, short.Rule)
 	assert.Contains(t, short.Detail, "a single copy of the machine answers")

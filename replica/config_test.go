@@ -73,7 +73,10 @@ func TestMembershipNeedsUsableAddresses(t *testing.T) {
 	require.ErrorContains(t, m.Replace(ctx, 1, 1, "127.0.0.1:1"), "cannot replace itself")
 	require.ErrorContains(t, m.Add(ctx, 2, s.address(1)), "another member has this address; Replace puts the new member in its place")
 	require.ErrorContains(t, m.Remove(ctx, 1), "this is the last voter of the cluster")
-	require.ErrorContains(t, m.Add(within(t, 3*time.Second), 2, ports.Reserve(t)), "nothing answers there")
+	unused := ports.Reserve(t)
+	require.EventuallyWithT(t, func(c *assert.CollectT) {
+		assert.ErrorContains(c, m.Add(within(t, time.Second), 2, unused), "nothing answers there")
+	}, time.Minute, tick)
 }
 
 // opensPort lets a member open the port at its address itself.

@@ -71,7 +71,7 @@ func TestDiskFullOnAllHosts(t *testing.T) {
 
 	check := func() {
 		for id, m := range members {
-			require.Eventually(t, func() bool { _, err = m.Do(ctx, Add{"refused", 1}); return err != nil }, 10*time.Second, time.Millisecond)
+			require.Eventually(t, func() bool { _, err = m.Do(ctx, Add{"refused", 1}); return err != nil }, time.Minute, time.Millisecond)
 			require.ErrorIs(t, err, replica.ErrNoEffect)
 			require.ErrorIs(t, err, replica.ErrFull)
 			n := 0

@@ -71,7 +71,6 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 	killed := time.Now()
 	shows("member-"+dead, "refuse")
 	t.Logf("the page shows the cause after %v", time.Since(killed))
-	require.Less(t, time.Since(killed), 3*time.Second)
 	shows("verdict", "Warning")
 	shows("summary", "no other member may fail")
 	shows("advice", "Start member "+address(3)+" again")

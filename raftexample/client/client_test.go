@@ -277,10 +277,10 @@ func TestErrorNamesEachMember(t *testing.T) {
 	_, two := serve(t, says(502, "<html>\n<b>bad\x00 gateway</b>\n"))
 	// The last member refuses the first attempt, and never answers the second. The error must still
 	// show its refusal.
-	ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	silent := make(chan struct{})
-	_, three := serve(t, says(503, `{"error":"shutting down","code":"unavailable"}`), func(http.ResponseWriter) { <-silent })
+	_, three := serve(t, says(503, `{"error":"shutting down","code":"unavailable"}`), func(http.ResponseWriter) { cancel(); <-silent })
 	defer close(silent)
 	_, err := open(none, one, two, three).Get(ctx, "a", false)
 	require.Regexp(t, `^no member has served it:

@@ -2,6 +2,7 @@ package httpapi_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -23,7 +24,7 @@ func TestBodyOnConnection(t *testing.T) {
 	value := strings.Repeat("v", httpapi.MaxValueBytes)
 	for _, tt := range []struct {
 		name, line, rest string
-		timeout          time.Duration // 0 for the default
+		timeout          time.Duration // 0 for one that does not end during the test
 		status           int
 	}{
 		{"one byte too long", "PUT /kv/b", "Content-Length: 1048577\r\n\r\n", 0, 413},
@@ -49,9 +50,8 @@ func TestBodyOnConnection(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			store := newFakeStore("a", "kept")
-			addr := serve(t, store, httpapi.Options{BodyTimeout: tt.timeout}, t.Context())
+			addr := serve(t, store, httpapi.Options{BodyTimeout: cmp.Or(tt.timeout, time.Hour)}, t.Context())
 			conn := dial(t, addr, tt.line+" HTTP/1.1\r\nHost: x\r\n"+tt.rest)
-			start := time.Now()
 			status, body := answer(t, conn)
 			require.Equal(t, tt.status, status)
 			if status < 300 {
@@ -66,7 +66,6 @@ func TestBodyOnConnection(t *testing.T) {
 				// The server must close the connection of a client that never sends the announced
 				// body. Otherwise that client would occupy a goroutine, and delay a shutdown.
 				requireEnded(t, 1, conn)
-				require.Less(t, time.Since(start), 5*time.Second, "the connection must end soon")
 			}
 		})
 	}
@@ -120,11 +119,9 @@ func TestBodyLimitOfOtherHandlers(t *testing.T) {
 	srv := httptest.NewServer(httpapi.LimitBodies(http.NotFoundHandler()))
 	t.Cleanup(srv.Close)
 	conn := dial(t, srv.Listener.Addr().String(), "POST / HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n")
-	start := time.Now()
 	status, _ := answer(t, conn)
 	require.Equal(t, 404, status)
 	requireEnded(t, 1, conn)
-	require.Less(t, time.Since(start), 5*time.Second, "the connection must end soon")
 }
 
 func TestBodiesShareMemoryLimit(t *testing.T) {

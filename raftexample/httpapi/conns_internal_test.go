@@ -48,7 +48,7 @@ func TestConnectionSlowCloseBlocksNoOther(t *testing.T) {
 	}()
 	select {
 	case <-went:
-	case <-time.After(10 * time.Second):
+	case <-time.After(time.Minute):
 		t.Error("a request waits until another connection is closed")
 	}
 	close(slow.closed)

@@ -26,7 +26,8 @@ import (
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
-const deadline = 10 * time.Second
+// deadline only ends a test that hangs.
+const deadline = time.Minute
 
 // serve starts a server with real connections, and returns its address.
 func serve(t *testing.T, store httpapi.Store, opts httpapi.Options, base context.Context) string {

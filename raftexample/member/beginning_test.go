@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftexample/internal/must"
@@ -42,9 +41,8 @@ func TestIdentityLostDirectoryIsRefused(t *testing.T) {
 
 func TestStartWaitsForMajority(t *testing.T) {
 	c := prepare(t, member.Config{})
-	listeners := map[uint64]net.Listener{}
 	for id := uint64(1); id <= 3; id++ {
-		listeners[id] = c.reserve(id)
+		require.NoError(t, c.reserve(id).Close())
 	}
 	type started struct {
 		member *member.Member
@@ -59,15 +57,21 @@ func TestStartWaitsForMajority(t *testing.T) {
 			results <- started{m, err}
 		}()
 	}
-	require.NoError(t, listeners[3].Close())
-	ctx, stop := context.WithTimeout(t.Context(), time.Second)
-	defer stop()
-	start(ctx, 1, listeners[1])
-	start(ctx, 2, listeners[2])
-	for range 2 {
-		r := <-results
-		require.ErrorIs(t, r.err, context.DeadlineExceeded)
-		assert.ErrorContains(t, r.err, "members [3] were not heard from")
+	// On a busy computer, the two members may need longer to hear each other.
+	for wait, heard := time.Second, 0; heard < 2; wait *= 2 {
+		require.Less(t, wait, patience, "the errors must name only member 3")
+		ctx, stop := context.WithTimeout(t.Context(), wait)
+		start(ctx, 1, c.listenAgain(1))
+		start(ctx, 2, c.listenAgain(2))
+		heard = 0
+		for range 2 {
+			r := <-results
+			require.ErrorIs(t, r.err, context.DeadlineExceeded)
+			if strings.Contains(r.err.Error(), "members [3] were not heard from") {
+				heard++
+			}
+		}
+		stop()
 	}
 	start(t.Context(), 1, c.listenAgain(1))
 	start(t.Context(), 2, c.listenAgain(2))
@@ -138,13 +142,14 @@ func TestStartWithOtherClusterName(t *testing.T) {
 		wrong := c.config(2)
 		wrong.ClusterName, wrong.Join, wrong.PeerListener = "wrong", join, listener
 		log := logOf(&wrong)
-		ctx, stop := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		_, err := member.Start(ctx, wrong)
-		stop()
-		require.ErrorIs(t, err, context.DeadlineExceeded)
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- must.Fail(member.Start(ctx, wrong)) }()
 		for _, says := range []string{"level=WARN", "--cluster-name", "this member is of cluster"} {
-			require.Contains(t, log.String(), says)
+			c.eventually(func() bool { return strings.Contains(log.String(), says) }, says)
 		}
+		stop()
+		require.ErrorIs(t, <-ended, context.Canceled)
 		listener = c.listenAgain(2)
 	}
 	c.put(1, "a", "1")

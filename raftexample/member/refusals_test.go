@@ -21,7 +21,7 @@ func TestPeerBodyUnreadEndsConnection(t *testing.T) {
 	c.leader()
 	for _, line := range []string{"POST /nowhere", "GET /raftexample/v1/membership", "DELETE /raftexample/v1/members/2"} {
 		conn := must.Do(net.Dial("tcp", strings.TrimPrefix(c.url(1), "http://")))
-		require.NoError(t, conn.SetDeadline(time.Now().Add(5*time.Second)))
+		require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
 		must.Do(fmt.Fprintf(conn, "%s HTTP/1.1\r\nHost: x\r\nContent-Length: 100\r\n\r\n", line))
 		must.Do(io.Copy(io.Discard, conn)) // the member must end the connection
 		require.NoError(t, conn.Close())

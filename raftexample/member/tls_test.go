@@ -52,7 +52,7 @@ func dialTLS(t *testing.T, addr string, files certs.Files) error {
 		return err
 	}
 	defer conn.Close() //nolint:errcheck // nothing was written
-	require.NoError(t, conn.SetDeadline(time.Now().Add(time.Second)))
+	require.NoError(t, conn.SetDeadline(time.Now().Add(patience)))
 	// In TLS 1.3, the client learns that it was refused only when it reads.
 	_, err = conn.Read(make([]byte, 1))
 	return err

@@ -94,11 +94,16 @@ func (s Subject[M, C, R]) Tester(dir string) (*Tester, error) {
 
 const (
 	scriptLength = 24
-	// Begin checks firstSeeds seeds. For a slow machine, each of its two parts ends after firstTime.
+	// Begin checks firstSeeds seeds.
 	firstSeeds = 20
-	firstTime  = time.Second
 	// Copies on disk or with a large state are slow. After fullSeeds, a seed gives them one experiment.
 	fullSeeds = 3
+)
+
+// The tests of this package lift these limits, so that their results do not depend on the load.
+var (
+	// For a slow machine, each of the two parts of Begin ends after firstTime.
+	firstTime = time.Second
 	// shrinkTime limits the search for the cause, and that for a shorter script.
 	shrinkTime = 2 * time.Second
 )

@@ -204,3 +204,5 @@ func assertCause(t *testing.T, v *Mistake, want cause, says string) {
 	assert.Contains(t, v.Detail, says)
 	assert.Equal(t, want.topic, v.Topic)
 }
+
+func init() { firstTime, shrinkTime = time.Hour, time.Hour }
