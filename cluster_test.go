@@ -12,6 +12,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/script"
@@ -281,9 +282,5 @@ func TestScripts(t *testing.T) {
 // The simulator runs clusters with random faults, and checks the rules of the protocol. The tests
 // in the folders below rafttest run more seeds.
 func TestClusterWithRandomFaults(t *testing.T) {
-	n := 100
-	if testing.Short() {
-		n = 10
-	}
-	rafttest.Check(t, rafttest.Options{Duration: 2 * time.Second}, n)
+	rafttest.Check(t, rafttest.Options{Duration: 2 * time.Second}, tier.Size(20, 100))
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 )
@@ -182,11 +183,13 @@ func (d door) insist(method, path, body string) (status int, said string) {
 }
 
 func TestLimitsStuckClients(t *testing.T) {
+	tier.Long(t)
 	p, client, peer := alone(t)
 	letThemGetStuck(t, p, door{addr: client, http: newcomer(nil)}, door{addr: peer})
 }
 
 func TestLimitsStuckTLSClients(t *testing.T) {
+	tier.Long(t)
 	p, client, peer := aloneOverTLS(t)
 	letThemGetStuck(t, p, client, peer)
 }
@@ -267,6 +270,7 @@ func TestLimitsIdleConnections(t *testing.T) {
 }
 
 func TestLimitsSlowHeader(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	_, client, peer := alone(t)
 	for _, addr := range []string{client, peer} {
@@ -275,6 +279,7 @@ func TestLimitsSlowHeader(t *testing.T) {
 }
 
 func TestLimitsSlowHandshake(t *testing.T) {
+	tier.Long(t)
 	t.Parallel()
 	_, client, peer := aloneOverTLS(t)
 	for _, d := range []door{client, peer} {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -229,7 +230,7 @@ func TestDamageIsFoundWhileEntriesAreMoved(t *testing.T) {
 func TestRepeatedDamage(t *testing.T) {
 	race.Skip(t)
 	lost, refused := 0, 0
-	for seed := range uint64(300) {
+	for seed := range tier.Size[uint64](60, 300) {
 		rng := rand.New(rand.NewPCG(seed, 5))
 		fs := memfs.New()
 		log, err := openTolerant(fs, nil)

@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -153,7 +154,7 @@ func TestMarksAfterFaultAtEveryOperation(t *testing.T) {
 	for _, h := range histories {
 		for _, fault := range []error{memfs.ErrPower, errDisk} {
 			t.Run(fmt.Sprint(h.name, ", ", fault), func(t *testing.T) {
-				for number, reached := 1, true; reached; number++ {
+				for number, reached := 1, true; reached; number += tier.Size(7, 1) {
 					fs, last := memfs.New(), 0
 					fs.Fault = func(op memfs.Op) error {
 						if op.Number == number {

@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 )
@@ -63,7 +64,7 @@ func TestShortageAtEveryOperation(t *testing.T) {
 	race.Skip(t)
 	for _, tt := range shortages {
 		t.Run(tt.name, func(t *testing.T) {
-			for at := 1; at < 90; at++ {
+			for at := 1; at < 90; at += tier.Size(7, 1) {
 				fs, logged := memfs.New(), &bytes.Buffer{}
 				fs.Windows = at%2 == 0
 				opts := options(fs)

@@ -12,6 +12,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/mutants"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/schedule"
 )
 
@@ -22,9 +23,7 @@ const brokenCore = "RAFTTEST_BROKEN_CORE"
 // TestBrokenCore runs the tests below with a broken copy of the core.
 func TestBrokenCore(t *testing.T) {
 	race.Skip(t)
-	if testing.Short() {
-		t.Skip("builds a broken copy of the core")
-	}
+	tier.Long(t)
 	m, found := mutants.ByName("old-votes-count")
 	require.True(t, found)
 	overlay, err := mutants.Overlay("..", m, t.TempDir())

@@ -9,6 +9,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -100,5 +102,11 @@ func byLot(ops []porcupine.Operation) (parts [][]porcupine.Operation) {
 // TestAuction runs the state machine in a hundred clusters with all kinds of faults. If a run
 // breaks a rule, testdata/rafttest shows a short version of it.
 func TestAuction(t *testing.T) {
-	rafttest.Check(t, rafttest.Options{NewStateMachine: newAuction, Workload: bidders()}, 100)
+	rafttest.Check(t, rafttest.Options{NewStateMachine: newAuction, Workload: bidders()}, 20)
+}
+
+func TestAuctionWithMoreSeeds(t *testing.T) {
+	tier.Long(t)
+	race.Skip(t)
+	rafttest.Check(t, rafttest.Options{Seed: 20, NewStateMachine: newAuction, Workload: bidders()}, 80)
 }

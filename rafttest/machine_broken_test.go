@@ -17,6 +17,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/testmachine"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
@@ -97,6 +98,9 @@ func TestMachineFailureNamesBrokenContract(t *testing.T) {
 		{"a Restore that keeps the former state", counters{merges: true}, rafttest.SnapshotIsWhole, "restores a snapshot"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			if tt.rule == "" {
+				tier.Long(t) // it runs all seeds
+			}
 			machine := rafttest.Machine[*counters, add, string]{
 				New: func(string) *counters {
 					c := tt.machine

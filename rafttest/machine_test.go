@@ -21,13 +21,16 @@ import (
 
 	"github.com/raft/raft/internal/testing/race"
 	"github.com/raft/raft/internal/testing/testmachine"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
 func TestMachineInMemory(t *testing.T) {
 	race.Skip(t) // TestMachineOnDisk runs the same code
-	testmachine.InMemory.Run(t)
+	machine := testmachine.InMemory
+	machine.Seeds = tier.Size(30, 100)
+	machine.Run(t)
 }
 
 // The file of a restore may be durable before any machine has got its last piece.
@@ -48,7 +51,11 @@ func TestMachineVerifiesAfterRestart(t *testing.T) {
 	machine.Run(t)
 }
 
-func TestMachineOnDisk(t *testing.T) { testmachine.OnDisk.Run(t) }
+func TestMachineOnDisk(t *testing.T) {
+	machine := testmachine.OnDisk
+	machine.Seeds = tier.Size(5, 100)
+	machine.Run(t)
+}
 
 // A replaced member must keep running until a voter knows that the change is committed.
 //
@@ -408,7 +415,7 @@ func TestMachineAcceptsCorrectMachines(t *testing.T) {
 func passes[M replica.Machine[int, R], R any](create func(string) M, read func(M) any) func(*testing.T) {
 	return func(t *testing.T) {
 		t.Chdir(t.TempDir())
-		rafttest.Machine[M, int, R]{New: create, Command: func(r *rand.Rand) int { return r.IntN(10) }, Read: read, Seeds: 3}.Run(t)
+		rafttest.Machine[M, int, R]{New: create, Command: func(r *rand.Rand) int { return r.IntN(10) }, Read: read, Seeds: tier.Size(1, 3)}.Run(t)
 		files, err := os.ReadDir(".")
 		require.NoError(t, err)
 		require.Empty(t, files, "the machine has got no directory")

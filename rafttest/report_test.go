@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/schedule"
 	"github.com/raft/raft/rafttest/internal/simtest"
@@ -156,8 +156,8 @@ func (c *counter) Restore(b []byte) error {
 
 func TestAnswersAreOnlyCheckedWithModel(t *testing.T) {
 	own := func() StateMachine { return &counter{} }
-	Check(t, Options{NewStateMachine: own, Duration: 2 * time.Second}, int(race.Fewer(20)))
-	Check(t, Options{Setup: &Setup{Members: 3, NewStateMachine: own}, Duration: 2 * time.Second}, int(race.Fewer(5)))
+	Check(t, Options{NewStateMachine: own, Duration: 2 * time.Second}, tier.Size(1, 20))
+	Check(t, Options{Setup: &Setup{Members: 3, NewStateMachine: own}, Duration: 2 * time.Second}, tier.Size(1, 5))
 
 	_, s, err := Capture(Options{NewStateMachine: own, Duration: time.Second})
 	require.NoError(t, err)

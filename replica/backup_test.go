@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -138,7 +139,7 @@ func TestRestoreIsWholeOrAbsent(t *testing.T) {
 			}
 		}},
 	} {
-		for _, pieces := range []int{1, 3, 6, 7} {
+		for _, pieces := range tier.Size([]int{3}, []int{1, 3, 6, 7}) {
 			runInBubble(t, fmt.Sprint(name, " after ", pieces), func(t *testing.T) {
 				c := newCluster(t, 3, func(cfg *replica.Config) {
 					dial := cfg.Dial

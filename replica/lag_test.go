@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -194,6 +195,7 @@ func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
 }
 
 func TestLogOfLeaderIsBounded(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t) // it copies gigabytes
 	const state, own, retained = 2, 2*8 + 2, 64 + 4*2
 	for _, tt := range []struct {
@@ -239,6 +241,7 @@ func TestLogOfLeaderIsBounded(t *testing.T) {
 }
 
 func TestBurstOnSlowFollowerIsSentOnce(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t)
 	synctest.Test(t, func(t *testing.T) {
 		const each, size = 40, 2 * mib

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -85,6 +86,7 @@ func stateOfKiB(visits, kib int) *strings.Reader {
 
 // Member 2 restores. Each byte must reach the leader, and from there both followers.
 func TestRestoreEndsOnAnyLink(t *testing.T) {
+	tier.Long(t)
 	for name, tt := range map[string]struct {
 		links  *links
 		kib    int

@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -56,6 +57,7 @@ func clusterWithRoom(t *testing.T, id uint64, room int64, configure ...func(*rep
 
 // backups.md states the room. Member 2 restores, and member 3 only follows.
 func TestRestoreFitsIntoTheStatedRoom(t *testing.T) {
+	tier.Long(t)
 	for name, tt := range map[string]struct {
 		small, mib, states uint64
 		restores           int

@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -142,6 +143,7 @@ func TestRestingFollowerWarnsOfItsStalledMachine(t *testing.T) {
 }
 
 func TestBurstInManyGroupsIsSentOnce(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t) // it copies hundreds of megabytes
 	synctest.Test(t, func(t *testing.T) {
 		const groups, each, size = 10, 8, 2 * mib

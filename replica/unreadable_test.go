@@ -16,6 +16,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -98,7 +99,7 @@ func TestDiskReadThatFailsIsNoDataLoss(t *testing.T) {
 	} {
 		for _, fault := range []readFault{{syscall.EACCES, 1}, {syscall.EIO, 3}, {syscall.EIO, math.MaxInt64}, {io.EOF, 6}} {
 			t.Run(fmt.Sprintf("%s/%v %d times", name, fault.cause, fault.times), func(t *testing.T) {
-				for first, met := int64(1), true; met; first++ {
+				for first, met := int64(1), true; met; first += tier.Size[int64](11, 1) {
 					synctest.Test(t, func(t *testing.T) {
 						c, snapshots := storedAlone(t, tt.configure...)
 						var err error

@@ -20,6 +20,7 @@ import (
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -207,6 +208,7 @@ func (c *processes) restartAll(program string, ids ...uint64) {
 }
 
 func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
 	oldest, current := buildMembers(t, commitWithoutClusterIDs)
@@ -284,6 +286,7 @@ func TestUpgradeFromVersionWithPeers(t *testing.T) { testRollingUpgrade(t, commi
 func TestUpgradeFromVersionWithHealth(t *testing.T) { testRollingUpgrade(t, commitWithHealth) }
 
 func testRollingUpgrade(t *testing.T, commit string) {
+	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
 	earlier, current := buildMembers(t, commit)
@@ -330,6 +333,7 @@ func testRollingUpgrade(t *testing.T, commit string) {
 
 // Members of commitWithPeers take different bytes for different states, and turn unready.
 func TestUpgradeRaisesNoAlarmForOtherBytes(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
 	earlier, current := buildMembers(t, commitWithPeers)

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // standIns take the place of programs that the guide needs. A machine is a directory below $MACHINES,
@@ -92,6 +93,7 @@ func guideScript(t *testing.T) string {
 
 // The test runs all commands of the guide in one shell, with real members at loopback addresses.
 func TestGuide(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("curl"); err != nil {
 		ci.Missing(t, err)
 	}

@@ -12,9 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
-func TestMain(m *testing.M) { processes.Main(m, main) }
+func TestMain(m *testing.M) {
+	// The manual shows TestCounters, so its size is set here.
+	if !tier.Full() && os.Getenv("RAFTTEST_SEEDS") == "" {
+		_ = os.Setenv("RAFTTEST_SEEDS", "3") // the name is valid
+	}
+	processes.Main(m, main)
+}
 
 // While clients write, one member after another is killed, and the last one loses its directory.
 // No acknowledged write is lost, and none is applied twice.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -30,7 +31,7 @@ func TestLocks(t *testing.T) {
 			}
 		},
 		Read:  func(l *Locks) any { return l.Held["a"] },
-		Seeds: 30,
+		Seeds: tier.Size(3, 30),
 	}.Run(t)
 }
 

@@ -20,6 +20,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/examples/internal/processes"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -77,8 +78,9 @@ type chaos struct {
 // Clients add to counters in 1,000 groups while hosts are killed, suspended and cut off. All
 // counters must be linearizable. To run this test for 10 minutes:
 //
-//	SHARDS_CHAOS=10m go test -v -run Chaos -timeout 20m ./examples/shards
+//	RAFTTEST_LONG=1 SHARDS_CHAOS=10m go test -v -run Chaos -timeout 20m ./examples/shards
 func TestChaos(t *testing.T) {
+	tier.Long(t)
 	duration := 5 * time.Second
 	if long := os.Getenv("SHARDS_CHAOS"); long != "" {
 		var err error

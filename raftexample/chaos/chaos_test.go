@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftexample/internal/must"
 )
 
@@ -40,6 +41,7 @@ func chaos(t *testing.T, args ...string) (status int, said string) {
 }
 
 func TestChaosProxy(t *testing.T) {
+	tier.Long(t)
 	report := filepath.Join(t.TempDir(), "report")
 	status, said := chaos(t, "-report", report, "-attacks",
 		"kill two,kill all,pause,deaf,between two,failing fsync,no space,full file,flipped,wiped,rolling")
@@ -52,6 +54,7 @@ func TestChaosProxy(t *testing.T) {
 }
 
 func TestChaosPacketLoss(t *testing.T) {
+	tier.Long(t)
 	n, err := newNamespaces()
 	if n != nil {
 		err = errors.Join(err, n.close())

@@ -15,7 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftpb"
 )
@@ -214,7 +214,7 @@ func TestDamageOfFiles(t *testing.T) {
 
 // places returns the offsets at which to damage a file: at both ends, and some between.
 func places(size int) []int {
-	if race.Enabled && size > 0 {
+	if !tier.Full() && size > 0 {
 		return []int{0, size / 2, size - 1}
 	}
 	const most = 28

@@ -14,7 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/storagetest"
@@ -179,8 +179,8 @@ func TestStorageContract(t *testing.T) {
 		"with recent entries in memory": 0, "with few entries in memory": 120, "with none in memory": -1,
 	} {
 		t.Run(name, func(t *testing.T) {
-			if race.Enabled && tail != 0 {
-				t.Skip("the cache does not change what runs in parallel")
+			if !tier.Full() && tail != 0 {
+				t.Skip("only at full size")
 			}
 			storagetest.Run(t, func(t *testing.T) storagetest.Store {
 				return must.Do(openConforming(vfs.NewCrashableMem(), tail))

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/record"
 )
@@ -416,7 +417,7 @@ func TestReplayOfRandomClusters(t *testing.T) {
 		}
 		c := newCluster(t, rapid.IntRange(1, 5).Draw(t, "members"), drawConfig(t), opts...)
 		c.settle()
-		for range rapid.IntRange(0, 300).Draw(t, "moves") {
+		for range rapid.IntRange(0, tier.Size(40, 300)).Draw(t, "moves") {
 			c.chaos(t)
 		}
 		for _, m := range c.members {

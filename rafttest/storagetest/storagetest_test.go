@@ -325,6 +325,10 @@ func TestModelFindsBrokenStores(t *testing.T) {
 	// The failures are expected, so rapid must not write files about them.
 	require.NoError(t, flag.Set("rapid.nofailfile", "true"))
 	t.Cleanup(func() { require.NoError(t, flag.Set("rapid.nofailfile", "false")) })
+	// Nor need it shrink them.
+	shrinkTime := flag.Lookup("rapid.shrinktime").Value.String()
+	require.NoError(t, flag.Set("rapid.shrinktime", "0s"))
+	t.Cleanup(func() { require.NoError(t, flag.Set("rapid.shrinktime", shrinkTime)) })
 	for _, broken := range brokenStores {
 		if !broken.byModel {
 			continue

@@ -21,7 +21,7 @@ import (
 // These tests also take pictures. To make that of the README again, run this in the root of the repository:
 //
 //	export PAGE_SCREENSHOTS=$(mktemp -d)
-//	go test ./replica/admin -run TestPageUnderLoad && cp $PAGE_SCREENSHOTS/healthy-1280-light.png docs/page.png
+//	RAFTTEST_LONG=1 go test ./replica/admin -run TestPageUnderLoad && cp $PAGE_SCREENSHOTS/healthy-1280-light.png docs/page.png
 
 // onRealDisks returns the configurations of three members with TCP and real directories.
 func onRealDisks(t *testing.T) (all []replica.Config) {

@@ -11,10 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
-var pairSeeds = flag.Int("pairseeds", int(race.Fewer(200)), "how many seeds compare one member of each library; with the first 5,000, every difference is demanded")
+var pairSeeds = flag.Int("pairseeds", tier.Size(16, 200), "how many seeds compare one member of each library; with the first 5,000, every difference is demanded")
 
 const document = "../../../docs/move/differences-from-etcd.md"
 

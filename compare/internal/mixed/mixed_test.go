@@ -9,11 +9,11 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 var (
-	seeds = flag.Int("seeds", int(race.Fewer(300)), "how many seeds each kind of mixed cluster runs with")
+	seeds = flag.Int("seeds", tier.Size(25, 300), "how many seeds each kind of mixed cluster runs with")
 	first = flag.Uint64("first", 1, "the first seed")
 )
 

@@ -12,6 +12,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 type (
@@ -136,7 +138,7 @@ func checkAgainstJSON(t *testing.T, given mixed) (accepted bool) {
 }
 
 func TestAcceptedCommandsArrive(t *testing.T) {
-	const seeds = 3000
+	seeds := tier.Size(600, 3000)
 	accepted := 0
 	for seed := range uint64(seeds) {
 		var given mixed
@@ -145,7 +147,7 @@ func TestAcceptedCommandsArrive(t *testing.T) {
 			accepted++
 		}
 	}
-	require.InDelta(t, seeds/2, accepted, seeds/3, "the seeds must cover both outcomes")
+	require.InDelta(t, seeds/2, accepted, float64(seeds/3), "the seeds must cover both outcomes")
 }
 
 // FuzzJSON uses a text as a stored command, and as a part of new commands.

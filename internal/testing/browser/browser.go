@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // pageTimeout is how long a test waits for a page. Other tests may keep the processors busy.
@@ -37,9 +38,10 @@ type Page struct {
 	last    int
 }
 
-// Find returns the path of Chromium. Without Chromium, the test is skipped, or fails if $CI is set.
+// Find returns the path of Chromium, and makes the test a long one. Without Chromium, it is skipped, or fails if $CI is set.
 func Find(t *testing.T) string {
 	t.Helper()
+	tier.Long(t)
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome", "chrome"} {
 		if path, err := exec.LookPath(name); err == nil {
 			return path

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/replica"
@@ -24,7 +25,7 @@ import (
 )
 
 func TestCommandsAreTheSameOnAllMembers(t *testing.T) {
-	sqltest.Machine{App: app, Request: func(r *rand.Rand) sqltest.Request {
+	sqltest.Machine{App: app, Seeds: tier.Size(1, 5), Request: func(r *rand.Rand) sqltest.Request {
 		return []sqltest.Request{
 			sqltest.Call(enqueue, "job", raftsql.Once(fmt.Sprint(r.IntN(50)))),
 			sqltest.Call(take, time.Minute),

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql/internal/entry"
 	"github.com/raft/raft/replica"
@@ -135,7 +136,7 @@ func TestStateFitsItsIndexAfterAFaultAtAnyPoint(t *testing.T) {
 	newLife().run(inMemory(t, whole), func(m *Machine) { states = append(states, digest(t, m)) })
 	require.Len(t, states, 10)
 	lost := 0
-	for at := 1; at <= whole.Ops(); at++ {
+	for at := 1; at <= whole.Ops(); at += tier.Size(7, 1) {
 		for kind, fault := range []error{memfs.ErrPower, memfs.ErrPower, []error{syscall.EIO, syscall.ENOSPC}[at%2]} {
 			t.Run(fmt.Sprint(at, " ", fault), func(t *testing.T) {
 				files, l, commits := memfs.New(), newLife(), -1
@@ -205,7 +206,7 @@ func randomSQL(r *rand.Rand) string {
 // One member commits each entry. One commits batches. The third restarts now and then, or takes a snapshot of the second.
 func TestRandomSQLLeavesAllMembersEqual(t *testing.T) {
 	changes := 0
-	seeds, _ := strconv.Atoi(cmp.Or(os.Getenv("RAFTSQL_SEEDS"), "12"))
+	seeds, _ := strconv.Atoi(cmp.Or(os.Getenv("RAFTSQL_SEEDS"), tier.Size("2", "12")))
 	for seed := range uint64(seeds) {
 		r, restarting := rand.New(rand.NewPCG(seed, 0)), inMemory(t, memfs.New())
 		each, _ := start(t, inMemory(t, memfs.New()))

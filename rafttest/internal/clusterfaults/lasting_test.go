@@ -13,7 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -74,7 +74,7 @@ var shapes = []shape{{"3 members", 3, 0}, {"5 members", 5, 0}, {"3 hosts", 3, 2}
 
 // Server 1 has the fault. The rules are those of progress, truth and advice.
 func TestLastingFaults(t *testing.T) {
-	for _, sh := range shapes[:max(1, race.Fewer(uint64(len(shapes))))] {
+	for _, sh := range shapes[:tier.Size(1, len(shapes))] {
 		for _, f := range lastingFaults {
 			for leader, role := range []string{"leader", "follower"} {
 				if f.needsPeers && sh.groups > 0 {
@@ -224,7 +224,7 @@ func (s *site) followAdvice(asked uint64) {
 
 // With two of three servers half failed, no majority is left. The advice mends that without a recovery.
 func TestLastingFaultsOfAMajority(t *testing.T) {
-	for _, sh := range []shape{shapes[0], shapes[2]} {
+	for _, sh := range []shape{shapes[0], shapes[2]}[:tier.Size(1, 2)] {
 		for _, pair := range [][2]string{{"disk hangs", "disk hangs"}, {"disk full", "killed"}, {"killed", "disk hangs"}, {"machine hangs", "cut off"}} {
 			t.Run(fmt.Sprint(sh.name, pair), func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {
@@ -246,7 +246,7 @@ func TestLastingFaultsOfAMajority(t *testing.T) {
 
 // A roll waits only for ok-to-stop, or only for the readiness of the restarted server, whose disk hangs at first.
 func TestRollKeepsTheMajority(t *testing.T) {
-	for _, sh := range shapes {
+	for _, sh := range shapes[:tier.Size(1, len(shapes))] {
 		for _, route := range []string{"ok-to-stop", "ready"} {
 			t.Run(sh.name+"/"+route, func(t *testing.T) {
 				synctest.Test(t, func(t *testing.T) {

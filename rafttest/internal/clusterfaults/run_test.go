@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -28,7 +28,7 @@ const (
 )
 
 func TestFaults(t *testing.T) {
-	seeds := max(5, race.Fewer(defaultSeeds)) // the fifth seed is the first with Hosts
+	seeds := tier.Size[uint64](5, defaultSeeds) // the fifth seed is the first with Hosts
 	if text := os.Getenv("RAFTTEST_SEEDS"); text != "" {
 		var err error
 		if seeds, err = strconv.ParseUint(text, 10, 64); err != nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 type sum struct{ Total int }
@@ -29,7 +30,7 @@ func TestMachineRunDependsOnlyOnItsSchedule(t *testing.T) {
 	require.NoError(t, err)
 	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
 	manyGroups := 0
-	for seed := range uint64(30) {
+	for seed := range tier.Size[uint64](3, 30) {
 		plan := newPlan(seed)
 		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
 		require.NoError(t, err)
@@ -49,7 +50,9 @@ func TestMachineRunDependsOnlyOnItsSchedule(t *testing.T) {
 			manyGroups++
 		}
 	}
-	assert.Greater(t, manyGroups, 5)
+	if tier.Full() {
+		assert.Greater(t, manyGroups, 5)
+	}
 }
 
 func TestPeersRunDependsOnlyOnItsSchedule(t *testing.T) {
@@ -58,7 +61,7 @@ func TestPeersRunDependsOnlyOnItsSchedule(t *testing.T) {
 	require.NoError(t, err)
 	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
 	healed, foundedAgain := 0, 0
-	for seed := range uint64(30) {
+	for seed := range tier.Size[uint64](3, 30) {
 		plan := newPeersPlan(seed)
 		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
 		require.NoError(t, err)
@@ -74,8 +77,10 @@ func TestPeersRunDependsOnlyOnItsSchedule(t *testing.T) {
 			healed++
 		}
 	}
-	assert.Greater(t, healed, 10)
-	assert.Greater(t, foundedAgain, 2)
+	if tier.Full() {
+		assert.Greater(t, healed, 10)
+		assert.Greater(t, foundedAgain, 2)
+	}
 }
 
 func TestTrialsDependOnlyOnTheirSchedule(t *testing.T) {
@@ -84,7 +89,7 @@ func TestTrialsDependOnlyOnTheirSchedule(t *testing.T) {
 	require.NoError(t, err)
 	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }
 	var kinds []string
-	for seed := range uint64(50) {
+	for seed := range tier.Size[uint64](3, 50) {
 		plan := newTrialsPlan(seed)
 		again, err := parsePlan(plan.text(func(uint64) string { return "" }))
 		require.NoError(t, err)
@@ -98,6 +103,8 @@ func TestTrialsDependOnlyOnTheirSchedule(t *testing.T) {
 			kinds = append(kinds, e.what)
 		}
 	}
-	assert.Subset(t, kinds, lastingKinds)
-	assert.Subset(t, kinds, trialKinds)
+	if tier.Full() {
+		assert.Subset(t, kinds, lastingKinds)
+		assert.Subset(t, kinds, trialKinds)
+	}
 }

@@ -11,7 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/schedule"
@@ -91,7 +91,7 @@ func captureFailures(t *testing.T, n int, visit func(o rafttest.Options, r raftt
 
 func TestCaptureKeepsTheBrokenRule(t *testing.T) {
 	rules := map[rafttest.Rule]int{}
-	captureFailures(t, int(race.Fewer(100)), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(8, 100), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
 		require.Equal(t, r.Violation.Rule, s.Rule, "seed %d", o.Seed)
 		out, err := s.Replay()
 		require.NoError(t, err)
@@ -99,13 +99,13 @@ func TestCaptureKeepsTheBrokenRule(t *testing.T) {
 		require.Equal(t, s.Rule, out.Violation.Rule)
 		rules[s.Rule]++
 	})
-	if !race.Enabled {
+	if tier.Full() {
 		assert.Greater(t, len(rules), 2, "%v", rules)
 	}
 }
 
 func TestTextKeepsTheWholeSchedule(t *testing.T) {
-	captureFailures(t, int(race.Fewer(8)), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(1, 8), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
 		again, err := schedule.Parse(strings.NewReader(s.String()))
 		require.NoError(t, err)
 		again.Setup.NewStateMachine, again.Workload = o.NewStateMachine, o.Workload
@@ -119,7 +119,7 @@ func TestTextKeepsTheWholeSchedule(t *testing.T) {
 }
 
 func TestReplayRepeatsARunThatPasses(t *testing.T) {
-	for seed := range race.Fewer(10) {
+	for seed := range tier.Size[uint64](1, 10) {
 		r, s, err := rafttest.Capture(rafttest.Options{Seed: seed})
 		require.NoError(t, err)
 		require.Nil(t, r.Violation)
@@ -134,7 +134,7 @@ func TestReplayRepeatsARunThatPasses(t *testing.T) {
 // A fair schedule ends with a check that the cluster recovers. This check must pass even if only
 // the first part of a recorded run is replayed.
 func TestFairEndPassesAtAnyPoint(t *testing.T) {
-	for seed := range race.Fewer(40) {
+	for seed := range tier.Size[uint64](3, 40) {
 		_, s, err := rafttest.Capture(rafttest.Options{Seed: seed, Duration: 2 * time.Second})
 		require.NoError(t, err)
 		for _, share := range []int{0, 1, 2, 3} {
@@ -149,12 +149,12 @@ func TestFairEndPassesAtAnyPoint(t *testing.T) {
 
 func TestShrinkKeepsTheBrokenRule(t *testing.T) {
 	progress := 0
-	captureFailures(t, int(race.Fewer(3)), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(1, 3), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
 		before := s.String()
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		short := s.Shrink(ctx, func(actions, tried int) {
-			if progress++; tried >= 2048 {
+			if progress++; tried >= 2048 || !tier.Full() && 4*actions < len(s.Actions) {
 				cancel()
 			}
 		})
@@ -177,7 +177,7 @@ func TestShrinkEndsWithItsContext(t *testing.T) {
 }
 
 func TestTraceShowsTheBrokenRule(t *testing.T) {
-	captureFailures(t, 8, func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
+	captureFailures(t, tier.Size(2, 8), func(o rafttest.Options, r rafttest.Result, s *rafttest.Schedule) {
 		out, tr, err := s.Trace()
 		require.NoError(t, err)
 		require.NoError(t, tr.Check())

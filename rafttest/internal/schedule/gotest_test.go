@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
@@ -41,6 +42,7 @@ func runGoTest(t *testing.T, files map[string]string) (out string, err error) {
 }
 
 func TestGoTestFailsWhileARuleIsBroken(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t)
 	s := parse(t, `
 breaks: "no panic"
@@ -82,6 +84,7 @@ func newMachine() rafttest.StateMachine { return machine{} }
 }
 
 func TestGoTestFailsUntilStateMachineIsFilledIn(t *testing.T) {
+	tier.Long(t)
 	race.Skip(t)
 	s := parse(t, "\n\npropose 1 op:0/1 data:\"a`b\"\n")
 	s.Setup.NewStateMachine, s.Workload = cluster.NewRegisters, cluster.RegistersWorkload()

@@ -14,7 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
@@ -54,8 +54,8 @@ func simulateAll(t testing.TB, seeds uint64) *marks.Marks {
 
 // Each mark must be reached by some run. A mark counts a rare situation, such as a lost snapshot.
 func TestRunsBreakNoRuleAndReachAllMarks(t *testing.T) {
-	marks := simulateAll(t, race.Fewer(600))
-	if !race.Enabled {
+	marks := simulateAll(t, tier.Size[uint64](20, 600))
+	if tier.Full() {
 		assert.Empty(t, marks.Missing())
 	}
 }
@@ -64,18 +64,18 @@ func TestRunsBreakNoRuleAndReachAllMarks(t *testing.T) {
 // the epochs that would mark these messages as old.
 func TestRunsWithoutEpochsBreakNoRule(t *testing.T) {
 	reached := marks.NewMarks()
-	for seed := range race.Fewer(5 * uint64(len(epochDrops))) {
+	for seed := range uint64(tier.Size(1, 5) * len(epochDrops)) {
 		faults := &Faults{DropEpoch: true, Change: 20, Late: 0.03, Delay: 3 * time.Millisecond, Compact: 2, Crash: 0.3}
 		r := simulate(t, Options{Seed: seed, Duration: 2 * time.Second, Faults: faults, Marks: reached})
 		require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
 	}
-	if !race.Enabled {
+	if tier.Full() {
 		assert.NotContains(t, reached.Missing(), "a removed member came back with an empty disk")
 	}
 }
 
 func TestEqualSeedsGiveEqualRuns(t *testing.T) {
-	for seed := range race.Fewer(20) {
+	for seed := range tier.Size[uint64](1, 20) {
 		first, again := marks.NewMarks(), marks.NewMarks()
 		require.Equal(t, simulate(t, Options{Seed: seed, Marks: first}), simulate(t, Options{Seed: seed, Marks: again}))
 		require.Equal(t, first, again)
@@ -85,7 +85,7 @@ func TestEqualSeedsGiveEqualRuns(t *testing.T) {
 func TestEachNumberOfMembersIsSimulated(t *testing.T) {
 	for n := 1; n <= cluster.MaxMembers; n++ {
 		t.Run(strconv.Itoa(n), func(t *testing.T) {
-			for seed := range race.Fewer(5) {
+			for seed := range tier.Size[uint64](1, 5) {
 				r := simulate(t, Options{Seed: seed, Members: n, Duration: 2 * time.Second})
 				require.Nil(t, r.Violation, "seed %d: %v", seed, r.Violation)
 				require.NotZero(t, r.Commits)
@@ -241,7 +241,7 @@ func TestTraceShowsTheFinalStates(t *testing.T) {
 }
 
 func TestEventsHappenInTheOrderOfTheirTimes(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range tier.Size[uint64](2, 20) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		var q queue
 		for range 400 { // events in the distant future, like messages that arrive late

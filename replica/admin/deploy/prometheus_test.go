@@ -25,6 +25,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 	"github.com/raft/raft/replica/certs"
@@ -203,6 +204,7 @@ func inBothJobs(alerts ...string) (all []string) {
 }
 
 func TestPrometheusAlerts(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("prometheus"); err != nil {
 		ci.Missing(t, err)
 	}

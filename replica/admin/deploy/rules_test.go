@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // series maps a metric, without its prefix and with an optional label, to one value a minute in promtool's notation.
@@ -118,6 +119,7 @@ func asTest(incidents []incident, alertPrefix, metricPrefix string) object {
 }
 
 func TestEveryAlertFires(t *testing.T) {
+	tier.Long(t)
 	if _, err := exec.LookPath("promtool"); err != nil {
 		ci.Missing(t, err)
 	}
