@@ -205,6 +205,12 @@ func TestSourceOfCoreIsDeterministic(t *testing.T) {
 	assertRule(t, dirs, impurities)
 }
 
+func TestSourceOfProgramsImportsNothingForTests(t *testing.T) {
+	for _, dir := range packages(t, "-deps", ".", "./replica/...", "./raftlog", "./rafthttp", "./cmd/raftctl", "./cmd/raftlog") {
+		assert.NotContains(t, dir, "internal/testing/")
+	}
+}
+
 func TestSourceSizes(t *testing.T) {
 	assertRule(t, packages(t, "-deps", "."), oversizes)
 }
@@ -366,7 +372,7 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 
 func TestDocsReadmeCommands(t *testing.T) {
 	blocks, _ := fences(documents(t)["README.md"])
-	want := []string{"go run ./raftexample", "go test work"}
+	want := []string{"go run ./raftexample", "go test ./... ./raftsql/..."}
 	n := 0
 	for _, b := range blocks {
 		if slices.Equal(b.lines, want) {
