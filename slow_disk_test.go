@@ -192,3 +192,52 @@ func TestElectionCountsLateVotesApartFromPreVotes(t *testing.T) {
 	m.receive(vote(2), vote(3), vote(4))
 	assert.Equal(t, raft.StatePreCandidate, m.Status().RaftState, "a leader that has stepped down must not win its term again")
 }
+
+func TestElectionByLateVotes(t *testing.T) {
+	type messages = []*raftpb.Message
+	const term = 2
+	votes := func(ids ...uint64) (all messages) {
+		for _, id := range ids {
+			all = append(all, &raftpb.Message{Type: raftpb.MsgVoteResp, From: id, Term: term})
+		}
+		return all
+	}
+	gets := func(all ...*raftpb.Message) func(*testMember) { return func(m *testMember) { m.receive(all...) } }
+	five, joint := stored{voters: []uint64{1, 2, 3, 4, 5}}, stored{outgoing: []uint64{1, 4, 5}}
+	for _, tt := range []struct {
+		name string
+		p    stored
+		// before happens to the candidate before it times out.
+		before func(*testMember)
+		late   messages
+		wins   bool
+	}{
+		{"a majority", five, nil, votes(2, 3), true},
+		{"one vote in time and one late", five, gets(votes(2)...), votes(3), true},
+		{"the same vote twice", five, nil, votes(2, 2), false},
+		{"the same vote in time and late", five, gets(votes(2)...), votes(2), false},
+		{"a refusal", stored{}, nil, messages{{Type: raftpb.MsgVoteResp, From: 2, Term: term, Reject: true}}, false},
+		{"a pre-vote for this term", stored{}, nil, messages{{Type: raftpb.MsgPreVoteResp, From: 2, Term: term}}, false},
+		{"a vote of an earlier term", stored{}, nil, messages{{Type: raftpb.MsgVoteResp, From: 2, Term: term - 1}}, false},
+		{"a learner", stored{learners: []uint64{4}}, nil, votes(4), false},
+		{"only the incoming voters", joint, nil, votes(2, 3), false},
+		{"only the outgoing voters", joint, nil, votes(4, 5), false},
+		{"both halves", joint, nil, votes(2, 4), true},
+		{"it has restarted", stored{}, (*testMember).restart, votes(2, 3), false},
+		{"it has led", stored{}, gets(votes(2)...), votes(2, 3), false},
+		{"it has followed", stored{}, gets(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: term}), votes(3), false},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			tt.p.term = term - 1
+			m := startMember(t, tt.p).become(raft.StateCandidate)
+			if tt.before != nil {
+				tt.before(m)
+			}
+			m.ticks(100)
+			require.Equal(t, raft.StatePreCandidate, m.Status().RaftState)
+			m.receive(tt.late...)
+			assert.Equal(t, tt.wins, m.Status().RaftState == raft.StateLeader)
+			assert.EqualValues(t, term, m.Status().Term)
+		})
+	}
+}
