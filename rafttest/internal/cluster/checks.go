@@ -48,6 +48,9 @@ func (c *Cluster) checkRestarted(m *Member) {
 		c.broken(ElectionSafety, m, "it starts with term %d and vote %d; on its disk are term %d and vote %d", s.Term, s.Vote,
 			d.DurableTerm(), d.vote())
 	}
+	if last, err := m.Node.Term(s.LastIndex); err == nil && s.Term < last {
+		c.broken(OnlyGrows, m, "it starts with term %d, but its last entry has term %d", s.Term, last)
+	}
 	if s.LastIndex < d.Last() {
 		c.broken(MatchTruth, m, "it starts with a log that ends at %d; on its disk are entries up to %d", s.LastIndex, d.Last())
 	}
