@@ -313,5 +313,6 @@ func Explore(ctx context.Context, m Model) (Exploration, error) { return explore
 // Models returns the models that come with the package. Each is explored within seconds.
 func Models() []Model { return explore.Models() }
 
-// LargeModels returns the same models with larger budgets. They take many minutes on several cores.
+// LargeModels returns the general ones of these models with larger budgets.
+// They take many minutes on several cores.
 func LargeModels() []Model { return explore.LargeModels() }

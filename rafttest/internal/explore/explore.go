@@ -2,7 +2,7 @@
 // each of them.
 //
 // moves.go lists the possible actions, apply.go and step.go perform one, and search.go visits the
-// states, breadth first. models.go has the models.
+// states, breadth first. models.go and models_proofs.go have the models.
 package explore
 
 import (
@@ -101,6 +101,9 @@ type Model struct {
 	MostStates uint64
 	// Progress, if set, is called once a second with the progress of the search.
 	Progress func(Exploration)
+
+	// opening is played before the search begins, and spends no budget.
+	opening []scene
 }
 
 // Exploration is the result of a search, or its result so far.

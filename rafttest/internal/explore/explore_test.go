@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/simtest"
 )
@@ -34,17 +35,26 @@ func model(t *testing.T, name string) Model {
 var statesOf = map[string]uint64{
 	"election": 52_753, "replication": 15_617, "durability": 29_909, "snapshot": 189_248, "members": 46_866, "joint": 13_865, "read": 109_008,
 	"lease": 239_653, "permits": 155_215, "permits-members": 190_262,
+
+	"permits-syncs": 133_698, "permits-four": 37, "permits-joint": 542, "permits-loss": 1_914, "permits-term": 85_160, "permits-restart": 57_714,
+	"late-votes": 114_389, "late-votes-old": 11_883, "late-votes-joint": 29_146,
+	"changes": 3_958, "changes-pre-vote": 8_920, "changes-news": 10_292, "changes-snapshot": 1_936,
+	"read-keys": 4_230, "read-rounds": 5_674, "read-half": 51_936, "read-joint": 403,
+	"lease-restart": 92, "lease-transfer": 288_575, "lease-members": 545, "late-acks": 1_157,
 }
 
 func TestEveryModelIsExploredToItsEnd(t *testing.T) {
 	for _, m := range Models() {
 		t.Run(m.Name, func(t *testing.T) {
-			if race.Enabled && statesOf[m.Name] > smallModel {
-				t.Skip("the race detector needs only the smaller models")
+			if !tier.Full() && statesOf[m.Name] > quickModel {
+				m.MostStates = 500
 			}
 			m.Workers = 2
 			e := explore(t, m)
 			require.Nil(t, e.Violation, "%v", e)
+			if m.MostStates > 0 {
+				t.Skip("only its first states were explored: set RAFTTEST_LONG=1 for all")
+			}
 			require.True(t, e.Complete(), "%v", e)
 			assert.Equal(t, statesOf[m.Name], e.States)
 		})
@@ -52,12 +62,13 @@ func TestEveryModelIsExploredToItsEnd(t *testing.T) {
 }
 
 // Models with more states than smallModel are explored only once, to save time.
-const smallModel = 50_000
+// The quick tests complete only those up to quickModel.
+const smallModel, quickModel = 50_000, 6_000
 
 func TestResultDoesNotDependOnTheNumberOfWorkers(t *testing.T) {
 	race.Skip(t)
 	for _, m := range Models() {
-		if statesOf[m.Name] > smallModel {
+		if statesOf[m.Name] > smallModel || (!tier.Full() && m.Name != "read-keys") {
 			continue
 		}
 		t.Run(m.Name, func(t *testing.T) {
@@ -157,6 +168,9 @@ func tinyModels(t *testing.T) []Model {
 	replication.Budget = Budget{Terms: 2, Timeouts: Many, Heartbeats: 1, Proposals: 1, Drops: 1}
 	election.Budget = Budget{Terms: 2, Timeouts: 2, Crashes: 1}
 	read.Budget = Budget{Terms: 2, Proposals: 1, Reads: 1, Duplicates: 1}
+	if !tier.Full() {
+		replication.Budget.Timeouts, election.Budget.Timeouts, read.Budget.Duplicates = 1, 1, 0
+	}
 	return []Model{replication, election, read}
 }
 
@@ -183,7 +197,7 @@ func TestFingerprintDoesNotDependOnNames(t *testing.T) {
 		m.Leader = false
 		x := explorerOf(t, m)
 		w := x.workers[0]
-		for walk := range 300 {
+		for walk := range tier.Size(18, 300) {
 			name := &x.namings[walk%len(x.namings)]
 			var here, there, next node
 			x.first.node(0, x.size, &here)
@@ -258,7 +272,7 @@ func TestImmediateDeliveryHidesNoState(t *testing.T) {
 
 func TestFingerprintDependsOnMessageOrder(t *testing.T) {
 	race.Skip(t)
-	x := explorerOf(t, model(t, "replication"))
+	x := explorerOf(t, tier.Size(tinyModels(t)[0], model(t, "replication")))
 	w := x.workers[0]
 	prints := map[fingerprint][]node{}
 	same := func(a, b *node) bool {

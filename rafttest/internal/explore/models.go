@@ -7,7 +7,7 @@ import (
 
 // Models implements rafttest.Models.
 func Models() []Model {
-	return shipped(map[string]Budget{
+	return append(shipped(map[string]Budget{
 		"election":    {Terms: 2, Timeouts: 2, Crashes: 1, Stalls: 1},
 		"replication": {Terms: 2, Timeouts: Many, Proposals: 1, Crashes: 1, Drops: 2},
 		"durability":  {Terms: 2, Timeouts: Many, Proposals: 1, Crashes: 1, Stalls: 1},
@@ -19,7 +19,7 @@ func Models() []Model {
 
 		"permits":         {Terms: 3, Timeouts: 1, Proposals: 1, Reads: 1},
 		"permits-members": {Terms: 3, Timeouts: 1, Proposals: 1, Changes: 1},
-	})
+	}), proofModels()...)
 }
 
 // LargeModels implements rafttest.LargeModels.
@@ -39,41 +39,60 @@ func LargeModels() []Model {
 	})
 }
 
-// shipped returns the models of this package, with these budgets.
+// shipped returns the general models, with these budgets.
 func shipped(budgets map[string]Budget) []Model {
-	timeless := cluster.Setup{Members: 3, ElectionTick: 2, HeartbeatTick: 1, DisableCheckQuorum: true}
-	plain := timeless
-	plain.DisablePreVote = true
-	two := plain
-	two.Members = 2
-	permits, permitsOfTwo := plain, two
-	permits.FollowerCommit, permitsOfTwo.FollowerCommit = true, true
-	timed := cluster.Setup{
-		Members: 3, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true,
-	}
-	change := func(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
-		return &raftpb.ConfChangeSingle{Type: t, NodeId: id}
-	}
-	grow := []*raftpb.ConfChangeV2{{Changes: []*raftpb.ConfChangeSingle{change(raftpb.ConfChangeAddNode, 3)}}}
-	replace := []*raftpb.ConfChangeV2{{Changes: []*raftpb.ConfChangeSingle{
-		change(raftpb.ConfChangeAddNode, 4), change(raftpb.ConfChangeRemoveNode, 3),
-	}}}
+	grow := []*raftpb.ConfChangeV2{add(3)}
 	models := []Model{
-		{Name: "election", About: "pre-votes and votes of three members", Setup: timeless},
-		{Name: "replication", About: "replication with crashes", Setup: plain},
-		{Name: "durability", About: "the same, on disks that hold back all writes until a crash", Setup: plain},
-		{Name: "snapshot", About: "snapshots and compaction", Setup: plain, Leader: true},
-		{Name: "members", About: "two members become three", Setup: two, Joiners: 1, Leader: true, SlowApply: true, Changes: grow},
-		{Name: "joint", About: "one member takes the place of another", Setup: plain, Joiners: 1, Leader: true, SlowApply: true,
-			Changes: replace},
-		{Name: "read", About: "linearizable reads at leaders and followers", Setup: plain, Leader: true, ReadAnywhere: true},
-		{Name: "lease", About: "reads from a lease, with clocks that drift", Setup: timed, Leader: true, Ticks: 7, Drift: 1},
-		{Name: "permits", About: "followers commit their proposals, while the leader changes", Setup: permits, Leader: true, ReadAnywhere: true},
-		{Name: "permits-members", About: "the same, while two members become three", Setup: permitsOfTwo, Joiners: 1, Leader: true,
+		{Name: "election", About: "pre-votes and votes of three members", Setup: withPreVotes(3)},
+		{Name: "replication", About: "replication with crashes", Setup: plain(3)},
+		{Name: "durability", About: "the same, on disks that hold back all writes until a crash", Setup: plain(3)},
+		{Name: "snapshot", About: "snapshots and compaction", Setup: plain(3), Leader: true},
+		{Name: "members", About: "two members become three", Setup: plain(2), Joiners: 1, Leader: true, SlowApply: true, Changes: grow},
+		{Name: "joint", About: "one member takes the place of another", Setup: plain(3), Joiners: 1, Leader: true, SlowApply: true,
+			Changes: []*raftpb.ConfChangeV2{replace(3, 4)}},
+		{Name: "read", About: "linearizable reads at leaders and followers", Setup: plain(3), Leader: true, ReadAnywhere: true},
+		{Name: "lease", About: "reads from a lease, with clocks that drift", Setup: withLeases(3), Leader: true, Ticks: 7, Drift: 1},
+		{Name: "permits", About: "followers commit their proposals, while the leader changes", Setup: withPermits(3), Leader: true, ReadAnywhere: true},
+		{Name: "permits-members", About: "the same, while two members become three", Setup: withPermits(2), Joiners: 1, Leader: true,
 			SlowApply: true, Changes: grow},
 	}
 	for i := range models {
 		models[i].Budget = budgets[models[i].Name]
 	}
 	return models
+}
+
+func withPreVotes(members int) cluster.Setup {
+	return cluster.Setup{Members: members, ElectionTick: 2, HeartbeatTick: 1, DisableCheckQuorum: true}
+}
+
+func plain(members int) cluster.Setup {
+	s := withPreVotes(members)
+	s.DisablePreVote = true
+	return s
+}
+
+func withPermits(members int) cluster.Setup {
+	s := plain(members)
+	s.FollowerCommit = true
+	return s
+}
+
+func withLeases(members int) cluster.Setup {
+	return cluster.Setup{Members: members, ElectionTick: 4, HeartbeatTick: 3, LeaseReads: true, LeaseDriftTicks: 1, DisablePreVote: true}
+}
+
+func single(t raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeV2 {
+	return &raftpb.ConfChangeV2{Changes: []*raftpb.ConfChangeSingle{{Type: t, NodeId: id}}}
+}
+
+func add(id uint64) *raftpb.ConfChangeV2 { return single(raftpb.ConfChangeAddNode, id) }
+
+func replace(old, by uint64) *raftpb.ConfChangeV2 {
+	return &raftpb.ConfChangeV2{Changes: append(add(by).Changes, single(raftpb.ConfChangeRemoveNode, old).Changes...)}
+}
+
+func staysJoint(cc *raftpb.ConfChangeV2) *raftpb.ConfChangeV2 {
+	cc.Transition = raftpb.ConfChangeTransitionJointExplicit
+	return cc
 }

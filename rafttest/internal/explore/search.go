@@ -161,6 +161,7 @@ func (x *explorer) expand(ctx context.Context, at *level) *broken {
 	var wg sync.WaitGroup
 	for _, w := range x.workers {
 		wg.Go(func() {
+			w.growMemo()
 			for {
 				k := next.Add(1) - 1
 				if k >= int64(len(at.chunks)) || k > worst.Load() || ctx.Err() != nil {

@@ -21,7 +21,7 @@ func newExplorer(m Model) (*explorer, error) {
 	x.budget, x.lastTerm = m.budget(), uint64(m.Budget.Terms)
 	x.namings = namings(x.alike())
 	for range cmp.Or(max(m.Workers, 0), runtime.GOMAXPROCS(0)) {
-		w := &worker{explorer: x, memo: make([]memoSlot, memoSlots), sums: make([]fingerprint, len(x.namings)), marks: marks.NewMarks()}
+		w := &worker{explorer: x, memo: make([]memoSlot, minMemoSlots), sums: make([]fingerprint, len(x.namings)), marks: marks.NewMarks()}
 		w.scratch = *cluster.EmptyCluster(&x.setup, w.marks)
 		if x.setup.LeaseReads {
 			w.encoder.LeaseTicks = uint64(x.setup.ElectionTick)
@@ -41,8 +41,12 @@ func newExplorer(m Model) (*explorer, error) {
 // change of the model names.
 func (x *explorer) alike() []uint64 {
 	var named, ids []uint64
-	for _, cc := range x.model.Changes {
-		for _, change := range cc.Changes {
+	all := slices.Clone(x.model.Changes)
+	for _, s := range x.model.opening {
+		all = append(all, s.action.Change)
+	}
+	for _, cc := range all {
+		for _, change := range cc.GetChanges() {
 			named = append(named, change.NodeId)
 		}
 	}
@@ -71,18 +75,10 @@ func (x *explorer) begin() (*cluster.Cluster, error) {
 		x.do(c, cluster.Action{Kind: cluster.ActCompact, Member: id})
 	}
 	if x.model.Leader {
-		x.do(c, cluster.Action{Kind: cluster.ActTimeout, Member: 1})
-		x.deliverAll(c)
-		x.do(c, cluster.Action{Kind: cluster.ActTick, Member: 1, N: 1})
-		x.deliverAll(c)
+		x.play(c, campaigns(1), ticks(1, 1))
 	}
+	x.play(c, x.model.opening...)
 	return c, nil
-}
-
-func (x *explorer) deliverAll(c *cluster.Cluster) {
-	for len(c.InFlight) > 0 && c.Violation == nil {
-		x.do(c, *slices.MinFunc(c.InFlight, cluster.ByNumber).Action(cluster.ActDeliver))
-	}
 }
 
 // do performs an action and its immediate effects. It is used to set up the first state.

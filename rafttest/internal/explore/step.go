@@ -56,7 +56,23 @@ type memoKey struct {
 	atomic                  bool
 }
 
-const memoSlots = 1 << 20
+// The size of a memo is a power of two between these limits.
+const minMemoSlots, maxMemoSlots = 1 << 12, 1 << 20
+
+// growMemo lets the memo grow with the search. A small search would spend most of its time on clearing a large one.
+func (w *worker) growMemo() {
+	if n := len(w.memo); n < maxMemoSlots && 4*w.states.Load() > uint64(n) {
+		old := w.memo
+		w.memo = make([]memoSlot, 4*n)
+		for i := range old {
+			*w.slotOf(old[i].key) = old[i]
+		}
+	}
+}
+
+func (w *worker) slotOf(key memoKey) *memoSlot {
+	return &w.memo[maphash.Comparable(memoSeed, key)&uint64(len(w.memo)-1)]
+}
 
 var memoSeed = maphash.MakeSeed()
 
@@ -66,7 +82,7 @@ func (w *worker) act(n *node, m *move) outcome {
 		members: n.members, truth: n.truth, message: m.message, kind: m.kind, member: m.member, target: m.target, n: m.n,
 		crashBefore: m.crashBefore, crashAfter: m.crashAfter, number: requestNumber(n, m), atomic: w.atomic(n, m),
 	}
-	slot := &w.memo[maphash.Comparable(memoSeed, key)%memoSlots]
+	slot := w.slotOf(key)
 	if slot.key == key {
 		return outcome{member: slot.member, truth: slot.truth, sent: slot.sent[:slot.count], idle: slot.idle, impossible: slot.impossible}
 	}

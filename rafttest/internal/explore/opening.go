@@ -1,0 +1,68 @@
+package explore
+
+import (
+	"slices"
+
+	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/cluster"
+)
+
+// A scene is one step on the way to the first state of a search: an action, and the delivery of all
+// messages that follow from it. Scenes let a small search begin in a state that only a huge one would reach.
+type scene struct {
+	action cluster.Action
+	// loses, if set, selects the messages that are lost.
+	loses func(*raftpb.Message) bool
+}
+
+func (x *explorer) play(c *cluster.Cluster, scenes ...scene) {
+	for _, s := range scenes {
+		x.do(c, s.action)
+		for len(c.InFlight) > 0 && c.Violation == nil {
+			p, kind := slices.MinFunc(c.InFlight, cluster.ByNumber), cluster.ActDeliver
+			if s.loses != nil && s.loses(p.Message) {
+				kind = cluster.ActDrop
+			}
+			x.do(c, *p.Action(kind))
+		}
+	}
+}
+
+func does(id uint64, kind cluster.ActionKind) scene {
+	return scene{action: cluster.Action{Kind: kind, Member: id}}
+}
+
+func campaigns(id uint64) scene { return does(id, cluster.ActTimeout) }
+
+func ticks(id, n uint64) scene {
+	return scene{action: cluster.Action{Kind: cluster.ActTick, Member: id, N: n}}
+}
+
+func changes(id uint64, cc *raftpb.ConfChangeV2) scene {
+	return scene{action: cluster.Action{Kind: cluster.ActChange, Member: id, Change: cc}}
+}
+
+// openingClient is a client that the search does not use.
+const openingClient = 2
+
+func reads(id uint64) scene {
+	op := cluster.Request{Client: openingClient, Number: 1}
+	return scene{action: cluster.Action{Kind: cluster.ActRead, Member: id, Data: append(op.AppendTo(nil), 'k')}}
+}
+
+func proposes(id, number uint64) scene {
+	op := cluster.Request{Client: openingClient, Number: number}
+	return scene{action: cluster.Action{Kind: cluster.ActPropose, Member: id, Data: append(op.AppendTo(nil), "k=0"...)}}
+}
+
+// without loses all messages to these members.
+func (s scene) without(ids ...uint64) scene {
+	s.loses = func(m *raftpb.Message) bool { return slices.Contains(ids, m.To) }
+	return s
+}
+
+// hidingCommit loses the messages that would tell these members that an index is committed.
+func (s scene) hidingCommit(index uint64, ids ...uint64) scene {
+	s.loses = func(m *raftpb.Message) bool { return m.Commit >= index && slices.Contains(ids, m.To) }
+	return s
+}
