@@ -6,11 +6,13 @@ import (
 	"errors"
 	"reflect"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -24,9 +26,10 @@ func report(t *testing.T, args ...string) runReport {
 }
 
 func TestRunResultDoesNotDependOnCores(t *testing.T) {
-	one := report(t, "-seeds", "1-12", "-parallel", "1")
-	four := report(t, "-seeds", "1-12", "-parallel", "4")
-	assert.EqualValues(t, 12, one.Runs)
+	seeds := seedRange{first: 1, last: tier.Size[uint64](4, 12)}
+	one := report(t, "-seeds", seeds.String(), "-parallel", "1")
+	four := report(t, "-seeds", seeds.String(), "-parallel", "4")
+	assert.Equal(t, seeds.count(), one.Runs)
 	assert.Positive(t, one.Events)
 	assert.NotEmpty(t, one.Marks)
 	for _, r := range []*runReport{&one, &four} {
@@ -116,14 +119,19 @@ func TestRunFailureDoesNotWaitForHigherSeeds(t *testing.T) {
 }
 
 func TestRunEndsAtTimeLimit(t *testing.T) {
-	b := &batch{
-		seeds: seedRange{first: 1, last: open}, parallel: 2, maxFailures: 1, limit: 50 * time.Millisecond,
-		simulate: failingIn(nil),
-	}
-	sum, err := b.run(t.Context())
-	require.NoError(t, err)
-	assert.Positive(t, sum.Runs)
-	assert.False(t, sum.Interrupted)
+	synctest.Test(t, func(t *testing.T) {
+		b := &batch{
+			seeds: seedRange{first: 1, last: open}, parallel: 2, maxFailures: 1, limit: 50 * time.Millisecond,
+			simulate: func(seed uint64, p *rafttest.Pulse) (outcome, error) {
+				time.Sleep(time.Millisecond)
+				return failingIn(nil)(seed, p)
+			},
+		}
+		sum, err := b.run(t.Context())
+		require.NoError(t, err)
+		assert.Positive(t, sum.Runs)
+		assert.False(t, sum.Interrupted)
+	})
 }
 
 func TestRunEndsWithContext(t *testing.T) {

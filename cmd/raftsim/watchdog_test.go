@@ -2,7 +2,6 @@ package main
 
 import (
 	"bytes"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +9,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -74,7 +74,7 @@ func TestWatchdogIgnoresSlowSeed(t *testing.T) {
 		b.simulate = func(seed uint64, p *rafttest.Pulse) (outcome, error) {
 			var o outcome
 			var err error
-			for range 60 { // each repetition takes a second
+			for range tier.Size(25, 60) { // each repetition takes a second
 				time.Sleep(time.Second)
 				o, err = b.spec.simulate(seed, p)
 			}
@@ -94,33 +94,34 @@ func TestReportWithUnfinishedRun(t *testing.T) {
 	assert.Equal(t, "2 runs: no rule was broken in them, but 1 had not ended", r.headline())
 }
 
-// spinning is a state machine whose first command hangs until the test ends it.
-type spinning struct {
+// hanging is a state machine whose first command hangs until the test ends it.
+type hanging struct {
 	forgetful
-	letGo *atomic.Bool
+	letGo <-chan struct{}
 }
 
-func (s spinning) Apply([]byte) []byte {
-	for !s.letGo.Load() {
-	}
+func (s hanging) Apply([]byte) []byte {
+	<-s.letGo
 	return nil
 }
 
 func TestWatchdogShowsStackOfHangingSeed(t *testing.T) {
-	var letGo atomic.Bool
-	defer letGo.Store(true)
-	f, err := parseRun([]string{"-seeds", "1-", "-for", "1h", "-parallel", "1", "-out", t.TempDir()}, streams{})
-	require.NoError(t, err)
-	f.spec.machine = func() rafttest.StateMachine { return spinning{letGo: &letGo} }
-	f.dog = newWatchdog()
-	f.dog.mostIdle = 2 * time.Second
-	var out, complaints bytes.Buffer
-	status, err := f.command(t.Context(), streams{out: &out, err: &complaints})
-	require.NoError(t, err)
-	assert.Equal(t, exitViolation, status)
-	assert.Regexp(t, `^BROKEN in seed 1: does not return\n  action [0-9]+ has not ended after 2 s: apply [0-9]\n`, out.String())
-	assert.Contains(t, out.String(), "raftsim.spinning.Apply ")
-	assert.Contains(t, out.String(), "sim.(*Sim).Run ")
-	assert.Contains(t, out.String(), "the same again: raftsim run -seed 1\n")
-	assert.Contains(t, out.String(), "1 run: one does not return\n")
+	synctest.Test(t, func(t *testing.T) {
+		letGo := make(chan struct{})
+		defer close(letGo)
+		f, err := parseRun([]string{"-seeds", "1-", "-for", "1h", "-parallel", "1", "-out", t.TempDir()}, streams{})
+		require.NoError(t, err)
+		f.spec.machine = func() rafttest.StateMachine { return hanging{letGo: letGo} }
+		f.dog = newWatchdog()
+		f.dog.mostIdle = 2 * time.Second
+		var out, complaints bytes.Buffer
+		status, err := f.command(t.Context(), streams{out: &out, err: &complaints})
+		require.NoError(t, err)
+		assert.Equal(t, exitViolation, status)
+		assert.Regexp(t, `^BROKEN in seed 1: does not return\n  action [0-9]+ has not ended after 2 s: apply [0-9]\n`, out.String())
+		assert.Contains(t, out.String(), "raftsim.hanging.Apply ")
+		assert.Contains(t, out.String(), "sim.(*Sim).Run ")
+		assert.Contains(t, out.String(), "the same again: raftsim run -seed 1\n")
+		assert.Contains(t, out.String(), "1 run: one does not return\n")
+	})
 }
