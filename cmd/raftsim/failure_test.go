@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -35,7 +36,7 @@ func broken(t *testing.T, args ...string) (status int, stdout string) {
 
 func TestRunShrinksAndShowsFailure(t *testing.T) {
 	out := filepath.Join(t.TempDir(), "failures")
-	status, text := broken(t, "-seeds", "1-3", "-out", out)
+	status, text := broken(t, "-seeds", "1-3", "-out", out, "-shrink", "24h")
 	assert.Equal(t, exitViolation, status)
 	assert.Regexp(t, `^BROKEN in seed 1: linearizability\n(  .*\n)+  [0-9]+ actions, shrunk to [0-9]+:\n`, text)
 	assert.Contains(t, text, "raftsim view 1 -members 3 -time 2s\n")
@@ -52,7 +53,8 @@ func TestRunShrinksAndShowsFailure(t *testing.T) {
 func TestRunFailuresAsJSON(t *testing.T) {
 	var reports []runReport
 	for _, parallel := range []string{"1", "4"} {
-		status, text := broken(t, "-seeds", "1-8", "-json", "-failures", "2", "-parallel", parallel, "-out", t.TempDir())
+		status, text := broken(t, "-seeds", "1-8", "-json", "-failures", "2", "-parallel", parallel, "-out", t.TempDir(),
+			"-shrink", "24h", "-time", tier.Size("300ms", "2s"))
 		assert.Equal(t, exitViolation, status)
 		var r runReport
 		require.NoError(t, json.Unmarshal([]byte(text), &r))
@@ -67,6 +69,13 @@ func TestRunFailuresAsJSON(t *testing.T) {
 	assert.Equal(t, reports[0], reports[1])
 	assert.Equal(t, reports[0].Failures[1].Seed, reports[0].Runs)
 	assert.Less(t, reports[0].Failures[0].Shrunk, reports[0].Failures[0].Actions)
+}
+
+func TestRunOnlyReportsFailure(t *testing.T) {
+	status, text := broken(t, "-seed", "1", "-out", os.DevNull)
+	assert.Equal(t, exitViolation, status)
+	assert.Contains(t, text, "BROKEN in seed 1")
+	assert.NotContains(t, text, "schedule.txt")
 }
 
 func TestShrink(t *testing.T) {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -27,6 +28,7 @@ first one in which a rule of Raft is broken.
   -failures N    stop after so many failing seeds                                  (1)
   -shrink D      how long to look for a shorter schedule that fails, 0 for not   (1m)
   -out DIR       where to write what shows a failure                (raftsim-failures)
+                 with /dev/null, a failure is only reported
   -json          the result as JSON, for programs
 
 The result is the same on any number of cores. The faults are
@@ -116,7 +118,7 @@ func (f *runFlags) command(ctx context.Context, std streams) (int, error) {
 		}
 		// f.show simulates the failing run again. Skip that if any run hangs, because the hanging
 		// run still uses CPU and memory.
-		if !report.stuck {
+		if !report.stuck && f.out != os.DevNull {
 			if err := f.show(ctx, broken, std); err != nil {
 				return 0, err
 			}
