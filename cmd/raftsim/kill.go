@@ -3,11 +3,9 @@ package main
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -27,16 +25,23 @@ type brokenCopy struct {
 	Expected []string `json:"expected"`
 	// HeldOut means that the checks were written without knowledge of this fault.
 	HeldOut bool `json:"held_out,omitempty"`
+	// Model is the model that must find the fault, or empty.
+	Model string `json:"model,omitempty"`
+	// KnownSurvivor means that the command passes even if the fault is not found.
+	KnownSurvivor bool `json:"known_survivor,omitempty"`
 }
 
 func describeCopy(m mutants.Mutant) brokenCopy {
-	return brokenCopy{Number: m.Number, Name: m.Name, File: m.File, Change: m.Change, Expected: m.Expected, HeldOut: m.HeldOut()}
+	return brokenCopy{
+		Number: m.Number, Name: m.Name, File: m.File, Change: m.Change, Expected: m.Expected, HeldOut: m.HeldOut(),
+		Model: m.Model, KnownSurvivor: m.KnownSurvivor(),
+	}
 }
 
 // kill is the result of testing a broken copy.
 type kill struct {
 	brokenCopy
-	// By is the subcommand that found the fault, run or explore. It is empty if neither did.
+	// By is "run", "explore" or "test", whichever found the fault. It is empty if none did.
 	By     string `json:"by,omitempty"`
 	Rule   string `json:"rule,omitempty"`
 	Detail string `json:"detail,omitempty"`
@@ -52,7 +57,7 @@ type kill struct {
 	BuildSeconds float64   `json:"build_seconds"`
 	// FalseAlarms are failing seeds that were ignored, because the correct library fails them too.
 	FalseAlarms []uint64 `json:"false_alarms,omitempty"`
-	// Problem is the reason why the broken copy could not be tested, or empty.
+	// Problem is the reason why the broken copy could not be tested, or says that its model has missed it.
 	Problem string `json:"problem,omitempty"`
 }
 
@@ -67,15 +72,24 @@ type explored struct {
 
 func (k *kill) noticed() bool { return k != nil && k.By != "" }
 
-const (
-	simulatorPackage = "./cmd/raftsim"
-	// interruptTimeout is how long a simulator may still run after it was interrupted.
-	interruptTimeout = 30 * time.Second
-)
+// fails reports whether this result makes the command fail.
+func (k *kill) fails() bool { return k.Problem != "" || (!k.noticed() && !k.KnownSurvivor) }
 
 // killAll tests the chosen broken copies of the library one by one.
 func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, error) {
 	table := &killTable{Command: f.command, Machine: describeMachine(), Limit: f.limit.Seconds(), ExploreLimit: f.explored.Seconds(), Parallel: f.parallel}
+	if f.seeds > 0 {
+		table.Seeds, table.Limit, table.ExploreLimit = f.seeds, 0, 0
+	}
+	dir, err := os.MkdirTemp("", "raftsim-mutants-")
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // if this fails, files stay in the system's temporary directory
+	b := &builder{root: f.root, dir: dir}
+	if err := b.combine(ctx, f.chosen); err != nil && ctx.Err() == nil {
+		return nil, err
+	}
 	show := newProgress(std.err)
 	for i, m := range f.chosen {
 		if ctx.Err() != nil {
@@ -84,7 +98,7 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 		}
 		show.show(0, fmt.Sprintf("%d/%d %s %s ...", i+1, len(f.chosen), m.Number, m.Name))
 		k := kill{brokenCopy: describeCopy(m)}
-		if err := f.judge(ctx, m, &k); err != nil && ctx.Err() == nil {
+		if err := f.judge(ctx, b, m, &k); err != nil && ctx.Err() == nil {
 			k.Problem = err.Error()
 		}
 		show.clear()
@@ -98,28 +112,63 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 	}
 	std.complainf("now the library as it is, %d seeds\n", f.control)
 	table.Control = &kill{brokenCopy: brokenCopy{Name: "control", Change: "Nothing."}}
-	return table, f.inCopy(ctx, mutants.Mutant{Name: "control"}, func(binary, dir string) error {
-		return f.simulate(ctx, binary, dir, table.Control, "-seeds", fmt.Sprintf("1-%d", f.control))
+	return table, b.with(ctx, mutants.Mutant{Name: "control"}, func(s simulator) error {
+		return f.simulate(ctx, s, table.Control, "-seeds", fmt.Sprintf("1-%d", f.control))
 	})
 }
 
-// judge builds a broken copy of the library. Then simulator and explorer search for its fault.
-func (f *mutantFlags) judge(ctx context.Context, m mutants.Mutant, k *kill) error {
-	begin := time.Now()
-	return f.inCopy(ctx, m, func(binary, dir string) error {
-		k.BuildSeconds = time.Since(begin).Seconds()
-		if err := f.search(ctx, binary, dir, k, m); err != nil || m.OfReplica() || (k.HeldOut && k.noticed()) {
-			// Skip the explorer in two cases: the fault is outside package raft, which is all that
-			// the explorer tests; or the fault is held out, and the simulator has already found it.
-			return err
+// judge lets explorer and simulator search for the fault of a broken copy.
+func (f *mutantFlags) judge(ctx context.Context, b *builder, m mutants.Mutant, k *kill) error {
+	if m.Test != "" {
+		failed, err := b.failsTest(ctx, m)
+		if failed {
+			k.By, k.Rule = "test", m.Test
 		}
-		return f.explore(ctx, binary, dir, k)
+		return err
+	}
+	begin := time.Now()
+	return b.with(ctx, m, func(s simulator) error {
+		k.BuildSeconds = time.Since(begin).Seconds()
+		named := m.Model != "" && f.explored > 0
+		// Held-out mutants measure the simulator, so it gets them even if a model finds them.
+		if !named || f.seeds == 0 || k.HeldOut {
+			if err := f.search(ctx, s, k, m); err != nil {
+				return err
+			}
+		}
+		switch {
+		case named:
+			return f.exploreNamed(ctx, s, k)
+		case f.explored <= 0, m.OfReplica(): // the explorer tests only package raft
+			return nil
+		case k.HeldOut && k.noticed(), f.seeds > 0 && (k.noticed() || k.KnownSurvivor):
+			return nil
+		}
+		return f.exploreAll(ctx, s, k)
 	})
 }
 
-// search simulates a broken copy of the library until a rule is broken or the time is up. It
+// fewSeeds replaces -seeds for a mutant that is known to escape the simulator.
+const fewSeeds = 10
+
+// remaining returns the flags of raftsim run for the rest of a search, or nil if its seeds or its time are used up.
+func (f *mutantFlags) remaining(m mutants.Mutant, first uint64, spent time.Duration) []string {
+	last := f.seeds
+	if m.EscapesSimulator() {
+		last = min(last, fewSeeds)
+	}
+	switch {
+	case first <= last:
+		return []string{"-seeds", fmt.Sprintf("%d-%d", first, last)}
+	case f.seeds == 0 && spent < f.limit:
+		return []string{"-seeds", fmt.Sprintf("%d-", first), "-for", (f.limit - spent).String()}
+	}
+	return nil
+}
+
+// search simulates a broken copy of the library until a rule is broken or the limit is reached. It
 // skips seeds in which the correct library breaks a rule, too.
-func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, m mutants.Mutant) error {
+func (f *mutantFlags) search(ctx context.Context, s simulator, k *kill, m mutants.Mutant) error {
 	runs := spec{members: m.Members}
 	var flags []string
 	if m.Members != 0 {
@@ -132,13 +181,16 @@ func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, m
 		flags = append(flags, "-faults", m.Faults)
 	}
 	for first := uint64(1); ; {
-		left := f.limit - time.Duration(k.Seconds*float64(time.Second))
-		args := append([]string{"-seeds", fmt.Sprintf("%d-", first), "-for", left.String()}, flags...)
+		args := f.remaining(m, first, time.Duration(k.Seconds*float64(time.Second)))
+		if args == nil {
+			return nil
+		}
+		args = append(args, flags...)
 		simulate := runs.simulate
 		if m.OfReplica() {
 			args, simulate = append(args, "-machine"), simulateMachine
 		}
-		err := f.simulate(ctx, binary, dir, k, args...)
+		err := f.simulate(ctx, s, k, args...)
 		if err != nil || !k.noticed() || k.Seed == 0 {
 			return err
 		}
@@ -149,9 +201,6 @@ func (f *mutantFlags) search(ctx context.Context, binary, dir string, k *kill, m
 		k.FalseAlarms = append(k.FalseAlarms, k.Seed)
 		first = k.Seed + 1
 		k.By, k.Rule, k.Detail, k.Seed = "", "", "", 0
-		if k.Seconds >= f.limit.Seconds() {
-			return nil
-		}
 	}
 }
 
@@ -170,39 +219,48 @@ func hunts() []hunt {
 		hunt{"joint", "terms=3,timeouts=1,heartbeats=0,reads=1"})
 }
 
-// explore explores one model after another until a rule is broken or the time is up.
-func (f *mutantFlags) explore(ctx context.Context, binary, dir string, k *kill) error {
+// exploreAll explores one model after another until a rule is broken or, without -seeds, the time is up.
+func (f *mutantFlags) exploreAll(ctx context.Context, s simulator, k *kill) error {
 	all := hunts()
 	begin := time.Now()
 	for i, m := range all {
-		left := f.explored - time.Since(begin)
-		if left <= 0 || ctx.Err() != nil {
-			return nil
+		limit := []string{"-states", strconv.Itoa(modelStates)}
+		if f.seeds == 0 {
+			share := (f.explored - time.Since(begin)) / time.Duration(len(all)-i)
+			if share <= 0 {
+				return nil
+			}
+			limit = []string{"-states", strconv.Itoa(mostStates), "-for", share.String()}
 		}
-		share := left / time.Duration(len(all)-i)
-		var reports []exploreReport
-		err := f.inProcess(ctx, binary, []string{
-			"explore", m.model, "-bounds", m.bounds, "-json", "-out", dir, "-parallel", strconv.Itoa(f.parallel),
-			"-for", share.String(), "-states", strconv.Itoa(mostStates),
-		}, &reports)
-		if err != nil {
+		if err := f.explore(ctx, s, k, m.model, append(limit, "-bounds", m.bounds)...); err != nil || k.Explored != nil {
 			return err
 		}
-		if len(reports) == 0 || reports[0].Violation == nil {
-			continue
-		}
-		r := reports[0]
-		if known, err := breaksHere(r.Files); known || err != nil {
-			return errors.Join(err, fmt.Errorf("model %s: %s in the library as it is, too", m.model, r.Violation.Rule))
-		}
-		k.Explored = &explored{
-			Model: m.model, Rule: string(r.Violation.Rule), Actions: r.Actions, States: r.States,
-			Seconds: time.Since(begin).Seconds(),
-		}
-		if !k.noticed() {
-			k.By, k.Rule, k.Detail = "explore", k.Explored.Rule, r.Violation.Detail
-		}
-		return nil
+	}
+	return nil
+}
+
+// exploreNamed returns an error unless the model that the mutant names finds it.
+func (f *mutantFlags) exploreNamed(ctx context.Context, s simulator, k *kill) error {
+	if err := f.explore(ctx, s, k, k.Model, "-states", strconv.Itoa(modelStates)); err != nil || k.Explored != nil {
+		return err
+	}
+	return fmt.Errorf("its model %s does not find it", k.Model)
+}
+
+// explore calls "raftsim explore" of a broken copy, and stores a broken rule in k.
+func (f *mutantFlags) explore(ctx context.Context, s simulator, k *kill, model string, args ...string) error {
+	args = append([]string{"explore", model, "-json", "-out", s.dir, "-parallel", strconv.Itoa(f.parallel)}, args...)
+	var reports []exploreReport
+	if err := s.call(ctx, args, &reports); err != nil || len(reports) == 0 || reports[0].Violation == nil {
+		return err
+	}
+	r := reports[0]
+	if known, err := breaksHere(r.Files); known || err != nil {
+		return errors.Join(err, fmt.Errorf("model %s: %s in the library as it is, too", model, r.Violation.Rule))
+	}
+	k.Explored = &explored{Model: model, Rule: string(r.Violation.Rule), Actions: r.Actions, States: r.States, Seconds: r.Seconds}
+	if !k.noticed() {
+		k.By, k.Rule, k.Detail = "explore", k.Explored.Rule, r.Violation.Detail
 	}
 	return nil
 }
@@ -229,11 +287,17 @@ func breaksHere(files []string) (bool, error) {
 // mostStates is the largest number of states to explore with a broken copy. It bounds the memory.
 const mostStates = 20_000_000
 
+// modelStates bounds a search without a time limit. With the correct library, every model has fewer states.
+const modelStates = 1_000_000
+
 // how says in a few words how the fault was found.
 func (k *kill) how() string {
 	var parts []string
 	if k.By == "run" {
 		parts = append(parts, fmt.Sprintf("in seed %d, after %d runs and %.1f s", k.Seed, k.Runs, k.Seconds))
+	}
+	if k.By == "test" {
+		parts = append(parts, "a test of the core")
 	}
 	if k.Shrunk > 0 {
 		parts = append(parts, fmt.Sprintf("shrunk from %d to %d actions", k.Actions, k.Shrunk))
@@ -254,34 +318,25 @@ func (k *kill) line() string {
 		return name + ": " + firstLines(k.Problem)
 	case k.noticed():
 		return fmt.Sprintf("%s: killed by %q, %s", name, k.Rule, k.how())
+	case k.KnownSurvivor:
+		return fmt.Sprintf("%s: survived %d runs, as is known", name, k.Runs)
 	default:
 		return fmt.Sprintf("%s: SURVIVED %d runs in %.0f s", name, k.Runs, k.Seconds)
 	}
 }
 
-// inCopy builds the simulator with the fault m in a temporary directory, and calls the function
-// use. Then it deletes the directory.
-func (f *mutantFlags) inCopy(ctx context.Context, m mutants.Mutant, use func(binary, dir string) error) error {
-	dir, err := os.MkdirTemp("", "raftsim-mutant-")
-	if err != nil {
-		return err
-	}
-	defer func() { _ = os.RemoveAll(dir) }() // if this fails, files stay in the system's temporary directory
-	binary, err := mutants.Build(ctx, f.root, m, dir, simulatorPackage)
-	if err != nil {
-		return err
-	}
-	return use(binary, dir)
-}
-
 // simulate calls "raftsim run" of a broken copy, and stores the result in k.
-func (f *mutantFlags) simulate(ctx context.Context, binary, dir string, k *kill, args ...string) error {
+func (f *mutantFlags) simulate(ctx context.Context, s simulator, k *kill, args ...string) error {
+	out := s.dir
+	if f.shrink == 0 {
+		out = os.DevNull
+	}
 	args = append([]string{
-		"run", "-json", "-out", dir, "-parallel", strconv.Itoa(f.parallel), "-shrink", f.shrink.String(),
+		"run", "-json", "-out", out, "-parallel", strconv.Itoa(f.parallel), "-shrink", f.shrink.String(),
 	}, args...)
 	var report runReport
 	begin := time.Now()
-	if err := f.inProcess(ctx, binary, args, &report); err != nil {
+	if err := s.call(ctx, args, &report); err != nil {
 		k.Seconds += time.Since(begin).Seconds()
 		if errors.Is(err, errCrashed) { // a crash shows the fault, too
 			k.By, k.Rule, k.Detail = "run", "crash of the simulator", err.Error()
@@ -299,29 +354,6 @@ func (f *mutantFlags) simulate(ctx context.Context, binary, dir string, k *kill,
 		k.By, k.Rule = "run", fmt.Sprintf("seed %d never ends", report.Unfinished[0])
 	}
 	return nil
-}
-
-var errCrashed = errors.New("the copy crashed")
-
-// inProcess runs the simulator binary of a broken copy as a child process, and decodes its JSON
-// output into result. When ctx ends, inProcess interrupts the child process.
-func (f *mutantFlags) inProcess(ctx context.Context, binary string, args []string, result any) error {
-	var stdout, stderr bytes.Buffer
-	cmd := exec.CommandContext(ctx, binary, args...)
-	cmd.Stdout, cmd.Stderr = &stdout, &stderr
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
-	cmd.WaitDelay = interruptTimeout
-	err := cmd.Run()
-	var exit *exec.ExitError
-	switch {
-	case errors.As(err, &exit) && json.Valid(stdout.Bytes()):
-	case errors.As(err, &exit):
-		lines := strings.Split(strings.TrimSpace(stderr.String()), "\n")
-		return fmt.Errorf("%w: %w\n%s", errCrashed, err, strings.Join(lines[max(0, len(lines)-20):], "\n"))
-	case err != nil:
-		return err
-	}
-	return json.Unmarshal(stdout.Bytes(), result)
 }
 
 func firstLines(text string) string {

@@ -50,11 +50,24 @@ type killTable struct {
 	ExploreLimit float64 `json:"explore_limit_seconds"`
 	Parallel     int     `json:"parallel"`
 	Kills        []kill  `json:"kills"`
+	// Seeds, if not 0, is the limit instead of the two times.
+	Seeds uint64 `json:"seeds,omitempty"`
 	// Control is the result for the correct library, or nil if it was not tested.
 	Control *kill `json:"control,omitempty"`
 }
 
-func (t *killTable) survivors() int { return len(t.Kills) - noticed(t.Kills) }
+// failures returns the numbers of the copies that make the command fail.
+func (t *killTable) failures() (numbers []string) {
+	for _, k := range t.Kills {
+		if k.fails() {
+			numbers = append(numbers, k.Number)
+		}
+	}
+	if t.Control.noticed() {
+		numbers = append(numbers, "control")
+	}
+	return numbers
+}
 
 // noticed counts the broken copies whose fault was found.
 func noticed(kills []kill) (n int) {
@@ -69,11 +82,14 @@ func noticed(kills []kill) (n int) {
 func (t *killTable) writeMarkdown(w io.Writer) error {
 	out := bufio.NewWriter(w)
 	fmt.Fprintf(out, "# Broken copies, and what noticed them\n\nMade by `%s`.\n\n", t.Command)
-	explored := ""
-	if t.ExploreLimit != 0 {
-		explored = fmt.Sprintf(" and explored for at most %.0f s", t.ExploreLimit)
+	limit := fmt.Sprintf("%.0f s", t.Limit)
+	if t.Seeds > 0 {
+		limit = plural(t.Seeds, "seed")
 	}
-	fmt.Fprintf(out, "Each was simulated for at most %.0f s%s, on %d cores (%s).\n", t.Limit, explored, t.Parallel, t.Machine)
+	if t.ExploreLimit != 0 {
+		limit += fmt.Sprintf(" and explored for at most %.0f s", t.ExploreLimit)
+	}
+	fmt.Fprintf(out, "Each was simulated for at most %s, on %d cores (%s).\n", limit, t.Parallel, t.Machine)
 	if c := t.Control; c != nil {
 		fmt.Fprintf(out, "The library as it is, %d seeds in %.0f s: %s.\n", c.Runs, c.Seconds, c.verdict())
 	}
@@ -114,7 +130,7 @@ func (k *kill) row() string {
 func (k *kill) verdict() string {
 	switch {
 	case k.Problem != "":
-		return "**not judged**: " + firstLines(k.Problem)
+		return "**problem**: " + firstLines(k.Problem)
 	case k.By == "explore":
 		return k.Rule + " (explorer)"
 	case k.noticed() && k.Number == "":
@@ -123,6 +139,8 @@ func (k *kill) verdict() string {
 		return k.Rule
 	case k.Number == "":
 		return "no rule was broken"
+	case k.KnownSurvivor:
+		return "survived, as is known"
 	default:
 		return "**survived**"
 	}

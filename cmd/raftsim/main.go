@@ -1,7 +1,7 @@
 // Command raftsim simulates clusters with faults, and shows the runs that fail. See raftsim -h.
 //
 // Each subcommand has a file. batch.go runs many seeds on all cores, watchdog.go stops runs that hang,
-// and kill.go and killtable.go test the broken copies.
+// copies.go builds the broken copies, and kill.go and killtable.go test them.
 package main
 
 import (

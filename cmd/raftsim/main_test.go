@@ -1,16 +1,18 @@
 package main
 
 import (
+	"bufio"
 	"bytes"
 	"os"
 	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // asProgram is an environment variable. If it is set, the test binary runs main instead of tests.
@@ -67,6 +69,10 @@ func TestUsageErrors(t *testing.T) {
 		{"run -faults -drop=1", "is both off and at a rate"},
 		{"mutants -only 99", `there is no broken copy "99"`},
 		{"mutants -only 1 -others", "-only names the copies"},
+		{"mutants -seeds 0", "-seeds must be at least 1"},
+		{"mutants -seeds 5 -for 1s", "takes the place of -for"},
+		{"mutants -part log", "want core or replica"},
+		{"mutants -only 1 -part replica", "has none of these copies"},
 		{"mutants -for 0s", "-for must be positive"},
 		{"mutants -root testdata-that-is-not-there", "is not the source of"},
 	} {
@@ -114,16 +120,24 @@ func process(t *testing.T, args ...string) *exec.Cmd {
 }
 
 func TestRunReportsResultsAfterSignal(t *testing.T) {
+	tier.Long(t)
 	for _, signal := range []os.Signal{os.Interrupt, syscall.SIGTERM} {
 		t.Run(signal.String(), func(t *testing.T) {
 			t.Parallel()
-			cmd := process(t, "run", "-seeds", "1-1000000")
-			var stdout, stderr bytes.Buffer
-			cmd.Stdout, cmd.Stderr = &stdout, &stderr
+			cmd := process(t, "run", "-seeds", "1-1000000", "-parallel", "1")
+			var stdout bytes.Buffer
+			cmd.Stdout = &stdout
+			stderr, err := cmd.StderrPipe()
+			require.NoError(t, err)
 			require.NoError(t, cmd.Start())
-			// Interrupt the program after two seconds, when it has results to report.
-			time.AfterFunc(2*time.Second, func() { _ = cmd.Process.Signal(signal) })
-			require.NoError(t, cmd.Wait(), stderr.String())
+			// Interrupt the program when a line of progress shows that it has results to report.
+			for lines := bufio.NewScanner(stderr); lines.Scan(); {
+				if !strings.HasPrefix(lines.Text(), "0/") {
+					break
+				}
+			}
+			require.NoError(t, cmd.Process.Signal(signal))
+			require.NoError(t, cmd.Wait())
 			assert.Regexp(t, `^stopped after [0-9]+ runs? of 1000000: no rule was broken\n`, stdout.String())
 			assert.Contains(t, stdout.String(), "events/s per core")
 		})

@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"time"
 
@@ -27,6 +28,9 @@ checker notices survives. Last comes the library as it is: nothing may be notice
   -only LIST     these only
   -others        the copies that are held out, instead of the table
   -all           both
+  -part P        only those of the core, or of replica (with raftlog)
+  -seeds N       limit each search by seeds and states, not by time, and end it at
+                 the first detection; -shrink is then 0 unless it is given
   -list          only describe the copies
   -for D         how long each is simulated                                      (60s)
   -explore D     how long each is explored that is of the table or was not noticed,
@@ -38,12 +42,16 @@ checker notices survives. Last comes the library as it is: nothing may be notice
   -out FILE      write the table there, too
   -json          the result as JSON, for programs
 
+The status is 1 if a copy survives that is not known to, if the model that a copy names
+does not find it, or if a copy cannot be tested. With -seeds, an interrupted run has 2.
+
 A run needs the source tree and the go tool, and leaves the tree as it is.
 `
 
 type mutantFlags struct {
 	chosen   []mutants.Mutant
 	list     bool
+	seeds    uint64
 	limit    time.Duration
 	explored time.Duration
 	shrink   time.Duration
@@ -59,9 +67,11 @@ type mutantFlags struct {
 func parseMutants(args []string, std streams) (*mutantFlags, error) {
 	f := &mutantFlags{command: strings.Join(append([]string{"go run ./cmd/raftsim mutants"}, args...), " ")}
 	set := newFlags("mutants", mutantsUsage, std)
-	var only string
+	var only, part string
 	var others, all bool
 	set.StringVar(&only, "only", "", "")
+	set.StringVar(&part, "part", "", "")
+	numberVar(set, &f.seeds, "seeds", 0)
 	set.BoolVar(&others, "others", false, "")
 	set.BoolVar(&all, "all", false, "")
 	set.BoolVar(&f.list, "list", false, "")
@@ -82,8 +92,17 @@ func parseMutants(args []string, std streams) (*mutantFlags, error) {
 	if f.limit <= 0 || f.parallel < 1 {
 		return nil, errors.New("-for must be positive and -parallel at least 1")
 	}
+	switch given := givenFlags(set); {
+	case given["seeds"] && (f.seeds == 0 || given["for"]):
+		return nil, errors.New("-seeds must be at least 1, and takes the place of -for")
+	case given["seeds"] && !given["shrink"]:
+		f.shrink = 0
+	}
 	var err error
 	if f.chosen, err = chooseMutants(only, others, all); err != nil {
+		return nil, err
+	}
+	if f.chosen, err = inPart(f.chosen, part); err != nil {
 		return nil, err
 	}
 	if f.list {
@@ -122,6 +141,21 @@ func chooseMutants(only string, others, all bool) ([]mutants.Mutant, error) {
 			return nil, fmt.Errorf("there is no broken copy %q; raftsim mutants -all -list shows numbers and names", name)
 		}
 		chosen = append(chosen, found...)
+	}
+	return chosen, nil
+}
+
+// inPart returns the mutants that the flag -part selects.
+func inPart(chosen []mutants.Mutant, part string) ([]mutants.Mutant, error) {
+	if part == "" {
+		return chosen, nil
+	}
+	if part != "core" && part != "replica" {
+		return nil, fmt.Errorf("-part %s: want core or replica", part)
+	}
+	chosen = slices.DeleteFunc(chosen, func(m mutants.Mutant) bool { return m.OfReplica() != (part == "replica") })
+	if len(chosen) == 0 {
+		return nil, fmt.Errorf("-part %s has none of these copies", part)
 	}
 	return chosen, nil
 }
@@ -187,8 +221,12 @@ func mutantsCommand(ctx context.Context, args []string, std streams) (int, error
 	if err := f.write(table, std); err != nil {
 		return 0, err
 	}
-	if table.survivors() > 0 || table.Control.noticed() {
+	if failures := table.failures(); len(failures) > 0 {
+		std.complainf("failed: %s\n", strings.Join(failures, ","))
 		return exitViolation, nil
+	}
+	if f.seeds > 0 && ctx.Err() != nil {
+		return 0, errors.New("interrupted before all copies were tested")
 	}
 	return exitPass, nil
 }

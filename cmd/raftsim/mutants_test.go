@@ -8,11 +8,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 func names(chosen []mutants.Mutant) string {
@@ -96,7 +98,7 @@ The library as it is, 10000 seeds in 400 s: no rule was broken.
 |---|---|---|---|---|---|---|---|
 | H1 | three: It breaks as well. | liveness | calm (explorer) | 90 | 60.0 |  | 30 (election) |
 `, text.String())
-	assert.Equal(t, 1, table.survivors())
+	assert.Equal(t, []string{"2"}, table.failures())
 }
 
 func TestMutantsAreListedWithoutSource(t *testing.T) {
@@ -124,7 +126,13 @@ func TestMutantsMatchTheirPage(t *testing.T) {
 	for _, row := range regexp.MustCompile("(?m)^\\| (\\w+) `(.+?)` \\|").FindAllStringSubmatch(page, -1) {
 		m, _ := mutants.ByName(row[1])
 		assert.Equal(t, m.Name, row[2], "survivor %s", row[1])
+		assert.True(t, m.KnownSurvivor(), "survivor %s", row[1])
 		survivors[m.HeldOut()]++
+	}
+	for _, m := range mutants.All() {
+		if m.KnownSurvivor() {
+			assert.True(t, m.HeldOut() && strings.Contains(page, "| "+m.Number+" `"), "survivor %s must be held out, and on the page", m.Number)
+		}
 	}
 	for heldOut, title := range map[bool]string{false: "that the checks were made for", true: "held out"} {
 		chosen, err := chooseMutants("", heldOut, false)
@@ -135,16 +143,63 @@ func TestMutantsMatchTheirPage(t *testing.T) {
 }
 
 func TestMutantsKillOnlyBrokenCopy(t *testing.T) {
-	if testing.Short() {
-		t.Skip("builds the simulator twice")
-	}
-	status, stdout, stderr := program(t, "mutants", "-only", "3a", "-control", "20", "-for", "30s", "-explore", "0", "-json")
+	tier.Long(t)
+	status, stdout, stderr := program(t, "mutants", "-only", "3a,371", "-control", "20", "-seeds", "1000", "-json")
 	require.Equal(t, exitPass, status, stderr)
 	var table killTable
 	require.NoError(t, json.Unmarshal([]byte(stdout), &table))
-	require.Len(t, table.Kills, 1)
+	require.Len(t, table.Kills, 2)
+	assert.Equal(t, "explore", table.Kills[1].By)
 	assert.Equal(t, "match truth", table.Kills[0].Rule)
 	assert.False(t, table.Control.noticed())
 	assert.EqualValues(t, 20, table.Control.Runs)
-	assert.Contains(t, stderr, "1/1 3a append-acked-early: killed by")
+	assert.Contains(t, stderr, "1/2 3a append-acked-early: killed by")
+}
+
+func TestMutantsThatFailTheCommand(t *testing.T) {
+	result := func(number, by, problem string) kill {
+		m, _ := mutants.ByName(number)
+		return kill{brokenCopy: describeCopy(m), By: by, Problem: problem}
+	}
+	table := killTable{Control: &kill{By: "run"}, Kills: []kill{
+		result("1", "run", ""), result("H85", "", ""), result("H97", "run", ""),
+		result("4", "", ""), result("H1", "", ""), result("H41", "", ""),
+		result("370", "run", "its model does not find it"), result("H102", "", "it does not compile"),
+	}}
+	assert.Equal(t, []string{"4", "H1", "H41", "370", "H102", "control"}, table.failures())
+}
+
+func TestMutantsSeedsReplaceTheTimeLimit(t *testing.T) {
+	usual, survivor := mutants.Mutant{Number: "1"}, mutants.Mutant{Number: "H85"}
+	f := &mutantFlags{limit: time.Minute}
+	assert.Equal(t, []string{"-seeds", "3-", "-for", "59s"}, f.remaining(survivor, 3, time.Second))
+	assert.Nil(t, f.remaining(usual, 3, time.Hour))
+	f.seeds = 500
+	assert.Equal(t, []string{"-seeds", "3-500"}, f.remaining(usual, 3, time.Hour))
+	assert.Equal(t, []string{"-seeds", "1-10"}, f.remaining(survivor, 1, 0))
+	assert.Nil(t, f.remaining(usual, 501, 0))
+}
+
+func TestMutantsAreChosenByPart(t *testing.T) {
+	for part, want := range map[string]string{"core": "1 15", "replica": "210a H182"} {
+		f, err := parseMutants([]string{"-list", "-only", "1,15,210a,H182", "-part", part}, streams{})
+		require.NoError(t, err)
+		assert.Equal(t, want, names(f.chosen))
+	}
+}
+
+// The test binary stands in for a copy whose fault the model misses.
+func TestMutantsMustBeFoundByTheirModel(t *testing.T) {
+	m, _ := mutants.ByName("371")
+	b := &builder{dir: t.TempDir(), combined: process(t).Path, env: map[string]string{m.Number: asProgram + "=1"}}
+	f := &mutantFlags{seeds: 1, explored: time.Nanosecond, parallel: 1}
+	assert.EqualError(t, f.judge(t.Context(), b, m, &kill{brokenCopy: describeCopy(m)}), "its model permits-four does not find it")
+}
+
+func TestMutantsTakeNoErrorForADetection(t *testing.T) {
+	s := simulator{binary: process(t).Path, env: []string{asProgram + "=1"}}
+	f := &mutantFlags{parallel: 1}
+	var k kill
+	assert.ErrorContains(t, f.simulate(t.Context(), s, &k, "-members", "10"), "a cluster has 1 to 9")
+	assert.False(t, k.noticed())
 }

@@ -46,7 +46,7 @@ var heldOutElections = []Mutant{
 		New:      `if v.id == id && false {`,
 	},
 	{
-		Number: "H7", Name: "joint-election-by-the-new-half", File: "election.go",
+		Number: "H7", Name: "joint-election-by-the-new-half", File: "election.go", Model: "late-votes-joint",
 		Change:   "In a joint configuration, a majority of the new voters elects a leader. The old ones may elect another one.",
 		Expected: rules(ElectionSafety, LeaderCompleteness),
 		Old:      `t.result(r.conf.VotersOutgoing())`,
@@ -61,7 +61,7 @@ var heldOutElections = []Mutant{
 		New:      "r.vote = id",
 	},
 	{
-		Number: "H10", Name: "votes-in-spite-of-the-leader", File: "election.go",
+		Number: "H10", Name: "votes-in-spite-of-the-leader", File: "election.go", Model: "lease-restart",
 		Change:   "A member votes although it hears from a leader, and although it may have promised that leader to grant no votes.",
 		Expected: rules(Linearizability),
 		Old:      `return r.hearsLeader() && !bytes.Equal`,
@@ -130,7 +130,7 @@ var heldOutElections = []Mutant{
 		New:      `case true || id.index <=`,
 	},
 	{
-		Number: "H21", Name: "restart-forgets-the-promise", File: "raft.go",
+		Number: "H21", Name: "restart-forgets-the-promise", File: "raft.go", Model: "lease-restart",
 		Change:   "A restarted member votes at once, although it may have promised a leader to grant no votes.",
 		Expected: rules(Linearizability),
 		Old:      `if cfg.LeaseReads && r.term > 0 {`,
@@ -152,7 +152,7 @@ var heldOutElections = []Mutant{
 		New:      "\n",
 	},
 	{
-		Number: "H51", Name: "new-leader-forgets-pending-change", File: "election.go",
+		Number: "H51", Name: "new-leader-forgets-pending-change", File: "election.go", Model: "changes",
 		Change:   "A new leader proposes a change although an earlier one in its log may not be applied.",
 		Expected: rules(AdjacentQuorums, NoConfigGap),
 		Old:      `pendingConf:       last,`,
@@ -262,7 +262,7 @@ var heldOutElections = []Mutant{
 		New:      `return acked[n/2]`,
 	},
 	{
-		Number: "H109", Name: "lease-after-a-failed-transfer", File: "transfer.go",
+		Number: "H109", Name: "lease-after-a-failed-transfer", File: "transfer.go", Model: "lease-transfer",
 		Change:   "After a failed transfer, the lease continues, although the target may still campaign.",
 		Expected: rules(Linearizability),
 		Old:      `(t.target != None || t.timeoutNowSent)`,
@@ -438,7 +438,7 @@ var heldOutElections = []Mutant{
 		New:      "catchUp:     0,",
 	},
 	{
-		Number: "H175", Name: "short-log-is-committed", File: "election.go",
+		Number: "H175", Name: "short-log-is-committed", File: "election.go", Model: "changes-news",
 		Change:   "If a log ends before a committed entry, all of it counts as committed, even if another leader appended its end.",
 		Expected: rules(StateMachineSafety, LeaderCompleteness),
 		Old:      "last.term == id.term {\n\t\tid.index = min(id.index, last.index)",

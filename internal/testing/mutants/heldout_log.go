@@ -60,14 +60,14 @@ var heldOutLog = []Mutant{
 		New:      `commit = max(commit, last)`,
 	},
 	{
-		Number: "H40", Name: "restart-commits-last-change", File: "log.go",
+		Number: "H40", Name: "restart-commits-last-change", File: "log.go", Model: "changes",
 		Change:   "After a restart, the last configuration change in the log counts as committed, not the last but one.",
 		Expected: rules(StateMachineSafety, CommittedOnBoth, LeaderCompleteness),
 		Old:      `l.commitTo(known)`,
 		New:      `l.commitTo(max(known, last))`,
 	},
 	{
-		Number: "H41", Name: "restart-forgets-known-changes", File: "log.go",
+		Number: "H41", Name: "restart-forgets-known-changes", File: "log.go", Model: "changes",
 		Change: "After a restart, the last but one configuration change in the log does not count as committed. The member " +
 			"campaigns with a configuration that is two changes old.",
 		Expected: rules(NoConfigGap, ElectionSafety, LeaderCompleteness),
@@ -188,7 +188,7 @@ var heldOutLog = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H130", Name: "old-writes-count-after-a-snapshot", File: "follower.go",
+		Number: "H130", Name: "old-writes-count-after-a-snapshot", File: "follower.go", Model: "late-acks",
 		Change: "After a snapshot has replaced the log, unfinished writes still cover the old entries. When they end, entries " +
 			"after the snapshot count as durable.",
 		Expected: rules(CommittedIsDurable, MatchTruth),
@@ -196,7 +196,7 @@ var heldOutLog = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H131", Name: "commit-below-the-snapshot", File: "log.go",
+		Number: "H131", Name: "commit-below-the-snapshot", File: "log.go", Model: "changes-snapshot",
 		Change: "After a restart, the stored commit index counts even if the snapshot has more. This happens if a crash came " +
 			"between both writes.",
 		Expected: rules(StateMachineSafety, Liveness),

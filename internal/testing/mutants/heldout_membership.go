@@ -19,14 +19,14 @@ var heldOutMembership = []Mutant{
 		New:      `cc.GetTransition() == raftpb.ConfChangeTransitionJointImplicit`,
 	},
 	{
-		Number: "H54", Name: "many-changes-in-one-step", File: "internal/confchange/next.go",
+		Number: "H54", Name: "many-changes-in-one-step", File: "internal/confchange/next.go", Model: "joint",
 		Change:   "Several changes take effect in one step. Majorities before and after it may have no member in common.",
 		Expected: rules(AdjacentQuorums),
 		Old:      `len(cc.GetChanges()) == 1:`,
 		New:      `len(cc.GetChanges()) >= 1:`,
 	},
 	{
-		Number: "H55", Name: "outgoing-half-shrinks", File: "internal/confchange/next.go",
+		Number: "H55", Name: "outgoing-half-shrinks", File: "internal/confchange/next.go", Model: "joint",
 		Change:   "A removed member leaves the outgoing half at once, too.",
 		Expected: rules(AdjacentQuorums, CommittedOnBoth),
 		Old:      "return c.withLearnersNext(without(c.LearnersNext(), id))",
@@ -95,7 +95,7 @@ var heldOutMembership = []Mutant{
 		New:      `LearnersNext: nil,`,
 	},
 	{
-		Number: "H124", Name: "lease-survives-a-change", File: "membership.go",
+		Number: "H124", Name: "lease-survives-a-change", File: "membership.go", Model: "lease-members",
 		Change: "A configuration change does not end the lease, although the members that gave the promises may not count any " +
 			"more.",
 		Expected: rules(Linearizability),

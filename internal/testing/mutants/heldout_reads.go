@@ -4,14 +4,14 @@ package mutants
 // checks.
 var heldOutReads = []Mutant{
 	{
-		Number: "H57", Name: "read-without-a-round", File: "readonly.go",
+		Number: "H57", Name: "read-without-a-round", File: "readonly.go", Model: "read",
 		Change:   "A leader answers reads at once, without checking that it still leads.",
 		Expected: rules(Linearizability),
 		Old:      `if r.leaseHolds() {`,
 		New:      `if true {`,
 	},
 	{
-		Number: "H58", Name: "read-one-behind", File: "readonly.go",
+		Number: "H58", Name: "read-one-behind", File: "readonly.go", Model: "read",
 		Change:   "A read gets the index before the commit index.",
 		Expected: rules(Linearizability),
 		Old:      `batch := readRound{index: r.indexForReads(),`,
@@ -25,7 +25,7 @@ var heldOutReads = []Mutant{
 		New:      `r.answer(readRound{index: r.indexForReads(), reads: r.reads.arrived})`,
 	},
 	{
-		Number: "H61", Name: "rounds-outlive-their-term", File: "readonly.go",
+		Number: "H61", Name: "rounds-outlive-their-term", File: "readonly.go", Model: "read-rounds",
 		Change:   "If a leader was replaced and leads again, the confirmed rounds of its earlier term also count in this one.",
 		Expected: rules(Linearizability),
 		Old:      `rd.round, rd.confirmed, rd.leased = 0, 0, false`,
@@ -39,7 +39,7 @@ var heldOutReads = []Mutant{
 		New:      `bytes.HasPrefix(key, k[:8])`,
 	},
 	{
-		Number: "H63", Name: "restart-reuses-read-keys", File: "readonly.go",
+		Number: "H63", Name: "restart-reuses-read-keys", File: "readonly.go", Model: "read-keys",
 		Change:   "A restart does not raise the incarnation. An answer to a request from before the restart is accepted.",
 		Expected: rules(Linearizability),
 		Old:      "r.incarnation++\n",
@@ -53,7 +53,7 @@ var heldOutReads = []Mutant{
 		New:      "\n",
 	},
 	{
-		Number: "H104", Name: "read-joins-a-round-under-way", File: "readonly.go",
+		Number: "H104", Name: "read-joins-a-round-under-way", File: "readonly.go", Model: "read-rounds",
 		Change:   "A read is confirmed by a round that began before it.",
 		Expected: rules(Linearizability),
 		Old:      "rd.round++\n\tif self",
@@ -102,7 +102,7 @@ var heldOutReads = []Mutant{
 		New:      "",
 	},
 	{
-		Number: "H152", Name: "requests-have-one-key", File: "readonly.go",
+		Number: "H152", Name: "requests-have-one-key", File: "readonly.go", Model: "read-keys",
 		Change:   "All read requests since a restart have the same key. The answer to an old one serves a new one.",
 		Expected: rules(Linearizability),
 		Old:      "r.reads.sequence++\n",

@@ -82,14 +82,14 @@ var heldOutReplication = []Mutant{
 		New:      `_ = payloadBytes(ents)`,
 	},
 	{
-		Number: "H60", Name: "any-answer-confirms-the-round", File: "replication.go",
+		Number: "H60", Name: "any-answer-confirms-the-round", File: "replication.go", Model: "read-rounds",
 		Change:   "An answer to any heartbeat counts for the last round, even if that heartbeat was sent before the read.",
 		Expected: rules(Linearizability),
 		Old:      `pr.AckedRound = max(pr.AckedRound, round)`,
 		New:      `pr.AckedRound = max(pr.AckedRound, r.reads.round)`,
 	},
 	{
-		Number: "H66", Name: "round-waits-for-the-incoming-half", File: "progress/table.go",
+		Number: "H66", Name: "round-waits-for-the-incoming-half", File: "progress/table.go", Model: "read-joint",
 		Change:   "In a joint configuration, the new voters alone confirm a read or a lease. The old ones may have another leader.",
 		Expected: rules(Linearizability),
 		Old:      `return t.quorumOf(func(p *Progress) uint64 { return p.AckedRound })`,

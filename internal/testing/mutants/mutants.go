@@ -33,8 +33,14 @@ type Mutant struct {
 	// Members, if not 0, is the value of -members for the simulation.
 	Members int
 
-	// To make the mutant, New replaces Old in File. If File is empty, the mutant is the unchanged
-	// library. The field Also has further replacements, which few mutants need.
+	// Model, if set, is the model of the explorer that must find this mutant. A proof in the manual
+	// names such a mutant beside the condition that it breaks.
+	Model string
+	// Test, if set, is the test of the core that must find this mutant, because no simulation can.
+	Test string
+
+	// To make the mutant, New replaces Old in File. The field Also has further replacements, which
+	// few mutants need. Without any replacement, the mutant is the unchanged library.
 	File, Old, New string
 	Also           []Replacement
 }
@@ -78,6 +84,15 @@ const (
 // HeldOut reports whether the mutant was kept aside, that is, not used to improve the checks.
 func (m Mutant) HeldOut() bool { return strings.HasPrefix(m.Number, "H") }
 
+// escapees are the held-out mutants that long simulations have missed: see docs/develop/kill-table.md.
+var escapees = []string{"H41", "H85", "H97", "H102", "H140", "H172", "H173", "H176", "H179", "H180", "H182", "H186", "H187"}
+
+// EscapesSimulator reports whether the simulator is known to miss the mutant.
+func (m Mutant) EscapesSimulator() bool { return slices.Contains(escapees, m.Number) }
+
+// KnownSurvivor reports whether both the simulator and the explorer are known to miss the mutant.
+func (m Mutant) KnownSurvivor() bool { return m.EscapesSimulator() && m.Model == "" }
+
 // OfReplica reports whether the fault is in package replica or raftlog. Such a fault must be found
 // by the simulation that runs a state machine.
 func (m Mutant) OfReplica() bool {
@@ -87,16 +102,16 @@ func (m Mutant) OfReplica() bool {
 // Replacements returns all replacements.
 func (m Mutant) Replacements() []Replacement {
 	if m.File == "" {
-		return nil
+		return m.Also
 	}
 	return append([]Replacement{{m.File, m.Old, m.New}}, m.Also...)
 }
 
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
-	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableReplica, tableIdentity, tableStalls,
-		tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership,
-		heldOutReplica)
+	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableLateVotes, tableProofs,
+		tableReplica, tableIdentity, tableStalls, tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth,
+		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership, heldOutReplica)
 }
 
 // formerNames maps old names of mutants to their numbers, so that old command lines still work.

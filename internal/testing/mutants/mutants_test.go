@@ -19,7 +19,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/mutants"
-	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 // root is the root of the module, seen from this directory.
@@ -66,7 +66,7 @@ func TestMutantNumbers(t *testing.T) {
 		rows[strings.TrimRight(m.Number, "abcdef")] = true
 	}
 	numbered := 0
-	for _, row := range []int{1, 200, 210, 220, 240, 350, 360, 370} { // each block of numbers has no gaps
+	for _, row := range []int{1, 200, 210, 220, 240, 350, 360, 370, 400} { // each block of numbers has no gaps
 		for ; rows[strconv.Itoa(row)]; row++ {
 			numbered++
 		}
@@ -92,6 +92,7 @@ func TestOverlayNeedsUniqueText(t *testing.T) {
 }
 
 func TestBuildErrorNamesMutant(t *testing.T) {
+	tier.Long(t)
 	m := mutants.Mutant{Name: "x", File: "types.go", Old: `return "follower"`, New: `return undeclared`}
 	_, err := mutants.Build(t.Context(), root, m, t.TempDir(), ".")
 	assert.ErrorContains(t, err, "x: building .")
@@ -107,7 +108,7 @@ func TestBuildErrorNamesMutant(t *testing.T) {
 // changes two packages of which one depends on the other.
 func TestEveryMutantCompiles(t *testing.T) {
 	var exports map[string]string
-	if !race.Enabled && !testing.Short() { // the type check compiles all packages, which is slow
+	if tier.Full() { // the type check compiles all packages, which is slow
 		exports = exportsOf(t)
 	}
 	for _, m := range append(mutants.All(), mutants.OfHosts()...) {

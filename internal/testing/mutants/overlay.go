@@ -1,7 +1,6 @@
 package mutants
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -30,15 +29,20 @@ func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err err
 	if dir, err = filepath.Abs(dir); err != nil {
 		return "", err
 	}
+	texts, err := m.apply(root)
+	if err != nil {
+		return "", err
+	}
 	replace := map[string]string{}
-	for _, r := range m.Replacements() {
-		original := filepath.Join(root, filepath.FromSlash(r.File))
-		broken := filepath.Join(dir, filepath.FromSlash(r.File))
-		// An earlier replacement may have changed the same file.
-		if err := r.rewrite(cmp.Or(replace[original], original), broken); err != nil {
+	for name, text := range texts {
+		broken := filepath.Join(dir, filepath.FromSlash(name))
+		if err := os.MkdirAll(filepath.Dir(broken), 0o700); err != nil {
 			return "", err
 		}
-		replace[original] = broken
+		if err := os.WriteFile(broken, []byte(text), 0o600); err != nil {
+			return "", err
+		}
+		replace[filepath.Join(root, filepath.FromSlash(name))] = broken
 	}
 	content, err := json.MarshalIndent(map[string]any{"Replace": replace}, "", "\t")
 	if err != nil {
@@ -48,20 +52,24 @@ func Overlay(root string, m Mutant, dir string) (overlayJSONPath string, err err
 	return overlayJSONPath, os.WriteFile(overlayJSONPath, content, 0o600)
 }
 
-// rewrite reads the file `from`, makes the replacement, and writes the result to the file `to`.
-func (r Replacement) rewrite(from, to string) error {
-	content, err := os.ReadFile(from)
-	if err != nil {
-		return err
+// apply returns the new text of each file that m changes.
+func (m Mutant) apply(root string) (map[string]string, error) {
+	texts := map[string]string{}
+	for _, r := range m.Replacements() {
+		text, changed := texts[r.File]
+		if !changed {
+			content, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(r.File)))
+			if err != nil {
+				return nil, err
+			}
+			text = string(content)
+		}
+		if n := strings.Count(text, r.Old); n != 1 {
+			return nil, fmt.Errorf("%w: %s holds it %d times: %q", ErrText, r.File, n, r.Old)
+		}
+		texts[r.File] = strings.Replace(text, r.Old, r.New, 1)
 	}
-	text := string(content)
-	if n := strings.Count(text, r.Old); n != 1 {
-		return fmt.Errorf("%w: %s holds it %d times: %q", ErrText, r.File, n, r.Old)
-	}
-	if err := os.MkdirAll(filepath.Dir(to), 0o700); err != nil {
-		return err
-	}
-	return os.WriteFile(to, []byte(strings.Replace(text, r.Old, r.New, 1)), 0o600)
+	return texts, nil
 }
 
 // Build builds the package pkg with the changes of m. pkg is the argument of go build, which runs
@@ -73,7 +81,7 @@ func Build(ctx context.Context, root string, m Mutant, dir, pkg string) (binary 
 		return "", err
 	}
 	binary = filepath.Join(filepath.Dir(overlay), "mutant.exe")
-	cmd := exec.CommandContext(ctx, "go", "build", "-overlay="+overlay, "-o", binary, pkg)
+	cmd := exec.CommandContext(ctx, "go", "build", "-overlay="+overlay, "-ldflags=-s -w", "-o", binary, pkg)
 	cmd.Dir = root
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("mutants: %s: building %s: %w\n%s", m.Name, pkg, err, out)

@@ -3,7 +3,7 @@ package mutants
 // tableElections are mutants with faults in votes, terms and pre-votes.
 var tableElections = []Mutant{
 	{
-		Number: "2", Name: "vote-before-durable", File: "outbox.go",
+		Number: "2", Name: "vote-before-durable", File: "outbox.go", Model: "election",
 		Change: "The answer to a vote request is sent before the vote is durable. After a crash, the voter votes again in the " +
 			"same term.",
 		Expected: rules(ElectionSafety),
@@ -55,7 +55,7 @@ var tableElections = []Mutant{
 		New:      "case raftpb.MsgPreVote:\n\t\treturn nil",
 	},
 	{
-		Number: "17", Name: "campaign-in-old-configuration", File: "election.go",
+		Number: "17", Name: "campaign-in-old-configuration", File: "election.go", Model: "changes",
 		Change: "A member campaigns although it knows of a configuration change or a snapshot that it has not applied. Its " +
 			"majority may have no member in common with one that is two changes newer.",
 		Expected: rules(NoConfigGap, ElectionSafety, LeaderCompleteness),

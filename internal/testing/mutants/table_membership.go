@@ -3,14 +3,14 @@ package mutants
 // tableMembership are mutants with faults in configuration changes.
 var tableMembership = []Mutant{
 	{
-		Number: "15", Name: "joint-commits-with-one-majority", File: "progress/table.go",
+		Number: "15", Name: "joint-commits-with-one-majority", File: "progress/table.go", Model: "permits-joint",
 		Change:   "In a joint configuration, a majority of the new voters alone commits. The old ones may elect another leader.",
 		Expected: rules(CommittedOnBoth, LeaderCompleteness),
 		Old:      `if t[i].Outgoing {`,
 		New:      `if false {`,
 	},
 	{
-		Number: "16", Name: "changes-overlap", File: "membership.go",
+		Number: "16", Name: "changes-overlap", File: "membership.go", Model: "changes",
 		Change: "A configuration change is proposed while another one is pending. A member may campaign with a configuration that " +
 			"is two changes old.",
 		Expected: rules(AdjacentQuorums, NoConfigGap),

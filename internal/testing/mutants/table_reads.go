@@ -6,7 +6,7 @@ const readsInChanges = "change=20"
 // tableReads are mutants with faults in linearizable reads.
 var tableReads = []Mutant{
 	{
-		Number: "19", Name: "read-before-commit-in-term", File: "readonly.go",
+		Number: "19", Name: "read-before-commit-in-term", File: "readonly.go", Model: "read",
 		Change: "A new leader uses its commit index for reads before it has committed an entry of its term. It may not know all " +
 			"writes that its predecessor has answered.",
 		Expected: rules(Linearizability),
@@ -14,14 +14,14 @@ var tableReads = []Mutant{
 		New:      `case r.state == StateLeader:`,
 	},
 	{
-		Number: "20", Name: "lease-while-transferring", File: "readonly.go",
+		Number: "20", Name: "lease-while-transferring", File: "readonly.go", Model: "lease-transfer",
 		Change:   "The lease continues during a transfer, although the target may be elected.",
 		Expected: rules(Linearizability),
 		Old:      `if r.reads == nil || !r.reads.leased || r.transfer.targetMayCampaign() {`,
 		New:      `if r.reads == nil || !r.reads.leased {`,
 	},
 	{
-		Number: "21", Name: "lease-from-receipt", File: "readonly.go",
+		Number: "21", Name: "lease-from-receipt", File: "readonly.go", Model: "lease",
 		Change: "The lease begins when the answers arrive, and lasts until the promises end by the leader's own clock. So it " +
 			"lasts longer than the promises.",
 		Expected: rules(Linearizability),
@@ -36,7 +36,7 @@ var tableReads = []Mutant{
 		},
 	},
 	{
-		Number: "31a", Name: "lease-as-long-as-the-promise", File: "readonly.go",
+		Number: "31a", Name: "lease-as-long-as-the-promise", File: "readonly.go", Model: "lease",
 		Change: "A lease lasts for an election timeout less the drift. But a promise covers one tick less, because it begins " +
 			"between two ticks.",
 		Expected: rules(Linearizability),
@@ -59,7 +59,7 @@ var tableReads = []Mutant{
 		New:      `case false:`,
 	},
 	{
-		Number: "240", Name: "any-two-voters-confirm-a-read", File: "readonly.go", Members: 5,
+		Number: "240", Name: "any-two-voters-confirm-a-read", File: "readonly.go", Members: 5, Model: "read-half",
 		Change:   "A leader answers the read of any voter without a round, although the other voters can elect a leader.",
 		Expected: rules(Linearizability),
 		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
@@ -73,7 +73,7 @@ var tableReads = []Mutant{
 		New:      `return r.conf.IsVoter(r.id) && len(r.conf.Voters) <= 3 && !r.conf.Joint()`,
 	},
 	{
-		Number: "242", Name: "one-half-confirms-a-read", File: "readonly.go", Members: 3, Faults: readsInChanges,
+		Number: "242", Name: "one-half-confirms-a-read", File: "readonly.go", Members: 3, Faults: readsInChanges, Model: "read-joint",
 		Change:   "In a joint configuration, a read needs no round if leader and follower are a majority of the incoming voters.",
 		Expected: rules(Linearizability),
 		Old:      `return r.leader.table.IsQuorum(r.id, m.From)`,
@@ -87,7 +87,7 @@ var tableReads = []Mutant{
 		New:      `return !pr.Learner() && len(r.conf.Voters) <= 3 && !r.conf.Joint()`,
 	},
 	{
-		Number: "244", Name: "confirmed-read-before-commit-in-term", File: "readonly.go", Members: 3,
+		Number: "244", Name: "confirmed-read-before-commit-in-term", File: "readonly.go", Members: 3, Model: "read",
 		Change:   "A new leader answers a read that needs no round before it has committed an entry of its term.",
 		Expected: rules(Linearizability),
 		Old:      "\tcase r.state == StateLeader && r.committedInTerm():\n",
@@ -96,7 +96,7 @@ var tableReads = []Mutant{
 			"\tcase r.state == StateLeader:\n",
 	},
 	{
-		Number: "245", Name: "read-answer-of-an-earlier-term", File: "raft.go", Members: 3,
+		Number: "245", Name: "read-answer-of-an-earlier-term", File: "raft.go", Members: 3, Model: "read",
 		Change: "A follower accepts the answer to a read from the leader of an earlier term, although it may have elected the next " +
 			"one. To get such answers, it asks all members, which alone would do no harm.",
 		Expected: rules(Linearizability),

@@ -103,7 +103,7 @@ var tableReplication = []Mutant{
 		New:      `r.log.committed+1 < r.leader.termStart {`,
 	},
 	{
-		Number: "23", Name: "late-ack-covers-new-entries", File: "outbox.go",
+		Number: "23", Name: "late-ack-covers-new-entries", File: "outbox.go", Model: "permits-term",
 		Change: "An unfinished write still covers indexes whose entries were replaced. Its late acknowledgement makes the new " +
 			"ones durable.",
 		Expected: rules(CommittedIsDurable, MatchTruth),

@@ -1,0 +1,109 @@
+package main
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/raft/raft/internal/testing/mutants"
+)
+
+const (
+	simulatorPackage = "./cmd/raftsim"
+	// interruptTimeout is how long a simulator may still run after it was interrupted.
+	interruptTimeout = 30 * time.Second
+)
+
+// builder builds simulators of broken copies below dir.
+type builder struct {
+	root, dir string
+	// combined is a binary with the faults of all mutants in env: see mutants.Combine.
+	combined string
+	env      map[string]string
+}
+
+// combine builds one binary for as many of the mutants as possible, and for the control, which has no number.
+func (b *builder) combine(ctx context.Context, chosen []mutants.Mutant) (err error) {
+	if len(chosen) < 2 {
+		return nil // in a build of its own, a stack has the true line numbers
+	}
+	var all mutants.Mutant
+	all, b.env = mutants.Combine(b.root, chosen)
+	b.env[""] = mutants.Off
+	b.combined, err = mutants.Build(ctx, b.root, all, b.dir, simulatorPackage)
+	return err
+}
+
+// with calls use with a simulator that has the fault m. Then it deletes the simulator's files.
+func (b *builder) with(ctx context.Context, m mutants.Mutant, use func(simulator) error) error {
+	dir, err := os.MkdirTemp(b.dir, "copy-")
+	if err != nil {
+		return err
+	}
+	defer func() { _ = os.RemoveAll(dir) }() // if this fails, the files go with b.dir
+	if env, ok := b.env[m.Number]; ok {
+		return use(simulator{binary: b.combined, dir: dir, env: []string{env}})
+	}
+	binary, err := mutants.Build(ctx, b.root, m, dir, simulatorPackage)
+	if err != nil {
+		return err
+	}
+	return use(simulator{binary: binary, dir: dir})
+}
+
+// failsTest reports whether the test that m names fails with the fault m.
+func (b *builder) failsTest(ctx context.Context, m mutants.Mutant) (bool, error) {
+	dir, err := os.MkdirTemp(b.dir, "test-")
+	if err != nil {
+		return false, err
+	}
+	overlay, err := mutants.Overlay(b.root, m, dir)
+	if err != nil {
+		return false, err
+	}
+	cmd := exec.CommandContext(ctx, "go", "test", "-overlay="+overlay, "-vet=off", "-count=1", "-run=^"+m.Test+"$", ".")
+	cmd.Dir = b.root
+	out, err := cmd.CombinedOutput()
+	if err != nil && !bytes.Contains(out, []byte("--- FAIL: "+m.Test)) {
+		return false, fmt.Errorf("go test: %w\n%s", err, out)
+	}
+	return err != nil, nil
+}
+
+// simulator is this program, built from a broken copy. It may write files into dir.
+type simulator struct {
+	binary, dir string
+	env         []string
+}
+
+var (
+	errCrashed = errors.New("the copy crashed")
+	// crashLine tells a crash from a wrong command line, a full disk or a signal, which detect no fault.
+	crashLine = regexp.MustCompile(`(?m)^(panic|fatal error): .*`)
+)
+
+// call runs the simulator as a child process, and decodes its JSON output into result. When ctx
+// ends, call interrupts the child process.
+func (s simulator) call(ctx context.Context, args []string, result any) error {
+	var stdout, stderr bytes.Buffer
+	cmd := exec.CommandContext(ctx, s.binary, args...)
+	cmd.Stdout, cmd.Stderr, cmd.Env = &stdout, &stderr, append(os.Environ(), s.env...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = interruptTimeout
+	err := cmd.Run()
+	switch {
+	case err == nil || json.Valid(stdout.Bytes()):
+		return json.Unmarshal(stdout.Bytes(), result)
+	case crashLine.Match(stderr.Bytes()):
+		return fmt.Errorf("%w: %s", errCrashed, crashLine.Find(stderr.Bytes()))
+	default:
+		return fmt.Errorf("%w: %s", err, strings.TrimSpace(stderr.String()))
+	}
+}
