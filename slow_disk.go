@@ -102,6 +102,7 @@ func (r *raft) endStretch() {
 
 // lateVote counts a vote for a candidate that has timed out, and asks for pre-votes again. Its term,
 // vote and log are unchanged, so it can still win as if its timeout had been longer.
+// docs/develop/proofs.md, "Late votes", has the proof.
 func (r *raft) lateVote(from uint64) {
 	election := tally{votes: r.tally.ofTerm}
 	election.record(from, true)
