@@ -32,7 +32,7 @@ func (h *Host) tick() {
 		}
 		now := h.now()
 		for range min(now-last, engine.AliveTicks) {
-			h.measureLoad()
+			h.MeasureLoad(h.log.Stats())
 		}
 		if now/engine.ReleaseTicks > last/engine.ReleaseTicks {
 			h.releaseMemory()
@@ -46,34 +46,26 @@ func (h *Host) tick() {
 
 // nextTick returns the tick at which the timer must fire, if it last fired at tick `last`.
 func (h *Host) nextTick(last uint64) uint64 {
-	if slices.ContainsFunc(h.workers, func(w *worker) bool { return !w.idle.Load() }) {
+	if slices.ContainsFunc(h.loops, func(l *loop) bool { return !l.idle.Load() }) {
 		return last + 1
 	}
 	return (last/engine.AliveTicks + 1) * engine.AliveTicks
 }
 
-func (h *Host) measureLoad() {
-	now := h.log.Stats()
-	if h.load.Measured(now.Writes-h.measured.Writes, now.Time-h.measured.Time) {
-		h.measured = now
-	}
-	h.load.Waits(now.Waiting)
-}
-
 // catchUp is called before each step, and gives the engine the ticks that have passed.
-func (w *worker) catchUp(in *engine.Input) {
-	if now := w.host.now(); now != w.ticks {
-		w.engine.CatchUp(in, now-w.ticks, w.perform)
-		w.ticks = now
+func (l *loop) catchUp(in *engine.Input) {
+	if now := l.host.now(); now != l.ticks {
+		l.engine.CatchUp(in, now-l.ticks, l.perform)
+		l.ticks = now
 	}
 }
 
 // noteIdle is called after each step.
-func (w *worker) noteIdle() {
-	if idle := w.engine.Idle(); idle != w.idle.Load() {
-		w.idle.Store(idle)
+func (l *loop) noteIdle() {
+	if idle := l.engine.Idle(); idle != l.idle.Load() {
+		l.idle.Store(idle)
 		if !idle {
-			notify.Send(w.host.needsTicks)
+			notify.Send(l.host.needsTicks)
 		}
 	}
 }

@@ -29,12 +29,12 @@ func testEngine() *engine.Engine {
 
 // newClockHost returns a host that has one worker for each engine, and no network.
 func newClockHost(engines ...*engine.Engine) *Host {
-	h := &Host{cfg: Config{Tick: clockTick}, started: time.Now(), needsTicks: make(chan struct{}, 1)}
+	h := &Host{Kernel: &Kernel{cfg: Config{Tick: clockTick}}, started: time.Now(), needsTicks: make(chan struct{}, 1)}
 	h.groups, h.endings = map[uint64]*Member{}, map[uint64]error{}
-	for _, e := range engines {
-		w := &worker{host: h, engine: e, wake: make(chan struct{}, 1)}
-		w.idle.Store(true)
-		h.workers = append(h.workers, w)
+	for i, e := range engines {
+		l := &loop{host: h, Worker: &Worker{kernel: h.Kernel, index: i, engine: e, wake: make(chan struct{}, 1)}}
+		l.idle.Store(true)
+		h.workers, h.loops = append(h.workers, l.Worker), append(h.loops, l)
 	}
 	return h
 }
@@ -51,8 +51,9 @@ func withRunningClock(t *testing.T, test func(t *testing.T, h *Host, at func(tic
 		defer h.writer.Close()
 		h.ctx, h.cancel = context.WithCancel(t.Context())
 		h.transport = transport.New(h.ctx, transport.Config{Greeter: &wire.Greeter{Self: wire.Remote{ID: 1}}})
-		for _, w := range h.workers {
-			h.running.Go(func() { w.run(h.ctx) })
+		h.driver, h.network, h.batches = driver{h}, h.transport, h.writer
+		for _, l := range h.loops {
+			h.running.Go(func() { l.run(h.ctx) })
 		}
 		h.running.Go(h.tick)
 		defer h.running.Wait()
@@ -65,7 +66,7 @@ func withRunningClock(t *testing.T, test func(t *testing.T, h *Host, at func(tic
 }
 
 // engineTick returns the tick of a worker's engine, without waking the worker.
-func engineTick(w *worker) uint64 {
+func engineTick(w *Worker) uint64 {
 	synctest.Wait()
 	w.mu.Lock() // orders this read before the worker's next step
 	defer w.mu.Unlock()
@@ -76,7 +77,7 @@ func engineTick(w *worker) uint64 {
 // second takes it away.
 func wakeAGroup(t *testing.T, h *Host) (wake, rest func(*engine.Engine)) {
 	quiet := slog.New(slog.DiscardHandler)
-	g, err := OpenGroup(t.Context(), engine.GroupConfig{
+	g, err := openGroup(t.Context(), engine.GroupConfig{
 		Self: 1, Log: h.log.Group(1), Random: rand.New(rand.NewPCG(1, 2)), Logger: quiet, CoreLogger: quiet,
 	}, testFiles(t), typed(&sum{}))
 	require.NoError(t, err)
@@ -107,7 +108,7 @@ func TestIdleHostSkipsWakeUpsButNoTicks(t *testing.T) {
 		} {
 			at(step.at)
 			if step.event != nil {
-				w.event(step.event)
+				w.Event(step.event)
 			}
 			require.Equal(t, step.want, engineTick(w), "at tick %d", step.at)
 		}
@@ -125,9 +126,9 @@ func TestShortWakeUpsCostNoTicks(t *testing.T) {
 	for name, wake := range map[string]func(t *testing.T, h *Host){
 		"the timer sees the awake group": func(t *testing.T, h *Host) {
 			wake, rest := wakeAGroup(t, h)
-			h.workers[0].event(wake)
+			h.workers[0].Event(wake)
 			synctest.Wait()
-			h.workers[0].event(rest)
+			h.workers[0].Event(rest)
 		},
 		"the group rests again before the timer looks": func(t *testing.T, h *Host) { notify.Send(h.needsTicks) },
 	} {

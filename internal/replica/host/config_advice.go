@@ -97,13 +97,3 @@ func (h *Host) warnOfConfig(l net.Listener) {
 			"set Listen, or correct /etc/hosts", "name", host, "listens", bound.String(), "suggested_listen", ":"+port)
 	}
 }
-
-// warnOfAddresses warns if an address of a member works only among members on one machine.
-func (h *Host) warnOfAddresses(members map[uint64]string) {
-	for _, address := range members {
-		if !h.cfg.isDialable(address) && !h.cfg.hasNoPort(address) {
-			h.transport.Warn("the address of a member, such as 0.0.0.0, names no host, so other machines cannot reach it", "remedy", nameHostAdvice)
-			return
-		}
-	}
-}

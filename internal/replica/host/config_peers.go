@@ -1,11 +1,9 @@
 package host
 
 import (
-	cryptorand "crypto/rand"
 	"errors"
 	"fmt"
 	"io/fs"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -68,26 +66,13 @@ func (c *Config) checkPeer(address string) string {
 // mostDrawnID is the largest id that a member draws. JavaScript reads no larger number exactly.
 const mostDrawnID = 1<<53 - 1
 
-// drawID returns the id in the identity file of a directory. If there is no such file, it makes an id from
-// a random number, which OpenIdentity then stores.
-func drawID(files raftlog.FS, dir string, random uint64) (uint64, error) {
+// storedID returns the id in the identity file of a directory, or `drawn` if there is no such file.
+func storedID(files raftlog.FS, dir string, drawn uint64) (uint64, error) {
 	i, err := readIdentity(files, dir)
 	if errors.Is(err, fs.ErrNotExist) {
-		return 1 + random%mostDrawnID, nil
+		return drawn, nil
 	} else if err != nil {
 		return 0, err
 	}
 	return i.Get().ID, nil
-}
-
-// openIdentity opens the identity file. With Address, it then fills in ID and Members.
-func (c *Config) openIdentity(files raftlog.FS, log *raftlog.Log) (*Identity, error) {
-	if c.drawsID() {
-		id, err := drawID(files, c.Dir, rand.Uint64())
-		if err != nil {
-			return nil, err
-		}
-		c.ID, c.Members = id, map[uint64]string{id: c.Address}
-	}
-	return OpenIdentity(files, c.Dir, IdentityRecord{ID: c.ID, DirID: cryptorand.Text()}, log)
 }

@@ -2,14 +2,15 @@ package host
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -34,6 +35,48 @@ func (h *Host) Start(ctx context.Context, group Group, machine AnyMachine, start
 		return nil, closedError(group.ID)
 	}
 	return m, err
+}
+
+func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (m *Member, err error) {
+	launch, err := h.Claim(group)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err != nil {
+			h.noteFailure(group.ID, err)
+			launch.Release()
+		}
+	}()
+	ended := make(chan struct{})
+	g, err := launch.Open(ctx, machine, LaunchOptions{
+		SnapshotBytes: h.cfg.SnapshotBytes, Prepare: func(files *snapshot.Dir) { files.Pace(h.writing, h.sending, ended) },
+		Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
+	})
+	if err != nil {
+		return nil, err
+	}
+	m = &Member{
+		host: h, group: g, worker: launch.Worker, runner: RunnerOf(g), configured: launch.Entrance.Members, release: launch.Release,
+		slots: NewLimit(MaxCalls), managing: NewLimit(MaxCalls), view: g.View(), ended: ended, done: make(chan struct{}),
+	}
+	if d := m.runner.disk; d != nil {
+		d.slots, d.plenty = m.slots, 1<<20
+		if h.many {
+			d.plenty = engine.MostApplyingOfMany / 2
+		}
+	}
+	started(m)
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.closing {
+		return nil, closedError(group.ID)
+	} else if h.broken != nil {
+		return nil, fmt.Errorf("group %d: %w; close the host and open it again", group.ID, h.broken)
+	}
+	h.groups[group.ID] = m
+	launch.Admit() // while the mutex is held, so that it comes before any other event for this group
+	return m, nil
 }
 
 // Owner returns Member.Owner of a running group, or nil.
@@ -62,19 +105,13 @@ func (h *Host) Remove(group uint64) error {
 		return err
 	}
 	defer h.running.Done()
-	release, err := h.placement.Claim(group)
-	if err == nil {
-		defer release()
+	wasStarted := func() bool {
 		h.mu.Lock()
+		defer h.mu.Unlock()
 		_, started := h.endings[group]
-		h.mu.Unlock()
-		if !started && !h.log.Has(group) {
-			return fmt.Errorf("%w: group %d has no data on this host", engine.ErrConfig, group)
-		}
-	} else if !errors.Is(err, engine.ErrRemoved) { // ErrRemoved is no reason to stop: an earlier removal may have failed halfway
-		return err
+		return started
 	}
-	err = h.placement.Remove(group, &h.worker(group).refused, func(b *raftlog.Batch) error {
+	err := h.RemoveData(group, wasStarted, func(b *raftlog.Batch) error {
 		written := make(chan error, 1)
 		h.writer.Submit(b, func(err error) { written <- err })
 		return <-written
@@ -93,17 +130,17 @@ func (h *Host) Resign() {
 	ctx, cancel := context.WithTimeout(h.ctx, engine.ElectionTicks*h.cfg.Tick)
 	defer cancel()
 	var handing sync.WaitGroup
-	for _, w := range h.workers {
-		handing.Go(func() { w.resign(ctx, h.cfg.Tick) })
+	for _, l := range h.loops {
+		handing.Go(func() { l.resign(ctx, h.cfg.Tick) })
 	}
 	handing.Wait()
 }
 
 // resign makes this worker's leaders hand over. It waits until they have done so, or ctx ends.
-func (w *worker) resign(ctx context.Context, tick time.Duration) {
+func (l *loop) resign(ctx context.Context, tick time.Duration) {
 	var handing []*engine.Group
 	left := make(chan int, 1)
-	w.event(func(e *engine.Engine) {
+	l.Event(func(e *engine.Engine) {
 		handing = e.ResignAll()
 		left <- len(handing)
 	})
@@ -121,7 +158,7 @@ func (w *worker) resign(ctx context.Context, tick time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		w.event(func(*engine.Engine) {
+		l.Event(func(*engine.Engine) {
 			handing = slices.DeleteFunc(handing, func(g *engine.Group) bool { s := g.Outline(); return s.Err != nil || !s.Leads })
 			left <- len(handing)
 		})

@@ -44,7 +44,7 @@ func TestSnapshotTransfersTakeTurns(t *testing.T) {
 	for range mostReceived {
 		h.receiving <- struct{}{}
 	}
-	m.worker.event(func(*engine.Engine) {
+	m.worker.Event(func(*engine.Engine) {
 		h.fetch(m.worker, engine.FetchSnapshot{Group: m.group, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
 	})
 	begun := func() bool {

@@ -92,10 +92,10 @@ func (i *Identity) checkOwns(log *raftlog.Log) error {
 
 func identityPath(dir string) string { return filepath.Join(dir, "identity.json") }
 
-// CheckLog returns an error if a member has run here, but its log is gone, for example because a
+// checkLog returns an error if a member has run here, but its log is gone, for example because a
 // file system is not mounted. The identity file is created only after the log. So if that file
 // exists, the log must exist, too.
-func CheckLog(files raftlog.FS, dir string) error {
+func checkLog(files raftlog.FS, dir string) error {
 	_, err := disk.ReadFile(files, identityPath(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil

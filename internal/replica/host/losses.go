@@ -66,19 +66,3 @@ func (l *Losses) forgive(group uint64, alone bool) {
 		l.Recovered = append(slices.Clone(l.Recovered), group)
 	}
 }
-
-// wentBack implements wire.Extents.WentBack.
-func (h *Host) wentBack(proof error) { h.event(func(e *engine.Engine) { e.WentBack(proof) }) }
-
-// storeLoss begins to perform an effect StoreLoss.
-func (h *Host) storeLoss(w *worker, e engine.StoreLoss) {
-	store := func() {
-		err := h.identity.StoreLoss(e)
-		w.event(func(en *engine.Engine) { en.LossStored(e, err) })
-	}
-	if e.Group != nil {
-		RunnerOf(e.Group).background.Go(store) // so that the group cannot be started again before
-	} else {
-		h.running.Go(store)
-	}
-}

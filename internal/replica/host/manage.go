@@ -98,7 +98,7 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 			return fmt.Errorf("replica: member %d cannot lead: it is a non-voter; Add without NonVoter gives it a vote", id)
 		}
 		g := m.group
-		m.worker.event(func(e *engine.Engine) { e.Transfer(g, id) })
+		m.worker.Event(func(e *engine.Engine) { e.Transfer(g, id) })
 		select {
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
@@ -259,7 +259,7 @@ func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint
 // isForeignCandidate reports whether a member that is being added is known to belong to another cluster.
 func (m *Member) isForeignCandidate(id uint64) bool {
 	answer := make(chan bool, 1)
-	if !m.worker.event(func(*engine.Engine) { answer <- m.group.IsForeign(id) }) {
+	if !m.worker.Event(func(*engine.Engine) { answer <- m.group.IsForeign(id) }) {
 		return false
 	}
 	select {
@@ -282,7 +282,7 @@ func (m *Member) catchUp(ctx context.Context) error {
 	// The read has ended, but m.view may still lack the latest change. The worker updates m.view
 	// before it handles the next event, so post an event and wait for it.
 	updated := make(chan struct{})
-	m.worker.event(func(*engine.Engine) { close(updated) })
+	m.worker.Event(func(*engine.Engine) { close(updated) })
 	select {
 	case <-updated:
 		return nil

@@ -3,7 +3,6 @@ package host
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"sync/atomic"
@@ -21,7 +20,7 @@ const MaxCalls = 8192
 type Member struct {
 	host   *Host
 	group  *engine.Group
-	worker *worker
+	worker *Worker
 	runner *Runner
 	// configured are the members that the program has named.
 	configured map[uint64]string
@@ -58,10 +57,7 @@ func (m *Member) finish() {
 			"machine", cmp.Or(m.runner.activity(), "is in Sync, writes a snapshot, or is being read"))
 	})
 	m.runner.wait()
-	if errors.Is(m.err, engine.ErrRemoved) {
-		_ = m.runner.files.RemoveParts() // if this fails, they go with the rest of the group's data
-	}
-	m.runner.failReads(m.err)
+	m.runner.Finish(m.err)
 	slow.Stop()
 	written := make(chan struct{})
 	m.host.writer.Submit(&raftlog.Batch{}, func(error) { close(written) })
@@ -94,7 +90,7 @@ func (m *Member) explain() string { return m.explainCall(engine.CallCommand) }
 // explainCall returns why a call of this kind takes long.
 func (m *Member) explainCall(kind engine.CallKind) string {
 	answer := make(chan string, 1)
-	asked := m.worker.event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) })
+	asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) })
 	if !asked {
 		return "this member has ended"
 	}
@@ -113,7 +109,7 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 		return c.Abandon(err)
 	}
 	c.Slots, c.Context = m.slotsFor(c), ctx
-	if !m.worker.call(m.group, c) {
+	if !m.worker.Call(m.group, c) {
 		c.Slots.Leave()
 		return c.Abandon(m.err)
 	}
@@ -216,7 +212,7 @@ func (m *Member) Status() (engine.Status, engine.Counts) {
 	var status engine.Status
 	var counts engine.Counts
 	answered := make(chan struct{})
-	if m.worker.event(func(e *engine.Engine) { status, counts = e.Status(m.group), m.group.Outline().Counts; close(answered) }) {
+	if m.worker.Event(func(e *engine.Engine) { status, counts = e.Status(m.group), m.group.Outline().Counts; close(answered) }) {
 		select {
 		case <-answered:
 			return status, counts
@@ -229,14 +225,14 @@ func (m *Member) Status() (engine.Status, engine.Counts) {
 // Survey implements replica.Member.Survey.
 func (m *Member) Survey(ctx context.Context) []engine.Status {
 	s, answers := &engine.Survey{ID: rand.Uint64(), Complete: make(chan struct{}, 1)}, make(chan []engine.Status, 1)
-	m.worker.event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
+	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
 	select {
 	case <-s.Complete:
 	case <-ctx.Done():
 	case <-m.ended:
 	case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
 	}
-	m.worker.event(func(e *engine.Engine) { answers <- e.EndSurvey(s) })
+	m.worker.Event(func(e *engine.Engine) { answers <- e.EndSurvey(s) })
 	select {
 	case all := <-answers:
 		return all
@@ -248,7 +244,7 @@ func (m *Member) Survey(ctx context.Context) []engine.Status {
 // Stop begins to end the member. A leader first hands over.
 func (m *Member) Stop() {
 	m.resign()
-	m.worker.event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
 }
 
 // If this member leads, resign hands leadership over. It waits for the new leader, but not longer
@@ -256,7 +252,7 @@ func (m *Member) Stop() {
 func (m *Member) resign() {
 	started := make(chan bool, 1)
 	g := m.group
-	if !m.worker.event(func(e *engine.Engine) { started <- e.Resign(g) }) {
+	if !m.worker.Event(func(e *engine.Engine) { started <- e.Resign(g) }) {
 		return
 	}
 	timeout := time.After(engine.ElectionTicks * m.host.cfg.Tick)

@@ -29,9 +29,9 @@ type Placement struct {
 	removal  *raftlog.Batch // the records of the last removal; nil once they are durable
 }
 
-// OpenPlacement reads which groups were removed. It deletes any of their snapshots that a crash has
+// openPlacement reads which groups were removed. It deletes any of their snapshots that a crash has
 // left behind.
-func OpenPlacement(log *raftlog.Log, fs raftlog.FS, dir string) (*Placement, error) {
+func openPlacement(log *raftlog.Log, fs raftlog.FS, dir string) (*Placement, error) {
 	removed, err := readRemoved(log)
 	if err != nil {
 		return nil, err
@@ -63,7 +63,7 @@ func (p *Placement) Claim(group uint64) (release func(), err error) {
 // CheckSettled returns an error if a claimed group cannot be started or removed now. That is so if
 // the log has failed, or if writes from the group's last run still wait for room on the disk.
 // `refused` holds the batches of the group's worker that wait for room.
-func (p *Placement) CheckSettled(group uint64, refused *RefusedBatches) error {
+func (p *Placement) CheckSettled(group uint64, refused *refusedBatches) error {
 	if err := p.log.Err(); err != nil {
 		return fmt.Errorf("group %d: %w; close the host and open it again", group, err)
 	}
@@ -86,7 +86,7 @@ func (p *Placement) CheckKnown(group uint64) error {
 // Remove deletes the data of a claimed group, and records that the group must not run here again.
 // It also drops the group's writes from the batches that wait for room on the disk. The callback
 // `write` must make a batch durable. After an error, call remove again.
-func (p *Placement) Remove(group uint64, refused *RefusedBatches, write func(*raftlog.Batch) error) error {
+func (p *Placement) Remove(group uint64, refused *refusedBatches, write func(*raftlog.Batch) error) error {
 	p.removing.Lock()
 	defer p.removing.Unlock()
 	if err := p.writeRemoval(write); err != nil {

@@ -62,7 +62,7 @@ func withLog(dir string, f func(*Identity, *raftlog.Log) error) error {
 	if err != nil {
 		return err
 	}
-	if err := CheckLog(files, dir); err != nil {
+	if err := checkLog(files, dir); err != nil {
 		return err // raftlog.Open would create an empty log, and the member would forget how it has voted
 	}
 	quiet := slog.New(slog.DiscardHandler)

@@ -38,7 +38,7 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 	open := func() *Placement {
 		log, err := raftlog.Open("log", raftlog.Options{FS: fs, Synchronous: true})
 		require.NoError(t, err)
-		p, err := OpenPlacement(log, fs, ".")
+		p, err := openPlacement(log, fs, ".")
 		require.NoError(t, err)
 		return p
 	}
@@ -49,7 +49,7 @@ func TestRemovedGroupsWithGaps(t *testing.T) {
 			fs.Kill()
 			p = open()
 		}
-		require.NoError(t, p.Remove(uint64(3*n), &RefusedBatches{}, func(b *raftlog.Batch) error {
+		require.NoError(t, p.Remove(uint64(3*n), &refusedBatches{}, func(b *raftlog.Batch) error {
 			require.Less(t, b.Size(), 10_000)
 			return p.log.Write(b)
 		}))
@@ -76,13 +76,13 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 			FS: fs, Synchronous: true, Logger: slog.New(slog.DiscardHandler), OnDamage: func(*raftlog.Group) {},
 		})
 		require.NoError(t, err)
-		p, err := OpenPlacement(log, fs, ".")
+		p, err := openPlacement(log, fs, ".")
 		require.NoError(t, err)
 		return p
 	}
 	p := open()
 	write := func(b *raftlog.Batch) error { return p.log.Write(b) }
-	require.NoError(t, p.Remove(1, &RefusedBatches{}, write))
+	require.NoError(t, p.Remove(1, &refusedBatches{}, write))
 	var b raftlog.Batch
 	require.NoError(t, b.Save(p.log.Group(2), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))
@@ -94,7 +94,7 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 		require.NoError(t, p.CheckKnown(2))
 		require.ErrorIs(t, p.log.Group(1).Err(), raft.ErrDataLoss, "its removal was in the same write")
 		require.ErrorIs(t, p.CheckKnown(3), raft.ErrDataLoss)
-		require.NoError(t, p.Remove(4, &RefusedBatches{}, write))
+		require.NoError(t, p.Remove(4, &refusedBatches{}, write))
 		require.NoError(t, p.log.Close())
 	}
 	p = open()
@@ -105,6 +105,6 @@ func TestDamagedListOfRemovedGroups(t *testing.T) {
 	b.Reset()
 	require.NoError(t, b.Save(p.log.Group(4), nil, nil, &raftpb.HardState{Term: 1}))
 	require.NoError(t, write(&b))
-	require.NoError(t, p.Remove(4, &RefusedBatches{}, write))
+	require.NoError(t, p.Remove(4, &refusedBatches{}, write))
 	require.False(t, p.log.Has(4))
 }

@@ -41,7 +41,7 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 		id := max(1, rand.Uint64())
 		sent, err := m.sendState(ctx, id, spool, sizer)
 		if err != nil {
-			m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
+			m.worker.Event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
 		}
 		if !errors.Is(err, engine.ErrInterrupted) {
 			return err

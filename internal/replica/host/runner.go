@@ -1,6 +1,7 @@
 package host
 
 import (
+	"errors"
 	"fmt"
 	"runtime/debug"
 	"sync"
@@ -49,7 +50,7 @@ type Runner struct {
 	event func(func(*engine.Engine))
 	// idle is closed when running becomes false. It is nil if no goroutine waits for that.
 	idle chan struct{}
-	// simulated is RunnerHooks.Jobs.
+	// simulated is runnerHooks.Jobs.
 	simulated  *SimulatedJobs
 	background sync.WaitGroup
 	// fetch is the latest transfer of a snapshot to this member. While the group runs, only the
@@ -57,8 +58,8 @@ type Runner struct {
 	fetch *fetching
 }
 
-// RunnerHooks connect a runner with its engine.
-type RunnerHooks struct {
+// runnerHooks connect a runner with its engine.
+type runnerHooks struct {
 	// Event calls a method of the engine.
 	Event func(func(*engine.Engine))
 	// Report tells the engine which entries were applied.
@@ -76,7 +77,7 @@ type SimulatedJobs struct {
 }
 
 // Connect must be called before the first task.
-func (r *Runner) Connect(hooks RunnerHooks) {
+func (r *Runner) Connect(hooks runnerHooks) {
 	r.event, r.report, r.simulated = hooks.Event, hooks.Report, hooks.Jobs
 }
 
@@ -103,7 +104,7 @@ func newRunner(machine AnyMachine, files *snapshot.Dir) *Runner {
 	return r
 }
 
-// RunnerOf returns the runner of a group that OpenGroup has made.
+// RunnerOf returns the runner of a group that openGroup has made.
 func RunnerOf(g *engine.Group) *Runner { return g.Runner().(*Runner) }
 
 // Submit adds a task. mustRun means that no goroutine is performing tasks, so the caller must see to
@@ -244,8 +245,12 @@ func (r *Runner) ReleaseMemory() {
 	}
 }
 
-// failReads waits until all running reads of the state have ended. Later reads return this error.
-func (r *Runner) failReads(why error) {
+// Finish is called when an ended member has no tasks and jobs left. It waits until all running reads of the state
+// have ended. Later reads return this error.
+func (r *Runner) Finish(why error) {
+	if errors.Is(why, engine.ErrRemoved) {
+		_ = r.files.RemoveParts() // if this fails, they go with the rest of the group's data
+	}
 	r.gate.lock()
 	defer r.gate.unlock()
 	r.readErr = why

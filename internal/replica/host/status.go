@@ -89,14 +89,14 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 	members := slices.Collect(maps.Values(h.groups))
 	ended = h.ended
 	h.mu.Unlock()
-	byWorker := map[*worker][]*engine.Group{}
+	byWorker := map[*Worker][]*engine.Group{}
 	for _, m := range members {
 		byWorker[m.worker] = append(byWorker[m.worker], m.group)
 	}
 	for w, groups := range byWorker {
 		for some := range slices.Chunk(groups, askedTogether) {
 			answer := make(chan []T, 1)
-			w.event(func(e *engine.Engine) {
+			w.Event(func(e *engine.Engine) {
 				var piece []T
 				for _, g := range some {
 					piece = append(piece, f(e, g))

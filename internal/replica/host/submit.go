@@ -200,7 +200,7 @@ func (m *Member) Submit(ctx context.Context, s *Submission, data []byte, result 
 		s.End(engine.NoEffect(m.whyNoRoom(ctx, fmt.Sprint(mostSubmitted>>20, " MiB of commands"))))
 		return
 	}
-	if !m.worker.call(m.group, c) {
+	if !m.worker.Call(m.group, c) {
 		c.Fail(m.err)
 	}
 }

@@ -8,7 +8,6 @@ import (
 	"sync"
 
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -18,7 +17,7 @@ const mostReceived = 64
 
 // fetch begins to receive a snapshot file. If an earlier transfer to the same group still runs,
 // fetch stops it.
-func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
+func (h *Host) fetch(w *Worker, e engine.FetchSnapshot) {
 	ctx, cancel := context.WithCancel(h.fetches.context(h.ctx))
 	r := RunnerOf(e.Group)
 	former := r.fetch
@@ -42,10 +41,7 @@ func (h *Host) fetch(w *worker, e engine.FetchSnapshot) {
 			return h.transport.DialSnapshot(ctx, e.From, e.Cluster, req)
 		}
 		info, err := r.files.Fetch(ctx, e.Info, e.From, dial, h.logger)
-		if err != nil && errors.Is(context.Cause(ctx), engine.ErrFull) {
-			err = fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, errors.Join(engine.ErrFull, r.files.RemoveParts()))
-		}
-		w.event(func(en *engine.Engine) { en.Fetched(e.Group, e.Info, info, err) })
+		w.Fetched(e, info, err, errors.Is(context.Cause(ctx), engine.ErrFull))
 	})
 }
 
@@ -71,19 +67,6 @@ func (f *fetches) stop(why error) {
 	if f.ctx != nil {
 		f.cancel(why)
 		f.ctx = nil
-	}
-}
-
-// dropParts is called when the log has no room. It stops all transfers, and deletes the parts that have
-// arrived, also for groups that do not run. They can be fetched again, but the log must go on.
-func (h *Host) dropParts() {
-	h.fetches.stop(engine.ErrFull)
-	groups, err := h.placement.withSnapshots()
-	for _, id := range groups {
-		err = errors.Join(err, snapshot.DirAt(h.identity.fs, snapshot.Path(h.cfg.Dir, id), id).RemoveParts())
-	}
-	if err != nil {
-		h.logger.Debug("parts of snapshots are left", "err", err) // a transfer that has one open deletes it when it stops
 	}
 }
 
@@ -121,7 +104,7 @@ func (h *Host) serve(conn net.Conn, g *wire.Greeting) error {
 // mayFetch asks the engine whether a host may receive a snapshot of this group.
 func (m *Member) mayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
 	answer := make(chan bool, 1)
-	m.worker.event(func(*engine.Engine) { answer <- m.group.MayFetch(from, cluster) })
+	m.worker.Event(func(*engine.Engine) { answer <- m.group.MayFetch(from, cluster) })
 	select {
 	case may := <-answer:
 		return may

@@ -31,8 +31,8 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 		stopped := false
 		former := fetching{cancel: func() { stopped = true }, done: make(chan struct{})}
 		r.fetch = &former
-		h := &Host{ctx: t.Context(), logger: quiet, receiving: make(chan struct{}, 1)}
-		h.fetch(&worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
+		h := &Host{Kernel: &Kernel{logger: quiet}, ctx: t.Context(), receiving: make(chan struct{}, 1)}
+		h.fetch(&Worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
 		synctest.Wait()
 		assert.True(t, stopped)
 		assert.Zero(t, fs.Ops())

@@ -11,7 +11,6 @@ import (
 	"path/filepath"
 	"slices"
 	"sync"
-	"time"
 
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/engine"
@@ -41,8 +40,8 @@ const witnessRecord = 32
 // WitnessTicks is the least time between two writes of the file.
 const WitnessTicks = engine.ElectionTicks
 
-// OpenWitness reads what a host has heard in earlier runs.
-func OpenWitness(me *Identity) (*Witness, error) {
+// openWitness reads what a host has heard in earlier runs.
+func openWitness(me *Identity) (*Witness, error) {
 	w := &Witness{identity: me, path: filepath.Join(filepath.Dir(me.path), "replica.witness"), heard: map[uint64]wire.Extent{}}
 	data, err := disk.ReadFile(me.fs, w.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -131,23 +130,4 @@ func (w *Witness) write(data []byte) error {
 		w.named = err == nil
 	}
 	return err
-}
-
-// saveWitness stores new extents, until the host has ended. A failure is no reason to stop: the log reports a disk
-// that is full or broken, and the next extent causes another attempt.
-func (h *Host) saveWitness() {
-	for ended := false; !ended; {
-		select {
-		case <-h.ctx.Done():
-			ended = true
-		case <-h.witnessed:
-		}
-		if err := h.witness.Save(); err != nil {
-			h.logger.Debug("storing how far the other members were has failed", "err", err)
-		}
-		select {
-		case <-h.ctx.Done():
-		case <-time.After(WitnessTicks * h.cfg.Tick):
-		}
-	}
 }

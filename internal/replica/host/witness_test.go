@@ -13,7 +13,7 @@ import (
 func witnessIn(t testing.TB, files *memfs.FS, own, other string) *Witness {
 	me := &Identity{fs: files, path: identityPath(".")}
 	me.record.Store(&IdentityRecord{ID: 1, DirID: own, DirIDs: map[uint64]string{2: other}})
-	w, err := OpenWitness(me)
+	w, err := openWitness(me)
 	require.NoError(t, err)
 	return w
 }

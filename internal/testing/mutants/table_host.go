@@ -99,10 +99,10 @@ var tableHost = []Mutant{
 		New:    "_ = r.disk.Sync()\n\treturn nil",
 	},
 	{
-		Number: "F16", Name: "failed-write-counts-as-durable", File: "internal/replica/host/worker.go",
+		Number: "F16", Name: "failed-write-counts-as-durable", File: "internal/replica/host/kernel_output.go",
 		Change: "The engine takes a batch for durable although the log has failed.",
 		Old:    "	if err != nil {\n		if !w.refused.Take(b, err) {",
-		New:    "	if err != nil && w.host.log.Err() == nil {\n		if !w.refused.Take(b, err) {",
+		New:    "	if err != nil && w.kernel.log.Err() == nil {\n		if !w.refused.Take(b, err) {",
 	},
 	{
 		Number: "F17", Name: "recover-drops-uncommitted", File: "internal/replica/host/recover.go",

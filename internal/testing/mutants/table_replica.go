@@ -216,11 +216,11 @@ var tableReplica = []Mutant{
 		New:      ``,
 	},
 	{
-		Number: "61", Name: "frames-go-to-another-worker", File: "internal/replica/host/worker.go",
+		Number: "61", Name: "frames-go-to-another-worker", File: "internal/replica/host/kernel_network.go",
 		Change:   "With several workers on a host, a group's frames go to another worker than the one that runs the group.",
 		Expected: rules(Recovery),
-		Old:      `return WorkerOf(f.Group, workers) == worker ||`,
-		New:      `return WorkerOf(f.Group+1, workers) == worker ||`,
+		Old:      `return workerOf(f.Group, workers) == worker ||`,
+		New:      `return workerOf(f.Group+1, workers) == worker ||`,
 	},
 	{
 		Number: "62", Name: "answers-before-the-write", File: "internal/replica/engine/writes.go",

@@ -39,7 +39,7 @@ func (m *Member) begin(c *engine.Call) *Call {
 func (m *Member) enter(c *engine.Call) {
 	c.Slots = m.slots
 	m.slots.Enter(context.Background(), nil)
-	m.worker.in.Calls = append(m.worker.in.Calls, engine.GroupCall{Group: m.group, Call: c})
+	m.worker.Call(m.group, c)
 }
 
 // Leadership is what a context of replica.Member.Leading stands for.
@@ -112,7 +112,7 @@ func (m *Member) Move(id uint64, address string) *Call {
 
 // Lead asks the leader to hand leadership to a member.
 func (m *Member) Lead(id uint64) {
-	m.worker.event(func(e *engine.Engine) { e.Transfer(m.group, id) })
+	m.worker.Event(func(e *engine.Engine) { e.Transfer(m.group, id) })
 }
 
 // noteTag records the tag with which the call was proposed. It returns false if the call has ended.

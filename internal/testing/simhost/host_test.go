@@ -22,7 +22,7 @@ func (nothing) Apply([]byte) int                         { return 0 }
 func (nothing) Snapshot() (func(io.Writer) error, error) { return nil, nil }
 func (nothing) Restore(io.Reader) error                  { return nil }
 
-func termOf(m *Member) uint64 { return m.worker.engine.Status(m.group).Term }
+func termOf(m *Member) uint64 { return m.worker.Engine().Status(m.group).Term }
 
 // A leader that refuses all commands must still send heartbeats, or its followers elect another
 // leader. A busy group gets no ticks, because its entries do the job of heartbeats. But a refused
@@ -66,7 +66,7 @@ func TestTicksWhileCommandsAreRefused(t *testing.T) {
 		tick()
 	}
 	for _, h := range hosts {
-		h.event(func(e *engine.Engine) { e.SetFull(raftlog.ErrFull) })
+		h.workers[0].Event(func(e *engine.Engine) { e.SetFull(raftlog.ErrFull) })
 	}
 	term, refused := termOf(members[0]), 0
 	for range 400 {

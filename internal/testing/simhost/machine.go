@@ -6,7 +6,6 @@ import (
 	"io"
 	"slices"
 
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replicasim"
 	"github.com/raft/raft/internal/testing/calltable"
@@ -131,7 +130,7 @@ func (d observedDisk) Sync() error {
 
 // tidyJob is a slow function of the runner, or the removal of old snapshots.
 type tidyJob struct {
-	drop *engine.DropSnapshots
+	drop func() error
 	run  func()
 	// restores and unwritten are those of observedMachine when run was spawned.
 	restores  int

@@ -1,6 +1,7 @@
 package simhost
 
 import (
+	"context"
 	"errors"
 	"io"
 	"math/rand/v2"
@@ -63,10 +64,7 @@ type Entry struct {
 }
 
 // Snapshot identifies a snapshot file of the member From.
-type Snapshot struct {
-	From, Index, Term uint64
-	Handle            any
-}
+type Snapshot = engine.FetchSnapshot
 
 // View is what a member knows of the cluster.
 type View struct {
@@ -96,7 +94,7 @@ type Member struct {
 	runner   *host.Runner
 	log      *raftlog.Group
 	host     *Host
-	worker   *worker
+	worker   *host.Worker
 	group    *engine.Group
 	observed *observedMachine
 	fresh    host.Freshness
@@ -109,7 +107,9 @@ type Member struct {
 	handed  []Entry
 	applied uint64
 	wanted  *engine.FetchSnapshot
-	view    engine.View
+	// fetchStopped is set if the latest transfer must fail, because the log is full.
+	fetchStopped bool
+	view         engine.View
 	// summary is the outline of the group after the Step with the number summaryAt. The checks need it several times a step.
 	summary   engine.Summary
 	summaryAt int
@@ -151,14 +151,16 @@ func (m *Member) Run(k Kind) error {
 		job := m.tidy[0]
 		m.tidy = m.tidy[1:]
 		if job.drop != nil {
-			return m.runner.Files().KeepOnly(job.drop.Keep)
+			return job.drop()
 		}
 		m.observed.perform(&job)
 		return nil
 	}
 	m.mustRun = false
 	m.runner.Run()
-	m.noteHanded()
+	if m.err == nil { // otherwise the runner was stopped, and has only failed the calls
+		m.noteHanded()
+	}
 	return nil
 }
 
@@ -196,7 +198,7 @@ func (m *Member) Applied() uint64 { return max(m.applied, m.runner.DiskIndex()) 
 
 // Stop ends the member, like replica.Member.Close. The host goes on.
 func (m *Member) Stop() {
-	m.worker.event(func(e *engine.Engine) {
+	m.worker.Event(func(e *engine.Engine) {
 		if !e.Resign(m.group) {
 			e.Remove(m.group, engine.ErrClosed)
 			return
@@ -209,10 +211,10 @@ func (m *Member) Stop() {
 // reports whether it has done so.
 func (m *Member) tickStopping() bool {
 	m.resigning--
-	if lead := m.view.Lead; m.resigning > 0 && (lead == m.host.greeter.Self.ID || lead == raft.None) {
+	if lead := m.view.Lead; m.resigning > 0 && (lead == m.host.kernel.ID() || lead == raft.None) {
 		return false
 	}
-	m.worker.event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
+	m.worker.Event(func(e *engine.Engine) { e.Remove(m.group, engine.ErrClosed) })
 	return true
 }
 
@@ -221,9 +223,10 @@ func (m *Member) Close() { m.machine.Close() }
 
 // Ended returns the reason why the member has ended, or nil while any part of it still runs.
 func (m *Member) Ended() error {
-	if m.err == nil || m.mustRun || len(m.tidy) > 0 || m.lastWrite > m.host.attempted {
+	if m.err == nil || m.mustRun || len(m.tidy) > 0 || m.lastWrite > m.host.writer.attempted {
 		return nil
 	}
+	m.runner.Finish(m.err)
 	m.release()
 	m.observed.calls.Close()
 	return m.err
@@ -259,20 +262,17 @@ func (m *Member) Vote() (term, vote uint64) {
 func (m *Member) Wanted() *Snapshot {
 	w := m.wanted
 	m.wanted = nil
-	if w == nil {
-		return nil
-	}
-	return &Snapshot{From: w.From, Index: w.Info.Index, Term: w.Info.Term, Handle: w.Info}
+	return w
 }
 
 // Snapshot returns the content of a snapshot file of this member, if the other member may have it.
 func (m *Member) Snapshot(s *Snapshot, other *Member) ([]byte, error) {
-	g := other.host.greeter.Greet(m.host.greeter.Self.ID, wire.Greeting{Cluster: other.group.Summary().Cluster})
-	if !m.group.MayFetch(m.host.greeter.Sender(g), g.Cluster) {
+	g := other.host.network.cfg.Greeter.Greet(m.host.kernel.ID(), wire.Greeting{Cluster: other.group.Summary().Cluster})
+	if !m.group.MayFetch(m.host.network.cfg.Greeter.Sender(g), g.Cluster) {
 		return nil, wire.ErrRefused
 	}
 	files := m.runner.Files()
-	f, err := files.Open(files.Name(s.Index, s.Term))
+	f, err := files.Open(files.Name(s.Info.Index, s.Info.Term))
 	if err != nil {
 		return nil, err
 	}
@@ -282,12 +282,13 @@ func (m *Member) Snapshot(s *Snapshot, other *Member) ([]byte, error) {
 
 // Fetched gives the member the file of a wanted snapshot, or the error if the transfer failed.
 func (m *Member) Fetched(s *Snapshot, data []byte, err error) {
-	wanted := s.Handle.(*engine.SnapshotInfo)
 	var info *engine.SnapshotInfo
-	if err == nil {
-		info, err = m.receive(wanted, data)
+	if m.fetchStopped {
+		err = context.Canceled
+	} else if err == nil {
+		info, err = m.receive(s.Info, data)
 	}
-	m.worker.event(func(e *engine.Engine) { e.Fetched(m.group, wanted, info, err) })
+	m.worker.Fetched(*s, info, err, m.fetchStopped)
 }
 
 func (m *Member) receive(wanted *engine.SnapshotInfo, data []byte) (*engine.SnapshotInfo, error) {

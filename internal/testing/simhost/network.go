@@ -3,7 +3,6 @@ package simhost
 import (
 	"bufio"
 	"bytes"
-	"encoding/json"
 	"errors"
 	"io"
 	"maps"
@@ -11,10 +10,8 @@ import (
 
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/transport"
 	"github.com/raft/raft/internal/replica/wire"
-	"github.com/raft/raft/raftpb"
 )
 
 // Frames are bytes for another host. Frames with the same Lane keep their order.
@@ -30,6 +27,37 @@ type Frames struct {
 // BulkLane is the Frames.Lane of commands.
 const BulkLane = int(wire.LaneBulk)
 
+// network is the host.Network of a Host.
+type network struct {
+	cfg      transport.Config
+	clock    *clock
+	version  Version
+	hostAt   func(address string) *Host // Options.Dial
+	peers    map[uint64]*peer
+	sent     []Frames          // in the current step
+	received map[uint64]uint64 // counts the messages of the bulk lane, by their sender
+	reader   *bufio.Reader
+	frame    [1]wire.Frame // the one that is being delivered
+}
+
+func newNetwork(cfg transport.Config, clock *clock, o Options) *network {
+	if o.Version == Earlier {
+		cfg.Greeter.Self.Features, cfg.Greeter.Extents = 0, nil
+	}
+	return &network{cfg: cfg, clock: clock, version: o.Version, hostAt: o.Dial, peers: map[uint64]*peer{}, received: map[uint64]uint64{}, reader: bufio.NewReader(nil)}
+}
+
+func (n *network) Received(from uint64) uint64 { return n.received[from] }
+func (n *network) Warn(string, ...any)         {}
+func (n *network) ReleaseMemory()              {}
+
+func (n *network) dial(address string) *network {
+	if to := n.hostAt(address); to != nil {
+		return to.network
+	}
+	return nil
+}
+
 // peer replaces the peers of both lanes to a host. Greetings take no time.
 type peer struct {
 	addresses transport.Addresses
@@ -41,7 +69,7 @@ type peer struct {
 
 // link is a connection.
 type link struct {
-	to      *Host
+	to      *network
 	address string
 	from    *wire.Remote // the sender, as the receiver sees it
 	there   *wire.Remote // the receiver, as the sender sees it
@@ -51,138 +79,131 @@ type link struct {
 }
 
 // locate does the same as host.locate and peer.locate.
-func (h *Host) locate(id uint64, change func(*transport.Addresses) bool) {
-	if id == h.greeter.Self.ID {
+func (n *network) locate(id uint64, change func(*transport.Addresses) bool) {
+	if id == n.cfg.Greeter.Self.ID {
 		return
 	}
-	p := h.peers[id]
+	p := n.peers[id]
 	if p == nil {
 		p = &peer{}
-		h.peers[id] = p
+		n.peers[id] = p
 	}
-	if change(&p.addresses) && p.link != nil && h.identity.DirOf(id) == "" {
-		h.Lost(id)
+	if change(&p.addresses) && p.link != nil && n.cfg.Greeter.DirOf(id) == "" {
+		n.lost(id)
 	}
 }
 
-func (h *Host) reach(named map[uint64]string, current bool) {
+func (n *network) Reach(named map[uint64]string, current bool) {
 	for id, address := range named {
-		h.locate(id, func(a *transport.Addresses) bool { return a.Name(address, current) })
+		n.locate(id, func(a *transport.Addresses) bool { return a.Name(address, current) })
 	}
 }
 
-// Lost tells the host that its frames to another host may be lost.
-func (h *Host) Lost(to uint64) {
-	if p := h.peers[to]; p != nil {
+// lost tells the engines that frames to another host may be lost.
+func (n *network) lost(to uint64) {
+	if p := n.peers[to]; p != nil {
 		p.link = nil
 	}
-	h.event(func(e *engine.Engine) { e.Unreachable(to) })
+	n.cfg.Events.Lost(to)
 }
 
-// Gone tells the host that the process of another one seems to have ended.
-func (h *Host) Gone(id uint64) { h.event(func(e *engine.Engine) { e.Gone(id) }) }
-
-// send does the same as peer.run. It returns false if the frames are lost.
-func (h *Host) send(to wire.Route, frames []byte) (Frames, bool) {
-	p := h.peers[to.Host]
+// Send connects if necessary, and keeps the frames for the result of Host.Step.
+func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
+	p := n.peers[to.Host]
 	if p == nil {
-		return Frames{}, false
+		return frames[:0]
 	}
-	if l := p.link; l != nil && (l.closed || l.there.IsNot(h.identity.DirOf(to.Host)) || h.dial(l.address) != l.to) {
-		h.Lost(to.Host)
+	if l := p.link; l != nil && (l.closed || l.there.IsNot(n.cfg.Greeter.DirOf(to.Host)) || n.dial(l.address) != l.to) {
+		n.lost(to.Host)
 	}
 	if p.link == nil {
 		address, claimed := p.addresses.Next()
-		if p.link = h.connect(to.Host, address, claimed); p.link == nil {
+		if p.link = n.connect(to.Host, address, claimed); p.link == nil {
 			p.addresses.Failed(address)
 			if !p.failing {
-				p.failing, p.failingSince = true, h.ticks
+				p.failing, p.failingSince = true, n.clock.ticks
 			}
-			h.Lost(to.Host)
-			return Frames{}, false
+			n.lost(to.Host)
+			return frames[:0]
 		}
 		p.addresses.Worked(address)
 		p.failing = false
 	}
-	if h.version == Later {
+	if n.version == Later {
 		frames = wire.AppendNumbers(frames, wire.Target{}, wire.LastFrameKind+1, wire.Numbers{})
 	}
-	return Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: frames, Connection: p.link}, true
+	n.sent = append(n.sent, Frames{To: to.Host, Address: p.link.address, Lane: int(to.Lane), Bytes: frames, Connection: p.link})
+	return frames[:0]
 }
 
 // contact does the same as Transport.Contact for a host that answers nothing: that takes a while to show.
-func (h *Host) contact(id uint64) belonging.Contact {
-	if p := h.peers[id]; p != nil && p.failing && h.ticks >= p.failingSince+2*engine.ElectionTicks {
+func (n *network) contact(id uint64) belonging.Contact {
+	if p := n.peers[id]; p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
 		return belonging.Contact{Trouble: "nothing answers there"}
 	}
 	return belonging.Contact{}
 }
 
-func (h *Host) connect(id uint64, address string, claimed bool) *link {
-	to := h.dial(address)
+func (n *network) connect(id uint64, address string, claimed bool) *link {
+	to := n.dial(address)
 	if to == nil {
 		return nil
 	}
-	g := h.greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Dialed: address})
-	if h.version == Earlier || to.version == Earlier {
+	g := n.cfg.Greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Dialed: address})
+	if n.version == Earlier || to.version == Earlier {
 		g.Dialed = ""
 	}
 	answer := to.accept(g)
 	if answer.OtherDir {
-		h.event(func(e *engine.Engine) { e.Refused(id, address, errors.New(answer.Refused)) })
+		n.cfg.Events.Refused(id, address, errors.New(answer.Refused))
 	}
-	if answer.Refused != "" || h.greeter.CheckAnswer(id, &answer) != nil {
+	if answer.Refused != "" || n.cfg.Greeter.CheckAnswer(id, &answer) != nil {
 		return nil
 	}
-	there := h.greeter.Answerer(id, &answer)
+	there := n.cfg.Greeter.Answerer(id, &answer)
 	if !claimed {
-		h.event(func(e *engine.Engine) { e.Dialed(there) })
+		n.cfg.Events.Dialed(there)
 	}
-	return &link{to: to, address: address, from: to.greeter.Sender(g), there: there}
+	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there}
 }
 
-// verify does the same as peer.verify.
-func (h *Host) verify() {
-	for _, id := range slices.Sorted(maps.Keys(h.peers)) {
-		if l := h.peers[id].link; l != nil && h.greeter.CheckAgain(l.there) != nil {
+// Verify does the same as peer.verify.
+func (n *network) Verify() {
+	for _, id := range slices.Sorted(maps.Keys(n.peers)) {
+		if l := n.peers[id].link; l != nil && n.cfg.Greeter.CheckAgain(l.there) != nil {
 			l.closed = true
 		}
 	}
 }
 
 // accept does the same as listener.handle.
-func (h *Host) accept(g *wire.Greeting) wire.Answer {
-	answer, mistaken := h.greeter.Answer(g)
+func (n *network) accept(g *wire.Greeting) wire.Answer {
+	answer, mistaken := n.cfg.Greeter.Answer(g)
 	if mistaken != nil {
-		h.event(func(e *engine.Engine) { e.Mistaken(mistaken) })
+		n.cfg.Events.Mistaken(mistaken)
 	}
 	if answer.Refused == "" {
-		from := h.greeter.Sender(g)
-		h.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
-		h.announce(from)
-		h.event(func(e *engine.Engine) { e.Connected(from) })
+		from := n.cfg.Greeter.Sender(g)
+		n.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
+		n.announce(from)
+		n.cfg.Events.Connected(from)
 	}
 	return answer
 }
 
 // announce does the same as Transport.announce. It reports whether the host has the stored directory id.
-func (h *Host) announce(from *wire.Remote) bool {
-	known := h.identity.DirOf(from.ID) == from.DirID
-	if p := h.peers[from.ID]; known && p != nil {
+func (n *network) announce(from *wire.Remote) bool {
+	known := n.cfg.Greeter.DirOf(from.ID) == from.DirID
+	if p := n.peers[from.ID]; known && p != nil {
 		p.addresses.Announce(from.Address)
 	}
 	return known
 }
 
-// Receive gives the host frames that have arrived on a Frames.Connection.
-func (h *Host) Receive(connection any, b []byte) error {
-	link := connection.(*link)
-	link.announced = link.announced || h.announce(link.from) // the directory id may have been stored after the greeting
-	if h.reader == nil {
-		h.reader = bufio.NewReader(nil)
-	}
-	h.reader.Reset(bytes.NewReader(b))
-	in := wire.NewReader(h.reader, h.greeter.Self.ID, link.from, h.identity.DirOf)
+func (n *network) receive(link *link, b []byte) error {
+	link.announced = link.announced || n.announce(link.from) // the directory id may have been stored after the greeting
+	n.reader.Reset(bytes.NewReader(b))
+	in := wire.NewReader(n.reader, n.cfg.Greeter.Self.ID, link.from, n.cfg.Greeter.DirOf)
 	for {
 		f, err := in.Next()
 		switch {
@@ -193,44 +214,23 @@ func (h *Host) Receive(connection any, b []byte) error {
 			return nil
 		case err != nil:
 			return err
-		case f.Kind == 0, h.version == Earlier && f.Kind > wire.FrameOrphaned:
+		case f.Kind == 0, n.version == Earlier && f.Kind > wire.FrameOrphaned:
 			continue
 		}
 		if f.Message != nil && wire.LaneOf(f.Message) == wire.LaneBulk {
-			h.received[f.From]++
+			n.received[f.From]++
 		}
-		for i, w := range h.workers {
-			if host.IsFor(&f, i, len(h.workers)) {
-				w.in.Frames = append(w.in.Frames, f)
-			}
-		}
+		n.frame[0] = f
+		n.cfg.Events.Deliver(n.frame[:])
 	}
 }
 
-// Disturb lets a stranger connect as the host `from`, and send a heartbeat, the news of a removal
-// and an introduction. With withID, it knows the id of the cluster, and also names itself as a member.
-func (m *Member) Disturb(from uint64, withID bool) error {
-	h, g, cluster := m.host, m.group, m.group.Summary().Cluster
-	self := h.greeter.Self.ID
-	hello := &wire.Greeting{
-		Version: wire.ProtocolVersion, Purpose: wire.PurposeFrames, From: from, To: self, DirID: "stranger", Address: "stranger:1", Features: wire.AllFeatures.Names(),
+// Identify does the same as Transport.Identify. The result arrives with the next tick, and may be out of date by then.
+func (n *network) Identify(address string) {
+	there := belonging.Identity{Trouble: "nothing answers there"}
+	if to := n.dial(address); to != nil {
+		answer, _ := to.cfg.Greeter.Answer(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
+		there = belonging.Identity{ID: answer.ID, Address: answer.Address, Trouble: answer.Refused}
 	}
-	if h.accept(hello).Refused != "" {
-		return nil
-	}
-	if g.MayFetch(h.greeter.Sender(hello), cluster) {
-		return errors.New("a stranger may fetch its snapshots")
-	}
-	to := wire.Target{Group: g.ID()}
-	var frames []byte
-	if withID && cluster != 0 {
-		to.Cluster = cluster
-		data, _ := json.Marshal(map[string]any{ // a welcome; this cannot fail
-			"Begun": true, "Cluster": cluster, "Members": map[uint64]string{from: hello.Address}, "Life": h.greeter.Self.DirID,
-		})
-		frames = wire.AppendData(frames, to, wire.FrameWelcome, data)
-	}
-	frames = wire.AppendData(wire.AppendNumbers(frames, to, wire.FrameRemoved, wire.Numbers{}), to, wire.FrameIntroduction, []byte(hello.DirID))
-	frames, err := wire.AppendMessage(frames, to, wire.FrameMessage, &raftpb.Message{Type: raftpb.MsgHeartbeat, From: from, To: self, Term: 1 << 40, Commit: 1 << 40})
-	return errors.Join(err, h.Receive(&link{from: h.greeter.Sender(hello)}, frames))
+	n.clock.later(func() { n.cfg.Events.Identified(address, there) })
 }

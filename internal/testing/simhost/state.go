@@ -32,7 +32,7 @@ func (m *Member) TakeSnapshot() *Call { return m.afterRead(engine.CallSnapshot) 
 func (m *Member) Verify() *Call { return m.afterRead(engine.CallVerify) }
 
 // NewestSnapshot returns the index of the newest snapshot, or 0.
-func (m *Member) NewestSnapshot() uint64 { return m.worker.engine.Status(m.group).Snapshot }
+func (m *Member) NewestSnapshot() uint64 { return m.worker.Engine().Status(m.group).Snapshot }
 
 // restore does the same as host.Member.Restore, after the state was checked.
 type restore struct {
@@ -83,7 +83,7 @@ func (r *restore) failed(c *engine.Call, err error) error {
 		return engine.NoEffect(err)
 	}
 	m, id := r.member, r.piece.ID
-	m.worker.event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
+	m.worker.Event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
 	if !r.piece.Last {
 		return engine.WithoutEffect(err)
 	}

@@ -12,7 +12,7 @@ type (
 const SurveyTicks = engine.ElectionTicks
 
 // Status is like replica.Member.Status. Call it only after a Step.
-func (m *Member) Status() Status { return m.worker.engine.Status(m.group) }
+func (m *Member) Status() Status { return m.worker.Engine().Status(m.group) }
 
 // Survey is a call like replica.Member.Survey.
 type Survey struct {
@@ -23,7 +23,7 @@ type Survey struct {
 // Survey asks the other members for their status, with the next Step. The id must be new.
 func (m *Member) Survey(id uint64) *Survey {
 	s := &Survey{member: m, survey: engine.Survey{ID: id, Complete: make(chan struct{}, 1)}}
-	m.worker.event(func(e *engine.Engine) { e.BeginSurvey(m.group, &s.survey) })
+	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, &s.survey) })
 	return s
 }
 
@@ -32,8 +32,8 @@ func (s *Survey) Complete() bool { return len(s.survey.Complete) > 0 }
 
 // End returns the entry of the member that has asked.
 func (s *Survey) End() (own Status) {
-	for _, status := range s.member.worker.engine.EndSurvey(&s.survey) {
-		if status.ID == s.member.host.greeter.Self.ID {
+	for _, status := range s.member.worker.Engine().EndSurvey(&s.survey) {
+		if status.ID == s.member.host.kernel.ID() {
 			own = status
 		}
 	}
@@ -41,4 +41,7 @@ func (s *Survey) End() (own Status) {
 }
 
 // Full reports whether the log cannot grow.
-func (h *Host) Full() bool { return h.log.Full() != nil }
+func (h *Host) Full() bool { return h.kernel.Log().Full() != nil }
+
+// Explain says what keeps the member from answering calls. Call it only after a Step.
+func (m *Member) Explain() string { return m.group.Explain(engine.CallCommand, 0, "") }

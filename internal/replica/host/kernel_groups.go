@@ -13,89 +13,105 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// start starts a member of a group from the data of this host. It restores the newest snapshot.
-// The log is applied afterwards.
-func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, started func(*Member)) (m *Member, err error) {
-	id, members := group.ID, h.cfg.trimmedAll(group.Members)
+// Launch is the start of a member. Its steps are Kernel.Claim, Open and Admit.
+type Launch struct {
+	Entrance belonging.Entrance
+	Worker   *Worker
+	// Release lets the group be started again. Call it if the start fails, or when the member is done.
+	Release func()
+
+	id    uint64
+	group *engine.Group
+}
+
+// LaunchOptions are the choices of a driver for a member.
+type LaunchOptions struct {
+	SnapshotBytes int64
+	Random        *rand.Rand
+	// Prepare gets the snapshot files before their first use. It may be nil.
+	Prepare func(*snapshot.Dir)
+	// Jobs runs the slow functions of the runner. If it is nil, each gets a goroutine.
+	Jobs *SimulatedJobs
+}
+
+// Claim reserves a group for a start.
+func (k *Kernel) Claim(group Group) (*Launch, error) {
+	id, members := group.ID, k.cfg.trimmedAll(group.Members)
 	if members == nil {
-		members = h.cfg.Members
-	} else if problem := h.cfg.checkMembers(members); problem != "" {
+		members = k.cfg.Members
+	} else if problem := k.cfg.checkMembers(members); problem != "" {
 		return nil, fmt.Errorf("%w: Group: %s", engine.ErrConfig, problem)
 	}
 	how := belonging.Entrance{
-		Members: members, Peers: h.cfg.Peers, Drawn: h.cfg.drawsID(), NonVoter: h.cfg.NonVoter,
-		Join: h.cfg.Join || group.Join, OfHost: h.many && group.Members == nil,
+		Members: members, Peers: k.cfg.Peers, Drawn: k.cfg.drawsID(), NonVoter: k.cfg.NonVoter,
+		Join: k.cfg.Join || group.Join, OfHost: k.many && group.Members == nil,
 	}
-	release, err := h.placement.Claim(id)
+	release, err := k.placement.Claim(id)
 	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			h.noteFailure(id, err)
-			release()
-		}
-	}()
-	if err := errors.Join(h.placement.CheckSettled(id, &h.worker(id).refused), h.placement.CheckKnown(id)); err != nil {
+	if id == 0 {
+		how.Former = k.identity.Get().Founders
+	}
+	return &Launch{Entrance: how, Worker: k.worker(id), Release: release, id: id}, nil
+}
+
+// Open makes the group from the data of this host. It restores the newest snapshot. The log is applied after Admit.
+func (l *Launch) Open(ctx context.Context, machine AnyMachine, o LaunchOptions) (*engine.Group, error) {
+	k, w, id, members := l.Worker.kernel, l.Worker, l.id, l.Entrance.Members
+	if err := errors.Join(k.placement.CheckSettled(id, &w.refused), k.placement.CheckKnown(id)); err != nil {
 		return nil, err
 	}
-	if err := h.identity.Get().CheckGroup(id); err != nil {
+	if err := k.identity.Get().CheckGroup(id); err != nil {
 		return nil, err
 	}
-	if last, err := h.log.Group(id).LastIndex(); err != nil {
+	if last, err := k.log.Group(id).LastIndex(); err != nil {
 		return nil, engine.ExplainLoss("member", err)
-	} else if problem := h.cfg.checkFounders(members, how.Join); last == 0 && problem != "" {
+	} else if problem := k.cfg.checkFounders(members, l.Entrance.Join); last == 0 && problem != "" {
 		return nil, fmt.Errorf("%w: group %d: %s", engine.ErrConfig, id, problem)
 	}
-	if len(members) > 1 || how.Join {
-		h.warnOfAddresses(members)
+	if len(members) > 1 || l.Entrance.Join {
+		k.warnOfAddresses(members)
 	}
-	files, err := snapshot.OpenDir(h.identity.fs, snapshot.Path(h.cfg.Dir, id), id)
+	files, err := snapshot.OpenDir(k.identity.fs, snapshot.Path(k.cfg.Dir, id), id)
 	if err != nil {
 		return nil, err
 	}
-	ended := make(chan struct{})
-	files.Pace(h.writing, h.sending, ended)
-	g, err := OpenGroup(ctx, engine.GroupConfig{
-		Self: h.cfg.ID, ID: id, Log: h.log.Group(id), Interval: h.cfg.SnapshotBytes, Many: h.many,
-		Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
-		Logger: ofGroup(h.logger, id), CoreLogger: ofGroup(h.cfg.Logger, id),
+	if o.Prepare != nil {
+		o.Prepare(files)
+	}
+	l.group, err = openGroup(ctx, engine.GroupConfig{
+		Self: k.cfg.ID, ID: id, Log: k.log.Group(id), Interval: o.SnapshotBytes, Many: k.many, Random: o.Random,
+		Logger: ofGroup(k.logger, id), CoreLogger: ofGroup(k.cfg.Logger, id),
 	}, files, machine)
 	if err != nil {
 		return nil, explainSnapshots(files.Path(), err)
 	}
-	w, r := h.worker(id), RunnerOf(g)
-	m = &Member{host: h, release: release, group: g, worker: w, view: g.View(), ended: ended, done: make(chan struct{})}
-	m.slots, m.managing = NewLimit(MaxCalls), NewLimit(MaxCalls)
-	r.Connect(RunnerHooks{Event: func(f func(*engine.Engine)) { w.event(f) }, Report: w.applied})
-	if m.runner = r; r.disk != nil {
-		r.disk.slots, r.disk.plenty = m.slots, 1<<20
-		if h.many {
-			r.disk.plenty = engine.MostApplyingOfMany / 2
-		}
-	}
-	m.configured = members
-	started(m)
-	h.transport.Reach(members, false) // use the configured addresses until the log provides addresses
-	if id == 0 {
-		how.Former = h.identity.Get().Founders
-	}
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if h.closing {
-		return nil, closedError(id)
-	} else if h.broken != nil {
-		return nil, fmt.Errorf("group %d: %w; close the host and open it again", id, h.broken)
-	}
-	h.groups[id] = m
-	// Post the event while the mutex is held, so that it comes before any other event for this
-	// group.
-	w.event(func(e *engine.Engine) { e.Admit(g, how) })
-	return m, nil
+	RunnerOf(l.group).Connect(runnerHooks{Event: func(f func(*engine.Engine)) { w.Event(f) }, Report: w.applied, Jobs: o.Jobs})
+	k.network.Reach(members, false) // use the configured addresses until the log provides addresses
+	return l.group, nil
 }
 
-// OpenGroup restores the state of the state machine, and makes the group that will run it.
-func OpenGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir, machine AnyMachine) (*engine.Group, error) {
+// Admit gives the group to its engine. From then on, the driver gets its tasks and effects.
+func (l *Launch) Admit() { l.Worker.Event(func(e *engine.Engine) { e.Admit(l.group, l.Entrance) }) }
+
+// RemoveData deletes a group that does not run. A group without data is an error, unless `known` returns true.
+// `write` must make a batch durable.
+func (k *Kernel) RemoveData(group uint64, known func() bool, write func(*raftlog.Batch) error) error {
+	release, err := k.placement.Claim(group)
+	if err == nil {
+		defer release()
+		if !known() && !k.log.Has(group) {
+			return fmt.Errorf("%w: group %d has no data on this host", engine.ErrConfig, group)
+		}
+	} else if !errors.Is(err, engine.ErrRemoved) { // ErrRemoved is no reason to stop: an earlier removal may have failed halfway
+		return err
+	}
+	return k.placement.Remove(group, &k.worker(group).refused, write)
+}
+
+// openGroup restores the state of the state machine, and makes the group that will run it.
+func openGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir, machine AnyMachine) (*engine.Group, error) {
 	if err := checkSnapshots(cfg, files); err != nil {
 		return nil, err
 	}

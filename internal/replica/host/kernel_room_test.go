@@ -19,17 +19,17 @@ func TestDiskFullBatchIsKeptBeforeItIsReported(t *testing.T) {
 	log, err := raftlog.Open(t.TempDir(), raftlog.Options{Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)
 	defer log.Close()
-	w := &worker{host: &Host{log: log, maybeFull: make(chan struct{}, 1)}}
+	w := &Worker{kernel: &Kernel{log: log, maybeFull: make(chan struct{}, 1)}}
 	w.refused.mu.Lock()
 	go w.written(&engine.Batch{}, engine.ErrFull)
 	select {
-	case <-w.host.maybeFull:
+	case <-w.kernel.maybeFull:
 		w.refused.mu.Unlock()
 		t.Fatal("the batch is not kept yet")
 	case <-time.After(50 * time.Millisecond):
 	}
 	w.refused.mu.Unlock()
-	<-w.host.maybeFull
+	<-w.kernel.maybeFull
 	require.Len(t, w.refused.batches, 1)
 }
 
@@ -37,7 +37,7 @@ func TestDiskFullBatchIsKeptBeforeItIsReported(t *testing.T) {
 func TestDiskFullGroupIsNotWithdrawnDuringWrite(t *testing.T) {
 	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true})
 	require.NoError(t, err)
-	var refused RefusedBatches
+	var refused refusedBatches
 	var first, second engine.Batch
 	g := log.Group(1)
 	require.NoError(t, first.SetNote(g, []byte("first")))

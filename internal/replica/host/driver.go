@@ -1,0 +1,92 @@
+package host
+
+import (
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// driver is the Driver of a Host. It gives slow work to goroutines.
+type driver struct{ *Host }
+
+func (d driver) Apply(worker int, tasks []engine.Task) { d.loops[worker].apply(tasks) }
+
+func (d driver) Store(g *engine.Group, store func()) {
+	if g != nil {
+		RunnerOf(g).background.Go(store)
+	} else {
+		d.running.Go(store)
+	}
+}
+
+func (d driver) Tidy(g *engine.Group, removeSnapshots func() error) {
+	RunnerOf(g).background.Go(func() {
+		if err := removeSnapshots(); err != nil {
+			d.logger.Warn("removing old snapshots failed", "err", err)
+		}
+	})
+}
+
+func (d driver) Fetch(w *Worker, e engine.FetchSnapshot) { d.fetch(w, e) }
+
+func (d driver) StopFetches() { d.fetches.stop(engine.ErrFull) }
+
+func (d driver) ViewChanged(e engine.ViewChanged) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if m := d.groups[e.Group.ID()]; m != nil {
+		m.setView(e.View)
+	}
+}
+
+func (d driver) Ended(e engine.GroupEnded) {
+	d.mu.Lock()
+	m := d.groups[e.Group.ID()]
+	delete(d.groups, e.Group.ID())
+	d.noteEnd(e.Group, e.Err)
+	m.err = e.Err
+	m.setView(engine.View{Lead: m.view.Lead, Members: m.view.Members}) // it leads no more
+	d.mu.Unlock()
+	close(m.ended)
+	d.running.Go(m.finish)
+}
+
+// roomPause lies between two checks for free space, while the log is full.
+const roomPause = 100 * time.Millisecond
+
+// watchRoom calls CheckRoom whenever the log may be full, until the host ends.
+func (h *Host) watchRoom() {
+	for {
+		select {
+		case <-h.ctx.Done():
+			return
+		case <-h.maybeFull:
+		}
+		for pauses := 0; ; pauses++ {
+			if full := h.CheckRoom(pauses); !full {
+				break
+			}
+			select {
+			case <-h.ctx.Done():
+				return
+			case <-time.After(roomPause):
+			}
+		}
+	}
+}
+
+// watchWitness stores new extents, until the host has ended.
+func (h *Host) watchWitness() {
+	for ended := false; !ended; {
+		select {
+		case <-h.ctx.Done():
+			ended = true
+		case <-h.witnessed:
+		}
+		h.SaveWitness()
+		select {
+		case <-h.ctx.Done():
+		case <-time.After(WitnessTicks * h.cfg.Tick):
+		}
+	}
+}

@@ -1,0 +1,175 @@
+package host
+
+import (
+	"cmp"
+	"errors"
+	"log/slog"
+	"path/filepath"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftlog"
+)
+
+// Kernel is the part of a host that has no goroutine, clock or socket. It owns the directory and the workers, and
+// decides what follows from the output of their engines. Host drives it in a program, and package simhost in a simulation.
+type Kernel struct {
+	cfg    Config
+	many   bool
+	logger *slog.Logger
+
+	log       *raftlog.Log
+	identity  *Identity
+	witness   *Witness
+	placement *Placement
+	greeter   *wire.Greeter
+
+	driver  Driver
+	network Network
+	batches LogWriter
+	workers []*Worker
+	load    engine.Load
+
+	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
+	full     bool          // the engines know that the log is full; only CheckRoom uses it
+	// maybeFull and witnessed receive a signal when CheckRoom and SaveWitness have work.
+	maybeFull, witnessed chan struct{}
+}
+
+// Driver performs the slow work of a Kernel, and follows its members. No method may wait for that work.
+type Driver interface {
+	// Apply submits the tasks of the worker with this index to their runners, and has these run.
+	Apply(worker int, tasks []engine.Task)
+	// Store and Tidy call a function later. The group must not start again before. For Store, it may be nil.
+	Store(g *engine.Group, store func())
+	Tidy(g *engine.Group, removeSnapshots func() error)
+	// Fetch receives a snapshot file, and then calls Worker.Fetched. StopFetches stops all transfers, for lack of room.
+	Fetch(*Worker, engine.FetchSnapshot)
+	StopFetches()
+	ViewChanged(engine.ViewChanged)
+	// Ended calls Runner.Finish and Launch.Release once the group's work is done.
+	Ended(engine.GroupEnded)
+}
+
+// Network has the methods of transport.Transport that a Kernel needs.
+type Network interface {
+	Reach(addresses map[uint64]string, current bool)
+	Send(to wire.Route, frames []byte) (empty []byte)
+	Received(host uint64) uint64
+	Identify(address string)
+	Verify()
+	Warn(text string, details ...any)
+	ReleaseMemory()
+}
+
+// LogWriter has the methods of raftlog.Writer that a Kernel needs.
+type LogWriter interface {
+	Submit(b *raftlog.Batch, done func(error))
+	SubmitAlone(b *raftlog.Batch, done func(error))
+	SubmitLater(b *raftlog.Batch, done func(error))
+}
+
+// KernelOptions are the choices of a driver, including the random ones.
+type KernelOptions struct {
+	// Many is true for replica.NewHost, and false for replica.Open.
+	Many bool
+	// Log needs an FS, which holds the other files, too. The Kernel sets Logger and OnDamage.
+	Log raftlog.Options
+	// An empty directory gets DirID. With Config.Address, its member gets DrawnID.
+	DirID   string
+	DrawnID uint64
+	// Run is wire.Greeter.Run.
+	Run string
+}
+
+// OpenKernel opens the directory of a valid Config. Call Attach next. The caller must close the log.
+func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
+	if err := checkLog(o.Log.FS, cfg.Dir); err != nil {
+		return nil, err
+	}
+	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), witnessed: make(chan struct{}, 1)}
+	o.Log.Logger = cfg.Logger
+	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
+	// Open the log first: its file lock also keeps other processes away from the identity file.
+	k.log, err = raftlog.Open(filepath.Join(cfg.Dir, "log"), o.Log)
+	if err != nil && o.Many {
+		return nil, engine.ExplainLoss("host", explainDir(cfg.Dir, err))
+	} else if err != nil {
+		return nil, engine.ExplainLoss("member", explainDir(cfg.Dir, err))
+	}
+	if err := k.openRecords(o); err != nil {
+		return nil, errors.Join(err, k.log.Close())
+	}
+	k.logger, k.greeter = cfg.Logger.With("member", k.cfg.ID), k.newGreeter(o.Run)
+	return k, nil
+}
+
+// openRecords opens the identity, the witness and the placement. With Config.Address, it fills in ID and Members.
+func (k *Kernel) openRecords(o KernelOptions) (err error) {
+	cfg, files := &k.cfg, o.Log.FS
+	if cfg.drawsID() {
+		if cfg.ID, err = storedID(files, cfg.Dir, o.DrawnID); err != nil {
+			return err
+		}
+		cfg.Members = map[uint64]string{cfg.ID: cfg.Address}
+	}
+	if k.identity, err = OpenIdentity(files, cfg.Dir, IdentityRecord{ID: cfg.ID, DirID: o.DirID}, k.log); err != nil {
+		return err
+	}
+	k.witness, err = openWitness(k.identity)
+	if err = cmp.Or(k.identity.Get().CheckHost(), err); err != nil {
+		return err
+	}
+	k.placement, err = openPlacement(k.log, files, cfg.Dir)
+	return err
+}
+
+// Attach sets the driver, and returns the workers that it must step. `engines` needs Workers. Attach fills in the
+// fields that follow from the Config and the directory.
+func (k *Kernel) Attach(driver Driver, network Network, batches LogWriter, engines engine.Config) []*Worker {
+	k.driver, k.network, k.batches = driver, network, batches
+	engines.Self, engines.Dirs, engines.Dialable, engines.Received = k.greeter.Self, k.identity.DirOf, k.cfg.isDialable, network.Received
+	engines.Rests, engines.Many, engines.Load = k.cfg.Quiesce, k.many, &k.load
+	engines.Tick, engines.VerifyTicks = k.cfg.Tick, uint64(k.cfg.VerifyEvery/k.cfg.Tick)
+	if extents := k.greeter.Extents; extents != nil {
+		engines.Synced = extents.Synced
+	}
+	for i := range engines.Workers {
+		engines.Worker = i
+		k.workers = append(k.workers, &Worker{kernel: k, index: int(i), engine: engine.New(engines), wake: make(chan struct{}, 1)})
+	}
+	return k.workers
+}
+
+// ID returns the id of the host.
+func (k *Kernel) ID() uint64 { return k.cfg.ID }
+
+// Log returns the log of all groups.
+func (k *Kernel) Log() *raftlog.Log { return k.log }
+
+func (k *Kernel) worker(group uint64) *Worker { return k.workers[workerOf(group, len(k.workers))] }
+
+// workerOf returns the index of the worker that runs a group.
+func workerOf(group uint64, workers int) int { return int(group % uint64(workers)) }
+
+func (k *Kernel) event(f func(*engine.Engine)) {
+	for _, w := range k.workers {
+		w.Event(f)
+	}
+}
+
+// MeasureLoad is called for each tick, with the number and the times of the log's writes.
+func (k *Kernel) MeasureLoad(now raftlog.Stats) {
+	if k.load.Measured(now.Writes-k.measured.Writes, now.Time-k.measured.Time) {
+		k.measured = now
+	}
+	k.load.Waits(now.Waiting)
+}
+
+// SaveWitness stores new extents. A failure is no reason to stop: the log reports a disk that is full or broken, and
+// the next extent causes another attempt.
+func (k *Kernel) SaveWitness() {
+	if err := k.witness.Save(); err != nil {
+		k.logger.Debug("storing how far the other members were has failed", "err", err)
+	}
+}

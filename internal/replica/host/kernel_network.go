@@ -1,0 +1,78 @@
+package host
+
+import (
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/transport"
+	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/reuse"
+)
+
+func (k *Kernel) newGreeter(run string) *wire.Greeter {
+	cfg := &k.cfg
+	return &wire.Greeter{
+		Self:     wire.Remote{ID: cfg.ID, DirID: k.identity.Get().DirID, Features: wire.AllFeatures, Priority: cfg.Priority, Address: cfg.Members[cfg.ID]},
+		Settings: wire.Settings{Tick: cfg.Tick, Quiesce: cfg.Quiesce}, DirOf: k.identity.DirOf, Run: run, Peers: cfg.drawsID(),
+		Nameless: !cfg.isDialable(cfg.Members[cfg.ID]),
+		Extents:  k.witness.Extents(k.log, func(proof error) { k.event(func(e *engine.Engine) { e.WentBack(proof) }) }),
+	}
+}
+
+// TransportConfig ties a network to the engines. It leaves Listener, Needs, Events.Serve and Events.Failed to the driver.
+func (k *Kernel) TransportConfig() transport.Config {
+	cfg := &k.cfg
+	return transport.Config{
+		Greeter: k.greeter, Dial: cfg.Dial, TLS: cfg.TLS, VerifyMember: cfg.VerifyMember, Logger: k.logger,
+		Usable: func(address string) bool { return cfg.checkAddress(address) == "" }, Dialable: cfg.isDialable,
+		Events: transport.Events{
+			Deliver:   k.deliver,
+			Connected: func(r *wire.Remote) { k.event(func(e *engine.Engine) { e.Connected(r) }) },
+			Dialed:    func(r *wire.Remote) { k.event(func(e *engine.Engine) { e.Dialed(r) }) },
+			Refused: func(by uint64, address string, why error) {
+				k.event(func(e *engine.Engine) { e.Refused(by, address, why) })
+			},
+			Identified: func(address string, there belonging.Identity) {
+				k.event(func(e *engine.Engine) { e.Identified(address, there) })
+			},
+			MetAfterRecovery: func(id uint64, recovered bool) {
+				k.event(func(e *engine.Engine) { e.MetAfterRecovery(id, recovered) })
+			},
+			Mistaken: func(why error) { k.event(func(e *engine.Engine) { e.Mistaken(why) }) },
+			Gone:     func(id uint64) { k.event(func(e *engine.Engine) { e.Gone(id) }) },
+			Lost:     func(id uint64) { k.event(func(e *engine.Engine) { e.Unreachable(id) }) },
+		},
+	}
+}
+
+// deliver gives received frames to the workers of their groups.
+func (k *Kernel) deliver(frames []wire.Frame) {
+	if len(k.workers) == 1 {
+		k.workers[0].post(func(in *engine.Input) { in.Frames = append(reuse.Grow(in.Frames, len(frames)), frames...) })
+		return
+	}
+	for i, w := range k.workers {
+		w.post(func(in *engine.Input) {
+			for _, f := range frames {
+				if isFor(&f, i, len(k.workers)) {
+					in.Frames = append(reuse.Grow(in.Frames, 1), f)
+				}
+			}
+		})
+	}
+}
+
+// isFor reports whether a worker gets this frame. Each worker gets the frames for its groups, and
+// all signs of life.
+func isFor(f *wire.Frame, worker, workers int) bool {
+	return workerOf(f.Group, workers) == worker || f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing
+}
+
+// warnOfAddresses warns if an address of a member works only among members on one machine.
+func (k *Kernel) warnOfAddresses(members map[uint64]string) {
+	for _, address := range members {
+		if !k.cfg.isDialable(address) && !k.cfg.hasNoPort(address) {
+			k.network.Warn("the address of a member, such as 0.0.0.0, names no host, so other machines cannot reach it", "remedy", nameHostAdvice)
+			return
+		}
+	}
+}

@@ -1,0 +1,121 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// perform starts the work that the engine has decided on, and does not wait for it to end.
+func (w *Worker) perform(out *engine.Output) {
+	k := w.kernel
+	for _, effect := range out.Effects {
+		k.reachNamed(effect) // first, because the frames may need these addresses
+	}
+	for i := range out.Frames {
+		if f := &out.Frames[i]; len(f.Bytes) > 0 {
+			f.Bytes = k.network.Send(f.Route, f.Bytes)
+		}
+	}
+	if out.Frugal {
+		k.network.ReleaseMemory()
+	}
+	for _, b := range out.Batches {
+		if b.Done == nil {
+			b.Done = func(err error) { w.written(b, err) }
+		}
+		switch {
+		case b.Piece:
+			k.batches.SubmitAlone(&b.Batch, b.Done)
+		case b.Urgent:
+			k.batches.Submit(&b.Batch, b.Done)
+		default:
+			k.batches.SubmitLater(&b.Batch, b.Done)
+		}
+	}
+	k.driver.Apply(w.index, out.Tasks)
+	for _, effect := range out.Effects {
+		k.perform(w, effect)
+	}
+}
+
+// written is called when the write of a batch has ended. What follows depends on err:
+//   - nil: the engine learns that the batch is durable.
+//   - A full disk: the batch waits in w.refused, and is written later.
+//   - Any other error: the log accepts no more writes, so all groups end.
+func (w *Worker) written(b *engine.Batch, err error) {
+	if err != nil {
+		if !w.refused.Take(b, err) {
+			w.kernel.event(func(e *engine.Engine) { e.RemoveAll(err) })
+		}
+		notify.Send(w.kernel.maybeFull) // only after refused.take, so that CheckRoom finds the batch
+		return
+	}
+	if w.kernel.log.Full() != nil {
+		notify.Send(w.kernel.maybeFull)
+	}
+	w.refused.Written(b)
+	w.post(func(in *engine.Input) { in.Written = append(in.Written, b) })
+}
+
+// reachNamed gives the network the addresses that an effect names.
+func (k *Kernel) reachNamed(e engine.Effect) {
+	switch e := e.(type) {
+	case engine.ViewChanged:
+		k.network.Reach(e.View.Members.Removed, false)
+		k.network.Reach(e.View.Members.Addresses, true)
+	case engine.HostsNamed:
+		k.network.Reach(e.Addresses, true)
+	}
+}
+
+// perform begins what an effect of the engine asks for. It does not wait until that is done.
+func (k *Kernel) perform(w *Worker, e engine.Effect) {
+	switch e := e.(type) {
+	case engine.ViewChanged:
+		k.driver.ViewChanged(e)
+	case engine.HostsNamed: // reachNamed has passed the addresses on
+	case engine.Identify:
+		k.network.Identify(e.Address)
+	case engine.SaveDirs:
+		k.driver.Store(nil, func() { k.saveDirs(w, e.Dirs) })
+	case engine.Witnessed:
+		k.witness.Note(e.Host, e.Extent)
+		notify.Send(k.witnessed)
+	case engine.StoreLoss:
+		k.driver.Store(e.Group, func() {
+			err := k.identity.StoreLoss(e)
+			w.Event(func(en *engine.Engine) { en.LossStored(e, err) })
+		})
+	case engine.FetchSnapshot:
+		k.driver.Fetch(w, e)
+	case engine.DropSnapshots:
+		files := RunnerOf(e.Group).files
+		k.driver.Tidy(e.Group, func() error { return files.KeepOnly(e.Keep) })
+	case engine.GroupEnded:
+		RunnerOf(e.Group).stop(e.Err)
+		k.driver.Ended(e)
+	default:
+		panic(fmt.Sprintf("replica: effect of type %T", e))
+	}
+}
+
+// saveDirs stores the directory ids of other hosts, and tells the worker's engine.
+func (k *Kernel) saveDirs(w *Worker, dirs map[uint64]string) {
+	err := k.identity.Note(dirs)
+	if err != nil {
+		k.network.Warn("storing the directory id of a member failed, so this host cannot talk to it yet", "err", err)
+	}
+	k.network.Verify()
+	w.Event(func(e *engine.Engine) { e.DirsSaved(dirs, err) })
+}
+
+// Fetched gives the engine the result of Driver.Fetch. `stopped` says that Driver.StopFetches was called meanwhile.
+func (w *Worker) Fetched(e engine.FetchSnapshot, info *engine.SnapshotInfo, err error, stopped bool) {
+	if err != nil && stopped {
+		err = fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, errors.Join(engine.ErrFull, RunnerOf(e.Group).files.RemoveParts()))
+	}
+	w.Event(func(en *engine.Engine) { en.Fetched(e.Group, e.Info, info, err) })
+}

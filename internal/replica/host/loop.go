@@ -1,0 +1,86 @@
+package host
+
+import (
+	"context"
+	"runtime"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/reuse"
+)
+
+// loop is the goroutine that steps a worker.
+type loop struct {
+	*Worker
+	host *Host
+
+	appliers appliers
+	runnable []*Runner // in loop.apply: the runners that need an applier
+	// answered is the number of callers that recently got an answer. Many of them call again at
+	// once, so loop.gather waits for up to this many calls.
+	answered int
+
+	idle  atomic.Bool // this worker does not need each tick on time (clock.go)
+	ticks uint64      // the value of Host.now at the last step
+}
+
+// run steps the worker until ctx ends. Cancel ctx only after all groups have ended.
+func (l *loop) run(ctx context.Context) {
+	for {
+		select {
+		case <-l.wake:
+		case <-ctx.Done():
+			l.end()
+			return
+		}
+		l.gather()
+		l.Step(l.catchUp)
+		l.noteIdle()
+	}
+}
+
+// loop.gather stops waiting when no new call has arrived for gatherPause. It also stops after
+// gatherYields attempts, which take longer than that: inside testing/synctest, the clock stands still.
+const (
+	gatherPause  = 10 * time.Microsecond
+	gatherYields = 200
+)
+
+// gather yields to callers that have just got an answer, so that the next step handles their next
+// calls together. Otherwise the first of these calls would be written alone, and the other calls
+// would have to wait until that write is durable.
+func (l *loop) gather() {
+	runtime.Gosched()
+	calls := l.waitingCalls()
+	if calls == 0 {
+		return
+	}
+	for last, yields := time.Now(), 0; calls < l.answered && time.Since(last) < gatherPause && yields < gatherYields; yields++ {
+		runtime.Gosched()
+		if n := l.waitingCalls(); n > calls {
+			calls, last, yields = n, time.Now(), 0
+		}
+	}
+	l.answered = 0
+}
+
+// apply gives tasks to their runners, and these to the appliers.
+func (l *loop) apply(tasks []engine.Task) {
+	for i, t := range tasks {
+		if next := prefetch.Ahead(tasks, i); next != nil {
+			prefetch.Object(RunnerOf(next.Group))
+		}
+		l.answered += answersOf(&t)
+		r := RunnerOf(t.Group)
+		r.machine.Prefetch()
+		if mustRun := r.Submit(t); mustRun {
+			l.runnable = append(l.runnable, r)
+		}
+	}
+	if len(l.runnable) > 0 {
+		l.appliers.add(l.runnable)
+		l.runnable = reuse.Emptied(l.runnable)
+	}
+}
