@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
 
 	"github.com/raft/raft/internal/replica/wire"
@@ -74,14 +73,8 @@ func (d *dialer) exchange(ctx context.Context, conn net.Conn, to uint64, address
 	if err := cmp.Or(wire.ReadGreeting(conn, answer), writeErr); err != nil {
 		return nil, nil, err
 	}
-	if answer.IsTooOld() {
-		return nil, nil, wire.ErrTooOld
-	}
-	if answer.Recovered {
-		return answer, nil, fmt.Errorf("%w %d at %s: it %s", wire.ErrRefused, to, address, wire.RecoveredText)
-	}
-	if answer.Refused != "" {
-		return answer, nil, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, to, address, answer.Refused)
+	if refusal, err := Refusal(to, address, answer); err != nil {
+		return refusal, nil, err
 	}
 	if identifies {
 		if err := d.verify.check(conn, answer.ID); err != nil {

@@ -99,12 +99,12 @@ func (t *Transport) Knows(id uint64) bool { return t.contact(id) != nil }
 // Reach stores addresses from a Config or a log: see Addresses.Name.
 func (t *Transport) Reach(named map[uint64]string, current bool) {
 	for id, address := range named {
-		t.locate(id, func(a *Addresses) bool { return a.Name(address, current) })
+		t.Locate(id, func(a *Addresses) bool { return a.Name(address, current) })
 	}
 }
 
-// locate changes the addresses of a host.
-func (t *Transport) locate(id uint64, change func(*Addresses) bool) {
+// Locate implements AddressBook.
+func (t *Transport) Locate(id uint64, change func(*Addresses) bool) {
 	if id == t.cfg.Greeter.Self.ID {
 		return
 	}

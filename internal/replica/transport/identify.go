@@ -53,35 +53,24 @@ func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
-	failure := func(err error, remedy string) belonging.Identity {
-		return belonging.Identity{Trouble: cause{err: err, remedy: remedy}.String()}
-	}
 	if !t.cfg.Usable(address) {
-		return failure(fmt.Errorf("this member may not connect to %q", address), "check that address, and set TLS or Plaintext on all members")
+		return unidentified(fmt.Errorf("this member may not connect to %q", address), "check that address, and set TLS or Plaintext on all members")
 	}
 	if err := t.ctx.Err(); err != nil {
-		return failure(err, "")
+		return unidentified(err, "")
 	}
 	connector := &connector{dialer: t.dialer}
 	defer connector.stop()
 	never := func() bool { return false }
 	conn, _, err := connector.connect(ctx, address, never)
 	for errors.Is(err, errSlow) { // the attempt goes on, and a second one joins it
-		slow(failure(err, remedySilent))
+		slow(unidentified(err, remedySilent))
 		conn, _, err = connector.connect(ctx, address, never)
 	}
 	if err != nil {
-		return failure(err, remedyOfConnecting(err, false))
+		return unidentified(err, remedyOfConnecting(err, false))
 	}
 	_, answer, err := t.dialer.greet(ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
 	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
-	switch {
-	case answer != nil && answer.Refused != "":
-		return failure(errors.New("it refuses the connection: "+answer.Refused), "")
-	case err != nil:
-		return failure(err, remedyOfGreeting(err))
-	case answer.ID == 0:
-		return failure(wire.ErrNoGreeting, remedyOfGreeting(wire.ErrNoGreeting))
-	}
-	return belonging.Identity{ID: answer.ID, Address: answer.Address}
+	return IdentityOf(answer, err)
 }

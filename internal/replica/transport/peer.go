@@ -77,13 +77,12 @@ func newPeer(r wire.Route, d *dialer, logger *slog.Logger, events *Events) *peer
 // does, because it is always in use.
 func (p *peer) reports() bool { return p.contact != nil && p.route.Lane == wire.LaneControl }
 
-// verify ends the connection if it leads to another directory than the one that was stored meanwhile. It also
-// compares the extents, which was not possible before.
+// verify ends the connection unless Reconfirm accepts it.
 func (p *peer) verify() {
 	p.mu.Lock()
 	there := p.there
 	p.mu.Unlock()
-	if there != nil && (there.IsNot(p.dialer.DirOf(p.route.Host)) || p.dialer.CheckAgain(there) != nil) {
+	if there != nil && !Reconfirm(p.dialer.Greeter, there) {
 		notify.Send(p.moved)
 	}
 }
@@ -103,16 +102,11 @@ func (p *peer) connect(ctx context.Context) (net.Conn, error) {
 		conn, answer, err = p.dialer.greet(ctx, conn, p.route.Host, address, wire.Greeting{Purpose: wire.PurposeFrames, Lane: p.route.Lane})
 		remedy = remedyOfGreeting(err)
 	}
-	if answer != nil && answer.Successor {
-		err, remedy = errors.New(answer.Refused), remedySuccessor
-	}
-	if answer != nil && answer.OtherDir {
-		p.events.Refused(p.route.Host, address, err)
-	}
-	if answer != nil && answer.Recovered {
-		p.events.MetAfterRecovery(p.route.Host, false)
-	}
 	if err != nil {
+		err = p.events.DialFailed(p.route.Host, address, answer, err)
+		if answer != nil && answer.Successor {
+			remedy = remedySuccessor
+		}
 		p.contact.change(func(a *Addresses) { a.Failed(address) })
 		if p.reports() && ctx.Err() == nil {
 			p.contact.failed(cause{address: address, err: err, remedy: remedy})

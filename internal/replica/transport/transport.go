@@ -128,10 +128,7 @@ func (t *Transport) Verify() {
 		p.verify()
 	}
 	for _, g := range t.listener.greetings() {
-		_ = t.cfg.Greeter.CheckGreeting(g) // the greeter tells the host, which then ends
-		if g.Lane == wire.LaneControl {    // a connection of another lane may be left over from an earlier address
-			t.announce(g)
-		}
+		t.cfg.Recheck(g, t)
 	}
 }
 
@@ -176,33 +173,27 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 }
 
 // heard is called when another host has connected, which shows that it is up. If connections to
-// that host have failed, this host retries at once. It uses the address in the greeting if it has no
-// other, or if the greeting has the stored directory id.
+// that host have failed, this host retries at once.
 func (t *Transport) heard(g *wire.Greeting) (ended func()) {
 	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
 		t.Warn("Tick and Quiesce must be the same on all members, or leaders are deposed without need",
 			"peer", g.From, "address", g.Address, "tick", own.Tick, "peer_tick", g.Settings.Tick, "quiesce", own.Quiesce, "peer_quiesce", g.Settings.Quiesce)
 	}
-	if t.cfg.Usable(g.Address) {
-		t.locate(g.From, func(a *Addresses) bool { return a.Claim(g.Address) })
-	}
-	t.announce(g)
+	t.cfg.Accepted(g, t)
 	for l := range wire.Lanes {
 		if p := (*t.peers.Load())[wire.Route{Host: g.From, Lane: l}]; p != nil {
 			notify.Send(p.heard)
 		}
 	}
-	t.cfg.Events.Connected(t.cfg.Greeter.Sender(g))
 	if c := t.contact(g.From); c != nil {
 		return c.called()
 	}
 	return func() {}
 }
 
-// announce uses the address in a greeting if that has the stored directory id.
-func (t *Transport) announce(g *wire.Greeting) {
-	c := t.contact(g.From)
-	if c != nil && t.cfg.Greeter.DirOf(g.From) == g.DirID && t.cfg.Usable(g.Address) && t.cfg.Dialable(g.Address) {
+// Announce implements AddressBook.
+func (t *Transport) Announce(g *wire.Greeting) {
+	if c := t.contact(g.From); c != nil {
 		c.announce(g)
 	}
 }
@@ -223,16 +214,15 @@ func (t *Transport) rejected(remote net.Addr, err error) {
 
 // refused is called when this host refuses a connection.
 func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
+	t.cfg.Events.Refusing(g, a, mistaken)
 	why := a.Refused
 	if a.Recovered {
 		why = fmt.Sprintf("this member was recovered, and goes on without member %d", g.From)
-		t.cfg.Events.MetAfterRecovery(g.From, true)
 	}
 	text := "refusing a connection"
 	if mistaken != nil {
 		text = "another cluster has a member with this id and address. If this member has lost its disk, or has been recovered, " +
 			"two clusters may be answering commands: stop one of them"
-		t.cfg.Events.Mistaken(mistaken)
 	}
 	if t.cfg.Greeter.ForPredecessor(g) {
 		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)

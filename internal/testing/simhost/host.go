@@ -217,7 +217,7 @@ func (h *Host) Receive(connection any, b []byte) error {
 }
 
 // Lost tells the host that its connections with another host have broken.
-func (h *Host) Lost(id uint64) { h.network.lost(id) }
+func (h *Host) Lost(id uint64) { h.network.disconnect(id) }
 
 // Gone tells the host that the process of another one seems to have ended.
 func (h *Host) Gone(id uint64) { h.network.cfg.Events.Gone(id) }

@@ -27,17 +27,18 @@ type Frames struct {
 // BulkLane is the Frames.Lane of commands.
 const BulkLane = int(wire.LaneBulk)
 
-// network is the host.Network of a Host.
+// network is the host.Network and the transport.AddressBook of a Host.
 type network struct {
-	cfg      transport.Config
-	clock    *clock
-	version  Version
-	hostAt   func(address string) *Host // Options.Dial
-	peers    map[uint64]*peer
-	sent     []Frames          // in the current step
-	received map[uint64]uint64 // counts the messages of the bulk lane, by their sender
-	reader   *bufio.Reader
-	frame    [1]wire.Frame // the one that is being delivered
+	cfg       transport.Config
+	clock     *clock
+	version   Version
+	hostAt    func(address string) *Host // Options.Dial
+	peers     map[uint64]*peer
+	greetings []*wire.Greeting  // of the connections from other hosts
+	sent      []Frames          // in the current step
+	received  map[uint64]uint64 // counts the messages of the bulk lane, by their sender
+	reader    *bufio.Reader
+	frame     [1]wire.Frame // the one that is being delivered
 }
 
 func newNetwork(cfg transport.Config, clock *clock, o Options) *network {
@@ -74,12 +75,10 @@ type link struct {
 	from    *wire.Remote // the sender, as the receiver sees it
 	there   *wire.Remote // the receiver, as the sender sees it
 	closed  bool
-	// announced: the receiver has used the address in the greeting.
-	announced bool
 }
 
-// locate does the same as host.locate and peer.locate.
-func (n *network) locate(id uint64, change func(*transport.Addresses) bool) {
+// Locate ends a connection whose address has changed, unless a directory id shows that it leads to the right host.
+func (n *network) Locate(id uint64, change func(*transport.Addresses) bool) {
 	if id == n.cfg.Greeter.Self.ID {
 		return
 	}
@@ -95,8 +94,14 @@ func (n *network) locate(id uint64, change func(*transport.Addresses) bool) {
 
 func (n *network) Reach(named map[uint64]string, current bool) {
 	for id, address := range named {
-		n.locate(id, func(a *transport.Addresses) bool { return a.Name(address, current) })
+		n.Locate(id, func(a *transport.Addresses) bool { return a.Name(address, current) })
 	}
+}
+
+// disconnect ends the connections with a host in both directions.
+func (n *network) disconnect(id uint64) {
+	n.greetings = slices.DeleteFunc(n.greetings, func(g *wire.Greeting) bool { return g.From == id })
+	n.lost(id)
 }
 
 // lost tells the engines that frames to another host may be lost.
@@ -113,7 +118,7 @@ func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
 	if p == nil {
 		return frames[:0]
 	}
-	if l := p.link; l != nil && (l.closed || l.there.IsNot(n.cfg.Greeter.DirOf(to.Host)) || n.dial(l.address) != l.to) {
+	if l := p.link; l != nil && (l.closed || n.dial(l.address) != l.to) {
 		n.lost(to.Host)
 	}
 	if p.link == nil {
@@ -136,7 +141,7 @@ func (n *network) Send(to wire.Route, frames []byte) (empty []byte) {
 	return frames[:0]
 }
 
-// contact does the same as Transport.Contact for a host that answers nothing: that takes a while to show.
+// contact reports a host that answers nothing. As on a real network, that takes a while to show.
 func (n *network) contact(id uint64) belonging.Contact {
 	if p := n.peers[id]; p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
 		return belonging.Contact{Trouble: "nothing answers there"}
@@ -149,59 +154,56 @@ func (n *network) connect(id uint64, address string, claimed bool) *link {
 	if to == nil {
 		return nil
 	}
-	g := n.cfg.Greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Dialed: address})
+	g := n.cfg.Greeter.Greet(id, wire.Greeting{Purpose: wire.PurposeFrames, Lane: wire.LaneControl, Dialed: address})
 	if n.version == Earlier || to.version == Earlier {
 		g.Dialed = ""
 	}
 	answer := to.accept(g)
-	if answer.OtherDir {
-		n.cfg.Events.Refused(id, address, errors.New(answer.Refused))
+	refusal, err := transport.Refusal(id, address, &answer)
+	if err == nil {
+		err = n.cfg.Greeter.CheckAnswer(id, &answer)
 	}
-	if answer.Refused != "" || n.cfg.Greeter.CheckAnswer(id, &answer) != nil {
+	if err != nil {
+		_ = n.cfg.Events.DialFailed(id, address, refusal, err) // contact shows no causes
 		return nil
 	}
 	there := n.cfg.Greeter.Answerer(id, &answer)
 	if !claimed {
 		n.cfg.Events.Dialed(there)
 	}
-	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there}
+	to.greetings = slices.DeleteFunc(to.greetings, func(old *wire.Greeting) bool { return old.From == g.From && old.DirID == g.DirID })
+	to.greetings = append(to.greetings, g)
+	return &link{to: to, address: address, from: to.cfg.Greeter.Sender(g), there: there, closed: !transport.Reconfirm(n.cfg.Greeter, there)}
 }
 
-// Verify does the same as peer.verify.
 func (n *network) Verify() {
 	for _, id := range slices.Sorted(maps.Keys(n.peers)) {
-		if l := n.peers[id].link; l != nil && n.cfg.Greeter.CheckAgain(l.there) != nil {
+		if l := n.peers[id].link; l != nil && !transport.Reconfirm(n.cfg.Greeter, l.there) {
 			l.closed = true
 		}
 	}
+	for _, g := range n.greetings {
+		n.cfg.Recheck(g, n)
+	}
 }
 
-// accept does the same as listener.handle.
 func (n *network) accept(g *wire.Greeting) wire.Answer {
 	answer, mistaken := n.cfg.Greeter.Answer(g)
-	if mistaken != nil {
-		n.cfg.Events.Mistaken(mistaken)
-	}
-	if answer.Refused == "" {
-		from := n.cfg.Greeter.Sender(g)
-		n.locate(g.From, func(a *transport.Addresses) bool { return a.Claim(g.Address) })
-		n.announce(from)
-		n.cfg.Events.Connected(from)
+	if answer.Refused != "" {
+		n.cfg.Events.Refusing(g, &answer, mistaken)
+	} else {
+		n.cfg.Accepted(g, n)
 	}
 	return answer
 }
 
-// announce does the same as Transport.announce. It reports whether the host has the stored directory id.
-func (n *network) announce(from *wire.Remote) bool {
-	known := n.cfg.Greeter.DirOf(from.ID) == from.DirID
-	if p := n.peers[from.ID]; known && p != nil {
-		p.addresses.Announce(from.Address)
+func (n *network) Announce(g *wire.Greeting) {
+	if p := n.peers[g.From]; p != nil {
+		p.addresses.Announce(g.Address)
 	}
-	return known
 }
 
 func (n *network) receive(link *link, b []byte) error {
-	link.announced = link.announced || n.announce(link.from) // the directory id may have been stored after the greeting
 	n.reader.Reset(bytes.NewReader(b))
 	in := wire.NewReader(n.reader, n.cfg.Greeter.Self.ID, link.from, n.cfg.Greeter.DirOf)
 	for {
@@ -225,12 +227,12 @@ func (n *network) receive(link *link, b []byte) error {
 	}
 }
 
-// Identify does the same as Transport.Identify. The result arrives with the next tick, and may be out of date by then.
+// Identify asks at once. The result arrives with the next tick, and may be out of date by then.
 func (n *network) Identify(address string) {
 	there := belonging.Identity{Trouble: "nothing answers there"}
 	if to := n.dial(address); to != nil {
 		answer, _ := to.cfg.Greeter.Answer(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
-		there = belonging.Identity{ID: answer.ID, Address: answer.Address, Trouble: answer.Refused}
+		there = transport.IdentityOf(&answer, nil)
 	}
 	n.clock.later(func() { n.cfg.Events.Identified(address, there) })
 }
