@@ -34,20 +34,20 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 	m.restoring.Add(1)
 	defer m.restoring.Add(-1)
 	sizer := restore.NewSizer(m.host.cfg.Tick)
+	steps := m.worker.NewRestoration(m.group, &spoolSource{
+		ctx: ctx, member: m, spool: spool, sizer: sizer, buf: make([]byte, min(restore.MaxPiece, spool.Size()+1)),
+	})
 	for {
-		if err := m.catchUp(ctx); err != nil {
-			return engine.NoEffect(err)
+		switch p, ok := steps.Piece(); {
+		case !ok:
+			err = m.catchUp(ctx)
+		case p.Last:
+			err = m.sendLastPiece(ctx, p)
+		default:
+			err = m.sendPiece(ctx, p, sizer)
 		}
-		id := max(1, rand.Uint64())
-		sent, err := m.sendState(ctx, id, spool, sizer)
-		if err != nil {
-			m.worker.Event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
-		}
-		if !errors.Is(err, engine.ErrInterrupted) {
-			return err
-		}
-		if sent > 0 { // otherwise it may only wait for another restore
-			m.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
+		if over, outcome := steps.Advance(err); over {
+			return outcome
 		}
 	}
 }
@@ -98,27 +98,36 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	}
 }
 
-// sendState makes one attempt to pass a state through the log, and counts the committed pieces. The first and the
-// last piece hold no data.
-func (m *Member) sendState(ctx context.Context, id uint64, spool *snapshot.Spool, sizer *restore.Sizer) (sent uint64, _ error) {
-	state, buf := io.TeeReader(spool.Open(), m.newProgress("sending a backup to the members", spool.Size())), make([]byte, min(restore.MaxPiece, spool.Size()+1))
-	p := wire.Piece{ID: id}
-	for !p.Last {
-		c, began := engine.NewPiece(p), time.Now()
-		if err := m.Do(ctx, c); err != nil {
-			return p.Number, engine.WithoutEffect(err)
-		}
-		sizer.Took(p.Number, time.Since(began))
-		if c.Err != nil {
-			return p.Number, engine.WithoutEffect(c.Err)
-		}
-		n, err := io.ReadFull(state, buf[:min(len(buf), sizer.Size())])
-		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			return p.Number, engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
-		}
-		p = wire.Piece{ID: id, Number: p.Number + 1, Last: n == 0, Data: buf[:n]}
+// spoolSource is the StateSource of a call of Restore.
+type spoolSource struct {
+	ctx    context.Context
+	member *Member
+	spool  *snapshot.Spool
+	sizer  *restore.Sizer
+	rest   io.Reader
+	buf    []byte
+}
+
+func (s *spoolSource) Rewind() uint64 {
+	s.rest = io.TeeReader(s.spool.Open(), s.member.newProgress("sending a backup to the members", s.spool.Size()))
+	return max(1, rand.Uint64())
+}
+
+func (s *spoolSource) Next() ([]byte, error) {
+	n, err := io.ReadFull(s.rest, s.buf[:min(len(s.buf), s.sizer.Size())])
+	if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
+		return nil, cmp.Or(s.member.whyStopped(s.ctx), err)
 	}
-	return p.Number, m.sendLastPiece(ctx, p)
+	return s.buf[:n], nil
+}
+
+func (m *Member) sendPiece(ctx context.Context, p wire.Piece, sizer *restore.Sizer) error {
+	c, began := engine.NewPiece(p), time.Now()
+	if err := m.Do(ctx, c); err != nil {
+		return err
+	}
+	sizer.Took(p.Number, time.Since(began))
+	return c.Err
 }
 
 func (m *Member) sendLastPiece(ctx context.Context, p wire.Piece) error {

@@ -25,7 +25,7 @@ type Call struct {
 	// then, if set, is called when a call of the engine has ended. It returns the next one, or the outcome.
 	// gaveUp, if set, turns the error of an abandoned call of the engine into the outcome.
 	then   func(ended *engine.Call) (*engine.Call, error)
-	gaveUp func(*engine.Call, error) error
+	gaveUp func(error) error
 	err    error // the outcome, once the call is over
 }
 
@@ -164,7 +164,7 @@ func (c *Call) Done() (done bool, result any, err error) {
 // context.Canceled.
 func (c *Call) GiveUp(cause error) error {
 	if c.gaveUp != nil {
-		return c.gaveUp(c.call, c.call.Abandon(cause))
+		return c.gaveUp(c.call.Abandon(cause))
 	}
 	return c.call.Abandon(cause)
 }

@@ -1,11 +1,6 @@
 package simhost
 
-import (
-	"errors"
-
-	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/wire"
-)
+import "github.com/raft/raft/internal/replica/engine"
 
 // This file has the calls about a whole state. Each of them makes several calls of the engine.
 
@@ -34,58 +29,44 @@ func (m *Member) Verify() *Call { return m.afterRead(engine.CallVerify) }
 // NewestSnapshot returns the index of the newest snapshot, or 0.
 func (m *Member) NewestSnapshot() uint64 { return m.worker.Engine().Status(m.group).Snapshot }
 
-// restore does the same as host.Member.Restore, after the state was checked.
-type restore struct {
-	member *Member
-	state  []byte
-	size   int        // of a piece
-	piece  wire.Piece // the latest one
-	left   []byte     // the state after that piece
-}
-
 // Restore begins a call like replica.Member.Restore, with pieces of the given size. Its attempts have the
 // ids from id+1 on.
 func (m *Member) Restore(state []byte, size int, id uint64) *Call {
-	r := &restore{member: m, state: state, size: size, piece: wire.Piece{ID: id}}
+	steps := m.worker.NewRestoration(m.group, &stateSource{state: state, size: size, id: id})
 	c := m.begin(newCall(engine.CallRead))
-	c.then, c.gaveUp = r.next, r.failed
+	c.then = func(ended *engine.Call) (*engine.Call, error) {
+		if over, outcome := steps.Advance(ended.Err); over {
+			return nil, outcome
+		}
+		if m.err != nil {
+			return nil, engine.NoEffect(m.err)
+		}
+		if p, ok := steps.Piece(); ok {
+			return engine.NewPiece(p), nil
+		}
+		return newCall(engine.CallRead), nil
+	}
+	c.gaveUp = func(err error) error {
+		_, outcome := steps.Advance(err)
+		return outcome
+	}
 	return c
 }
 
-func (r *restore) next(ended *engine.Call) (*engine.Call, error) {
-	switch {
-	case ended.Err == nil && ended.Kind == engine.CallRead:
-		r.piece, r.left = wire.Piece{ID: r.piece.ID + 1}, r.state
-	case ended.Err == nil && r.piece.Last:
-		return nil, nil
-	case ended.Err == nil:
-		n := min(r.size, len(r.left))
-		r.piece, r.left = wire.Piece{ID: r.piece.ID, Number: r.piece.Number + 1, Last: n == 0, Data: r.left[:n]}, r.left[n:]
-	default:
-		if err := r.failed(ended, ended.Err); !errors.Is(err, engine.ErrInterrupted) {
-			return nil, err
-		}
-		return r.unlessEnded(newCall(engine.CallRead))
-	}
-	return r.unlessEnded(engine.NewPiece(r.piece))
+// stateSource is a host.StateSource with pieces of one size.
+type stateSource struct {
+	state, rest []byte
+	size        int
+	id          uint64
 }
 
-func (r *restore) unlessEnded(c *engine.Call) (*engine.Call, error) {
-	if r.member.err != nil {
-		return nil, engine.NoEffect(r.member.err)
-	}
-	return c, nil
+func (s *stateSource) Rewind() uint64 {
+	s.rest, s.id = s.state, s.id+1
+	return s.id
 }
 
-// failed ends an attempt, and returns its error.
-func (r *restore) failed(c *engine.Call, err error) error {
-	if c.Kind == engine.CallRead {
-		return engine.NoEffect(err)
-	}
-	m, id := r.member, r.piece.ID
-	m.worker.Event(func(e *engine.Engine) { e.CancelRestore(m.group, id) })
-	if !r.piece.Last {
-		return engine.WithoutEffect(err)
-	}
-	return err
+func (s *stateSource) Next() ([]byte, error) {
+	data := s.rest[:min(s.size, len(s.rest))]
+	s.rest = s.rest[len(data):]
+	return data, nil
 }
