@@ -118,6 +118,33 @@ func TestEngineUsesNoClockFileSocketOrGoroutine(t *testing.T) {
 	}
 }
 
+// The simulation runs these files, and must be able to repeat a run.
+func TestKernelUsesNoClockOrGoroutine(t *testing.T) {
+	checked := 0
+	for layer, prefix := range map[string]string{"internal/replica/host": "kernel", "internal/replica/transport": "greetings"} {
+		set, files := parse(t, layer)
+		for _, f := range files {
+			if !strings.HasPrefix(filepath.Base(set.Position(f.Pos()).Filename), prefix) {
+				continue
+			}
+			checked++
+			for n := range ast.Preorder(f) {
+				switch n := n.(type) {
+				case *ast.GoStmt, *ast.SelectStmt:
+					t.Errorf("%v starts or waits for a goroutine", set.Position(n.Pos()))
+				case *ast.UnaryExpr:
+					assert.NotEqual(t, token.ARROW, n.Op, "%v waits for a channel", set.Position(n.Pos()))
+				case *ast.SelectorExpr:
+					if name := types.ExprString(n); name != "rand.Rand" {
+						assert.NotRegexp(t, `^(time|net|rand)\.|\.(Go|AfterFunc)$`, name, "%v", set.Position(n.Pos()))
+					}
+				}
+			}
+		}
+	}
+	assert.Greater(t, checked, 5)
+}
+
 // A part of a group is a field whose type has the same name. Only files whose names begin with that name
 // may assign to anything in the part.
 func TestPartsOfAGroupOwnTheirFields(t *testing.T) {
