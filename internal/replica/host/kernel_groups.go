@@ -87,7 +87,7 @@ func (l *Launch) Open(ctx context.Context, machine AnyMachine, o LaunchOptions) 
 	if err != nil {
 		return nil, explainSnapshots(files.Path(), err)
 	}
-	RunnerOf(l.group).Connect(runnerHooks{Event: func(f func(*engine.Engine)) { w.Event(f) }, Report: w.applied, Jobs: o.Jobs})
+	RunnerOf(l.group).connect(runnerHooks{Event: func(f func(*engine.Engine)) { w.Event(f) }, Report: w.applied, Jobs: o.Jobs})
 	k.network.Reach(members, false) // use the configured addresses until the log provides addresses
 	return l.group, nil
 }

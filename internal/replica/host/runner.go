@@ -76,8 +76,8 @@ type SimulatedJobs struct {
 	Await func()
 }
 
-// Connect must be called before the first task.
-func (r *Runner) Connect(hooks runnerHooks) {
+// connect must be called before the first task.
+func (r *Runner) connect(hooks runnerHooks) {
 	r.event, r.report, r.simulated = hooks.Event, hooks.Report, hooks.Jobs
 }
 

@@ -34,7 +34,7 @@ type watchedRunner struct {
 
 func connected(machine AnyMachine, files *snapshot.Dir) *watchedRunner {
 	r := &watchedRunner{Runner: newRunner(machine, files)}
-	r.Connect(runnerHooks{
+	r.connect(runnerHooks{
 		Event:  func(func(*engine.Engine)) { r.events++ },
 		Report: func(a engine.Applied) { r.reports = append(r.reports, a) },
 	})

@@ -63,7 +63,7 @@ func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *en
 // perform lets a new runner perform a task. It returns the runner, and how often it has called the engine.
 func perform(t *testing.T, machine AnyMachine, files *snapshot.Dir, task engine.Task) (r *Runner, events int) {
 	r = newRunner(machine, files)
-	r.Connect(runnerHooks{Event: func(func(*engine.Engine)) { events++ }, Report: func(engine.Applied) {}, Jobs: &SimulatedJobs{Spawn: func(f func()) { f() }}})
+	r.connect(runnerHooks{Event: func(func(*engine.Engine)) { events++ }, Report: func(engine.Applied) {}, Jobs: &SimulatedJobs{Spawn: func(f func()) { f() }}})
 	mustRun := r.Submit(task)
 	require.True(t, mustRun)
 	r.Run()
