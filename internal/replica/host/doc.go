@@ -1,9 +1,11 @@
 // Package host does what its engines decide, and tells them what has happened. It implements package
 // replica, without the type parameters.
 //
-// A Host owns the directory, the log, a transport, the clock and some workers. Each worker is a goroutine
-// that runs one engine, and hands its frames to the transport and its batches to the log. Each Member has a
-// Runner, which calls the state machine through a gate (gate.go).
+// A Kernel (kernel*.go) owns the directory, the log and some workers. Each Worker runs one engine, and hands its
+// frames to a Network, its batches to a LogWriter, and other slow work to a Driver. Each group has a Runner, which
+// calls the state machine through a gate (gate.go). Package simhost drives all this, too, so decisions belong in the Kernel.
+//
+// A Host adds the goroutines (driver.go, loop.go), the clock, a transport, and a Member for the callers of each group.
 //
 // The directory holds the log, the snapshots, and identity.json (identity.go). Recover and Inspect work on
 // the directory of a host that does not run.

@@ -1,4 +1,4 @@
-// Package simhost replaces the goroutines, the clock and the connections of package host by steps that a
-// simulator performs one at a time. Engines, runners, the log and the snapshot files are the real ones.
-// rafttest.Machine and "raftsim hosts" use it.
+// Package simhost drives a host.Kernel in steps that a simulator performs one at a time. It replaces the goroutines
+// (driver.go), the connections (network.go), the log's writer (writer.go) and the waiting callers (calls.go) of a
+// real host. rafttest.Machine and "raftsim hosts" use it.
 package simhost
