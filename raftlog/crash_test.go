@@ -18,6 +18,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -237,7 +238,7 @@ func powerOffAt(fs *memfs.FS, number int) {
 // and the power fails one operation later than in the run before. It fails again during recovery.
 func TestPowerFailureAtEveryOperation(t *testing.T) {
 	race.Skip(t)
-	for number, finished := 1, false; !finished; number++ {
+	for number, finished := 1, false; !finished; number += tier.Size(5, 1) {
 		rng := rand.New(rand.NewPCG(uint64(number), 2))
 		fs := memfs.New()
 		fs.Windows = number%2 == 0
@@ -273,7 +274,7 @@ func TestPowerFailureAtEveryOperation(t *testing.T) {
 func TestPowerFailuresInARow(t *testing.T) {
 	race.Skip(t)
 	seeds := []uint64{180, 230} // in these runs, the first entries after a compaction are replaced
-	for seed := range uint64(20) {
+	for seed := range tier.Size[uint64](4, 20) {
 		seeds = append(seeds, seed)
 	}
 	for _, seed := range seeds {

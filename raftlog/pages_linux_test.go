@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -48,6 +49,7 @@ func saveAll(t *testing.T, log *Log, frames, size int) {
 
 // A small frame must cost only a few written pages, even in a file that held large frames before.
 func TestSmallFramesCostFewPages(t *testing.T) {
+	tier.Long(t)
 	log, err := Open(t.TempDir(), Options{FileSize: 1 << 20})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, log.Close()) }()
@@ -61,6 +63,7 @@ func TestSmallFramesCostFewPages(t *testing.T) {
 // A small frame must cost only a few written pages, even after Open has read its file into the page
 // cache (see pages.go).
 func TestSmallFramesCostFewPagesAfterRestart(t *testing.T) {
+	tier.Long(t)
 	dir := t.TempDir()
 	log, err := Open(dir, Options{})
 	require.NoError(t, err)

@@ -19,6 +19,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -93,6 +94,7 @@ func TestRestoreOnAFullDiskMatchesErrFull(t *testing.T) {
 
 // The disks fill up while the pieces pass through the log. A restore that fails must leave a cluster that works.
 func TestRestoreThatDoesNotFit(t *testing.T) {
+	tier.Long(t)
 	for _, tt := range []struct {
 		name  string
 		small []uint64
@@ -129,6 +131,7 @@ func TestRestoreThatDoesNotFit(t *testing.T) {
 
 // Commands of 256 KiB keep a link of 20 MiB/s busy.
 func TestRestoreGetsItsTurnUnderLoad(t *testing.T) {
+	tier.Long(t)
 	for _, on := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("on member ", on), func(t *testing.T) {
 			c := newCluster(t, 3, paced(50*time.Millisecond), func(cfg *replica.Config) { cfg.SnapshotBytes = 16 << 20 })

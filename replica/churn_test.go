@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -52,8 +53,9 @@ func (s *realServers) usage() (u usage) {
 // Groups that are created and removed on running hosts must leave nothing behind. To test this with
 // 100,000 groups:
 //
-//	REPLICA_CHURN=100000 go test -v -run GroupRemovalDeletesAllData -timeout 1h ./replica
+//	RAFTTEST_LONG=1 REPLICA_CHURN=100000 go test -v -run GroupRemovalDeletesAllData -timeout 1h ./replica
 func TestGroupRemovalDeletesAllData(t *testing.T) {
+	tier.Long(t)
 	groups := uint64(400)
 	if many := os.Getenv("REPLICA_CHURN"); many != "" {
 		var err error

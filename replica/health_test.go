@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -113,6 +114,7 @@ func (c *ward) requireHealthy(t *testing.T) {
 }
 
 func TestHealthOfAMemberThatHalfWorks(t *testing.T) {
+	tier.Long(t)
 	for name, tt := range map[string]struct {
 		strike func(*ward)
 		shows  time.Duration

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )
@@ -43,6 +44,7 @@ func (c *cluster) mute(id uint64, address string) {
 
 // Member 1 moves and leads while member 3 is down. Only member 1 can then tell member 3 of the Move.
 func TestMoveIsFollowedByAMemberThatWasDown(t *testing.T) {
+	tier.Long(t)
 	for name, tt := range map[string]struct {
 		leave  func(c *cluster, s *silence, old string)
 		within time.Duration
@@ -83,6 +85,7 @@ func TestMoveIsFollowedByAMemberThatWasDown(t *testing.T) {
 }
 
 func TestMoveThatWasForgottenIsNamedOnce(t *testing.T) {
+	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		var log logText
 		c := newCluster(t, 3, log.collects)

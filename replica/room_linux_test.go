@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/ci"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )
@@ -20,6 +21,7 @@ import (
 // onSmallDisk runs the test again in a child process, which is allowed to mount a disk. In the
 // child, it returns the directory of a disk with this size in MiB. In the parent, it returns "".
 func onSmallDisk(t *testing.T, size int) string {
+	tier.Long(t) // not every system allows this
 	const inside = "REPLICA_TEST_ON_SMALL_DISK"
 	if os.Getenv(inside) != "" {
 		dir := t.TempDir()

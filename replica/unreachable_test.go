@@ -21,6 +21,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -122,6 +123,7 @@ func TestUnreachableMemberIsExplained(t *testing.T) {
 }
 
 func TestUnreachableHostIsLoggedOnceForAllGroups(t *testing.T) {
+	tier.Long(t)
 	for name, tt := range map[string]struct {
 		leave, back func(*hosts)
 		want        string

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
 )
@@ -25,6 +26,7 @@ func (w *witness) Fatal(args ...any)                 { w.failure = fmt.Sprint(ar
 func (w *witness) Fatalf(format string, args ...any) { w.Fatal(fmt.Sprintf(format, args...)) }
 
 func TestMachineFindsACommandThatDiffers(t *testing.T) {
+	tier.Long(t)
 	calls := 0
 	for name, value := range map[string]func() any{
 		"clock":    func() any { return time.Now() },

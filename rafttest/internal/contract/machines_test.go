@@ -185,15 +185,7 @@ func quietly[X any](f func(*shop[X], order)) hooks[X] {
 func begin[M replica.Machine[C, R], C, R any](t *testing.T, s Subject[M, C, R]) *Mistake {
 	tester, err := s.Tester(t.TempDir())
 	require.NoError(t, err)
-	if v := tester.Begin(t); v != nil {
-		return v
-	}
-	for seed := range uint64(firstSeeds) { // on a busy computer, Begin checks fewer
-		if v := tester.Seed(seed + 1); v != nil {
-			return v
-		}
-	}
-	return nil
+	return tester.Begin(t)
 }
 
 func assertCause(t *testing.T, v *Mistake, want cause, says string) {

@@ -16,6 +16,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"github.com/raft/raft/internal/testing/tier"
 )
 
 var mistakes = []struct {
@@ -258,6 +260,7 @@ func (s lockedShop) Snapshot() (func(io.Writer) error, error) {
 }
 
 func TestMistakeOfAKeptLockIsNamed(t *testing.T) {
+	tier.Long(t)
 	create := func(string) lockedShop { return lockedShop{plain{}.open(encodings["json"])} }
 	assertCause(t, begin(t, Subject[lockedShop, order, string]{New: create, Command: randomOrder}), lockKept, "still hang")
 }
