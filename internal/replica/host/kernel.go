@@ -40,12 +40,15 @@ type Kernel struct {
 type Driver interface {
 	// Apply submits the tasks of the worker with this index to their runners, and has these run.
 	Apply(worker int, tasks []engine.Task)
-	// Store and Tidy call a function later. The group must not start again before. For Store, it may be nil.
+	// Store calls a function later. The group, if not nil, must not start again before.
 	Store(g *engine.Group, store func())
+	// Tidy is like Store, but a failure does no harm.
 	Tidy(g *engine.Group, removeSnapshots func() error)
-	// Fetch receives a snapshot file, and then calls Worker.Fetched. StopFetches stops all transfers, for lack of room.
+	// Fetch receives a snapshot file, and then calls Worker.Fetched.
 	Fetch(*Worker, engine.FetchSnapshot)
+	// StopFetches stops all transfers, for lack of room.
 	StopFetches()
+	// ViewChanged reports a new leader or other members.
 	ViewChanged(engine.ViewChanged)
 	// Ended calls Runner.Finish and Launch.Release once the group's work is done.
 	Ended(engine.GroupEnded)
@@ -53,19 +56,29 @@ type Driver interface {
 
 // Network has the methods of transport.Transport that a Kernel needs.
 type Network interface {
+	// Reach stores the addresses of hosts.
 	Reach(addresses map[uint64]string, current bool)
+	// Send may keep the frames, and returns a buffer for the next ones.
 	Send(to wire.Route, frames []byte) (empty []byte)
+	// Received counts the large packets that have arrived from a host.
 	Received(host uint64) uint64
+	// Identify asks the host at an address for its id.
 	Identify(address string)
+	// Verify judges the greetings again, after directory ids were stored.
 	Verify()
+	// Warn logs a warning that each new connection may cause again.
 	Warn(text string, details ...any)
+	// ReleaseMemory releases unused buffers.
 	ReleaseMemory()
 }
 
 // LogWriter has the methods of raftlog.Writer that a Kernel needs.
 type LogWriter interface {
+	// Submit writes a batch soon, and then calls done.
 	Submit(b *raftlog.Batch, done func(error))
+	// SubmitAlone gives the batch a write of its own.
 	SubmitAlone(b *raftlog.Batch, done func(error))
+	// SubmitLater lets the batch wait briefly for the next Submit.
 	SubmitLater(b *raftlog.Batch, done func(error))
 }
 
