@@ -251,7 +251,7 @@ func letThemGetStuck(t *testing.T, p *process, client, peer door) {
 }
 
 func TestLimitsIdleConnections(t *testing.T) {
-	p, client, peer := alone(t, "--max-clients", "20")
+	p, client, peer := alone(t, "--max-clients", "20", "--log-level", "warn")
 	for _, tt := range []struct {
 		name, addr string
 		most       int

@@ -83,13 +83,12 @@ func Reserve(t testing.TB) string {
 	return ReserveMany(t, 1)[0]
 }
 
-// Listen listens at a reserved address. The test may close the listener, and listen there again.
+// Listen listens at a reserved address. The caller closes the listener, and may listen there again.
 func Listen(t testing.TB) net.Listener {
 	t.Helper()
 	l, err := net.Listen("tcp", Reserve(t))
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = l.Close() }) // the test may have closed it
 	return l
 }
