@@ -23,6 +23,8 @@ import (
 	"golang.org/x/tools/go/analysis/checker"
 	"golang.org/x/tools/go/analysis/suite/vet"
 	"golang.org/x/tools/go/packages"
+
+	"github.com/raft/raft/tools/internal/declarations"
 )
 
 func main() {
@@ -52,7 +54,7 @@ func load(patterns []string) ([]*packages.Package, error) {
 			if own(name) {
 				return parser.ParseFile(files, name, text, parser.ParseComments)
 			}
-			return parseDeclarations(files, name, text)
+			return declarations.Parse(files, name, text)
 		},
 	}, patterns...)
 	if err != nil {
@@ -75,19 +77,6 @@ func load(patterns []string) ([]*packages.Package, error) {
 		return nil, fmt.Errorf("no package in %s matches %q", dir, patterns)
 	}
 	return roots, errors.Join(errs...)
-}
-
-func parseDeclarations(files *token.FileSet, name string, text []byte) (*ast.File, error) {
-	file, err := parser.ParseFile(files, name, text, parser.SkipObjectResolution)
-	if err != nil {
-		return nil, err
-	}
-	for _, decl := range file.Decls {
-		if f, ok := decl.(*ast.FuncDecl); ok {
-			f.Body = nil
-		}
-	}
-	return file, nil
 }
 
 // analyze returns the findings of the analyzers in the packages.

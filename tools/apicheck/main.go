@@ -1,0 +1,133 @@
+// Apicheck fails if programs that were written for earlier commits may not build any more:
+//
+//	apicheck DIR...
+//
+// Each DIR holds the files of such a commit. Apicheck compares the exported API of their packages
+// with that in the current directory. It compiles nothing.
+package main
+
+import (
+	"fmt"
+	"go/types"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+
+	"github.com/raft/raft/tools/internal/declarations"
+)
+
+// api holds the packages that programs can import, by their paths.
+type api map[string]*types.Package
+
+func main() {
+	log.SetFlags(0)
+	if len(os.Args) < 2 {
+		log.Fatal("usage: apicheck DIR...")
+	}
+	present, err := load(".")
+	if err != nil {
+		log.Fatal(err)
+	}
+	for _, dir := range os.Args[1:] {
+		former, err := load(dir)
+		if err != nil {
+			log.Fatal(err)
+		}
+		if broken := former.brokenBy(present); len(broken) > 0 {
+			log.Fatalf("programs that were written for %s may not build any more:\n%s", filepath.Base(dir), strings.Join(broken, "\n"))
+		}
+		fmt.Printf("%s: %d packages are compatible\n", filepath.Base(dir), len(former))
+	}
+}
+
+// load reads the released modules in a directory.
+func load(dir string) (api, error) {
+	patterns := []string{"./..."}
+	for _, module := range []string{"raftexample", "raftsql"} {
+		if _, err := os.Stat(filepath.Join(dir, module)); err == nil {
+			patterns = append(patterns, "./"+module+"/...")
+		}
+	}
+	roots, err := packages.Load(&packages.Config{
+		Mode: packages.LoadAllSyntax &^ packages.NeedTypesInfo, Dir: dir, Env: append(os.Environ(), "CGO_ENABLED=0"), ParseFile: declarations.Parse,
+	}, patterns...)
+	if err != nil {
+		return nil, err
+	}
+	for p := range packages.Postorder(roots) {
+		for _, err := range p.Errors {
+			if err.Kind != packages.TypeError {
+				return nil, err
+			}
+		}
+	}
+	found := api{}
+	for _, p := range roots {
+		if p.Name != "main" && len(p.GoFiles) > 0 && !strings.Contains(p.PkgPath+"/", "/internal/") {
+			found[p.PkgPath] = p.Types
+		}
+	}
+	if len(found) == 0 {
+		return nil, fmt.Errorf("%s has no packages", dir)
+	}
+	return found, nil
+}
+
+// brokenBy returns the incompatible changes from a to present.
+func (a api) brokenBy(present api) (broken []string) {
+	var renamings []string
+	for path, former := range a {
+		now := present[path]
+		if now == nil {
+			broken = append(broken, path+": removed")
+			continue
+		}
+		broken = append(broken, incompatible(former, now, "")...)
+		// apidiff does not look into a type of another package. So compare each alias at its target.
+		for _, name := range former.Scope().Names() {
+			from, to := target(former, name), target(now, name)
+			if from == nil || to == nil || to.Pkg() == now || from.Name() != to.Name() {
+				continue
+			}
+			broken = append(broken, incompatible(from.Pkg(), to.Pkg(), to.Name())...)
+			if from.Pkg().Path() != to.Pkg().Path() {
+				renamings = append(renamings, from.Pkg().Path()+".", "", to.Pkg().Path()+".", "")
+			}
+		}
+	}
+	// A type that has moved, and left an alias, is still the same for programs.
+	unqualified := strings.NewReplacer(renamings...)
+	broken = slices.DeleteFunc(broken, func(message string) bool {
+		_, change, _ := strings.Cut(unqualified.Replace(message), ": changed from ")
+		from, to, found := strings.Cut(change, " to ")
+		return found && from == to
+	})
+	slices.Sort(broken)
+	return slices.Compact(broken)
+}
+
+// target returns the type that an exported name of a package stands for, or nil.
+func target(p *types.Package, name string) *types.TypeName {
+	if o, ok := p.Scope().Lookup(name).(*types.TypeName); ok && o.Exported() {
+		if named, ok := types.Unalias(o.Type()).(*types.Named); ok && named.Obj().Pkg() != nil {
+			return named.Obj()
+		}
+	}
+	return nil
+}
+
+// incompatible returns the incompatible changes of a package, or only those of one type and its members.
+func incompatible(former, present *types.Package, only string) (messages []string) {
+	for _, c := range apidiff.Changes(former, present).Changes {
+		subject := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune("(*).[:", r) })[0]
+		if !c.Compatible && (only == "" || subject == only) {
+			messages = append(messages, present.Path()+": "+c.Message)
+		}
+	}
+	return messages
+}
