@@ -46,6 +46,7 @@ func (c *cluster) visits(id uint64) (n int) {
 }
 
 func TestRestoreReplacesTheStateOfAllMembers(t *testing.T) {
+	tier.LongWithRace(t)
 	for _, on := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("on member ", on), func(t *testing.T) {
 			source, c := newCluster(t, 1), newCluster(t, 3)
@@ -123,6 +124,7 @@ func TestBackupOfFirstFormatIsRestored(t *testing.T) {
 
 // Member 1 leads, and member 2 restores. The links are slow, so that each fault meets the restore at several places.
 func TestRestoreIsWholeOrAbsent(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, tt := range map[string]struct {
 		fault func(c *cluster, cancel func())
 		fails bool

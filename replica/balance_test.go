@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -75,6 +76,7 @@ func TestLeaderBalanceSkipsClosingHost(t *testing.T) {
 // A host must not hand over more groups than the balance needs, even if it has several workers. The
 // risk is that each worker sees the same imbalance, and corrects all of it.
 func TestLeaderBalanceMovesNoMoreThanNeeded(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(16))
 		h := newHosts(t, 3)

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -43,6 +44,7 @@ func TestCallersShareASlowCommit(t *testing.T) {
 
 // A larger write would need a file of its own, which the log first fills with zeros.
 func TestLeaderWritesABurstInPieces(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 3, func(string) *padded { return &padded{} })
 		m := c.Member(c.Leader())

@@ -11,11 +11,13 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
 // In virtual time, only a timeout would take time.
 func TestLeaderIsReplacedAtOnceWhenItsProcessEnds(t *testing.T) {
+	tier.LongWithRace(t)
 	for _, members := range []int{3, 5} {
 		for _, quiesce := range []bool{false, true} {
 			runInBubble(t, fmt.Sprint(members, " members, Quiesce ", quiesce), func(t *testing.T) {

@@ -195,6 +195,7 @@ func (c trickle) Write(b []byte) (written int, err error) {
 }
 
 func TestLeadershipAvoidsAPreferredMemberThatFlaps(t *testing.T) {
+	tier.LongWithRace(t)
 	for _, away := range []time.Duration{1100 * time.Millisecond, 3 * time.Second} {
 		runInBubble(t, away.String(), func(t *testing.T) {
 			c := newWard(t, 1, func(cfg *replica.Config) { cfg.Quiesce, cfg.Priority = true, int(1/cfg.ID) })

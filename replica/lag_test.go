@@ -165,6 +165,7 @@ func writeEvery[M replica.Machine[[]byte, uint64]](t *testing.T, m *replica.Memb
 
 // The writes take three quarters of the member's link. So one snapshot and the log after it are enough.
 func TestLaggingMemberNeedsOneSnapshot(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		const size, interval = 48 * kib, time.Second / 16
 		var link narrowLink
@@ -265,6 +266,7 @@ func TestBurstOnSlowFollowerIsSentOnce(t *testing.T) {
 
 // A snapshot that does not fit must not keep the disk full for the other groups of the host.
 func TestSnapshotThatDoesNotFitIsGivenUp(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		var log warningLog
 		var link narrowLink

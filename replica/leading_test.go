@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -25,6 +26,7 @@ func isClosed(c <-chan struct{}) bool {
 
 // Each leader reads the counter, thinks, and adds one. The result shows whether another command came between.
 func TestLeadersDecideOneAtATime(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, derive := range map[string]func(context.Context) context.Context{
 		"the context itself":          func(ctx context.Context) context.Context { return ctx },
 		"a context that does not end": context.WithoutCancel,

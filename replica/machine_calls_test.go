@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/calltable"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -168,6 +169,7 @@ type stalledWriter chan struct{}
 func (w stalledWriter) Write(b []byte) (int, error) { <-w; return len(b), nil }
 
 func TestBackupThatStallsGivesWayToARestore(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, tt := range map[string]struct {
 		locks bool
 		via   uint64

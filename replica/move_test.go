@@ -139,6 +139,7 @@ func copyFiles(t *testing.T, from, to raftlog.FS, source, target string, names .
 }
 
 func TestMoveIsNotAdvisedToARunningCopy(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, address := range map[string]string{"with another address": "member-9", "with the same Config": "member-3"} {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText

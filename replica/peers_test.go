@@ -18,6 +18,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/testmachine"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -187,6 +188,7 @@ func TestPeersKeepTheirIDsInRestarts(t *testing.T) {
 }
 
 func TestPeersLoseTwoDisksAtOnce(t *testing.T) {
+	tier.LongWithRace(t)
 	runInBubble(t, "of five", func(t *testing.T) {
 		c := newPeers(t, 5)
 		leader := c.Leader()

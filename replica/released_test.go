@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -50,6 +51,7 @@ func openStored(t *testing.T, dir string, peers bool) (members []*counterMember)
 // All clusters have this history: 20 visits, a snapshot, 20 visits, a restore of {"restored": 7, "visits": 1000},
 // and 5 visits. Member c stopped before the restore, so it gets the restore from the logs of the others.
 func TestFormatOfReleasedClustersOpens(t *testing.T) {
+	tier.LongWithRace(t)
 	t.Parallel()
 	for name, tt := range map[string]struct {
 		cluster string

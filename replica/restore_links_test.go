@@ -110,6 +110,7 @@ func TestRestoreEndsOnAnyLink(t *testing.T) {
 }
 
 func TestRestoreThatCannotEndReleasesTheCommands(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, tt := range map[string]struct {
 		links   *links
 		givesUp bool

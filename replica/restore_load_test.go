@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
@@ -28,6 +29,7 @@ func fillSlots(t *testing.T, m *counterMember) (stop func()) {
 }
 
 func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, on := range map[string]uint64{"on the leader": 1, "on a follower": 2} {
 		runInBubble(t, name, func(t *testing.T) {
 			c := (&links{rate: 1e6}).begin(t)
@@ -49,6 +51,7 @@ func TestRestoreEndsWhileCommandsTakeAllSlots(t *testing.T) {
 }
 
 func TestSnapshotRateDoesNotSlowARestore(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(cfg *replica.Config) { cfg.SnapshotRate = 1 << 20 })
 		c.add(1, 1)

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
 )
@@ -74,6 +75,7 @@ func largeAdd(i int) Add { return Add{Key: fmt.Sprint(i, strings.Repeat("x", 10_
 // that the last file of the log is full before the members begin to refuse commands. The commands
 // that they have already accepted must wait for room.
 func TestDiskFullDuringManyWrites(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		c, free := clusterOnFullDisk(t, 64, 1, 2, 3)
 		ctx := within(t, time.Minute)

@@ -60,6 +60,7 @@ func writeAtAnyLeader(t *testing.T, c *rafttest.Cluster[*hookedOnDisk, []byte, u
 
 // Snapshot copies a database, which takes ten seconds on any member. The writes take a quarter of the link.
 func TestMemberCatchesUpIfSnapshotIsSlow(t *testing.T) {
+	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		var log warningLog
 		var link narrowLink

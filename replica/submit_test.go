@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -137,6 +138,7 @@ func TestSubmitLeavesNoGapWhenItsContextEnds(t *testing.T) {
 }
 
 func TestSubmitWaitsForRoom(t *testing.T) {
+	tier.LongWithRace(t)
 	for name, tt := range map[string]struct{ size, fit int }{
 		"8192 calls are under way":         {size: 1, fit: 8192},
 		"32 MiB of commands are under way": {size: 4 << 20, fit: 8},

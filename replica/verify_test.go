@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -83,6 +84,7 @@ func TestVerifyNamesMembersWhoseBytesDiffer(t *testing.T) {
 }
 
 func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
+	tier.LongWithRace(t)
 	begin := func(t *testing.T) *cluster {
 		c := newCluster(t, 3, func(cfg *replica.Config) {
 			if cfg.SnapshotBytes = 1000; cfg.ID == 1 {

@@ -21,6 +21,14 @@ func Long(t testing.TB) {
 	}
 }
 
+// LongWithRace is Long for a test that is slow only under the race detector.
+func LongWithRace(t testing.TB) {
+	t.Helper()
+	if race.Enabled {
+		Long(t)
+	}
+}
+
 // Full reports whether tests have their full size. They never have under the race detector, which
 // is many times slower, and finds no more races in more of the same work.
 func Full() bool { return long() && !race.Enabled }
