@@ -264,7 +264,7 @@ func TestLimitsIdleConnections(t *testing.T) {
 		// closes connections whose headers are slow, so the log must show the cause.
 		require.NoError(t, waiting[0].SetReadDeadline(time.Now().Add(patience)))
 		require.ErrorIs(t, must.Fail(waiting[0].Read(make([]byte, 1))), io.EOF, tt.name)
-		require.Eventually(t, func() bool { return strings.Contains(p.said(), `too many" port=`+tt.name) }, patience, time.Millisecond)
+		require.Eventually(t, func() bool { return strings.Contains(p.said(), fmt.Sprintf(" limit=%d ", tt.most)) }, patience, time.Millisecond)
 		requireAnswer(t, open(t, tt.addr, "GET /none HTTP/1.1\r\nHost: localhost\r\n\r\n"), "404")
 	}
 }
