@@ -7,11 +7,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"go/types"
 	"log"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -80,7 +82,7 @@ func load(dir string) (api, error) {
 
 // brokenBy returns the incompatible changes from a to present.
 func (a api) brokenBy(present api) (broken []string) {
-	var renamings []string
+	moved := map[string]string{}
 	for path, former := range a {
 		now := present[path]
 		if now == nil {
@@ -96,20 +98,32 @@ func (a api) brokenBy(present api) (broken []string) {
 			}
 			broken = append(broken, incompatible(from.Pkg(), to.Pkg(), to.Name())...)
 			if from.Pkg().Path() != to.Pkg().Path() {
-				renamings = append(renamings, from.Pkg().Path()+".", "", to.Pkg().Path()+".", "")
+				moved[qualified(from)], moved[qualified(to)] = to.Name(), to.Name()
 			}
 		}
 	}
+	reached := present.reachable()
+	for name, from := range a.reachable() {
+		if to := reached[name]; to != nil && strings.Contains(name, "/internal/") {
+			broken = append(broken, incompatible(from.Pkg(), to.Pkg(), to.Name())...)
+		}
+	}
 	// A type that has moved, and left an alias, is still the same for programs.
-	unqualified := strings.NewReplacer(renamings...)
 	broken = slices.DeleteFunc(broken, func(message string) bool {
-		_, change, _ := strings.Cut(unqualified.Replace(message), ": changed from ")
+		message = typeName.ReplaceAllStringFunc(message, func(name string) string { return cmp.Or(moved[name], name) })
+		_, change, _ := strings.Cut(message, ": changed from ")
 		from, to, found := strings.Cut(change, " to ")
 		return found && from == to
 	})
+	broken = slices.DeleteFunc(broken, released.MatchString)
 	slices.Sort(broken)
 	return slices.Compact(broken)
 }
+
+// released matches how 0.3 has changed the result of replica.Simulated, which exists only for package rafttest.
+var released = regexp.MustCompile(`/replicasim: (Copy\.(At|Hosted|NewResult|Value): added|Machines\.NewHost: removed)$`)
+
+var typeName = regexp.MustCompile(`\w[\w./-]*`)
 
 // target returns the type that an exported name of a package stands for, or nil.
 func target(p *types.Package, name string) *types.TypeName {
@@ -124,7 +138,8 @@ func target(p *types.Package, name string) *types.TypeName {
 // incompatible returns the incompatible changes of a package, or only those of one type and its members.
 func incompatible(former, present *types.Package, only string) (messages []string) {
 	for _, c := range apidiff.Changes(former, present).Changes {
-		subject := strings.FieldsFunc(c.Message, func(r rune) bool { return strings.ContainsRune("(*).[:", r) })[0]
+		_, promotedTo, _ := strings.Cut(c.Message, ", method set of ")
+		subject := strings.FieldsFunc(cmp.Or(promotedTo, c.Message), func(r rune) bool { return strings.ContainsRune("(*).[:", r) })[0]
 		if !c.Compatible && (only == "" || subject == only) {
 			messages = append(messages, present.Path()+": "+c.Message)
 		}
