@@ -120,11 +120,7 @@ func (f *mutantFlags) killAll(ctx context.Context, std streams) (*killTable, err
 // judge lets explorer and simulator search for the fault of a broken copy.
 func (f *mutantFlags) judge(ctx context.Context, b *builder, m mutants.Mutant, k *kill) error {
 	if m.Test != "" {
-		failed, err := b.failsTest(ctx, m)
-		if failed {
-			k.By, k.Rule = "test", m.Test
-		}
-		return err
+		return judgeByTest(ctx, b, m, k)
 	}
 	begin := time.Now()
 	return b.with(ctx, m, func(s simulator) error {
@@ -133,6 +129,11 @@ func (f *mutantFlags) judge(ctx context.Context, b *builder, m mutants.Mutant, k
 		// Held-out mutants measure the simulator, so it gets them even if a model finds them.
 		if !named || f.seeds == 0 || k.HeldOut {
 			if err := f.search(ctx, s, k, m); err != nil {
+				return err
+			}
+		}
+		if k.Rule == crash {
+			if err := f.confirmCrash(ctx, b, m); err != nil {
 				return err
 			}
 		}
@@ -145,6 +146,33 @@ func (f *mutantFlags) judge(ctx context.Context, b *builder, m mutants.Mutant, k
 			return nil
 		}
 		return f.exploreAll(ctx, s, k)
+	})
+}
+
+// judgeByTest counts the test that a mutant names, if it fails only with that mutant.
+func judgeByTest(ctx context.Context, b *builder, m mutants.Mutant, k *kill) error {
+	if failed, err := b.failsTest(ctx, m); !failed {
+		return err
+	}
+	if failed, err := b.failsTest(ctx, mutants.Mutant{Name: "control", Test: m.Test}); failed || err != nil {
+		return errors.Join(err, fmt.Errorf("%s fails in the library as it is, too", m.Test))
+	}
+	k.By, k.Rule = "test", m.Test
+	return nil
+}
+
+// crash is the Rule of a mutant that ends the simulator.
+const crash = "crash of the simulator"
+
+// confirmCrash returns an error if the simulator also crashes without the mutant. A crash names no seed, so it tries a few.
+func (f *mutantFlags) confirmCrash(ctx context.Context, b *builder, m mutants.Mutant) error {
+	return b.with(ctx, mutants.Mutant{Name: "control"}, func(s simulator) error {
+		var control kill
+		err := f.simulate(ctx, s, &control, "-seeds", fmt.Sprintf("1-%d", fewSeeds), fmt.Sprintf("-machine=%t", m.OfReplica()))
+		if control.Rule == crash {
+			return fmt.Errorf("the library as it is crashes, too: %s", control.Detail)
+		}
+		return err
 	})
 }
 
@@ -339,7 +367,7 @@ func (f *mutantFlags) simulate(ctx context.Context, s simulator, k *kill, args .
 	if err := s.call(ctx, args, &report); err != nil {
 		k.Seconds += time.Since(begin).Seconds()
 		if errors.Is(err, errCrashed) { // a crash shows the fault, too
-			k.By, k.Rule, k.Detail = "run", "crash of the simulator", err.Error()
+			k.By, k.Rule, k.Detail = "run", crash, err.Error()
 			return nil
 		}
 		return err
