@@ -99,7 +99,7 @@ func byLot(ops []porcupine.Operation) (parts [][]porcupine.Operation) {
 	return parts
 }
 
-// TestAuction runs the state machine in a hundred clusters with all kinds of faults. If a run
+// TestAuction runs the state machine in twenty clusters with all kinds of faults. If a run
 // breaks a rule, testdata/rafttest shows a short version of it.
 func TestAuction(t *testing.T) {
 	rafttest.Check(t, rafttest.Options{NewStateMachine: newAuction, Workload: bidders()}, 20)

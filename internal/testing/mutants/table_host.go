@@ -5,7 +5,7 @@ import "slices"
 // OfHosts returns the mutants that break what a real host does with connections, snapshot
 // files and its disk. The test in rafttest/internal/clusterfaults must find them:
 //
-//	RAFTTEST_MUTANTS=. go test ./internal/testing/mutants -run TestFaultsCatch -v -timeout 1h
+//	.ci/long mutants-host
 //
 // They are not part of All, and have no Expected rules.
 func OfHosts() []Mutant { return slices.Concat(tableHost, tableCallsOfHosts) }
