@@ -134,6 +134,7 @@ func TestMembershipChangeKeepsMajority(t *testing.T) {
 		ctx := within(t, 20*time.Second)
 		require.NoError(t, c.Member(1).Lead(ctx, 1))
 		c.stop(3)
+		synctest.Wait() // member 3 is also inactive while its first answer is on its way
 		require.Eventually(t, func() bool { return !c.Member(1).Status().Members[2].Active }, 5*time.Second, time.Millisecond)
 		for _, from := range []uint64{1, 2} {
 			err := c.Member(from).Remove(ctx, 2) // would leave members 1 and 3, and 3 is down
