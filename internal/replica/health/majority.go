@@ -72,6 +72,7 @@ func (s *State) Shared(v *View) (all Signs) {
 			all |= kind.when(v.margin(func(m *Member) bool { return s.Signs(v, m).Has(kind) }) >= 0)
 		}
 	}
+	all |= fromFull.when(all.Has(Full))
 	if own.Has(Writing) && v.sharesSlowDisk(self) {
 		all |= NotStoring | Behind
 	}

@@ -139,7 +139,7 @@ func (s *State) HoldsBack(leaderSince, now uint64) bool {
 func (s *State) observeMember(v *View, m *Member, a *Actions) {
 	own := Signs(0)
 	if m.ID == v.Self {
-		own = s.ownSigns(v) &^ (Hanging | NoSnapshot).when(m.Host.Full) // these would only follow from the full disk
+		own = s.ownSigns(v) &^ fromFull.when(m.Host.Full)
 	}
 	// A Host remembers its own silence, for all groups.
 	missed := m.ID != v.Self && !m.Heard && !m.Host.silent && (m.ID == v.Leader || v.leads() && v.Now >= v.ListensSince+round)
@@ -151,9 +151,9 @@ func (s *State) observeMember(v *View, m *Member, a *Actions) {
 	r.seen.signs = r.seen.signs.when(m.ID != v.Leader)
 	switch {
 	case m.ID == v.Self:
-		r.publish(&r.own, own, v.Now, a)
+		r.publish(m, &r.own, own, v.Now, a)
 	case v.leads():
-		r.publish(&r.seen, s.judge(v, m, r), v.Now, a)
+		r.publish(m, &r.seen, s.judge(v, m, r), v.Now, a)
 	}
 	if r.signs(v.Now).Has(Hanging | Isolated | NotStoring) {
 		m.Host.ailsUntil = v.Now + stuckTicks
@@ -196,7 +196,7 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 }
 
 // publish keeps the signs that this member has found. It reports them when they change, and once a round.
-func (r *record) publish(kept *report, signs Signs, now uint64, a *Actions) {
+func (r *record) publish(m *Member, kept *report, signs Signs, now uint64, a *Actions) {
 	if signs != kept.valid(now) || signs != 0 && now >= kept.at+round {
 		*kept = report{signs: signs, at: now}
 		a.Tell = append(a.Tell, Report{About: r.id, Signs: signs})
@@ -204,7 +204,7 @@ func (r *record) publish(kept *report, signs Signs, now uint64, a *Actions) {
 	r.troubled.observe(signs&^(Silent|Deaf|Fetching|Behind|Writing|Arriving) != 0, now)
 	due := r.troubled.hasLasted(hangTicks, now) // shorter troubles are usual after a restart
 	if due && !r.logged {
-		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now)})
+		a.Log = append(a.Log, Report{About: r.id, Signs: r.signs(now) | Full.when(m.Host.Full)})
 	}
 	r.logged = due
 }

@@ -51,6 +51,8 @@ const (
 	unfit = Silent | Deaf | Full | Hanging | NoState | Stalled | Isolated | Fetching | NotStoring
 	// With one of these, it counts, but leads only if no other can.
 	impaired = NoSnapshot | SlowMachine | SlowDisk | Behind
+	// A full disk causes these, because writes wait for room.
+	fromFull = Hanging | NotStoring | NoSnapshot
 	// Only a leader finds these.
 	verdicts = Silent | Deaf | Fetching | NotStoring | Behind
 )
