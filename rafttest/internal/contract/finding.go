@@ -115,7 +115,7 @@ func (f *finding) violation(s script) *Mistake {
 	}
 	detail := f.cause.sentence + ".\nFor example, " + f.example
 	if len(list) > 0 {
-		detail += ".\nThat is after " + strings.Join(list, ", ")
+		detail += ".\nThe commands before that were: " + strings.Join(list, ", ")
 	}
 	if f.field != "" {
 		detail += fmt.Sprintf(".\nOnly if no result ever depends on this, as with a cache or a metric, add %q to Local in rafttest.Machine", f.name)
