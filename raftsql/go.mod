@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0
-	github.com/raft/raft v0.0.0-20261228082326-5e572ce0fe28
+	github.com/raft/raft v0.0.0-20261228102657-32f6b727a93a
 	github.com/stretchr/testify v1.12.1
 )
 
