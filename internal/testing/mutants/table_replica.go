@@ -192,7 +192,7 @@ var tableReplica = []Mutant{
 			"as if it were new.",
 		Expected: rules(Recovery),
 		Old:      `r.all = append(r.all, [2]uint64(row))`,
-		New:      `r.all = append(r.all, r.page[:0]...)`,
+		New:      `r.all = nil`,
 	},
 	{
 		Number: "59b", Name: "removed-group-comes-back", File: "raftlog/recover.go",
