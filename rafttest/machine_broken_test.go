@@ -93,7 +93,7 @@ func TestMachineFailureNamesBrokenContract(t *testing.T) {
 			return ""
 		}}, rafttest.Deterministic, "the order of a map"},
 		{"a panic", counters{apply: func(_ *counters, a add) string { panic("unknown key " + a.Key) }}, rafttest.Deterministic, "no result: unknown key"},
-		{"a snapshot without some of the state", counters{loses: true}, rafttest.SnapshotIsWhole, "after {Key:a"},
+		{"a snapshot without some of the state", counters{loses: true}, rafttest.SnapshotIsWhole, "before that were: {Key:a"},
 		{"a snapshot that is not a copy", counters{shares: true}, rafttest.SnapshotIsWhole, "restores a snapshot"},
 		{"a Restore that keeps the former state", counters{merges: true}, rafttest.SnapshotIsWhole, "restores a snapshot"},
 	} {
