@@ -102,6 +102,8 @@ func (s *State) observeOffice(v *View, a *Actions) {
 		return
 	}
 	a.Stay = v.Own.WritingFor < stallTicks && n.brake.holds(v.Self, SlowDisk, v.Now)
+	// Full disks that store no entry may store no vote either. Without a leader, reads would end too.
+	a.Stay = a.Stay || v.Own.WritingFor >= round && v.Commit < v.Last && s.Shared(v).Has(Full)
 	advanced := v.Commit > o.commits.index
 	if advanced {
 		o.pace, o.starved = o.pending, 0
