@@ -128,6 +128,7 @@ func (g *Group) warnings(signs, shared health.Signs) (all []string) {
 	}
 	if e.full != nil {
 		all = append(all, fmt.Sprintf("%v: make room, because this member refuses commands", e.full))
+		signs &^= health.NoSnapshot // it needs room, too
 	} else if waited := g.writes.writingFor(e.now); waited >= silentAfter {
 		all = append(all, fmt.Sprintf("its disk has been busy with a write for %v: check that disk", time.Duration(waited)*e.tickLength))
 	}
@@ -288,7 +289,7 @@ func (g *Group) Explain(kind CallKind, tick time.Duration, activity string) stri
 	} else if g.majorityFull() {
 		reasons = append(reasons, g.fullDisks().Error())
 	}
-	if g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
+	if g.engine.full == nil && g.writes.writingMark != 0 && g.engine.now >= g.writes.writingAt+ElectionTicks/2 {
 		reasons = append(reasons, fmt.Sprintf("the disk of this member has been busy with a write for %v", since(g.writes.writingAt)))
 	}
 	if g.belonging.IsHealing() {
