@@ -125,7 +125,8 @@ func (db *DB) awaitMigrations(ctx context.Context) (runsCalls bool, _ error) {
 			return false, turn.NoEffect(cmp.Or(db.engine.Err(), replica.ErrClosed))
 		case <-ctx.Done():
 			s := db.Member().Status()
-			return false, turn.NoEffect(fmt.Errorf("%w: raftsql: this member is not ready: %s", ctx.Err(), cmp.Or(s.Waiting, s.Unready, notMigrated)))
+			err := fmt.Errorf("%w: raftsql: this member is not ready: %s", ctx.Err(), cmp.Or(s.Waiting, s.Unready, notMigrated))
+			return false, turn.NoEffect(engine.BlameFullDisks(s, err))
 		}
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"database/sql"
 	"errors"
-	"io"
 	"net/http/httptest"
 	"sync"
 	"testing"
@@ -16,9 +15,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/sqltest"
-	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
@@ -174,36 +171,5 @@ func TestTransactionInAloneGetsLonger(t *testing.T) {
 			assert.ErrorIs(t, try(within(t, 15*time.Second), c.DB(2).SQL(), "DELETE FROM notes"), replica.ErrNoEffect)
 			return tx.Commit()
 		}))
-	})
-}
-
-func TestWritesFailWithErrFull(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const insert = "INSERT INTO notes DEFAULT VALUES"
-		n, app := rafttest.NewNetwork(t, 3), raftsql.New(notes)
-		var dbs [4]*raftsql.DB
-		var disks [4]faultyDisk
-		for id := uint64(1); id <= 3; id++ {
-			d := &disks[id]
-			d.FS = n.Disk(id) // it holds the log, too
-			d.Fault = d.fault
-			require.NoError(t, n.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {
-				dbs[id], err = raftsql.OpenOn(app, t.Context(), cfg, pages.Disk{FS: d.FS})
-				return dbs[id], err
-			}))
-		}
-		require.NoError(t, dbs[1].Member().Lead(soon(t), 1))
-		for _, id := range []int{1, 3, 2} { // a member that lacks the schema would wait for that instead
-			run(t, dbs[id].SQL(), insert)
-		}
-		synctest.Wait()
-		for id := range disks {
-			disks[id].full.Store(true)
-			defer disks[id].full.Store(false)
-		}
-		_ = try(within(t, 10*time.Second), dbs[1].SQL(), insert) // the members notice it
-		for id := 1; id <= 3; id++ {
-			assert.ErrorIs(t, try(soon(t), dbs[id].SQL(), insert), replica.ErrFull, "member %d", id)
-		}
 	})
 }

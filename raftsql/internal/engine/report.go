@@ -60,6 +60,23 @@ func trouble(s replica.Status) string {
 	return "; this member is not ready: " + s.Unready
 }
 
+// BlameFullDisks makes the error of a wait match ErrFull if no majority has room.
+func BlameFullDisks(s replica.Status, err error) error {
+	var full []uint64
+	withRoom := 0
+	for _, m := range s.Members {
+		if m.Voter && m.Full {
+			full = append(full, m.ID)
+		} else if m.Voter {
+			withRoom++
+		}
+	}
+	if len(full) == 0 || withRoom > len(full) {
+		return err
+	}
+	return fmt.Errorf("%w; %w on members %v", err, replica.ErrFull, full)
+}
+
 func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) error {
 	s, q := e.Status(), e.queue(lock)
 	if len(q.Places) > 0 {
@@ -68,7 +85,7 @@ func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) err
 	if q.Busy > 0 {
 		what += fmt.Sprintf(" in a transaction that has been open for %v", q.Busy.Round(100*time.Millisecond))
 	}
-	return fmt.Errorf("%w: raftsql: waiting for %s%s", ctx.Err(), what, trouble(s))
+	return BlameFullDisks(s, fmt.Errorf("%w: raftsql: waiting for %s%s", ctx.Err(), what, trouble(s)))
 }
 
 // Warnings names the holder of a long transaction.
