@@ -183,6 +183,9 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
 	o := &s.notes.office
 	patience := min(hangTicks, max(stuckTicks, slowWrites*o.pace))
+	if m.Match == 0 && r.own.valid(v.Now).Has(SlowDisk) {
+		patience = max(patience, stallTicks) // it must store the new term first
+	}
 	excused := m.Match >= v.Commit && (m.Host.Receives || o.starved != 0) || !unchanged && o.starved.hasLasted(round, v.Now)
 	stuck := unchanged || r.stored.stuckFor(v.Now) >= patience
 	switch {

@@ -100,7 +100,7 @@ func (s *State) lags(v *View, excused Signs) string {
 	case signs.Has(Silent):
 		return "the leader does not hear this member"
 	case signs.Has(unfit | SlowMachine | Behind):
-		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk)).Cause()
+		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk.when(!signs.Has(NotStoring)))).Cause()
 	case v.Leader == 0 && v.Now >= v.LeaderSince+forgetTicks:
 		return LongWithoutLeader
 	case v.Leader == 0 && (!s.arrival.arrived || v.Now >= v.LeaderSince+stallTicks || !v.mayElect()):

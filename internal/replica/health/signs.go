@@ -98,6 +98,7 @@ var texts = []struct {
 	{Stalled | Arriving, "its state machine has stalled while it catches up", "wait if Restore or a command may take so long, because a restart would begin that again; " + slowMachine},
 	{Stalled, "its state machine has stalled", slowMachine},
 	{NotStoring | Writing, "its disk hangs or is very slow, so it stores no entries", checkDisk},
+	{NotStoring | SlowDisk, "its disk hangs or is very slow, so it stores no entries", checkDisk},
 	{Isolated, "its entries reached no majority while it led, although its heartbeats did", largePackets},
 	{Fetching, "it waits for a snapshot", "if that lasts, see its log and that of the leader"},
 	{NotStoring, "it answers heartbeats, but stores no entries", largePackets + ", or is very slow"},
