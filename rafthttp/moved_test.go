@@ -81,8 +81,9 @@ func TestOldURLOfConnectedPeer(t *testing.T) {
 func TestDeadPeerCausesNoWarning(t *testing.T) {
 	log := &warnings{}
 	pipePair(t, func(t *testing.T, n *pipeNet, _, _ *member) {
+		before := log.String() // a member may have dialed before the other knew it
 		n.silent.Store(true)
 		wait(time.Minute)
-		require.Empty(t, log.String())
+		require.Equal(t, before, log.String())
 	}, log.collect)
 }
