@@ -200,6 +200,7 @@ type endingFS struct {
 
 	mu    sync.Mutex
 	locks []io.Closer
+	gone  bool
 }
 
 func newEndingFS(disk *vfs.MemFS) *endingFS {
@@ -225,10 +226,21 @@ func (f *endingFS) Lock(name string) (io.Closer, error) {
 	return lock, err
 }
 
+// Remove does nothing after unlock. Pebble deletes old files in the background, which a process that has ended cannot do.
+func (f *endingFS) Remove(name string) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if f.gone {
+		return nil
+	}
+	return f.FS.Remove(name)
+}
+
 // unlock releases the locks, like the end of a process.
 func (f *endingFS) unlock() (err error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	f.gone = true
 	for _, lock := range f.locks {
 		err = errors.Join(err, lock.Close())
 	}
