@@ -1,9 +1,7 @@
 package replica_test
 
 import (
-	"archive/zip"
 	"bufio"
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,9 +15,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
@@ -29,6 +27,7 @@ const (
 	commitWithoutClusterIDs = "8806283"
 	commitWithPeers         = "127d18f5"
 	commitWithHealth        = "f059914a"
+	commitWithTokens        = "e2318acb"
 )
 
 // buildMembers builds the program testdata/member with the library of an earlier commit, and with this one.
@@ -37,14 +36,7 @@ func buildMembers(t *testing.T, commit string) (earlier, current string) {
 }
 
 func buildMemberAt(t *testing.T, commit string) (program string) {
-	dir := t.TempDir()
-	data, err := exec.Command("git", "-C", "..", "archive", "--format=zip", commit).Output()
-	if err != nil {
-		ci.Missing(t, "git does not have commit ", commit, ": ", err)
-	}
-	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
-	require.NoError(t, err)
-	require.NoError(t, os.CopyFS(dir, archive))
+	dir := released.Source(t, commit)
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "member"), os.DirFS(filepath.Join("testdata", "member"))))
 	return buildMember(t, filepath.Join(dir, "member"))
 }
@@ -287,6 +279,8 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 func TestUpgradeFromVersionWithPeers(t *testing.T) { testRollingUpgrade(t, commitWithPeers) }
 
 func TestUpgradeFromVersionWithHealth(t *testing.T) { testRollingUpgrade(t, commitWithHealth) }
+
+func TestUpgradeFromVersionWithTokens(t *testing.T) { testRollingUpgrade(t, commitWithTokens) }
 
 func testRollingUpgrade(t *testing.T, commit string) {
 	tier.Long(t)

@@ -1,0 +1,33 @@
+// Package released gives tests the source of released versions. It needs git, and the history of the repository.
+package released
+
+import (
+	"archive/zip"
+	"bytes"
+	"os"
+	"os/exec"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/ci"
+)
+
+// Source returns a temporary directory with all files of a commit.
+func Source(t *testing.T, commit string) (dir string) {
+	t.Helper()
+	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
+	if err != nil {
+		ci.Missing(t, "git finds no repository: ", err)
+	}
+	data, err := exec.Command("git", "-C", strings.TrimSpace(string(root)), "archive", "--format=zip", commit).Output()
+	if err != nil {
+		ci.Missing(t, "git does not have commit ", commit, ": ", err)
+	}
+	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
+	require.NoError(t, err)
+	dir = t.TempDir()
+	require.NoError(t, os.CopyFS(dir, archive))
+	return dir
+}
