@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/replica"
 )
@@ -61,7 +62,7 @@ type starredNote struct {
 	Stars int
 }
 
-// releasedProgram returns the program that wrote that archive.
+// releasedProgram returns the program that wrote the archives of the released versions.
 func releasedProgram() (*raftsql.App, *raftsql.Command[starredNote, int64]) {
 	app := raftsql.New(
 		"CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT UNIQUE, stars INTEGER, luck INTEGER, added TIMESTAMP)",
@@ -73,8 +74,9 @@ func releasedProgram() (*raftsql.App, *raftsql.Command[starredNote, int64]) {
 	})
 }
 
+const allStarredNotes = "SELECT concat_ws('|', id, body, stars, luck, added) FROM notes INDEXED BY by_stars ORDER BY stars"
+
 func TestReleasedClusterOpens(t *testing.T) {
-	const allRows = "SELECT concat_ws('|', id, body, stars, luck, added) FROM notes INDEXED BY by_stars ORDER BY stars"
 	for name, running := range map[string][]string{"all": {"a", "b", "c"}, "only members with unapplied calls": {"b", "c"}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -82,7 +84,7 @@ func TestReleasedClusterOpens(t *testing.T) {
 			app, add := releasedProgram()
 			dbs := openStored(t, app, dir, running)
 			for _, db := range dbs {
-				require.Equal(t, releasedRows, read(t, db, allRows))
+				require.Equal(t, releasedRows, read(t, db, allStarredNotes))
 			}
 			id, err := add.Do(soon(t), dbs[0], starredNote{"five", 5})
 			require.NoError(t, err)
@@ -95,7 +97,49 @@ func TestReleasedClusterOpens(t *testing.T) {
 			require.NoError(t, err)
 			defer backup.Close()
 			require.NoError(t, dbs[0].Restore(soon(t), backup))
-			require.Equal(t, releasedRows, read(t, dbs[1], allRows))
+			require.Equal(t, releasedRows, read(t, dbs[1], allStarredNotes))
+		})
+	}
+}
+
+// Version 0.5 wrote e2318acb.zip, with the same layout. Never regenerate it.
+//
+// All members have a checkpoint with two notes. Then came a note with Once, a table whose change has several parts, and
+// a last note. Member a has these in its checkpoint. Member b has them only in its log, and c was down.
+const releasedPageRows = "1|one|1|-5201285140880643524|2026-12-28 19:27:49.623530582 " +
+	"2|two|2|-4955974187864478570|2026-12-28 19:27:49.630822321 " +
+	"3|three|3|-8684071377721306945|2026-12-28 19:27:49.697139703 " +
+	"4|four|4|-2642577270734182074|2026-12-28 19:27:49.738963578"
+
+func TestReleasedPagesOpen(t *testing.T) {
+	tier.LongWithRace(t)
+	t.Parallel()
+	for name, running := range map[string][]string{"all": {"a", "b", "c"}, "only members with unapplied changes": {"b", "c"}} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := unpack(t, "e2318acb.zip")
+			app, add := releasedProgram()
+			dbs := openStored(t, app, dir, running)
+			requireStoredRows := func() {
+				for _, db := range dbs {
+					require.Equal(t, releasedPageRows, read(t, db, allStarredNotes))
+					require.Equal(t, "1", query(t, db.SQL(), "SELECT body = printf('%.*c', 600000, 'x') FROM large"))
+					require.Equal(t, "ok", query(t, db.SQL(), "PRAGMA integrity_check"))
+				}
+			}
+			requireStoredRows()
+			id, err := add.Do(soon(t), dbs[0], starredNote{"three", 3}, raftsql.Once("third"))
+			require.NoError(t, err)
+			require.EqualValues(t, 3, id, "the result is remembered")
+			id, err = add.Do(soon(t), dbs[0], starredNote{"five", 5})
+			require.NoError(t, err)
+			require.EqualValues(t, 5, id)
+
+			backup, err := os.Open(filepath.Join(dir, "backup.db"))
+			require.NoError(t, err)
+			defer backup.Close()
+			require.NoError(t, dbs[0].Restore(soon(t), backup))
+			requireStoredRows()
 		})
 	}
 }

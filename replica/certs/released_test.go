@@ -16,7 +16,7 @@ import (
 
 // "raftctl certs issue a.example" of these commits wrote the files. Never regenerate them.
 func TestReleasedCertificatesWork(t *testing.T) {
-	for _, commit := range []string{"127d18f5", "f059914a"} {
+	for _, commit := range []string{"127d18f5", "f059914a", "e2318acb"} {
 		t.Run(commit, func(t *testing.T) { testCertificatesOf(t, commit) })
 	}
 }
