@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"syscall"
 	"testing"
@@ -42,7 +43,8 @@ esac`,
 const guideFunctions = `
 # visits adds to the counter on a machine, and checks the result.
 visits() { [ "$(curl -fsS -m 20 --cacert certs/ca.crt -X POST "https://$1:8000/visits?by=$2")" = "$3" ]; }
-lose() { kill -9 "$(cat "$MACHINES/$1/pid")"; while [ -e "$MACHINES/$1/pid" ]; do sleep 0.02; done; rm -r "$MACHINES/$1/counters"; }
+crash() { kill -9 "$(cat "$MACHINES/$1/pid")"; while [ -e "$MACHINES/$1/pid" ]; do sleep 0.02; done; }
+lose() { crash $1; rm -r "$MACHINES/$1/counters"; }
 voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|follower) +up ')" = "$1" ]; }
 `
 
@@ -69,9 +71,8 @@ var guideSteps = []struct{ begins, then string }{
 	{"for host in 10.0.0.2", "voters 3; visits 10.0.0.4 1 9; raftctl verify"},
 }
 
-// guideScript joins the shell blocks of the pages for operators, in the order of guideSteps.
-func guideScript(t *testing.T) string {
-	var blocks []string
+// guideBlocks returns the shell blocks of the pages for operators.
+func guideBlocks() (blocks []string) {
 	for _, page := range must(filepath.Glob("../../docs/operate/*.md")) {
 		if filepath.Base(page) == "kubernetes.md" {
 			continue // internal/testing/kubetrial runs these
@@ -80,10 +81,20 @@ func guideScript(t *testing.T) string {
 			blocks = append(blocks, match[1])
 		}
 	}
-	script := "set -ex" + guideFunctions
+	return blocks
+}
+
+func findBlock(t *testing.T, blocks []string, begins string) int {
+	i := slices.IndexFunc(blocks, func(block string) bool { return strings.HasPrefix(block, begins) })
+	require.NotEqual(t, -1, i, "no block begins with %q", begins)
+	return i
+}
+
+// guideScript joins all blocks, in the order of guideSteps.
+func guideScript(t *testing.T) (script string) {
+	blocks := guideBlocks()
 	for _, step := range guideSteps {
-		i := slices.IndexFunc(blocks, func(block string) bool { return strings.HasPrefix(block, step.begins) })
-		require.NotEqual(t, -1, i, "no block begins with %q", step.begins)
+		i := findBlock(t, blocks, step.begins)
 		script += blocks[i] + "[ $? = 0 ]\n" + step.then + "\n" // set -e ignores a failure before &&
 		blocks = slices.Delete(blocks, i, i+1)
 	}
@@ -97,13 +108,25 @@ func TestGuide(t *testing.T) {
 	if _, err := exec.LookPath("curl"); err != nil {
 		ci.Missing(t, err)
 	}
-	script := strings.ReplaceAll(guideScript(t), "10.0.0.", fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250)))
+	s := newSite(t)
+	s.build("../..", "./examples/counters", "counters")
+	s.run(guideScript(t))
+}
 
-	dir, built, machines := t.TempDir(), t.TempDir(), t.TempDir()
-	out, err := exec.Command("go", "build", "-o", built, "../../examples/counters").CombinedOutput()
-	require.NoError(t, err, string(out))
+// site stands in for the operator's computer and the servers of the guide.
+type site struct {
+	t *testing.T
+	// dir is the operator's directory. built and machines are $BUILT and $MACHINES.
+	dir, built, machines string
+	// subnet replaces the "10.0.0." of the guide.
+	subnet string
+}
+
+func newSite(t *testing.T) *site {
+	s := &site{t: t, dir: t.TempDir(), built: t.TempDir(), machines: t.TempDir()}
+	s.subnet = fmt.Sprintf("127.%d.%d.", 1+rand.IntN(250), rand.IntN(250))
 	write := func(name, text string) {
-		require.NoError(t, os.WriteFile(filepath.Join(built, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700))
+		require.NoError(t, os.WriteFile(filepath.Join(s.built, name), []byte("#!/bin/sh\n"+text+"\n"), 0o700))
 	}
 	for name, text := range standIns {
 		write(name, text)
@@ -111,18 +134,41 @@ func TestGuide(t *testing.T) {
 	// There is no terminal to confirm on, and a busy machine may cause a warning that passes.
 	write("raftctl", fmt.Sprintf(`case $* in restore*|recover*) set -- "$@" --yes;; status) set -- status --wait 1m;; esac
 %s=1 exec '%s' "$@"`, asProgram, must(os.Executable())))
+	t.Cleanup(s.close)
+	return s
+}
 
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	shell, output := exec.CommandContext(ctx, "bash", "-c", script), must(os.Create(filepath.Join(machines, "log")))
-	defer output.Close()
-	shell.Dir, shell.Stdout, shell.Stderr, shell.SysProcAttr = dir, output, output, &syscall.SysProcAttr{Setpgid: true}
-	shell.Env = []string{"PATH=" + built + ":" + os.Getenv("PATH"), "BUILT=" + built, "MACHINES=" + machines, "GORACE=atexit_sleep_ms=0"}
-	require.NoError(t, shell.Start())
-	err = shell.Wait()
-	_ = syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) // the members, if there are any
-	for _, log := range append(must(filepath.Glob(machines+"/*/log")), output.Name()) {
-		t.Logf("%s:\n%s", log, must(os.ReadFile(log)))
+// close kills the members, and shows their logs.
+func (s *site) close() {
+	for _, file := range must(filepath.Glob(s.machines + "/*/pid")) {
+		text, _ := os.ReadFile(file) // the member may just have ended
+		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil {
+			_ = syscall.Kill(pid, syscall.SIGKILL)
+		}
 	}
-	require.NoError(t, err)
+	for _, log := range must(filepath.Glob(s.machines + "/*/log")) {
+		s.t.Logf("%s:\n%s", log, must(os.ReadFile(log)))
+	}
+}
+
+// build compiles a package of the source tree at root, as $BUILT/name.
+func (s *site) build(root, pkg, name string) {
+	out, err := exec.Command("go", "-C", root, "build", "-buildvcs=false", "-trimpath", "-o", filepath.Join(s.built, name), pkg).CombinedOutput()
+	require.NoError(s.t, err, string(out))
+}
+
+// run runs a script in a new shell. The members that it starts outlast it.
+func (s *site) run(script string) {
+	s.t.Helper()
+	ctx, cancel := context.WithTimeout(s.t.Context(), 3*time.Minute)
+	defer cancel()
+	output := must(os.Create(filepath.Join(s.machines, "log")))
+	defer output.Close()
+	shell := exec.CommandContext(ctx, "bash", "-c", "set -ex"+guideFunctions+strings.ReplaceAll(script, "10.0.0.", s.subnet))
+	shell.Dir, shell.Stdout, shell.Stderr, shell.SysProcAttr = s.dir, output, output, &syscall.SysProcAttr{Setpgid: true}
+	shell.Env = []string{"PATH=" + s.built + ":" + os.Getenv("PATH"), "BUILT=" + s.built, "MACHINES=" + s.machines, "GORACE=atexit_sleep_ms=0"}
+	shell.Cancel = func() error { return syscall.Kill(-shell.Process.Pid, syscall.SIGKILL) }
+	err := shell.Run()
+	s.t.Logf("the shell:\n%s", must(os.ReadFile(output.Name())))
+	require.NoError(s.t, err)
 }
