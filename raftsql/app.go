@@ -9,26 +9,25 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/replica"
 )
 
 // App is what a program says about its database. Complete it before the first Open.
 type App struct {
-	program   state.Program
-	abilities []string // for package former
-	periods   map[string]time.Duration
-	driver    driver.Config
-	mistakes  error // Open returns them
-	opened    atomic.Bool
+	program  command.Program
+	periods  map[string]time.Duration
+	driver   driver.Config
+	mistakes error // Open returns them
+	opened   atomic.Bool
 }
 
 // New returns an App. Migrations are optional. Each is one or more statements, and runs once in the life of the database,
 // as one transaction. A section "Down" of goose, dbmate or sql-migrate is left out. To change the schema, append a
 // migration. Never edit or remove one.
 func New(migrations ...string) *App {
-	return &App{program: state.Program{Migrations: slices.Clone(migrations), Commands: map[string]state.Command{}}, periods: map[string]time.Duration{}}
+	return &App{program: command.Program{Migrations: slices.Clone(migrations), Commands: map[string]command.Command{}}, periods: map[string]time.Duration{}}
 }
 
 // OnConnect adds a function that prepares each new connection to SQLite, and returns the App. Use it for your own functions,

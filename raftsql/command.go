@@ -12,22 +12,19 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/former"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 )
 
 // Command is a transaction with a name, which Once can make safe to repeat. In is the type of its input, and Out that of its result.
 type Command[In, Out any] struct {
-	app       *App
-	name      string
-	abilities []string
-	in        *replica.Codec[In]
-	out       *replica.Codec[Out]
-	outErr    error // why Once cannot be used
+	app    *App
+	name   string
+	in     *replica.Codec[In]
+	out    *replica.Codec[Out]
+	outErr error // why Once cannot be used
 }
 
 // Define adds a command. Once knows it by its name, so keep that in all versions of the program. In is encoded
@@ -37,21 +34,21 @@ type Command[In, Out any] struct {
 // member loses its turn to write, so it should change only the database.
 func Define[In, Out any](app *App, name string, f func(*Tx, In) (Out, error)) *Command[In, Out] {
 	app.requireUnopened(fmt.Sprintf("the command %q is defined", name))
-	c := &Command[In, Out]{app: app, name: name, abilities: former.AbilitiesFor(name, reflect.TypeFor[In]())}
+	c := &Command[In, Out]{app: app, name: name}
 	c.out, c.outErr = replica.NewCodec[Out]()
 	var err error
 	c.in, err = replica.NewCodec[In]()
 	if _, taken := app.program.Commands[name]; taken {
 		err = errors.New("it is defined twice")
-	} else if name == "" || len(name) > entry.MaxName || !utf8.ValidString(name) || f == nil {
-		err = fmt.Errorf("it needs a function, and a name of 1 to %d bytes in UTF-8", entry.MaxName)
+	} else if name == "" || len(name) > command.MaxName || !utf8.ValidString(name) || f == nil {
+		err = fmt.Errorf("it needs a function, and a name of 1 to %d bytes in UTF-8", command.MaxName)
 	}
 	app.note(name, err)
-	app.abilities = append(app.abilities, c.abilities...)
-	app.program.Commands[name] = state.Command{
-		Bind: func(input []byte) (state.Body, error) {
+	app.program.Commands[name] = command.Command{
+		InputType: reflect.TypeFor[In](),
+		Bind: func(input []byte) (command.Body, error) {
 			in, err := c.in.Decode(bytes.Clone(input)) // f may change it
-			return func(db state.Statements, now time.Time) (any, error) {
+			return func(db command.Statements, now time.Time) (any, error) {
 				tx := &Tx{db: db, now: now}
 				defer tx.end()
 				return f(tx, in)
@@ -76,15 +73,15 @@ const maxInput = 16 << 20
 // If the cluster gives no answer, the error matches replica.ErrNoEffect or replica.ErrUnknownOutcome. Only after the
 // latter may the command have had an effect; with Once, just repeat it.
 func (c *Command[In, Out]) Do(ctx context.Context, db *DB, in In, options ...Option) (out Out, _ error) {
-	e, err := c.entry(db.app, in, options)
+	r, err := c.request(db.app, in, options)
 	if err != nil {
 		return out, turn.NoEffect(err)
 	}
-	value, err := db.do(ctx, e, c.abilities, in)
+	value, err := db.do(ctx, r)
 	if err != nil {
 		return out, err
 	}
-	if first, repeated := value.(state.Remembered); repeated {
+	if first, repeated := value.(command.Remembered); repeated {
 		if out, err = c.out.Decode(first); err != nil {
 			err = fmt.Errorf("%w: the request has taken effect, but its result is of another version of the program: %w", replica.ErrUnknownOutcome, err)
 		}
@@ -94,38 +91,38 @@ func (c *Command[In, Out]) Do(ctx context.Context, db *DB, in In, options ...Opt
 	return out, nil
 }
 
-func (c *Command[In, Out]) entry(app *App, in In, options []Option) (e entry.Entry, err error) {
-	e = entry.Entry{Kind: entry.Call, Name: c.name}
+func (c *Command[In, Out]) request(app *App, in In, options []Option) (r command.Request, err error) {
+	r = command.Request{Name: c.name, Value: in}
 	for _, o := range options {
-		e.Key = cmp.Or(o.key, e.Key)
+		r.Key = cmp.Or(o.key, r.Key)
 	}
 	switch {
 	case app != c.app:
 		err = errors.New("it was defined for another App")
-	case e.Key != "" && c.outErr != nil:
+	case r.Key != "" && c.outErr != nil:
 		err = fmt.Errorf("its result cannot be remembered for Once: %w", c.outErr)
 	default:
-		if e.Input, err = c.in.Encode(in); len(e.Input) >= maxInput {
-			err = fmt.Errorf("its input has %d bytes, but must have less than 16 MiB: use DB.SQL", len(e.Input))
+		if r.Input, err = c.in.Encode(in); len(r.Input) >= maxInput {
+			err = fmt.Errorf("its input has %d bytes, but must have less than 16 MiB: use DB.SQL", len(r.Input))
 		}
 	}
 	if err != nil {
 		err = fmt.Errorf("raftsql: the command %q: %w", c.name, err)
 	}
-	return e, err
+	return r, err
 }
 
-// do runs a call or a tick. The abilities and the input are for former.Executor.Call.
-func (db *DB) do(ctx context.Context, e entry.Entry, abilities []string, input any) (value any, err error) {
+// do runs a request, and logs a panic of its command.
+func (db *DB) do(ctx context.Context, r command.Request) (value any, err error) {
 	err = db.either(ctx, func() (err error) {
-		value, err = db.former.Call(ctx, e, abilities, input)
+		value, err = db.former.Call(ctx, r)
 		return err
 	}, func() error {
 		return db.pool.Run(ctx, driver.Command, func(tx *sql.Tx, now time.Time) (err error) {
-			switch c := (call{Entry: e, Command: db.app.program.Commands[e.Name], tx: tx, now: now}); {
-			case e.Kind == entry.Tick:
+			switch c := (call{Request: r, Command: db.app.program.Commands[r.Name], tx: tx, now: now}); {
+			case r.Period > 0:
 				value, err = c.runIfDue()
-			case e.Key != "":
+			case r.Key != "":
 				value, err = c.runOnce()
 			default:
 				value, err = c.run()
@@ -133,7 +130,7 @@ func (db *DB) do(ctx context.Context, e entry.Entry, abilities []string, input a
 			return err
 		})
 	})
-	if p, is := err.(*state.Panic); is {
+	if p, is := err.(*command.Panic); is {
 		db.log.Error("a command has panicked, and changed nothing", "command", p.Name, "reason", p.Reason, "stack", string(p.Stack))
 	}
 	return value, err
@@ -141,8 +138,8 @@ func (db *DB) do(ctx context.Context, e entry.Entry, abilities []string, input a
 
 // call is a command in its transaction.
 type call struct {
-	entry.Entry
-	state.Command
+	command.Request
+	command.Command
 	tx  *sql.Tx
 	now time.Time
 }
@@ -150,7 +147,7 @@ type call struct {
 func (c *call) run() (_ any, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = &state.Panic{Name: c.Name, Reason: reason, Stack: debug.Stack()}
+			err = &command.Panic{Name: c.Name, Reason: reason, Stack: debug.Stack()}
 		}
 	}()
 	body, err := c.Bind(c.Input)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
@@ -70,7 +69,7 @@ func (db *DB) converge(ctx context.Context) {
 		}
 		v := &verdict{final: !mayPass(err) && ctx.Err() == nil, schema: o.Schema, err: err, replaced: make(chan struct{})}
 		if close(db.verdict.Swap(v).replaced); !v.final {
-			former.Pause(ctx, pause)
+			engine.Pause(ctx, pause)
 			pause = min(2*pause, longPause) // a migration that fills the disk holds the turn each time
 			continue
 		}
@@ -104,7 +103,7 @@ func (db *DB) tidy(ctx context.Context) {
 		if revised := db.engine.Outline().Revised; db.engine.Tidy(ctx) == nil {
 			awaitEither(ctx, revised)
 		} else {
-			former.Pause(ctx, longPause)
+			engine.Pause(ctx, longPause)
 		}
 	}
 }
@@ -145,7 +144,7 @@ func (db *DB) either(ctx context.Context, withCalls, withPages func() error) err
 		if !errors.Is(err, state.ErrPaused) {
 			return err
 		}
-		if former.Pause(ctx, retryPause); ctx.Err() != nil {
+		if engine.Pause(ctx, retryPause); ctx.Err() != nil {
 			return turn.NoEffect(fmt.Errorf("%w: %w", ctx.Err(), cmp.Or(db.former.Obstacle(db.engine.Status()), err)))
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former"
@@ -57,12 +58,12 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 		return nil, err
 	}
 	db := &DB{app: a, config: a.driver, log: cmp.Or(cfg.Logger, slog.Default()), reads: make(chan struct{}, mostReads), closed: make(chan struct{})}
-	calls := state.New(&a.program, state.Disk{Dir: disk.Dir, FS: disk.FS})
+	calls := state.New((*state.Program)(&a.program), state.Disk{Dir: disk.Dir, FS: disk.FS})
 	if db.engine, err = engine.Open(ctx, cfg, disk, calls); err != nil {
 		return nil, err
 	}
 	db.config.Disk = disk
-	db.former = former.New(former.Config{Program: &a.program, Abilities: a.abilities, Machine: calls, Member: db.engine, Log: db.log, Convert: db.convert})
+	db.former = former.New(former.Config{Program: (*state.Program)(&a.program), Machine: calls, Member: db.engine, Log: db.log, Convert: db.convert})
 	if err := db.checkLocally(ctx); err != nil {
 		return nil, errors.Join(err, db.engine.Close(), db.engine.CloseFiles())
 	}
@@ -120,7 +121,7 @@ func (db *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	case <-ctx.Done():
 		return fmt.Errorf("raftsql: waiting for one of %d other reads to end: %w", mostReads, ctx.Err())
 	}
-	read := func(s state.Statements, now time.Time) error {
+	read := func(s command.Statements, now time.Time) error {
 		tx := &Tx{db: s, now: now, reads: true}
 		defer tx.end()
 		return f(tx)

@@ -6,8 +6,8 @@ import (
 	"errors"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/former"
-	"github.com/raft/raft/raftsql/internal/former/entry"
+	"github.com/raft/raft/raftsql/internal/command"
+	"github.com/raft/raft/raftsql/internal/engine"
 )
 
 // Every adds a command that the leader runs about once in each period d, for example to let leases expire. Restarts and
@@ -24,11 +24,11 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 	for ctx.Err() == nil {
 		leading, err := db.engine.Leading(ctx)
 		if err != nil {
-			former.Pause(ctx, min(period, time.Second))
+			engine.Pause(ctx, min(period, time.Second))
 			continue
 		}
 		began, due := time.Now(), period
-		value, err := db.do(leading, entry.Entry{Kind: entry.Tick, Name: name, Number: uint64(period)}, nil, nil)
+		value, err := db.do(leading, command.Request{Name: name, Period: period})
 		switch {
 		case err == nil:
 			due = value.(time.Duration)
@@ -37,14 +37,14 @@ func (db *DB) repeat(ctx context.Context, name string, period time.Duration) {
 		default:
 			db.log.Error("a periodic command has failed", "command", name, "err", err)
 		}
-		former.Pause(leading, due-time.Since(began)+time.Millisecond)
+		engine.Pause(leading, due-time.Since(began)+time.Millisecond)
 	}
 }
 
 // runIfDue returns the time until the command is due again. A last run far in the future was that of a wrong clock.
 func (c *call) runIfDue() (time.Duration, error) {
 	var last int64
-	period, now := time.Duration(c.Number), time.Now().UnixNano()
+	period, now := c.Period, time.Now().UnixNano()
 	err := c.tx.QueryRow(`CREATE TABLE IF NOT EXISTS raftsql_ticks (name TEXT PRIMARY KEY, at INTEGER NOT NULL) WITHOUT ROWID;
 		SELECT at FROM raftsql_ticks WHERE name = ?`, c.Name).Scan(&last)
 	if since := time.Duration(now - last); err == nil && since.Abs() < period || err != nil && err != sql.ErrNoRows {

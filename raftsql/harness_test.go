@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/sqltest"
 )
 
@@ -97,19 +97,19 @@ func (p program) restart(t *testing.T, c *sqltest.Cluster, id uint64) *raftsql.D
 }
 
 // query is like show, for a pool, a connection or a transaction.
-func query(t *testing.T, s state.Statements, text string, args ...any) string {
+func query(t *testing.T, s command.Statements, text string, args ...any) string {
 	t.Helper()
 	rows, err := joined(s.QueryContext(soon(t), text, args...))
 	require.NoError(t, err, text)
 	return rows
 }
 
-func run(t *testing.T, s state.Statements, text string, args ...any) {
+func run(t *testing.T, s command.Statements, text string, args ...any) {
 	t.Helper()
 	require.NoError(t, try(soon(t), s, text, args...), text)
 }
 
-func try(ctx context.Context, s state.Statements, text string, args ...any) error {
+func try(ctx context.Context, s command.Statements, text string, args ...any) error {
 	_, err := s.ExecContext(ctx, text, args...)
 	return err
 }

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/former"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 
@@ -31,16 +31,16 @@ func Once(key string) Option {
 }
 
 // ErrKeyReused says that the key of Once was used with another command, or with other input.
-var ErrKeyReused = state.ErrKeyReused
+var ErrKeyReused = command.ErrKeyReused
 
 const maxResult = 1 << 20
 
 func (c *call) runOnce() (any, error) {
 	var first, result []byte
-	key, request := []byte(c.Key), c.Request()
+	key, request := []byte(c.Key), c.Sum()
 	switch err := c.tx.QueryRow("SELECT request, result FROM raftsql_once WHERE key = ?", key).Scan(&first, &result); {
 	case err == nil && bytes.Equal(first, request):
-		return state.Remembered(result), nil
+		return command.Remembered(result), nil
 	case err == nil:
 		return nil, ErrKeyReused
 	case err != sql.ErrNoRows:
@@ -75,7 +75,7 @@ const (
 // expireKeys ignores errors: keys that stay longer do no harm.
 func (db *DB) expireKeys(ctx context.Context) {
 	seen := int64(0)
-	for former.Pause(ctx, keyPeriod); ctx.Err() == nil; former.Pause(ctx, keyPeriod) {
+	for engine.Pause(ctx, keyPeriod); ctx.Err() == nil; engine.Pause(ctx, keyPeriod) {
 		var has, more bool
 		err := db.own.Run(ctx, driver.Read, func(tx *sql.Tx, _ time.Time) (err error) {
 			has, err = schema.HasTable(tx, "raftsql_once")

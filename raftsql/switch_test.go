@@ -17,6 +17,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/rafttest"
@@ -36,8 +37,9 @@ func (c closer) Close() error { return c() }
 
 func newFormerCluster(t *testing.T, app *raftsql.App) *formerCluster {
 	c := &formerCluster{Network: rafttest.NewNetwork(t, 3), t: t, old: map[uint64]*replica.Member[*state.Machine, []byte, state.Result]{}}
-	program, _, err := state.ForTests.Program(app)
+	defined, _, err := command.ForTests.Program(app)
 	require.NoError(t, err)
+	program := (*state.Program)(defined)
 	for id := uint64(1); id <= 3; id++ {
 		require.NoError(t, c.Run(id, func(cfg replica.Config) (io.Closer, error) {
 			machine := state.New(program, state.Disk{Dir: filepath.Join(cfg.Dir, "sqlite"), FS: raftlog.OS(), Volatile: true})

@@ -4,25 +4,23 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/command"
 )
 
 type anyCommand interface {
-	entryOfAny(app *App, input any, options []Option) (entry.Entry, error)
+	requestOfAny(app *App, input any, options []Option) (command.Request, error)
 }
 
-func (c *Command[In, Out]) entryOfAny(app *App, input any, options []Option) (entry.Entry, error) {
-	return c.entry(app, input.(In), options)
+func (c *Command[In, Out]) requestOfAny(app *App, input any, options []Option) (command.Request, error) {
+	return c.request(app, input.(In), options)
 }
 
 func init() {
-	state.ForTests.Program = func(app any) (*state.Program, []string, error) {
+	command.ForTests.Program = func(app any) (*command.Program, []string, error) {
 		a := app.(*App)
 		return &a.program, slices.Sorted(maps.Keys(a.periods)), a.mistakes
 	}
-	state.ForTests.Entry = func(app, command, input, options any) (entry.Entry, error) {
-		return command.(anyCommand).entryOfAny(app.(*App), input, options.([]Option))
+	command.ForTests.Request = func(app, c, input, options any) (command.Request, error) {
+		return c.(anyCommand).requestOfAny(app.(*App), input, options.([]Option))
 	}
-
 }

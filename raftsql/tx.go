@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/command"
 )
 
 // Tx is the transaction of a command or a read. It is valid until that function returns. It has the methods of
@@ -15,7 +15,7 @@ import (
 // A command ignores the contexts of its statements, and obeys that of Do. A time.Time is stored as App.WriteTimes says.
 // Columns of the types DATE, DATETIME and TIMESTAMP scan as a time.Time in UTC.
 type Tx struct {
-	db    state.Statements
+	db    command.Statements
 	now   time.Time
 	reads bool
 

@@ -16,6 +16,7 @@ import (
 
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/rafttest"
@@ -137,20 +138,20 @@ func (m Machine) Run(t testing.TB) {
 	if m.App == nil || m.Request == nil {
 		t.Fatal("sqltest: Machine needs App and Request")
 	}
-	program, periodic, err := state.ForTests.Program(m.App)
+	program, periodic, err := command.ForTests.Program(m.App)
 	if err != nil {
 		t.Fatal(err)
 	}
 	rafttest.Machine[subject, request, outcome]{
 		Seeds: cmp.Or(m.Seeds, 5), Schedule: m.Schedule, Local: []string{"Machine"},
-		New: func(dir string) subject { return newSubject(program, dir) },
+		New: func(dir string) subject { return newSubject((*state.Program)(program), dir) },
 		Command: func(r *rand.Rand) request {
-			var e entry.Entry
+			var e command.Request
 			if len(periodic) > 0 && r.IntN(5) == 0 {
 				e.Name = periodic[r.IntN(len(periodic))]
 			} else {
 				wanted := m.Request(r)
-				if e, err = state.ForTests.Entry(m.App, wanted.command, wanted.input, wanted.options); err != nil {
+				if e, err = command.ForTests.Request(m.App, wanted.command, wanted.input, wanted.options); err != nil {
 					panic(err)
 				}
 			}

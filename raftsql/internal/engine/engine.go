@@ -201,3 +201,11 @@ func (e *Engine) Tidy(ctx context.Context) (err error) {
 	}
 	return err
 }
+
+// Pause waits for d, or until ctx ends.
+func Pause(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}

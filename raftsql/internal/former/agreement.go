@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/replica"
 )
@@ -45,7 +46,7 @@ func (x *Executor) converge(ctx context.Context) {
 			err = x.step(ctx)
 		}
 		if x.obstacle.Store(&err); err != nil {
-			Pause(ctx, 10*retryPause)
+			engine.Pause(ctx, 10*retryPause)
 		}
 	}
 }
@@ -69,12 +70,12 @@ func (x *Executor) step(ctx context.Context) error {
 	// Reads need no announcement, so they also work while a full disk refuses that.
 	x.agreed.Store(x.withCommon(a))
 	own := x.Member.Status().ID
-	if announced, known := catalog.Abilities[own]; known && slices.Equal(announced, x.Abilities) {
+	if announced, known := catalog.Abilities[own]; known && slices.Equal(announced, x.abilities) {
 		return nil
 	}
 	for ctx.Err() == nil && x.agreement() != nil && x.Member.RunsCalls() {
-		if _, err := x.do(ctx, state.Announcement(own, x.Abilities)); err != nil {
-			Pause(ctx, 10*retryPause)
+		if _, err := x.do(ctx, state.Announcement(own, x.abilities)); err != nil {
+			engine.Pause(ctx, 10*retryPause)
 		}
 	}
 	return nil
@@ -95,7 +96,7 @@ func (x *Executor) migrate(ctx context.Context, done int) (problem, err error) {
 // withCommon returns a copy of an agreement, for the present members.
 func (x *Executor) withCommon(a *agreement) *agreement {
 	next, status := &agreement{Catalog: a.Catalog, problem: a.problem, common: map[string]bool{}}, x.Member.Status()
-	for _, ability := range x.Abilities {
+	for _, ability := range x.abilities {
 		lacking, _ := a.lacking(status, ability)
 		next.common[ability] = lacking == "" && a.problem == nil
 	}
@@ -132,7 +133,7 @@ func (x *Executor) require(ctx context.Context, abilities []string) error {
 		if final {
 			return err
 		}
-		if Pause(ctx, wait); ctx.Err() != nil {
+		if engine.Pause(ctx, wait); ctx.Err() != nil {
 			return fmt.Errorf("%w: %v", ctx.Err(), err)
 		}
 	}
@@ -159,12 +160,4 @@ func (x *Executor) judge(abilities []string) (final bool, _ error) {
 	}
 	x.agreed.CompareAndSwap(a, x.withCommon(a)) // the members have changed
 	return true, nil
-}
-
-// Pause waits for d, or until ctx ends.
-func Pause(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

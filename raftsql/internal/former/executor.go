@@ -17,6 +17,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -42,11 +43,10 @@ type Member interface {
 
 // Config connects an Executor.
 type Config struct {
-	Program   *state.Program
-	Abilities []string
-	Machine   *state.Machine
-	Member    Member
-	Log       *slog.Logger
+	Program *state.Program
+	Machine *state.Machine
+	Member  Member
+	Log     *slog.Logger
 	// Convert makes the database file that `write` writes the pages of all members, by Member.Load.
 	Convert func(ctx context.Context, write func(io.Writer) error) error
 }
@@ -54,6 +54,8 @@ type Config struct {
 // Executor makes the calls of one member. After state.ErrPaused, ask Member.RunsCalls, and try again.
 type Executor struct {
 	Config
+	abilities []string            // sorted
+	possible  map[string][]string // the abilities of each command
 	// These are the results of converge.
 	agreed   atomic.Pointer[agreement]
 	obstacle atomic.Pointer[error]
@@ -61,8 +63,13 @@ type Executor struct {
 
 // New returns an Executor whose calls wait for Run.
 func New(c Config) *Executor {
-	c.Abilities = slices.Sorted(slices.Values(append([]string{hasPages}, c.Abilities...)))
-	return &Executor{Config: c}
+	x := &Executor{Config: c, abilities: []string{hasPages}, possible: map[string][]string{}}
+	for name, defined := range c.Program.Commands {
+		x.possible[name] = abilitiesFor(name, defined.InputType)
+		x.abilities = append(x.abilities, x.possible[name]...)
+	}
+	slices.Sort(x.abilities)
+	return x
 }
 
 // Run does the work in the background, until ctx ends.
@@ -83,9 +90,14 @@ func (x *Executor) do(ctx context.Context, e entry.Entry) (any, error) {
 }
 
 // Call runs a command on all members. It needs those of its possible abilities that the input uses.
-func (x *Executor) Call(ctx context.Context, e entry.Entry, possible []string, input any) (any, error) {
-	if possible == nil || !x.agreement().has(possible) {
-		if err := x.require(ctx, usedAbilities(e.Name, reflect.ValueOf(input))); err != nil {
+func (x *Executor) Call(ctx context.Context, r command.Request) (any, error) {
+	e := entry.Entry{Kind: entry.Call, Name: r.Name, Key: r.Key, Input: r.Input}
+	if r.Period > 0 {
+		e.Kind = entry.Tick
+		e.Number = uint64(r.Period)
+	}
+	if e.Kind == entry.Tick || !x.agreement().has(x.possible[r.Name]) {
+		if err := x.require(ctx, usedAbilities(e.Name, reflect.ValueOf(r.Value))); err != nil {
 			return nil, turn.NoEffect(err)
 		}
 	}

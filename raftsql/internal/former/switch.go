@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/replica"
 )
@@ -66,7 +67,7 @@ func (x *Executor) Obstacle(s replica.Status) error {
 
 // vouch answers each pause with the sum of this member's rows.
 func (x *Executor) vouch(ctx context.Context) {
-	for ; ctx.Err() == nil; Pause(ctx, 2*retryPause) {
+	for ; ctx.Err() == nil; engine.Pause(ctx, 2*retryPause) {
 		c, err := x.Machine.Catalog()
 		if err != nil {
 			continue
@@ -86,7 +87,7 @@ func (x *Executor) vouch(ctx context.Context) {
 }
 
 func (x *Executor) lead(ctx context.Context) {
-	for ; ctx.Err() == nil; Pause(ctx, retryPause) {
+	for ; ctx.Err() == nil; engine.Pause(ctx, retryPause) {
 		if leading, err := x.Member.Leading(ctx); err == nil {
 			x.leadOnce(leading)
 		}
@@ -100,7 +101,7 @@ func (x *Executor) leadOnce(ctx context.Context) {
 		why     string
 	}
 	sameID := func(a, b replica.MemberStatus) bool { return a.ID == b.ID }
-	for ; ctx.Err() == nil && x.Member.RunsCalls(); Pause(ctx, 5*retryPause) {
+	for ; ctx.Err() == nil && x.Member.RunsCalls(); engine.Pause(ctx, 5*retryPause) {
 		c, err := x.Machine.Catalog()
 		switch s := x.Member.Status(); {
 		case err != nil:
@@ -144,7 +145,7 @@ func (x *Executor) attempt(ctx context.Context) error {
 
 // compare waits for the sums of all members.
 func (x *Executor) compare(ctx context.Context, name string) error {
-	for ; ctx.Err() == nil; Pause(ctx, retryPause) {
+	for ; ctx.Err() == nil; engine.Pause(ctx, retryPause) {
 		c, err := x.Machine.Catalog()
 		if err != nil {
 			return err

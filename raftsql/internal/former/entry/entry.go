@@ -3,11 +3,12 @@ package entry
 
 import (
 	"crypto/rand"
-	"crypto/sha256"
 	"encoding/binary"
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/raft/raft/raftsql/internal/command"
 )
 
 // Kind says what an Entry does. It is stored in the log, so the meaning of a number must not change.
@@ -39,9 +40,6 @@ type Entry struct {
 	Key   string
 	Input []byte
 }
-
-// MaxName limits the bytes of Entry.Name.
-const MaxName = 255
 
 const fixedSize = 1 + 8 + 8 + len(Entry{}.Seed)
 
@@ -75,8 +73,7 @@ func Decode(b []byte) (e Entry, _ error) {
 
 // Request identifies the command and its input.
 func (e *Entry) Request() []byte {
-	sum := sha256.Sum256((&Entry{Name: e.Name, Input: e.Input}).Encode())
-	return sum[:]
+	return command.Request{Name: e.Name, Input: e.Input}.Sum()
 }
 
 // Stamped returns the bytes for the log, with the present time and a random Seed.

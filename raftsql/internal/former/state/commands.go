@@ -9,6 +9,7 @@ import (
 	"runtime/debug"
 	"time"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/sqlconn"
 	"github.com/raft/raft/raftsql/internal/schema"
@@ -21,29 +22,6 @@ const (
 	maxResult      = 1 << 20
 	rememberFor    = 24 * time.Hour
 )
-
-// ErrKeyReused says that a key was used with another request.
-var ErrKeyReused = errors.New("raftsql: the key of Once was used with another command, or with other input")
-
-// Remembered is the Result.Value of a repeated request: its first result, encoded.
-type Remembered []byte
-
-// Panic is the error of a command that has panicked.
-type Panic struct {
-	Name   string
-	Reason any
-	Stack  []byte
-}
-
-func (p *Panic) Error() string {
-	return fmt.Sprintf("raftsql: the command %q panics: %v", p.Name, p.Reason)
-}
-
-// Unwrap returns the Reason if it is an error.
-func (p *Panic) Unwrap() error {
-	err, _ := p.Reason.(error)
-	return err
-}
 
 func (m *Machine) perform(a *applied) (any, error) {
 	switch {
@@ -66,10 +44,10 @@ func (m *Machine) perform(a *applied) (any, error) {
 
 // call runs a command. If this member cannot, it must stop: the others have applied it.
 func (m *Machine) call(a *applied) (any, error) {
-	command, known := m.program.Commands[a.Name]
-	body, err := Body(nil), errors.New("it is not defined")
+	c, known := m.program.Commands[a.Name]
+	body, err := command.Body(nil), errors.New("it is not defined")
 	if known {
-		body, err = command.Bind(a.Input)
+		body, err = c.Bind(a.Input)
 	}
 	if err != nil {
 		m.failure = cmp.Or(m.failure, fmt.Errorf("the log holds a command %q that this version of the program cannot run: %w. Start a version that can", a.Name, err))
@@ -84,7 +62,7 @@ func (m *Machine) run(a *applied, steps int64, body func(*sql.DB, time.Time) (an
 	err = m.writer.Run(s, func(db *sql.DB) (err error) {
 		defer func() {
 			if reason := recover(); reason != nil {
-				err = &Panic{Name: a.Name, Reason: reason, Stack: debug.Stack()}
+				err = &command.Panic{Name: a.Name, Reason: reason, Stack: debug.Stack()}
 			}
 		}()
 		value, err = body(db, s.Now)
@@ -99,8 +77,8 @@ func (m *Machine) run(a *applied, steps int64, body func(*sql.DB, time.Time) (an
 func (m *Machine) callOnce(a *applied) (value any, err error) {
 	key, request, expired := []byte(a.Key), a.Request(), a.now-int64(rememberFor)
 	m.each("SELECT request, result FROM raftsql_once WHERE key = ? AND at > ?", []any{key, expired}, func(r sqlconn.Row) {
-		if value = Remembered(r.ColumnBlob(1, nil)); !bytes.Equal(r.ColumnRawBlob(0), request) {
-			err = ErrKeyReused
+		if value = command.Remembered(r.ColumnBlob(1, nil)); !bytes.Equal(r.ColumnRawBlob(0), request) {
+			err = command.ErrKeyReused
 		}
 	})
 	if value != nil {

@@ -7,46 +7,18 @@ package state
 
 import (
 	"cmp"
-	"context"
-	"database/sql"
 	"fmt"
 	"sync"
 	"sync/atomic"
-	"time"
 
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/sqlconn"
 	"github.com/raft/raft/replica"
 )
 
-// Program is what a user has defined.
-type Program struct {
-	Migrations []string
-	Commands   map[string]Command
-}
-
-// Command is a function of the program.
-type Command struct {
-	// Bind decodes the input, and returns the function with it.
-	Bind func(input []byte) (Body, error)
-	// Remember encodes a result.
-	Remember func(result any) ([]byte, error)
-}
-
-// Body is the work of one transaction.
-type Body func(db Statements, now time.Time) (any, error)
-
-// Statements is a *sql.DB or a *sql.Tx.
-type Statements interface {
-	// ExecContext runs statements.
-	ExecContext(context.Context, string, ...any) (sql.Result, error)
-	// QueryContext returns rows.
-	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
-	// QueryRowContext returns the first row.
-	QueryRowContext(context.Context, string, ...any) *sql.Row
-	// PrepareContext returns a statement.
-	PrepareContext(context.Context, string) (*sql.Stmt, error)
-}
+// Program adds the migrations of version 0.4 to a command.Program.
+type Program command.Program
 
 // Result is the result of an Entry. With an error, the entry has changed nothing.
 type Result struct {
@@ -95,6 +67,9 @@ func (m *Machine) Commits() uint64 { return m.commits.Load() }
 
 // Revision grows whenever the Catalog changes.
 func (m *Machine) Revision() uint64 { return m.revision.Load() }
+
+// Clock returns the latest Entry.Time. Call it only where Apply may be called.
+func (m *Machine) Clock() int64 { return m.now }
 
 // Applied implements replica.Persistent.
 func (m *Machine) Applied() (index uint64, err error) {

@@ -22,15 +22,16 @@ import (
 
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/replica"
 )
 
 // careless runs statements with | between them, and ignores their errors. Only the word "refuse" refuses.
-var careless = &Program{Commands: map[string]Command{"sql": {
+var careless = &Program{Commands: map[string]command.Command{"sql": {
 	Remember: func(result any) ([]byte, error) { return []byte(result.(string)), nil },
-	Bind: func(input []byte) (Body, error) {
-		return func(db Statements, _ time.Time) (any, error) {
+	Bind: func(input []byte) (command.Body, error) {
+		return func(db command.Statements, _ time.Time) (any, error) {
 			var seen strings.Builder
 			for query := range strings.SplitSeq(string(input), "|") {
 				if query == "refuse" {
@@ -272,7 +273,7 @@ func TestClockNeverGoesBackAndKeysExpire(t *testing.T) {
 	}
 	assert.Equal(t, "05:00:00 <nil>\n", at(5, "a"))
 	assert.Equal(t, "05:00:00 <nil>\n", at(3, "b"))
-	assert.Equal(t, Remembered("05:00:00 <nil>\n"), at(28, "a"))
+	assert.Equal(t, command.Remembered("05:00:00 <nil>\n"), at(28, "a"))
 	assert.Equal(t, "06:00:00 <nil>\n", at(30, "a"))
 	keys, err := m.writer.Texts("SELECT key FROM raftsql_once")
 	assert.NoError(t, err)
