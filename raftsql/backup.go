@@ -12,7 +12,7 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -46,9 +46,9 @@ func (db *DB) restore(ctx context.Context, r io.Reader) error {
 		return err
 	}
 	defer file.Close()
-	if db.engine.RunsCalls() {
+	if db.former.RunsCalls() {
 		err := db.former.Restore(ctx, file.Export)
-		if err == nil || errors.Is(err, replica.ErrUnknownOutcome) || db.engine.RunsCalls() { // otherwise the switch has come between
+		if err == nil || errors.Is(err, replica.ErrUnknownOutcome) || db.former.RunsCalls() { // otherwise the switch has come between
 			return err
 		}
 	}
@@ -114,10 +114,10 @@ func (db *DB) backup(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	w = stoppable{ctx, w}
-	if db.engine.RunsCalls() {
+	if db.former.RunsCalls() {
 		if write, err := db.former.Copy(ctx); err == nil {
 			return sqlitefile.Seal(w, write)
-		} else if err != state.ErrPaused {
+		} else if err != former.ErrPaused {
 			return err
 		}
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -60,7 +60,7 @@ func (db *DB) converge(ctx context.Context) {
 	for pause := retryPause; ctx.Err() == nil; {
 		err := turn.NoEffect(db.engine.Barrier(ctx)) // a blank state may be that of a new member
 		o := db.engine.Outline()
-		if err == nil && o.Format == engine.Calls {
+		if err == nil && o.Format == engine.Suspended {
 			db.runFormer(ctx, o.Revised)
 			continue
 		}
@@ -93,7 +93,7 @@ func (db *DB) runFormer(ctx context.Context, switched <-chan struct{}) {
 		awaitEither(ctx, switched)
 		cancel()
 	}()
-	if db.former.Run(ctx); !db.engine.RunsCalls() {
+	if db.former.Run(ctx); !db.former.RunsCalls() {
 		db.log.Info("the cluster has switched to pages")
 	}
 }
@@ -112,7 +112,7 @@ func (db *DB) tidy(ctx context.Context) {
 func (db *DB) awaitMigrations(ctx context.Context) (runsCalls bool, _ error) {
 	for {
 		v, o := db.verdict.Load(), db.engine.Outline()
-		if o.Format == engine.Calls {
+		if o.Format == engine.Suspended {
 			return true, nil
 		} else if v.final && (v.schema == o.Schema || len(db.migrations()) == 0) {
 			return false, turn.NoEffect(v.err)
@@ -141,7 +141,7 @@ func (db *DB) either(ctx context.Context, withCalls, withPages func() error) err
 		} else {
 			err = withPages()
 		}
-		if !errors.Is(err, state.ErrPaused) {
+		if !errors.Is(err, former.ErrPaused) {
 			return err
 		}
 		if engine.Pause(ctx, retryPause); ctx.Err() != nil {
@@ -158,7 +158,7 @@ func (db *DB) awaitPages(ctx context.Context) error {
 		if waited += retryPause; err == nil && waited > upgradePatience {
 			err = db.former.Obstacle(db.engine.Status())
 		}
-		return cmp.Or(turn.NoEffect(err), state.ErrPaused)
+		return cmp.Or(turn.NoEffect(err), former.ErrPaused)
 	}, func() error { return nil })
 }
 

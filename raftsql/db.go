@@ -17,7 +17,6 @@ import (
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
 )
@@ -58,12 +57,11 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 		return nil, err
 	}
 	db := &DB{app: a, config: a.driver, log: cmp.Or(cfg.Logger, slog.Default()), reads: make(chan struct{}, mostReads), closed: make(chan struct{})}
-	calls := state.New((*state.Program)(&a.program), state.Disk{Dir: disk.Dir, FS: disk.FS})
-	if db.engine, err = engine.Open(ctx, cfg, disk, calls); err != nil {
+	db.config.Disk = disk
+	if db.former, err = former.Open(ctx, cfg, former.Config{Program: &a.program, Disk: disk, Log: db.log, Convert: db.convert}); err != nil {
 		return nil, err
 	}
-	db.config.Disk = disk
-	db.former = former.New(former.Config{Program: (*state.Program)(&a.program), Machine: calls, Member: db.engine, Log: db.log, Convert: db.convert})
+	db.engine = db.former.Member
 	if err := db.checkLocally(ctx); err != nil {
 		return nil, errors.Join(err, db.engine.Close(), db.engine.CloseFiles())
 	}

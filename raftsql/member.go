@@ -38,7 +38,7 @@ const notMigrated = "the migrations have not run yet"
 func (m member) amend(s replica.Status) replica.Status {
 	v := m.db.verdict.Load()
 	final, err := v.final, v.err
-	if s.Warnings = append(s.Warnings, m.db.engine.Warnings(s)...); m.db.engine.RunsCalls() {
+	if s.Warnings = append(s.Warnings, m.db.engine.Warnings(s)...); m.db.former.RunsCalls() {
 		final, err = m.db.former.Migrated()
 		if obstacle := m.db.former.Obstacle(s); obstacle != nil {
 			s.Warnings = append(s.Warnings, obstacle.Error())

@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -29,8 +28,9 @@ const (
 
 // Engine is a member with its database.
 type Engine struct {
-	*replica.Member[*Machine, []byte, state.Result]
+	*replica.Member[Wrapper, []byte, Result]
 	machine *Machine
+	wrapper Wrapper
 	log     *slog.Logger
 	tick    time.Duration
 	alone   chan struct{} // a lock
@@ -47,13 +47,14 @@ type Engine struct {
 }
 
 // Open starts a member. Call Run next.
-func Open(ctx context.Context, cfg replica.Config, disk pages.Disk, former *state.Machine) (*Engine, error) {
-	m := &Machine{disk: disk, former: former, revised: make(chan struct{}), saving: make(chan struct{}, 1)}
-	member, err := replica.Open(ctx, cfg, m)
+func Open(ctx context.Context, cfg replica.Config, disk pages.Disk, wrap func(*Machine) Wrapper) (*Engine, error) {
+	m := &Machine{disk: disk, revised: make(chan struct{}), saving: make(chan struct{}, 1)}
+	wrapper := wrap(m)
+	member, err := replica.Open(ctx, cfg, wrapper)
 	if err != nil {
-		return nil, errors.Join(err, m.close(false))
+		return nil, errors.Join(err, wrapper.Close())
 	}
-	e := &Engine{Member: member, machine: m, log: cmp.Or(cfg.Logger, slog.Default()), tick: max(cfg.Tick, leastTick), alone: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
+	e := &Engine{Member: member, machine: m, wrapper: wrapper, log: cmp.Or(cfg.Logger, slog.Default()), tick: max(cfg.Tick, leastTick), alone: make(chan struct{}, 1), wake: make(chan struct{}, 1)}
 	e.writer = turn.NewWriter(turn.Config{Member: member.Status().ID, Silence: silentTicks * e.tick, NewID: driver.NewID, Send: e.post})
 	e.update(func() { m.onCommit = e.advance })
 	return e, nil
@@ -122,8 +123,11 @@ func (e *Engine) Close() error {
 	return e.Err()
 }
 
-// CloseFiles closes the database.
-func (e *Engine) CloseFiles() error { return e.machine.close(true) }
+// CloseFiles closes the database. Its checkpoint spares the next start the replay. After a failure, the last commit is still right.
+func (e *Engine) CloseFiles() error {
+	_, _ = e.machine.Checkpoint() // the log has all that this would store
+	return e.wrapper.Close()
+}
 
 // Err is like replica.Member.Err. It includes damage that a reader has found.
 func (e *Engine) Err() error {
@@ -134,11 +138,11 @@ func (e *Engine) Err() error {
 }
 
 // Barrier waits until this member has all that was answered before.
-func (e *Engine) Barrier(ctx context.Context) error { return e.Member.Read(ctx, func(*Machine) {}) }
+func (e *Engine) Barrier(ctx context.Context) error { return e.Member.Read(ctx, func(Wrapper) {}) }
 
 // Await is like Barrier, and then waits until a condition holds after a commit.
 func (e *Engine) Await(ctx context.Context, until func() bool) error {
-	return e.Wait(ctx, func(*Machine) bool { return until() })
+	return e.Wait(ctx, func(Wrapper) bool { return until() })
 }
 
 // Outline describes the last commit.
@@ -152,15 +156,14 @@ type Outline struct {
 }
 
 // Outline sends no message.
-func (e *Engine) Outline() Outline {
-	m := e.machine
+func (e *Engine) Outline() Outline { return e.machine.Outline() }
+
+// Outline may run beside all other methods.
+func (m *Machine) Outline() Outline {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return Outline{Format: m.committed.Format, Version: m.committed.File.Current.Version, Commits: m.commits, Revised: m.revised}
 }
-
-// RunsCalls reports whether the format is Calls.
-func (e *Engine) RunsCalls() bool { return e.Outline().Format == Calls }
 
 // Empty returns an empty file on the disk of this member.
 func (e *Engine) Empty() *pages.View { return e.machine.store.Empty() }
@@ -182,13 +185,13 @@ func (e *Engine) Switch(ctx context.Context, content *pages.View) error {
 	return e.Load(ctx, r)
 }
 
-// Tidy gives space back if the database has shrunk. It also removes all calls from the log, because a new member
-// with a later program could not run them.
+// Tidy gives space back if the database has shrunk. It also removes the log up to the last restore, because a new
+// member may be unable to apply those entries.
 func (e *Engine) Tidy(ctx context.Context) (err error) {
 	r := e.machine.hold()
 	r.File.Release()
 	if e.machine.store.Usage().Used > 2*r.File.Current.Size+1<<20 {
-		_, err = e.machine.checkpoint()
+		_, err = e.machine.Checkpoint()
 	}
 	for err == nil && r.Format == Pages && r.Restored > 0 && e.Status().FirstIndex <= r.Restored {
 		if _, err = e.Do(ctx, turn.Op{Kind: turn.Probe}.Encode()); err == nil {

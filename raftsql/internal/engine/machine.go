@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bufio"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -9,11 +8,9 @@ import (
 	"sync"
 
 	"github.com/raft/raft/raftsql/internal/driver"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
-	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // Format says what the log of a cluster holds. Its first entry decides, and only a restore changes it.
@@ -22,9 +19,11 @@ type Format string
 // These texts are stored.
 const (
 	Blank Format = ""
-	Calls Format = "calls" // see package former
 	Pages Format = "pages"
 )
+
+// Suspended says that a Wrapper holds the state: see Machine.Suspend. It is never stored.
+const Suspended Format = "suspended"
 
 // shared is equal on all members. It is the note of a snapshot, in JSON.
 type shared struct {
@@ -36,8 +35,10 @@ type shared struct {
 type record struct {
 	shared
 	Index uint64
-	// Restored is the index of the last snapshot or restore. The log up to there may hold calls.
+	// Restored is the index of the last snapshot or restore.
 	Restored uint64
+	// refusal is the error of all reads and entries while the format is Suspended.
+	refusal error
 }
 
 func (r record) clone() record {
@@ -45,11 +46,16 @@ func (r record) clone() record {
 	return r
 }
 
-// Machine implements replica.Machine, Persistent, Positioned and Digester. With the format Calls, it passes all work on.
+// Result is the result of an entry. Only a Wrapper sets Value.
+type Result struct {
+	Value any
+	Err   error
+}
+
+// Machine implements replica.Machine, Persistent and Digester.
 type Machine struct {
-	disk   pages.Disk
-	former *state.Machine // nil in the scratch machine of Engine.Load
-	store  *pages.Store
+	disk  pages.Disk
+	store *pages.Store // nil in the scratch machine of Engine.Load
 
 	working  record
 	restored bool
@@ -71,63 +77,25 @@ func (m *Machine) Applied() (_ uint64, err error) {
 	if m.store, m.working.File, note, err = pages.Open(m.disk); err == nil && note != nil {
 		err = json.Unmarshal(note, &m.working)
 	}
-	if err == nil {
-		driver.RemoveTemporaryFiles(m.disk)
-		err = m.openFormer()
-	}
 	if err != nil {
 		return 0, fmt.Errorf("raftsql: opening the database in %s: %w", m.disk.Dir, err)
 	}
+	driver.RemoveTemporaryFiles(m.disk)
 	m.committed = m.working.clone()
 	return m.working.Index, nil
 }
 
-func (m *Machine) openFormer() error {
-	if has, err := m.former.HasFiles(); !has {
-		return err
-	}
-	if m.working.Format == Pages {
-		m.former.Remove()
-		return nil
-	}
-	index, err := m.former.Applied()
-	if hasCalls := m.former.Clock() != 0; hasCalls {
-		m.working.Format, m.working.Index = Calls, index
-	} else {
-		m.working.Index = max(m.working.Index, index)
-	}
-	return err
-}
-
-// At implements replica.Positioned.
-func (m *Machine) At(p replica.Position) {
-	if m.former != nil {
-		m.former.At(p)
-	}
-}
-
-var errRunsCalls = turn.NoEffect(state.ErrPaused)
-
 // Apply implements replica.Machine.
-func (m *Machine) Apply(data []byte) (r state.Result) {
-	w, format := &m.working, Pages
-	if len(data) > 0 && turn.Kind(data[0]) < turn.Ask {
-		format = Calls
-	}
+func (m *Machine) Apply(data []byte) (r Result) {
+	w := &m.working
 	if w.Format == Blank {
-		if w.Format = format; format == Calls {
-			_, m.failure = m.former.Applied()
-		}
+		w.Format = Pages
 	}
 	switch {
 	case m.failure != nil:
 		r.Err = m.failure
-	case format == Calls && w.Format == Calls:
-		return m.former.Apply(data)
-	case format == Calls:
-		r.Err = state.ErrPaused
-	case w.Format == Calls:
-		r.Err = errRunsCalls
+	case w.Format == Suspended:
+		r.Err = w.refusal
 	default:
 		var accepted bool
 		if accepted, m.failure = w.Apply(data); !accepted {
@@ -139,35 +107,32 @@ func (m *Machine) Apply(data []byte) (r state.Result) {
 
 // Commit implements replica.Persistent. Pages reach the disk for good only with Sync.
 func (m *Machine) Commit(index uint64) error {
-	if m.former == nil {
+	if m.store == nil {
 		return nil
 	}
 	w := &m.working
-	if m.failure = cmp.Or(m.failure, m.store.Err()); m.failure == nil && w.Format == Calls {
-		m.failure = m.former.Commit(index)
-	}
+	m.failure = m.Err()
 	if m.failure != nil || index == 0 { // a restore leaves the last checkpoint whole
 		return m.failure
 	}
 	if w.Index = index; m.restored {
 		w.Restored, m.restored = index, false
 	}
-	if before := m.publish(); before == Calls && w.Format != Calls {
-		if m.failure = m.Sync(); m.failure == nil {
-			m.former.Remove()
-		}
-	}
-	return m.failure
+	m.publish()
+	return nil
 }
 
-func (m *Machine) publish() (before Format) {
+// Err returns why the next Commit fails, or nil.
+func (m *Machine) Err() error { return cmp.Or(m.failure, m.store.Err()) }
+
+func (m *Machine) publish() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	was := m.committed
 	defer was.File.Release()
 	m.committed = m.working.clone()
 	now := &m.committed
-	if now.Format == Calls || now.File.Current.ID != was.File.Current.ID {
+	if now.Format == Suspended || now.File.Current.ID != was.File.Current.ID {
 		m.commits++
 	}
 	if now.Format != was.Format || now.File.Current.Schema != was.File.Current.Schema {
@@ -177,7 +142,6 @@ func (m *Machine) publish() (before Format) {
 	if m.onCommit != nil {
 		m.onCommit()
 	}
-	return was.Format
 }
 
 // hold returns the last commit. Release its File.
@@ -189,19 +153,17 @@ func (m *Machine) hold() record {
 
 // Sync implements replica.Persistent.
 func (m *Machine) Sync() error {
-	if saved, err := m.checkpoint(); saved || err != nil {
-		return err
-	}
-	return m.former.Sync()
+	_, err := m.Checkpoint()
+	return err
 }
 
-// checkpoint may run beside all other methods. It does nothing with the format Calls.
-func (m *Machine) checkpoint() (saved bool, _ error) {
+// Checkpoint may run beside all other methods. It does nothing with the format Suspended.
+func (m *Machine) Checkpoint() (saved bool, _ error) {
 	m.saving <- struct{}{}
 	defer func() { <-m.saving }()
 	r := m.hold()
 	defer r.File.Release()
-	if r.Format == Calls {
+	if r.Format == Suspended {
 		return false, nil
 	}
 	return true, m.store.Save(r.File, asJSON(r))
@@ -214,9 +176,6 @@ func asJSON(note any) []byte {
 
 // Snapshot implements replica.Machine.
 func (m *Machine) Snapshot() (func(io.Writer) error, error) {
-	if m.working.Format == Calls {
-		return m.former.Snapshot()
-	}
 	r := m.hold()
 	return func(w io.Writer) error {
 		defer r.File.Release()
@@ -226,9 +185,6 @@ func (m *Machine) Snapshot() (func(io.Writer) error, error) {
 
 // Digest implements replica.Digester. It reads each block, and so also finds damage.
 func (m *Machine) Digest() (func(replica.DigestWriter) error, error) {
-	if m.working.Format == Calls {
-		return m.former.Digest()
-	}
 	r := m.hold()
 	return func(w replica.DigestWriter) error {
 		defer r.File.Release()
@@ -238,13 +194,9 @@ func (m *Machine) Digest() (func(replica.DigestWriter) error, error) {
 }
 
 // Restore implements replica.Machine.
-func (m *Machine) Restore(from io.Reader) error {
-	if m.former == nil {
+func (m *Machine) Restore(r io.Reader) error {
+	if m.store == nil {
 		return nil
-	}
-	r := bufio.NewReader(from)
-	if first, _ := r.Peek(len(sqlitefile.Magic)); string(first) == sqlitefile.Magic {
-		return m.restoreCalls(r)
 	}
 	file, note, err := m.store.ReadSnapshot(r)
 	if err != nil {
@@ -260,28 +212,10 @@ func (m *Machine) replace(file *pages.File) {
 	m.working.File, m.restored = file, true
 }
 
-func (m *Machine) restoreCalls(r io.Reader) error {
-	if m.working.Format != Calls { // the checkpoint must not hide the new database
-		m.replace(&pages.File{Current: m.store.Empty()})
-		m.publish()
-		if err := m.Sync(); err != nil {
-			return err
-		}
-		if _, err := m.former.Applied(); err != nil {
-			return err
-		}
-	}
-	m.working.Format = Calls
-	return m.former.Restore(r)
-}
-
-// close spares the next start the replay. After a failure, the last commit is still right.
-func (m *Machine) close(save bool) error {
+// Close closes the files, without a checkpoint.
+func (m *Machine) Close() error {
 	if m.store != nil {
-		if save {
-			_, _ = m.checkpoint() // the log has all that this would store
-		}
 		m.store.Close(replica.ErrClosed)
 	}
-	return m.former.Close()
+	return nil
 }

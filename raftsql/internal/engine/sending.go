@@ -5,7 +5,6 @@ import (
 	"context"
 	"time"
 
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -14,7 +13,7 @@ import (
 // mostParts limits the parts of one change that are on their way. The buffers of all members grow with them.
 const mostParts = 4
 
-type future = *replica.Future[state.Result]
+type future = *replica.Future[Result]
 
 // submit has no deadline: the outcome matters to later transactions, even if the caller has given up.
 func (e *Engine) submit(data []byte) future { return e.Submit(context.Background(), data) }

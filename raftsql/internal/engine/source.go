@@ -19,7 +19,7 @@ type TokenKey struct{}
 // Read implements driver.Source.
 func (e *Engine) Read(ctx context.Context) (view *pages.View, now time.Time, err error) {
 	var failure error
-	see := func(*Machine) { view, now, err = e.Local() }
+	see := func(Wrapper) { view, now, err = e.Local() }
 	if token, given := ctx.Value(TokenKey{}).(replica.Token); given {
 		failure = e.ReadAfter(ctx, token, see)
 	} else {
@@ -33,8 +33,8 @@ func (e *Engine) Local() (*pages.View, time.Time, error) {
 	m := e.machine
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.committed.Format == Calls {
-		return nil, time.Time{}, errRunsCalls
+	if m.committed.Format == Suspended {
+		return nil, time.Time{}, m.committed.refusal
 	}
 	return m.committed.File.Current.Clone(), m.committed.Now(time.Now()), nil
 }

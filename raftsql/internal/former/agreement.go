@@ -30,7 +30,7 @@ func (a *agreement) has(abilities []string) bool {
 
 // agreement returns the agreement for the present catalog, or nil.
 func (x *Executor) agreement() *agreement {
-	if a := x.agreed.Load(); a != nil && a.Revision == x.Machine.Revision() {
+	if a := x.agreed.Load(); a != nil && a.Revision == x.calls.Revision() {
 		return a
 	}
 	return nil
@@ -41,7 +41,7 @@ const retryPause = 20 * time.Millisecond
 
 func (x *Executor) converge(ctx context.Context) {
 	for ctx.Err() == nil {
-		err := x.Member.Await(ctx, func() bool { return x.Member.RunsCalls() && x.agreement() == nil })
+		err := x.Member.Await(ctx, func() bool { return x.RunsCalls() && x.agreement() == nil })
 		if err == nil {
 			err = x.step(ctx)
 		}
@@ -53,11 +53,11 @@ func (x *Executor) converge(ctx context.Context) {
 
 // step proposes the next entry that is missing, or makes the agreement.
 func (x *Executor) step(ctx context.Context) error {
-	catalog, err := x.Machine.Catalog()
+	catalog, err := x.calls.Catalog()
 	if err != nil {
 		return err
 	}
-	program, done := x.Program, len(catalog.Migrations)
+	program, done := x.program, len(catalog.Migrations)
 	a := &agreement{Catalog: catalog, problem: program.Check(catalog.Migrations)}
 	if a.problem == nil && done < len(program.Migrations) {
 		if a.problem, err = x.migrate(ctx, done); a.problem == nil {
@@ -73,7 +73,7 @@ func (x *Executor) step(ctx context.Context) error {
 	if announced, known := catalog.Abilities[own]; known && slices.Equal(announced, x.abilities) {
 		return nil
 	}
-	for ctx.Err() == nil && x.agreement() != nil && x.Member.RunsCalls() {
+	for ctx.Err() == nil && x.agreement() != nil && x.RunsCalls() {
 		if _, err := x.do(ctx, state.Announcement(own, x.abilities)); err != nil {
 			engine.Pause(ctx, 10*retryPause)
 		}
@@ -82,11 +82,11 @@ func (x *Executor) step(ctx context.Context) error {
 }
 
 func (x *Executor) migrate(ctx context.Context, done int) (problem, err error) {
-	if err := x.Program.CheckPlain(done); err != nil {
+	if err := x.program.CheckPlain(done); err != nil {
 		return err, nil
 	}
 	x.Log.Info("migrating the database", "migration", done+1)
-	r, err := x.Member.Do(ctx, x.Program.Migration(done).Stamped())
+	r, err := x.Member.Do(ctx, x.program.Migration(done).Stamped())
 	if r.Err == state.ErrPaused {
 		return nil, r.Err
 	}
@@ -126,7 +126,7 @@ func (x *Executor) require(ctx context.Context, abilities []string) error {
 	for wait := time.Millisecond; ; wait = min(2*wait, retryPause) {
 		if err := x.Member.Barrier(ctx); err != nil {
 			return err
-		} else if !x.Member.RunsCalls() {
+		} else if !x.RunsCalls() {
 			return state.ErrPaused
 		}
 		final, err := x.judge(abilities)

@@ -18,42 +18,33 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/command"
+	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former/entry"
 	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 )
 
-// Member is the member whose machine holds the state.Machine.
-type Member interface {
-	replica.AnyMember
-	// Do is replica.Member.Do.
-	Do(context.Context, []byte) (state.Result, error)
-	// Leading is replica.Member.Leading.
-	Leading(context.Context) (context.Context, error)
-	// Barrier is like replica.Member.Read.
-	Barrier(context.Context) error
-	// Await is like replica.Member.Wait.
-	Await(context.Context, func() bool) error
-	// Load is like replica.Member.Restore.
-	Load(context.Context, io.Reader) error
-	// RunsCalls reports whether the state.Machine is the state.
-	RunsCalls() bool
-}
+// ErrPaused is the result of a call that must wait, or use the pages.
+var ErrPaused = state.ErrPaused
 
 // Config connects an Executor.
 type Config struct {
-	Program *state.Program
-	Machine *state.Machine
-	Member  Member
+	Program *command.Program
+	Disk    pages.Disk
 	Log     *slog.Logger
-	// Convert makes the database file that `write` writes the pages of all members, by Member.Load.
+	// Convert makes the database file that `write` writes the pages of all members, by engine.Engine.Switch.
 	Convert func(ctx context.Context, write func(io.Writer) error) error
 }
 
-// Executor makes the calls of one member. After state.ErrPaused, ask Member.RunsCalls, and try again.
+// Executor makes the calls of one member. After ErrPaused, ask RunsCalls, and try again.
 type Executor struct {
 	Config
+	Member *engine.Engine
+
+	program   *state.Program
+	calls     *state.Machine
 	abilities []string            // sorted
 	possible  map[string][]string // the abilities of each command
 	// These are the results of converge.
@@ -61,16 +52,26 @@ type Executor struct {
 	obstacle atomic.Pointer[error]
 }
 
-// New returns an Executor whose calls wait for Run.
-func New(c Config) *Executor {
-	x := &Executor{Config: c, abilities: []string{hasPages}, possible: map[string][]string{}}
+// Open is engine.Open for a member that can also run calls. Those wait for Run.
+func Open(ctx context.Context, cfg replica.Config, c Config) (_ *Executor, err error) {
+	x := &Executor{Config: c, program: (*state.Program)(c.Program), abilities: []string{hasPages}, possible: map[string][]string{}}
 	for name, defined := range c.Program.Commands {
 		x.possible[name] = abilitiesFor(name, defined.InputType)
 		x.abilities = append(x.abilities, x.possible[name]...)
 	}
 	slices.Sort(x.abilities)
-	return x
+	x.calls = state.New(x.program, state.Disk{Dir: c.Disk.Dir, FS: c.Disk.FS})
+	x.Member, err = engine.Open(ctx, cfg, c.Disk, func(m *engine.Machine) engine.Wrapper {
+		return &machine{pages: m, calls: x.calls, dir: c.Disk.Dir}
+	})
+	if err != nil {
+		return nil, err
+	}
+	return x, nil
 }
+
+// RunsCalls reports whether the last commit has the format of version 0.4.
+func (x *Executor) RunsCalls() bool { return x.Member.Outline().Format == engine.Suspended }
 
 // Run does the work in the background, until ctx ends.
 func (x *Executor) Run(ctx context.Context) {
@@ -109,17 +110,17 @@ func (x *Executor) Read(ctx context.Context, f func(*sql.DB, time.Time) error) e
 	if err := x.require(ctx, nil); err != nil {
 		return err
 	}
-	return x.unlessSwitched(x.Machine.Read(ctx, f))
+	return x.unlessSwitched(x.calls.Read(ctx, f))
 }
 
 // Copy returns the function that writes the database file.
 func (x *Executor) Copy(ctx context.Context) (func(io.Writer) error, error) {
-	write, err := x.Machine.Copy(ctx)
+	write, err := x.calls.Copy(ctx)
 	return write, x.unlessSwitched(err)
 }
 
 func (x *Executor) unlessSwitched(err error) error {
-	if errors.Is(err, replica.ErrClosed) && !x.Member.RunsCalls() {
+	if errors.Is(err, replica.ErrClosed) && !x.RunsCalls() {
 		return state.ErrPaused
 	}
 	return err
@@ -127,7 +128,7 @@ func (x *Executor) unlessSwitched(err error) error {
 
 // Restore replaces the database by the file that `write` writes.
 func (x *Executor) Restore(ctx context.Context, write func(io.Writer) error) error {
-	return x.Machine.Stage(ctx, write, func(staged io.Reader) error { return x.Member.Load(ctx, staged) })
+	return x.calls.Stage(ctx, write, func(staged io.Reader) error { return x.Member.Load(ctx, staged) })
 }
 
 // Migrated reports whether the migrations have been tried, and why this program cannot use the database.
@@ -140,10 +141,10 @@ func (x *Executor) Migrated() (tried bool, problem error) {
 
 // CheckMigrations returns an error if the program has edited a migration that this member has run.
 func (x *Executor) CheckMigrations() error {
-	catalog, err := x.Machine.Catalog()
+	catalog, err := x.calls.Catalog()
 	if err == nil {
-		return x.Program.Check(catalog.Migrations)
-	} else if !x.Member.RunsCalls() {
+		return x.program.Check(catalog.Migrations)
+	} else if !x.RunsCalls() {
 		return nil
 	}
 	return err

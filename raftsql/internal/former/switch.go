@@ -68,16 +68,16 @@ func (x *Executor) Obstacle(s replica.Status) error {
 // vouch answers each pause with the sum of this member's rows.
 func (x *Executor) vouch(ctx context.Context) {
 	for ; ctx.Err() == nil; engine.Pause(ctx, 2*retryPause) {
-		c, err := x.Machine.Catalog()
+		c, err := x.calls.Catalog()
 		if err != nil {
 			continue
 		}
 		name, own := noted(c, state.Switch, state.Paused), x.Member.Status().ID
 		if name == "" || noted(c, ^own, name) != "" {
-			_ = x.Member.Await(ctx, func() bool { return x.Machine.Revision() != c.Revision })
+			_ = x.Member.Await(ctx, func() bool { return x.calls.Revision() != c.Revision })
 			continue
 		}
-		sum, err := x.Machine.SumOfRows()
+		sum, err := x.calls.SumOfRows()
 		if err != nil {
 			x.Log.Error("this member cannot read its rows", "err", err)
 			sum = fmt.Sprint("unreadable on ", own)
@@ -101,8 +101,8 @@ func (x *Executor) leadOnce(ctx context.Context) {
 		why     string
 	}
 	sameID := func(a, b replica.MemberStatus) bool { return a.ID == b.ID }
-	for ; ctx.Err() == nil && x.Member.RunsCalls(); engine.Pause(ctx, 5*retryPause) {
-		c, err := x.Machine.Catalog()
+	for ; ctx.Err() == nil && x.RunsCalls(); engine.Pause(ctx, 5*retryPause) {
+		c, err := x.calls.Catalog()
 		switch s := x.Member.Status(); {
 		case err != nil:
 		case noted(c, state.Switch, state.Paused) != "":
@@ -133,7 +133,7 @@ func (x *Executor) attempt(ctx context.Context) error {
 	if err := x.compare(ctx, name); err != nil {
 		return err
 	}
-	write, err := x.Machine.Copy(ctx)
+	write, err := x.calls.Copy(ctx)
 	if err == nil {
 		err = x.Convert(ctx, write)
 	}
@@ -146,7 +146,7 @@ func (x *Executor) attempt(ctx context.Context) error {
 // compare waits for the sums of all members.
 func (x *Executor) compare(ctx context.Context, name string) error {
 	for ; ctx.Err() == nil; engine.Pause(ctx, retryPause) {
-		c, err := x.Machine.Catalog()
+		c, err := x.calls.Catalog()
 		if err != nil {
 			return err
 		}

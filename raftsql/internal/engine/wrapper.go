@@ -1,0 +1,39 @@
+package engine
+
+import (
+	"io"
+
+	"github.com/raft/raft/raftsql/internal/pages"
+	"github.com/raft/raft/replica"
+)
+
+// Wrapper stands between the member and its Machine. It may suspend the Machine, and keep a state of its own.
+// It calls the methods in this file only where Apply may be called.
+type Wrapper interface {
+	replica.Machine[[]byte, Result]
+	replica.Persistent
+	replica.Digester
+	io.Closer
+}
+
+// Format returns the format, which may not be committed yet.
+func (m *Machine) Format() Format { return m.working.Format }
+
+// Suspend makes a Blank machine refuse all entries and reads with an error, until the next Restore. It still needs each Commit.
+func (m *Machine) Suspend(refusal error) {
+	m.working.Format = Suspended
+	m.working.refusal = refusal
+}
+
+// StartAt corrects the index that Applied has returned.
+func (m *Machine) StartAt(index uint64) {
+	m.working.Index = index
+	m.publish()
+}
+
+// Clear makes the machine Blank, also on the disk.
+func (m *Machine) Clear() error {
+	m.replace(&pages.File{Current: m.store.Empty()})
+	m.publish()
+	return m.Sync()
+}
