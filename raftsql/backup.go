@@ -12,7 +12,6 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -46,12 +45,11 @@ func (db *DB) restore(ctx context.Context, r io.Reader) error {
 		return err
 	}
 	defer file.Close()
-	if db.former.RunsCalls() {
-		err := db.former.Restore(ctx, file.Export)
-		if err == nil || errors.Is(err, replica.ErrUnknownOutcome) || db.former.RunsCalls() { // otherwise the switch has come between
-			return err
-		}
-	}
+	return db.service.adopt(ctx, file, sealed)
+}
+
+// adopt checks and migrates a file, and makes it the database.
+func (db paged) adopt(ctx context.Context, file *driver.Scratch, sealed bool) error {
 	if err := file.Run(ctx, driver.Read, func(tx *sql.Tx, _ time.Time) error { return db.check(tx, sealed) }); err != nil {
 		return err
 	}
@@ -96,31 +94,15 @@ func (db *DB) load(write func(io.Writer) error) (*driver.Scratch, error) {
 	return driver.NewScratch(file, db.config), nil
 }
 
-// convert implements former.Config.Convert.
-func (db *DB) convert(ctx context.Context, write func(io.Writer) error) error {
-	file, err := db.load(write)
-	if err != nil {
-		return err
-	}
-	defer file.Close()
-	if _, err := file.DB.ExecContext(ctx, schema.DropFormer); err != nil {
-		return err
-	}
-	return db.engine.Switch(ctx, file.Current)
-}
-
 func (db *DB) backup(ctx context.Context, w io.Writer) error {
 	if err := db.engine.Barrier(ctx); err != nil {
 		return err
 	}
-	w = stoppable{ctx, w}
-	if db.former.RunsCalls() {
-		if write, err := db.former.Copy(ctx); err == nil {
-			return sqlitefile.Seal(w, write)
-		} else if err != former.ErrPaused {
-			return err
-		}
-	}
+	return db.service.export(ctx, stoppable{ctx, w})
+}
+
+// export writes the database file, with a seal.
+func (db paged) export(ctx context.Context, w io.Writer) error {
 	view, _, err := db.engine.Read(context.WithValue(ctx, engine.TokenKey{}, nil)) // a backup is never stale
 	if err != nil {
 		return err

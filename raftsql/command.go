@@ -113,26 +113,27 @@ func (c *Command[In, Out]) request(app *App, in In, options []Option) (r command
 }
 
 // do runs a request, and logs a panic of its command.
-func (db *DB) do(ctx context.Context, r command.Request) (value any, err error) {
-	err = db.either(ctx, func() (err error) {
-		value, err = db.former.Call(ctx, r)
-		return err
-	}, func() error {
-		return db.pool.Run(ctx, driver.Command, func(tx *sql.Tx, now time.Time) (err error) {
-			switch c := (call{Request: r, Command: db.app.program.Commands[r.Name], tx: tx, now: now}); {
-			case r.Period > 0:
-				value, err = c.runIfDue()
-			case r.Key != "":
-				value, err = c.runOnce()
-			default:
-				value, err = c.run()
-			}
-			return err
-		})
-	})
+func (db *DB) do(ctx context.Context, r command.Request) (any, error) {
+	value, err := db.service.call(ctx, r)
 	if p, is := err.(*command.Panic); is {
 		db.log.Error("a command has panicked, and changed nothing", "command", p.Name, "reason", p.Reason, "stack", string(p.Stack))
 	}
+	return value, err
+}
+
+func (db paged) call(ctx context.Context, r command.Request) (value any, err error) {
+	err = db.pool.Run(ctx, driver.Command, func(tx *sql.Tx, now time.Time) (err error) {
+		c := call{Request: r, Command: db.app.program.Commands[r.Name], tx: tx, now: now}
+		switch {
+		case r.Period > 0:
+			value, err = c.runIfDue()
+		case r.Key != "":
+			value, err = c.runOnce()
+		default:
+			value, err = c.run()
+		}
+		return err
+	})
 	return value, err
 }
 

@@ -9,7 +9,6 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -33,8 +32,6 @@ const (
 	// retryPause is the time between two attempts that no event ends.
 	retryPause = 100 * time.Millisecond
 	longPause  = 10 * time.Second
-	// upgradePatience is how long DB.SQL waits for other members to say that they are upgraded. They may be starting, too.
-	upgradePatience = 10 * time.Second
 )
 
 // mayPass reports whether an error is one of the cluster, and not of the program.
@@ -45,10 +42,10 @@ func mayPass(err error) bool {
 func (db *DB) migrations() schema.Migrations { return db.app.program.Migrations }
 
 // checkLocally lets Open refuse what it can see without the others: an edited migration, or a failing OnConnect.
-func (db *DB) checkLocally(ctx context.Context) error {
+func (db paged) checkLocally(ctx context.Context) error {
 	view, _, err := db.engine.Local()
 	if err != nil {
-		return db.former.CheckMigrations()
+		return err
 	}
 	local := driver.NewScratch(view, db.config)
 	defer local.Close()
@@ -56,12 +53,12 @@ func (db *DB) checkLocally(ctx context.Context) error {
 	return err
 }
 
-func (db *DB) converge(ctx context.Context) {
+func (db paged) converge(ctx context.Context) {
 	for pause := retryPause; ctx.Err() == nil; {
 		err := turn.NoEffect(db.engine.Barrier(ctx)) // a blank state may be that of a new member
 		o := db.engine.Outline()
 		if err == nil && o.Format == engine.Suspended {
-			db.runFormer(ctx, o.Revised)
+			awaitEither(ctx, o.Revised)
 			continue
 		}
 		if err == nil && len(db.migrations()) > 0 {
@@ -87,17 +84,6 @@ func awaitEither(ctx context.Context, event <-chan struct{}) {
 	}
 }
 
-func (db *DB) runFormer(ctx context.Context, switched <-chan struct{}) {
-	ctx, cancel := context.WithCancel(ctx)
-	go func() {
-		awaitEither(ctx, switched)
-		cancel()
-	}()
-	if db.former.Run(ctx); !db.former.RunsCalls() {
-		db.log.Info("the cluster has switched to pages")
-	}
-}
-
 func (db *DB) tidy(ctx context.Context) {
 	for ctx.Err() == nil {
 		if revised := db.engine.Outline().Revised; db.engine.Tidy(ctx) == nil {
@@ -108,72 +94,42 @@ func (db *DB) tidy(ctx context.Context) {
 	}
 }
 
-// awaitMigrations returns at once if the cluster has the format of version 0.4.
-func (db *DB) awaitMigrations(ctx context.Context) (runsCalls bool, _ error) {
+var errSuspended = errors.New("raftsql: the engine is suspended")
+
+// awaitPages waits for the migrations. It returns errSuspended as soon as the engine is suspended.
+func (db paged) awaitPages(ctx context.Context) error {
 	for {
 		v, o := db.verdict.Load(), db.engine.Outline()
 		if o.Format == engine.Suspended {
-			return true, nil
+			return errSuspended
 		} else if v.final && (v.schema == o.Schema || len(db.migrations()) == 0) {
-			return false, turn.NoEffect(v.err)
+			return turn.NoEffect(v.err)
 		}
 		select {
 		case <-v.replaced:
 		case <-o.Revised:
 		case <-db.engine.Done():
-			return false, turn.NoEffect(cmp.Or(db.engine.Err(), replica.ErrClosed))
+			return turn.NoEffect(cmp.Or(db.engine.Err(), replica.ErrClosed))
 		case <-ctx.Done():
 			s := db.Member().Status()
 			err := fmt.Errorf("%w: raftsql: this member is not ready: %s", ctx.Err(), cmp.Or(s.Waiting, s.Unready, notMigrated))
-			return false, turn.NoEffect(engine.BlameFullDisks(s, err))
+			return turn.NoEffect(engine.BlameFullDisks(s, err))
 		}
 	}
-}
-
-// either calls the function for the format that the cluster has. It waits while the cluster switches.
-func (db *DB) either(ctx context.Context, withCalls, withPages func() error) error {
-	for {
-		runsCalls, err := db.awaitMigrations(ctx)
-		if err != nil {
-			return err
-		} else if runsCalls {
-			err = withCalls()
-		} else {
-			err = withPages()
-		}
-		if !errors.Is(err, former.ErrPaused) {
-			return err
-		}
-		if engine.Pause(ctx, retryPause); ctx.Err() != nil {
-			return turn.NoEffect(fmt.Errorf("%w: %w", ctx.Err(), cmp.Or(db.former.Obstacle(db.engine.Status()), err)))
-		}
-	}
-}
-
-// awaitPages waits for the migrations, and for a switch that is about to come.
-func (db *DB) awaitPages(ctx context.Context) error {
-	var waited time.Duration
-	return db.either(ctx, func() error {
-		err := db.engine.Barrier(ctx)
-		if waited += retryPause; err == nil && waited > upgradePatience {
-			err = db.former.Obstacle(db.engine.Status())
-		}
-		return cmp.Or(turn.NoEffect(err), former.ErrPaused)
-	}, func() error { return nil })
 }
 
 // migrated is the source of the program's transactions.
 type migrated struct{ db *DB }
 
 func (m migrated) Read(ctx context.Context) (*pages.View, time.Time, error) {
-	if err := m.db.awaitPages(ctx); err != nil {
+	if err := m.db.service.awaitPages(ctx); err != nil {
 		return nil, time.Time{}, err
 	}
 	return m.db.engine.Read(ctx)
 }
 
 func (m migrated) Write(ctx context.Context) (driver.Turn, error) {
-	if err := m.db.awaitPages(ctx); err != nil {
+	if err := m.db.service.awaitPages(ctx); err != nil {
 		return nil, err
 	}
 	return m.db.engine.Write(ctx)

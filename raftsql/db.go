@@ -16,7 +16,6 @@ import (
 	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/replica"
 )
@@ -26,11 +25,11 @@ const mostReads = 32
 
 // DB is one member of the database. All methods may be called from any goroutine, but not by a command.
 type DB struct {
-	app    *App
-	config driver.Config
-	engine *engine.Engine
-	former *former.Executor
-	log    *slog.Logger
+	app     *App
+	config  driver.Config
+	engine  *engine.Engine
+	service service
+	log     *slog.Logger
 	// The transactions of pool wait for the migrations, which use own.
 	pool, own *driver.Pool
 	verdict   atomic.Pointer[verdict]
@@ -58,11 +57,10 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 	}
 	db := &DB{app: a, config: a.driver, log: cmp.Or(cfg.Logger, slog.Default()), reads: make(chan struct{}, mostReads), closed: make(chan struct{})}
 	db.config.Disk = disk
-	if db.former, err = former.Open(ctx, cfg, former.Config{Program: &a.program, Disk: disk, Log: db.log, Convert: db.convert}); err != nil {
+	if db.engine, db.service, err = openUpgradable(ctx, cfg, paged{db}); err != nil {
 		return nil, err
 	}
-	db.engine = db.former.Member
-	if err := db.checkLocally(ctx); err != nil {
+	if err := db.service.checkLocally(ctx); err != nil {
 		return nil, errors.Join(err, db.engine.Close(), db.engine.CloseFiles())
 	}
 	db.pool, db.own = driver.NewPool(migrated{db}, db.config), driver.NewPool(db.engine, db.config)
@@ -75,7 +73,7 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 func (db *DB) run() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var loops sync.WaitGroup
-	for _, loop := range []func(context.Context){db.converge, db.tidy, db.expireKeys} {
+	for _, loop := range []func(context.Context){db.service.converge, db.tidy, db.expireKeys} {
 		loops.Go(func() { loop(ctx) })
 	}
 	for name, period := range db.app.periods {
@@ -104,7 +102,7 @@ func (db *DB) SQL() *sql.DB { return db.pool.DB }
 // If the others do not hear from this member for about three seconds, the next one may begin. Then the context of f ends,
 // all writes of this member fail until f returns, and the error matches replica.ErrUnknownOutcome.
 func (db *DB) Alone(ctx context.Context, f func(context.Context) error) error {
-	if err := db.awaitPages(ctx); err != nil {
+	if err := db.service.awaitPages(ctx); err != nil {
 		return err
 	}
 	return db.engine.Alone(ctx, f)
@@ -119,16 +117,15 @@ func (db *DB) Read(ctx context.Context, f func(*Tx) error) error {
 	case <-ctx.Done():
 		return fmt.Errorf("raftsql: waiting for one of %d other reads to end: %w", mostReads, ctx.Err())
 	}
-	read := func(s command.Statements, now time.Time) error {
+	return db.service.read(ctx, func(s command.Statements, now time.Time) error {
 		tx := &Tx{db: s, now: now, reads: true}
 		defer tx.end()
 		return f(tx)
-	}
-	return db.either(ctx, func() error {
-		return db.former.Read(ctx, func(s *sql.DB, now time.Time) error { return read(s, now) })
-	}, func() error {
-		return db.pool.Run(ctx, driver.Read, func(s *sql.Tx, now time.Time) error { return read(s, now) })
 	})
+}
+
+func (db paged) read(ctx context.Context, f func(command.Statements, time.Time) error) error {
+	return db.pool.Run(ctx, driver.Read, func(tx *sql.Tx, now time.Time) error { return f(tx, now) })
 }
 
 // Seen returns a token that covers every transaction that this member has answered: see [replica.Member.Seen].

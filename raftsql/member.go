@@ -34,23 +34,31 @@ func (m member) Survey(ctx context.Context) []replica.Status {
 
 const notMigrated = "the migrations have not run yet"
 
+// health is what the database adds to the status of its member.
+type health struct {
+	// final and err are like those of a verdict.
+	final    bool
+	err      error
+	warnings []string
+}
+
+func (db paged) health(s replica.Status) health {
+	v := db.verdict.Load()
+	return health{final: v.final, err: v.err, warnings: db.engine.Warnings(s)}
+}
+
 // amend keeps a rolling update from going on before the migrations have succeeded.
 func (m member) amend(s replica.Status) replica.Status {
-	v := m.db.verdict.Load()
-	final, err := v.final, v.err
-	if s.Warnings = append(s.Warnings, m.db.engine.Warnings(s)...); m.db.former.RunsCalls() {
-		final, err = m.db.former.Migrated()
-		if obstacle := m.db.former.Obstacle(s); obstacle != nil {
-			s.Warnings = append(s.Warnings, obstacle.Error())
-		}
-	}
+	h := m.db.service.health(s)
+	s.Warnings = append(s.Warnings, h.warnings...)
 	switch {
-	case !final && err != nil:
-		s.Unready = cmp.Or(s.Unready, fmt.Sprint(notMigrated, ": ", err))
-	case !final:
+	case !h.final && h.err != nil:
+		s.Unready = cmp.Or(s.Unready, fmt.Sprint(notMigrated, ": ", h.err))
+	case !h.final:
 		s.Unready = cmp.Or(s.Unready, notMigrated)
-	case err != nil:
-		s.Unready, s.Warnings = err.Error(), append(s.Warnings, err.Error())
+	case h.err != nil:
+		s.Unready = h.err.Error()
+		s.Warnings = append(s.Warnings, s.Unready)
 	}
 	return s
 }
