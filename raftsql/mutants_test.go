@@ -47,11 +47,11 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"a statement is left behind", "internal/driver/call.go", "time.After(grace)", "time.After(time.Hour)", ".", "BadValue"},
 	{"keys last a day", "once.go", "24 * time.Hour / keyPeriod", "23 * time.Hour / keyPeriod", ".", "KeysExpire"},
 
-	{"calls pause for the switch", "internal/former/state/commands.go", "case m.paused:", "case false:", ".", "SwitchLoses"},
+	{"calls pause for the switch", "internal/former/internal/state/commands.go", "case m.paused:", "case false:", ".", "SwitchLoses"},
 	{"all members are upgraded", "internal/former/switch.go", "!slices.Contains(c.Abilities[m.ID], hasPages)", "false", ".", "SwitchLoses"},
 	{"all rows are equal", "internal/former/switch.go", "len(bySum) == 1", "true", ".", "DoesNotChoose"},
 	{"calls leave the log", "internal/engine/engine.go", "r.Restored > 0", "false", ".", "SwitchLoses"},
-	{"a missing migration is no refusal", "internal/former/state/machine.go", "m.requireNoMigration(&a, cause)", "", ".", "CannotRunAnOldCall"},
+	{"a missing migration is no refusal", "internal/former/internal/state/machine.go", "m.requireNoMigration(&a, cause)", "", ".", "CannotRunAnOldCall"},
 }
 
 // Each mutant needs a build of its own. Without $RAFTTEST_MUTANTS, this only checks that they fit the source.

@@ -15,11 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former/formertest"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -28,42 +25,26 @@ import (
 type formerCluster struct {
 	*rafttest.Network
 	t   *testing.T
-	old map[uint64]*replica.Member[*state.Machine, []byte, state.Result]
+	old map[uint64]*formertest.Member
 }
 
-type closer func() error
-
-func (c closer) Close() error { return c() }
-
 func newFormerCluster(t *testing.T, app *raftsql.App) *formerCluster {
-	c := &formerCluster{Network: rafttest.NewNetwork(t, 3), t: t, old: map[uint64]*replica.Member[*state.Machine, []byte, state.Result]{}}
-	defined, _, err := command.ForTests.Program(app)
-	require.NoError(t, err)
-	program := (*state.Program)(defined)
+	c := &formerCluster{Network: rafttest.NewNetwork(t, 3), t: t, old: map[uint64]*formertest.Member{}}
 	for id := uint64(1); id <= 3; id++ {
 		require.NoError(t, c.Run(id, func(cfg replica.Config) (io.Closer, error) {
-			machine := state.New(program, state.Disk{Dir: filepath.Join(cfg.Dir, "sqlite"), FS: raftlog.OS(), Volatile: true})
-			member, err := replica.Open(t.Context(), cfg, machine)
+			member, err := formertest.Open(t, cfg, app)
 			c.old[id] = member
-			return closer(func() error { return errors.Join(member.Close(), machine.Close()) }), err
+			return member, err
 		}))
 	}
-	require.NoError(t, c.do(program.Migration(0)))
+	require.NoError(t, c.old[3].Migrate(0))
 	for id := range c.old {
-		require.NoError(t, c.do(state.Announcement(id, []string{`the command "add"`})))
+		require.NoError(t, c.old[3].Announce(id, `the command "add"`))
 	}
 	return c
 }
 
-func (c *formerCluster) do(e entry.Entry) error {
-	r, err := c.old[3].Do(soon(c.t), e.Stamped())
-	require.NoError(c.t, err)
-	return r.Err
-}
-
-func (c *formerCluster) add(body string) error {
-	return c.do(entry.Entry{Kind: entry.Call, Name: "add", Input: []byte(body)})
-}
+func (c *formerCluster) add(body string) error { return c.old[3].Call("add", []byte(body)) }
 
 func (c *formerCluster) upgrade(id uint64, app *raftsql.App) (db *raftsql.DB) {
 	if c.Running(id) {

@@ -2,23 +2,13 @@
 package sqltest
 
 import (
-	"cmp"
 	"context"
-	"crypto/sha256"
-	"encoding/binary"
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"strconv"
 	"sync"
 	"testing"
 	"time"
 
-	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/state"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
@@ -104,120 +94,4 @@ func (c *Cluster) Open(id uint64, app *raftsql.App, configure ...func(*replica.C
 		return db, err
 	}, configure...)
 	return db, err
-}
-
-// Request is a command with its input.
-type Request struct{ command, input, options any }
-
-// Call returns the request that Command.Do would make.
-func Call[In, Out any](command *raftsql.Command[In, Out], in In, options ...raftsql.Option) Request {
-	return Request{command, in, options}
-}
-
-// Machine runs the commands of an App on every member, as version 0.4 did, under rafttest.Machine. That finds a command
-// that depends on more than its input and its Tx, such as Go's clock or the order of a map. It matters only until
-// a cluster of that version is upgraded.
-//
-//	sqltest.Machine{App: app, Request: func(r *rand.Rand) sqltest.Request {
-//		return sqltest.Call(enqueue, fmt.Sprint("job ", r.IntN(10)))
-//	}}.Run(t)
-//
-// The commands of App.Every run in between. The clock of the database advances by jumps, from seconds to days.
-type Machine struct {
-	App *raftsql.App
-	// Request returns a random request. It must depend only on r.
-	Request func(r *rand.Rand) Request
-	// Seeds and Schedule are those of rafttest.Machine. The default is 5 seeds.
-	Seeds    int
-	Schedule string
-}
-
-// Run fails the test if members could come to differ.
-func (m Machine) Run(t testing.TB) {
-	t.Helper()
-	if m.App == nil || m.Request == nil {
-		t.Fatal("sqltest: Machine needs App and Request")
-	}
-	program, periodic, err := command.ForTests.Program(m.App)
-	if err != nil {
-		t.Fatal(err)
-	}
-	rafttest.Machine[subject, request, outcome]{
-		Seeds: cmp.Or(m.Seeds, 5), Schedule: m.Schedule, Local: []string{"Machine"},
-		New: func(dir string) subject { return newSubject((*state.Program)(program), dir) },
-		Command: func(r *rand.Rand) request {
-			var e command.Request
-			if len(periodic) > 0 && r.IntN(5) == 0 {
-				e.Name = periodic[r.IntN(len(periodic))]
-			} else {
-				wanted := m.Request(r)
-				if e, err = command.ForTests.Request(m.App, wanted.command, wanted.input, wanted.options); err != nil {
-					panic(err)
-				}
-			}
-			return request{Name: e.Name, Input: strconv.Quote(string(e.Input)), Key: []byte(e.Key), Seed: r.Uint64(), After: time.Millisecond << r.IntN(28)}
-		},
-		Read: func(s subject) any { return s.digest() },
-	}.Run(t)
-}
-
-// request is an entry in a form that people can read in a failure.
-type request struct {
-	Name, Input string
-	Key         []byte
-	Seed        uint64
-	After       time.Duration // since the entry before
-}
-
-type outcome struct {
-	Result any
-	Error  string
-}
-
-// subject is a database whose migrations have run before its first entry.
-type subject struct{ *state.Machine }
-
-// volatile saves time: package rafttest simulates the loss of commits by itself.
-type volatile struct{ raftlog.FS }
-
-func (volatile) SyncDir(string) error { return nil }
-
-var epoch = time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC)
-
-func newSubject(p *state.Program, dir string) subject {
-	disk := state.Disk{Dir: dir, FS: volatile{raftlog.OS()}, Volatile: true}
-	s := subject{state.New(p, disk)}
-	index, err := s.Applied()
-	for i := 0; i < len(p.Migrations) && err == nil && index == 0; i++ {
-		e := p.Migration(i)
-		e.Time = epoch.UnixNano()
-		err = cmp.Or(s.Machine.Apply(e.Encode()).Err, s.Commit(0))
-	}
-	if err != nil {
-		panic(err) // package rafttest reports it
-	}
-	return s
-}
-
-func (s subject) Apply(r request) outcome {
-	input, _ := strconv.Unquote(r.Input) // Run has quoted it
-	e := entry.Entry{Kind: entry.Call, Name: r.Name, Input: []byte(input), Key: string(r.Key), Time: max(s.Clock(), epoch.UnixNano()) + int64(r.After)}
-	binary.LittleEndian.PutUint64(e.Seed[:], r.Seed)
-	result := s.Machine.Apply(e.Encode())
-	if result.Err != nil {
-		return outcome{Error: result.Err.Error()}
-	}
-	return outcome{Result: result.Value}
-}
-
-func (s subject) digest() string {
-	sum := sha256.New()
-	write, err := s.Digest()
-	if err == nil {
-		err = write(sum)
-	}
-	if err != nil {
-		panic(err)
-	}
-	return fmt.Sprintf("rows with the hash %.8x", sum.Sum(nil))
 }

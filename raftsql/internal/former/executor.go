@@ -19,8 +19,8 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former/internal/entry"
+	"github.com/raft/raft/raftsql/internal/former/internal/state"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"

@@ -7,7 +7,7 @@ import (
 	"io"
 
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former/internal/state"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/sqlitefile"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/former/state"
+	"github.com/raft/raft/raftsql/internal/former/internal/state"
 	"github.com/raft/raft/replica"
 )
 

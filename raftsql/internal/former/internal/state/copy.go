@@ -14,7 +14,7 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raft/raft/raftlog"
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 	"github.com/raft/raft/replica"
 )
 

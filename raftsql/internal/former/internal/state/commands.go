@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/entry"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 

@@ -12,7 +12,7 @@ import (
 
 	"github.com/ncruces/go-sqlite3"
 
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 )
 
 // Stage makes a state of the database that `write` writes, and passes it to f. That state has all migrations of the program.

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/entry"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 	"github.com/raft/raft/raftsql/internal/schema"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync/atomic"
 
 	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/former/entry"
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/entry"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 	"github.com/raft/raft/replica"
 )
 

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/raftlog"
-	"github.com/raft/raft/raftsql/internal/former/sqlconn"
+	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 	"github.com/raft/raft/replica"
 )
 

@@ -23,7 +23,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql/internal/command"
-	"github.com/raft/raft/raftsql/internal/former/entry"
+	"github.com/raft/raft/raftsql/internal/former/internal/entry"
 	"github.com/raft/raft/replica"
 )
 
