@@ -102,7 +102,8 @@ func (c *Command[In, Out]) request(app *App, in In, options []Option) (r command
 	case r.Key != "" && c.outErr != nil:
 		err = fmt.Errorf("its result cannot be remembered for Once: %w", c.outErr)
 	default:
-		if r.Input, err = c.in.Encode(in); len(r.Input) >= maxInput {
+		r.Input, err = c.in.Encode(in)
+		if len(r.Input) >= maxInput {
 			err = fmt.Errorf("its input has %d bytes, but must have less than 16 MiB: use DB.SQL", len(r.Input))
 		}
 	}

@@ -65,12 +65,15 @@ func (db paged) converge(ctx context.Context) {
 			err = db.migrations().Run(ctx, db.own, func(n int) { db.log.Info("migrating the database", "migration", n) })
 		}
 		v := &verdict{final: !mayPass(err) && ctx.Err() == nil, schema: o.Schema, err: err, replaced: make(chan struct{})}
-		if close(db.verdict.Swap(v).replaced); !v.final {
+		previous := db.verdict.Swap(v)
+		close(previous.replaced)
+		if !v.final {
 			engine.Pause(ctx, pause)
 			pause = min(2*pause, longPause) // a migration that fills the disk holds the turn each time
 			continue
 		}
-		if pause = retryPause; err != nil {
+		pause = retryPause
+		if err != nil {
 			db.log.Error("this program cannot use the database, and refuses all calls", "err", err)
 		}
 		awaitEither(ctx, o.Revised)
@@ -86,7 +89,8 @@ func awaitEither(ctx context.Context, event <-chan struct{}) {
 
 func (db *DB) tidy(ctx context.Context) {
 	for ctx.Err() == nil {
-		if revised := db.engine.Outline().Revised; db.engine.Tidy(ctx) == nil {
+		revised := db.engine.Outline().Revised
+		if err := db.engine.Tidy(ctx); err == nil {
 			awaitEither(ctx, revised)
 		} else {
 			engine.Pause(ctx, longPause)

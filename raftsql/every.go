@@ -14,7 +14,8 @@ import (
 // new leaders do not begin the period anew. Runs that were missed are not made up for. An error is logged.
 func (a *App) Every(d time.Duration, name string, f func(*Tx) error) {
 	Define(a, name, func(tx *Tx, _ []byte) (any, error) { return nil, f(tx) })
-	if a.periods[name] = d; d <= 0 || f == nil {
+	a.periods[name] = d
+	if d <= 0 || f == nil {
 		a.note(name, errors.New("it needs a function, and a period above 0"))
 	}
 }

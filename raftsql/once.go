@@ -53,7 +53,8 @@ func (c *call) runOnce() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	if result, err = c.Remember(value); len(result) > maxResult {
+	result, err = c.Remember(value)
+	if len(result) > maxResult {
 		err = fmt.Errorf("it has %d bytes, more than %d", len(result), maxResult)
 	}
 	if err != nil {
@@ -81,7 +82,8 @@ func (db *DB) expireKeys(ctx context.Context) {
 			has, err = schema.HasTable(tx, "raftsql_once")
 			return err
 		})
-		if before := seen; has {
+		before := seen
+		if has {
 			err = db.own.Run(ctx, driver.Command, func(tx *sql.Tx, _ time.Time) (err error) {
 				seen, err = endPeriod(tx, before)
 				return err

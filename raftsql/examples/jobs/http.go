@@ -75,7 +75,8 @@ func poll(r *http.Request, db *raftsql.DB) (Job, error) {
 		if !errors.Is(err, errNoJob) {
 			return job, err
 		}
-		if err := db.Wait(waiting, anyWaits); waiting.Err() != nil {
+		err = db.Wait(waiting, anyWaits)
+		if waiting.Err() != nil {
 			return job, errNoJob
 		} else if err != nil {
 			return job, err

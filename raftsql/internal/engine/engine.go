@@ -69,7 +69,8 @@ func (e *Engine) update(f func()) {
 }
 
 func (e *Engine) advance() {
-	if e.writer.Advance(&e.machine.committed.State, time.Now()); e.open == 0 && e.quiet != nil {
+	e.writer.Advance(&e.machine.committed.State, time.Now())
+	if e.open == 0 && e.quiet != nil {
 		close(e.quiet)
 		e.quiet = nil
 	}
@@ -89,7 +90,8 @@ func (e *Engine) Run() {
 			ended = true
 		case <-ticker.C:
 			damage := e.machine.store.Err()
-			if e.update(func() { e.damage = damage }); damage != nil {
+			e.update(func() { e.damage = damage })
+			if damage != nil {
 				e.log.Error("this member stops", "err", damage)
 				_ = e.Close() // Err returns the damage
 			}
@@ -103,7 +105,8 @@ func (e *Engine) Run() {
 func (e *Engine) closeWriter() (quiet <-chan struct{}) {
 	why := cmp.Or(e.Err(), replica.ErrClosed)
 	e.update(func() {
-		if e.writer.Close(why); e.quiet == nil {
+		e.writer.Close(why)
+		if e.quiet == nil {
 			e.quiet = make(chan struct{})
 		}
 		quiet = e.quiet
@@ -113,7 +116,8 @@ func (e *Engine) closeWriter() (quiet <-chan struct{}) {
 
 // Close passes the turn on, if that works soon, and ends the member.
 func (e *Engine) Close() error {
-	if quiet := e.closeWriter(); e.Status().Leader != 0 {
+	quiet := e.closeWriter()
+	if e.Status().Leader != 0 {
 		select {
 		case <-quiet:
 		case <-time.After(4 * e.tick):

@@ -74,7 +74,8 @@ type Machine struct {
 // Applied implements replica.Persistent. By now, the member has locked the directory.
 func (m *Machine) Applied() (_ uint64, err error) {
 	var note []byte
-	if m.store, m.working.File, note, err = pages.Open(m.disk); err == nil && note != nil {
+	m.store, m.working.File, note, err = pages.Open(m.disk)
+	if err == nil && note != nil {
 		err = json.Unmarshal(note, &m.working)
 	}
 	if err != nil {
@@ -98,7 +99,8 @@ func (m *Machine) Apply(data []byte) (r Result) {
 		r.Err = w.refusal
 	default:
 		var accepted bool
-		if accepted, m.failure = w.Apply(data); !accepted {
+		accepted, m.failure = w.Apply(data)
+		if !accepted {
 			r.Err = turn.ErrLost
 		}
 	}
@@ -115,7 +117,8 @@ func (m *Machine) Commit(index uint64) error {
 	if m.failure != nil || index == 0 { // a restore leaves the last checkpoint whole
 		return m.failure
 	}
-	if w.Index = index; m.restored {
+	w.Index = index
+	if m.restored {
 		w.Restored, m.restored = index, false
 	}
 	m.publish()

@@ -125,7 +125,8 @@ func (e *Engine) WritePrometheus(w io.Writer) error {
 	var count uint64
 	for i := range e.counts.waits {
 		var bound any = "+Inf"
-		if count += e.counts.waits[i].Load(); i < len(bounds) {
+		count += e.counts.waits[i].Load()
+		if i < len(bounds) {
 			bound = bounds[i].Seconds()
 		}
 		b = fmt.Appendf(b, "raftsql_turn_wait_seconds_bucket{%s,le=\"%v\"} %d\n", label, bound, count)
@@ -150,7 +151,8 @@ func (e *Engine) NewProgress(what string) *Progress {
 
 // Write never fails.
 func (p *Progress) Write(b []byte) (int, error) {
-	if p.bytes += int64(len(b)); time.Since(p.last) >= 5*time.Second {
+	p.bytes += int64(len(b))
+	if time.Since(p.last) >= 5*time.Second {
 		p.log.Info(p.what, "bytes", p.bytes)
 		p.last = time.Now()
 	}

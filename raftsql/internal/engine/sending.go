@@ -25,7 +25,8 @@ func outcome(f future) error {
 
 // post is called with the lock.
 func (e *Engine) post(m turn.Message) {
-	if e.open++; m.Urgent() {
+	e.open++
+	if m.Urgent() {
 		go func() { e.answer(m, outcome(e.submit(m.Op.Encode()))) }()
 		return
 	}
@@ -38,7 +39,8 @@ func (e *Engine) post(m turn.Message) {
 
 func (e *Engine) answer(m turn.Message, err error) {
 	e.update(func() {
-		if e.open--; m.Batch != nil {
+		e.open--
+		if m.Batch != nil {
 			e.writer.Settled(m.Batch, err, time.Now())
 		} else {
 			e.writer.Answered(m.Op, err, time.Now())

@@ -47,7 +47,8 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	case <-t.Ready:
 	case <-ctx.Done():
 	}
-	if e.counts.waited(time.Since(began)); ctx.Err() != nil {
+	e.counts.waited(time.Since(began))
+	if ctx.Err() != nil {
 		t.Abort()
 		return nil, turn.NoEffect(e.waitError(ctx, "the turn to write", turn.Writing))
 	}
@@ -88,7 +89,8 @@ func (t *transaction) Abort() {
 
 func (t *transaction) Confirm(ctx context.Context) (err error) {
 	var b *turn.Batch
-	if t.engine.update(func() { b, err = t.engine.writer.Confirm(t.Tx) }); err == nil {
+	t.engine.update(func() { b, err = t.engine.writer.Confirm(t.Tx) })
+	if err == nil {
 		err = t.engine.await(ctx, b)
 	}
 	return turn.NoEffect(err)
@@ -109,7 +111,8 @@ func (t *transaction) End(ctx context.Context, commit bool) (err error) {
 	if err == nil {
 		err = e.await(ctx, b)
 	}
-	if e.counts.ended(err); !commit {
+	e.counts.ended(err)
+	if !commit {
 		return turn.NoEffect(err)
 	}
 	return err

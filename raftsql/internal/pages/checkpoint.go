@@ -105,7 +105,8 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 	if int64(r.Len()) != 8*(h.Current.blocks()+h.Staged.blocks()) {
 		return nil, s.damage("its checkpoint has a wrong length")
 	}
-	if f.Current.Version, f.parts = h.Current, h.Parts; f.parts > 0 {
+	f.Current.Version, f.parts = h.Current, h.Parts
+	if f.parts > 0 {
 		f.staged = s.Empty()
 		f.staged.Version = h.Staged
 	}
@@ -142,7 +143,8 @@ func (s *Store) Save(f *File, note []byte) error {
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.saving = false; s.Err() == nil {
+	s.saving = false
+	if s.Err() == nil {
 		s.sweep()
 	}
 	return err

@@ -31,7 +31,8 @@ func (f *File) Apply(data []byte) (accepted bool, _ error) {
 	if err := f.staged.patch(p); err != nil {
 		return false, err
 	}
-	if f.parts++; p.last {
+	f.parts++
+	if p.last {
 		f.Current, f.staged = f.staged, f.Current
 		f.Unstage()
 	}

@@ -89,7 +89,8 @@ func (s *Store) walk(f func(*leaf)) {
 
 // added counts a new block. With a full disk, a draft fails. A committed change must not, so its blocks wait in memory.
 func (s *Store) added(toDraft bool) error {
-	if s.fresh++; s.fresh < cmp.Or(s.disk.Buffer, 2048) {
+	s.fresh++
+	if s.fresh < cmp.Or(s.disk.Buffer, 2048) {
 		return nil
 	}
 	unwritten, err := s.flush()
@@ -101,7 +102,8 @@ func (s *Store) added(toDraft bool) error {
 
 // flush moves the blocks of all Views from memory to the disk. That includes those of long readers.
 func (s *Store) flush() (unwritten int, err error) {
-	if s.fresh, err = 0, s.Err(); err != nil {
+	s.fresh = 0
+	if err = s.Err(); err != nil {
 		return 0, err
 	}
 	if s.slots.needSweep() {

@@ -238,7 +238,8 @@ func (v *View) touch() {
 
 func (v *View) resize(size int64) error {
 	before := v.Version
-	if v.Size = size; size >= before.Size {
+	v.Size = size
+	if size >= before.Size {
 		return nil
 	}
 	v.store.mu.Lock()
