@@ -28,7 +28,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"only the holder writes", "internal/turn/state.go", "!s.Queues[Writing].heldBy(o.Ticket)", "false", "./internal/turn", "OnlyTheHolder"},
 	{"Alone fences changes", "internal/turn/batch.go", "b.op.Fence = w.solo.fence", "", ".", "AloneThatWasCutOff"},
 	{"a beat prevents an eviction", "internal/turn/state.go", "q.Signs == o.Value", "true", "./internal/turn", "OnlyTheHolder"},
-	{"an eviction needs a probe", "internal/turn/claim.go", "true; c.probed", "true; true", "./internal/turn", "Silence"},
+	{"an eviction needs a probe", "internal/turn/claim.go", "if c.probed {", "if true {", "./internal/turn", "Silence"},
 	{"a silent holder is evicted", "internal/turn/claim.go", "o.Kind = Evict", "", ".", "TurnPassesSoon"},
 	{"a slow holder is not", "internal/turn/writer.go", "w.showLife(q, now)", "", ".", "HealthyCluster"},
 	{"a busy holder yields", "internal/turn/writer.go", "|| hadShare", "|| hadShare && false", "./internal/turn", "BusyHolder"},

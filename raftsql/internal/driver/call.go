@@ -31,7 +31,8 @@ var unlimited = limits{Context: context.Background(), transaction: context.Backg
 
 func (l *limits) Err() error {
 	if l.budget != nil {
-		if *l.budget--; *l.budget < 0 {
+		*l.budget--
+		if *l.budget < 0 {
 			return fmt.Errorf("raftsql: the command takes more than %d steps of SQLite: divide its work, or add an index", commandSteps)
 		}
 	}
@@ -111,7 +112,8 @@ func (c *conn) guard(f func() error) (err error) {
 }
 
 func (c *conn) explain(err error) error {
-	switch c.broken = c.panicked || c.files.failure != nil; {
+	c.broken = c.panicked || c.files.failure != nil
+	switch {
 	case c.files.failure != nil:
 		return turn.NoEffect(cmp.Or(c.limits.ended(), c.files.failure))
 	case err == nil:

@@ -86,7 +86,8 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error) (err error) {
 
 func (c *conn) defineCounters() error {
 	return cmp.Or(c.raw.CreateFunction("changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
-		if ctx.ResultInt64(c.changes); c.raw.TotalChanges() != c.totalBefore { // inside a trigger
+		ctx.ResultInt64(c.changes)
+		if c.raw.TotalChanges() != c.totalBefore { // inside a trigger
 			ctx.ResultInt64(c.raw.Changes())
 		}
 	}), c.raw.CreateFunction("total_changes", 0, sqlite3.INNOCUOUS, func(ctx sqlite3.Context, _ ...sqlite3.Value) {
@@ -97,7 +98,8 @@ func (c *conn) defineCounters() error {
 // count updates the counters after a statement.
 func (c *conn) count(modifies bool) {
 	total := c.raw.TotalChanges()
-	if c.lastID = c.raw.LastInsertRowID(); modifies {
+	c.lastID = c.raw.LastInsertRowID()
+	if modifies {
 		c.changes = c.raw.Changes()
 	}
 	c.total, c.totalBefore = c.total+total-c.totalBefore, total
@@ -107,7 +109,8 @@ func (c *conn) count(modifies bool) {
 func (c *conn) attach(view *pages.View, writable bool, of counters) error {
 	f := &c.files.main
 	f.view, f.writable, f.committed, c.counters = view, writable, false, of
-	if c.raw.SetLastInsertRowID(of.lastID); c.schema == view.Schema {
+	c.raw.SetLastInsertRowID(of.lastID)
+	if c.schema == view.Schema {
 		return nil
 	}
 	return c.call(unlimited, c.readSchema) // SQLite's own check relies on a counter, which may repeat

@@ -129,7 +129,8 @@ func (f *mainFile) Unlock(level vfs.LockLevel) error {
 func (f *mainFile) ReadAt(b []byte, at int64) (int, error) {
 	if at == atCounter && len(b) == len(f.stamp) {
 		// The counter cannot tell versions apart: it repeats after a refused change, and after a restore.
-		if copy(b, f.stamp[:]); f.cached != f.view.ID {
+		copy(b, f.stamp[:])
+		if f.cached != f.view.ID {
 			binary.LittleEndian.PutUint64(b, rand.Uint64())
 		}
 		return len(b), nil

@@ -152,7 +152,8 @@ type (
 )
 
 func (r *request) begun(s *session) (err error) {
-	switch r.now = s.now; r.mode {
+	r.now = s.now
+	switch r.mode {
 	case Command:
 		s.budget = new(int64(commandSteps / 900)) // SQLite also asks when it prepares a statement
 	case Migration:

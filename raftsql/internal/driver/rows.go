@@ -91,7 +91,8 @@ func (r *rows) Next(values []driver.Value) error {
 
 func (r *rows) readAhead(ctx context.Context, n int) {
 	s, c, next := r.session, r.session.conn, r.cursor
-	if r.err = c.call(s.limits(ctx), func() error { return c.fetch(&next, n, true) }); !c.broken {
+	r.err = c.call(s.limits(ctx), func() error { return c.fetch(&next, n, true) })
+	if !c.broken {
 		r.cursor = next
 	}
 	if r.stmt == nil || c.broken {

@@ -129,13 +129,15 @@ func (s *session) runInside(ctx context.Context, sc *script) error {
 	interrupted := errors.Is(err, replica.ErrNoEffect)
 	switch {
 	case s.conn.broken || interrupted && (ends || sc.advanced || s.conn.raw.GetAutocommit() || s.turn != nil && s.turn.Err() != nil):
-		if err = s.ruin(ctx, err); ends && s.ctx == nil {
+		err = s.ruin(ctx, err)
+		if ends && s.ctx == nil {
 			s.ruined = nil
 		}
 	case s.conn.raw.GetAutocommit():
 		committed := s.conn.files.main.committed
 		outcome := s.finish(ctx)
-		if err = cmp.Or(outcome, err); s.ctx != nil || !ends && outcome != nil && !committed {
+		err = cmp.Or(outcome, err)
+		if s.ctx != nil || !ends && outcome != nil && !committed {
 			s.ruined = err
 		}
 		sc.began, sc.tookEffect = false, sc.tookEffect || committed && err == nil
@@ -163,11 +165,13 @@ func (s *session) step(ctx context.Context, sc *script) error {
 		return err
 	}
 	sc.advanced = true
-	if sc.rest, sc.args, sc.result.id = sc.rest[1:], r.args, c.lastID; r.modified {
+	sc.rest, sc.args, sc.result.id = sc.rest[1:], r.args, c.lastID
+	if r.modified {
 		sc.result.rows = c.changes
 	}
 	if r.keep {
-		if sc.rows = (&rows{cursor: r.cursor, session: s, ctx: ctx}); r.stmt != nil {
+		sc.rows = (&rows{cursor: r.cursor, session: s, ctx: ctx})
+		if r.stmt != nil {
 			s.reading = append(s.reading, sc.rows)
 		}
 	}
@@ -183,17 +187,20 @@ type run struct {
 }
 
 func (c *conn) execute(r *run, times sqlite3.TimeFormat) (err error) {
-	if r.stmt, err = c.prepare(r.statement); err != nil {
+	r.stmt, err = c.prepare(r.statement)
+	if err != nil {
 		return err
 	}
 	if err := r.args.bind(r.stmt, times, r.last); err != nil {
 		return cmp.Or(err, c.release(r.stmt))
 	}
-	if r.modified = r.kind == modifies || r.kind == selects && !r.stmt.ReadOnly(); r.keep && r.streams && r.kind == selects && !r.modified {
+	r.modified = r.kind == modifies || r.kind == selects && !r.stmt.ReadOnly()
+	if r.keep && r.streams && r.kind == selects && !r.modified {
 		return c.fetch(&r.cursor, 1, true)
 	}
 	err = c.fetch(&r.cursor, allRows, r.keep)
-	if c.count(r.modified); err == nil && r.kind == analyzes && c.files.main.writable {
+	c.count(r.modified)
+	if err == nil && r.kind == analyzes && c.files.main.writable {
 		c.files.main.view.NewSchema() // other connections read the statistics only with the schema
 	}
 	return err

@@ -67,11 +67,13 @@ func (s *session) hold(ctx context.Context, write bool) (err error) {
 		s.conn, err = s.pool.take(s.view, write)
 	}
 	if err == nil {
-		if err = s.conn.attach(s.view, write, s.counters); err != nil {
+		err = s.conn.attach(s.view, write, s.counters)
+		if err != nil {
 			s.conn.broken, err = true, errors.Join(driver.ErrBadConn, err)
 		}
 	}
-	if s.confirmed = !write; err != nil {
+	s.confirmed = !write
+	if err != nil {
 		s.abort(nil)
 	}
 	return turn.NoEffect(err)
@@ -127,7 +129,8 @@ func (s *session) ruin(ctx context.Context, err error) error {
 // has confirmed what the transaction has seen.
 func (s *session) finish(ctx context.Context) error {
 	committed := s.conn.files.main.committed
-	if s.drain(ctx); s.conn.broken {
+	s.drain(ctx)
+	if s.conn.broken {
 		err := turn.NoEffect(cmp.Or(ctx.Err(), errors.New("raftsql: the transaction was rolled back, because its open rows could not be read: close them first")))
 		s.abort(err)
 		return err
@@ -159,7 +162,8 @@ func (s *session) confirm(ctx context.Context) error {
 	if err != nil && s.ctx != nil && s.ctx.Err() != nil {
 		err = turn.NoEffect(fmt.Errorf("%w: raftsql: no majority has confirmed what the transaction has read", s.ctx.Err()))
 	}
-	if s.confirmed = true; err != nil {
+	s.confirmed = true
+	if err != nil {
 		s.abort(err)
 	}
 	return err

@@ -43,7 +43,8 @@ func (s *session) CheckNamedValue(v *driver.NamedValue) error {
 }
 
 func (s *session) Close() error {
-	if s.abort(nil); s.conn != nil {
+	s.abort(nil)
+	if s.conn != nil {
 		s.conn.close()
 		s.conn = nil
 	}
@@ -143,7 +144,8 @@ func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (driver
 	if s.open {
 		return nil, errors.New("raftsql: cannot start a transaction within a transaction: a statement BEGIN has left one open on this connection")
 	}
-	if s.ruined = nil; s.managed {
+	s.ruined = nil
+	if s.managed {
 		s.counters = counters{}
 	}
 	if err := s.hold(ctx, !options.ReadOnly); err != nil {
@@ -173,7 +175,8 @@ func (s *session) Rollback() error {
 		ctx, cancel = context.WithTimeout(ctx, mostForRollback)
 		defer cancel()
 	}
-	if s.budget = nil; s.ruined != nil && !errors.Is(s.ruined, replica.ErrNoEffect) {
+	s.budget = nil
+	if s.ruined != nil && !errors.Is(s.ruined, replica.ErrNoEffect) {
 		s.ruined, s.expectsRollback = nil, true
 	}
 	return s.endTx(ctx, rollback)

@@ -48,7 +48,8 @@ func (t *tempFile) ReadAt(b []byte, at int64) (int, error) {
 }
 
 func (t *tempFile) WriteAt(b []byte, at int64) (n int, err error) {
-	if t.size = max(t.size, at+int64(len(b))); t.file == nil && t.size <= mostInMemory {
+	t.size = max(t.size, at+int64(len(b)))
+	if t.file == nil && t.size <= mostInMemory {
 		return t.memory.WriteAt(b, at)
 	}
 	if t.file == nil {

@@ -33,7 +33,8 @@ func (a *arguments) bind(p *prepared, times sqlite3.TimeFormat, last bool) (err 
 			return err
 		}
 	}
-	if a.used += len(p.parameters); last && needed < len(a.values) && a.values[len(a.values)-1].Name == "" {
+	a.used += len(p.parameters)
+	if last && needed < len(a.values) && a.values[len(a.values)-1].Name == "" {
 		return fmt.Errorf("raftsql: %d arguments for %d parameters", len(a.values), needed)
 	}
 	return nil

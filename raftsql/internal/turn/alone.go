@@ -40,7 +40,8 @@ func (w *Writer) EndSolo(now time.Time) {
 }
 
 func (w *Writer) releaseAlone(now time.Time) {
-	if w.sendBatch(now); w.claims[Alone].ticket != 0 {
+	w.sendBatch(now)
+	if w.claims[Alone].ticket != 0 {
 		w.Send(Message{Op: w.claims[Alone].release()})
 	}
 }

@@ -53,7 +53,8 @@ func (w *Writer) join() *Batch {
 	}
 	b := w.unsent
 	b.awaitedBy = w.active
-	if b.count++; w.solo != nil && w.solo.fence != 0 {
+	b.count++
+	if w.solo != nil && w.solo.fence != 0 {
 		b.op.Fence = w.solo.fence
 	}
 	return b

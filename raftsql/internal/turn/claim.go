@@ -47,7 +47,8 @@ func (c *claim) observe(q *Queue, now time.Time) (lost bool) {
 		c.signs, c.since, c.probed = q.Signs, now, false
 	}
 	present := slices.ContainsFunc(q.Places, func(p Place) bool { return p.Ticket == c.ticket })
-	if c.placed = c.placed || present; c.placed && !present {
+	c.placed = c.placed || present
+	if c.placed && !present {
 		c.ticket, c.placed = 0, false
 		return true
 	}
@@ -75,7 +76,8 @@ func (c *claim) suspect(q *Queue, now time.Time) (_ Op, due bool) {
 		return Op{}, false
 	}
 	o := Op{Kind: Probe, Lock: c.lock, Ticket: q.Holder().Ticket, Value: q.Signs}
-	if c.pending = true; c.probed {
+	c.pending = true
+	if c.probed {
 		o.Kind = Evict
 	}
 	return o, true
@@ -88,7 +90,8 @@ func (c *claim) answered(o Op, err error, now time.Time) {
 	case o.Kind == Beat:
 		c.beats--
 	case o.Kind == Probe || o.Kind == Evict:
-		if c.pending = false; o.Value == c.signs {
+		c.pending = false
+		if o.Value == c.signs {
 			c.since, c.probed = now, err == nil
 		}
 	}

@@ -114,7 +114,8 @@ func (q *Queue) apply(o Op) (newHolder bool) {
 	case o.Kind == Beat && q.heldBy(o.Ticket):
 		q.sign(time.Duration(o.Value))
 	}
-	if newHolder = q.Holder() != before; newHolder {
+	newHolder = q.Holder() != before
+	if newHolder {
 		q.sign(0)
 	}
 	return newHolder
@@ -144,10 +145,12 @@ func (s *State) Apply(b []byte) (accepted bool, err error) {
 		return false, nil
 	}
 	s.Queues[Writing].sign(0)
-	if s.Clock = int64(o.Value); o.Fence != 0 {
+	s.Clock = int64(o.Value)
+	if o.Fence != 0 {
 		s.Queues[Alone].sign(0)
 	}
-	if accepted, err = s.File.Apply(b[opSize:]); accepted && o.Kind != Change && s.File.Staged() == 0 {
+	accepted, err = s.File.Apply(b[opSize:])
+	if accepted && o.Kind != Change && s.File.Staged() == 0 {
 		q := &s.Queues[Writing]
 		q.apply(o.then(q.Holder().Member))
 	}

@@ -103,7 +103,8 @@ func (t *Tx) SetLong(long bool, now time.Time) {
 	if t.long > 0 {
 		t.excused += now.Sub(t.longAt)
 	}
-	if t.longAt = now; long {
+	t.longAt = now
+	if long {
 		t.long++
 	} else {
 		t.long--
@@ -261,8 +262,10 @@ func (w *Writer) beginNext(othersWait bool, now time.Time) {
 	if w.solo != nil && w.solo.fence != 0 {
 		t.long++
 	}
-	if w.active, w.clock = t, t.Now.UnixNano(); othersWait {
-		if w.begun++; w.begun == 1 {
+	w.active, w.clock = t, t.Now.UnixNano()
+	if othersWait {
+		w.begun++
+		if w.begun == 1 {
 			w.firstBegun = now
 		}
 	}
@@ -289,7 +292,8 @@ func (w *Writer) yield(now time.Time) {
 
 // dropTurn fails all that rests on the tip, and has not been sent.
 func (w *Writer) dropTurn(err error) {
-	if w.failActive(err); w.unsent != nil {
+	w.failActive(err)
+	if w.unsent != nil {
 		w.unsent.finish(err)
 	}
 	w.tip.Release()
