@@ -32,8 +32,8 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"a silent holder is evicted", "internal/turn/claim.go", "o.Kind = Evict", "", ".", "TurnPassesSoon"},
 	{"a slow holder is not", "internal/turn/writer.go", "w.showLife(q, now)", "", ".", "HealthyCluster"},
 	{"a busy holder yields", "internal/turn/writer.go", "|| hadShare", "|| hadShare && false", "./internal/turn", "BusyHolder"},
-	{"a transaction has a limit", "internal/turn/writer.go", "now.Sub(t.began) >= Limit+t.excused", "false", ".", "ForgottenTransaction"},
-	{"a migration gets longer", "internal/turn/writer.go", "t.long == 0 && ", "", ".", "GetsLonger"},
+	{"a transaction has a limit", "internal/turn/limit.go", "age < Limit+t.excused", "true", ".", "ForgottenTransaction"},
+	{"a migration gets longer", "internal/turn/limit.go", "t.long > 0 || ", "", ".", "GetsLonger"},
 	{"a wrong clock passes", "internal/turn/state.go", "ahead <= mostSkew", "true", "./internal/turn", "WrongClock"},
 
 	{"a query is linearizable", "internal/engine/source.go", "e.Member.Read(", "e.Member.ReadLocal(", ".", "NothingFinal"},

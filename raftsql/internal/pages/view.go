@@ -93,6 +93,7 @@ type View struct {
 	place    int    // in Store.views
 	draft    uint64 // the ID that the first write sets, or 0
 	written  int64
+	reads    atomic.Int64
 	released atomic.Bool
 }
 
@@ -120,6 +121,9 @@ func (v *View) Changed() bool { return v.ID == v.draft }
 
 // Written returns about how many bytes a draft has got.
 func (v *View) Written() int64 { return v.written }
+
+// Reads returns how many blocks were read through this View. Any goroutine may call it.
+func (v *View) Reads() int64 { return v.reads.Load() }
 
 // NewSchema tells the readers of a draft, and of all later versions, to forget what they have derived from earlier ones.
 func (v *View) NewSchema() { v.ID, v.Schema = v.draft, v.draft }
@@ -153,6 +157,7 @@ func (v *View) set(n int64, b *block) {
 
 // read copies a block, and checks it if it comes from the disk.
 func (v *View) read(n int64, to *content) error {
+	v.reads.Add(1)
 	b := v.block(n)
 	if b == nil {
 		*to = zeros

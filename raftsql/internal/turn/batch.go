@@ -28,6 +28,9 @@ type Batch struct {
 	awaitedBy *Tx // the last one that has joined it
 	written   int64
 	sentAt    time.Time
+	// reads counts the blocks that its sender had compared at movedAt.
+	reads   int64
+	movedAt time.Time
 }
 
 const (
@@ -46,7 +49,14 @@ func (b *Batch) finish(err error) {
 	close(b.Done)
 }
 
-// join adds the active transaction to the next batch.
+// observe notes whether the sender gets on with the batch.
+func (b *Batch) observe(now time.Time) {
+	if reads := b.To.Reads(); reads != b.reads || b.movedAt.IsZero() {
+		b.reads, b.movedAt = reads, now
+	}
+}
+
+// join adds the active transaction, if any, to the next batch.
 func (w *Writer) join() *Batch {
 	if w.unsent == nil {
 		w.unsent = &Batch{From: w.tip.Clone(), Done: make(chan struct{}), op: Op{Kind: Change, Ticket: w.claims[Writing].ticket}}
@@ -92,6 +102,9 @@ func (w *Writer) sendBatch(now time.Time) {
 func (w *Writer) Settled(b *Batch, err error, now time.Time) {
 	w.sent = slices.DeleteFunc(w.sent, func(other *Batch) bool { return other == b })
 	b.finish(err)
+	if err == nil {
+		w.confirmedAt = now
+	}
 	if c := &w.claims[Writing]; err != nil && b.op.Ticket == c.ticket {
 		w.dropTurn(ErrLost) // all later transactions rest on this batch
 		w.Send(Message{Op: c.release()})

@@ -23,11 +23,15 @@ type claim struct {
 
 	beatAt time.Time
 	beats  int // without an answer
+	// appliedAt is when this member last applied a sign of life, or had none on its way.
+	appliedAt time.Time
 }
 
 const (
 	beatsPerSilence = 5
 	mostBeats       = 100
+	// stuckSilences is how long a holder shows life without progress.
+	stuckSilences = 4
 )
 
 func (c *claim) ask(member, ticket uint64) Op {
@@ -43,6 +47,9 @@ func (c *claim) release() Op {
 
 // observe reports whether the queue has dropped the ticket.
 func (c *claim) observe(q *Queue, now time.Time) (lost bool) {
+	if q.Signs != c.signs || c.beats == 0 {
+		c.appliedAt = now
+	}
 	if q.Signs != c.signs || !c.placed && c.since.IsZero() {
 		c.signs, c.since, c.probed = q.Signs, now, false
 	}
@@ -60,13 +67,21 @@ func (c *claim) isUnanswered(now time.Time) bool {
 	return c.ticket != 0 && (!c.placed || c.pending) && !c.since.IsZero() && now.Sub(c.since) >= c.silence
 }
 
-// beat returns the holder's next sign of life, if one is due.
+// isStuck reports whether this member no longer applies the log. Its beats could still reach the others, because
+// sending needs no disk.
+func (c *claim) isStuck(now time.Time) bool { return now.Sub(c.appliedAt) >= stuckSilences*c.silence }
+
+// beat returns the holder's next sign of life, if one is due. With the ticket 0 it is no such sign, and only finds out
+// whether full disks refuse it.
 func (c *claim) beat(ticket uint64, now time.Time, busy time.Duration) (_ Op, due bool) {
 	if now.Sub(c.beatAt) < c.silence/beatsPerSilence || c.beats >= mostBeats {
 		return Op{}, false
 	}
 	c.beatAt = now
 	c.beats++
+	if c.isStuck(now) {
+		ticket = 0
+	}
 	return Op{Kind: Beat, Lock: c.lock, Ticket: ticket, Value: uint64(busy)}, true
 }
 

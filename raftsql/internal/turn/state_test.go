@@ -82,6 +82,33 @@ func TestSilenceCountsOnlyWhileTheLogWorks(t *testing.T) {
 	assert.NotNil(t, m.active)
 }
 
+// The log works, but the disk does not let the holder read its change.
+func TestHolderThatSendsNothingShowsNoLife(t *testing.T) {
+	for _, reads := range []bool{true, false} {
+		s, m := lone(t)
+		tx := m.Begin()
+		m.Advance(&m.State, s.now)
+		s.send(m)
+		m.Advance(&m.State, s.now)
+		_, err := tx.View.WriteAt([]byte("a"), 0)
+		require.NoError(t, err)
+		b, err := m.Commit(tx)
+		require.NoError(t, err)
+		m.Advance(&m.State, s.now)
+		m.outbox = nil
+		var signs uint64
+		for range stuckSilences + 1 {
+			if reads {
+				s.text(b.To)
+			}
+			s.now, signs = s.now.Add(m.Silence), m.Queues[Writing].Signs
+			m.Advance(&m.State, s.now)
+			s.send(m)
+		}
+		assert.Equal(t, reads, m.Queues[Writing].Signs > signs)
+	}
+}
+
 func TestWrongClockDoesNotHoldTheTime(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	for ahead, want := range map[time.Duration]time.Duration{-time.Hour: 0, time.Second: time.Second, time.Hour: 0} {

@@ -2,7 +2,6 @@ package turn
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -12,14 +11,12 @@ import (
 )
 
 const (
-	// Limit is how long a transaction may keep the turn if another one waits.
-	Limit = 10 * time.Second
-	// LongLimit is that for a migration.
-	LongLimit = 30 * time.Minute
-
 	// While other members wait, the holder begins transactions for this long, and at most this many.
 	share      = 10 * time.Millisecond
 	shareCount = 256
+
+	// trustedSilences is how long a holder begins transactions without an answer from the majority.
+	trustedSilences = 7
 )
 
 var (
@@ -64,6 +61,8 @@ type Writer struct {
 	clock  int64
 	unsent *Batch
 	sent   []*Batch
+	// confirmedAt is when this member last learned that its tip was up to date.
+	confirmedAt time.Time
 	// begun counts the transactions that have begun while other members wait, and firstBegun is the time of the first.
 	begun      int
 	firstBegun time.Time
@@ -88,6 +87,9 @@ type Tx struct {
 	long    int
 	longAt  time.Time
 	excused time.Duration
+	// doubted are the places that were in the queue at doubtedAt, after it had passed its limit.
+	doubted   []Place
+	doubtedAt time.Time
 }
 
 // Err returns why the transaction cannot commit. Any goroutine may call it.
@@ -96,19 +98,6 @@ func (t *Tx) Err() error {
 		return *err
 	}
 	return nil
-}
-
-// SetLong begins or ends a time in which LongLimit applies. Such times may be nested.
-func (t *Tx) SetLong(long bool, now time.Time) {
-	if t.long > 0 {
-		t.excused += now.Sub(t.longAt)
-	}
-	t.longAt = now
-	if long {
-		t.long++
-	} else {
-		t.long--
-	}
 }
 
 // Begin queues a transaction. End it with Commit or Abort.
@@ -178,6 +167,7 @@ func (w *Writer) Waiting() int { return len(w.waiting) }
 // Advance does what is due.
 func (w *Writer) Advance(s *State, now time.Time) {
 	c, q := &w.claims[Writing], &s.Queues[Writing]
+	holderWorks := q.Signs != c.signs && q.Busy > 0
 	if lost := c.observe(q, now); lost {
 		w.dropTurn(ErrLost)
 	}
@@ -188,6 +178,7 @@ func (w *Writer) Advance(s *State, now time.Time) {
 	}
 	if w.tip == nil && q.heldBy(c.ticket) {
 		w.tip, w.clock, w.begun = s.File.Current.Clone(), s.Clock, 0
+		w.confirmedAt = now
 	}
 	if w.tip != nil {
 		w.useTurn(q, now)
@@ -198,6 +189,9 @@ func (w *Writer) Advance(s *State, now time.Time) {
 		w.Send(Message{Op: c.ask(w.Member, w.NewID())})
 	case c.ticket != 0 && w.closed != nil:
 		w.yield(now)
+	case c.placed && w.tip == nil && len(w.waiting) == 0 && holderWorks:
+		// Behind a silent holder, the place stays until that is evicted. Callers with short deadlines could never do so.
+		w.Send(Message{Op: c.release()})
 	default:
 		w.sendIf(c.suspect(q, now))
 	}
@@ -218,18 +212,18 @@ func (w *Writer) sendIf(o Op, due bool) {
 
 func (w *Writer) useTurn(q *Queue, now time.Time) {
 	othersWait := len(q.Places) > 1
-	if t := w.active; t != nil && (othersWait || len(w.waiting) > 0) && w.overdue(t, now) {
-		w.failActive(NoEffect(fmt.Errorf("%w after %v: end it sooner, and do not wait in it for another write; or run it in DB.Alone",
-			ErrTooLong, now.Sub(t.began).Round(time.Second))))
-	}
+	w.enforceLimit(q, now)
 	hadShare := w.begun >= shareCount || w.begun > 0 && now.Sub(w.firstBegun) >= share
 	switch {
 	case w.active != nil:
 	case othersWait && (len(w.waiting) == 0 || hadShare):
 		w.yield(now)
 		return
-	case len(w.waiting) > 0 && !w.backlogged(now):
+	case len(w.waiting) == 0 || w.backlogged(now):
+	case now.Sub(w.confirmedAt) < trustedSilences*w.Silence:
 		w.beginNext(othersWait, now)
+	case len(w.sent) == 0:
+		w.join() // an empty batch shows whether this member is cut off
 	}
 	if w.batchIsDue(othersWait, now) {
 		w.sendBatch(now)
@@ -239,7 +233,12 @@ func (w *Writer) useTurn(q *Queue, now time.Time) {
 // showLife sends a beat while this member needs the turn for long. After yield, a large batch may still need it.
 func (w *Writer) showLife(q *Queue, now time.Time) {
 	c, pause := &w.claims[Writing], w.Silence/beatsPerSilence
+	if len(w.sent) > 0 {
+		w.sent[0].observe(now)
+	}
 	switch {
+	case len(w.sent) > 0 && now.Sub(w.sent[0].movedAt) >= stuckSilences*w.Silence:
+		w.sendIf(c.beat(0, now, 0))
 	case w.active != nil && now.Sub(w.active.began) >= pause:
 		w.sendIf(c.beat(c.ticket, now, now.Sub(w.active.began)))
 	case len(w.sent) > 0 && now.Sub(w.sent[0].sentAt) >= pause:
@@ -249,10 +248,6 @@ func (w *Writer) showLife(q *Queue, now time.Time) {
 	case w.tip != nil && q.Busy > 0: // the long transaction was rolled back
 		w.sendIf(c.beat(c.ticket, now, 0))
 	}
-}
-
-func (w *Writer) overdue(t *Tx, now time.Time) bool {
-	return now.Sub(t.began) >= LongLimit || t.long == 0 && now.Sub(t.began) >= Limit+t.excused
 }
 
 func (w *Writer) beginNext(othersWait bool, now time.Time) {
