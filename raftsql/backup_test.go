@@ -2,6 +2,7 @@ package raftsql_test
 
 import (
 	"bytes"
+	"fmt"
 	"io"
 	"os"
 	"path/filepath"
@@ -149,4 +150,21 @@ func TestRestoreEmptiesTheCachesOfAConnection(t *testing.T) {
 		require.NoError(t, c.DB(1).Restore(soon(t), empty))
 		assert.Empty(t, query(t, conn, "SELECT name FROM sqlite_schema"))
 	})
+}
+
+func TestOwnBackupIsJudgedByItsStructure(t *testing.T) {
+	const edit = "PRAGMA writable_schema = ON; UPDATE sqlite_schema SET "
+	for script, why := range map[string]string{
+		"PRAGMA ignore_check_constraints = ON; INSERT INTO t VALUES (-1)":         "<nil>",
+		edit + "sql = 'CREATE TABLE t (a NOT NULL)' WHERE name = 't'":             "<nil>",
+		edit + "sql = 'CREATE TABLE t (a, b AS (gone(a)))' WHERE name = 't'":      "<nil>",
+		edit + "sql = 'CREATE INDEX i ON t (a COLLATE gone)' WHERE name = 'i'":    "<nil>",
+		"PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'i'": "<nil>",
+		edit + "rootpage = 2 WHERE name = 'u'":                                    "damaged",
+	} {
+		newProgram().onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			run(t, c.DB(1).SQL(), "CREATE TABLE t (a CHECK (a > 0)); CREATE TABLE u (a); CREATE INDEX i ON t (a); INSERT INTO t VALUES (NULL);"+script)
+			assert.Contains(t, fmt.Sprint(c.DB(2).Restore(soon(t), backup(t, c.DB(1)))), why, script)
+		})
+	}
 }

@@ -4,42 +4,17 @@ import (
 	"cmp"
 	"context"
 	"database/sql"
-	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/ncruces/go-sqlite3"
-
 	"github.com/raft/raft/raftsql/internal/driver"
 )
 
 // DropFormer removes the tables that only version 0.4 needs.
 const DropFormer = "DROP TABLE IF EXISTS raftsql_state; DROP TABLE IF EXISTS raftsql_members"
-
-// Check returns why a file cannot be the database. Only a sealed backup may be empty.
-func Check(tx *sql.Tx, sealed bool) error {
-	switch found, err := column[string](tx, "PRAGMA integrity_check(3)"); {
-	case errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB):
-		return fmt.Errorf("the database is damaged: %w", err)
-	case err != nil:
-		return fmt.Errorf("the database cannot be checked; if it needs a function or a collation, add that with App.OnConnect: %w", err)
-	case !slices.Equal(found, []string{"ok"}):
-		return fmt.Errorf("the database is damaged: %q", found)
-	}
-	tables, err := column[string](tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
-	if err == nil && len(tables) == 0 && !sealed {
-		return errors.New("the database has no tables. They may still be in its write-ahead log (-wal): make a copy with VACUUM INTO, and restore that")
-	}
-	for _, name := range tables {
-		if _, err := tx.Exec("SELECT 1 FROM pragma_table_info(?)", name); err != nil {
-			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect, or drop it in a copy: %w", name, err)
-		}
-	}
-	return err
-}
 
 const sayVersion = "To say that it has run the first N migrations, run this in a copy, and restore that: CREATE TABLE raftsql_version AS SELECT N"
 

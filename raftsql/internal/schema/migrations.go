@@ -1,5 +1,5 @@
-// Package schema brings a database in line with a program. migrations.go runs the migrations, and adopt.go checks a
-// file before it is restored.
+// Package schema brings a database in line with a program. migrations.go runs the migrations, and check.go and
+// adopt.go prepare a file for a restore.
 package schema
 
 import (

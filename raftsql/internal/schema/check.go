@@ -1,0 +1,57 @@
+package schema
+
+import (
+	"database/sql"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// Check returns why a file cannot be the database. A sealed backup has been the database, so only its structure is
+// checked. Its rows may break a constraint by now, for example one on the date.
+func Check(tx *sql.Tx, sealed bool) error {
+	if sealed {
+		return checkStructure(tx)
+	}
+	switch found, err := column[string](tx, "PRAGMA integrity_check(3)"); {
+	case isDamage(err):
+		return fmt.Errorf("the database is damaged: %w", err)
+	case err != nil:
+		return fmt.Errorf("the database cannot be checked; if it needs a function or a collation, add that with App.OnConnect: %w", err)
+	case strings.HasPrefix(found[0], "CHECK constraint"):
+		return fmt.Errorf("the database is damaged, or has rows that break a constraint; correct those in a copy: %q", found)
+	case found[0] != "ok":
+		return fmt.Errorf("the database is damaged: %q", found)
+	}
+	tables, err := column[string](tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
+	if err == nil && len(tables) == 0 {
+		return errors.New("the database has no tables. They may still be in its write-ahead log (-wal): make a copy with VACUUM INTO, and restore that")
+	}
+	for _, name := range tables {
+		if _, err := tx.Exec("SELECT 1 FROM pragma_table_info(?)", name); err != nil {
+			return fmt.Errorf("the virtual table %q cannot be read; add its module with App.OnConnect, or drop it in a copy: %w", name, err)
+		}
+	}
+	return err
+}
+
+func isDamage(err error) bool {
+	return errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB)
+}
+
+// checkStructure needs only SQLite's first finding: those on the trees of pages come first, and begin with stars.
+// The last of them are unused pages, which do no harm.
+func checkStructure(tx *sql.Tx) error {
+	switch found, err := column[string](tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)"); {
+	case isDamage(err):
+		return fmt.Errorf("the database is damaged: %w", err)
+	case errors.Is(err, sqlite3.ERROR): // the program no longer has a function or a collation, so the seal must do
+	case err != nil:
+		return err
+	case strings.HasPrefix(found[0], "***") && !strings.HasSuffix(found[0], "never used"):
+		return fmt.Errorf("the database is damaged: %q", found)
+	}
+	return nil
+}
