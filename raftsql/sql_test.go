@@ -217,7 +217,33 @@ func TestValuesScanAsWithTheFormerDriver(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			app := raftsql.New("CREATE TABLE t (b BOOLEAN, d DATETIME); INSERT INTO t VALUES (1, '')").WriteTimes(form)
 			pool := sqltest.NewCluster(t, 1, app).DB(1).SQL()
-			assert.Equal(t, want, query(t, pool, "SELECT b FROM t WHERE $2", 0, 1)+query(t, pool, "SELECT d FROM t"))
+			assert.Equal(t, want, query(t, pool, "SELECT b FROM t WHERE ?2", 0, 1)+query(t, pool, "SELECT d FROM t"))
+		})
+	}
+}
+
+func TestZeroIsTheYear1970(t *testing.T) {
+	p := newProgram("CREATE TABLE t (at TIMESTAMP DEFAULT 0); INSERT INTO t DEFAULT VALUES")
+	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		want := time.Unix(0, 0).UTC().String()
+		assert.Equal(t, want, query(t, c.DB(1).SQL(), "SELECT at FROM t"))
+		assert.Equal(t, want, read(t, c.DB(1), "SELECT at FROM t"))
+		p.must(t, c.DB(1), "UPDATE t SET at = julianday('2024-03-05 12:00')")
+		assert.Contains(t, read(t, c.DB(1), "SELECT at FROM t"), "2024-03-05 12:00")
+	})
+}
+
+func TestSchemaThatIsEditedByHand(t *testing.T) {
+	const edit = "UPDATE sqlite_schema SET sql = ? WHERE name = 't'"
+	for _, script := range []string{edit, "BEGIN;" + edit + "; PRAGMA schema_version = 99; PRAGMA writable_schema = OFF; COMMIT"} {
+		newProgram("CREATE TABLE t (a); INSERT INTO t VALUES (1)").onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			script := "PRAGMA writable_schema = ON;" + script
+			assert.ErrorContains(t, try(soon(t), c.DB(1).SQL(), script, "CREATE TABLE t (b,)"), "could not read its schema")
+			assert.Equal(t, "1", query(t, c.DB(2).SQL(), "SELECT a FROM t"))
+			run(t, c.DB(1).SQL(), script, "CREATE TABLE t (b)")
+			for id := range uint64(3) {
+				assert.Equal(t, "1", query(t, c.DB(id+1).SQL(), "SELECT b FROM t"))
+			}
 		})
 	}
 }

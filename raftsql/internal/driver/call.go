@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
-
-	"github.com/raft/raft/raftsql/internal/turn"
 )
 
 // grace is how long a caller waits for SQLite to notice an interrupt. Some of its functions never look.
@@ -25,6 +23,8 @@ type limits struct {
 	turn        Turn // or nil
 	// budget counts down the calls of Err, if it is not nil.
 	budget *int64
+	// reached is what SQLite has got from Err. A virtual table may report that as any error.
+	reached error
 }
 
 var unlimited = limits{Context: context.Background(), transaction: context.Background()}
@@ -32,11 +32,13 @@ var unlimited = limits{Context: context.Background(), transaction: context.Backg
 func (l *limits) Err() error {
 	if l.budget != nil {
 		*l.budget--
-		if *l.budget < 0 {
-			return fmt.Errorf("raftsql: the command takes more than %d steps of SQLite: divide its work, or add an index", commandSteps)
-		}
 	}
-	return l.ended()
+	if l.budget != nil && *l.budget < 0 {
+		l.reached = breakdown{fmt.Errorf("raftsql: the command takes more than %d steps of SQLite: divide its work, or add an index", commandSteps)}
+	} else if l.reached == nil {
+		l.reached = l.ended()
+	}
+	return l.reached
 }
 
 func (l *limits) ended() error {
@@ -44,7 +46,7 @@ func (l *limits) ended() error {
 		return l.turn.Err()
 	}
 	if err := cmp.Or(l.Context.Err(), l.transaction.Err()); err != nil {
-		return turn.NoEffect(err)
+		return interruption{err}
 	}
 	return nil
 }
@@ -104,7 +106,7 @@ func (c *conn) close() {
 func (c *conn) guard(f func() error) (err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			err = fmt.Errorf("raftsql: the transaction was rolled back, because a value or a statement is too large or too deeply nested, or a function has panicked: %v", reason)
+			err = breakdown{fmt.Errorf("raftsql: the transaction was rolled back, because a value or a statement is too large or too deeply nested, or a function has panicked: %v", reason)}
 			c.panicked = true
 		}
 	}()
@@ -115,11 +117,11 @@ func (c *conn) explain(err error) error {
 	c.broken = c.panicked || c.files.failure != nil
 	switch {
 	case c.files.failure != nil:
-		return turn.NoEffect(cmp.Or(c.limits.ended(), c.files.failure))
-	case err == nil:
-		return nil
-	case errors.Is(err, sqlite3.INTERRUPT):
-		return cmp.Or(c.limits.Err(), err)
+		return interruption{cmp.Or(c.limits.ended(), c.files.failure)}
+	case err == nil || c.panicked:
+		return err
+	case c.limits.reached != nil:
+		return c.limits.reached
 	case c.files.main.wantedToWrite && errors.Is(err, sqlite3.READONLY):
 		return errReadOnly
 	case c.denied != "":

@@ -40,26 +40,34 @@ type conn struct {
 	counters
 	totalBefore int64 // raw.TotalChanges when counters.total was set
 
-	// personal says that a statement has changed the connection itself. So it stays with its session.
-	personal, hasTemp bool
-	vacuuming         bool
-	denied            string // explains the last veto of the authorizer
+	// With any of these, a conn is personal: it stays with its session. Only the settings can be given to another one.
+	settings           settings
+	personal, hasState bool
+
+	// editedSchema says that a statement has written with PRAGMA writable_schema, since the schema was last read.
+	editedSchema bool
+	// sawTemp says that the last statement may write a temporary table. wroteTemp says so of the transaction.
+	sawTemp, wroteTemp bool
+	pragma             setting // the last one that the authorizer has seen
+	vacuuming          bool
+	denied             string // explains the last veto of the authorizer
 }
 
 // counters belong to a session, and follow it from one conn to the next.
 type counters struct{ lastID, changes, total int64 }
 
-func openConn(cfg *Config, view *pages.View) (*conn, error) {
+// openConn fails if the schema is malformed, unless that is tolerated.
+func openConn(cfg *Config, view *pages.View, tolerant bool) (*conn, error) {
 	c := &conn{vfsName: rand.Text(), files: files{disk: cfg.Disk, main: mainFile{view: view}}, cached: map[string]*prepared{}, schema: view.Schema}
 	vfs.Register(c.vfsName, &c.files)
-	if err := c.call(unlimited, func() error { return c.setUp(cfg.OnConnect) }); err != nil {
+	if err := c.call(unlimited, func() error { return c.setUp(cfg.OnConnect, tolerant) }); err != nil {
 		c.close()
 		return nil, fmt.Errorf("raftsql: opening a connection: %w", err)
 	}
 	return c, nil
 }
 
-func (c *conn) setUp(hooks []func(*sqlite3.Conn) error) (err error) {
+func (c *conn) setUp(hooks []func(*sqlite3.Conn) error, tolerant bool) (err error) {
 	c.raw, err = sqlite3.OpenContext(sqlite3.WithMaxMemory(context.Background(), maxMemory), "file:"+mainName+"?vfs="+c.vfsName)
 	if err != nil {
 		return err
@@ -71,7 +79,8 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error) (err error) {
 			return err
 		}
 	}
-	err = cmp.Or(fts5.Register(c.raw), rtree.Register(c.raw), c.defineCounters(), c.raw.SetAuthorizer(authorizeHook))
+	_, err = c.raw.Config(sqlite3.DBCONFIG_WRITABLE_SCHEMA, tolerant)
+	err = cmp.Or(err, fts5.Register(c.raw), rtree.Register(c.raw), c.defineCounters(), c.raw.SetAuthorizer(authorizeHook))
 	for _, hook := range hooks {
 		if err == nil {
 			err = hook(c.raw)
@@ -79,6 +88,12 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error) (err error) {
 	}
 	if c.files.main.wantedToWrite || !c.raw.GetAutocommit() {
 		return errors.New("a function of OnConnect must not write, or leave a transaction open: run that with DB.SQL, also PRAGMA auto_vacuum")
+	}
+	if err == nil && c.files.main.view.Size > 0 {
+		err = c.raw.Exec(touchSchema)
+	}
+	if err == nil && tolerant {
+		err = c.raw.Exec("PRAGMA writable_schema = RESET")
 	}
 	c.raw.SetInterrupt(&c.limits)
 	return cmp.Or(err, c.raw.SetAuthorizer(c.authorize))
@@ -105,20 +120,49 @@ func (c *conn) count(modifies bool) {
 	c.total, c.totalBefore = c.total+total-c.totalBefore, total
 }
 
+func (c *conn) isPersonal() bool { return c.personal || c.hasState || c.settings != nil }
+
 // attach gives the connection the version for its next transaction.
-func (c *conn) attach(view *pages.View, writable bool, of counters) error {
+func (c *conn) attach(view *pages.View, writable bool, of counters, wanted settings) (err error) {
 	f := &c.files.main
-	f.view, f.writable, f.committed, c.counters = view, writable, false, of
+	f.view, f.writable, f.committed, c.counters = view, false, false, of
 	c.raw.SetLastInsertRowID(of.lastID)
-	if c.schema == view.Schema {
+	if c.schema != view.Schema || c.editedSchema { // SQLite's own check relies on a counter, which may repeat
+		err = c.call(unlimited, c.readSchema)
+	}
+	if err == nil && c.settings == nil && wanted != nil {
+		err = c.call(unlimited, func() error { return c.adopt(wanted) })
+	}
+	f.writable, c.wroteTemp = writable, false
+	c.schema, c.editedSchema, c.broken = view.Schema, false, err != nil
+	return err
+}
+
+const touchSchema = "SELECT 1 FROM sqlite_schema LIMIT 0"
+
+// readSchema leaves it to each statement to report a malformed schema. One of them may be the repair.
+func (c *conn) readSchema() error {
+	c.forgetStatements()
+	reset := fmt.Sprint("PRAGMA writable_schema = RESET; PRAGMA writable_schema = ", c.schemaIsWritable())
+	err := c.raw.Exec(reset + ";" + touchSchema)
+	if errors.Is(err, sqlite3.CORRUPT) {
 		return nil
 	}
-	return c.call(unlimited, c.readSchema) // SQLite's own check relies on a counter, which may repeat
+	return err
+}
+
+func (c *conn) schemaIsWritable() bool {
+	writable, _ := c.raw.Config(sqlite3.DBCONFIG_WRITABLE_SCHEMA) // it fails only for an unknown option
+	return writable
 }
 
 // detach rolls back what is still open, and reports whether the connection can be used again.
 func (c *conn) detach() (usable bool) {
-	if c.broken || !c.raw.GetAutocommit() && c.call(unlimited, func() error { return c.raw.Exec("ROLLBACK") }) != nil || c.files.main.locked {
+	if !c.broken && !c.raw.GetAutocommit() {
+		err := c.call(unlimited, func() error { return c.raw.Exec("ROLLBACK") })
+		c.broken = err != nil
+	}
+	if c.broken || c.files.main.locked {
 		return false
 	}
 	c.schema, c.files.main.view = c.files.main.view.Schema, nil
@@ -142,13 +186,6 @@ func (c *conn) free() {
 	})
 }
 
-// impersonal are the pragmas that take a value, but leave the connection as it is.
-var impersonal = []string{
-	"table_info", "table_xinfo", "table_list", "index_list", "index_info", "index_xinfo", "foreign_key_list", "foreign_key_check",
-	"integrity_check", "quick_check", "optimize", "incremental_vacuum", "wal_checkpoint", "journal_mode", "locking_mode",
-	"defer_foreign_keys", "user_version", "application_id",
-}
-
 // authorize is called for each part of a statement that is being prepared. SQLite's manual on sqlite3_set_authorizer
 // says what the two names are.
 func (c *conn) authorize(action sqlite3.AuthorizerActionCode, first, second, schema, _ string) sqlite3.AuthorizerReturnCode {
@@ -164,10 +201,12 @@ func (c *conn) authorize(action sqlite3.AuthorizerActionCode, first, second, sch
 	case writes && schema != "main" && schema != "temp":
 		c.denied = fmt.Sprintf("the attached database %q is not replicated, so it can only be read; for scratch data, use a TEMP table", schema)
 		return sqlite3.AUTH_DENY
-	case schema == "temp" && (action == sqlite3.AUTH_INSERT || writes && first != "sqlite_temp_master"):
-		c.personal, c.hasTemp = true, true
-	case action == sqlite3.AUTH_ATTACH, action == sqlite3.AUTH_PRAGMA && second != "" && !slices.Contains(impersonal, strings.ToLower(first)):
-		c.personal = true
+	case schema == "temp" && (action == sqlite3.AUTH_INSERT || action == sqlite3.AUTH_DELETE || writes && first != "sqlite_temp_master"):
+		c.hasState, c.sawTemp = true, true
+	case action == sqlite3.AUTH_ATTACH:
+		c.hasState = true
+	case action == sqlite3.AUTH_PRAGMA:
+		c.pragma = setting{schema: strings.ToLower(schema), name: strings.ToLower(first), value: second}
 	}
 	return sqlite3.AUTH_OK
 }
@@ -178,73 +217,4 @@ func authorizeHook(action sqlite3.AuthorizerActionCode, first, _, _, _ string) s
 		return sqlite3.AUTH_IGNORE
 	}
 	return sqlite3.AUTH_OK
-}
-
-// prepared is a statement that SQLite has compiled.
-type prepared struct {
-	*sqlite3.Stmt
-	statement
-	parameters []string // their names
-}
-
-// prepare returns a statement that no other caller has. Pass it to release.
-func (c *conn) prepare(s statement) (*prepared, error) {
-	c.vacuuming, c.files.exporting = s.kind == vacuums || s.kind == exports, s.kind == exports
-	if p := c.cached[s.text]; p != nil {
-		delete(c.cached, s.text)
-		return p, nil
-	}
-	if strings.ContainsRune(s.text, 0) {
-		return nil, errors.New("raftsql: the SQL contains a zero byte: pass values as parameters")
-	}
-	if s.kind == other {
-		if err := c.beforePragma(s.text); err != nil {
-			return nil, err
-		}
-	}
-	stmt, tail, err := c.raw.Prepare(s.text)
-	if err != nil {
-		return nil, err
-	} else if more, _ := token(tail); stmt == nil || more != "" {
-		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell where the statement %.80q ends", s.text), stmt.Close())
-	}
-	p := &prepared{Stmt: stmt, statement: s, parameters: make([]string, stmt.BindCount())}
-	for i := range p.parameters {
-		p.parameters[i] = stmt.BindName(i + 1)
-	}
-	return p, nil
-}
-
-// beforePragma is for pragmas that depend on what the connection has done, or will do.
-func (c *conn) beforePragma(text string) error {
-	c.personal = c.personal || HasWord(text, "data_version") || HasWord(text, "defer_foreign_keys") && c.raw.GetAutocommit()
-	// FTS5 would check an outdated cache, and report damage.
-	if !c.files.main.locked && (HasWord(text, "integrity_check") || HasWord(text, "quick_check")) {
-		return c.readSchema()
-	}
-	return nil
-}
-
-func (c *conn) readSchema() error {
-	c.forgetStatements()
-	return c.raw.Exec("PRAGMA writable_schema = RESET; SELECT 1 FROM sqlite_schema LIMIT 0")
-}
-
-// release keeps no pragma, because many of them act when they are prepared.
-func (c *conn) release(p *prepared) error {
-	if p.kind == other || p.kind.long() || len(p.text) > longestCached || c.cached[p.text] != nil {
-		return p.Close()
-	}
-	if len(c.cached) >= mostCached {
-		c.forgetStatements()
-	}
-	c.cached[p.text] = p
-	return cmp.Or(p.Reset(), p.ClearBindings())
-}
-
-func (c *conn) forgetStatements() {
-	for _, p := range c.cached {
-		_ = p.Close() // it has been reset, so no error is left
-	}
-	clear(c.cached)
 }

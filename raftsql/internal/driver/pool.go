@@ -1,12 +1,11 @@
 // Package driver runs SQLite on the versions of package pages, for package database/sql.
 //
-// A session (session.go, sql.go) gets a version from its Source for each transaction, and borrows a connection to SQLite
-// (conn.go), whose database is that version (files.go). script.go decides when a transaction begins and ends, and when
-// its results may be returned. call.go keeps a statement from harming more than its caller.
+// A session (session.go, sql.go) gets a version from its Source for each transaction (hold.go), and borrows a connection
+// to SQLite (conn.go), whose database is that version (files.go). script.go decides when a transaction begins and ends,
+// and outcome.go what a failed call says. call.go keeps a statement from harming more than its caller.
 package driver
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raft/raft/raftsql/internal/pages"
-	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 )
 
@@ -38,6 +36,8 @@ type Turn interface {
 	Err() error
 	// SetLong is like turn.Tx.SetLong.
 	SetLong(bool)
+	// WithinLimit reports whether the transaction has the turn, and may still keep others waiting. Any goroutine may call it.
+	WithinLimit() bool
 	// Confirm waits until that base is known to be committed.
 	Confirm(context.Context) error
 	// End lets the next writer begin. Then it waits until the draft is committed or, if that is not wanted, its base.
@@ -65,8 +65,12 @@ const (
 // Pool has the connections to one database.
 type Pool struct {
 	// DB is for programs.
-	DB      *sql.DB
+	DB *sql.DB
+	// OnEnd gets each transaction of the program that has asked for the turn. Set it before the first one, or leave it nil.
+	OnEnd func(took time.Duration, committed bool)
+
 	managed *sql.DB
+	guards  guards
 	source  Source
 	cfg     Config
 
@@ -92,7 +96,17 @@ func (p *Pool) take(view *pages.View, write bool) (*conn, error) {
 		}
 		c.close() // after a restore, even the encoding may be another one
 	}
-	return openConn(&p.cfg, view)
+	c, err := openConn(&p.cfg, view, false)
+	if errors.Is(err, sqlite3.CORRUPT) { // version 0.5 may have committed it, and the repair needs a connection
+		return openConn(&p.cfg, view, true)
+	}
+	return c, err
+}
+
+func (p *Pool) report(asked time.Time, committed bool) {
+	if p.OnEnd != nil {
+		p.OnEnd(time.Since(asked), committed)
+	}
 }
 
 func (p *Pool) pop(write bool) (c *conn) {
@@ -128,74 +142,6 @@ func (p *Pool) Close() {
 	for c := p.pop(true); c != nil; c = p.pop(true) {
 		c.close()
 	}
-}
-
-// Mode is a kind of transaction for Pool.Run.
-type Mode int
-
-const (
-	// Read takes no turn.
-	Read Mode = iota
-	// Command has a limit of steps.
-	Command
-	// Migration may take long, and enforces no foreign keys.
-	Migration
-)
-
-// request passes through package sql, in the context of BeginTx.
-type (
-	requestKey struct{}
-	request    struct {
-		mode Mode
-		now  time.Time
-	}
-)
-
-func (r *request) begun(s *session) (err error) {
-	r.now = s.now
-	switch r.mode {
-	case Command:
-		s.budget = new(int64(commandSteps / 900)) // SQLite also asks when it prepares a statement
-	case Migration:
-		s.turn.SetLong(true)
-		s.conn.personal = true
-		_, err = s.conn.raw.Config(sqlite3.DBCONFIG_ENABLE_FKEY, false)
-	}
-	return err
-}
-
-// Run calls f in a transaction, and commits that unless f fails. It returns the error of f only if what f has seen is
-// committed. If the turn is lost, f runs again.
-func (p *Pool) Run(ctx context.Context, mode Mode, f func(tx *sql.Tx, now time.Time) error) error {
-	for {
-		if again, err := p.runOnce(ctx, mode, f); !again {
-			return err
-		}
-	}
-}
-
-func (p *Pool) runOnce(ctx context.Context, mode Mode, f func(*sql.Tx, time.Time) error) (again bool, _ error) {
-	r := &request{mode: mode}
-	tx, err := p.managed.BeginTx(context.WithValue(ctx, requestKey{}, r), &sql.TxOptions{ReadOnly: mode == Read})
-	if err != nil {
-		return errors.Is(err, turn.ErrLost), turn.NoEffect(cmp.Or(p.errClosed(), err))
-	}
-	defer tx.Rollback() // f may panic
-	refusal := f(tx, r.now)
-	switch {
-	case mode == Read && errors.Is(refusal, sql.ErrTxDone):
-		return false, cmp.Or(ctx.Err(), refusal)
-	case mode == Read:
-		return false, refusal
-	case refusal == nil:
-		err = tx.Commit()
-	default:
-		err = tx.Rollback()
-	}
-	if err != nil && (err == ctx.Err() || err == sql.ErrTxDone) { // package sql has rolled it back
-		return false, turn.NoEffect(cmp.Or(ctx.Err(), err))
-	}
-	return errors.Is(err, turn.ErrLost), cmp.Or(err, refusal)
 }
 
 func (p *Pool) errClosed() error {

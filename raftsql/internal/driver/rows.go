@@ -4,14 +4,11 @@ import (
 	"cmp"
 	"context"
 	"database/sql/driver"
-	"errors"
 	"fmt"
 	"io"
 	"math"
 	"slices"
 	"strings"
-
-	"github.com/raft/raft/replica"
 )
 
 const (
@@ -73,13 +70,13 @@ func (r *rows) ColumnTypeDatabaseTypeName(i int) string { return r.types[i] }
 func (r *rows) Next(values []driver.Value) error {
 	if s := r.session; len(r.values) == 0 && r.stmt != nil {
 		r.readAhead(r.ctx, min(portionRows, 1+r.taken/2))
-		if r.err != nil && !errors.Is(r.err, replica.ErrNoEffect) {
-			r.err = cmp.Or(s.confirm(r.ctx), r.err)
+		if r.err != nil {
+			r.err = s.fail(r.ctx, r.err, false)
 		}
-		s.afterRows(r.err)
+		s.afterRows()
 	}
 	if len(r.values) == 0 {
-		return cmp.Or(r.err, io.EOF)
+		return cmp.Or(outcome(effects{}, r.err), io.EOF)
 	}
 	for i := range values {
 		values[i] = r.session.scanned(r.values[i], r.types[i])
@@ -113,24 +110,14 @@ func (r *rows) end(why error) {
 func (r *rows) Close() error {
 	if r.stmt != nil {
 		r.end(nil)
-		r.session.afterRows(nil)
+		r.session.afterRows()
 	}
 	return nil
 }
 
-// afterRows ends a transaction that only open rows have needed, or that they have ruined.
-func (s *session) afterRows(err error) {
-	if s.view == nil {
-		return
-	}
-	if s.conn.broken || s.open && s.conn.raw.GetAutocommit() || !s.open && len(s.reading) == 0 {
-		s.abort(err)
-	}
-}
-
-// drain reads all open rows to their end, because the session is about to leave their version.
-func (s *session) drain(ctx context.Context) {
-	for len(s.reading) > 0 && !s.conn.broken {
-		s.reading[0].readAhead(ctx, allRows)
+// afterRows gives up a version that only open rows have needed, or whose conn they have broken.
+func (s *session) afterRows() {
+	if s.view != nil && (s.conn.broken || s.state == idle && len(s.reading) == 0) {
+		s.ruin(breakdown{errEnded})
 	}
 }

@@ -56,6 +56,7 @@ type scratchTurn struct {
 func (t *scratchTurn) View() *pages.View           { return t.draft }
 func (*scratchTurn) Now() time.Time                { return time.Now().UTC() }
 func (*scratchTurn) Err() error                    { return nil }
+func (*scratchTurn) WithinLimit() bool             { return true }
 func (*scratchTurn) SetLong(bool)                  {}
 func (*scratchTurn) Confirm(context.Context) error { return nil }
 func (t *scratchTurn) Abort()                      { t.draft.Release() }

@@ -3,10 +3,10 @@ package driver
 import (
 	"cmp"
 	"context"
+	"database/sql/driver"
 	"errors"
 	"fmt"
-
-	"github.com/ncruces/go-sqlite3"
+	"time"
 
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -15,72 +15,125 @@ import (
 // script is one call of Exec or Query.
 type script struct {
 	rest []statement
-	args arguments
+	args []driver.Value // for the parameters of the rest
 	// wantsRows asks for the rows of the last statement.
 	wantsRows bool
 
 	rows     *rows
 	result   result
 	advanced bool // a statement has succeeded
-	// began says that the open transaction is its own. tookEffect says that a part of it is committed.
-	began, tookEffect bool
+	began    bool // the transaction of the session is its own
+	effects
+}
+
+func (sc *script) advance() {
+	sc.args = sc.args[len(sc.rest[0].parameters):]
+	sc.rest = sc.rest[1:]
+}
+
+// leading returns the next statements, as long as they only end savepoints or the transaction.
+func (sc *script) leading() []statement {
+	for i, s := range sc.rest {
+		if s.kind != rewinds && s.kind != releases && !s.kind.ends() {
+			return sc.rest[:i]
+		}
+	}
+	return sc.rest
+}
+
+// restarts reports whether the script begins a transaction that later calls are to go on with. So the program has
+// given up the one before.
+func (sc *script) restarts() bool {
+	return sc.rest[0].kind == begins && !transaction{}.endsIn(sc.rest)
 }
 
 // run runs all statements, until one fails.
 func (s *session) run(ctx context.Context, sc *script) (err error) {
+	// A program may repeat a call that had no effect. So a failed call ends the transaction only if it does no work first.
+	ending := s.tx.endsIn(sc.leading())
 	for len(sc.rest) > 0 && err == nil {
-		expectsRollback := s.expectsRollback
-		s.expectsRollback = false
-		switch k := sc.rest[0].kind; {
-		case s.ruined != nil:
-			err = s.runAfterRuin(sc)
-		case s.open:
+		switch s.state {
+		case idle:
+			err = s.runIdle(ctx, sc)
+		case reading, writing:
 			err = s.runInside(ctx, sc)
-		case k == rollsBack && expectsRollback:
-			sc.rest = sc.rest[1:]
-		case k.needsTurn():
-			err = s.write(ctx, sc)
-		default:
-			err = s.read(ctx, sc)
+		case ruined:
+			err = s.runRuined(sc)
 		}
+		sc.pending = sc.pending && s.view != nil
+		s.expectsRollback = err != nil && !errors.Is(err, errLocked)
 	}
-	if err != nil && sc.began { // the connection may go back to the pool, and must not keep the turn
-		s.abort(err)
+	switch {
+	case s.state == idle || s.ctx != nil:
+	case s.state == ruined && (ending && !sc.began || errors.Is(err, replica.ErrUnknownOutcome)):
+		s.end()
+	default:
+		s.leaveOpen(sc, err)
 	}
-	s.expectsRollback = err != nil
-	if sc.tookEffect && errors.Is(err, replica.ErrNoEffect) {
-		return turn.UnknownOutcome(fmt.Errorf("raftsql: only the first transactions of the script are committed: %w", err))
-	}
-	return err
+	return outcome(sc.effects, err)
 }
 
-func (s *session) runAfterRuin(sc *script) error {
-	why := s.ruined
-	switch sc.rest[0].kind {
-	case rollsBack:
-		sc.rest, why = sc.rest[1:], nil
-	case begins:
-		why = nil
-	case commits:
-	default:
-		return fmt.Errorf("raftsql: an earlier error has ended this transaction, so roll it back: %w", why)
+// leaveOpen is called if a transaction that a statement has begun outlasts a call.
+func (s *session) leaveOpen(sc *script, err error) {
+	if err != nil && sc.began {
+		s.ruin(err) // the program may not know of it, so it must not keep the turn
+		s.tx.pooled = !isCutShort(err) && !s.tx.endsIn(sc.rest)
 	}
-	if s.ctx != nil { // only Commit or Rollback end a transaction of BeginTx
-		return s.ruined
+	if s.state == ruined { // the program counts on these savepoints being gone
+		for _, refused := range sc.leading() {
+			s.tx.follow(refused)
+		}
 	}
-	s.ruined = nil
-	return why
+	if s.tx.guard == nil && (s.isOpen() || s.tx.pooled) {
+		s.tx.guard = s.pool.guards.add(s.turn)
+	}
+}
+
+func (s *session) runIdle(ctx context.Context, sc *script) error {
+	k := sc.rest[0].kind
+	if k == rollsBack || sc.restarts() {
+		if lifted := s.pool.guards.liftRuined(); lifted {
+			s.expectsRollback = true
+		}
+	}
+	switch {
+	case k == rollsBack && s.expectsRollback:
+		sc.advance()
+		return nil
+	case k.needsTurn():
+		return s.write(ctx, sc)
+	}
+	return s.read(ctx, sc)
+}
+
+// runRuined refuses each statement, until the program ends the transaction.
+func (s *session) runRuined(sc *script) error {
+	switch k := sc.rest[0].kind; {
+	case s.ctx != nil: // only Commit or Rollback end a transaction of BeginTx
+	case k == rollsBack:
+		sc.advance()
+		s.end()
+		return nil
+	case sc.restarts(), k == begins && !s.tx.pooled:
+		s.end()
+		return nil
+	}
+	return refusal(s.tx.ruin)
+}
+
+func refusal(ruin error) error {
+	return fmt.Errorf("raftsql: an earlier error has ended this transaction, so roll it back: %w", ruin)
 }
 
 // read runs a statement outside a transaction. Its open rows keep their version.
 func (s *session) read(ctx context.Context, sc *script) error {
-	if err := s.hold(ctx, false); err != nil {
+	if err := s.take(ctx, false); err != nil {
 		return err
 	}
 	before := s.counters
 	err := s.step(ctx, sc)
 	if len(s.reading) == 0 {
-		s.abort(nil)
+		s.drop(nil)
 	}
 	if err == errReadOnly {
 		s.counters = before
@@ -92,116 +145,116 @@ func (s *session) read(ctx context.Context, sc *script) error {
 // write runs statements outside a transaction, up to one that begins one or may change the connection. They share one
 // change. The caller has seen nothing yet, so they run again if the turn is lost.
 func (s *session) write(ctx context.Context, sc *script) error {
-	for start, counters := *sc, s.counters; ; *sc, s.counters = start, counters {
-		err := s.writeOnce(ctx, sc)
-		if !errors.Is(err, turn.ErrLost) || s.conn != nil && s.conn.hasTemp { // a temporary table keeps its changes
-			return err
-		}
+	asked, start, counters := time.Now(), *sc, s.counters
+	err := s.pool.guards.await(ctx)
+	if err == nil {
+		err = s.writeOnce(ctx, sc)
 	}
+	for errors.Is(err, turn.ErrLost) && !sc.temporary && !s.lostState {
+		*sc, s.counters = start, counters
+		err = s.writeOnce(ctx, sc)
+	}
+	if first := start.rest[0]; err == nil && first.kind.opens() {
+		s.begin(first, asked)
+		sc.began = true
+		return nil
+	}
+	s.report(asked, err == nil)
+	return err
 }
 
 func (s *session) writeOnce(ctx context.Context, sc *script) error {
-	if err := s.hold(ctx, true); err != nil {
+	if err := s.take(ctx, true); err != nil {
 		return err
 	}
-	before, opens := s.view.ID, sc.rest[0].kind.opens()
+	opens := sc.rest[0].kind.opens()
 	err := s.step(ctx, sc)
 	if err == nil && opens {
-		s.open, sc.began = true, true
 		return nil
 	}
-	for err == nil && len(sc.rest) > 0 && !sc.rest[0].kind.opens() && sc.rest[0].kind != other && sc.rest[0].kind != exports {
+	for err == nil && len(sc.rest) > 0 && sc.rest[0].kind.joins() {
 		err = s.step(ctx, sc)
 	}
-	if s.conn.broken || errors.Is(err, replica.ErrNoEffect) {
-		return s.ruin(ctx, err)
+	if isCutShort(err) {
+		return s.fail(ctx, err, true)
 	}
-	changed := s.view.ID != before
-	outcome := s.finish(ctx)
-	sc.tookEffect = sc.tookEffect || outcome == nil && changed
-	return cmp.Or(outcome, err)
+	changed, failure := s.finish(ctx)
+	sc.committed = sc.committed || changed
+	return cmp.Or(failure, err)
 }
 
 // runInside runs a statement of an open transaction.
 func (s *session) runInside(ctx context.Context, sc *script) error {
-	ends := sc.rest[0].kind.ends()
+	next := sc.rest[0]
+	ends := s.tx.endsWith(next)
 	err := s.step(ctx, sc)
-	interrupted := errors.Is(err, replica.ErrNoEffect)
 	switch {
-	case s.conn.broken || interrupted && (ends || sc.advanced || s.conn.raw.GetAutocommit() || s.turn != nil && s.turn.Err() != nil):
-		err = s.ruin(ctx, err)
-		if ends && s.ctx == nil {
-			s.ruined = nil
-		}
-	case s.conn.raw.GetAutocommit():
-		committed := s.conn.files.main.committed
-		outcome := s.finish(ctx)
-		err = cmp.Or(outcome, err)
-		if s.ctx != nil || !ends && outcome != nil && !committed {
-			s.ruined = err
-		}
-		sc.began, sc.tookEffect = false, sc.tookEffect || committed && err == nil
-	case err != nil && !interrupted:
-		err = cmp.Or(s.confirm(ctx), err)
+	case !isCutShort(err) && s.conn.raw.GetAutocommit():
+		err = s.leave(ctx, sc, next, err)
+	case err != nil:
+		err = s.fail(ctx, err, sc.pending || ends)
+	default:
+		s.tx.follow(next)
 	}
+	if s.state == ruined && ends && sc.began && s.ctx == nil {
+		s.end()
+	}
+	return err
+}
+
+// leave is called when a statement has ended the transaction. One with OR ROLLBACK does so by an error.
+func (s *session) leave(ctx context.Context, sc *script, last statement, err error) error {
+	s.pool.guards.lift(s.tx.guard) // the next writers need not wait for the majority
+	s.tx.guard = nil
+	changed, failure := s.finish(ctx)
+	sc.committed = sc.committed || changed
+	err = cmp.Or(failure, err)
+	if failure != nil || err != nil && s.ctx != nil {
+		s.ruin(err)
+		return err
+	}
+	s.report(s.tx.asked, err == nil && last.kind != rollsBack)
+	s.tx.asked = time.Time{}
+	s.end()
 	return err
 }
 
 // step lets SQLite run the next statement. Only a single query that changes nothing is left with further rows to read.
 func (s *session) step(ctx context.Context, sc *script) error {
-	next, last, c, l := sc.rest[0], len(sc.rest) == 1, s.conn, s.limits(ctx)
+	next, c, l := sc.rest[0], s.conn, s.limits(ctx)
+	if err := l.ended(); err != nil {
+		return err
+	}
 	if next.kind.long() && s.turn != nil {
 		s.turn.SetLong(true)
 		defer s.turn.SetLong(false)
 		l.budget = nil
 	}
-	r := &run{statement: next, args: sc.args, last: last, keep: last && sc.wantsRows, streams: !sc.advanced}
+	r := &run{statement: next, args: sc.args[:len(next.parameters)], keep: len(sc.rest) == 1 && sc.wantsRows, streams: !sc.advanced}
 	times := s.pool.cfg.Times
 	err := c.call(l, func() error { return c.execute(r, times) })
-	if !c.broken {
-		s.personal = c.personal
+	if c.broken {
+		return err
+	}
+	s.settings, s.hasState = c.settings, c.hasState
+	sc.pending = sc.pending || next.kind != selects || r.modified
+	mayCommit := s.state == idle || next.kind == commits || next.kind == releases
+	if c.wroteTemp && mayCommit && c.raw.GetAutocommit() && err != errReadOnly && !s.managed {
+		sc.temporary = true
 	}
 	if err != nil {
 		return err
 	}
-	sc.advanced = true
-	sc.rest, sc.args, sc.result.id = sc.rest[1:], r.args, c.lastID
+	sc.advance()
+	sc.advanced, sc.result.id = true, c.lastID
 	if r.modified {
 		sc.result.rows = c.changes
 	}
 	if r.keep {
-		sc.rows = (&rows{cursor: r.cursor, session: s, ctx: ctx})
-		if r.stmt != nil {
-			s.reading = append(s.reading, sc.rows)
-		}
+		sc.rows = &rows{cursor: r.cursor, session: s, ctx: ctx}
+	}
+	if r.stmt != nil {
+		s.reading = append(s.reading, sc.rows)
 	}
 	return nil
-}
-
-// run is the part of a script that a call of the conn uses.
-type run struct {
-	statement
-	cursor
-	args                          arguments
-	last, keep, streams, modified bool
-}
-
-func (c *conn) execute(r *run, times sqlite3.TimeFormat) (err error) {
-	r.stmt, err = c.prepare(r.statement)
-	if err != nil {
-		return err
-	}
-	if err := r.args.bind(r.stmt, times, r.last); err != nil {
-		return cmp.Or(err, c.release(r.stmt))
-	}
-	r.modified = r.kind == modifies || r.kind == selects && !r.stmt.ReadOnly()
-	if r.keep && r.streams && r.kind == selects && !r.modified {
-		return c.fetch(&r.cursor, 1, true)
-	}
-	err = c.fetch(&r.cursor, allRows, r.keep)
-	c.count(r.modified)
-	if err == nil && r.kind == analyzes && c.files.main.writable {
-		c.files.main.view.NewSchema() // other connections read the statistics only with the schema
-	}
-	return err
 }

@@ -1,149 +1,139 @@
 package driver
 
 import (
-	"cmp"
 	"context"
-	"database/sql/driver"
-	"errors"
 	"fmt"
+	"slices"
 	"time"
-
-	"github.com/raft/raft/raftsql/internal/pages"
-	"github.com/raft/raft/raftsql/internal/turn"
-	"github.com/raft/raft/replica"
 )
 
-// session is a connection of package sql. It has a conn only while it holds a version of the database, or if that
-// conn is personal. So writers that wait cost little, and all use the conn whose cache is warm.
+// state is that of a session's transaction, as the program sees it.
+//
+//	idle --begin--> reading or writing --end--> idle
+//	                        `--ruin--> ruined --end--> idle
+type state int
+
+const (
+	idle    state = iota // each statement commits by itself
+	reading              // in a transaction with ReadOnly
+	writing              // in a transaction that has the turn
+	ruined               // the transaction is undone, but the program may take it to be open
+)
+
+// session is a connection of package sql.
 type session struct {
-	pool *Pool
 	// managed says that Pool.Run begins and ends the transactions.
-	managed  bool
-	conn     *conn
-	counters counters
-	// personal is conn.personal after the last statement. bad says that such a conn is lost.
-	personal, bad bool
+	managed bool
+	hold
 
-	view      *pages.View // nil between transactions
-	turn      Turn        // nil for a read
-	now       time.Time
-	confirmed bool
-	reading   []*rows
-
-	open bool // SQLite is inside BEGIN
-	// ruined is why a transaction has ended that the program takes to be open. Its further statements must not run.
-	ruined error
+	state state
+	tx    transaction // zero while the session is idle
 	// expectsRollback says that the last call has failed. That may have ended its transaction already.
 	expectsRollback bool
-	ctx             context.Context // of BeginTx, or nil
-	budget          *int64
+
+	ctx    context.Context // from BeginTx until Commit or Rollback, or nil
+	budget *int64
 }
 
-var errEnded = errors.New("raftsql: the transaction was rolled back")
-
-func (s *session) limits(ctx context.Context) limits {
-	l := limits{Context: ctx, transaction: s.ctx, turn: s.turn, budget: s.budget}
-	if s.ctx == nil {
-		l.transaction = context.Background()
-	}
-	return l
+// transaction is one that may last for several calls.
+type transaction struct {
+	asked time.Time // for the turn; zero for a read
+	ruin  error
+	// bySavepoint says that the first of the savepoints has begun it.
+	bySavepoint bool
+	savepoints  []string
+	// pooled says that the program goes on with it through the pool, and has no other hold on the session.
+	pooled bool
+	guard  *guard
 }
 
-// hold gets the current version, and a conn for it.
-func (s *session) hold(ctx context.Context, write bool) (err error) {
-	if s.view != nil {
-		s.drain(ctx)
-		s.abort(nil)
-	}
-	if s.bad {
-		return turn.NoEffect(driver.ErrBadConn)
-	}
-	if !write {
-		s.view, s.now, err = s.pool.source.Read(ctx)
-	} else if s.turn, err = s.pool.source.Write(ctx); err == nil {
-		s.view, s.now = s.turn.View(), s.turn.Now()
-	}
-	if err == nil && s.conn == nil {
-		s.conn, err = s.pool.take(s.view, write)
-	}
-	if err == nil {
-		err = s.conn.attach(s.view, write, s.counters)
-		if err != nil {
-			s.conn.broken, err = true, errors.Join(driver.ErrBadConn, err)
+// find returns the place of the savepoint that a statement names, or -1.
+func (t *transaction) find(s statement) int {
+	for i, name := range slices.Backward(t.savepoints) {
+		if name == s.savepoint {
+			return i
 		}
 	}
-	s.confirmed = !write
-	if err != nil {
-		s.abort(nil)
-	}
-	return turn.NoEffect(err)
+	return -1
 }
 
-// letGo gives up the conn and the version. The caller must end the turn, if there is one.
-func (s *session) letGo(why error) Turn {
-	for len(s.reading) > 0 {
-		s.reading[0].end(cmp.Or(why, errEnded))
+// endsWith reports whether a statement would end the transaction.
+func (t *transaction) endsWith(s statement) bool {
+	return s.kind.ends() || s.kind == releases && t.bySavepoint && t.find(s) == 0
+}
+
+// follow keeps track of the savepoints.
+func (t *transaction) follow(s statement) {
+	switch {
+	case s.kind == saves:
+		t.savepoints = append(t.savepoints, s.savepoint)
+	case s.kind == releases && t.find(s) >= 0:
+		t.savepoints = t.savepoints[:t.find(s)]
+	case s.kind == rewinds && t.find(s) >= 0:
+		t.savepoints = t.savepoints[:t.find(s)+1]
 	}
-	if c := s.conn; c != nil && s.view != nil {
-		usable := c.detach()
-		if usable {
-			s.counters = c.counters
+}
+
+// endsIn reports whether one of these statements would end the transaction.
+func (t transaction) endsIn(script []statement) bool {
+	t.savepoints = slices.Clone(t.savepoints)
+	for _, s := range script {
+		if t.endsWith(s) {
+			return true
 		}
-		switch {
-		case !usable || c.personal && s.managed:
-			s.conn, s.bad = nil, s.personal && !s.managed
-			c.close()
-		case !c.personal:
-			s.conn = nil
-			s.pool.put(c, s.turn != nil)
+		t.follow(s)
+	}
+	return false
+}
+
+func (s *session) isOpen() bool { return s.state == reading || s.state == writing }
+
+// begin notes that SQLite has run the first statement of a transaction.
+func (s *session) begin(first statement, asked time.Time) {
+	s.state = reading
+	if s.turn != nil {
+		s.state, s.tx.asked = writing, asked
+	}
+	s.tx.bySavepoint = first.kind == saves
+	s.tx.follow(first)
+}
+
+// ruin undoes all that is not committed. An idle session stays so.
+func (s *session) ruin(why error) {
+	s.drop(why)
+	if s.isOpen() {
+		s.state, s.tx.ruin = ruined, why
+	}
+}
+
+// end undoes all that is not committed, and makes the session idle.
+func (s *session) end() {
+	s.drop(nil)
+	s.pool.guards.lift(s.tx.guard)
+	s.report(s.tx.asked, false)
+	s.state, s.tx = idle, transaction{}
+}
+
+// report counts a transaction that has asked for the turn. Pool.Run counts its own, with all their attempts.
+func (s *session) report(asked time.Time, committed bool) {
+	if !asked.IsZero() && !s.managed {
+		s.pool.report(asked, committed)
+	}
+}
+
+// fail deals with the error of a call of the conn, and returns the error to pass on. A transaction survives only an
+// error of SQL, or the interruption of a call that has no work pending.
+func (s *session) fail(ctx context.Context, err error, pending bool) error {
+	if !isInterruption(err) {
+		if doubt := s.confirm(ctx); doubt != nil {
+			s.ruin(doubt)
+			return doubt
 		}
 	}
-	t := s.turn
-	if t == nil {
-		s.view.Release()
+	if s.conn.broken || s.isOpen() && s.conn.raw.GetAutocommit() || isCutShort(err) && (pending || s.turnErr() != nil) {
+		s.ruin(err)
 	}
-	s.view, s.turn, s.open = nil, nil, false
-	return t
-}
-
-// abort ends the transaction at once, without a change.
-func (s *session) abort(why error) {
-	if s.open {
-		s.ruined = cmp.Or(why, errEnded)
-	}
-	if t := s.letGo(why); t != nil {
-		t.Abort()
-	}
-}
-
-// ruin is like abort, and returns the error for the caller.
-func (s *session) ruin(ctx context.Context, err error) error {
-	if !errors.Is(err, replica.ErrNoEffect) {
-		err = cmp.Or(s.confirm(ctx), err)
-	}
-	s.abort(err)
 	return err
-}
-
-// finish is called when SQLite has left the transaction. It waits until the cluster has accepted the changes, or else
-// has confirmed what the transaction has seen.
-func (s *session) finish(ctx context.Context) error {
-	committed := s.conn.files.main.committed
-	s.drain(ctx)
-	if s.conn.broken {
-		err := turn.NoEffect(cmp.Or(ctx.Err(), errors.New("raftsql: the transaction was rolled back, because its open rows could not be read: close them first")))
-		s.abort(err)
-		return err
-	}
-	switch t := s.letGo(nil); {
-	case t == nil:
-		return nil
-	case committed || !s.confirmed:
-		return t.End(ctx, committed)
-	default:
-		t.Abort()
-		return nil
-	}
 }
 
 // confirm keeps an error of SQL from resting on a change that is not committed. Programs act on such an error, and
@@ -160,11 +150,31 @@ func (s *session) confirm(ctx context.Context) error {
 	}
 	err := s.turn.Confirm(ctx)
 	if err != nil && s.ctx != nil && s.ctx.Err() != nil {
-		err = turn.NoEffect(fmt.Errorf("%w: raftsql: no majority has confirmed what the transaction has read", s.ctx.Err()))
+		return interruption{fmt.Errorf("%w: raftsql: no majority has confirmed what the transaction has read", s.ctx.Err())}
 	}
-	s.confirmed = true
-	if err != nil {
-		s.abort(err)
-	}
+	s.confirmed = err == nil
 	return err
+}
+
+func (s *session) limits(ctx context.Context) limits {
+	l := limits{Context: ctx, transaction: s.ctx, turn: s.turn, budget: s.budget}
+	if s.ctx == nil {
+		l.transaction = context.Background()
+	}
+	return l
+}
+
+// returnToPool ends a ruined transaction whose caller has left for good: it has closed its sql.Conn, or the
+// transaction was a part of one call.
+func (s *session) returnToPool() {
+	s.lostState = false
+	switch {
+	case s.isOpen():
+		s.tx.pooled = true
+	case s.state == ruined && s.tx.pooled:
+		s.tx.guard.ruined.Store(true)
+	case s.state == ruined:
+		s.end()
+		s.expectsRollback = true
+	}
 }

@@ -14,16 +14,18 @@ const (
 	vacuums
 	exports // VACUUM INTO
 	begins
-	saves // SAVEPOINT, which may begin a transaction
+	saves    // SAVEPOINT, which may begin a transaction
+	releases // may commit such a transaction
+	rewinds  // ROLLBACK TO
 	commits
-	rollsBack // but not to a savepoint
+	rollsBack
 )
 
 var kinds = map[string]kind{
 	"SELECT": selects, "WITH": selects, "VALUES": selects,
 	"INSERT": modifies, "REPLACE": modifies, "UPDATE": modifies, "DELETE": modifies,
 	"CREATE": alters, "ALTER": alters, "DROP": alters, "REINDEX": alters, "ANALYZE": analyzes, "VACUUM": vacuums,
-	"BEGIN": begins, "SAVEPOINT": saves, "COMMIT": commits, "END": commits, "ROLLBACK": rollsBack,
+	"BEGIN": begins, "SAVEPOINT": saves, "RELEASE": releases, "COMMIT": commits, "END": commits, "ROLLBACK": rollsBack,
 }
 
 func (k kind) long() bool      { return k == alters || k == analyzes || k == vacuums }
@@ -31,10 +33,15 @@ func (k kind) opens() bool     { return k == begins || k == saves }
 func (k kind) ends() bool      { return k == commits || k == rollsBack }
 func (k kind) needsTurn() bool { return k == modifies || k.long() || k.opens() }
 
+// joins reports whether a statement outside a transaction may share a change with the one before.
+func (k kind) joins() bool { return k == selects || k == modifies || k.long() }
+
 // statement is one statement of a script.
 type statement struct {
-	text string
-	kind kind
+	text       string
+	kind       kind
+	parameters []string
+	savepoint  string // the one that it names, in lower case
 }
 
 // split returns the statements of a script. SQLite could do that, but would copy the whole rest for each of them.
@@ -49,14 +56,45 @@ func split(script string) (all []statement) {
 		}
 		script = script[len(script)-len(rest)-len(first):]
 		text := script[:lengthOfFirst(script)]
-		k := kinds[strings.ToUpper(first)]
-		if k == vacuums && HasWord(text, "INTO") {
-			k = exports
-		} else if k == rollsBack && HasWord(text, "TO") {
-			k = other
-		}
-		all, script = append(all, statement{text: text, kind: k}), script[len(text):]
+		all = append(all, describe(first, text))
+		script = script[len(text):]
 	}
+}
+
+func describe(firstWord, text string) statement {
+	s := statement{text: text, kind: kinds[strings.ToUpper(firstWord)], parameters: parametersOf(text)}
+	if s.kind == vacuums && HasWord(text, "INTO") {
+		s.kind = exports
+	} else if s.kind == rollsBack && HasWord(text, "TO") {
+		s.kind = rewinds
+	}
+	if s.kind == saves || s.kind == releases || s.kind == rewinds {
+		s.savepoint = lastName(text)
+	}
+	return s
+}
+
+// lastName returns the end of a statement without its quotes. Like SQLite, it ignores the case only of ASCII.
+func lastName(text string) string {
+	var name []byte
+	doubled := false // two quotes in a row stand for one
+	for t, rest := token(text); t != "" && t != ";"; t, rest = token(rest) {
+		switch quoted := len(t) > 1 && !inWord(t[0]); {
+		case !quoted:
+			name = []byte(t)
+		case doubled:
+			name = append(name, t[:len(t)-1]...)
+		default:
+			name = []byte(t[1 : len(t)-1])
+		}
+		doubled = strings.HasPrefix(rest, t[:1])
+	}
+	for i, c := range name {
+		if 'A' <= c && c <= 'Z' {
+			name[i] = c - 'A' + 'a'
+		}
+	}
+	return string(name)
 }
 
 // lengthOfFirst includes the semicolon. A trigger has further ones, and ends with "; END;".
@@ -113,6 +151,9 @@ func token(s string) (t, rest string) {
 		case c == '\'' || c == '"' || c == '`':
 			_, rest, _ = strings.Cut(s[1:], s[:1])
 			return s[:len(s)-len(rest)], rest
+		case beginsParameter(c):
+			length = lengthOfParameter(s)
+			return s[:length], s[length:]
 		default:
 			for inWord(c) && length < len(s) && inWord(s[length]) {
 				length++
@@ -121,6 +162,29 @@ func token(s string) (t, rest string) {
 		}
 	}
 	return "", ""
+}
+
+const parameterSigns = "?$:@#"
+
+func beginsParameter(c byte) bool { return strings.IndexByte(parameterSigns, c) >= 0 }
+
+// lengthOfParameter also knows the forms of Tcl: $a::b and $a(any;thing).
+func lengthOfParameter(s string) int {
+	if s[0] == '?' {
+		return len(s) - len(strings.TrimLeft(s[1:], "0123456789"))
+	}
+	for i := 1; i < len(s); i++ {
+		switch {
+		case inWord(s[i]):
+		case strings.HasPrefix(s[i:], "::"):
+			i++
+		case s[i] == '(' && i > 1:
+			return i + 1 + strings.IndexByte(s[i:], ')')
+		default:
+			return i
+		}
+	}
+	return len(s)
 }
 
 func inWord(c byte) bool {

@@ -1,7 +1,6 @@
 package driver
 
 import (
-	"cmp"
 	"context"
 	"database/sql/driver"
 	"errors"
@@ -9,8 +8,6 @@ import (
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
-
-	"github.com/raft/raft/replica"
 )
 
 // This file has the methods that package sql calls.
@@ -23,14 +20,20 @@ type connector struct {
 func (c connector) Driver() driver.Driver                        { return c }
 func (c connector) Connect(context.Context) (driver.Conn, error) { return c.Open("") }
 func (c connector) Open(string) (driver.Conn, error) {
-	return &session{pool: c.pool, managed: c.managed}, nil
+	return &session{hold: hold{pool: c.pool}, managed: c.managed}, nil
 }
 
-func (s *session) IsValid() bool { return !s.bad }
+// IsValid is the only sign of package sql that the session returns to the pool.
+func (s *session) IsValid() bool {
+	s.returnToPool()
+	return true
+}
 
-// ResetSession is called before the pool gives the session to its next caller. The last one has got the error.
+// ResetSession is called when it leaves the pool. The program may have ended its transaction through another session.
 func (s *session) ResetSession(context.Context) error {
-	s.ruined = nil
+	if s.tx.guard != nil && s.tx.guard.isLifted() {
+		s.end()
+	}
 	return nil
 }
 
@@ -43,11 +46,8 @@ func (s *session) CheckNamedValue(v *driver.NamedValue) error {
 }
 
 func (s *session) Close() error {
-	s.abort(nil)
-	if s.conn != nil {
-		s.conn.close()
-		s.conn = nil
-	}
+	s.end()
+	s.discard()
 	return nil
 }
 
@@ -73,12 +73,13 @@ func (s *session) Prepare(query string) (driver.Stmt, error) {
 // PrepareContext only checks the first statement. Each conn keeps its own prepared ones.
 func (s *session) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
 	all := split(query)
-	if len(all) == 0 || s.ruined != nil || HasWord(all[0].text, "PRAGMA") {
+	if len(all) == 0 || s.state == ruined || HasWord(all[0].text, "PRAGMA") {
 		return stmt{s, all}, nil
 	}
-	if !s.open {
-		if err := s.hold(ctx, false); err != nil {
-			return nil, err
+	if s.state == idle {
+		defer s.drop(nil)
+		if err := s.take(ctx, false); err != nil {
+			return nil, outcome(effects{}, err)
 		}
 	}
 	c := s.conn
@@ -89,12 +90,10 @@ func (s *session) PrepareContext(ctx context.Context, query string) (driver.Stmt
 		}
 		return c.release(p)
 	})
-	if !s.open || c.broken {
-		err = s.ruin(ctx, err)
-	} else if err != nil {
-		err = cmp.Or(s.confirm(ctx), err)
+	if err != nil {
+		err = s.fail(ctx, err, false)
 	}
-	return stmt{s, all}, err
+	return stmt{s, all}, outcome(effects{}, err)
 }
 
 type stmt struct {
@@ -108,22 +107,27 @@ func (stmt) Exec([]driver.Value) (driver.Result, error) { return nil, errors.Err
 func (stmt) Query([]driver.Value) (driver.Rows, error)  { return nil, errors.ErrUnsupported }
 
 func (p stmt) ExecContext(ctx context.Context, args []driver.NamedValue) (driver.Result, error) {
-	sc := script{rest: p.statements, args: arguments{values: args}}
-	err := p.run(ctx, &sc)
+	sc := script{rest: p.statements}
+	err := p.run(ctx, &sc, args)
 	return sc.result, err
 }
 
 func (p stmt) QueryContext(ctx context.Context, args []driver.NamedValue) (driver.Rows, error) {
-	sc := script{rest: p.statements, args: arguments{values: args}, wantsRows: true}
-	if err := p.run(ctx, &sc); err != nil || sc.rows == nil {
+	sc := script{rest: p.statements, wantsRows: true}
+	if err := p.run(ctx, &sc, args); err != nil || sc.rows == nil {
 		return &rows{}, err
 	}
 	return sc.rows, nil
 }
 
-func (p stmt) run(ctx context.Context, sc *script) error {
+func (p stmt) run(ctx context.Context, sc *script, args []driver.NamedValue) (err error) {
 	if p.session.managed && slices.ContainsFunc(p.statements, func(s statement) bool { return s.kind == begins || s.kind.ends() }) {
 		return errors.New("raftsql: the transaction begins and ends by itself; to roll it back, return an error")
+	}
+	sc.args, err = assign(p.statements, args)
+	if err != nil {
+		p.session.expectsRollback = true
+		return err
 	}
 	return p.session.run(ctx, sc)
 }
@@ -141,34 +145,64 @@ func (s *session) Begin() (driver.Tx, error) {
 
 // BeginTx accepts each level of isolation, because none is stronger than what it gives.
 func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	if s.open {
+	switch {
+	case s.isOpen():
 		return nil, errors.New("raftsql: cannot start a transaction within a transaction: a statement BEGIN has left one open on this connection")
+	case s.state == ruined && (s.tx.pooled || s.ctx != nil):
+		return nil, outcome(effects{}, refusal(s.tx.ruin))
+	case s.state == ruined:
+		s.end()
 	}
-	s.ruined = nil
-	if s.managed {
-		s.counters = counters{}
+	asked := time.Now()
+	if err := s.startTx(ctx, !options.ReadOnly); err != nil {
+		if !options.ReadOnly {
+			s.report(asked, false)
+		}
+		return nil, outcome(effects{}, err)
 	}
-	if err := s.hold(ctx, !options.ReadOnly); err != nil {
-		return nil, err
+	s.begin(begin[0], asked)
+	s.ctx, s.expectsRollback = ctx, false
+	return s, nil
+}
+
+func (s *session) startTx(ctx context.Context, write bool) error {
+	if write && !s.managed {
+		if err := s.pool.guards.await(ctx); err != nil {
+			return err
+		}
+	}
+	if err := s.take(ctx, write); err != nil {
+		return err
 	}
 	err := s.step(context.Background(), &script{rest: begin})
 	if err == nil && s.managed {
 		err = ctx.Value(requestKey{}).(*request).begun(s)
 	}
 	if err != nil {
-		s.abort(err)
-		return nil, err
+		s.drop(nil)
 	}
-	s.open, s.ctx = true, ctx
-	return s, nil
+	return err
 }
 
-func (s *session) Commit() error { return s.endTx(s.ctx, commit) }
+func (s *session) Commit() error {
+	defer s.endTx()
+	if s.state == ruined {
+		return outcome(effects{}, s.tx.ruin)
+	}
+	return s.run(s.ctx, &script{rest: commit})
+}
 
 // mostForRollback limits the wait of Rollback for a majority. Most programs ignore its result.
 const mostForRollback = 5 * time.Second
 
+// Rollback returns nil only if what the transaction has read is committed.
 func (s *session) Rollback() error {
+	defer s.endTx()
+	if s.state == ruined && isInterruption(s.tx.ruin) {
+		return outcome(effects{}, s.tx.ruin)
+	} else if s.state == ruined {
+		return nil
+	}
 	ctx := s.ctx
 	if !s.managed {
 		var cancel context.CancelFunc
@@ -176,15 +210,15 @@ func (s *session) Rollback() error {
 		defer cancel()
 	}
 	s.budget = nil
-	if s.ruined != nil && !errors.Is(s.ruined, replica.ErrNoEffect) {
-		s.ruined, s.expectsRollback = nil, true
-	}
-	return s.endTx(ctx, rollback)
+	return s.run(ctx, &script{rest: rollback})
 }
 
-func (s *session) endTx(ctx context.Context, how []statement) error {
-	err := s.run(ctx, &script{rest: how})
-	s.abort(err) // a deferred constraint leaves the transaction open
-	s.ctx, s.budget, s.ruined = nil, nil, nil
-	return err
+// endTx also ends a transaction that a deferred constraint has left open.
+func (s *session) endTx() {
+	s.end()
+	s.ctx, s.budget = nil, nil
+	if s.managed { // nothing passes from one command to the next
+		s.discard()
+		s.hold = hold{pool: s.pool}
+	}
 }

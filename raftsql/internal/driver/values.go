@@ -4,62 +4,16 @@ import (
 	"cmp"
 	"database/sql/driver"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
 )
 
-// arguments are those of a script. Each statement takes the next ones.
-type arguments struct {
-	values []driver.NamedValue
-	used   int
-}
-
-func (a *arguments) bind(p *prepared, times sqlite3.TimeFormat, last bool) (err error) {
-	needed := a.used + len(p.parameters)
-	for i, name := range p.parameters {
-		at := a.indexOf(name, a.used+i)
-		if at < 0 || at >= len(a.values) {
-			return fmt.Errorf("raftsql: no argument for parameter %s", cmp.Or(name, strconv.Itoa(i+1)))
-		}
-		needed = max(needed, at+1)
-		value := a.values[at].Value
-		if t, is := value.(time.Time); is {
-			value = encodeTime(times, t)
-		}
-		if err := bindValue(p.Stmt, i+1, value); err != nil {
-			return err
-		}
-	}
-	a.used += len(p.parameters)
-	if last && needed < len(a.values) && a.values[len(a.values)-1].Name == "" {
-		return fmt.Errorf("raftsql: %d arguments for %d parameters", len(a.values), needed)
-	}
-	return nil
-}
-
-// indexOf returns the argument for a parameter such as ?, ?2, $2 or :name. It may be out of range.
-func (a *arguments) indexOf(name string, next int) int {
-	if name == "" {
-		return next
-	}
-	if n, err := strconv.Atoi(name[1:]); err == nil {
-		return n - 1
-	}
-	for i, v := range a.values {
-		if v.Name == name[1:] {
-			return i
-		} else if i == next && v.Name != "" {
-			next = -1
-		}
-	}
-	return next
-}
-
-func bindValue(s *sqlite3.Stmt, i int, value any) error {
+func bindValue(s *sqlite3.Stmt, i int, value any, times sqlite3.TimeFormat) error {
 	switch v := value.(type) {
+	case time.Time:
+		return bindValue(s, i, encodeTime(times, v), times)
 	case nil:
 		return nil
 	case int64:
@@ -140,9 +94,15 @@ func DecodeTime(f sqlite3.TimeFormat, value any) (_ time.Time, ok bool) {
 	return t, err == nil
 }
 
+// meansSeconds reports whether a number that could be a Julian day counts seconds since 1970 instead. Commands and
+// reads have always taken it as a day, and still do from the year 1 on.
+func (s *session) meansSeconds(n int64) bool {
+	const year1, year10000 = 1721426, 5373485
+	return n >= 0 && (n < year1 || n < year10000 && !s.managed)
+}
+
 // scanned returns a value as a program gets it from a column with this declared type.
 func (s *session) scanned(value driver.Value, declared string) driver.Value {
-	const julianDays = 5373485
 	f := s.pool.cfg.Times
 	switch text, isText := value.(string); {
 	case declared == "BOOLEAN" && (f == TimeMattn || f == TimeNcruces) && (value == int64(0) || value == int64(1)):
@@ -150,7 +110,7 @@ func (s *session) scanned(value driver.Value, declared string) driver.Value {
 	case isText && f == TimeMattn && isTimeType(declared) && (text == "" || strings.HasPrefix(text, "0000-00-00")):
 		return time.Time{}
 	case value != nil && isTimeType(declared):
-		if n, is := value.(int64); is && n >= 0 && n < julianDays && !s.managed && (f == "" || strings.Contains(string(f), "2006")) {
+		if n, is := value.(int64); is && s.meansSeconds(n) && (f == "" || strings.Contains(string(f), "2006")) {
 			f = sqlite3.TimeFormatUnix // DEFAULT 0 does not mean 4714 BC
 		}
 		t, ok := DecodeTime(f, value)

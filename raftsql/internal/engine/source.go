@@ -82,6 +82,11 @@ func (t *transaction) View() *pages.View { return t.Tx.View }
 func (t *transaction) Now() time.Time    { return t.Tx.Now }
 func (t *transaction) SetLong(long bool) { t.engine.update(func() { t.Tx.SetLong(long, time.Now()) }) }
 
+func (t *transaction) WithinLimit() (within bool) {
+	t.engine.update(func() { within = t.engine.writer.WithinLimit(t.Tx, time.Now()) })
+	return within
+}
+
 func (t *transaction) Abort() {
 	t.engine.update(func() { t.engine.writer.Abort(t.Tx) })
 	t.engine.counts.ended(t.Err())

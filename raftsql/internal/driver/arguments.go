@@ -1,0 +1,95 @@
+package driver
+
+import (
+	"cmp"
+	"database/sql/driver"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// mostParameters is SQLite's limit for a statement.
+const mostParameters = 32766
+
+// parametersOf returns the parameters of a statement in the order in which SQLite numbers them. A number that is
+// skipped, as 1 by a lone ?2, has the name "".
+func parametersOf(text string) (names []string) {
+	if !strings.ContainsAny(text, parameterSigns) {
+		return nil
+	}
+	seen := map[string]bool{}
+	for t, rest := token(text); t != ""; t, rest = token(rest) {
+		switch {
+		case t == "?":
+			names = append(names, t)
+		case t[0] == '?':
+			names = withNumbered(names, t)
+		case len(t) > 1 && beginsParameter(t[0]) && !seen[t]:
+			seen[t] = true
+			names = append(names, t)
+		}
+	}
+	return names
+}
+
+func withNumbered(names []string, name string) []string {
+	n, _ := strconv.Atoi(name[1:])
+	if n < 1 || n > mostParameters {
+		return names // SQLite refuses the statement
+	}
+	for len(names) < n {
+		names = append(names, "")
+	}
+	if names[n-1] == "" || names[n-1] == "?" {
+		names[n-1] = name
+	}
+	return names
+}
+
+// assign returns a value for each parameter of a script, statement after statement. It fails unless each parameter
+// has an argument, and each argument a parameter. So such a mistake is found before the first statement runs.
+func assign(script []statement, args []driver.NamedValue) ([]driver.Value, error) {
+	values, bound := make([]driver.Value, 0, len(args)), make([]bool, len(args))
+	for _, s := range script {
+		for i, name := range s.parameters {
+			switch at := indexOf(args, name, len(values)); {
+			case name == "" && len(script) > 1: // a skipped number must not hide a surplus argument
+				values = append(values, nil)
+			case at < 0 || at >= len(args):
+				return nil, fmt.Errorf("raftsql: no argument for parameter %s", cmp.Or(strings.TrimPrefix(name, "?"), strconv.Itoa(i+1)))
+			default:
+				values = append(values, args[at].Value)
+				bound[at] = true
+			}
+		}
+	}
+	switch at := slices.Index(bound, false); {
+	case at < 0:
+		return values, nil
+	case args[at].Name != "":
+		return nil, fmt.Errorf("raftsql: no parameter takes the argument %q", args[at].Name)
+	case len(args) > len(values):
+		return nil, fmt.Errorf("raftsql: %d arguments for %d parameters", len(args), len(values))
+	default:
+		return nil, fmt.Errorf("raftsql: no parameter takes argument %d of %d: $1 and ?1 mean the first argument in all statements of a call", at+1, len(args))
+	}
+}
+
+// indexOf returns the argument for a parameter such as ?, ?2, $2 or :name. It may be out of range.
+func indexOf(args []driver.NamedValue, name string, next int) int {
+	if len(name) <= 1 {
+		return next
+	}
+	if n, err := strconv.Atoi(name[1:]); err == nil {
+		return n - 1
+	}
+	for i, v := range args {
+		if v.Name == name[1:] {
+			return i
+		} else if i == next && v.Name != "" {
+			next = -1
+		}
+	}
+	return next
+}

@@ -1,0 +1,105 @@
+package driver
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// A program that sends BEGIN as a statement may send the next one to another session, without knowing it. If that
+// statement waited for the turn, it would end the transaction at its limit, and then commit alone. So it first waits
+// for the transaction's guard, and fails as it would with a local file.
+
+// leastWait is how long a writer waits for a guard. It goes on while that transaction is within its limit.
+const leastWait = 5 * time.Second
+
+var errLocked = fmt.Errorf("%w: raftsql: a statement BEGIN or SAVEPOINT has left a transaction open on another connection of this pool: "+
+	"end it with COMMIT or ROLLBACK; to keep statements on one connection, use BeginTx", sqlite3.BUSY)
+
+// guard lasts until the program ends a transaction that a statement has begun, even if that has lost its turn.
+type guard struct {
+	turn   Turn // or nil
+	lifted chan struct{}
+	// ruined says that the program has got the error, and that the session is back in the pool.
+	ruined atomic.Bool
+}
+
+func (g *guard) isLifted() bool {
+	select {
+	case <-g.lifted:
+		return true
+	default:
+		return false
+	}
+}
+
+func (g *guard) await(ctx context.Context) error {
+	for {
+		select {
+		case <-g.lifted:
+			return nil
+		case <-ctx.Done():
+			return interruption{fmt.Errorf("%w: %w", ctx.Err(), errLocked)}
+		case <-time.After(leastWait):
+		}
+		if (g.turn == nil || !g.turn.WithinLimit()) && !g.isLifted() {
+			return interruption{errLocked}
+		}
+	}
+}
+
+// guards are those of one pool.
+type guards struct {
+	mu  sync.Mutex
+	all []*guard
+}
+
+func (gs *guards) add(t Turn) *guard {
+	g := &guard{turn: t, lifted: make(chan struct{})}
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	gs.all = append(gs.all, g)
+	return g
+}
+
+// lift may be called again, and with nil.
+func (gs *guards) lift(g *guard) {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	if i := slices.Index(gs.all, g); i >= 0 {
+		gs.all = slices.Delete(gs.all, i, i+1)
+		close(g.lifted)
+	}
+}
+
+func (gs *guards) present() []*guard {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	return slices.Clone(gs.all)
+}
+
+// liftRuined is for a program that gives up its transaction. It cannot choose the session to which it says so.
+func (gs *guards) liftRuined() (lifted bool) {
+	for _, g := range gs.present() {
+		if g.ruined.Load() {
+			gs.lift(g)
+			lifted = true
+		}
+	}
+	return lifted
+}
+
+// await waits for the present guards. The caller cannot belong to a transaction that begins later.
+func (gs *guards) await(ctx context.Context) error {
+	for _, g := range gs.present() {
+		if err := g.await(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}

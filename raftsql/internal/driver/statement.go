@@ -1,0 +1,115 @@
+package driver
+
+import (
+	"cmp"
+	"database/sql/driver"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/ncruces/go-sqlite3"
+)
+
+// prepared is a statement that SQLite has compiled.
+type prepared struct {
+	*sqlite3.Stmt
+	statement
+	writesTemp bool
+}
+
+// prepare returns a statement that no other caller has. Pass it to release.
+func (c *conn) prepare(s statement) (*prepared, error) {
+	c.vacuuming, c.files.exporting = s.kind == vacuums || s.kind == exports, s.kind == exports
+	if p := c.cached[s.text]; p != nil {
+		delete(c.cached, s.text)
+		c.sawTemp = p.writesTemp
+		return p, nil
+	}
+	if strings.ContainsRune(s.text, 0) {
+		return nil, errors.New("raftsql: the SQL contains a zero byte: pass values as parameters")
+	}
+	if s.kind == other {
+		if err := c.beforePragma(s.text); err != nil {
+			return nil, err
+		}
+	}
+	c.pragma, c.sawTemp = setting{}, false
+	stmt, tail, err := c.raw.Prepare(s.text)
+	if err != nil {
+		return nil, err
+	} else if more, _ := token(tail); stmt == nil || more != "" {
+		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell where the statement %.80q ends", s.text), stmt.Close())
+	}
+	if stmt.BindCount() != len(s.parameters) {
+		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell the parameters of the statement %.80q", s.text), stmt.Close())
+	}
+	if s.kind == other {
+		c.notePragma(c.pragma)
+	}
+	return &prepared{Stmt: stmt, statement: s, writesTemp: c.sawTemp}, nil
+}
+
+// beforePragma is for pragmas that depend on what the connection has done, or will do.
+func (c *conn) beforePragma(text string) error {
+	c.hasState = c.hasState || HasWord(text, "data_version")
+	// FTS5 would check an outdated cache, and report damage.
+	if !c.files.main.locked && (HasWord(text, "integrity_check") || HasWord(text, "quick_check")) {
+		return c.readSchema()
+	}
+	return nil
+}
+
+// release keeps no pragma, because many of them act when they are prepared.
+func (c *conn) release(p *prepared) error {
+	if p.kind == other || p.savepoint != "" || p.kind.long() || len(p.text) > longestCached || c.cached[p.text] != nil {
+		return p.Close()
+	}
+	if len(c.cached) >= mostCached {
+		c.forgetStatements()
+	}
+	c.cached[p.text] = p
+	return cmp.Or(p.Reset(), p.ClearBindings())
+}
+
+func (c *conn) forgetStatements() {
+	for _, p := range c.cached {
+		_ = p.Close() // it has been reset, so no error is left
+	}
+	clear(c.cached)
+}
+
+// run is the part of a script that a call of the conn uses.
+type run struct {
+	statement
+	cursor
+	args                    []driver.Value
+	keep, streams, modified bool
+}
+
+func (c *conn) execute(r *run, times sqlite3.TimeFormat) (err error) {
+	r.stmt, err = c.prepare(r.statement)
+	if err != nil {
+		return err
+	}
+	for i, value := range r.args {
+		if err := bindValue(r.stmt.Stmt, i+1, value, times); err != nil {
+			return cmp.Or(err, c.release(r.stmt))
+		}
+	}
+	r.modified = r.kind == modifies || r.kind == selects && !r.stmt.ReadOnly()
+	if r.keep && r.streams && r.kind == selects && !r.modified {
+		return c.fetch(&r.cursor, 1, true)
+	}
+	if (r.modified || r.kind == alters) && c.schemaIsWritable() {
+		c.editedSchema = true
+	}
+	p := r.stmt
+	err = c.fetch(&r.cursor, allRows, r.keep)
+	p.writesTemp = c.sawTemp // SQLite may have prepared it again, with a new trigger
+	c.wroteTemp = c.wroteTemp || c.sawTemp
+	c.count(r.modified)
+	if err == nil && r.kind == analyzes && c.files.main.writable {
+		c.files.main.view.NewSchema() // other connections read the statistics only with the schema
+	}
+	return err
+}
