@@ -6,25 +6,17 @@ import (
 	"database/sql"
 	"errors"
 	"fmt"
-	"io"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql"
-	"github.com/raft/raft/raftsql/internal/pages"
-	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -156,56 +148,14 @@ func (h *history) check(t *testing.T, files [][]byte) {
 	require.Greater(t, len(place), 10)
 }
 
-// faultyDisk is a disk that can be full, or without power, for a while.
-type faultyDisk struct {
-	*memfs.FS
-	full, off atomic.Bool
-}
-
-func (d *faultyDisk) fault(op memfs.Op) error {
-	if d.off.Load() {
-		return memfs.ErrPower
-	}
-	return d.shortage(op)
-}
-
-func (d *faultyDisk) shortage(op memfs.Op) error {
-	if d.full.Load() && (op.Kind == memfs.Write || op.Kind == memfs.Create) {
-		return syscall.ENOSPC
-	}
-	return nil
-}
-
-func TestHistoryIsStrictlySerializable(t *testing.T) {
-	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
-	for seed := range tier.Size[uint64](1, 40) {
-		t.Run(fmt.Sprint(first+seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { runHistory(t, first+seed) }) })
-	}
-}
+func TestHistoryIsStrictlySerializable(t *testing.T) { forSeeds(t, tier.Size(1, 40), runHistory) }
 
 func runHistory(t *testing.T, seed uint64) {
-	n := rafttest.NewNetwork(t, 3, func(cfg *replica.Config) { cfg.SnapshotBytes = 64 << 10 })
-	r, app := rand.New(rand.NewPCG(seed, 99)), raftsql.New(bank)
-	var dbs [4]atomic.Pointer[raftsql.DB]
-	var disks [4]faultyDisk
-	start := func(id uint64) {
-		disks[id].Fault, n.Disk(id).Fault = disks[id].fault, disks[id].shortage
-		require.NoError(t, n.Run(id, func(cfg replica.Config) (io.Closer, error) {
-			db, err := raftsql.OpenOn(app, t.Context(), cfg, pages.Disk{FS: disks[id].FS, Buffer: 16})
-			if err == nil {
-				dbs[id].Store(db)
-			}
-			return db, err
-		}))
-	}
-	for id := uint64(1); id <= 3; id++ {
-		disks[id].FS = memfs.New()
-		n.SlowDisk(id, 3*time.Millisecond)
-		start(id)
-	}
+	n := newFaultyCluster(t, raftsql.New(bank), func(cfg *replica.Config) { cfg.SnapshotBytes = 64 << 10 })
+	r := rand.New(rand.NewPCG(seed, 99))
 	var h history
 	stop := h.clients(seed, 150*time.Millisecond, func(id uint64, token int64) sight {
-		return transact(within(t, time.Duration(1+token%3000)*time.Millisecond), dbs[id].Load().SQL(), token)
+		return transact(within(t, time.Duration(1+token%3000)*time.Millisecond), n.db(id).SQL(), token)
 	})
 	defer stop()
 	pause := func() { time.Sleep(time.Duration(r.IntN(2500)) * time.Millisecond) }
@@ -217,12 +167,10 @@ func runHistory(t *testing.T, seed uint64) {
 		}
 		var repairs []func()
 		for _, id := range ids {
-			switch d := &disks[id]; fault % 4 {
+			switch d := &n.disks[id]; fault % 4 {
 			case 0:
-				d.off.Store(true)
-				n.Crash(id)
-				d.PowerFailure(r, r.Float64())
-				repairs = append(repairs, func() { d.off.Store(false); start(id) })
+				n.cutPower(id, r)
+				repairs = append(repairs, func() { n.start(id) })
 			case 1:
 				n.CutOff(id)
 				repairs = append(repairs, n.Heal)
@@ -231,7 +179,7 @@ func runHistory(t *testing.T, seed uint64) {
 				repairs = append(repairs, func() { d.full.Store(false) })
 			case 3: // it falls behind, and loses its turn
 				n.SlowDisk(id, time.Second)
-				repairs = append(repairs, func() { n.SlowDisk(id, 3*time.Millisecond) })
+				repairs = append(repairs, func() { n.SlowDisk(id, usualSync) })
 			}
 		}
 		pause()
@@ -243,8 +191,8 @@ func runHistory(t *testing.T, seed uint64) {
 	stop()
 	time.Sleep(10 * time.Second)
 	var files [][]byte
-	for id := 1; id <= 3; id++ {
-		files = append(files, backup(t, dbs[id].Load()).Bytes())
+	for id := uint64(1); id <= 3; id++ {
+		files = append(files, backup(t, n.db(id)).Bytes())
 	}
 	h.check(t, files)
 }
