@@ -68,6 +68,10 @@ type Usage struct {
 	// LogSize is the size of the log's files in bytes. DiskFree and DiskSize describe the disk of Config.Dir, and are read
 	// every 5 seconds. DiskSize is 0 if they are not known: only Linux, macOS and FreeBSD report them.
 	LogSize, DiskFree, DiskSize int64
+	// CountsTransactions says that the next two fields are the results of [Member.CountTransactions].
+	CountsTransactions bool          `json:",omitzero"`
+	Transactions       uint64        `json:",omitzero"`
+	TransactionTime    time.Duration `json:",omitzero"`
 }
 
 // CompareLog returns a positive number if this member has a newer log than the other one, a negative
@@ -136,6 +140,13 @@ func (m *Member[M, C, R]) Survey(ctx context.Context) (all []Status) {
 		all = append(all, statusOf(s))
 	}
 	return all
+}
+
+// CountTransactions is for a layer such as raftsql, whose calls are not commands. total returns how many transactions
+// it has committed on this member or Host, and how long their callers have waited. It must not block. Usage then has
+// these figures, and the status page shows them instead of the commands.
+func (m *Member[M, C, R]) CountTransactions(total func() (uint64, time.Duration)) {
+	m.host.Transactions.Store(&total)
 }
 
 // GroupStatus describes one group on a host.

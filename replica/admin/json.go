@@ -147,6 +147,10 @@ type Usage struct {
 	LogSize        int64   `json:"log_size_bytes"`
 	DiskFree       int64   `json:"disk_free_bytes"`
 	DiskSize       int64   `json:"disk_size_bytes"`
+
+	CountsTransactions bool    `json:"counts_transactions,omitempty"`
+	Transactions       uint64  `json:"transactions,omitempty"`
+	TransactionSeconds float64 `json:"transaction_seconds,omitempty"`
 }
 
 // Totals counts the groups of a Host: all, and those of each Level.

@@ -20,7 +20,10 @@ func TestStatusOfThreeFitsSmallPacket(t *testing.T) {
 		ID: id, Leader: id, Term: 1000, Cluster: wire.ClusterID(id).String(), Members: []MemberStatus{m, m, m}, HasPeers: true, Spare: 1,
 		Committed: index, Applied: index, Snapshot: index, FirstIndex: index, LastIndex: index, LastTerm: 1000,
 		Answer: &health.Answer{Voters: []uint64{id, id, id}, Stored: index},
-		Usage:  &wire.Usage{Uptime: year, Commands: index, LogWrites: 3e10, CommandTime: 100 * year, LogTime: year / 2, LogSize: 1e9, DiskFree: 1e12, DiskSize: 4e12},
+		Usage: &wire.Usage{
+			Uptime: year, Commands: index, LogWrites: 3e10, CommandTime: 100 * year, LogTime: year / 2, LogSize: 1e9, DiskFree: 1e12, DiskSize: 4e12,
+			CountsTransactions: true, Transactions: index, TransactionTime: 100 * year,
+		},
 	}}
 	data, err := json.Marshal(sent)
 	require.NoError(t, err)

@@ -57,6 +57,8 @@ type Host struct {
 	space   diskSpace
 	// Commands holds the durations of the answered commands of all groups.
 	Commands Durations
+	// Transactions is the function of replica.Member.CountTransactions, or nil.
+	Transactions atomic.Pointer[func() (uint64, time.Duration)]
 }
 
 const (

@@ -33,8 +33,13 @@ func (h *Host) watchSpace() {
 func (h *Host) usage() *wire.Usage {
 	log := h.log.Stats()
 	_, commands, took := h.Commands.Get()
-	return &wire.Usage{
+	u := &wire.Usage{
 		Uptime: time.Since(h.started), Commands: commands, CommandTime: took, LogWrites: log.Writes, LogTime: log.Time,
 		LogSize: log.Size, DiskSize: h.space.size.Load(), DiskFree: h.space.free.Load(),
 	}
+	if total := h.Transactions.Load(); total != nil && *total != nil {
+		u.CountsTransactions = true
+		u.Transactions, u.TransactionTime = (*total)()
+	}
+	return u
 }

@@ -12,6 +12,9 @@ type Usage struct {
 	Commands, LogWrites         uint64
 	CommandTime, LogTime        time.Duration
 	LogSize, DiskFree, DiskSize int64
+	CountsTransactions          bool
+	Transactions                uint64
+	TransactionTime             time.Duration
 }
 
 // MarshalJSON returns the fields as varints in base64, because a status must fit into a small packet.
@@ -22,6 +25,10 @@ func (u Usage) MarshalJSON() ([]byte, error) {
 		uint64(u.LogSize), uint64(u.DiskFree), uint64(u.DiskSize),
 	} {
 		b = binary.AppendUvarint(b, n)
+	}
+	if u.CountsTransactions {
+		b = binary.AppendUvarint(b, u.Transactions)
+		b = binary.AppendUvarint(b, uint64(u.TransactionTime)/1000)
 	}
 	return json.Marshal(b)
 }
@@ -40,5 +47,7 @@ func (u *Usage) UnmarshalJSON(text []byte) error {
 		CommandTime: time.Duration(next() * 1000), LogTime: time.Duration(next() * 1000),
 		LogSize: int64(next()), DiskFree: int64(next()), DiskSize: int64(next()),
 	}
+	u.CountsTransactions = len(b) > 0
+	u.Transactions, u.TransactionTime = next(), time.Duration(next()*1000)
 	return err
 }

@@ -1,7 +1,7 @@
 // The four figures, for each member and for all together.
 
 import {$, el, svg, number, settle, size} from './dom.js';
-import {history, memberOf, rate, work} from './rates.js';
+import {callsOf, history, memberOf, rate, showsTransactions, work} from './rates.js';
 
 export const count = (n) => number(n < 10 ? Math.round(n * 10) / 10 : Math.round(n));
 
@@ -30,7 +30,7 @@ function trend(valueAt) {
 // A critical cluster may have calls that wait, so it is not called idle.
 function latency(members, idle, drawing = null) {
   const done = work(members);
-  if (!done) return pending(members.some((m) => m.usage));
+  if (!done) return pending(members.some((m) => callsOf(m.usage)));
   return done.latency === null ? absent(idle ? 'idle' : 'no answers') : value(time(done.latency), drawing);
 }
 
@@ -38,13 +38,17 @@ const hasDisk = (m) => m?.usage?.disk_size_bytes > 0;
 const freeShare = ({usage}) => usage.disk_free_bytes / usage.disk_size_bytes;
 const freeSpace = (m) => hasDisk(m) ? value(el('span', {class: freeShare(m) < 0.1 && 'scarce'}, size(m.usage.disk_free_bytes))) : absent();
 
+const unit = () => showsTransactions() ? 'Transactions' : 'Commands';
+// The indexes of the log count the commands of a single group. All else is counted by the member that answers.
+const byAnswers = (status) => status.totals || showsTransactions();
+
 export function figuresOf(m, status) {
   const done = work([m]);
-  const commands = status.totals ? done?.rate ?? null : rate((s) => memberOf(s, m.id)?.log?.applied);
+  const commands = byAnswers(status) ? done?.rate ?? null : rate((s) => memberOf(s, m.id)?.log?.applied);
   // The counters of a host do not tell which of its groups has answered.
-  const answered = status.totals ? 'answered here' : done && status.group === undefined && `${count(done.rate)} answered here`;
+  const answered = byAnswers(status) ? 'answered here' : done && status.group === undefined && `${count(done.rate)} answered here`;
   return el('dl', {},
-    figure('commands', 'Commands/s', commands === null ? pending(m.usage || m.log) : value(count(commands)), answered),
+    figure('commands', `${unit()}/s`, commands === null ? pending(callsOf(m.usage) || !showsTransactions() && m.log) : value(count(commands)), answered),
     figure('latency', 'Latency', latency([m], status.level !== 'critical' && m.state !== 'unfit'), done?.sync && `disk write ${time(done.sync)}`),
     figure('lag', 'Lag', m.lag === undefined ? absent() : value(entries(m.lag)), m.log && `applied ${number(m.log.applied)}`),
     figure('disk', 'Free disk space', freeSpace(m), hasDisk(m) && `${Math.floor(100 * freeShare(m))}% · log ${size(m.usage.log_size_bytes)}`));
@@ -55,16 +59,16 @@ const committed = (status) => Math.max(0, ...status.members.map((m) => m.log?.co
 
 export function showOverview(status) {
   const {members, totals} = status;
-  const reporting = members.filter((m) => m.usage).length;
+  const reporting = members.filter((m) => callsOf(m.usage)).length;
   const who = `${reporting < members.length ? `${reporting} of ${members.length}` : 'all'} ${totals || status.group !== undefined ? 'hosts' : 'members'}`;
-  const commands = (end) => totals ? work(members, end)?.rate ?? null : rate(committed, end);
+  const commands = (end) => byAnswers(status) ? work(members, end)?.rate ?? null : rate(committed, end);
   const [last] = members.filter((m) => m.lag !== undefined).sort((a, b) => b.lag - a.lag);
   const [fullest] = members.filter(hasDisk).sort((a, b) => a.usage.disk_free_bytes - b.usage.disk_free_bytes);
   const upToDate = members.filter((m) => m.lag === 0).length;
   const noLag = `${upToDate < members.length ? `${upToDate} of ${members.length}` : 'all'} up to date`;
   settle($('overview'), members.length === 0 ? [] : [
-    figure('commands', 'Commands a second', commands() === null ? pending(totals ? reporting : committed(status)) : value(count(commands()), trend(commands)),
-      totals ? `on ${who}` : 'committed'),
+    figure('commands', `${unit()} a second`, commands() === null ? pending(byAnswers(status) ? reporting : committed(status)) : value(count(commands()), trend(commands)),
+      byAnswers(status) ? `on ${who}` : 'committed'),
     figure('latency', 'Mean latency', latency(members, status.level !== 'critical', trend((end) => work(members, end)?.latency)), `on ${who}`),
     figure('lag', 'Largest lag, in entries', last ? value(number(last.lag)) : absent(), last && (last.lag > 0 ? `on ${last.address}` : noLag)),
     figure('disk', 'Least free disk space', freeSpace(fullest), fullest && `on ${fullest.address}`),

@@ -36,11 +36,21 @@ export function rate(read, end) {
 
 export const memberOf = (status, id) => status.members.find((m) => m.id === id);
 
+// With raftsql, a command may hold many transactions, or none. So the page then counts those.
+export const showsTransactions = () => samples.some((s) => s.status.members.some((m) => m.usage?.counts_transactions));
+
+// callsOf returns how many calls a member has answered, and in how many seconds. It is null if that is not known.
+export function callsOf(usage) {
+  if (!showsTransactions()) return usage ? [usage.commands, usage.command_seconds] : null;
+  return usage?.counts_transactions ? [usage.transactions ?? 0, usage.transaction_seconds ?? 0] : null;
+}
+
 // work returns what these members have done lately, or null if that is known of none. A mean of nothing is null.
 export function work(members, end) {
   const all = members.map(({id}) => growth((status) => {
     const u = memberOf(status, id)?.usage;
-    return u && [u.uptime_seconds, u.commands, u.command_seconds, u.log_writes, u.log_seconds];
+    const calls = callsOf(u);
+    return calls && [u.uptime_seconds, ...calls, u.log_writes, u.log_seconds];
   }, end)).filter(Boolean).map(([, seconds, commands, waited, writes, writing]) => ({rate: commands && commands / seconds, commands, waited, writes, writing}));
   const sum = (name) => all.reduce((n, one) => n + one[name], 0);
   const mean = (time, count) => sum(count) > 0 ? sum(time) / sum(count) : null;
