@@ -62,9 +62,10 @@ func (t *transaction) endsWith(s statement) bool {
 	return s.kind.ends() || s.kind == releases && t.bySavepoint && t.find(s) == 0
 }
 
-// follow keeps track of the savepoints.
+// follow keeps track of the savepoints. The one that has begun the transaction stays until its end.
 func (t *transaction) follow(s statement) {
 	switch {
+	case t.endsWith(s):
 	case s.kind == saves:
 		t.savepoints = append(t.savepoints, s.savepoint)
 	case s.kind == releases && t.find(s) >= 0:
