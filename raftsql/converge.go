@@ -9,22 +9,23 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
-	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
 )
 
 // One loop brings the database in line with this program. It begins again whenever the schema changes, also by a restore.
-// Calls wait for it.
+// Calls wait for its first verdict, and later only if their version lacks a migration (migrated.go).
 
 // verdict is the last result of that loop. It is never changed.
 type verdict struct {
 	// final says that the migrations were tried with this schema. Then err says why this program cannot use the
 	// database. Otherwise it says what has kept them from running.
-	final    bool
-	schema   uint64
-	err      error
+	final  bool
+	schema uint64
+	err    error
+	// outdated says that the schema has changed meanwhile, perhaps by the migrations.
+	outdated bool
 	replaced chan struct{}
 }
 
@@ -65,6 +66,7 @@ func (db paged) converge(ctx context.Context) {
 			err = db.migrations().Run(ctx, db.own, func(n int) { db.log.Info("migrating the database", "migration", n) })
 		}
 		v := &verdict{final: !mayPass(err) && ctx.Err() == nil, schema: o.Schema, err: err, replaced: make(chan struct{})}
+		v.outdated = db.engine.Outline().Schema != o.Schema
 		previous := db.verdict.Swap(v)
 		close(previous.replaced)
 		if !v.final {
@@ -106,7 +108,7 @@ func (db paged) awaitPages(ctx context.Context) error {
 		v, o := db.verdict.Load(), db.engine.Outline()
 		if o.Format == engine.Suspended {
 			return errSuspended
-		} else if v.final && (v.schema == o.Schema || len(db.migrations()) == 0) {
+		} else if v.final && (v.err == nil || v.schema == o.Schema) {
 			return turn.NoEffect(v.err)
 		}
 		select {
@@ -120,21 +122,4 @@ func (db paged) awaitPages(ctx context.Context) error {
 			return turn.NoEffect(engine.BlameFullDisks(s, err))
 		}
 	}
-}
-
-// migrated is the source of the program's transactions.
-type migrated struct{ db *DB }
-
-func (m migrated) Read(ctx context.Context) (*pages.View, time.Time, error) {
-	if err := m.db.service.awaitPages(ctx); err != nil {
-		return nil, time.Time{}, err
-	}
-	return m.db.engine.Read(ctx)
-}
-
-func (m migrated) Write(ctx context.Context) (driver.Turn, error) {
-	if err := m.db.service.awaitPages(ctx); err != nil {
-		return nil, err
-	}
-	return m.db.engine.Write(ctx)
 }

@@ -63,7 +63,7 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 	if err := db.service.checkLocally(ctx); err != nil {
 		return nil, errors.Join(err, db.engine.Close(), db.engine.CloseFiles())
 	}
-	db.pool, db.own = driver.NewPool(migrated{db}, db.config), driver.NewPool(db.engine, db.config)
+	db.pool, db.own = driver.NewPool(&migrated{db: db}, db.config), driver.NewPool(db.engine, db.config)
 	db.verdict.Store(&verdict{replaced: make(chan struct{})})
 	go db.run()
 	return db, nil

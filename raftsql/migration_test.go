@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/ncruces/go-sqlite3"
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
@@ -108,4 +109,47 @@ func TestAloneThatWasCutOffWritesNothing(t *testing.T) {
 		assert.NotErrorIs(t, err, replica.ErrNoEffect)
 		assert.Equal(t, "in time", query(t, pool, "DELETE FROM notes RETURNING body"))
 	})
+}
+
+func TestCallSeesNoVersionWithoutItsMigrations(t *testing.T) {
+	for _, text := range []string{"SELECT stars FROM notes", "DELETE FROM notes RETURNING stars"} {
+		newProgram(oneNote).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			old := backup(t, c.DB(1))
+			db := newProgram(oneNote, "ALTER TABLE notes ADD stars DEFAULT 3").restart(t, c, 3)
+			for id := range uint64(3) {
+				c.SlowDisk(id+1, 20*time.Millisecond)
+			}
+			require.NoError(t, c.DB(1).Restore(soon(t), old))
+			assert.Equal(t, "3", query(t, db.SQL(), text))
+		})
+	}
+}
+
+func TestMigrationsAreCheckedWithoutAMessage(t *testing.T) {
+	p := newProgram(oneNote)
+	p.OnConnect(func(*sqlite3.Conn) error { time.Sleep(100 * time.Millisecond); return nil })
+	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		require.NoError(t, c.DB(1).Member().Lead(soon(t), 2))
+		writer := newProgram().restart(t, c, 3).SQL()
+		for _, table := range []string{"a", "b"} { // the second comes while member 1 checks the first
+			run(t, writer, "CREATE TABLE "+table+" (x)")
+			time.Sleep(10 * time.Millisecond)
+		}
+		c.CutOff(1)
+		defer c.Heal()
+		assert.NoError(t, try(raftsql.After(within(t, time.Second), c.DB(1).Seen()), c.DB(1).SQL(), "SELECT * FROM b"))
+	})
+}
+
+// Version 0.5 has committed a comma behind the definition of the table.
+func TestMalformedSchemaCanBeRepaired(t *testing.T) {
+	app := raftsql.New(oneNote).OnConnect(func(c *sqlite3.Conn) error { return c.Exec("PRAGMA synchronous = NORMAL") })
+	cfg := replica.Config{ID: 1, Dir: unpack(t, "e2318acb-malformed.zip"), Members: map[uint64]string{1: "127.0.0.1:0"}}
+	quiet(&cfg)
+	db, err := app.Open(t.Context(), cfg)
+	require.NoError(t, err)
+	defer db.Close()
+	assert.ErrorIs(t, try(soon(t), db.SQL(), "SELECT * FROM notes"), sqlite3.CORRUPT)
+	run(t, db.SQL(), "PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = rtrim(sql, ','); PRAGMA writable_schema = OFF")
+	assert.Equal(t, "own own", query(t, db.SQL(), "SELECT body FROM notes")+" "+read(t, db, "SELECT body FROM notes"))
 }

@@ -45,6 +45,8 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"cached pages are of this version", "internal/driver/files.go", "f.cached != f.view.ID", "false", ".", "History"},
 	{"a cached schema is of this version", "internal/driver/conn.go", "c.schema != view.Schema", "false", ".", "EmptiesTheCaches"},
 	{"a statement is left behind", "internal/driver/call.go", "time.After(grace)", "time.After(time.Hour)", ".", "BadValue"},
+	{"a version has all migrations", "migrated.go", "done < len(m.db.migrations())", "done < 0", ".", "WithoutItsMigrations"},
+	{"migrations are checked locally", "converge.go", "v.err == nil || ", "", ".", "WithoutAMessage"},
 	{"keys last a day", "once.go", "24 * time.Hour / keyPeriod", "23 * time.Hour / keyPeriod", ".", "KeysExpire"},
 
 	{"a committed part is an effect", "internal/driver/outcome.go", "case left.committed:", "case false:", ".", "JudgeCalls"},
