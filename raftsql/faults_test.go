@@ -21,6 +21,7 @@ import (
 
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/internal/command"
 	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -127,12 +128,7 @@ func (d *faultyDisk) shortage(op memfs.Op) error {
 }
 
 // handle is a pool, a connection or a transaction.
-type handle interface {
-	ExecContext(context.Context, string, ...any) (sql.Result, error)
-	QueryContext(context.Context, string, ...any) (*sql.Rows, error)
-	QueryRowContext(context.Context, string, ...any) *sql.Row
-	PrepareContext(context.Context, string) (*sql.Stmt, error)
-}
+type handle = command.Statements
 
 // beginner is a pool or a connection.
 type beginner interface {

@@ -63,7 +63,7 @@ func (m member) amend(s replica.Status) replica.Status {
 	return s
 }
 
-// WritePrometheus writes the sizes of the database, and the waits for the turn to write, in the text format of Prometheus.
+// WritePrometheus writes the sizes of the database, its transactions and their waits, in the text format of Prometheus.
 // The metrics of Member do not include these, but those of Handler do.
 func (db *DB) WritePrometheus(w io.Writer) error { return db.engine.WritePrometheus(w) }
 

@@ -144,7 +144,11 @@ func (u *upgradable) health(s replica.Status) health {
 
 func (u *upgradable) call(ctx context.Context, r command.Request) (value any, err error) {
 	err = u.either(ctx, func() (err error) {
+		asked := time.Now()
 		value, err = u.former.Call(ctx, r)
+		if !errors.Is(err, former.ErrPaused) {
+			u.engine.Count(time.Since(asked), err == nil)
+		}
 		return err
 	}, func() (err error) {
 		value, err = u.paged.call(ctx, r)

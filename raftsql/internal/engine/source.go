@@ -47,7 +47,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	case <-t.Ready:
 	case <-ctx.Done():
 	}
-	e.counts.waited(time.Since(began))
+	e.counts.waits.add(time.Since(began))
 	if ctx.Err() != nil {
 		t.Abort()
 		return nil, turn.NoEffect(e.waitError(ctx, "the turn to write", turn.Writing))

@@ -1,0 +1,106 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/raftsql/internal/turn"
+	"github.com/raft/raft/replica"
+)
+
+var bounds = replica.Histogram{}.Bounds()
+
+type histogram struct {
+	buckets [len(bounds) + 1]atomic.Uint64
+	sum     atomic.Int64
+}
+
+func (h *histogram) add(d time.Duration) {
+	i, _ := slices.BinarySearch(bounds[:], d)
+	h.buckets[i].Add(1)
+	h.sum.Add(int64(d))
+}
+
+func (h *histogram) total() (count uint64, sum time.Duration) {
+	for i := range h.buckets {
+		count += h.buckets[i].Load()
+	}
+	return count, time.Duration(h.sum.Load())
+}
+
+func (h *histogram) appendSeries(b []byte, name, label string) []byte {
+	var count uint64
+	for i := range h.buckets {
+		var bound any = "+Inf"
+		count += h.buckets[i].Load()
+		if i < len(bounds) {
+			bound = bounds[i].Seconds()
+		}
+		b = fmt.Appendf(b, "raftsql_%s_bucket{%s,le=\"%v\"} %d\n", name, label, bound, count)
+	}
+	b = fmt.Appendf(b, "raftsql_%s_sum{%s} %v\n", name, label, time.Duration(h.sum.Load()).Seconds())
+	return fmt.Appendf(b, "raftsql_%s_count{%s} %d\n", name, label, count)
+}
+
+// counts need no lock.
+type counts struct {
+	sent, lost, tooLong, uncommitted atomic.Uint64
+	waits, committed                 histogram
+}
+
+// Count implements driver.Pool.OnEnd.
+func (e *Engine) Count(took time.Duration, committed bool) {
+	if committed {
+		e.counts.committed.add(took)
+	} else {
+		e.counts.uncommitted.Add(1)
+	}
+}
+
+// Transactions returns the number of committed transactions, and the sum of their durations.
+func (e *Engine) Transactions() (uint64, time.Duration) { return e.counts.committed.total() }
+
+func (c *counts) ended(err error) {
+	if errors.Is(err, turn.ErrLost) {
+		c.lost.Add(1)
+	} else if errors.Is(err, turn.ErrTooLong) {
+		c.tooLong.Add(1)
+	}
+}
+
+// WritePrometheus implements DB.WritePrometheus.
+func (e *Engine) WritePrometheus(w io.Writer) error {
+	var b []byte
+	label := fmt.Sprintf(`member="%d"`, e.writer.Member)
+	describe := func(name, kind, help string) {
+		b = fmt.Appendf(b, "# HELP raftsql_%[1]s %[3]s\n# TYPE raftsql_%[1]s %[2]s\n", name, kind, help)
+	}
+	series := func(name, kind, help string, value any) {
+		describe(name, kind, help)
+		b = fmt.Appendf(b, "raftsql_%s{%s} %v\n", name, label, value)
+	}
+	r, waiting := e.machine.hold(), 0
+	defer r.File.Release()
+	e.update(func() { waiting = e.writer.Waiting() })
+	series("database_bytes", "gauge", "Size of the database.", r.File.Current.Size)
+	series("disk_bytes", "gauge", "Size of its files, with the versions that readers and restarts need.", e.machine.store.Usage().Disk)
+	series("staged_bytes", "gauge", "What has arrived of a large change.", r.File.Staged())
+	series("change_bytes_total", "counter", "Changes that this member has sent to the log.", e.counts.sent.Load())
+	series("waiting_transactions", "gauge", "Transactions of this member that wait for the turn.", waiting)
+	series("open_transaction_seconds", "gauge", "Age of the transaction that holds the turn, on any member.", r.Queues[turn.Writing].Busy.Seconds())
+	series("lost_transactions_total", "counter", "Transactions that were undone because this member lost the turn.", e.counts.lost.Load())
+	series("too_long_transactions_total", "counter", "Transactions that were undone because they kept others waiting.", e.counts.tooLong.Load())
+	committed, _ := e.Transactions()
+	series("transactions_total", "counter", "Write transactions that were called on this member, and have committed.", committed)
+	series("uncommitted_transactions_total", "counter", "Write transactions that have ended with an error or a rollback.", e.counts.uncommitted.Load())
+	describe("transaction_duration_seconds", "histogram", "How long committed transactions took, from their first call to the answer.")
+	b = e.counts.committed.appendSeries(b, "transaction_duration_seconds", label)
+	describe("turn_wait_seconds", "histogram", "How long transactions have waited for the turn.")
+	b = e.counts.waits.appendSeries(b, "turn_wait_seconds", label)
+	_, err := w.Write(b)
+	return err
+}
