@@ -40,6 +40,7 @@ type health struct {
 	final    bool
 	err      error
 	warnings []string
+	notice   string
 }
 
 func (db paged) health(s replica.Status) health {
@@ -51,6 +52,7 @@ func (db paged) health(s replica.Status) health {
 func (m member) amend(s replica.Status) replica.Status {
 	h := m.db.service.health(s)
 	s.Warnings = append(s.Warnings, h.warnings...)
+	s.Notice = h.notice
 	switch {
 	case !h.final && h.err != nil:
 		s.Unready = cmp.Or(s.Unready, fmt.Sprint(notMigrated, ": ", h.err))

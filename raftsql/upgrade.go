@@ -136,7 +136,10 @@ func (u *upgradable) health(s replica.Status) health {
 		return h
 	}
 	h.final, h.err = u.former.Migrated()
-	if obstacle := u.former.Obstacle(s); obstacle != nil {
+	switch obstacle := u.former.Obstacle(s); {
+	case errors.Is(obstacle, former.ErrNotUpgraded): // a warning would stop the rolling upgrade
+		h.notice = obstacle.Error()
+	case obstacle != nil:
 		h.warnings = append(h.warnings, obstacle.Error())
 	}
 	return h

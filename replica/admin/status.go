@@ -126,6 +126,9 @@ func (v *view) describe() Status {
 	} else if s.Level == OK && len(s.Advice) > 0 {
 		s.Level = Warning
 	}
+	if v.own.Notice != "" { // the level stays, so that a rolling upgrade goes on
+		s.Advice = append(s.Advice, v.own.Notice+".")
+	}
 	return s
 }
 

@@ -39,16 +39,22 @@ func noted(c *state.Catalog, id uint64, first string) string {
 	return ""
 }
 
+// ErrNotUpgraded matches the only Obstacle that is no fault: each rolling upgrade meets it.
+var ErrNotUpgraded = errors.New("has not been upgraded")
+
 // waitsFor names a member that keeps the switch from beginning.
-func waitsFor(c *state.Catalog, s replica.Status) string {
+func waitsFor(c *state.Catalog, s replica.Status) error {
+	if !slices.Contains(c.Abilities[s.ID], hasPages) {
+		return errors.New("this member has not announced its upgrade yet")
+	}
 	for _, m := range s.Members {
 		if !slices.Contains(c.Abilities[m.ID], hasPages) {
-			return fmt.Sprintf("member %s has not been upgraded: upgrade or remove it", m.Address)
+			return fmt.Errorf("member %s %w: upgrade or remove it", m.Address, ErrNotUpgraded)
 		} else if m.Unfit || m.Silent > 0 {
-			return fmt.Sprintf("member %s does not work: start or remove it", m.Address)
+			return fmt.Errorf("member %s does not work: start or remove it", m.Address)
 		}
 	}
-	return ""
+	return nil
 }
 
 // Obstacle says why the cluster has not switched. It is nil while the switch is under way.
@@ -57,12 +63,14 @@ func (x *Executor) Obstacle(s replica.Status) error {
 	if a == nil {
 		return nil
 	}
-	for _, why := range []string{waitsFor(a.Catalog, s), noted(a.Catalog, state.Switch, failed)} {
-		if why != "" {
-			return errors.New("raftsql: the cluster still has the format of version 0.4, without DB.SQL, because " + why)
-		}
+	why := waitsFor(a.Catalog, s)
+	if failure := noted(a.Catalog, state.Switch, failed); why == nil && failure != "" {
+		why = errors.New(failure)
 	}
-	return nil
+	if why == nil {
+		return nil
+	}
+	return fmt.Errorf("raftsql: the cluster still has the format of version 0.4, without DB.SQL, because %w", why)
 }
 
 // vouch answers each pause with the sum of this member's rows.
@@ -107,7 +115,7 @@ func (x *Executor) leadOnce(ctx context.Context) {
 		case err != nil:
 		case noted(c, state.Switch, state.Paused) != "":
 			_, _ = x.do(ctx, state.NewNote(state.Switch, failed, last.why)) // the next round tries again
-		case waitsFor(c, s) != "":
+		case waitsFor(c, s) != nil:
 			last.members = nil
 		case time.Since(last.at) >= afterFailure || !slices.EqualFunc(last.members, s.Members, sameID):
 			err := x.attempt(ctx)
@@ -156,7 +164,7 @@ func (x *Executor) compare(ctx context.Context, name string) error {
 			bySum[sum] = append(bySum[sum], m.Address)
 		}
 		switch missing := len(bySum[""]) > 0; {
-		case missing && waitsFor(c, s) != "":
+		case missing && waitsFor(c, s) != nil:
 			return errInterrupted
 		case missing:
 		case len(bySum) == 1:
