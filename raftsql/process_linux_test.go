@@ -12,22 +12,17 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
@@ -120,7 +115,6 @@ func (p *processes) kill(all ...int) {
 func (p *processes) ask(i int, method, path, body string) (string, error) {
 	request, _ := http.NewRequest(method, "http://"+p.fronts[i]+path, strings.NewReader(body))
 	request.Close = true
-	request.Header.Set("Idempotency-Key", url.QueryEscape(body))
 	r, err := http.DefaultClient.Do(request)
 	if err != nil {
 		return "", err
@@ -173,57 +167,6 @@ func TestKilledProcessesAreStrictlySerializable(t *testing.T) {
 		files[i], _ = os.ReadFile(path)
 	}
 	h.check(t, files)
-}
-
-// The example jobs is upgraded from version 0.4, one member at a time and under load. One member goes back in between.
-func TestUpgradeFromCalls(t *testing.T) {
-	tier.Long(t)
-	p, source := newProcesses(t), t.TempDir()
-	if out, err := exec.Command("sh", "-c", `git -C .. archive f059914a | tar -x -C "$0"`, source).CombinedOutput(); err != nil {
-		ci.Missing(t, "the commit of version 0.4: ", string(out))
-	}
-	for name, root := range map[string]string{"old": source, "new": ".."} {
-		out, err := exec.Command("go", "-C", root, "build", "-o", filepath.Join(p.dir, name), "./raftsql/examples/jobs").CombinedOutput()
-		require.NoError(t, err, string(out))
-	}
-	start := func(i int, version string) {
-		p.kill(i)
-		p.launch(i, filepath.Join(p.dir, version), "-dir", filepath.Join(p.dir, fmt.Sprint(i)), "-http", p.fronts[i], "-address", p.peers[i], "-peers", strings.Join(p.peers[:3], ","))
-	}
-	for i := range 3 {
-		start(i, "old")
-	}
-	var added atomic.Int64
-	var client sync.WaitGroup
-	ctx, stop := context.WithCancel(t.Context())
-	client.Go(func() {
-		for i, err := 0, error(nil); ctx.Err() == nil || err != nil && t.Context().Err() == nil; i++ {
-			if _, err = p.ask(i%3, "POST", "/jobs", fmt.Sprint("job ", added.Load())); err == nil {
-				added.Add(1)
-			}
-		}
-	})
-	goesOn := func() {
-		wanted := added.Load() + 200
-		require.Eventually(t, func() bool { return added.Load() > wanted }, time.Minute, 10*time.Millisecond)
-	}
-	for step, version := range []string{"new", "old", "new", "new", "new"} {
-		goesOn()
-		start(max(0, step-2), version)
-	}
-	require.Eventually(t, func() bool {
-		left, _ := filepath.Glob(filepath.Join(p.dir, "*", "sqlite", "state-*"))
-		return len(left) == 0
-	}, time.Minute, 10*time.Millisecond)
-	goesOn()
-	stop()
-	client.Wait()
-	for i := range 3 {
-		start(i, "new")
-		answer, err := p.ask(i, "GET", "/jobs", "")
-		require.NoError(t, err)
-		assert.JSONEq(t, fmt.Sprintf(`{"waiting": %d, "leased": 0}`, added.Load()), answer)
-	}
 }
 
 // A file of 1 GiB is restored, indexed, vacuumed, backed up, and sent to a fourth member. That needs 16 GiB of disk.

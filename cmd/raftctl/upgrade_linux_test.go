@@ -53,6 +53,23 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	}
 }
 
+// In version 0.4, raftsql has calls in its log. The cluster switches to pages after the last member is upgraded.
+func TestUpgradeFromCalls(t *testing.T) {
+	u := startUpgrade(t, "f059914a", jobsExample)
+	u.shell("crash 10.0.0.1")
+	u.deployToFirst("new")
+	u.shell("raftctl status --url https://10.0.0.1:8000/raft/ | grep '10.0.0.[23]:7000 has not been upgraded'")
+	u.shell("crash 10.0.0.1")
+	u.deployToFirst("old")
+	formerFiles := func() []string { return must(filepath.Glob(u.machines + "/*/counters/data/sqlite/state-*")) }
+	require.NotEmpty(t, formerFiles())
+	u.runLoop()
+	require.Eventually(t, func() bool { return len(formerFiles()) == 0 }, time.Minute, 10*time.Millisecond)
+	u.awaitWrites()
+	u.shell("for host in $HOSTS; do crash $host; deploy $host; done")
+	u.checkWrites()
+}
+
 // upgrade is the cluster of the guide, with a writer for each member. $BUILT has the programs "old" and "new".
 type upgrade struct {
 	*site
