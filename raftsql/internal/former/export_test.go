@@ -1,0 +1,3 @@
+package former
+
+var AbilitiesFor = abilitiesFor
