@@ -115,7 +115,7 @@ func (j *trial) settle() {
 		j.pool, j.pragma = pool, 0
 	}
 	j.pool.SetMaxOpenConns(1)
-	for began := time.Now(); j.exec(j.pool, "UPDATE marks SET padding = NULL") != stored; time.Sleep(4*time.Second) {
+	for began := time.Now(); j.exec(j.pool, "UPDATE marks SET padding = NULL") != stored; time.Sleep(4 * time.Second) {
 		require.Less(j.t, time.Since(began), 20*time.Second, "member 1 does not write again")
 	}
 	found := map[int][]int{}

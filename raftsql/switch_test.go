@@ -21,7 +21,8 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// formerCluster has three members that know only calls, like those of version 0.4. upgrade_test.go has the real ones.
+// formerCluster has three members that know only calls, like those of version 0.4.
+// TestUpgradeFromCalls of raftctl has the real ones.
 type formerCluster struct {
 	*rafttest.Network
 	t   *testing.T
