@@ -34,16 +34,18 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		steps []string
 		want  string
 	}{
-		"commit":                   {[]string{"BEGIN", a, "!" + a, b, "COMMIT"}, "a b"},
-		"ruin lasts":               {[]string{"BEGIN", a, "outage", "!" + b, "!" + b, "!SELECT 1", "!BEGIN;" + b + "COMMIT", "!COMMIT", "ROLLBACK"}, ""},
-		"repeat without rollback":  {[]string{"BEGIN", a, "outage", "!" + b, "BEGIN", a, b, "COMMIT"}, "a b"},
-		"work before commit":       {[]string{"BEGIN", a, "outage", "!" + b + "COMMIT", "!" + b + "COMMIT", "ROLLBACK"}, ""},
-		"nested savepoints":        {[]string{`SAVEPOINT "it's"`, a, "SAVEPOINT [IT'S]", "outage", "!RELEASE [it's]", "!" + a, "!ROLLBACK TO 'it''s'; RELEASE 'it''s'", b}, "b"},
-		"failed first call":        {[]string{"!BEGIN;" + a + a, "!" + b, "ROLLBACK"}, ""},
-		"failed whole transaction": {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
-		"stray":                    {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "free", "COMMIT"}, "a"},
-		"stray after a lost turn":  {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
-		"stray rollback of a ruin": {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
+		"commit":                      {[]string{"BEGIN", a, "!" + a, b, "COMMIT"}, "a b"},
+		"ruin lasts":                  {[]string{"BEGIN", a, "outage", "!" + b, "!" + b, "!SELECT 1", "!BEGIN;" + b + "COMMIT", "!COMMIT", "ROLLBACK"}, ""},
+		"repeat without rollback":     {[]string{"BEGIN", a, "outage", "!" + b, "BEGIN", a, b, "COMMIT"}, "a b"},
+		"BEGIN of another caller":     {[]string{"BEGIN", a, "outage", "!SELECT 1", "!BEGIN", "!BEGIN", "!" + b, "!COMMIT"}, ""},
+		"BEGIN on another connection": {[]string{"BEGIN", a, "outage", "!SELECT 1", "busy", "!BEGIN", "!ROLLBACK", "free", "!" + b, "!COMMIT"}, ""},
+		"work before commit":          {[]string{"BEGIN", a, "outage", "!" + b + "COMMIT", "!" + b + "COMMIT", "ROLLBACK"}, ""},
+		"nested savepoints":           {[]string{`SAVEPOINT "it's"`, a, "SAVEPOINT [IT'S]", "outage", "!RELEASE [it's]", "!" + a, "!ROLLBACK TO 'it''s'; RELEASE 'it''s'", b}, "b"},
+		"failed first call":           {[]string{"!BEGIN;" + a + a, "!" + b, "ROLLBACK"}, ""},
+		"failed whole transaction":    {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
+		"stray":                       {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "free", "COMMIT"}, "a"},
+		"stray after a lost turn":     {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
+		"stray rollback of a ruin":    {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
 	} {
 		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 			var busy *sql.Conn
@@ -165,5 +167,14 @@ func TestArgumentsAreCheckedBeforeAnythingCommits(t *testing.T) {
 			assert.Contains(t, fmt.Sprint(err), cmp.Or(test.why, "<nil>"), script)
 			assert.Equal(t, test.want, query(t, c.DB(1).SQL(), "DELETE FROM t RETURNING a"), script)
 		}
+	})
+}
+
+func TestRefusalMatchesNoEarlierCode(t *testing.T) {
+	newProgram(oneNote).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		require.ErrorIs(t, try(soon(t), c.DB(1).SQL(), "BEGIN; INSERT INTO notes (id) VALUES (1)"), sqlite3.CONSTRAINT)
+		err := try(soon(t), c.DB(1).SQL(), insertNote)
+		assert.ErrorContains(t, err, "earlier error")
+		assert.NotErrorIs(t, err, sqlite3.CONSTRAINT)
 	})
 }

@@ -83,7 +83,7 @@ func (gs *guards) present() []*guard {
 	return slices.Clone(gs.all)
 }
 
-// liftRuined is for a program that gives up its transaction. It cannot choose the session to which it says so.
+// liftRuined is for a program that sends ROLLBACK. It cannot choose the session that gets it.
 func (gs *guards) liftRuined() (lifted bool) {
 	for _, g := range gs.present() {
 		if g.ruined.Load() {

@@ -6,6 +6,7 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -41,16 +42,11 @@ func (sc *script) leading() []statement {
 	return sc.rest
 }
 
-// restarts reports whether the script begins a transaction that later calls are to go on with. So the program has
-// given up the one before.
-func (sc *script) restarts() bool {
-	return sc.rest[0].kind == begins && !transaction{}.endsIn(sc.rest)
-}
-
 // run runs all statements, until one fails.
 func (s *session) run(ctx context.Context, sc *script) (err error) {
 	// A program may repeat a call that had no effect. So a failed call ends the transaction only if it does no work first.
 	ending := s.tx.endsIn(sc.leading())
+	writes := slices.ContainsFunc(sc.rest, statement.writes) && !sc.rest[0].kind.opens()
 	for len(sc.rest) > 0 && err == nil {
 		switch s.state {
 		case idle:
@@ -69,6 +65,7 @@ func (s *session) run(ctx context.Context, sc *script) (err error) {
 		s.end()
 	default:
 		s.leaveOpen(sc, err)
+		s.tx.ruinIsKnown = s.state == ruined && (s.tx.ruinIsKnown || writes || sc.began)
 	}
 	return outcome(sc.effects, err)
 }
@@ -91,7 +88,7 @@ func (s *session) leaveOpen(sc *script, err error) {
 
 func (s *session) runIdle(ctx context.Context, sc *script) error {
 	k := sc.rest[0].kind
-	if k == rollsBack || sc.restarts() {
+	if k == rollsBack {
 		if lifted := s.pool.guards.liftRuined(); lifted {
 			s.expectsRollback = true
 		}
@@ -114,14 +111,18 @@ func (s *session) runRuined(sc *script) error {
 		sc.advance()
 		s.end()
 		return nil
-	case sc.restarts(), k == begins && !s.tx.pooled:
+	case k == begins && (!s.tx.pooled || s.tx.ruinIsKnown && !transaction{}.endsIn(sc.rest)): // the program starts over
 		s.end()
 		return nil
 	}
 	return refusal(s.tx.ruin)
 }
 
+// refusal does not match the code of an earlier statement. Programs take a conflict as proof that their row exists.
 func refusal(ruin error) error {
+	if !isInterruption(ruin) {
+		ruin = errors.New(ruin.Error())
+	}
 	return fmt.Errorf("raftsql: an earlier error has ended this transaction, so roll it back: %w", ruin)
 }
 

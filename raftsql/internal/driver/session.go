@@ -39,6 +39,8 @@ type session struct {
 type transaction struct {
 	asked time.Time // for the turn; zero for a read
 	ruin  error
+	// ruinIsKnown says that a write has got the error. A query or a BEGIN may have been that of another caller of the pool.
+	ruinIsKnown bool
 	// bySavepoint says that the first of the savepoints has begun it.
 	bySavepoint bool
 	savepoints  []string
@@ -173,7 +175,7 @@ func (s *session) returnToPool() {
 	case s.isOpen():
 		s.tx.pooled = true
 	case s.state == ruined && s.tx.pooled:
-		s.tx.guard.ruined.Store(true)
+		s.tx.guard.ruined.Store(s.tx.ruinIsKnown)
 	case s.state == ruined:
 		s.end()
 		s.expectsRollback = true

@@ -44,6 +44,8 @@ type statement struct {
 	savepoint  string // the one that it names, in lower case
 }
 
+func (s statement) writes() bool { return s.kind == modifies || s.kind.long() }
+
 // split returns the statements of a script. SQLite could do that, but would copy the whole rest for each of them.
 func split(script string) (all []statement) {
 	for {
