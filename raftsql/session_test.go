@@ -106,8 +106,10 @@ func TestLostTemporaryTableExposesNoOtherTable(t *testing.T) {
 		conn := connOf(t, c.DB(1).SQL())
 		require.Error(t, try(soon(t), conn, "PRAGMA foreign_keys = OFF; CREATE TEMP TABLE notes (a); SELECT boom()"))
 		assert.ErrorContains(t, try(soon(t), conn, "DELETE FROM notes"), "temporary tables")
+		assert.Equal(t, "0", query(t, conn, "PRAGMA foreign_keys"))
+		run(t, conn, "PRAGMA foreign_keys = ON")
 		require.NoError(t, conn.Close())
-		assert.Equal(t, "own0", query(t, c.DB(1).SQL(), "SELECT body || foreign_keys FROM notes, pragma_foreign_keys"))
+		assert.Equal(t, "own1", query(t, c.DB(1).SQL(), "SELECT body || foreign_keys FROM notes, pragma_foreign_keys"))
 	})
 }
 
@@ -176,5 +178,21 @@ func TestRefusalMatchesNoEarlierCode(t *testing.T) {
 		err := try(soon(t), c.DB(1).SQL(), insertNote)
 		assert.ErrorContains(t, err, "earlier error")
 		assert.NotErrorIs(t, err, sqlite3.CONSTRAINT)
+	})
+}
+
+func TestMistypedPragmaStaysWithItsSession(t *testing.T) {
+	newProgram().onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		require.Error(t, try(soon(t), connOf(t, c.DB(1).SQL()), "PRAGMA foreign_keys = OFF SELECT 1"))
+		assert.Equal(t, "1", query(t, c.DB(1).SQL(), "PRAGMA foreign_keys"))
+	})
+}
+
+func TestForeignKeysStayDeferredAfterANewSchema(t *testing.T) {
+	newProgram(family).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		conn := connOf(t, c.DB(1).SQL())
+		run(t, conn, "PRAGMA defer_foreign_keys = ON")
+		run(t, c.DB(2).SQL(), notes)
+		run(t, conn, "BEGIN; INSERT INTO children VALUES (1, 1); INSERT INTO parents VALUES (1); COMMIT")
 	})
 }

@@ -143,17 +143,16 @@ const touchSchema = "SELECT 1 FROM sqlite_schema LIMIT 0"
 // readSchema leaves it to each statement to report a malformed schema. One of them may be the repair.
 func (c *conn) readSchema() error {
 	c.forgetStatements()
-	reset := fmt.Sprint("PRAGMA writable_schema = RESET; PRAGMA writable_schema = ", c.schemaIsWritable())
-	err := c.raw.Exec(reset + ";" + touchSchema)
+	deferred, err := c.defersForeignKeys()
+	if err != nil {
+		return err
+	}
+	const script = "PRAGMA writable_schema = RESET; PRAGMA writable_schema = %t;" + touchSchema + "; PRAGMA defer_foreign_keys = %t"
+	err = c.raw.Exec(fmt.Sprintf(script, c.schemaIsWritable(), deferred)) // both would be off otherwise
 	if errors.Is(err, sqlite3.CORRUPT) {
 		return nil
 	}
 	return err
-}
-
-func (c *conn) schemaIsWritable() bool {
-	writable, _ := c.raw.Config(sqlite3.DBCONFIG_WRITABLE_SCHEMA) // it fails only for an unknown option
-	return writable
 }
 
 // detach rolls back what is still open, and reports whether the connection can be used again.

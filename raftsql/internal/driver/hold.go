@@ -37,9 +37,6 @@ var (
 func (h *hold) take(ctx context.Context, write bool) error {
 	h.drain(ctx)
 	h.drop(nil)
-	if h.lostState {
-		return errLostState
-	}
 	if err := h.takeVersion(ctx, write); err != nil {
 		return err
 	}
@@ -69,9 +66,6 @@ func (h *hold) takeVersion(ctx context.Context, write bool) (err error) {
 }
 
 func (h *hold) attach() (err error) {
-	if h.lostState {
-		return errLostState
-	}
 	if h.conn == nil {
 		h.conn, err = h.pool.take(h.view, h.turn != nil)
 	}
@@ -85,7 +79,7 @@ func (h *hold) attach() (err error) {
 func (h *hold) discard() {
 	if h.conn != nil {
 		h.conn.close()
-		h.conn, h.hasState, h.lostState = nil, false, h.hasState
+		h.conn, h.hasState, h.lostState = nil, false, h.lostState || h.hasState
 	}
 }
 

@@ -226,6 +226,9 @@ func (s *session) step(ctx context.Context, sc *script) error {
 	if err := l.ended(); err != nil {
 		return err
 	}
+	if s.lostState && (next.kind != other || HasWord(next.text, "data_version")) { // the program may still reset its pragmas
+		return errLostState
+	}
 	if next.kind.long() && s.turn != nil {
 		s.turn.SetLong(true)
 		defer s.turn.SetLong(false)

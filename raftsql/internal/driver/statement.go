@@ -36,6 +36,7 @@ func (c *conn) prepare(s statement) (*prepared, error) {
 	c.pragma, c.sawTemp = setting{}, false
 	stmt, tail, err := c.raw.Prepare(s.text)
 	if err != nil {
+		c.personal = c.personal || s.kind == other && c.pragma.value != "" // it may have acted before a syntax error
 		return nil, err
 	} else if more, _ := token(tail); stmt == nil || more != "" {
 		return nil, errors.Join(fmt.Errorf("raftsql: cannot tell where the statement %.80q ends", s.text), stmt.Close())
