@@ -23,11 +23,12 @@ const (
 	slowRows = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n) SELECT nap() FROM n"
 )
 
-// withFunctions adds nap() and boom() to SQL.
+// withFunctions adds nap(), note() and boom() to SQL.
 func withFunctions(p program) program {
 	p.OnConnect(func(c *sqlite3.Conn) error {
 		return errors.Join(
 			c.CreateFunction("nap", 0, 0, func(sqlite3.Context, ...sqlite3.Value) { time.Sleep(time.Millisecond) }),
+			c.CreateFunction("note", 0, 0, func(ctx sqlite3.Context, _ ...sqlite3.Value) { ctx.ResultBool(c.Exec(insertNote) == nil) }),
 			c.CreateFunction("boom", 0, 0, func(sqlite3.Context, ...sqlite3.Value) { panic("boom") }))
 	})
 	return p
@@ -88,6 +89,16 @@ func TestNoEffectOfAScriptInATransaction(t *testing.T) {
 			assert.Empty(t, read(t, c.DB(2), "SELECT id FROM notes"), err)
 		}
 	})
+}
+
+func TestInterruptedQueryRuinsOnlyIfItHasWritten(t *testing.T) {
+	for first, want := range map[string]error{"note()": replica.ErrNoEffect, "1": nil} {
+		withFunctions(newProgram(notes)).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			tx := begin(t, c.DB(1))
+			require.ErrorIs(t, try(within(t, time.Second), tx, "SELECT "+first+" UNION ALL SELECT * FROM ("+slowRows+")"), replica.ErrNoEffect)
+			assert.ErrorIs(t, tx.Commit(), want)
+		})
+	}
 }
 
 func TestNoEffectOfRowsAfterACommit(t *testing.T) {

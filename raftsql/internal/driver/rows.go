@@ -25,16 +25,18 @@ type cursor struct {
 	stmt         *prepared // nil after the last row
 	names, types []string
 	values       []driver.Value // of the rows that were read ahead
+	wrote        bool           // a function may write, also in a SELECT
 }
 
 // fetch reads up to n rows, and keeps them if asked to.
 func (c *conn) fetch(r *cursor, n int, keep bool) (err error) {
-	p, bytes := r.stmt, 0
+	p, bytes, changes := r.stmt, 0, c.raw.TotalChanges()
 	for i := 0; n == allRows || i < n && bytes < portionBytes; i++ {
 		if c.limits.budget != nil {
 			*c.limits.budget++ // Step calls Err, too
 		}
 		more := p.Step()
+		r.wrote = r.wrote || c.raw.TotalChanges() != changes
 		if keep && r.names == nil { // only now are the columns certain: SQLite may have prepared the statement again
 			for i := range p.ColumnCount() {
 				r.names, r.types = append(r.names, p.ColumnName(i)), append(r.types, strings.ToUpper(p.ColumnDeclType(i)))
@@ -71,7 +73,7 @@ func (r *rows) Next(values []driver.Value) error {
 	if s := r.session; len(r.values) == 0 && r.stmt != nil {
 		r.readAhead(r.ctx, min(portionRows, 1+r.taken/2))
 		if r.err != nil {
-			r.err = s.fail(r.ctx, r.err, false)
+			r.err = s.fail(r.ctx, r.err, r.wrote)
 		}
 		s.afterRows()
 	}

@@ -241,7 +241,7 @@ func (s *session) step(ctx context.Context, sc *script) error {
 		return err
 	}
 	s.settings, s.hasState = c.settings, c.hasState
-	sc.pending = sc.pending || next.kind != selects || r.modified
+	sc.pending = sc.pending || next.kind != selects || r.modified || r.wrote
 	mayCommit := s.state == idle || next.kind == commits || next.kind == releases
 	if c.wroteTemp && mayCommit && c.raw.GetAutocommit() && err != errReadOnly && !s.managed {
 		sc.temporary = true
