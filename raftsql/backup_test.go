@@ -160,6 +160,8 @@ func TestOwnBackupIsJudgedByItsStructure(t *testing.T) {
 		edit + "sql = 'CREATE TABLE t (a, b AS (gone(a)))' WHERE name = 't'":      "<nil>",
 		edit + "sql = 'CREATE INDEX i ON t (a COLLATE gone)' WHERE name = 'i'":    "<nil>",
 		"PRAGMA writable_schema = ON; DELETE FROM sqlite_schema WHERE name = 'i'": "<nil>",
+		"CREATE VIRTUAL TABLE r USING rtree(id, a, b); DELETE FROM r_node":        "<nil>",
+		"INSERT INTO u VALUES (1e8); ALTER TABLE u ADD b TEXT AS (zeroblob(a))":   "<nil>",
 		edit + "rootpage = 2 WHERE name = 'u'":                                    "damaged",
 	} {
 		newProgram().onThree(t, func(t *testing.T, c *sqltest.Cluster) {

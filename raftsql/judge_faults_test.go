@@ -410,7 +410,7 @@ func (j *trial) surplusArgument(h beginner) {
 func (j *trial) typo(h beginner) {
 	run(j.t, h, "PRAGMA writable_schema = ON")
 	defer run(j.t, h, "PRAGMA writable_schema = OFF")
-	require.ErrorIs(j.t, try(soon(j.t), h, "UPDATE sqlite_schema SET sql = sql || ',' WHERE name = 'offers'"), sqlite3.CORRUPT)
+	require.ErrorContains(j.t, try(soon(j.t), h, "UPDATE sqlite_schema SET sql = sql || ',' WHERE name = 'offers'"), "malformed")
 }
 
 func (j *trial) backUpAndRestore(h beginner) {

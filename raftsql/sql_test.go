@@ -247,3 +247,11 @@ func TestSchemaThatIsEditedByHand(t *testing.T) {
 		})
 	}
 }
+
+func TestTableThatOnConnectNeedsCannotBeDropped(t *testing.T) {
+	next := newProgram(notes)
+	next.OnConnect(func(c *sqlite3.Conn) error { return c.Exec("SELECT * FROM notes") })
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		assert.ErrorContains(t, try(soon(t), next.restart(t, c, 1).SQL(), "DROP TABLE notes"), "could not read its schema")
+	})
+}

@@ -155,12 +155,13 @@ func (h *hold) finish(ctx context.Context) (changed bool, err error) {
 }
 
 // requireReadableSchema keeps a transaction from locking all members out. SQLite itself reads each definition that
-// it stores, but only with the pragmas of this conn, and not one that was written by hand.
+// it stores, but only with the pragmas of this conn, and not one that was written by hand. OnConnect may need
+// a table, too.
 func (h *hold) requireReadableSchema() error {
 	c := h.conn
 	if c.editedSchema {
 		h.view.NewSchema()
-	} else if !c.isPersonal() || c.schema == h.view.Schema {
+	} else if c.schema == h.view.Schema || !c.isPersonal() && len(h.pool.cfg.OnConnect) == 0 {
 		return nil
 	}
 	fresh, err := openConn(&h.pool.cfg, h.view, false)
@@ -171,5 +172,5 @@ func (h *hold) requireReadableSchema() error {
 	case isInterruption(err):
 		return cmp.Or(h.turnErr(), err)
 	}
-	return breakdown{fmt.Errorf("raftsql: the transaction was rolled back, because a new connection could not read its schema: %w", err)}
+	return breakdown{fmt.Errorf("raftsql: the transaction was rolled back, because a new connection could not read its schema: %v", err)}
 }

@@ -44,10 +44,11 @@ func isDamage(err error) bool {
 // checkStructure needs only SQLite's first finding: those on the trees of pages come first, and begin with stars.
 // The last of them are unused pages, which do no harm.
 func checkStructure(tx *sql.Tx) error {
-	switch found, err := column[string](tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)"); {
-	case isDamage(err):
+	found, err := column[string](tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)")
+	switch _, ofSQL := errors.AsType[sqlite3.ErrorCode](err); {
+	case isDamage(err) && !errors.Is(err, sqlite3.CORRUPT_VTAB):
 		return fmt.Errorf("the database is damaged: %w", err)
-	case errors.Is(err, sqlite3.ERROR): // the program no longer has a function or a collation, so the seal must do
+	case ofSQL: // a row or a virtual table cannot be evaluated, so the seal must do
 	case err != nil:
 		return err
 	case strings.HasPrefix(found[0], "***") && !strings.HasSuffix(found[0], "never used"):
