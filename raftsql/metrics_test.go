@@ -24,6 +24,7 @@ func TestTransactionsAreCountedWithTheirWaits(t *testing.T) {
 		kinds := []func(){
 			func() { run(t, db.SQL(), insertNote) },
 			func() { run(t, db.SQL(), "BEGIN;"+insertNote+";"+insertNote+"; COMMIT") },
+			func() { assert.Error(t, try(soon(t), db.SQL(), insertNote+"; DELETE FROM missing")) },
 			func() { p.must(t, db, insertNote) },
 			func() {
 				tx := begin(t, db)
@@ -53,7 +54,7 @@ func TestTransactionsAreCountedWithTheirWaits(t *testing.T) {
 		assert.True(t, all[2].Usage.CountsTransactions && all[2].Usage.Transactions == 0)
 		var metrics strings.Builder
 		require.NoError(t, db.WritePrometheus(&metrics))
-		for _, line := range []string{`transactions_total{member="1"} 40`, `transaction_duration_seconds_count{member="1"} 40`, `uncommitted_transactions_total{member="1"} 2`} {
+		for _, line := range []string{`transactions_total{member="1"} 40`, `transaction_duration_seconds_count{member="1"} 40`, `unsuccessful_transactions_total{member="1"} 2`} {
 			assert.Contains(t, metrics.String(), "\nraftsql_"+line+"\n")
 		}
 	})

@@ -49,7 +49,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"migrations are checked locally", "converge.go", "v.err == nil || ", "", ".", "WithoutAMessage"},
 	{"keys last a day", "once.go", "24 * time.Hour / keyPeriod", "23 * time.Hour / keyPeriod", ".", "KeysExpire"},
 
-	{"a committed part is an effect", "internal/driver/outcome.go", "case left.committed:", "case false:", ".", "JudgeCalls"},
+	{"a committed part is an effect", "internal/driver/outcome.go", "case left.commits > 0:", "case false:", ".", "JudgeCalls"},
 	{"an unknown outcome stays so", "internal/driver/outcome.go", "case errors.Is(err, replica.ErrUnknownOutcome):", "", ".", "JudgeCalls"},
 	{"an interrupted write ruins", "internal/driver/script.go", "sc.pending || next.kind != selects || r.modified || r.wrote", "sc.advanced", ".", "JudgeCalls"},
 	{"a ruin outlasts the pool", "internal/driver/session.go", "s.state == ruined && s.tx.pooled", "false", ".", "JudgeCalls"},

@@ -52,12 +52,12 @@ func withNumbered(names []string, name string) []string {
 func assign(script []statement, args []driver.NamedValue) ([]driver.Value, error) {
 	values, bound := make([]driver.Value, 0, len(args)), make([]bool, len(args))
 	for _, s := range script {
-		for i, name := range s.parameters {
+		for _, name := range s.parameters {
 			switch at := indexOf(args, name, len(values)); {
 			case name == "" && len(script) > 1: // a skipped number must not hide a surplus argument
 				values = append(values, nil)
 			case at < 0 || at >= len(args):
-				return nil, fmt.Errorf("raftsql: no argument for parameter %s", cmp.Or(strings.TrimPrefix(name, "?"), strconv.Itoa(i+1)))
+				return nil, fmt.Errorf("raftsql: no argument for parameter %s", cmp.Or(strings.TrimPrefix(name, "?"), strconv.Itoa(len(values)+1)))
 			default:
 				values = append(values, args[at].Value)
 				bound[at] = true
@@ -70,7 +70,7 @@ func assign(script []statement, args []driver.NamedValue) ([]driver.Value, error
 	case args[at].Name != "":
 		return nil, fmt.Errorf("raftsql: no parameter takes the argument %q", args[at].Name)
 	case len(args) > len(values):
-		return nil, fmt.Errorf("raftsql: %d arguments for %d parameters", len(args), len(values))
+		return nil, fmt.Errorf("raftsql: %d arguments for %d parameters: none takes argument %d", len(args), len(values), at+1)
 	default:
 		return nil, fmt.Errorf("raftsql: no parameter takes argument %d of %d: $1 and ?1 mean the first argument in all statements of a call", at+1, len(args))
 	}

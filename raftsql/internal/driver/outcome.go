@@ -40,8 +40,10 @@ func isCutShort(err error) bool {
 type effects struct {
 	// pending says that the open transaction may hold some of it. Only the end of that transaction clears this.
 	pending bool
-	// committed says that the cluster has accepted some. temporary says that a temporary table may keep some.
-	committed, temporary bool
+	// commits counts its changes that the cluster has accepted.
+	commits int
+	// temporary says that a temporary table may keep some of it.
+	temporary bool
 }
 
 // outcome returns the error for the caller.
@@ -50,7 +52,7 @@ func outcome(left effects, err error) error {
 	case !isCutShort(err):
 	case left.pending:
 		panic(fmt.Sprintf("raftsql: a call was cut short, but its work is not undone: %v", err))
-	case left.committed:
+	case left.commits > 0:
 		err = turn.UnknownOutcome(fmt.Errorf("raftsql: only the first transactions of the script are committed: %w", err))
 	case errors.Is(err, replica.ErrUnknownOutcome):
 	case left.temporary:

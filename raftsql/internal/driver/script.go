@@ -160,7 +160,7 @@ func (s *session) write(ctx context.Context, sc *script) error {
 		sc.began = true
 		return nil
 	}
-	s.report(asked, err == nil)
+	s.report(asked, err == nil || sc.commits > start.commits)
 	return err
 }
 
@@ -180,7 +180,9 @@ func (s *session) writeOnce(ctx context.Context, sc *script) error {
 		return s.fail(ctx, err, true)
 	}
 	changed, failure := s.finish(ctx)
-	sc.committed = sc.committed || changed
+	if changed {
+		sc.commits++
+	}
 	return cmp.Or(failure, err)
 }
 
@@ -208,7 +210,9 @@ func (s *session) leave(ctx context.Context, sc *script, last statement, err err
 	s.pool.guards.lift(s.tx.guard) // the next writers need not wait for the majority
 	s.tx.guard = nil
 	changed, failure := s.finish(ctx)
-	sc.committed = sc.committed || changed
+	if changed {
+		sc.commits++
+	}
 	err = cmp.Or(failure, err)
 	if failure != nil || err != nil && s.ctx != nil {
 		s.ruin(err)

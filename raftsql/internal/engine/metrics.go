@@ -48,8 +48,8 @@ func (h *histogram) appendSeries(b []byte, name, label string) []byte {
 
 // counts need no lock.
 type counts struct {
-	sent, lost, tooLong, uncommitted atomic.Uint64
-	waits, committed                 histogram
+	sent, lost, tooLong, unsuccessful atomic.Uint64
+	waits, committed                  histogram
 }
 
 // Count implements driver.Pool.OnEnd.
@@ -57,7 +57,7 @@ func (e *Engine) Count(took time.Duration, committed bool) {
 	if committed {
 		e.counts.committed.add(took)
 	} else {
-		e.counts.uncommitted.Add(1)
+		e.counts.unsuccessful.Add(1)
 	}
 }
 
@@ -96,7 +96,7 @@ func (e *Engine) WritePrometheus(w io.Writer) error {
 	series("too_long_transactions_total", "counter", "Transactions that were undone because they kept others waiting.", e.counts.tooLong.Load())
 	committed, _ := e.Transactions()
 	series("transactions_total", "counter", "Write transactions that were called on this member, and have committed.", committed)
-	series("uncommitted_transactions_total", "counter", "Write transactions that have ended with an error or a rollback.", e.counts.uncommitted.Load())
+	series("unsuccessful_transactions_total", "counter", "Write transactions that have ended with a rollback, an error or an unknown outcome.", e.counts.unsuccessful.Load())
 	describe("transaction_duration_seconds", "histogram", "How long committed transactions took, from their first call to the answer.")
 	b = e.counts.committed.appendSeries(b, "transaction_duration_seconds", label)
 	describe("turn_wait_seconds", "histogram", "How long transactions have waited for the turn.")
