@@ -52,7 +52,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"a committed part is an effect", "internal/driver/outcome.go", "case left.commits > 0:", "case false:", ".", "JudgeCalls"},
 	{"an unknown outcome stays so", "internal/driver/outcome.go", "case errors.Is(err, replica.ErrUnknownOutcome):", "", ".", "JudgeCalls"},
 	{"an interrupted write ruins", "internal/driver/script.go", "sc.pending || next.kind != selects || r.modified || r.wrote", "sc.advanced", ".", "JudgeCalls"},
-	{"a ruin outlasts the pool", "internal/driver/session.go", "s.state == ruined && s.tx.pooled", "false", ".", "JudgeCalls"},
+	{"a ruin outlasts the pool", "internal/driver/session.go", " && !s.tx.pooled", "", ".", "JudgeCalls"},
 	{"a ruin outlasts a script with COMMIT", "internal/driver/script.go", "endsIn(sc.leading())", "endsIn(sc.rest)", ".", "JudgeCalls"},
 	{"RELEASE ends a ruin", "internal/driver/session.go", "first.kind == saves", "false", ".", "JudgeCalls"},
 	{"pragmas outlive a conn", "internal/driver/conn.go", "wanted != nil", "false", ".", "JudgeCalls"},

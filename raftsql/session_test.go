@@ -43,7 +43,7 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		"nested savepoints":           {[]string{`SAVEPOINT "it's"`, a, "SAVEPOINT [IT'S]", "outage", "!RELEASE [it's]", "!" + a, "!ROLLBACK TO 'it''s'; RELEASE 'it''s'", b}, "b"},
 		"failed first call":           {[]string{"!BEGIN;" + a + a, "!" + b, "ROLLBACK"}, ""},
 		"failed whole transaction":    {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
-		"stray":                       {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "free", "COMMIT"}, "a"},
+		"stray":                       {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "!ROLLBACK", "free", "COMMIT"}, "a"},
 		"stray after a lost turn":     {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
 		"stray rollback of a ruin":    {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
 	} {

@@ -25,8 +25,8 @@ var errLocked = fmt.Errorf("%w: raftsql: a statement BEGIN or SAVEPOINT has left
 type guard struct {
 	turn   Turn // or nil
 	lifted chan struct{}
-	// ruined says that the program has got the error, and that the session is back in the pool.
-	ruined atomic.Bool
+	// These are transaction.pooled and ruinIsKnown, from the last time that the session returned to the pool.
+	pooled, ruined atomic.Bool
 }
 
 func (g *guard) isLifted() bool {
@@ -92,6 +92,11 @@ func (gs *guards) liftRuined() (lifted bool) {
 		}
 	}
 	return lifted
+}
+
+// anyPooled reports whether a ROLLBACK on an idle session may be meant for another one.
+func (gs *guards) anyPooled() bool {
+	return slices.ContainsFunc(gs.present(), func(g *guard) bool { return g.pooled.Load() })
 }
 
 // await waits for the present guards. The caller cannot belong to a transaction that begins later.

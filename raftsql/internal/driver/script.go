@@ -94,7 +94,7 @@ func (s *session) runIdle(ctx context.Context, sc *script) error {
 		}
 	}
 	switch {
-	case k == rollsBack && s.expectsRollback:
+	case k == rollsBack && s.expectsRollback && !s.pool.guards.anyPooled():
 		sc.advance()
 		return nil
 	case k.needsTurn():

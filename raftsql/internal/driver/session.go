@@ -172,12 +172,13 @@ func (s *session) limits(ctx context.Context) limits {
 func (s *session) returnToPool() {
 	s.lostState = false
 	switch {
-	case s.isOpen():
-		s.tx.pooled = true
-	case s.state == ruined && s.tx.pooled:
-		s.tx.guard.ruined.Store(s.tx.ruinIsKnown)
-	case s.state == ruined:
+	case s.state == idle || s.ctx != nil:
+	case s.state == ruined && !s.tx.pooled:
 		s.end()
 		s.expectsRollback = true
+	default:
+		s.tx.pooled = true
+		s.tx.guard.pooled.Store(true)
+		s.tx.guard.ruined.Store(s.tx.ruinIsKnown)
 	}
 }
