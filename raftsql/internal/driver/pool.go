@@ -71,6 +71,7 @@ type Pool struct {
 
 	managed *sql.DB
 	guards  guards
+	scripts scripts
 	source  Source
 	cfg     Config
 

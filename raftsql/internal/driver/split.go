@@ -1,6 +1,9 @@
 package driver
 
-import "strings"
+import (
+	"strings"
+	"sync"
+)
 
 // kind says how a statement must run.
 type kind byte
@@ -45,6 +48,33 @@ type statement struct {
 }
 
 func (s statement) writes() bool { return s.kind == modifies || s.kind.long() }
+
+// scripts remembers the results of split, because programs repeat their SQL. Callers must not change them.
+type scripts struct {
+	mu    sync.Mutex
+	known map[string][]statement
+}
+
+func (s *scripts) split(script string) []statement {
+	if len(script) > longestCached {
+		return split(script)
+	}
+	s.mu.Lock()
+	all, found := s.known[script]
+	s.mu.Unlock()
+	if found {
+		return all
+	}
+	script = strings.Clone(script) // it may be a part of a large text
+	all = split(script)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.known == nil || len(s.known) >= mostCached {
+		s.known = map[string][]statement{}
+	}
+	s.known[script] = all
+	return all
+}
 
 // split returns the statements of a script. SQLite could do that, but would copy the whole rest for each of them.
 func split(script string) (all []statement) {

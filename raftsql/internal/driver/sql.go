@@ -59,11 +59,11 @@ func (s *session) Ping(ctx context.Context) error {
 }
 
 func (s *session) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	return stmt{s, split(query)}.ExecContext(ctx, args)
+	return stmt{s, s.pool.scripts.split(query)}.ExecContext(ctx, args)
 }
 
 func (s *session) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	return stmt{s, split(query)}.QueryContext(ctx, args)
+	return stmt{s, s.pool.scripts.split(query)}.QueryContext(ctx, args)
 }
 
 func (s *session) Prepare(query string) (driver.Stmt, error) {
@@ -72,7 +72,7 @@ func (s *session) Prepare(query string) (driver.Stmt, error) {
 
 // PrepareContext only checks the first statement. Each conn keeps its own prepared ones.
 func (s *session) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
-	all := split(query)
+	all := s.pool.scripts.split(query)
 	if len(all) == 0 || s.state == ruined || HasWord(all[0].text, "PRAGMA") {
 		return stmt{s, all}, nil
 	}
