@@ -153,3 +153,15 @@ func TestMalformedSchemaCanBeRepaired(t *testing.T) {
 	run(t, db.SQL(), "PRAGMA writable_schema = ON; UPDATE sqlite_schema SET sql = rtrim(sql, ','); PRAGMA writable_schema = OFF")
 	assert.Equal(t, "own own", query(t, db.SQL(), "SELECT body FROM notes")+" "+read(t, db, "SELECT body FROM notes"))
 }
+
+func TestEmptiedRecordOfMigrationsCanBePutBack(t *testing.T) {
+	p := newProgram(oneNote)
+	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		run(t, c.DB(1).SQL(), "DELETE FROM raftsql_migrations; CREATE TABLE later (a)")
+		require.ErrorContains(t, try(soon(t), c.DB(2).SQL(), insertNote), "migration 1 has failed")
+		run(t, newProgram().restart(t, c, 1).SQL(), "INSERT INTO raftsql_migrations VALUES (1, ?)", oneNote)
+		for id := range uint64(3) {
+			assert.Equal(t, "own", read(t, p.restart(t, c, id+1), "SELECT body FROM notes"))
+		}
+	})
+}
