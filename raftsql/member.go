@@ -52,7 +52,10 @@ func (db paged) health(s replica.Status) health {
 func (m member) amend(s replica.Status) replica.Status {
 	h := m.db.service.health(s)
 	s.Warnings = append(s.Warnings, h.warnings...)
-	s.Notice = h.notice
+	if s.Notice != "" && h.notice != "" {
+		s.Notice += ". "
+	}
+	s.Notice += h.notice
 	switch {
 	case !h.final && h.err != nil:
 		s.Unready = cmp.Or(s.Unready, fmt.Sprint(notMigrated, ": ", h.err))

@@ -43,6 +43,7 @@ type ChangeOption int
 
 // Force makes the leader accept a change even if it could leave too few running voters for a
 // majority. If too few are left, the cluster answers nothing until enough voters are back.
+// Without Force, a voter that has reserved a stop with ok-to-stop does not count as running.
 const Force ChangeOption = 1
 
 // NonVoter makes Add and Replace add a member that never votes or leads. It has the state and takes all

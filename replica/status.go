@@ -38,8 +38,8 @@ type Status struct {
 	// Warnings say what is wrong with this member itself, and what to do: a full or hanging disk, a stalled
 	// machine, a certificate that expires soon. The texts are for people, and may change.
 	Warnings []string
-	// Notice describes a state of the cluster that is no fault, such as an upgrade that has not reached all members.
-	// Only raftsql sets it, and only for the member that is asked. The text is for people, and may change.
+	// Notice describes a state of the cluster that is no fault, such as a reserved stop, or an upgrade of raftsql that
+	// has not reached all members. It is set only for the member that is asked. The text is for people, and may change.
 	Notice string `json:",omitzero"`
 	// Removed: the cluster has removed this member, which will end with ErrRemoved in a moment.
 	Removed bool
@@ -50,6 +50,7 @@ type Status struct {
 	// member works, has caught up, and can be reached by all voters that run. The text is for people, and may change.
 	Unready string
 	// Spare is how many more voters may fail. It is negative if those that work are no majority.
+	// A voter that has reserved a stop is not spare.
 	Spare int
 	// MustStay says why this member may not stop. It is empty if the others are a majority that works. Before you stop
 	// a member, use its own entry in Survey: there only members count that have just answered.
@@ -171,7 +172,7 @@ func statusOf(s engine.Status) Status {
 	status := Status{
 		ID: s.ID, Leader: s.Leader, Term: s.Term, Cluster: s.Cluster, Waiting: s.Waiting, Split: s.Split, Committed: s.Committed, Applied: s.Applied, Snapshot: s.Snapshot,
 		FirstIndex: s.FirstIndex, LastIndex: s.LastIndex, LastTerm: s.LastTerm, Restoring: s.Restoring, Warnings: s.Warnings, Removed: s.Removed, HasPeers: s.HasPeers,
-		Unready: s.Unready, Spare: s.Spare, MustStay: s.MustStay, Usage: (*Usage)(s.Usage),
+		Unready: s.Unready, Spare: s.Spare, MustStay: s.MustStay, Notice: s.Notice, Usage: (*Usage)(s.Usage),
 	}
 	for _, m := range s.Members {
 		status.Members = append(status.Members, MemberStatus(m))

@@ -26,7 +26,7 @@ func TestOKToStop(t *testing.T) {
 	u.expect(exitUsage, "ok-to-stop", "only the URL")
 	u.expect(exitFailed, "ok-to-stop --url "+foreign, "not that of a member")
 	u.expect(exitFailed, "ok-to-stop --group 7 --url "+n[1].url, "no group 7")
-	for _, url := range []string{n[1].url, earlier} {
+	for _, url := range []string{earlier, n[1].url} { // the second one reserves the stop, which leaves no spare voter
 		u.expect(0, "ok-to-stop --wait 50s --url "+url, "^ok")
 	}
 	require.NoError(t, n[3].Close())

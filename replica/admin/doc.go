@@ -65,6 +65,7 @@
 // ok-to-stop succeeds if the other voters are a working majority without this member. It asks them, and counts only
 // those that answer and have caught up. Otherwise the text names the reason. With wait=10m, or timeout=10m, it waits that
 // long for a success, and the others then count this member as stopped, for a minute or until it restarts.
+// Meanwhile it is no spare voter, and the leader refuses a change of the voters after which the majority would need it.
 // A Host may stop if the others are a majority in each group that it runs. A member that has ended may stop.
 //
 // Without a wait, the answer reserves nothing: two members that ask at the same moment may both succeed. Like the probes, the route needs no token.

@@ -231,6 +231,9 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	if pairs := slices.DeleteFunc(slices.Clone(by[none]), func(g Group) bool { return g.Voters != 2 }); len(pairs) > 0 {
 		all.Advice = append(all.Advice, fmt.Sprintf("No voter is spare in %s. %s", some(len(pairs), uint64(pairs[0].Group), "only two voters"), needsThird))
 	}
+	if at := slices.IndexFunc(statuses, func(s replica.GroupStatus) bool { return s.Notice != "" }); at >= 0 {
+		all.Advice = append(all.Advice, statuses[at].Notice+".")
+	}
 	return all
 }
 

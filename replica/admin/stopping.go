@@ -53,7 +53,12 @@ func (h *handler) getOKToStop(w http.ResponseWriter, r *http.Request) error {
 }
 
 // depart announces a stop, and takes that back if the check finds a reason to stay.
+//
+// It first checks without an announcement. Otherwise a member that waits in vain would bar changes of the members.
 func depart(ctx context.Context, check func(context.Context) string) (why string) {
+	if why = check(ctx); why != "" {
+		return why
+	}
 	d := &engine.Departure{}
 	if why = check(context.WithValue(ctx, engine.DepartureKey{}, d)); why != "" {
 		d.End()

@@ -2,10 +2,14 @@ package engine
 
 import (
 	"slices"
+	"strings"
+	"sync"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/replica/health"
 )
 
-// Departure says that this host is about to stop. Until it is over, its members tell each survey not to rely on them.
+// Departure says that this host is about to stop. Until it is over, its signs of life and its answers to surveys say so.
 //
 // A member sets it before it asks the others whether it may stop. So of two that ask at the same time, at least one
 // sees the other. That needs no leader, which may be the one that stops.
@@ -19,12 +23,55 @@ func (d *Departure) End() { d.over.Store(true) }
 
 func (d *Departure) isOver() bool { return d.over.Load() }
 
+// departures are those of a host. All its engines share them, because each sends signs of life for the whole host.
+type departures struct {
+	mu  sync.Mutex
+	all []*Departure
+}
+
+func (ds *departures) add(d *Departure) {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	ds.all = append(slices.DeleteFunc(ds.all, (*Departure).isOver), d)
+}
+
+func (ds *departures) anyLasts() bool {
+	ds.mu.Lock()
+	defer ds.mu.Unlock()
+	return slices.ContainsFunc(ds.all, func(d *Departure) bool { return !d.isOver() })
+}
+
+// noteDeparture announces a departure ahead of the questions of its survey, on the same lane. So a leader either knows
+// of it when it judges a change of the members, or has accepted that change before it answers.
 func (e *Engine) noteDeparture(d *Departure) {
-	if e.departures = slices.DeleteFunc(e.departures, (*Departure).isOver); d != nil && !slices.Contains(e.departures, d) {
-		e.departures = append(e.departures, d)
+	if d != nil && d != e.announced {
+		e.announced = d
+		e.load.departures.add(d)
+		e.sayAlive()
 	}
 }
 
-func (e *Engine) departs() bool {
-	return slices.ContainsFunc(e.departures, func(d *Departure) bool { return !d.isOver() })
+func (e *Engine) departs() bool { return e.load.departures.anyLasts() }
+
+// toldDeparture takes the flag aliveDeparts. The workers of a Host send independently, so an older sign of life may
+// arrive just after the announcement. It must not end the departure.
+func (e *Engine) toldDeparture(n *neighbour, departs bool) {
+	if departs && e.many {
+		n.departsUntil = e.now + AliveTicks
+	}
+	n.Reserved = departs || e.now < n.departsUntil
+}
+
+// describeDepartures returns Status.Notice.
+func (g *Group) describeDepartures(v *health.View) string {
+	var names []string
+	for _, m := range v.Members {
+		if m.Host.Departs() {
+			names = append(names, nameOf(g.members)(m.ID))
+		}
+	}
+	if len(names) == 0 {
+		return ""
+	}
+	return "A stop is reserved for " + strings.Join(names, " and ") + ", until the restart or for a minute"
 }

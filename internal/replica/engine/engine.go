@@ -65,12 +65,12 @@ type Engine struct {
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
 	anyFull                     bool   // another host has a full disk
 	// borrowers are the groups that may apply more at a time than the others (applying_limits.go).
-	borrowers  []*Group
-	rareLines  rareLines
-	out        Output
-	surveys    []*Survey
-	departures []*Departure
-	gone       belonging.IDs // see Engine.Gone
+	borrowers []*Group
+	rareLines rareLines
+	out       Output
+	surveys   []*Survey
+	announced *Departure    // the last one that this engine has announced
+	gone      belonging.IDs // see Engine.Gone
 	// tickLength and warnings are Config.Tick and Config.Warnings.
 	tickLength time.Duration
 	warnings   func() []string

@@ -31,6 +31,7 @@ type Status struct {
 	Answer                          *health.Answer // for the member that makes a survey
 	Usage                           *wire.Usage    `json:",omitzero"`
 	SnapshotSize                    int64          `json:"-"` // for replica.Metrics
+	Notice                          string         `json:"-"`
 }
 
 // MemberStatus has the fields of replica.MemberStatus.
@@ -98,6 +99,7 @@ func (e *Engine) status(g *Group, answers map[uint64]Status) Status {
 		s.MustStay = g.health.MustStay(v, nameOf(g.members))
 	}
 	s.Waiting, s.Split, s.Warnings, s.Removed = g.belonging.WaitsFor(), g.belonging.Split(), g.warnings(s.Answer.Signs, g.health.Shared(v)), g.isRemoved()
+	s.Notice = g.describeDepartures(v)
 	if g.restores.running() {
 		s.Restoring = g.restores.work.assembler.Bytes()
 	}

@@ -38,12 +38,16 @@ const (
 	refusedNonVoter
 	// refusedReturn: a host may lack FeatureReturn.
 	refusedReturn
+	// refusedDeparting: the majority would need a member that has reserved a stop.
+	refusedDeparting
 )
 
 func (r refusal) Error() string {
 	switch r {
 	case refusedMajority:
 		return "after this change, the leader would not hear from a majority of the voters, or too few of them store and apply commands: the status names them"
+	case refusedDeparting:
+		return "after this change, the majority would need a member that ok-to-stop has allowed to stop, which the status names: try again when it has restarted, or in a minute"
 	case RefusedSpent:
 		return "the member with this id was removed, and ids are never used again; only a group of a Host can return, once all its hosts run version 0.5 or later"
 	case refusedReturn:
@@ -142,6 +146,8 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 	switch g.health.Guard(g.facts(), voters) {
 	case health.Unsafe:
 		return refusedMajority
+	case health.NeedsDeparting:
+		return refusedDeparting
 	case health.Unclear:
 		return tryAgain
 	}

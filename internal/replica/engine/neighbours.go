@@ -18,6 +18,7 @@ const (
 	aliveShares   = 1 << iota // the sender shares a group with the receiver
 	aliveFull                 // the sender's disk is full
 	aliveReceives             // large frames of the receiver are arriving at the sender
+	aliveDeparts              // the sender has reserved a stop (departure.go)
 )
 
 const (
@@ -36,6 +37,7 @@ type neighbour struct {
 	needed bool // the neighbour knows a shared group, so it needs signs of life from this host
 	// received is the last result of Config.Received. It has grown recently until the tick sendsUntil.
 	received, sendsUntil uint64
+	departsUntil         uint64 // no sign of life ends its departure before this tick
 }
 
 // A host that is closing reports this value as its time per write.
@@ -45,6 +47,7 @@ const closing = math.MaxUint64
 type Load struct {
 	leads, write atomic.Int64
 	closing      atomic.Bool
+	departures   departures
 }
 
 // minMeasured is the smallest number of writes from which their average time is computed, unless they are very slow.
@@ -121,8 +124,9 @@ func (e *Engine) sayAlive() {
 	}
 	e.tellExtent()
 	own := e.load.get()
+	e.own.Reserved = e.departs()
 	for _, n := range e.neighbours {
-		flags := oneIf(n.shares)*aliveShares | oneIf(e.full != nil)*aliveFull | oneIf(e.now < n.sendsUntil)*aliveReceives
+		flags := oneIf(n.shares)*aliveShares | oneIf(e.full != nil)*aliveFull | oneIf(e.now < n.sendsUntil)*aliveReceives | oneIf(e.own.Reserved)*aliveDeparts
 		e.tellHost(n.id, wire.FrameAlive, wire.Numbers{own.Leads, own.Write, flags})
 	}
 }
@@ -250,6 +254,7 @@ func (e *Engine) toldAlive(n *neighbour, f *wire.Frame) {
 	e.greeted(f.Remote)
 	leads, write, flags := f.Numbers[0], f.Numbers[1], f.Numbers[2]
 	n.Load, n.Closing, n.Receives = health.Load{Leads: leads, Write: write}, write == closing, flags&aliveReceives != 0
+	e.toldDeparture(n, flags&aliveDeparts != 0)
 	if full := flags&aliveFull != 0; full != n.Full {
 		n.Full = full
 		e.anyFull = slices.ContainsFunc(e.neighbours, func(n *neighbour) bool { return n.Full })

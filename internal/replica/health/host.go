@@ -11,6 +11,8 @@ type Host struct {
 	Load     Load
 	Full     bool
 	Closing  bool
+	// Reserved: it has been allowed to stop, or is making the last check for that.
+	Reserved bool
 	// Earlier: it runs a version that sends no reports.
 	Earlier bool
 	// Receives: large frames from this host are arriving there. That tells a slow link from one that drops them.
@@ -48,6 +50,9 @@ func (h *Host) Tick(now uint64) {
 
 // Silent reports whether nothing has arrived for SilentTicks.
 func (h *Host) Silent() bool { return h.silent }
+
+// Departs reports whether the host still runs, but may stop at any moment.
+func (h *Host) Departs() bool { return h.Reserved && !h.silent }
 
 // HeardAt returns the tick of the last frame.
 func (h *Host) HeardAt() uint64 { return h.heardAt }

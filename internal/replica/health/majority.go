@@ -17,6 +17,8 @@ const (
 	Unclear
 	// Unsafe: the change could cost the cluster its majority.
 	Unsafe
+	// NeedsDeparting: the majority after the change would need a member that has reserved a stop.
+	NeedsDeparting
 )
 
 // Guard judges a change after which these are the voters. Only a leader may ask.
@@ -39,12 +41,29 @@ func (s *State) Guard(v *View, voters []uint64) Verdict {
 		return works(m) || !s.Signs(v, m).Unfit() && v.Now < max(m.HeardAt, v.ListensSince)+SilentTicks
 	}
 	switch {
-	case v.hasLedMajority(voters, advances):
+	case v.keepsMajority(voters, advances):
 		return Safe
-	case v.hasLedMajority(voters, mayWork) || v.Now < v.ListensSince+round:
+	case v.keepsMajority(voters, mayWork):
+		return Unclear
+	case v.hasLedMajority(voters, mayWork):
+		return NeedsDeparting
+	case v.Now < v.ListensSince+round:
 		return Unclear
 	}
 	return Unsafe
+}
+
+// keepsMajority is like hasLedMajority, after all reserved stops. They do not bar a change that leaves the voters as
+// they are, such as the first step of a replacement.
+func (v *View) keepsMajority(voters []uint64, chosen func(*Member) bool) bool {
+	if slices.Equal(voters, v.Voters) {
+		return v.hasLedMajority(voters, chosen)
+	}
+	stays := func(m *Member) bool { return chosen(m) && !m.Host.Departs() }
+	if slices.ContainsFunc(v.Members, func(m Member) bool { return m.ID == v.Self && m.Host.Departs() }) {
+		return v.hasLinkedMajority(voters, stays)
+	}
+	return v.hasLedMajority(voters, stays)
 }
 
 // hasLedMajority reports whether the chosen voters are a majority that one of them can lead. This leader hears them,
@@ -53,6 +72,11 @@ func (v *View) hasLedMajority(voters []uint64, chosen func(*Member) bool) bool {
 	if slices.Contains(voters, v.Self) {
 		return v.marginOf(voters, chosen) >= 0
 	}
+	return v.hasLinkedMajority(voters, chosen)
+}
+
+// hasLinkedMajority reports whether one of the chosen voters has links with enough of them for a majority.
+func (v *View) hasLinkedMajority(voters []uint64, chosen func(*Member) bool) bool {
 	return slices.ContainsFunc(voters, func(id uint64) bool {
 		next := v.Member(id)
 		return next != nil && chosen(next) && v.marginOf(voters, func(m *Member) bool { return chosen(m) && v.linked(next, m) }) >= 0
@@ -131,12 +155,13 @@ func (s *State) Answer(v *View) *Answer {
 }
 
 // Spare returns how many more voters may fail, whichever they are. It is negative if too many have failed.
+// A reserved stop lowers it, but not below 0: that member still works.
 func (s *State) Spare(v *View) int {
 	fit := func(m *Member) bool { return !s.Signs(v, m).Unfit() }
 	if margin := v.margin(fit); margin <= 0 {
 		return margin
 	}
-	team := v.team(func(m *Member) bool { return fit(m) && !m.Joining })
+	team := v.team(func(m *Member) bool { return fit(m) && !m.Joining && !m.Host.Departs() })
 	return max(0, v.margin(func(m *Member) bool { return slices.Contains(team, m) }))
 }
 
@@ -207,6 +232,8 @@ func (s *State) obstacle(v *View, m *Member) string {
 		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
 	case v.Surveyed:
 		return Silent.Cause()
+	case m.Host.Departs():
+		return "it has been allowed to stop"
 	}
 	return ""
 }

@@ -258,7 +258,7 @@ func (s *script) probe(arg datadriven.CmdArg) string {
 	case "surplus":
 		return fmt.Sprint("surplus ", v.Members[0].Host.Surplus(v.Member(ids[0]).Host, v.Now))
 	case "guard":
-		return [...]string{Safe: "safe", Unclear: "unclear", Unsafe: "unsafe"}[s.Guard(v, ids)]
+		return [...]string{Safe: "safe", Unclear: "unclear", Unsafe: "unsafe", NeedsDeparting: "needs one that departs"}[s.Guard(v, ids)]
 	case "spare":
 		return fmt.Sprint("spare ", s.Spare(v))
 	case "stop":

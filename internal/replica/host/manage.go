@@ -205,7 +205,22 @@ func (m *Member) obstacle(id uint64) string {
 	if trouble := m.host.contact(id).Trouble; trouble != "" {
 		return fmt.Sprintf(", because it cannot be reached (%s)", trouble)
 	}
+	if m.unheard(id) == "" && m.knowsDeparture() {
+		return ", or waits for the end of a reserved stop, which the status names"
+	}
 	return m.unheard(id)
+}
+
+// knowsDeparture reports whether a member has reserved a stop. It is for error messages, and waits only briefly.
+func (m *Member) knowsDeparture() bool {
+	answer := make(chan bool, 1)
+	m.worker.Event(func(e *engine.Engine) { answer <- e.Status(m.group).Notice != "" })
+	select {
+	case departs := <-answer:
+		return departs
+	case <-time.After(explainTimeout):
+		return false
+	}
 }
 
 // unheard returns the end of an error message if no connection to a new member has failed, but this

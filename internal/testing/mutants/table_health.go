@@ -65,8 +65,8 @@ var tableHealth = []Mutant{
 		Number: "363a", Name: "guard-counts-unfit-members", File: healthDir + "majority.go",
 		Change:   "A change is accepted if a majority of the new voters answers heartbeats.",
 		Expected: rules(TrueStatus, Progress),
-		Old:      `case v.hasLedMajority(voters, advances):`,
-		New:      `case v.hasLedMajority(voters, func(m *Member) bool { return m.Heard || advances(m) }):`,
+		Old:      `case v.keepsMajority(voters, advances):`,
+		New:      `case v.keepsMajority(voters, func(m *Member) bool { return m.Heard || advances(m) }):`,
 	},
 	{
 		Number: "363b", Name: "broken-links-are-spare", File: healthDir + "host.go",

@@ -133,6 +133,7 @@ func (r *trialsRun) tryJob(g *machineGroup, e machineEvent) {
 // tryDrain lets all voters ask at about the same time whether they may stop. Each one that may stops a while later.
 func (r *trialsRun) tryDrain(g *machineGroup, e machineEvent) {
 	voters, surveys := g.votersFrom(e.member), map[*machineMember]*simhost.Survey{}
+	r.calmAt = r.now + noTimeout // a reserved stop lowers Spare, which is no false alarm
 	for _, m := range voters {
 		surveys[m], m.host.active = m.sim.Depart(uint64(r.now)), true
 		r.workFor(int(e.other % 12))
