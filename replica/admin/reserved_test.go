@@ -138,3 +138,23 @@ func TestReservedStopCountsInAllGroups(t *testing.T) {
 		require.NoError(t, memberOf(first, 1).Remove(t.Context(), 3))
 	})
 }
+
+func TestStopAndRemovalNeverBothSucceed(t *testing.T) {
+	for _, stops := range []uint64{1, 2} {
+		for lead := -100 * time.Millisecond; lead <= 500*time.Millisecond; lead += 50 * time.Millisecond {
+			t.Run(fmt.Sprintf("stops=%d,lead=%v", stops, lead), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c, removal := newCluster(t), make(chan error, 1)
+					time.Sleep(2 * time.Second)
+					for id := range uint64(3) {
+						c.SlowDisk(id+1, 150*time.Millisecond)
+					}
+					time.AfterFunc(time.Second-lead, func() { removal <- c.Member(1).Remove(t.Context(), 3) })
+					time.Sleep(time.Second)
+					answer, err := c.on(stops).get("ok-to-stop?wait=1s").Body.String(), <-removal
+					require.NotEqual(t, answer == "ok\n", err == nil, "ok-to-stop: %s Remove: %v", answer, err)
+				})
+			})
+		}
+	}
+}

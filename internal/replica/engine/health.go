@@ -32,6 +32,7 @@ func (g *Group) facts() *health.View {
 	}
 	v.Own.Committed = uint64(g.retention.total)
 	v.Own.Stored = s.Durable
+	v.Own.Change, v.Own.Handed = max(s.PendingConfIndex, g.writes.lastChange), g.applying.index
 	v.ListensSince = max(v.LeaderSince, g.rest.wokeAt)
 	if v.Own.Saving || g.health.IsApplying() {
 		v.Own.Steps, v.Own.Saved = g.runner.Progress()

@@ -23,6 +23,7 @@ type writes struct {
 	termAndVote     termAndVote
 	writingAt       uint64 // the tick at which the write in progress began
 	wroteAt         uint64 // the tick at which this member last got new entries
+	lastChange      uint64 // no later entry that was saved since the start changes the members
 	unsynced        int    // the bytes of the entries that are not durable yet
 	// waitsForDisk: some work of this member must wait until the write in progress is durable.
 	waitsForDisk bool
@@ -72,15 +73,16 @@ func (w *writes) save(n *node, rd *raft.Ready, s *spares, watched bool) error {
 		} // otherwise writes.durable advances durableMark when the write in progress ends
 		return nil
 	}
+	if len(rd.Entries) > 0 {
+		w.wroteAt, w.lastChange = n.engine.now, min(w.lastChange, rd.Entries[0].Index-1) // they may overwrite a change
+	}
 	bytes, pieces := 0, false
 	for _, e := range rd.Entries {
 		bytes, pieces = bytes+len(e.Data), pieces || wire.IsPiece(e)
 		if e.Type != raftpb.EntryNormal {
 			n.notices.noteUrgent(e.Index)
+			w.lastChange = e.Index
 		}
-	}
-	if len(rd.Entries) > 0 {
-		w.wroteAt = n.engine.now
 	}
 	entries := rd.Entries
 	if pieces && rd.Snapshot == nil && w.termAndVoteMark != rd.Mark { // entries must not be stored before their term

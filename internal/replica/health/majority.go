@@ -130,6 +130,8 @@ type Answer struct {
 	Voters, Outgoing []uint64 `json:",omitzero"`
 	// Stored is the last durable entry of its log.
 	Stored uint64
+	// Change is Work.Change, unless the log of the member may be out of date. Handed is Work.Handed.
+	Change, Handed uint64 `json:",omitzero"`
 	// Unproven is set by the member that asks, if NeedsProof still holds at the end of the survey.
 	Unproven bool `json:"-"`
 }
@@ -142,7 +144,10 @@ func (a *Answer) NeedsProof(first *Answer, goal uint64) bool {
 
 // Answer returns the answer of this member.
 func (s *State) Answer(v *View) *Answer {
-	a := &Answer{Lags: s.lags(v, 0), Voters: v.Voters, Outgoing: v.Outgoing, Stored: v.Own.Stored}
+	a := &Answer{Lags: s.lags(v, 0), Voters: v.Voters, Outgoing: v.Outgoing, Stored: v.Own.Stored, Handed: v.Own.Handed}
+	if a.Lags == "" || v.leads() {
+		a.Change = v.Own.Change
+	}
 	if self := v.Member(v.Self); self != nil {
 		a.Signs = s.Signs(v, self)
 		for m := range v.others {
@@ -214,7 +219,24 @@ func (s *State) MustStay(v *View, name func(id uint64) string) string {
 			return s.explainShortage(v, voters, margin, inTeam, name)
 		}
 	}
+	if v.Surveyed && (v.votes(v.Self) || self == nil || self.Joining) && s.isChanging(v) {
+		return "a change of the members or of the leader is under way: ask again in a moment"
+	}
 	return ""
+}
+
+// isChanging reports whether a log may hold a change whose voters MustStay has not seen. The leader may have accepted
+// it before it knew of this stop.
+func (s *State) isChanging(v *View) bool {
+	change, seen := s.Answer(v).Change, v.Own.Handed
+	for m := range v.others {
+		if a := m.Answer; a != nil {
+			if change = max(change, a.Change); a.Lags == "" {
+				seen = max(seen, a.Handed)
+			}
+		}
+	}
+	return change > seen
 }
 
 // obstacle returns why a majority cannot rely on another member at once, or "".

@@ -51,6 +51,8 @@ type Work struct {
 	SlowWrites int
 	// Stored is the last durable entry of its log.
 	Stored uint64
+	// Change is the last entry that may change the members. The View includes the changes up to the entry Handed.
+	Change, Handed uint64
 	// Committed counts the bytes of committed entries. InFlight is the most that a follower has not acknowledged.
 	Committed, InFlight uint64
 	// Steps grows while the machine works on a batch of entries, or reads a snapshot.
