@@ -149,7 +149,7 @@ func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f
 }
 
 // ReadLocal is like Read, but sends no messages, and works without a majority. The state may have any age. Just
-// after a start, it may even be older than the one before.
+// after a start, it may even be older than the one before. [Member.ReadAfter] with the zero Token waits for the replay.
 func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 	select {
 	case <-m.member.Ended():

@@ -58,7 +58,13 @@ func (m *Member[M, C, R]) Seen() Token { return Token{m.member.Seen()} }
 //
 // If this member has reached the token, ReadAfter sends no message, and needs no majority. It may then miss the writes of
 // other clients, for any time. Otherwise, or if the token is from another cluster, it is the same as [Member.Read].
+//
+// After a start, ReadAfter waits until this member has replayed its log, even with the zero Token. That needs no
+// majority, but without one the state may lack the last commands before the stop. A new member must first catch up.
 func (m *Member[M, C, R]) ReadAfter(ctx context.Context, t Token, f func(M)) error {
+	if err := m.member.AwaitReplay(ctx); err != nil {
+		return err
+	}
 	if m.member.Seen().Covers(t.at) {
 		return m.ReadLocal(ctx, f)
 	}

@@ -212,6 +212,7 @@ func (g *Group) process() error {
 	g.saveWanted()
 	g.saveAsked()
 	g.publishFirstVersion()
+	g.publishReplayEnd()
 	return nil
 }
 

@@ -3,12 +3,17 @@ package engine
 import (
 	"sync/atomic"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
 // published is what any goroutine may read of a group.
 type published struct {
 	cluster, version atomic.Uint64
+	// replayEnd is the result of ReplayEnd. It is final once the machine has got that entry.
+	replayEnd atomic.Uint64
+	// replayingAt is the last tick at which the replay had committed entries to apply.
+	replayingAt uint64
 	// knowsMembers is set once this member has caught up. Until then, its list may lack members.
 	knowsMembers bool
 }
@@ -43,4 +48,40 @@ func (g *Group) publishVersion() {
 		lowest = min(lowest, g.engine.remotes.programs[id])
 	}
 	g.published.version.Store(lowest)
+}
+
+// ReplayEnd returns the index at which the state machine has its state back after a start, or 0 if that is not known
+// yet. Any goroutine may call it.
+func (g *Group) ReplayEnd() uint64 { return g.published.replayEnd.Load() }
+
+// publishReplayEnd is called at the end of each step.
+//
+// The stored commit index may lag behind the state before the start, so the replay goes to the end of the stored log.
+// Those entries may never be committed. So it also ends when this member has caught up, or can apply no more.
+func (g *Group) publishReplayEnd() {
+	end, handed, stored := &g.published.replayEnd, g.applying.index, g.applying.replayed.last
+	switch self := g.engine.self; {
+	case end.Load() != 0 && end.Load() <= handed:
+	case g.health.HasReached(handed):
+		end.Store(handed)
+	case stored == 0 || g.members.Addresses[self] == "" || g.members.Adding(self):
+		// A new member has no state of its own to go back to.
+	case g.health.IsApplying() || handed < g.rn.BasicStatus().Commit:
+		g.published.replayingAt = g.engine.now
+		end.Store(max(handed, stored))
+	case g.expectsNoCommit():
+		end.Store(handed)
+	default:
+		end.Store(max(handed, stored))
+	}
+}
+
+// replayPatience is how long a restarted member that hears a majority waits to learn what is committed.
+const replayPatience = 6 * ElectionTicks
+
+// expectsNoCommit reports whether this member should give up waiting for a leader. The patience begins when its
+// machine is idle, because members may not campaign before that.
+func (g *Group) expectsNoCommit() bool {
+	since := max(g.belonging.BeganAt(), g.published.replayingAt)
+	return g.engine.now >= since+replayPatience || g.leader.id == raft.None && !g.facts().HearsMajority()
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
@@ -34,6 +35,31 @@ func Seen(g *engine.Group) Token {
 // Covers reports whether the state of t is known to include that of the other token.
 func (t Token) Covers(other Token) bool {
 	return other == Token{} || other.Cluster != 0 && other.Cluster == t.Cluster && other.Index <= t.Index
+}
+
+// Replayed reports whether the machine of a member has its state back after the start. Any goroutine may call it.
+func Replayed(g *engine.Group) bool {
+	end := g.ReplayEnd()
+	return end != 0 && Seen(g).Index >= end
+}
+
+// AwaitReplay waits until Replayed holds. It polls, so that neither the engine nor the runner pays for a signal that
+// only a start needs.
+func (m *Member) AwaitReplay(ctx context.Context) error {
+	for pause := time.Millisecond; !Replayed(m.group); pause = min(2*pause, m.host.cfg.Tick) {
+		select {
+		case <-time.After(pause):
+		case <-m.ended:
+			return m.err
+		case <-ctx.Done():
+			why := "this member has not rebuilt its state since its start"
+			if cause := m.explain(); cause != "" {
+				why += ": " + cause
+			}
+			return &waitError{cause: m.whyEnded(ctx), why: why}
+		}
+	}
+	return nil
 }
 
 // feedBytes limits the entries that a Feed holds at a time.
