@@ -146,10 +146,17 @@ var tableHealth = []Mutant{
 		New:      `true`,
 	},
 	{
-		Number: "369", Name: "stop-is-not-announced", File: "internal/replica/engine/survey.go",
+		Number: "369a", Name: "stop-is-not-announced", File: "internal/replica/engine/survey.go",
 		Change:   "Several members get the permission to stop at the same time.",
 		Expected: rules(TrueStatus),
 		Old:      `a != nil && g.engine.departs()`,
 		New:      `false`,
+	},
+	{
+		Number: "369b", Name: "guard-ignores-a-reserved-stop", File: "internal/replica/health/majority.go",
+		Change:   "Remove takes the voter that a reserved stop relies on.",
+		Expected: rules(TrueStatus),
+		Old:      `chosen(m) && !m.Host.Departs()`,
+		New:      `chosen(m)`,
 	},
 }

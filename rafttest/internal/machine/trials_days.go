@@ -142,9 +142,23 @@ func (r *trialsRun) tryDrain(g *machineGroup, e machineEvent) {
 		return
 	}
 	voters = slices.DeleteFunc(voters, func(m *machineMember) bool { return surveys[m].End().MustStay != "" })
+	r.tryToRemoveNeeded(g, voters)
 	r.workFor(drainSteps)
 	for _, m := range voters {
 		r.turnOff(m, e.other)
 	}
 	r.goesOn(g, "%v have got the permission to stop", voters)
+}
+
+// tryToRemoveNeeded asks to remove a voter that the majority needs once the departing ones have stopped.
+func (r *trialsRun) tryToRemoveNeeded(g *machineGroup, departing []*machineMember) {
+	staying := slices.DeleteFunc(g.votersFrom(0), func(m *machineMember) bool { return slices.Contains(departing, m) })
+	if len(departing) == 0 || len(staying) != len(departing)+1 {
+		return
+	}
+	m := staying[0]
+	m.leaves = true
+	if c := r.request(g, m, machineEvent{what: eventRemove, other: m.host.id}); c != nil && c.err == nil {
+		r.failIn(g, TrueStatus, "%v is removed, although %v have got the permission to stop", m, departing)
+	}
 }
