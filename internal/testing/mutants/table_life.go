@@ -99,6 +99,13 @@ var tableLife = []Mutant{
 		New:      `other.Index <= t.Index+1`,
 	},
 	{
+		Number: "507c", Name: "token-is-served-during-the-replay", File: "internal/replica/host/feed.go",
+		Change:   "ReadAfter does not wait until the machine has applied the stored log.",
+		Expected: rules(Linearizability),
+		Old:      ` && Seen(g).Index >= end`,
+		New:      ``,
+	},
+	{
 		Number: "508a", Name: "feed-passes-a-restore", File: "internal/replica/host/feed.go",
 		Change:   "Commands goes on after a restore has replaced the state.",
 		Expected: rules(AppliedOnce),

@@ -157,6 +157,8 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		return nil, err
 	}
 	m.log, m.applied, m.runner = h.kernel.Log().Group(o.Group), m.group.Handed(), host.RunnerOf(m.group)
+	hard, _, _ := m.log.InitialState() // an error ends the member
+	m.commitAtStart = hard.GetCommit()
 	h.members[m.group] = m
 	launch.Admit()
 	return m, nil

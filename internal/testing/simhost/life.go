@@ -11,6 +11,12 @@ type (
 // Seen is replica.Member.Seen.
 func (m *Member) Seen() Token { return host.Seen(m.group) }
 
+// Replayed reports whether replica.Member.ReadAfter would serve the zero Token at once.
+func (m *Member) Replayed() bool { return host.Replayed(m.group) }
+
+// CommitAtStart returns the commit index that the member has found on its disk.
+func (m *Member) CommitAtStart() uint64 { return m.commitAtStart }
+
 // Feed begins a call like replica.Member.Commands.
 func (m *Member) Feed(after Token) *Feed { return host.NewFeed(m.group, after) }
 

@@ -101,7 +101,10 @@ type Member struct {
 	group    *engine.Group
 	observed *observedMachine
 	fresh    host.Freshness
-	slots    *host.Limit
+
+	commitAtStart uint64
+
+	slots *host.Limit
 
 	mustRun bool            // the runner has tasks
 	given   []*raftpb.Entry // the entries in the runner's tasks

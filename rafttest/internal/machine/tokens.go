@@ -36,6 +36,13 @@ func (t *machineTruth) checkToken(m *machineMember, index uint64) {
 	}
 }
 
+// checkReplay checks that a member serves no token before it has replayed the committed part of its log.
+func (t *machineTruth) checkReplay(m *machineMember) {
+	if seen, stored := m.sim.Seen().Index, m.sim.CommitAtStart(); seen < stored && m.sim.Replayed() {
+		t.r.fail(cluster.Linearizability, "%v serves tokens at the index %d, although it has started with the commit index %d", m, seen, stored)
+	}
+}
+
 // consume lets the consumer read, if it is the turn of this member.
 func (t *machineTruth) consume(m *machineMember) {
 	c, members := &t.consumer, t.group.members

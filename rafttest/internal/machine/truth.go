@@ -117,6 +117,7 @@ func (t *machineTruth) observe(m *machineMember) {
 	if pieces := t.checkApplied(m); pieces && t.r.failure == nil {
 		t.checkRead(m, 0, "a look during a restore")
 	}
+	t.checkReplay(m)
 	t.consume(m)
 	for _, c := range t.clients {
 		if c.member != m || c.over {
