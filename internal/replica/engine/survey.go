@@ -99,7 +99,7 @@ func (e *Engine) withUsage(s Status) Status {
 func (g *Group) askedForStatus(f *wire.Frame) {
 	answer := statusAnswer{Survey: f.Numbers[0], Status: g.engine.withUsage(g.engine.Status(g))}
 	if a := answer.Status.Answer; a != nil && g.engine.departs() {
-		a.Lags = cmp.Or(a.Lags, "this member has been allowed to stop")
+		a.Lags = "this member has been allowed to stop"
 	}
 	if data, err := json.Marshal(answer); err == nil && len(data) <= wire.MaxData {
 		g.sendData(f.From, wire.FrameStatus, data)
