@@ -134,7 +134,10 @@ func (s *State) rankOf(v *View, m *Member) rank {
 func (s *State) ownRank(v *View, self *Member) rank {
 	// A member that can write a snapshot may be the only way to replace those that cannot.
 	awaited := NoSnapshot.when(slices.ContainsFunc(v.Members, func(m Member) bool { return m.NeedsSnapshot }))
-	own := rankBy(s.Signs(v, self)&^(s.Shared(v)&^awaited), self.Outvoted)
+	// A long write does not show that another disk is faster. Package raft makes this leader step down if the others
+	// commit much faster without it. While one of them needs a snapshot, they may be unable to.
+	ignored := s.Shared(v)&^awaited | Hanging.when(awaited == 0)
+	own := rankBy(s.Signs(v, self)&^ignored, self.Outvoted)
 	complains := func(m *Member) bool {
 		return v.votes(m.ID) && s.Signs(v, m).Has(Unanswered) && s.of(m.ID).own.at >= v.LeaderSince+round
 	}
