@@ -63,7 +63,11 @@ func (l *Load) Measured(writes uint64, took time.Duration) bool {
 		l.write.Store(l.write.Load() * 127 / 128)
 		return false
 	}
-	l.write.Store(took.Microseconds() / int64(writes))
+	average := took.Microseconds() / int64(writes)
+	if writes < minMeasured {
+		average = max(average, l.write.Load()) // they may include fast writes from before the trouble
+	}
+	l.write.Store(average)
 	return true
 }
 

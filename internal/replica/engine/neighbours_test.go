@@ -54,6 +54,15 @@ func TestHostLoadCountsVerySlowDisk(t *testing.T) {
 	}
 }
 
+func TestHostLoadIsNotLoweredByEarlierFastWrites(t *testing.T) {
+	var l Load
+	l.Waits(4 * time.Second)
+	assert.True(t, l.Measured(minMeasured-1, 4*time.Second))
+	assert.EqualValues(t, 4_000_000, l.get().Write)
+	assert.True(t, l.Measured(minMeasured, minMeasured*time.Millisecond))
+	assert.EqualValues(t, 1000, l.get().Write)
+}
+
 func TestHostIsSilentWithoutHeartbeats(t *testing.T) {
 	e := testEngine()
 	n := e.watch(2)
