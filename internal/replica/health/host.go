@@ -113,7 +113,7 @@ func (h *Host) TakeoverTicks(tick time.Duration) uint64 {
 	if h.Closing {
 		return 0
 	}
-	return min(4*h.Load.Write/uint64(max(1, tick.Microseconds())), stallTicks)
+	return min(takeoverWrites*h.Load.Write/uint64(max(1, tick.Microseconds())), stallTicks)
 }
 
 // CompareDisks is called at each tick, for other hosts, with the load of this one.

@@ -188,7 +188,12 @@ func (v *View) missesVoter(m *Member) bool {
 func (s *State) appliesFaster(v *View, m *Member) bool {
 	r := s.of(m.ID)
 	copies := v.Own.CopiesAt != 0 && s.machine.mark > v.Own.CopiesAt && !s.ownSigns(v).Has(NoSnapshot)
-	return !copies && r.passed >= s.machine.mark && v.Now >= r.passedAt+round/2 // an equally fast machine would have followed by now
+	// An equally fast machine follows within half a round. The advantage must also outweigh the pause of a handover.
+	advantage := max(round/2, takeoverWrites*s.known().office.pace)
+	if s.isOnProbation(v, m) {
+		advantage = max(advantage, stallTicks) // it may only just have left the same stall
+	}
+	return !copies && r.passed >= s.machine.mark && v.Now >= r.passedAt+advantage
 }
 
 // CaughtUp reports whether this leader hears a follower, and that has stored the log up to a recent commit index.

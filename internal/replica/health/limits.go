@@ -30,6 +30,8 @@ const (
 	// A disk counts as slow if slowWrites in a row take at least slowWrite microseconds, and slowFactor times as long
 	// as on another host.
 	slowWrites, slowWrite, slowFactor = 3, 20_000, 4
+	// A handover takes as long as takeoverWrites: see Host.TakeoverTicks.
+	takeoverWrites = 4
 	// A follower complains when it has lost its proposals lostRounds times in a row.
 	lostRounds = 2
 	// leastStuck is about the size of a packet, in bytes.
