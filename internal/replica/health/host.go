@@ -22,8 +22,10 @@ type Host struct {
 	met, silent bool
 	// equalUntil is the first tick at which its disk may count as much faster than that of this host.
 	equalUntil uint64
-	probation  probation
-	missed     []miss
+	// Until this tick, proposals that seem lost may only have been on a slow link.
+	carriesUntil uint64
+	probation    probation
+	missed       []miss
 	// Until this tick, some group has trouble with the disk or the link of the host. Idle groups would meet that, too.
 	ailsUntil uint64
 }
@@ -44,6 +46,9 @@ func (h *Host) Heard(now uint64) { h.heardAt, h.met, h.silent = now, true, false
 func (h *Host) Tick(now uint64) {
 	h.silent = now >= h.heardAt+SilentTicks
 	h.probation.observe(h.silent || h.Full, now)
+	if h.Receives {
+		h.carriesUntil = now + SilentTicks
+	}
 	h.Full = h.Full && !h.silent // it says so again when it is back
 	h.missed = slices.DeleteFunc(h.missed, func(m miss) bool { return h.heardAt >= m.at+SilentTicks })
 }

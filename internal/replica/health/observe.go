@@ -79,10 +79,10 @@ func (v *View) writesSlower() bool {
 	return self != nil && v.Own.SlowWrites >= slowWrites && v.margin(func(m *Member) bool { return !m.Host.silent && self.Host.Load.Slower(m.Host.Load) }) >= 0
 }
 
-// leaderAwaitsProposals reports whether the leader runs, and no slow link is still carrying the proposals to it.
+// leaderAwaitsProposals reports whether the leader runs, and no slow link has just carried the proposals to it.
 func (v *View) leaderAwaitsProposals() bool {
 	leader := v.Member(v.Leader)
-	return leader != nil && leader.Heard && !leader.Host.Receives
+	return leader != nil && leader.Heard && v.Now >= leader.Host.carriesUntil
 }
 
 // observeOffice watches whether the entries of this leader reach a majority.
