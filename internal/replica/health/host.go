@@ -132,10 +132,14 @@ func (h *Host) CompareDisks(own Load, now uint64) {
 //   - all of them, if its disk has been much slower for a while;
 //   - otherwise a quarter of the difference, if it leads more groups. Half would be too many, because
 //     further hosts may hand groups to the same one.
+//
+// Neither is worth a long pause of the commands, so a host with a very slow disk gets none.
 func (h *Host) Surplus(other *Host, now uint64) uint64 {
 	own, its := h.Load, other.Load
 	switch {
 	case other.silent || other.Closing || other.probation.lasts(now) || now < other.ailsUntil || other.Priority != h.Priority:
+		return 0
+	case its.Write >= costlyWrite:
 		return 0
 	case own.Slower(its) && now >= other.equalUntil:
 		return own.Leads

@@ -20,6 +20,7 @@ func TestLeaderBalanceSurplus(t *testing.T) {
 		{"a slow disk", Load{Leads: 3, Write: 50_000}, Load{Leads: 9, Write: 1000}, 3},
 		{"slow disks on both", Load{Leads: 3, Write: 50_000}, Load{Leads: 9, Write: 40_000}, 0},
 		{"the other disk is slow", Load{Leads: 9, Write: 1000}, Load{Leads: 0, Write: 50_000}, 0},
+		{"a handover would take long", Load{Leads: 9, Write: 4_000_000}, Load{Write: 500_000}, 0},
 		{"slower, but fast enough", Load{Leads: 3, Write: 5000}, Load{Leads: 3, Write: 100}, 0},
 	} {
 		assert.Equal(t, tt.want, (&Host{Load: tt.own}).Surplus(&Host{Load: tt.other}, 0), tt.name)

@@ -32,6 +32,8 @@ const (
 	slowWrites, slowWrite, slowFactor = 3, 20_000, 4
 	// A handover takes as long as takeoverWrites: see Host.TakeoverTicks.
 	takeoverWrites = 4
+	// From costlyWrite microseconds on, that is a second.
+	costlyWrite = 1_000_000 / takeoverWrites
 	// A follower complains when it has lost its proposals lostRounds times in a row.
 	lostRounds = 2
 	// leastStuck is about the size of a packet, in bytes.
