@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/corehooks"
@@ -14,6 +15,10 @@ import (
 )
 
 // Package health decides which members work, and who should lead. This file supplies its facts, and performs its actions.
+
+// KeepLeaders turns off all automatic handovers in this process: a leader stays as long as a majority answers it.
+// Only tests set it, to measure what the handovers cost.
+var KeepLeaders atomic.Bool
 
 // facts returns what this member knows now. All groups of the engine share the result: it is valid until the next call.
 func (g *Group) facts() *health.View {
@@ -96,6 +101,9 @@ func (g *Group) findGoal() {
 func (g *Group) observe() {
 	e, v := g.engine, g.facts()
 	a := g.health.Observe(v)
+	if KeepLeaders.Load() {
+		a.Stay, a.StepDown, a.HandTo = true, false, raft.None
+	}
 	g.tellOthers(v, &a)
 	if a.Stay {
 		corehooks.ExcuseDisk(g.rn)

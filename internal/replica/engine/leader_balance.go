@@ -36,7 +36,7 @@ func (e *Engine) balance() {
 // handOver hands groups over to a neighbour, up to the given number.
 func (e *Engine) handOver(to *neighbour, most uint64) (handed uint64) {
 	for _, g := range e.order {
-		if handed == most {
+		if handed == most || KeepLeaders.Load() {
 			break
 		}
 		// The next leader would lack the log that is held.
