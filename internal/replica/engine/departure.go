@@ -3,7 +3,6 @@ package engine
 import (
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/replica/health"
@@ -24,21 +23,23 @@ func (d *Departure) End() { d.over.Store(true) }
 func (d *Departure) isOver() bool { return d.over.Load() }
 
 // departures are those of a host. All its engines share them, because each sends signs of life for the whole host.
-type departures struct {
-	mu  sync.Mutex
-	all []*Departure
-}
+type departures struct{ all atomic.Pointer[[]*Departure] }
 
 func (ds *departures) add(d *Departure) {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	ds.all = append(slices.DeleteFunc(ds.all, (*Departure).isOver), d)
+	for added := false; !added; {
+		former := ds.all.Load()
+		next := append(lastingOf(former), d)
+		added = ds.all.CompareAndSwap(former, &next)
+	}
 }
 
-func (ds *departures) anyLasts() bool {
-	ds.mu.Lock()
-	defer ds.mu.Unlock()
-	return slices.ContainsFunc(ds.all, func(d *Departure) bool { return !d.isOver() })
+func (ds *departures) anyLasts() bool { return len(lastingOf(ds.all.Load())) > 0 }
+
+func lastingOf(all *[]*Departure) []*Departure {
+	if all == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(*all), (*Departure).isOver)
 }
 
 // noteDeparture announces a departure ahead of the questions of its survey, on the same lane. So a leader either knows
