@@ -1,7 +1,6 @@
 package replica_test
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -9,9 +8,7 @@ import (
 	"math"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -32,11 +29,9 @@ import (
 // A seed repeats the faults, but not the order of goroutines.
 func TestJudgeHandoversUnderSharedFaults(t *testing.T) {
 	tier.LongWithRace(t)
-	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
-	wanted, _ := strconv.Atoi(os.Getenv("RAFTTEST_SEEDS"))
-	for i := range uint64(cmp.Or(wanted, tier.Size(4, 200))) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) {
-			e := drawEpidemic(first + i)
+	for _, seed := range tier.Seeds(tier.Size(4, 200)) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			e := drawEpidemic(seed)
 			for range 3 { // an election may hit either run by chance
 				with, without := e.run(t, true), e.run(t, false)
 				t.Logf("%v\nwith handovers: %v\nwithout: %v", e, with, without)

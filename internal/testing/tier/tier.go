@@ -3,7 +3,9 @@
 package tier
 
 import (
+	"cmp"
 	"os"
+	"strconv"
 	"testing"
 
 	"github.com/raft/raft/internal/testing/race"
@@ -39,4 +41,15 @@ func Size[T any](quick, full T) T {
 		return full
 	}
 	return quick
+}
+
+// Seeds returns n seeds, or $RAFTTEST_SEEDS, from $FIRST_SEED on.
+func Seeds(n int) []uint64 {
+	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
+	wanted, _ := strconv.Atoi(os.Getenv("RAFTTEST_SEEDS"))
+	seeds := make([]uint64, cmp.Or(wanted, n))
+	for i := range seeds {
+		seeds[i] = first + uint64(i)
+	}
+	return seeds
 }

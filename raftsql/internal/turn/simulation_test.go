@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -202,9 +200,8 @@ func simulate(t *testing.T, seed uint64) (final string) {
 }
 
 func TestTurnsAreStrictlySerializable(t *testing.T) {
-	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
-	for seed := range tier.Size[uint64](20, 1000) {
-		simulate(t, first+seed)
+	for _, seed := range tier.Seeds(tier.Size(20, 1000)) {
+		simulate(t, seed)
 	}
 	once := simulate(t, 1)
 	assert.True(t, once != "" && simulate(t, 1) == once, "a seed repeats its run")
