@@ -72,7 +72,7 @@ func Open[M Machine[C, R], C, R any](ctx context.Context, cfg Config, machine M)
 // Do refuses a command, with [ErrNoEffect], if Apply would not get it as it was given: for example an
 // int in a field of type any, or text that is not valid UTF-8. See Commands in the package comment.
 //
-// Under lasting overload, Do refuses a command that would miss the deadline of ctx, with [ErrOverloaded].
+// Under lasting overload, Do refuses a command that might miss the deadline of ctx, with [ErrOverloaded].
 //
 // If Do fails, its error matches [ErrNoEffect] or [ErrUnknownOutcome]. [ErrNoEffect]: the command was not
 // applied and never will be. [ErrUnknownOutcome]: it may have been applied, or may be applied later.

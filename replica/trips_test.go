@@ -1,8 +1,6 @@
 package replica_test
 
 import (
-	"context"
-	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +8,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/workload"
 	"github.com/raft/raft/replica"
 )
 
@@ -17,22 +16,7 @@ import (
 const oneWay = tick / 7
 
 // slowLinks delays all that a member sends by oneWay.
-func slowLinks(cfg *replica.Config) {
-	dial := cfg.Dial
-	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) { return delayed(dial(ctx, address)) }
-	cfg.Listener = slowListener{cfg.Listener}
-}
-
-type slowListener struct{ net.Listener }
-
-func (l slowListener) Accept() (net.Conn, error) { return delayed(l.Listener.Accept()) }
-
-func delayed(conn net.Conn, err error) (net.Conn, error) {
-	if err == nil {
-		conn.(interface{ Delay(time.Duration) }).Delay(oneWay)
-	}
-	return conn, err
-}
+var slowLinks = workload.RoundTrip(2 * oneWay)
 
 var tripCases = []struct {
 	name    string

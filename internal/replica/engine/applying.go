@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/restore"
 	"github.com/raft/raft/internal/replica/wire"
@@ -34,9 +35,7 @@ func (g *Group) Handed() uint64 { return g.applying.index }
 
 // reached is called when the state machine has applied the log up to an index.
 func (g *Group) reached(index uint64) {
-	if g.applying.applied = index; g.calls.intake != nil && g.engine.now >= g.calls.intake.yielding.until {
-		g.calls.intake.reached(index)
-	}
+	g.applying.applied = index
 	g.health.Applied(index, g.applying.index, g.engine.now)
 }
 
@@ -142,7 +141,7 @@ func inOneTask(entries []*raftpb.Entry) int {
 // hand makes a task of committed entries.
 func (g *Group) hand(entries []*raftpb.Entry) error {
 	t := Task{Group: g, Entries: entries}
-	own, proposedAt := portion{at: g.engine.now}, g.engine.now
+	handed := admission.Task{Index: entries[len(entries)-1].Index, Entries: len(entries)}
 	for i, e := range entries {
 		var c *Call
 		if g.restores.busy() || wire.IsPiece(e) {
@@ -174,14 +173,12 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 			}
 			t.Calls[i] = c
 			if c.Kind == CallCommand {
-				own.index, own.count, proposedAt = e.Index, own.count+1, c.at
+				handed.Own, handed.Last = handed.Own+1, c.times
 			}
 		}
 	}
-	if own.count > 0 {
-		g.calls.openIntake().handed(own, proposedAt)
-	}
-	g.applying.index = entries[len(entries)-1].Index
+	g.noteTask(handed)
+	g.applying.index = handed.Index
 	g.health.Handed(g.applying.index, g.engine.now)
 	g.snapshots.failure.advanced()
 	g.applying.noteReplay(&g.node, entries)

@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -34,6 +35,8 @@ type Call struct {
 	// term and at are the term and the tick at which the call was proposed.
 	term uint64
 	at   uint64
+	// times are on the clock of Runner.Pace.
+	times admission.Times
 	// size is what the proposal adds to calls.bytes.
 	size int
 
@@ -80,6 +83,7 @@ const (
 // Reset prepares a finished call for its next use.
 func (c *Call) Reset() {
 	c.Err, c.Data, c.Context, c.Leads, c.ordered = nil, nil, nil, Leadership{}, false
+	c.times = admission.Times{}
 	c.state.Store(callWaiting)
 }
 

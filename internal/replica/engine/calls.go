@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -30,9 +31,9 @@ type calls struct {
 	// in order.
 	firstUnsent uint64
 	fence       fence
-	added       uint64  // the number of calls so far
-	order       *order  // nil unless commands are ordered
-	intake      *intake // nil until a command comes
+	added       uint64          // the number of calls so far
+	order       *order          // nil unless commands are ordered
+	gate        *admission.Gate // nil until a command comes
 }
 
 func (q *calls) busy() bool { return len(q.waiting)+len(q.proposed) > 0 }
@@ -54,19 +55,20 @@ const (
 // also waits while mostUnsynced bytes are on their way to its disk, so that a write fits into a file of the log.
 const mostUnsynced = 3 << 20
 
-// proposeWaiting proposes waiting calls, as far as the limits allow.
-func (q *calls) proposeWaiting(n *node, restoring bool, unsynced int, window func() int) {
+// mostBytes returns the limit for q.bytes.
+func (q *calls) mostBytes(n *node, unsynced int) int {
 	e := n.engine
+	left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
+	if n.leader.isSelf {
+		left = min(left, mostInFlight-q.bytes, mostUnsynced-unsynced)
+	}
+	return min(mostProposed, max(leastProposed, q.bytes+left))
+}
+
+// countBytes brings Engine.proposed up to date.
+func (q *calls) countBytes(e *Engine) {
 	e.proposed += q.bytes - q.counted
 	q.counted = q.bytes
-	if len(q.waiting) > 0 && !restoring {
-		left := mostProposedByHost/int(max(1, e.workerCount)) - e.proposed
-		if n.leader.isSelf {
-			left = min(left, mostInFlight-q.bytes, mostUnsynced-unsynced)
-		}
-		q.propose(n.rn, e.now, min(mostProposed, max(leastProposed, q.bytes+left)), window())
-		e.proposed, q.counted = e.proposed+q.bytes-q.counted, q.bytes
-	}
 }
 
 // endCalls fails all commands and changes.
@@ -106,16 +108,13 @@ func (f *fence) noteLoss(now uint64) { f.lost, f.lostAt = uint64(f.lostRounds(f.
 // do not repeat after a restart.
 func (q *calls) next() uint64 { return q.first + uint64(len(q.proposed)) }
 
-// propose proposes the waiting calls to rn, until q.bytes has reached `most`, or the proposals fill the window. If rn cannot accept a call
+// propose proposes the waiting calls to rn, until q.bytes has reached `most`, or admission holds one. If rn cannot accept a call
 // at the moment, this call and the later ones go on waiting.
-func (q *calls) propose(rn *raft.RawNode, now uint64, most, window int) {
-	if q.held || len(q.waiting) == 0 {
-		return
-	}
+func (q *calls) propose(rn *raft.RawNode, now uint64, most int, in *intake) {
 	term := rn.BasicStatus().Term
 	n := 0
 	for _, c := range q.waiting {
-		if q.bytes >= most || c.ordered && !q.order.admits(term) || c.Kind == CallCommand && q.unsettled >= window {
+		if q.bytes >= most || c.ordered && !q.order.admits(term) {
 			break
 		}
 		if c.isDeposed(rn) {
@@ -125,12 +124,23 @@ func (q *calls) propose(rn *raft.RawNode, now uint64, most, window int) {
 			n++
 			continue
 		}
-		if c.isOver() || !c.state.CompareAndSwap(callWaiting, callProposed) {
+		if c.isOver() {
 			c.Finish(ErrAbandoned)
 			n++
 			continue
 		}
-		c.term, c.at, c.size = term, now, len(c.Data)
+		if verdict := in.judge(c); verdict == admission.Hold {
+			break
+		} else if verdict == admission.Refuse {
+			n++
+			continue
+		}
+		if !c.state.CompareAndSwap(callWaiting, callProposed) {
+			c.Finish(ErrAbandoned)
+			n++
+			continue
+		}
+		c.term, c.at, c.times.ProposedAt, c.size = term, now, in.now, len(c.Data)
 		err := q.proposeOne(rn, c)
 		if err == nil {
 			if c.ordered {
@@ -204,7 +214,7 @@ func (q *calls) replaceAbandoned() {
 		}
 		standIn := &Call{
 			Kind: c.Kind, Submitted: c.Submitted, ordered: c.ordered,
-			number: c.number, after: c.after, term: c.term, at: c.at, size: c.size + standInSize,
+			number: c.number, after: c.after, term: c.term, at: c.at, times: c.times, size: c.size + standInSize,
 		}
 		standIn.state.Store(callAbandoned)
 		q.proposed[i], q.bytes = standIn, q.bytes+standInSize
@@ -385,7 +395,7 @@ func (q *calls) sendFence(n *node) {
 func (q *calls) releaseMemory() {
 	q.waiting, q.proposed = unlessEmpty(q.waiting), unlessEmpty(q.proposed)
 	if len(q.waiting)+len(q.proposed) == 0 {
-		q.order, q.intake = nil, nil
+		q.order, q.gate = nil, nil
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -77,7 +78,10 @@ func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	rn, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: raft.NewMemoryStorage()})
 	require.NoError(t, err)
 	for name, drop := range map[string]func(*calls, *Call){
-		"waiting":  func(q *calls, c *Call) { q.waiting = []*Call{c}; q.propose(rn, 1, mostProposed, firstWindow) },
+		"waiting": func(q *calls, c *Call) {
+			q.waiting = []*Call{c}
+			q.propose(rn, 1, mostProposed, &intake{round: new(admission.Gate).Begin(admission.View{})})
+		},
 		"proposed": func(q *calls, c *Call) { c.again() },
 		"a read":   func(_ *calls, c *Call) { c.Kind = CallRead; c.dropAbandoned() },
 	} {

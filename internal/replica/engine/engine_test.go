@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -55,7 +56,7 @@ type engineMember struct {
 
 func (*engineMember) ReleaseMemory()                       {}
 func (*engineMember) DropAbandoned()                       {}
-func (*engineMember) Pace() Pace                           { return Pace{Cost: 1, Measured: 1 << 20} }
+func (*engineMember) Pace() admission.Machine              { return admission.Machine{} }
 func (*engineMember) TimeLeft(*Call) (time.Duration, bool) { return 0, false }
 func (*engineMember) Progress() (_, _ uint64)              { return 0, 0 }
 

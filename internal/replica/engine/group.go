@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/raftlog"
@@ -64,8 +65,8 @@ type Runner interface {
 	DropAbandoned()
 	// Progress returns health.Work.Steps and Saved.
 	Progress() (steps, saved uint64)
-	// Pace says how fast the machine is.
-	Pace() Pace
+	// Pace says how far and how fast the machine is.
+	Pace() admission.Machine
 	// TimeLeft returns the time until the deadline of a call, if it has one.
 	TimeLeft(*Call) (_ time.Duration, limited bool)
 }
@@ -160,7 +161,7 @@ func (g *Group) process() error {
 			g.calls.refuseCommands(why)
 		}
 		if !g.belonging.IsHealing() {
-			g.calls.proposeWaiting(&g.node, g.restores.holdsProposals(&g.node), g.writes.unsynced, g.commandWindow)
+			g.proposeCalls()
 			g.reads.ask(g.rn)
 		}
 		g.verifying.askForRound(&g.node, g.restores.holdsProposals(&g.node))
@@ -281,7 +282,7 @@ func (g *Group) tick() {
 	}
 	g.tickHealth()
 	g.rn.Tick()
-	g.tickIntake()
+	g.tickAdmission()
 	g.calls.retry()
 	g.reads.retry()
 	g.snapshots.tick(&g.node, periodic)

@@ -101,7 +101,7 @@ func (g *Group) handle(f *wire.Frame) {
 	case wire.FrameStalled:
 		g.health.Told(f.From, health.Report{About: f.From, Signs: health.Stalled}, g.leader.id, g.engine.now)
 	case wire.FrameBacklog:
-		g.toldBacklog(f.Numbers.Two())
+		g.toldBacklog(f.From, f.Numbers)
 	case wire.FrameAwaits:
 		index := f.Numbers.One()
 		g.notices.askedForNotice(&g.node, f.From, index)

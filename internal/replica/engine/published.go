@@ -14,6 +14,8 @@ type published struct {
 	replayEnd atomic.Uint64
 	// replayingAt is the last tick at which the replay had committed entries to apply.
 	replayingAt uint64
+	// holds is the result of HoldsCommands.
+	holds atomic.Bool
 	// knowsMembers is set once this member has caught up. Until then, its list may lack members.
 	knowsMembers bool
 }
@@ -23,6 +25,15 @@ func (g *Group) Cluster() wire.ClusterID { return wire.ClusterID(g.published.clu
 
 // Version implements replica.Member.Version. Any goroutine may call it.
 func (g *Group) Version() uint64 { return g.published.version.Load() }
+
+// HoldsCommands reports whether commands wait until the machine has less to do. Any goroutine may call it.
+func (g *Group) HoldsCommands() bool { return g.published.holds.Load() }
+
+func (g *Group) publishHolding(holds bool) {
+	if holds != g.HoldsCommands() {
+		g.published.holds.Store(holds)
+	}
+}
 
 func (g *Group) publishCluster(id wire.ClusterID) {
 	if id != g.Cluster() {

@@ -77,8 +77,8 @@ type SimulatedJobs struct {
 	Spawn func(func())
 	// Await calls the oldest of these functions, because the runner waits for them.
 	Await func()
-	// Clock returns the simulated time. It advances during Apply.
-	Clock func() time.Duration
+	// Now returns the simulated time. Clock is the time of the machine, which advances during Apply.
+	Now, Clock func() time.Duration
 }
 
 // connect must be called before the first task.
@@ -354,9 +354,10 @@ func (r *Runner) reportApplied(t *engine.Task) {
 // applyAll applies the entries and finishes their calls. After an error, or if the runner is stopped
 // meanwhile, the task still holds the calls that were not finished.
 func (r *Runner) applyAll(t *engine.Task) (err error) {
+	began := r.beginBatch(t)
 	r.change(doingApply)
 	defer r.changed()
-	defer r.measure(r.clock(), r.steps.Load())
+	defer r.measure(began, r.clock(), r.steps.Load())
 	var e *raftpb.Entry
 	applied, inApply := 0, false
 	defer func() {

@@ -3,7 +3,6 @@ package host
 import (
 	"runtime"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -23,10 +22,6 @@ type diskMachine struct {
 	committed uint64
 	// took is the duration of the last commit.
 	took time.Duration
-	// worksInCommit: most of the time for the last commands was spent there, so Apply shows no progress.
-	worksInCommit bool
-	// These are the fields of engine.Pace.
-	fixed, best atomic.Int64
 }
 
 func (d *diskMachine) commit(index uint64) error {

@@ -1,69 +1,25 @@
 package host
 
 import (
-	"cmp"
 	"context"
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
-// pace measures the cost of a command. Only the goroutine that performs tasks changes it.
+// pace is what admission knows of the machine. Only the goroutine that performs tasks changes it.
 type pace struct {
-	index, measured atomic.Uint64
-	cost            atomic.Int64
-
-	// recent sums up the last batches. It leaves out the longest, so that a single slow command slows no others.
-	recent, longest effort
-	endedAt         time.Duration
-}
-
-type effort struct{ seconds, commands float32 }
-
-func (e *effort) halve() { e.seconds, e.commands = e.seconds/2, e.commands/2 }
-
-func (e effort) plus(other effort) effort {
-	return effort{e.seconds + other.seconds, e.commands + other.commands}
-}
-
-// fewCommands are too few to show that a long batch was an exception.
-const fewCommands = 8
-
-// paceMemory is the time of a busy machine after which earlier batches count half. An idle one forgets faster.
-const paceMemory = time.Second
-
-// longBatch is a duration that no hiccup of the system explains.
-const longBatch = 100 * time.Millisecond
-
-// note takes a batch. `fixed` is the part of its time that more commands would not prolong.
-func (p *pace) note(began, ended, fixed time.Duration, commands uint64) {
-	if idle := began-p.endedAt > ended-began; idle || float64(p.recent.seconds) > paceMemory.Seconds() {
-		p.recent.halve()
-		p.longest.halve()
-	}
-	p.endedAt = ended
-	batch := effort{float32((ended - began - fixed).Seconds()), float32(commands)}
-	if batch.seconds > p.longest.seconds {
-		batch, p.longest = p.longest, batch
-	}
-	// Millions of quick commands must not hide that the last ones were slow.
-	for batch.seconds > float32(longBatch.Seconds()) && p.recent.commands > 4*batch.commands {
-		p.recent.halve()
-	}
-	p.recent = p.recent.plus(batch)
-	sample := p.recent
-	if sample.commands < min(fewCommands, p.longest.commands/2) {
-		sample = sample.plus(p.longest)
-	}
-	p.cost.Store(max(1, int64(1e9*sample.seconds/max(sample.commands, 1e-3))))
-	p.measured.Add(commands)
+	index, taken     atomic.Uint64
+	takenAt, endedAt atomic.Int64
+	meter            admission.Meter
 }
 
 // showsProgress reports whether to store the index after each command, and not only after the batch. That store would
 // slow very quick commands.
 func (r *Runner) showsProgress() bool {
-	return r.pace.cost.Load() >= int64(time.Microsecond) && (r.disk == nil || !r.disk.worksInCommit)
+	return r.disk == nil && r.pace.meter.Cost().Mean >= time.Microsecond
 }
 
 // clock returns a steady time.
@@ -74,37 +30,41 @@ func (r *Runner) clock() time.Duration {
 	return time.Since(r.started)
 }
 
-// measure is called after a batch, with the clock and the steps from before.
-func (r *Runner) measure(began time.Duration, steps uint64) {
-	commands, ended, fixed := r.steps.Load()-steps, r.clock(), time.Duration(0)
-	if r.disk != nil && r.simulated == nil {
-		fixed = r.disk.measure(ended-began, commands)
+// beginBatch returns the clock.
+func (r *Runner) beginBatch(t *engine.Task) time.Duration {
+	now := r.clock()
+	if r.disk != nil {
+		r.pace.takenAt.Store(int64(now))
+		r.pace.taken.Store(t.Entries[len(t.Entries)-1].Index)
 	}
-	if commands > 0 {
-		r.pace.note(began, ended, fixed, commands)
-	}
+	return now
 }
 
-// measure is called with the time of a batch, after its commit. It returns the fixed part of that.
-func (d *diskMachine) measure(all time.Duration, commands uint64) time.Duration {
-	if commands <= 1 || int64(d.took) < d.fixed.Load() {
-		d.fixed.Store(int64(d.took))
+// measure is called after a batch. It gets the clock from before and after the wait for reads, and the steps from before.
+func (r *Runner) measure(began, locked time.Duration, steps uint64) {
+	ended := r.clock()
+	b := admission.Batch{Commands: int(r.steps.Load() - steps), Reads: locked - began, Apply: ended - locked}
+	if r.disk != nil && r.simulated == nil {
+		b.Commit = min(b.Apply, r.disk.took)
+		b.Apply -= b.Commit
 	}
-	d.worksInCommit = 2*(d.took-time.Duration(d.fixed.Load())) > all
-	if best := d.best.Load(); commands > 0 {
-		each := int64(all) / int64(commands)
-		d.best.Store(min(each, cmp.Or(best+best/8, each)+1))
-	}
-	return time.Duration(d.fixed.Load())
+	r.pace.endedAt.Store(int64(ended))
+	r.pace.meter.Note(b)
 }
 
 // Pace implements engine.Runner.
-func (r *Runner) Pace() engine.Pace {
-	p := engine.Pace{Index: r.pace.index.Load(), Measured: r.pace.measured.Load(), Cost: time.Duration(r.pace.cost.Load())}
-	if r.disk != nil {
-		p.Fixed, p.Best = time.Duration(r.disk.fixed.Load()), time.Duration(r.disk.best.Load())
+func (r *Runner) Pace() admission.Machine {
+	p := &r.pace
+	m := admission.Machine{
+		Index: p.index.Load(), EndedAt: time.Duration(p.endedAt.Load()),
+		Taken: p.taken.Load(), TakenAt: time.Duration(p.takenAt.Load()), Cost: p.meter.Cost(),
 	}
-	return p
+	if r.simulated != nil {
+		m.Now = r.simulated.Now()
+	} else {
+		m.Now = r.clock()
+	}
+	return m
 }
 
 // TimeLeft implements engine.Runner.

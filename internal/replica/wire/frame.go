@@ -157,7 +157,7 @@ const (
 	FrameHealth
 	// FrameMissing belongs to no group. Numbers: a host, and 1 if that is silent for the sender, or 0 if it is so no longer.
 	FrameMissing
-	// FrameBacklog: the state machine of the sender has much to do. Numbers: its index, and its nanoseconds for a command.
+	// FrameBacklog: the sender is overloaded. Numbers: the index of its state machine, and its nanoseconds for a command.
 	FrameBacklog
 	// LastFrameKind is the last kind that this version knows.
 	LastFrameKind = FrameBacklog

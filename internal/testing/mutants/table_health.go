@@ -132,17 +132,17 @@ var tableHealth = []Mutant{
 		New:      `s.lags(v, 0)`,
 	},
 	{
-		Number: "368a", Name: "all-commands-are-proposed", File: "internal/replica/engine/calls_intake.go",
+		Number: "368a", Name: "all-commands-are-proposed", File: "internal/replica/admission/round.go",
 		Change:   "A member proposes more commands than its machine can apply in time.",
 		Expected: rules(Progress, NoFalseAlarm),
-		Old:      `time.Duration(ticks) * g.engine.tickLength`,
-		New:      `time.Hour`,
+		Old:      `b.isWithin(trifle)`,
+		New:      `true`,
 	},
 	{
-		Number: "368b", Name: "no-command-is-shed", File: "internal/replica/engine/calls_intake.go",
+		Number: "368b", Name: "no-command-is-shed", File: "internal/replica/admission/refusing.go",
 		Change:   "Commands wait until their deadlines, although they cannot meet them.",
 		Expected: rules(Progress),
-		Old:      `c.Kind != CallCommand || c.Submitted`,
+		Old:      `c.Timeout == 0 || c.Kept`,
 		New:      `true`,
 	},
 	{

@@ -148,8 +148,11 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),
 	}
 	m.observed.now = o.Now
+	if o.Now == nil {
+		m.observed.now = func() time.Duration { return 0 }
+	}
 	m.group, err = launch.Open(context.Background(), m.observed, host.LaunchOptions{
-		SnapshotBytes: o.SnapshotBytes, Random: o.Random, Jobs: &host.SimulatedJobs{Spawn: m.spawn, Await: m.await, Clock: m.observed.clock},
+		SnapshotBytes: o.SnapshotBytes, Random: o.Random, Jobs: &host.SimulatedJobs{Spawn: m.spawn, Await: m.await, Now: m.observed.now, Clock: m.observed.clock},
 	})
 	if err != nil {
 		machine.Close()

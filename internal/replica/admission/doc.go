@@ -1,0 +1,21 @@
+// Package admission decides when a member proposes a command, and when it refuses one. It has no clock and no goroutine.
+//
+// A command in the log is applied even if its caller has given up. So a member holds commands back while its state
+// machine has enough to do. The aims, in this order:
+//
+//  1. Serve whatever would be served without admission.
+//  2. Under overload, answer nearly as many commands as the machine can apply.
+//  3. Be fair among the members.
+//
+// Estimates are often wrong, so they may only delay a command. A refusal also needs waits that have really happened.
+//
+//	view.go       the facts that the engine supplies
+//	meter.go      estimates what a command costs; sample.go has the statistics
+//	gate.go       follows the entries through the machine, and observes how long they wait
+//	backlog.go    estimates the work before a command
+//	round.go      judges the waiting commands, by the rules in holding.go and refusing.go
+//	overload.go   when an overload begins and ends
+//	slower.go     how an overloaded member keeps pace with a slightly slower one
+//
+// docs/program/calls.md states the rule for users. The judge in judge_test.go compares it with no admission at all.
+package admission

@@ -1,0 +1,174 @@
+package admission_test
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"log/slog"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/workload"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+const ms = time.Millisecond
+
+type (
+	load   = workload.Load
+	times  = workload.Times
+	tally  = workload.Tally
+	sleepy = replica.Machine[time.Duration, bool]
+	member = replica.Member[sleepy, time.Duration, bool]
+)
+
+// inMemory has no state. A command is the time that it takes.
+type inMemory struct{ percent time.Duration }
+
+func (m inMemory) Apply(cost time.Duration) bool { time.Sleep(cost * m.percent / 100); return true }
+func (inMemory) Restore(io.Reader) error         { return nil }
+
+func (inMemory) Snapshot() (func(io.Writer) error, error) {
+	return func(io.Writer) error { return nil }, nil
+}
+
+// onDisk also has a Commit.
+type onDisk struct {
+	inMemory
+	servers servers
+	random  *rand.Rand
+	put     time.Duration // the work that Apply has put off
+}
+
+func (*onDisk) Applied() (uint64, error) { return 0, nil }
+func (*onDisk) Sync() error              { return nil }
+
+func (m *onDisk) Apply(cost time.Duration) bool {
+	if !m.servers.CostInCommit {
+		return m.inMemory.Apply(cost)
+	}
+	m.put += cost
+	return true
+}
+
+func (m *onDisk) Commit(uint64) error {
+	time.Sleep(m.servers.Commit.Draw(m.random))
+	m.inMemory.Apply(m.put)
+	m.put = 0
+	return nil
+}
+
+// servers describes three hosts. Host 1 leads at first.
+type servers struct {
+	// Commit is the time of any Commit. With CostInCommit, the commands take their time there, and not in Apply.
+	Commit       times
+	CostInCommit bool
+	RoundTrip    time.Duration
+	// Slower holds the percent by which commands take longer on each host.
+	Slower [3]int
+	// Groups is the number of groups that share the calls. With 0, each host has one member from replica.Open.
+	Groups int
+	// Called lists the hosts that share the calls. The default is host 1.
+	Called []uint64
+	// On these hosts, read functions take the time Read, with a ReadPause between them.
+	Read, ReadPause time.Duration
+	Submit          bool
+}
+
+func (s servers) machine(host uint64) sleepy {
+	m := inMemory{percent: time.Duration(100 + s.Slower[host-1])}
+	if s.Commit.Mean == 0 && !s.CostInCommit {
+		return m
+	}
+	return &onDisk{inMemory: m, servers: s, random: rand.New(rand.NewPCG(host, 0))}
+}
+
+type cluster struct {
+	servers
+	hosts  map[uint64][]*member // the members of each host
+	called []*member
+}
+
+func (s servers) start(t *testing.T) *cluster {
+	n := rafttest.NewNetwork(t, 3, workload.RoundTrip(s.RoundTrip), func(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) })
+	c := &cluster{servers: s, hosts: map[uint64][]*member{}}
+	for id := uint64(1); id <= 3; id++ {
+		c.hosts[id] = s.startHost(t, n, id)
+	}
+	for _, m := range c.hosts[1] {
+		require.NoError(t, m.Read(within(t, time.Minute), func(sleepy) {}))
+		require.NoError(t, m.Lead(within(t, time.Minute), 1))
+	}
+	time.Sleep(3 * time.Second)
+	for _, id := range s.Called {
+		c.called = append(c.called, c.hosts[id]...)
+	}
+	if c.called == nil {
+		c.called = c.hosts[1]
+	}
+	for _, m := range c.called {
+		go s.keepReading(t.Context(), m)
+	}
+	return c
+}
+
+func (s servers) startHost(t *testing.T, n *rafttest.Network, id uint64) []*member {
+	members := make([]*member, cmp.Or(s.Groups, 1))
+	if s.Groups == 0 {
+		require.NoError(t, n.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {
+			members[0], err = replica.Open(t.Context(), cfg, s.machine(id))
+			return members[0], err
+		}))
+		return members
+	}
+	host := n.StartHost(id, func(cfg *replica.Config) { cfg.Quiesce = true })
+	for i := range members {
+		m, err := replica.Start(t.Context(), host, replica.Group{ID: uint64(i + 1)}, s.machine(id))
+		require.NoError(t, err)
+		members[i] = m
+	}
+	return members
+}
+
+func (s servers) keepReading(ctx context.Context, m *member) {
+	for s.Read > 0 {
+		select {
+		case <-time.After(s.ReadPause):
+			_ = m.ReadLocal(ctx, func(sleepy) { time.Sleep(s.Read) }) // it fails only when the test ends
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// call is a workload.Call.
+func (c *cluster) call(ctx context.Context, caller int, cost time.Duration) (err error) {
+	if m := c.called[caller%len(c.called)]; c.Submit {
+		_, err = m.Submit(ctx, cost).Result()
+	} else {
+		_, err = m.Do(ctx, cost)
+	}
+	return err
+}
+
+// run returns a function that starts the servers, and counts the calls of the first load. The others run beside it.
+func (s servers) run(counted load, others ...load) func(*testing.T) tally {
+	return func(t *testing.T) tally {
+		c, done := s.start(t), make(chan tally)
+		for _, l := range others {
+			go func() { done <- l.Offer(c.call).Wait() }()
+			defer func() { <-done }()
+		}
+		return counted.Offer(c.call).Wait()
+	}
+}
+
+func within(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}

@@ -1,0 +1,65 @@
+package admission
+
+import (
+	"cmp"
+	"time"
+)
+
+// Holding a command is harmless if the machine stays busy, and if its batches stay large beside its pauses.
+
+const (
+	// mostPlenty is the most work that a machine gets, if round trips and pauses take no time.
+	mostPlenty = 600 * time.Millisecond
+	// A machine also gets work for so many round trips and pauses.
+	windowTrips, windowPauses = 2, 20
+	// usualTimeout stands in for that of a command without a deadline.
+	usualTimeout = 2 * time.Second
+)
+
+// plenty returns the work that keeps a machine busy, and leaves most of the timeout for the queue.
+func (c Command) plenty() time.Duration { return min(mostPlenty, cmp.Or(c.Timeout, usualTimeout)/3) }
+
+// slightDelay returns a delay that the caller hardly notices.
+func (c Command) slightDelay() time.Duration { return cmp.Or(c.Timeout, usualTimeout) / 32 }
+
+// hasEnough reports whether the machine has enough to do without this command.
+func (r *Round) hasEnough(c Command) bool {
+	b := &r.backlog
+	cost, window := r.assumedCost(c), r.window(c)
+	switch {
+	case c.Timeout != 0 && b.waited > c.Timeout, b.isUntried(c.slightDelay()):
+		return true
+	case c.Timeout != 0 && !r.isTight(c) && b.isOvertaken():
+		return false
+	case r.overloaded && b.Taken != 0 && b.trip > b.Pause && times(b.counted()-b.running, cost) > window/2:
+		return true // if one Commit took the whole window, the machine would idle for a round trip after each
+	}
+	return times(b.counted(), cost) > window
+}
+
+// assumedCost chooses an estimate. One that is too low fills the log with work that comes too late. One that is too high
+// costs the command a round trip and a pause.
+func (r *Round) assumedCost(c Command) time.Duration {
+	b := &r.backlog
+	switch {
+	case r.overloaded:
+		return b.Mean
+	case b.trip+b.Pause <= c.slightDelay():
+		return max(b.Mean, b.Recent)
+	}
+	return max(b.Low, b.Mean/2)
+}
+
+// window returns how much work may be in the log before a command.
+func (r *Round) window(c Command) time.Duration {
+	b := &r.backlog
+	busy := c.plenty() + windowTrips*b.trip + windowPauses*b.Pause
+	usable := c.Timeout
+	if r.isTight(c) {
+		usable = cmp.Or(c.Timeout, usualTimeout) * 7 / 10
+	}
+	if usable == 0 {
+		return busy
+	}
+	return min(busy, max(c.plenty(), usable-b.trip-b.Pause))
+}

@@ -1,0 +1,72 @@
+package admission
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// Batch says where a machine has spent its time on the entries that it applied together.
+type Batch struct {
+	Commands int
+	// Reads is the wait for read functions, before the first Apply.
+	Reads, Apply, Commit time.Duration
+}
+
+// Cost is what a Meter estimates.
+type Cost struct {
+	// Mean is the work that one more command adds to a batch. Low is the least that it plausibly is.
+	Mean, Low time.Duration
+	// Recent charges the last few commands with all their time in Apply and Commit, and Last those of the last batch.
+	Recent, Last time.Duration
+	// Pause is the time of a batch that fewer commands would not shorten.
+	Pause time.Duration
+	// Batch is about the most commands of a recent batch.
+	Batch int
+}
+
+const (
+	// Cost.Recent covers about the last fewCommands.
+	fewCommands = 16
+	// unknownCost is Cost.Recent before the first command.
+	unknownCost = 20 * time.Millisecond
+)
+
+// Meter estimates the Cost from the batches. One goroutine calls Note, and any may call Cost. The zero value is ready.
+type Meter struct {
+	work sample
+	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
+	fixedCommit, reads time.Duration
+
+	mean, low, last, pause, batch atomic.Int64
+	recent                        atomic.Int64 // less unknownCost
+}
+
+// Note takes a batch that has ended.
+func (m *Meter) Note(b Batch) {
+	if b.Commands <= 1 || b.Commit < m.fixedCommit {
+		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
+	}
+	m.reads += (b.Reads - m.reads) / 4
+	m.pause.Store(int64(m.reads + m.fixedCommit))
+	if b.Commands == 0 {
+		return
+	}
+	m.work.add(b.Apply+max(0, b.Commit-m.fixedCommit), b.Commands)
+	m.mean.Store(int64(m.work.mean()))
+	m.low.Store(int64(m.work.low()))
+
+	commands := int64(b.Commands)
+	last := int64(b.Apply+b.Commit) / commands
+	m.last.Store(last)
+	m.recent.Add((last - int64(unknownCost) - m.recent.Load()) * min(commands, fewCommands) / fewCommands)
+	m.batch.Store(max(commands, m.batch.Load()*7/8))
+}
+
+// Cost returns the present estimates.
+func (m *Meter) Cost() Cost {
+	return Cost{
+		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
+		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
+		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()),
+	}
+}

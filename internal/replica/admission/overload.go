@@ -1,0 +1,46 @@
+package admission
+
+import "time"
+
+const (
+	// An overload is over after the time calm without a refusal, or after the time rest without any command.
+	calm, rest = 2 * time.Second, 50 * time.Millisecond
+	// An overloaded member refuses with a margin, and that alone could keep the refusals going. So the overload also
+	// ends if it was not proved again for the time proofLasts.
+	proofLasts = 8 * time.Second
+)
+
+// overload tells lasting overload from a few unlucky commands.
+type overload struct {
+	// lost is the work of the commands that were too late, as of lostAt. It fades by a twentieth of the time that passes.
+	lost, lostAt time.Duration
+	// These are the moments at which the overload, its proof and the warning end.
+	ends, proofEnds, warningEnds time.Duration
+}
+
+func (o *overload) lasts(now time.Duration) bool { return now < min(o.ends, o.proofEnds) }
+
+func (o *overload) prove(now time.Duration) { o.ends, o.proofEnds = now+calm, now+proofLasts }
+
+func (o *overload) end() { o.ends = 0 }
+
+// noteLoss takes commands that were too late. Work for an eighth of their timeout proves an overload.
+func (o *overload) noteLoss(now, work, timeout time.Duration) {
+	o.lost = max(0, o.lost-(now-o.lostAt)/20) + work
+	o.lostAt = now
+	if o.lost >= timeout/8 {
+		o.lost = 0
+		o.prove(now)
+	}
+}
+
+func (o *overload) noteRefusal(now, work, timeout time.Duration) {
+	if o.lasts(now) {
+		o.ends, o.warningEnds = now+calm, now+calm
+	} else {
+		o.noteLoss(now, work, timeout)
+	}
+}
+
+// Sheds reports whether this member has lately refused commands, because it was overloaded.
+func (g *Gate) Sheds(now time.Duration) bool { return now < g.overload.warningEnds }

@@ -1,0 +1,50 @@
+package admission
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// These promises hold however wrong the estimates are.
+func TestRoundKeepsItsPromises(t *testing.T) {
+	seen := map[Verdict]int{}
+	for seed := range uint64(5000) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		anyTime := func() time.Duration { return time.Duration(r.Int64N(1 << r.IntN(35))) }
+		v := View{Waiting: 1 + r.IntN(50), Members: 1 + r.IntN(5), Works: r.IntN(8) > 0, Commit: 100}
+		v.Machine = Machine{Now: time.Hour, EndedAt: time.Hour, Index: 100, Taken: 100 * r.Uint64N(2)}
+		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), Pause: anyTime()}
+		var g Gate
+		if r.IntN(2) == 0 {
+			g.overload.prove(v.Now)
+		}
+		entries, waited := r.IntN(2)*r.IntN(1000), time.Duration(0)
+		if entries > 0 {
+			v.Commit, waited = v.Commit+uint64(entries), anyTime()
+			at := v.Now - waited
+			g.Handed(Task{At: at, Index: v.Commit, Entries: entries, Own: r.IntN(entries), Last: Times{ProposedAt: at - anyTime()}})
+		}
+		round, idle, holds := g.Begin(v), entries == 0, false
+		for range v.Waiting {
+			c := Command{Timeout: anyTime(), Kept: r.IntN(8) == 0}
+			c.Left = max(0, c.Timeout-anyTime())
+			verdict := round.Judge(c)
+			seen[verdict]++
+			switch verdict {
+			case Propose:
+				require.False(t, holds, "seed %d: a command overtakes a held one", seed)
+				idle = false
+			case Hold:
+				require.False(t, idle, "seed %d: the machine is left idle", seed)
+				holds = true
+			case Refuse:
+				require.True(t, v.Works && !c.Kept && c.Timeout != 0, "seed %d: %+v is refused", seed, c)
+				require.GreaterOrEqual(t, c.held()+waited, min(300*ms, c.Timeout/6), "seed %d: a refusal without a wait", seed)
+			}
+		}
+	}
+	require.Len(t, seen, 3)
+}

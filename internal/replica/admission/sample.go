@@ -1,0 +1,58 @@
+package admission
+
+import (
+	"math"
+	"time"
+)
+
+const (
+	// A sample covers about the last manyCommands, but at most longWork, and always several batches.
+	manyCommands, longWork = 1024, 10 * time.Second
+	// After so many dear batches in a row, the commands have changed.
+	dearBatches = 3
+)
+
+// sample sums up the last batches, each with n commands that have taken w nanoseconds.
+type sample struct {
+	n, w, nn, nw, ww float64
+	// dear counts the last batches in a row whose commands have cost more than twice the mean.
+	dear int
+}
+
+// add takes a batch. Earlier ones lose weight.
+func (s *sample) add(work time.Duration, commands int) {
+	n, w := float64(commands), float64(work)
+	s.dear++
+	if w*s.n <= 2*s.w*n {
+		s.dear = 0
+	}
+	if s.dear >= dearBatches {
+		s.scale(fewCommands / (fewCommands + 4*n))
+	}
+	room := min((manyCommands-n)/max(1, s.n), float64(longWork)/max(1, s.w))
+	s.scale(max(0.75, min(1, room)))
+	s.n, s.w = s.n+n, s.w+w
+	s.nn, s.nw, s.ww = s.nn+n*n, s.nw+n*w, s.ww+w*w
+}
+
+func (s *sample) scale(f float64) {
+	s.n, s.w = f*s.n, f*s.w
+	s.nn, s.nw, s.ww = f*f*s.nn, f*f*s.nw, f*f*s.ww
+}
+
+// mean returns the work of a command.
+func (s *sample) mean() time.Duration { return time.Duration(s.w / s.n) }
+
+// low returns the mean less about two standard errors. If a few batches have caused most of the work, the mean may be
+// just bad luck. A single one hardly counts at all.
+func (s *sample) low() time.Duration {
+	mean := s.w / s.n
+	deviation := math.Sqrt(max(0, s.ww-2*mean*s.nw+mean*mean*s.nn))
+	// A large batch pulls the mean to itself, and so hides its deviation. Only the rest of the work can show one.
+	evidence := s.w * (1 - s.nn/(s.n*s.n))
+	if deviation >= evidence {
+		return 0
+	}
+	trust := 1 - deviation/evidence
+	return time.Duration(mean * trust * trust)
+}

@@ -1,0 +1,45 @@
+package admission_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/internal/testing/workload"
+)
+
+var allHosts = []uint64{1, 2, 3}
+
+// Each of these workloads misleads some estimate.
+func TestWorkBelowCapacityIsServed(t *testing.T) {
+	tier.LongWithRace(t)
+	const s = time.Second
+	far, quick := servers{RoundTrip: 300 * ms}, times{Mean: ms / 10}
+	for name, run := range map[string]func(*testing.T) tally{
+		"commits vary":           servers{Commit: times{Mean: 150 * ms, Rare: 3}}.run(load{Cost: quick, Rate: 300, Lasts: 6 * s}),
+		"a few slow commands":    servers{Called: allHosts}.run(load{Cost: times{Mean: 3 * ms, Rare: 100}, Rate: 200, Lasts: 6 * s}),
+		"one read after another": servers{Commit: times{Mean: ms}, Read: 500 * ms, ReadPause: 10 * ms}.run(load{Cost: times{Mean: 4 * ms}, Rate: 100, Lasts: 10 * s}),
+		"bursts from far away":   far.run(load{Cost: times{Mean: 5 * ms}, Rate: 100, Burst: 250, Lasts: 10 * s}),
+		"a slower follower":      servers{Slower: [3]int{2: 20}}.run(load{Cost: times{Mean: 25 * ms}, Rate: 36, Burst: 1, Lasts: 40 * s}),
+		"callers without pause":  servers{}.run(load{Cost: times{Mean: 20 * ms}, Rate: 10000, Callers: 90, Lasts: 10 * s}),
+		"quick bursts beside a slow job": far.run(
+			load{Cost: quick, Rate: 20, Burst: 400, Lasts: 21 * s},
+			load{Cost: times{Mean: 300 * ms}, Rate: 2, Burst: 1, Lasts: 21 * s}),
+		"refused callers come back sooner": far.run(
+			load{Cost: times{Mean: 8 * ms}, Rate: 300, Callers: 30, Deadline: s, Skip: 5 * s, Lasts: 10 * s},
+			load{Cost: times{Mean: 8 * ms}, Rate: 400, Deadline: s, Lasts: 3 * s}),
+		"callers without pause after a peak": servers{}.run(
+			load{Cost: times{Mean: 20 * ms}, Rate: 10000, Callers: 75, Skip: 6 * s, Lasts: 12 * s},
+			load{Cost: times{Mean: 20 * ms}, Rate: 200, Lasts: 4 * s}),
+		"after one very slow command": servers{RoundTrip: 20 * ms}.run(
+			load{Cost: quick, Rate: 500, Skip: 1500 * ms, Lasts: 5 * s},
+			load{Cost: times{Mean: 3 * s}, Rate: 1, Burst: 1, Lasts: ms}),
+	} {
+		t.Run(name, func(t *testing.T) {
+			got := workload.With(t, run)
+			assert.EqualValues(t, 100, got.Served(), "%v", got)
+		})
+	}
+}

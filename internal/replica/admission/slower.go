@@ -1,0 +1,48 @@
+package admission
+
+import "time"
+
+// No two machines are equally fast. Under overload, the fastest would set the pace. The others would fall behind
+// without end, and answer none of their callers.
+//
+// So an overloaded member tells the others how far its machine is. Those that are overloaded themselves then count an
+// entry as finished only when that machine has it.
+
+const (
+	// A member keeps pace with a machine whose commands cost more by at most this fraction.
+	similarCost = 8
+	// It ignores a machine that is behind by more than mostLag, and a report that is older than reportLife.
+	mostLag, reportLife = time.Second, 200 * time.Millisecond
+)
+
+// Report says how far the machine of an overloaded member is.
+type Report struct {
+	From, Index uint64
+	// Mean is its Cost.Mean.
+	Mean time.Duration
+}
+
+// slower is the report of the machine that is furthest behind.
+type slower struct {
+	Report
+	ends time.Duration
+}
+
+// limit returns the index that counts, if the own machine is at this one.
+func (s *slower) limit(index uint64, now time.Duration) uint64 {
+	if now < s.ends {
+		return min(index, s.Index)
+	}
+	return index
+}
+
+// Told takes the report of another member.
+func (g *Gate) Told(r Report, own Machine) {
+	lag := time.Duration(own.Index-min(own.Index, r.Index)) * own.Mean
+	if !g.Sheds(own.Now) || r.Mean > own.Mean+own.Mean/similarCost || lag > mostLag {
+		return
+	}
+	if r.From == g.slower.From || r.Index < g.slower.limit(own.Index, own.Now) {
+		g.slower = slower{Report: r, ends: own.Now + reportLife}
+	}
+}

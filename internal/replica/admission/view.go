@@ -1,0 +1,50 @@
+package admission
+
+import "time"
+
+// Machine describes the state machine of this member at one moment.
+type Machine struct {
+	Cost
+	// Now is the present time on a steady clock. All moments in this package are on that clock.
+	Now time.Duration
+	// Index is the last entry that the machine has finished. Its last batch has ended at EndedAt.
+	Index   uint64
+	EndedAt time.Duration
+	// A machine on disk finishes the entries up to Taken with its next Commit. It began with them at TakenAt.
+	// Taken is 0 for a machine in memory.
+	Taken   uint64
+	TakenAt time.Duration
+}
+
+// View has the facts that the engine supplies.
+type View struct {
+	Machine
+	Commit uint64
+	// Proposed counts the proposals of this member that are not committed, and Waiting its calls that are not proposed.
+	Proposed, Waiting int
+	// ProposedAt is the time of the oldest of these proposals.
+	ProposedAt time.Duration
+	Members    int
+	// Works is false while commands wait for a leader, or for the replay of the log.
+	Works bool
+}
+
+// Command describes a command that waits.
+type Command struct {
+	// Timeout is the time from its arrival to its deadline, or 0 if it has none. Left is what remains of that.
+	Timeout, Left time.Duration
+	// A Kept command is never refused.
+	Kept bool
+}
+
+func (c Command) held() time.Duration { return c.Timeout - c.Left }
+
+// Verdict says what to do with a command.
+type Verdict uint8
+
+// The verdicts. After a Hold, a round proposes no further command.
+const (
+	Propose Verdict = iota
+	Hold
+	Refuse
+)

@@ -1,0 +1,67 @@
+package workload
+
+import (
+	"fmt"
+	"runtime"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/testing/tier"
+)
+
+// With runs a workload in virtual time. It uses one processor, which is faster there, and makes runs more alike.
+func With[T any](t *testing.T, run func(*testing.T) T) (result T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) { result = run(t) })
+	return result
+}
+
+// Without is like With, but turns admission off in the whole process. So the test must not be parallel.
+func Without[T any](t *testing.T, run func(*testing.T) T) T {
+	engine.AdmitAll.Store(true)
+	defer engine.AdmitAll.Store(false)
+	return With(t, run)
+}
+
+// Trial is a drawn workload. Run counts its calls with admission, and Control without.
+type Trial struct {
+	Name         string
+	Run, Control func(*testing.T) Tally
+	Deadline     time.Duration
+}
+
+// Judge runs a trial for each of n seeds, and fails if admission does harm.
+//
+// A seed does not repeat the order of goroutines, so calls at the edge of their deadlines fail by chance in either run.
+// So only a workload whose control has a fifth of its time to spare is judged alone: nine tenths of its calls must be
+// answered. The others count in the sums.
+func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
+	var served, harmed, answered, controlAnswered int
+	for _, seed := range tier.Seeds(n) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			trial := draw(seed)
+			with, without := With(t, trial.Run), Without(t, trial.Control)
+			t.Logf("%s\nwith admission: %v\nwithout: %v", trial.Name, with, without)
+			answered += min(with.Answered, without.Answered)
+			controlAnswered += without.Answered
+			if without.Served() < 99 {
+				return
+			}
+			served++
+			if with.Served() < 99 {
+				harmed++
+				t.Log("harmed")
+			}
+			if with.Served() < 90 && without.Longest < trial.Deadline*4/5 {
+				t.Error("admission fails a workload that is served with ease without it")
+			}
+		})
+	}
+	t.Logf("Of %d workloads that are served to 99 %% without admission, %d are so with it. It keeps %d of %d answers.",
+		served, served-harmed, answered, controlAnswered)
+	if harmed > 1+served/20 || answered < controlAnswered*97/100 {
+		t.Error("admission does too much harm")
+	}
+}
