@@ -1,15 +1,12 @@
 package raftsql_test
 
 import (
-	"cmp"
 	"context"
 	"database/sql"
 	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
-	"os"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"syscall"
@@ -19,6 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/command"
@@ -32,10 +30,8 @@ import (
 // forSeeds runs a test in virtual time, for n seeds or $RAFTTEST_SEEDS, from $FIRST_SEED on. A seed repeats the choices,
 // but not the order of goroutines.
 func forSeeds(t *testing.T, n int, test func(*testing.T, uint64)) {
-	first, _ := strconv.ParseUint(os.Getenv("FIRST_SEED"), 10, 64)
-	wanted, _ := strconv.Atoi(os.Getenv("RAFTTEST_SEEDS"))
-	for i := range uint64(cmp.Or(wanted, n)) {
-		t.Run(fmt.Sprint(first+i), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, first+i) }) })
+	for _, seed := range tier.Seeds(n) {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, seed) }) })
 	}
 }
 
@@ -93,7 +89,7 @@ func (c *faultyCluster) start(id uint64) {
 	d.off.Store(false)
 	c.Disk(id).Fault = d.shortage
 	require.NoError(c.t, c.Run(id, func(cfg replica.Config) (io.Closer, error) {
-		db, err := raftsql.OpenOn(c.app, c.t.Context(), cfg, pages.Disk{FS: d.FS, Buffer: 16})
+		db, err := raftsql.OpenOn(c.app, c.t.Context(), cfg, pages.Disk{FS: d.FS, Buffer: 16, Wait: d.wait})
 		if err == nil {
 			c.dbs[id].Store(db)
 		}
@@ -111,6 +107,14 @@ func (c *faultyCluster) cutPower(id uint64, r *rand.Rand) {
 type faultyDisk struct {
 	*memfs.FS
 	full, off atomic.Bool
+	// commit, if it is set, returns the time for the next Commit.
+	commit atomic.Pointer[func() time.Duration]
+}
+
+func (d *faultyDisk) wait() {
+	if commit := d.commit.Load(); commit != nil {
+		time.Sleep((*commit)())
+	}
 }
 
 func (d *faultyDisk) fault(op memfs.Op) error {

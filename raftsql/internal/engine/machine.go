@@ -112,6 +112,9 @@ func (m *Machine) Commit(index uint64) error {
 	if m.store == nil {
 		return nil
 	}
+	if m.disk.Wait != nil {
+		m.disk.Wait()
+	}
 	w := &m.working
 	m.failure = m.Err()
 	if m.failure != nil || index == 0 { // a restore leaves the last checkpoint whole

@@ -42,7 +42,11 @@ func (e *Engine) Local() (*pages.View, time.Time, error) {
 // Write implements driver.Source.
 func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	t, began := &transaction{engine: e}, time.Now()
-	e.update(func() { t.Tx = e.writer.Begin() })
+	deadline, _ := ctx.Deadline()
+	e.update(func() {
+		t.Tx = e.writer.Begin()
+		t.CalledAt, t.Deadline = began, deadline
+	})
 	select {
 	case <-t.Ready:
 	case <-ctx.Done():
@@ -89,7 +93,17 @@ func (t *transaction) WithinLimit() (within bool) {
 
 func (t *transaction) Abort() {
 	t.engine.update(func() { t.engine.writer.Abort(t.Tx) })
-	t.engine.counts.ended(t.Err())
+	t.ended(t.Err())
+}
+
+func (t *transaction) ended(err error) {
+	e := t.engine
+	e.counts.ended(err)
+	if !t.Deadline.IsZero() {
+		e.machine.mu.Lock()
+		defer e.machine.mu.Unlock()
+		e.writer.Ended(t.Tx, time.Now())
+	}
 }
 
 func (t *transaction) Confirm(ctx context.Context) (err error) {
@@ -116,7 +130,7 @@ func (t *transaction) End(ctx context.Context, commit bool) (err error) {
 	if err == nil {
 		err = e.await(ctx, b)
 	}
-	e.counts.ended(err)
+	t.ended(err)
 	if !commit {
 		return turn.NoEffect(err)
 	}

@@ -14,6 +14,8 @@ type Disk struct {
 	Dir string
 	// Buffer is the number of new blocks after which all go to the disk. Default 2,048.
 	Buffer int
+	// Wait is nil, except in tests. Each Commit of the state machine calls it, without a lock, so that it takes virtual time.
+	Wait func()
 }
 
 // mostUnwritten limits the blocks that wait in memory while the disk is full.

@@ -52,6 +52,7 @@ type Writer struct {
 	Config
 	claims  [2]claim // by Lock
 	waiting []*Tx
+	pace    pace
 	active  *Tx
 	solo    *Solo
 	closed  error
@@ -75,6 +76,8 @@ func NewWriter(c Config) *Writer {
 
 // Tx is a transaction that may write.
 type Tx struct {
+	// The caller may set these two, before the next Advance.
+	CalledAt, Deadline time.Time
 	// Ready is closed when the transaction has failed, or has its View and its time.
 	Ready chan struct{}
 	// View is a draft. The Writer releases it.
@@ -141,7 +144,7 @@ func (w *Writer) Abort(t *Tx) {
 		t.View.Release()
 		w.active = nil
 	} else if i := slices.Index(w.waiting, t); i >= 0 {
-		w.waiting = slices.Delete(w.waiting, i, i+1)
+		w.take(i)
 	}
 }
 
@@ -251,8 +254,7 @@ func (w *Writer) showLife(q *Queue, now time.Time) {
 }
 
 func (w *Writer) beginNext(othersWait bool, now time.Time) {
-	t := w.waiting[0]
-	w.waiting[0], w.waiting = nil, w.waiting[1:]
+	t := w.takeNext(now)
 	t.View, t.Now, t.began, t.longAt = w.tip.Draft(w.NewID()), notBefore(w.clock, now), now, now
 	if w.solo != nil && w.solo.fence != 0 {
 		t.long++

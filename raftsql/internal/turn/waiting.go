@@ -1,0 +1,52 @@
+package turn
+
+import (
+	"slices"
+	"time"
+)
+
+// Transactions begin in the order of their calls. But under overload, each would then begin just before its deadline,
+// and none would commit. So while deadlines are being missed, others pass a transaction that has too little time left.
+// It keeps its place, and begins if no other waits.
+
+// calm is the time after a missed deadline for which transactions pass each other.
+const calm = time.Second
+
+// pace is what a Writer has seen of its last transactions.
+type pace struct {
+	// needed is about the longest time from the beginning of a transaction to its end.
+	needed   time.Duration
+	missedAt time.Time
+}
+
+// Ended is called when the caller of a transaction with a Deadline knows its outcome, or has given up.
+func (w *Writer) Ended(t *Tx, now time.Time) {
+	if !t.began.IsZero() {
+		w.pace.needed = max(now.Sub(t.began), w.pace.needed*63/64)
+	}
+	if !now.Before(t.Deadline) {
+		w.pace.missedAt = now
+	}
+}
+
+// hasTime is always true in the first half of a transaction's time, because others may have been much slower.
+func (p *pace) hasTime(t *Tx, now time.Time) bool {
+	return t.Deadline.IsZero() || t.Deadline.Sub(now) >= min(2*p.needed, now.Sub(t.CalledAt))
+}
+
+// takeNext removes the transaction that begins next from the waiting ones.
+func (w *Writer) takeNext(now time.Time) *Tx {
+	i := 0
+	if now.Sub(w.pace.missedAt) < calm {
+		i = max(0, slices.IndexFunc(w.waiting, func(t *Tx) bool { return w.pace.hasTime(t, now) }))
+	}
+	return w.take(i)
+}
+
+// take is quick near the front, where transactions begin and expire.
+func (w *Writer) take(i int) *Tx {
+	t := w.waiting[i]
+	copy(w.waiting[1:], w.waiting[:i])
+	w.waiting[0], w.waiting = nil, w.waiting[1:]
+	return t
+}
