@@ -357,7 +357,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 	began := r.beginBatch(t)
 	r.change(doingApply)
 	defer r.changed()
-	defer r.measure(began, r.clock(), r.steps.Load())
+	locked, steps := r.clock(), r.steps.Load()
 	var e *raftpb.Entry
 	applied, inApply := 0, false
 	defer func() {
@@ -366,6 +366,7 @@ func (r *Runner) applyAll(t *engine.Task) (err error) {
 		} else if reason != nil {
 			err = fmt.Errorf("replica: at index %d: %w", e.Index, panicError("At", reason))
 		}
+		r.measure(began, locked, steps) // first, or admission would fill the new room by the old estimate
 		r.pace.index.Store(e.Index)
 		if r.readErr = err; err != nil && applied > 0 {
 			r.advance(t.Entries[applied-1].Index)
