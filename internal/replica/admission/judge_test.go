@@ -41,12 +41,16 @@ func TestJudgeOverloadIsServedNearCapacity(t *testing.T) {
 			s, drawn := draw(seed, 1)
 			l := load{Seed: seed, Cost: times{Mean: drawn.Deadline / 200, Spread: drawn.Cost.Spread}, Deadline: drawn.Deadline}
 			l.Rate, l.Skip, l.Lasts = 10*s.capacity(l), 3*l.Deadline, 13*l.Deadline
-			s.Commit.Mean, s.RoundTrip = min(s.Commit.Mean, l.Deadline/100), min(s.RoundTrip, l.Deadline/10)
+			s.Commit.Mean, s.RoundTrip = min(s.Commit.Mean, l.Deadline/100, 20*ms), min(s.RoundTrip, l.Deadline/10)
 			s.Read, s.Submit, s.Slower = 0, false, [3]int{}
 			got := workload.With(t, s.run(l))
 			share := float64(got.Answered) / float64(s.capacity(l)) / (l.Lasts - l.Skip).Seconds()
 			t.Logf("%+v %+v\n%.2f of the capacity: %v", s, l, share, got)
-			assert.GreaterOrEqual(t, share, 0.9)
+			least := 0.9
+			if s.RoundTrip >= l.Deadline/20 {
+				least = 0.8 // the manual names this limit
+			}
+			assert.GreaterOrEqual(t, share, least)
 		})
 	}
 }

@@ -13,6 +13,8 @@ const (
 	similarCost = 8
 	// It ignores a machine that is behind by more than mostLag, and a report that is older than reportLife.
 	mostLag, reportLife = time.Second, 200 * time.Millisecond
+	// An equally fast machine seems to be behind by usualLag, because reports and commits reach it late.
+	usualLag = 100 * time.Millisecond
 )
 
 // Report says how far the machine of an overloaded member is.
@@ -42,6 +44,7 @@ func (g *Gate) Told(r Report, own Machine) {
 	if !g.Sheds(own.Now) || r.Mean > own.Mean+own.Mean/similarCost || lag > mostLag {
 		return
 	}
+	r.Index += uint64(usualLag / max(1, own.Mean))
 	if r.From == g.slower.From || r.Index < g.slower.limit(own.Index, own.Now) {
 		g.slower = slower{Report: r, ends: own.Now + reportLife}
 	}
