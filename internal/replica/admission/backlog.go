@@ -10,8 +10,9 @@ type backlog struct {
 	// own counts the commands of this member among the committed ones.
 	own, proposed, waiting int
 	// sharers is the number of entries that are likely to come for each own one.
-	sharers float64
-	members int
+	sharers    float64
+	members    int
+	overloaded bool
 	// These two are observed: the time from a proposal to its commit, and from there until the machine is done.
 	trip, waited time.Duration
 }
@@ -23,16 +24,15 @@ func (g *Gate) backlog(v View) backlog {
 	b := backlog{
 		Machine: v.Machine, committed: between(g.slower.limit(v.Index, v.Now), v.Commit), running: between(v.Index, v.Taken),
 		own: g.own, proposed: v.Proposed, waiting: v.Waiting, sharers: 1, members: v.Members,
-		trip: min(g.trips[0], g.trips[1]), waited: g.waited(v.Now),
+		trip: min(g.trips[0], g.trips[1]), waited: g.waited(v.Now), overloaded: g.overload.lasts(v.Now),
 	}
 	if b.trip == 0 && v.Proposed > 0 {
 		b.trip = v.Now - v.ProposedAt
 	}
-	overloaded := g.overload.lasts(v.Now)
-	if g.holds || overloaded { // the others probably wait for the same room
+	if g.holds || b.overloaded { // the others probably wait for the same room
 		b.sharers = max(1, min(float64(v.Members), g.recentEntries/max(1, g.recentOwn)))
 	}
-	if ranDry := len(g.tasks) == 0 && v.Index > g.heldAt; ranDry && !overloaded {
+	if ranDry := len(g.tasks) == 0 && v.Index > g.heldAt; ranDry {
 		b.Mean = min(v.Mean, mostDoubt*v.Last)
 		b.Low = min(v.Low, b.Mean)
 	}
@@ -43,21 +43,24 @@ func between(from, to uint64) int { return int(to - min(to, from)) }
 
 func times(n int, cost time.Duration) time.Duration { return time.Duration(n) * cost }
 
-// entriesWith returns the number of unfinished entries, if so many more commands are proposed.
+// withOthers returns the number of entries that come with so many own commands.
+func (b *backlog) withOthers(own int) int { return int(float64(own) * b.sharers) }
+
+// entriesWith returns the number of unfinished entries, if so many more commands are proposed. Under overload, the
+// other members add theirs meanwhile.
 func (b *backlog) entriesWith(more int) int {
-	return b.committed + int(float64(b.proposed+more)*b.sharers)
+	if b.overloaded {
+		return b.committed + b.withOthers(b.proposed+more)
+	}
+	return b.committed + b.proposed + more
 }
 
 // counted returns the entries that count against the window. This member leaves the others the part that they have
 // lately used. They cannot take its equal share.
 func (b *backlog) counted() int {
 	own := b.own + b.proposed
-	return min(own*b.members, max(b.entriesWith(0), int(float64(own)*b.sharers)))
+	return min(own*b.members, max(b.entriesWith(0), b.withOthers(own)))
 }
-
-// isOvertaken reports whether this member has clearly less than its share of the entries. Then the others fill the
-// log faster than its machine works, and a held command would only get further behind.
-func (b *backlog) isOvertaken() bool { return (b.own+b.proposed)*b.members < b.committed*3/4 }
 
 // isWithin reports whether all known commands take less than d, by any estimate.
 func (b *backlog) isWithin(d time.Duration) bool {

@@ -22,6 +22,8 @@ type Gate struct {
 
 	overload overload
 	slower   slower
+	// Until this time, another member refuses commands although it keeps up with this one. It needs a short log.
+	othersShedUntil time.Duration
 }
 
 // Task stands for committed entries that the machine gets together, at the time At.
@@ -31,8 +33,8 @@ type Task struct {
 	Index uint64
 	// Own of the Entries are commands of this member.
 	Entries, Own int
-	// Last describes the last of these commands.
-	Last Times
+	// First describes the first of these commands.
+	First Times
 }
 
 // Times is what admission remembers of a command. Timeout and Deadline are 0 if it has none, or if no one has looked.
@@ -51,7 +53,7 @@ func (g *Gate) Handed(t Task) {
 	if t.Own == 0 {
 		return
 	}
-	trip := max(1, t.At-t.Last.ProposedAt)
+	trip := max(1, t.At-t.First.ProposedAt)
 	if g.trips[0] == 0 {
 		g.trips[0] = trip
 	}
@@ -65,8 +67,8 @@ func (g *Gate) Reached(m Machine) {
 	for ; done < len(g.tasks) && g.tasks[done].Index <= index; done++ {
 		t := &g.tasks[done]
 		g.own -= t.Own
-		if deadline := t.Last.Deadline; t.At < deadline && deadline < m.EndedAt {
-			g.overload.noteLoss(now, times(t.Own, m.Low), t.Last.Timeout)
+		if deadline := t.First.Deadline; t.At < deadline && deadline < m.EndedAt {
+			g.overload.noteLoss(now, times(t.Own, m.Low), t.First.Timeout)
 		}
 	}
 	if done > 0 {

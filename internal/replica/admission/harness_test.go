@@ -74,7 +74,9 @@ type servers struct {
 	Groups int
 	// Called lists the hosts that share the calls. The default is host 1.
 	Called []uint64
-	// On these hosts, read functions take the time Read, with a ReadPause between them.
+	// Beside, unless it is 0, is the host for the loads that are not counted.
+	Beside uint64
+	// On the called hosts, read functions take the time Read, with a ReadPause between them.
 	Read, ReadPause time.Duration
 	Submit          bool
 }
@@ -159,8 +161,12 @@ func (c *cluster) call(ctx context.Context, caller int, cost time.Duration) (err
 func (s servers) run(counted load, others ...load) func(*testing.T) tally {
 	return func(t *testing.T) tally {
 		c, done := s.start(t), make(chan tally)
+		beside := *c
+		if s.Beside != 0 {
+			beside.called = c.hosts[s.Beside]
+		}
 		for _, l := range others {
-			go func() { done <- l.Offer(c.call).Wait() }()
+			go func() { done <- l.Offer(beside.call).Wait() }()
 			defer func() { <-done }()
 		}
 		return counted.Offer(c.call).Wait()

@@ -29,12 +29,23 @@ func (r *Round) hasEnough(c Command) bool {
 	switch {
 	case c.Timeout != 0 && b.waited > c.Timeout, b.isUntried(c.slightDelay()):
 		return true
-	case c.Timeout != 0 && !r.isTight(c) && b.isOvertaken():
+	case r.passes(c, max(cost, b.Mean)):
 		return false
-	case r.overloaded && b.Taken != 0 && b.trip > b.Pause && times(b.counted()-b.running, cost) > window/2:
+	case b.overloaded && b.Taken != 0 && b.trip > b.Pause && times(b.counted()-b.running, cost) > window/2:
 		return true // if one Commit took the whole window, the machine would idle for a round trip after each
 	}
 	return times(b.counted(), cost) > window
+}
+
+// passes reports whether a command is proposed as it would be without admission. That holds if it can be answered in
+// time now, but perhaps not after the commands of other members have overtaken it.
+func (r *Round) passes(c Command, cost time.Duration) bool {
+	b := &r.backlog
+	canWait := c.Timeout == 0 || times(b.members, r.crowd) < c.Left/2
+	if canWait || r.isTight(c) || b.Now < r.gate.othersShedUntil {
+		return false
+	}
+	return b.trip+b.Pause+times(b.committed+b.withOthers(b.proposed+1), cost) < c.Left*15/16
 }
 
 // assumedCost chooses an estimate. One that is too low fills the log with work that comes too late. One that is too high
@@ -42,12 +53,12 @@ func (r *Round) hasEnough(c Command) bool {
 func (r *Round) assumedCost(c Command) time.Duration {
 	b := &r.backlog
 	switch {
-	case r.overloaded:
+	case b.overloaded:
 		return b.Mean
 	case b.trip+b.Pause <= c.slightDelay():
 		return max(b.Mean, b.Recent)
 	}
-	return max(b.Low, b.Mean/2)
+	return b.likely()
 }
 
 // window returns how much work may be in the log before a command.

@@ -16,7 +16,12 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(10, 300), func(seed uint64) workload.Trial {
 		s, l := draw(seed, 0.3, 0.5, 0.7, 0.7, 0.9)
-		return workload.Trial{Name: fmt.Sprintf("%+v %+v", s, l), Run: s.run(l), Control: s.run(l), Deadline: l.Deadline}
+		run := s.run(l)
+		if seed%4 == 3 { // half of the work comes from other callers, on another host
+			s.Beside, l.Rate = 3, l.Rate/2
+			run = s.run(l, load{Cost: l.Cost, Rate: min(l.Rate, s.capacity(l)/3), Deadline: 2 * l.Deadline, Lasts: l.Lasts})
+		}
+		return workload.Trial{Name: fmt.Sprintf("%+v %+v", s, l), Run: run, Control: run, Deadline: l.Deadline}
 	})
 }
 

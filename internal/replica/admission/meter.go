@@ -24,6 +24,9 @@ type Cost struct {
 	Batch int
 }
 
+// likely is for decisions that do harm with an error in either direction.
+func (c Cost) likely() time.Duration { return (c.Low + c.Mean) / 2 }
+
 const (
 	// Cost.Recent covers about the last fewCommands.
 	fewCommands = 16

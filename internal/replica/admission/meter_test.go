@@ -35,3 +35,21 @@ func TestMeterEstimates(t *testing.T) {
 		assert.InDelta(t, test.pause, got.Pause, float64(ms), name)
 	}
 }
+
+func TestBatchEndsBeforeADeadline(t *testing.T) {
+	for name, test := range map[string]struct {
+		pause time.Duration
+		left  map[int]time.Duration
+		want  int
+	}{
+		"no deadline":       {0, nil, 100},
+		"time enough":       {0, map[int]time.Duration{0: 2000 * ms}, 100},
+		"an early one":      {0, map[int]time.Duration{0: 600 * ms, 50: 10 * ms}, 40},
+		"one at its edge":   {0, map[int]time.Duration{49: 500 * ms}, 50},
+		"one that has gone": {5 * ms, map[int]time.Duration{0: ms}, 100},
+		"a slow Commit":     {40 * ms, map[int]time.Duration{0: 600 * ms}, 80},
+	} {
+		got := Cost{Mean: 10 * ms, Low: 10 * ms, Pause: test.pause}.BatchSize(100, func(i int) time.Duration { return test.left[i] })
+		assert.Equal(t, test.want, got, name)
+	}
+}

@@ -3,10 +3,10 @@ package admission
 import "time"
 
 const (
-	// An overload is over after the time calm without a refusal, or after the time rest without any command.
+	// An overload is over after the time calm without a held or refused command, or after the time rest without any.
 	calm, rest = 2 * time.Second, 50 * time.Millisecond
 	// An overloaded member refuses with a margin, and that alone could keep the refusals going. So the overload also
-	// ends if it was not proved again for the time proofLasts.
+	// ends if it was not proved again for the time proofLasts, or for two timeouts if that is longer.
 	proofLasts = 8 * time.Second
 )
 
@@ -20,7 +20,15 @@ type overload struct {
 
 func (o *overload) lasts(now time.Duration) bool { return now < min(o.ends, o.proofEnds) }
 
-func (o *overload) prove(now time.Duration) { o.ends, o.proofEnds = now+calm, now+proofLasts }
+func (o *overload) prove(now, timeout time.Duration) {
+	o.ends, o.proofEnds = now+calm, now+max(proofLasts, 2*timeout)
+}
+
+func (o *overload) prolong(now time.Duration) {
+	if o.lasts(now) {
+		o.ends = now + calm
+	}
+}
 
 func (o *overload) end() { o.ends = 0 }
 
@@ -30,7 +38,7 @@ func (o *overload) noteLoss(now, work, timeout time.Duration) {
 	o.lostAt = now
 	if o.lost >= timeout/8 {
 		o.lost = 0
-		o.prove(now)
+		o.prove(now, timeout)
 	}
 }
 

@@ -40,7 +40,7 @@ func TestOverloadEndsWithItsPeak(t *testing.T) {
 		"cost in one member's Commit": {servers{CostInCommit: true}, 5},
 	} {
 		test.test(t, name, func(t *testing.T, c *cluster) {
-			m, seconds := c.member(1), tier.Size(5, 60)
+			m, seconds := c.member(1), tier.Size(8, 60)
 			calls := c.offer(test.times*capacity, seconds)
 			s := m.Status()
 			assert.Contains(t, fmt.Sprint(s.Warnings), "sheds commands")
@@ -59,6 +59,15 @@ func TestOverloadEndsWithItsPeak(t *testing.T) {
 			assert.Greater(t, int(m.Metrics().Shed), peak.Refused/4)
 		})
 	}
+}
+
+// The queue grows so slowly that commands stay at the edge of their deadlines.
+func TestOverloadThatIsMild(t *testing.T) {
+	tier.LongWithRace(t)
+	servers{Commit: times{Mean: 5 * ms}, RoundTrip: 2 * ms}.test(t, "on disk", func(t *testing.T, c *cluster) {
+		got := load{Cost: times{Mean: each}, Rate: capacity * 11 / 10, Skip: 20 * time.Second, Lasts: 50 * time.Second}.Offer(c.call).Wait()
+		assert.GreaterOrEqual(t, got.Answered, 30*capacity*9/10, "%v", got)
+	})
 }
 
 // The estimates have had no chance to learn these costs.

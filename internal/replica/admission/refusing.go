@@ -6,22 +6,26 @@ func (r *Round) mayRefuse(c Command) bool {
 	if c.Timeout == 0 || c.Kept || !r.works {
 		return false
 	}
-	return c.held()+r.backlog.waited >= c.plenty()/2 && r.Work() >= c.Timeout/4
+	return c.held()+r.backlog.waited >= c.plenty()/2 && r.crowd-r.backlog.trip >= c.Timeout/4
 }
 
-// isLate reports whether a command might miss its deadline, while others wait for its place.
+// isLate reports whether a command would miss its deadline. If others wait for its place, a risk of that is enough.
 func (r *Round) isLate(c Command) bool {
 	b := &r.backlog
-	if !r.isTight(c) || c.Left >= b.timeOfNext(r.window(c))*5/4 {
+	needs := b.timeFor(1)
+	if r.isTight(c) {
+		needs = b.timeOfNext(r.window(c)) * 5 / 4
+	}
+	if c.Left >= needs {
 		return false
 	}
 	// Until an overload is proved, the waits of this very command must confirm the estimate.
-	return r.overloaded || c.held() >= c.Timeout/4 && c.Left < b.trip+b.waited+c.held()/2
+	return b.overloaded || c.held() >= c.Timeout/4 && c.Left < b.trip+b.waited+c.held()/2
 }
 
 // isCrowdedOut chooses the oldest commands of a queue that cannot be served in time, until the rest need half of their time.
 // Only waiting commands count. So callers that come back after a refusal cannot prove an overload.
 func (r *Round) isCrowdedOut(c Command) bool {
 	b := &r.backlog
-	return r.overloaded && r.crowd > c.Timeout && b.timeFor(b.waiting) > max(c.Timeout/2, b.trip+r.window(c))
+	return b.overloaded && r.crowd > c.Timeout && b.timeFor(b.waiting) > max(c.Timeout/2, b.trip+r.window(c))
 }

@@ -14,7 +14,7 @@ type Round struct {
 	// crowd is the time that all waiting commands needed when the round began.
 	crowd time.Duration
 
-	open, works, overloaded, holds bool
+	open, works, holds bool
 }
 
 // Begin begins a round.
@@ -27,7 +27,7 @@ func (g *Gate) Begin(v View) Round {
 		g.heldAt = v.Index
 	}
 	b := g.backlog(v)
-	return Round{gate: g, backlog: b, crowd: b.timeFor(v.Waiting), open: b.isWithin(trifle), works: v.Works, overloaded: g.overload.lasts(v.Now)}
+	return Round{gate: g, backlog: b, crowd: b.timeFor(v.Waiting), open: b.isWithin(trifle), works: v.Works}
 }
 
 // End ends a round whose commands were really proposed. A round that only looks for refusals needs no end.
@@ -36,20 +36,18 @@ func (r *Round) End() { r.gate.holds = r.holds }
 // IsOpen reports whether all commands may be proposed without a call of Judge.
 func (r *Round) IsOpen() bool { return r.open }
 
-// Work estimates the time that the machine needs for its entries and the waiting commands.
-func (r *Round) Work() time.Duration { return r.crowd - r.backlog.trip }
-
 // Judge decides on the next command.
 func (r *Round) Judge(c Command) Verdict {
 	b := &r.backlog
 	switch {
 	case r.mayRefuse(c) && r.isCrowdedOut(c):
-		r.gate.overload.prove(b.Now)
+		r.gate.overload.prove(b.Now, c.Timeout)
 		return r.refuse(c)
 	case r.mayRefuse(c) && r.isLate(c):
 		return r.refuse(c)
 	case r.holds || r.hasEnough(c):
 		r.holds = true
+		r.gate.overload.prolong(b.Now)
 		return Hold
 	}
 	b.waiting--
@@ -61,11 +59,11 @@ func (r *Round) refuse(c Command) Verdict {
 	b, o := &r.backlog, &r.gate.overload
 	b.waiting--
 	o.noteRefusal(b.Now, b.Low, c.Timeout)
-	r.overloaded = o.lasts(b.Now)
+	b.overloaded = o.lasts(b.Now)
 	return Refuse
 }
 
 // isTight reports whether some commands will fail in any case. Then a margin for the others does no harm.
 func (r *Round) isTight(c Command) bool {
-	return r.overloaded || c.Timeout != 0 && r.crowd > c.Timeout*5/4
+	return r.backlog.overloaded || c.Timeout != 0 && r.crowd > c.Timeout*5/4
 }

@@ -19,13 +19,13 @@ func TestRoundKeepsItsPromises(t *testing.T) {
 		v.Cost = Cost{Mean: anyTime(), Low: anyTime(), Recent: anyTime(), Last: anyTime(), Pause: anyTime()}
 		var g Gate
 		if r.IntN(2) == 0 {
-			g.overload.prove(v.Now)
+			g.overload.prove(v.Now, 0)
 		}
 		entries, waited := r.IntN(2)*r.IntN(1000), time.Duration(0)
 		if entries > 0 {
 			v.Commit, waited = v.Commit+uint64(entries), anyTime()
 			at := v.Now - waited
-			g.Handed(Task{At: at, Index: v.Commit, Entries: entries, Own: r.IntN(entries), Last: Times{ProposedAt: at - anyTime()}})
+			g.Handed(Task{At: at, Index: v.Commit, Entries: entries, Own: r.IntN(entries), First: Times{ProposedAt: at - anyTime()}})
 		}
 		round, idle, holds := g.Begin(v), entries == 0, false
 		for range v.Waiting {

@@ -8,15 +8,16 @@ import (
 const (
 	// A sample covers about the last manyCommands, but at most longWork, and always several batches.
 	manyCommands, longWork = 1024, 10 * time.Second
-	// After so many dear batches in a row, the commands have changed.
-	dearBatches = 3
+	// After so many dear batches or cheap commands in a row, the commands have changed.
+	dearBatches, cheapCommands = 3, 256
 )
 
 // sample sums up the last batches, each with n commands that have taken w nanoseconds.
 type sample struct {
 	n, w, nn, nw, ww float64
 	// dear counts the last batches in a row whose commands have cost more than twice the mean.
-	dear int
+	// cheap counts the last commands in a row that have cost less than a thirtieth of it.
+	dear, cheap int
 }
 
 // add takes a batch. Earlier ones lose weight.
@@ -26,7 +27,11 @@ func (s *sample) add(work time.Duration, commands int) {
 	if w*s.n <= 2*s.w*n {
 		s.dear = 0
 	}
-	if s.dear >= dearBatches {
+	s.cheap += commands
+	if 30*w*s.n >= s.w*n {
+		s.cheap = 0
+	}
+	if s.dear >= dearBatches || s.cheap >= cheapCommands {
 		s.scale(fewCommands / (fewCommands + 4*n))
 	}
 	room := min((manyCommands-n)/max(1, s.n), float64(longWork)/max(1, s.w))

@@ -41,7 +41,11 @@ func (s *slower) limit(index uint64, now time.Duration) uint64 {
 // Told takes the report of another member.
 func (g *Gate) Told(r Report, own Machine) {
 	lag := time.Duration(own.Index-min(own.Index, r.Index)) * own.Mean
-	if !g.Sheds(own.Now) || r.Mean > own.Mean+own.Mean/similarCost || lag > mostLag {
+	if lag > mostLag {
+		return
+	}
+	g.othersShedUntil = own.Now + reportLife
+	if !g.Sheds(own.Now) || r.Mean > own.Mean+own.Mean/similarCost {
 		return
 	}
 	r.Index += uint64(usualLag / max(1, own.Mean))

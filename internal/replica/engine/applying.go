@@ -173,7 +173,7 @@ func (g *Group) hand(entries []*raftpb.Entry) error {
 			}
 			t.Calls[i] = c
 			if c.Kind == CallCommand {
-				handed.Own, handed.Last = handed.Own+1, c.times
+				handed.Own, handed.First = handed.Own+1, cmp.Or(handed.First, c.times)
 			}
 		}
 	}

@@ -22,7 +22,6 @@ type intake struct {
 	now    time.Duration
 	runner Runner
 	shed   uint64
-	err    error
 }
 
 func (g *Group) beginIntake() intake {
@@ -54,18 +53,15 @@ func (in *intake) judge(c *Call) admission.Verdict {
 	verdict := in.round.Judge(command)
 	if verdict == admission.Refuse {
 		in.shed++
-		c.Fail(in.refusal())
+		c.Fail(errShed)
 	}
 	return verdict
 }
 
-// refusal returns the error for all commands that this round refuses.
-func (in *intake) refusal() error {
-	if in.err == nil {
-		in.err = fmt.Errorf("%w: the state machine has work for about %v", ErrOverloaded, in.round.Work().Round(time.Millisecond))
-	}
-	return in.err
-}
+var errShed = fmt.Errorf("%w: more commands wait than the state machine can apply in time", ErrOverloaded)
+
+// Deadline returns the deadline of a proposed command on the clock of Runner.Pace, or 0 if admission knows of none.
+func (c *Call) Deadline() time.Duration { return c.times.Deadline }
 
 // noteTimeout returns Runner.TimeLeft. The first result for a call counts as its timeout.
 func (c *Call) noteTimeout(r Runner) (left time.Duration, limited bool) {

@@ -307,11 +307,8 @@ func (r *Runner) try(t *engine.Task) error {
 		r.report(engine.Applied{Group: t.Group, Index: t.Restore.Index, Urgent: true})
 	}
 	if len(t.Entries) > 0 {
-		if err := r.applyAll(t); err != nil {
+		if err := r.applyInBatches(t); err != nil {
 			return err
-		}
-		if err := r.stopped(); err != nil {
-			return err // some entries may not be applied
 		}
 		r.reportApplied(t)
 	}

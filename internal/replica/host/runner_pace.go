@@ -30,6 +30,34 @@ func (r *Runner) clock() time.Duration {
 	return time.Since(r.started)
 }
 
+// applyInBatches applies the entries of a task, usually all together.
+func (r *Runner) applyInBatches(t *engine.Task) error {
+	for from := 0; from < len(t.Entries); {
+		batch := engine.Task{Entries: t.Entries[from:]}
+		if t.Calls != nil {
+			batch.Calls = t.Calls[from:]
+			batch.Entries = batch.Entries[:r.batchSize(batch.Calls)]
+		}
+		if err := r.applyAll(&batch); err != nil {
+			return err
+		}
+		if err := r.stopped(); err != nil {
+			return err // some entries may not be applied
+		}
+		from += len(batch.Entries)
+	}
+	return nil
+}
+
+func (r *Runner) batchSize(calls []*engine.Call) int {
+	return r.pace.meter.Cost().BatchSize(len(calls), func(i int) time.Duration {
+		if calls[i] == nil {
+			return 0
+		}
+		return max(0, calls[i].Deadline()-r.clock())
+	})
+}
+
 // beginBatch returns the clock.
 func (r *Runner) beginBatch(t *engine.Task) time.Duration {
 	now := r.clock()

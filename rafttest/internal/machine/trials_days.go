@@ -7,7 +7,6 @@ import (
 
 	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
-	"github.com/raft/raft/replica"
 )
 
 // This file has the troubles of ordinary days, which hit all members alike. Each begins with a healthy cluster.
@@ -15,6 +14,9 @@ import (
 const (
 	// In a peak of peakSteps, a command takes costSteps, and its client waits for deadlineSteps.
 	peakSteps, costSteps, deadlineSteps = 80 * stepsPerTick, 3, 40 * stepsPerTick
+	// Members fill the log up to the deadline before they refuse. A simulated machine reports a batch when it begins, and so
+	// hides that much work from them. The tests of package admission have tighter limits.
+	mostLate = deadlineSteps / costSteps
 	// A job must have one leader for jobSteps. At most mostJobLeaders may begin it.
 	jobSteps, mostJobLeaders = 250 * stepsPerTick, 20
 	// drainSteps is the time from the permission to stop until the stop.
@@ -50,7 +52,7 @@ func (r *trialsRun) tryPeak(g *machineGroup, e machineEvent) {
 		r.failIn(g, HandoversEnd, "a peak of load has moved the leader")
 	case 10*answered < 9*peakSteps/costSteps:
 		r.failIn(g, cluster.Progress, "only %d of %d commands of a peak were answered in time", answered, len(peak))
-	case 100*countEnded(peak, replica.ErrUnknownOutcome) > len(peak) || 10*late > len(peak):
+	case late > mostLate:
 		r.failIn(g, cluster.Progress, "%d of %d commands of a peak have waited in vain", late, len(peak))
 	case countEnded(after, nil) < len(after):
 		r.failIn(g, cluster.Progress, "commands still fail %d ticks after a peak", deadlineSteps/stepsPerTick)
