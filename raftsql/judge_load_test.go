@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 	"time"
 
@@ -21,6 +22,8 @@ type site struct {
 	Commit workload.Times
 	// Called is the number of members that share the calls. A transaction writes Bytes.
 	Called, Bytes int
+	// warns may be nil. It learns whether the status warns of an overload at the end of the load.
+	warns *bool
 }
 
 // run returns a function that starts the cluster, and counts the calls of the last load. The others run before it.
@@ -41,7 +44,11 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 				return s.transact(ctx, c.db(uint64(1+caller%s.Called)), caller%16, cost)
 			})
 		}
-		return calls.Wait()
+		warnings, got := m.Status().Warnings, calls.Wait()
+		if s.warns != nil {
+			*s.warns = strings.Contains(fmt.Sprint(warnings), "miss their deadlines")
+		}
+		return got
 	}
 }
 
@@ -84,15 +91,17 @@ func TestOverloadOfTransactions(t *testing.T) {
 		"far away":    {Called: 1, RoundTrip: 100 * ms, Commit: workload.Times{Mean: 20 * ms}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			site.Bytes = 10
+			site.Bytes, site.warns = 10, new(bool)
 			closed := workload.Load{Cost: workload.Times{Mean: 40 * ms}, Rate: 1000, Callers: 15, Skip: 3 * s, Lasts: 8 * s}
 			peak := workload.Load{Cost: closed.Cost, Rate: 250, Skip: closed.Skip, Lasts: closed.Lasts}
 			capacity, got := workload.With(t, site.run(closed)), workload.With(t, site.run(peak))
 			t.Logf("%v\n%v", capacity, got)
 			assert.GreaterOrEqual(t, got.Answered, capacity.Answered*9/10)
+			assert.True(t, *site.warns)
 
-			after := workload.With(t, site.run(peak, workload.Load{Cost: closed.Cost, Rate: 12, Burst: 1, Skip: s, Lasts: 4 * s}))
+			after := workload.With(t, site.run(peak, workload.Load{Cost: closed.Cost, Rate: 12, Burst: 1, Skip: s, Lasts: 6 * s}))
 			assert.EqualValues(t, 100, after.Served(), "%v", after)
+			assert.False(t, *site.warns)
 		})
 	}
 }

@@ -62,15 +62,20 @@ func (e *Engine) waitError(ctx context.Context, what string, lock turn.Lock) err
 	return BlameFullDisks(s, fmt.Errorf("%w: raftsql: waiting for %s%s", ctx.Err(), what, trouble(s)))
 }
 
-// Warnings names the holder of a long transaction.
-func (e *Engine) Warnings(s replica.Status) []string {
+// Warnings reports an overload, and names the holder of a long transaction.
+func (e *Engine) Warnings(s replica.Status) (all []string) {
+	e.update(func() {
+		if e.writer.Overloaded(time.Now()) {
+			all = append(all, "transactions miss their deadlines while they wait for the turn to write: send fewer, or make them shorter")
+		}
+	})
 	q := e.queue(turn.Writing)
 	runs := slices.ContainsFunc(s.Members, func(m replica.MemberStatus) bool { return m.ID == q.Holder().Member && m.Silent == 0 })
 	if q.Busy < longTransaction || !runs {
-		return nil
+		return all
 	}
-	return []string{fmt.Sprintf("%s has held the turn to write in one transaction for %v, and all other writers must wait. Unless that is a migration, look for a missing Commit or Rollback",
-		nameOf(s, q.Holder().Member), q.Busy.Round(time.Second))}
+	return append(all, fmt.Sprintf("%s has held the turn to write in one transaction for %v, and all other writers must wait. Unless that is a migration, look for a missing Commit or Rollback",
+		nameOf(s, q.Holder().Member), q.Busy.Round(time.Second)))
 }
 
 // Progress logs every five seconds how many bytes it has got.

@@ -15,8 +15,8 @@ const calm = time.Second
 // pace is what a Writer has seen of its last transactions.
 type pace struct {
 	// needed is about the longest time from the beginning of a transaction to its end.
-	needed   time.Duration
-	missedAt time.Time
+	needed             time.Duration
+	missedAt, passedAt time.Time
 }
 
 // Ended is called when the caller of a transaction with a Deadline knows its outcome, or has given up.
@@ -40,8 +40,14 @@ func (w *Writer) takeNext(now time.Time) *Tx {
 	if now.Sub(w.pace.missedAt) < calm {
 		i = max(0, slices.IndexFunc(w.waiting, func(t *Tx) bool { return w.pace.hasTime(t, now) }))
 	}
+	if i > 0 {
+		w.pace.passedAt = now
+	}
 	return w.take(i)
 }
+
+// Overloaded reports whether transactions have lately passed others.
+func (w *Writer) Overloaded(now time.Time) bool { return now.Sub(w.pace.passedAt) < 2*calm }
 
 // take is quick near the front, where transactions begin and expire.
 func (w *Writer) take(i int) *Tx {
