@@ -123,3 +123,43 @@ func (tt replayCase) run(t *testing.T, oldToken bool) {
 	require.NoError(t, err)
 	require.GreaterOrEqual(t, visits, tt.want)
 }
+
+// A member that has joined and caught up restarts without a majority.
+func TestReadAfterOnJoinedMember(t *testing.T) {
+	for kind, options := range map[string][]replica.ChangeOption{"voter": nil, "non-voter": {replica.NonVoter}} {
+		for _, how := range []string{"stop", "kill", "crash", "snapshot", "later command"} {
+			runInBubble(t, kind+"/"+how, func(t *testing.T) {
+				c := rafttest.NewCluster(t, 3, func(string) Counters { return Counters{} })
+				for range 30 {
+					_, err := c.Member(1).Do(t.Context(), Add{"visits", 1})
+					require.NoError(t, err)
+				}
+				token := c.Member(1).Seen()
+				c.Start(4)
+				require.NoError(t, c.Member(1).Add(t.Context(), 4, c.Address(4), options...))
+				time.Sleep(time.Minute)
+				require.NoError(t, c.Member(4).ReadAfter(within(t, time.Second), token, func(Counters) {}))
+				switch how {
+				case "stop":
+					require.NoError(t, c.Stop(4))
+				case "crash":
+					c.Crash(4)
+				case "snapshot":
+					require.NoError(t, c.Member(4).Snapshot(t.Context()))
+					c.Kill(4)
+				case "later command":
+					_, err := c.Member(4).Do(t.Context(), Add{"other", 1})
+					require.NoError(t, err)
+					fallthrough
+				default:
+					c.Kill(4)
+				}
+				c.CutOff(4)
+				m, visits := c.Start(4), 0
+				time.Sleep(10 * time.Second)
+				require.NoError(t, m.ReadAfter(within(t, time.Minute), token, func(s Counters) { visits = s["visits"] }))
+				require.Equal(t, 30, visits)
+			})
+		}
+	}
+}

@@ -158,3 +158,27 @@ func TestStopAndRemovalNeverBothSucceed(t *testing.T) {
 		}
 	}
 }
+
+func TestReservedStopSurvivesFaults(t *testing.T) {
+	for name, f := range map[string]func(cluster){
+		"stop":    func(c cluster) { _ = c.Stop(2) },
+		"kill":    func(c cluster) { c.Kill(2) },
+		"cut":     func(c cluster) { c.CutOff(2); time.Sleep(3 * time.Second); c.Heal() },
+		"restart": func(c cluster) { c.Kill(1); c.Start(1) },
+		"both":    func(c cluster) { c.Kill(1); c.Kill(3); c.Start(1); c.Start(3) },
+	} {
+		for i, d := range []time.Duration{0, 0, 1000, 1000} {
+			t.Run(fmt.Sprint(name, i), func(t *testing.T) {
+				synctest.Test(t, func(t *testing.T) {
+					c := newCluster(t, func(cfg *replica.Config) { cfg.Quiesce = i%2 == 1 })
+					time.Sleep(5 * time.Second)
+					c.on(2).reserveStop()
+					f(c)
+					time.Sleep(d * time.Millisecond)
+					require.Error(t, c.Member(1).Remove(t.Context(), 3))
+					require.NotEqual(t, "ok\n", c.on(3).get("ok-to-stop?wait=3s").Body.String())
+				})
+			})
+		}
+	}
+}
