@@ -32,7 +32,7 @@ var commands = []*command{
 	{"status", "", "json wait all" + remoteFlags, (*session).status, "who leads, who is in trouble, and what to do",
 		"One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning or while a member joins,\nand 5 if it is critical."},
 	{"ok-to-stop", "", "wait" + remoteFlags, (*session).okToStop, "ask whether a member may stop",
-		"Give only the URL of that member. It may stop if the others are a working majority\nwithout it; for a Host, in all its groups. The exit status is 0 if so, 4 if not,\nand 1 if it does not answer. Without --wait, the answer reserves nothing."},
+		"Give only the URL of that member. It may stop if the others are a working majority\nwithout it; for a Host, in all its groups. The exit status is 0 if so, 4 if not,\nand 1 if it does not answer. With --wait, an ok reserves the stop for a minute.\nWithout --wait, the answer reserves nothing."},
 	{"members", "", "json" + remoteFlags, (*session).members, "list the members", ""},
 	{"members list", "", "json" + remoteFlags, (*session).members, "", ""},
 	{"members add", "[ID] ADDRESS", "non-voter force" + remoteFlags, (*session).add, "add a member",
