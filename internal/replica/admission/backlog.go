@@ -62,7 +62,7 @@ func (b *backlog) counted() int {
 	return min(own*b.members, max(b.entriesWith(0), b.withOthers(own)))
 }
 
-// isWithin reports whether all known commands take less than d, by any estimate.
+// isWithin reports whether all known commands take less than d.
 func (b *backlog) isWithin(d time.Duration) bool {
 	return b.waited+times(b.entriesWith(b.waiting), max(b.Low, b.Recent)) <= d
 }

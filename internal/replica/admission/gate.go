@@ -1,9 +1,6 @@
 package admission
 
-import (
-	"slices"
-	"time"
-)
+import "time"
 
 // Gate is what a member remembers for admission. The zero value is ready.
 type Gate struct {
@@ -73,12 +70,12 @@ func (g *Gate) Reached(m Machine) {
 	}
 	if done > 0 {
 		g.lastWait = now - g.tasks[0].At
-		g.tasks = slices.Delete(g.tasks, 0, done)
 	}
-	if len(g.tasks) == 0 {
-		g.lastWait = 0
+	if done == len(g.tasks) {
+		g.tasks, g.lastWait = g.tasks[:0], 0
 		return
 	}
+	g.tasks = g.tasks[done:]
 	first := &g.tasks[0]
 	finished := max(0, first.Own-int(first.Index-index))
 	first.Own -= finished

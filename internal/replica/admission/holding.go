@@ -5,7 +5,8 @@ import (
 	"time"
 )
 
-// Holding a command is harmless if the machine stays busy, and if its batches stay large beside its pauses.
+// Holding a command is harmless if the machine stays busy, its batches stay large beside its pauses, and the
+// commands of other members do not take its time.
 
 const (
 	// mostPlenty is the most work that a machine gets, if round trips and pauses take no time.

@@ -116,6 +116,14 @@ func TestOverloadOnlyDelaysCallsWithoutADeadline(t *testing.T) {
 	})
 }
 
+func TestOverloadOfCallsWithEndlessDeadlines(t *testing.T) {
+	servers{}.test(t, "200 years", func(t *testing.T, c *cluster) {
+		calls := load{Cost: times{Mean: each}, Rate: 5 * capacity, Lasts: time.Second, Deadline: 200 * 365 * 24 * time.Hour}.Offer(c.call)
+		assert.NoError(t, c.member(1).Read(within(t, time.Second), func(sleepy) {}))
+		assert.EqualValues(t, 100, calls.Wait().Served())
+	})
+}
+
 func TestOverloadRefusesNoSubmittedCommand(t *testing.T) {
 	servers{Submit: true}.test(t, "threefold", func(t *testing.T, c *cluster) {
 		got := c.offer(3*capacity, 3).Wait()

@@ -1,8 +1,6 @@
 package admission
 
-import (
-	"time"
-)
+import "time"
 
 // trifle is so little work that no deadline needs a look.
 const trifle = 5 * time.Millisecond

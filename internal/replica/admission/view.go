@@ -29,6 +29,9 @@ type View struct {
 	Works bool
 }
 
+// MostTime stands in for any longer timeout, so that no product overflows.
+const MostTime = 100_000 * time.Second
+
 // Command describes a command that waits.
 type Command struct {
 	// Timeout is the time from its arrival to its deadline, or 0 if it has none. Left is what remains of that.
