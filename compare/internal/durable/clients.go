@@ -25,8 +25,8 @@ type Load struct {
 	// Rate is the number of requests a second. They do not wait for each other, and the latency of each
 	// counts from the time at which it was due.
 	Rate int
-	// Skip is the time at the beginning of a Rate whose requests do not count.
-	Skip time.Duration
+	// Skip and Tail are the times at the beginning and the end of a Rate whose requests do not count.
+	Skip, Tail time.Duration
 	// Ordered is the number of writes that a single goroutine has under way.
 	Ordered int
 
@@ -196,7 +196,7 @@ func (r *loadRun) atRate(begun time.Time) {
 		}
 		time.Sleep(time.Until(due))
 		requests.Go(func() {
-			if r.request(r.ctx, n) && due.Sub(begun) >= r.Skip {
+			if r.request(r.ctx, n) && due.Sub(begun) >= r.Skip && r.end.Sub(due) >= r.Tail {
 				r.record(time.Since(due))
 			}
 		})

@@ -37,14 +37,15 @@ func Overload(dir string) func(measure.Scale) []measure.Case {
 	}
 }
 
-// offered makes calls on the leader at a steady rate. The first half does not count, because the queues are still filling.
+// offered makes calls on the leader at a steady rate. The first ones do not count, because the queues are still filling.
+// Nor do the last ones, which no later calls displace.
 func offered(rate int) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{Config: Config{ApplyTime: time.Second / capacity}})
 		c.warmUp()
-		half := c.scaled(3 * time.Second)
-		o := c.load(c.leader, Load{Rate: rate, For: 2 * half, Skip: half, Attempt: deadline})
-		c.reportRate(measure.Throughput, "/s", float64(o.Done)/half.Seconds())
+		span, tail := c.scaled(3*time.Second), c.scaled(deadline)
+		o := c.load(c.leader, Load{Rate: rate, For: 2*span + tail, Skip: span, Tail: tail, Attempt: deadline})
+		c.reportRate(measure.Throughput, "/s", float64(o.Done)/span.Seconds())
 		c.report("peak memory of the leader", "MB", c.used(c.leader).Peak/1e6)
 	}
 }
