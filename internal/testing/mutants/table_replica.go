@@ -27,8 +27,8 @@ var tableReplica = []Mutant{
 		Number: "38", Name: "snapshot-without-its-last-entries", File: "internal/replica/host/runner.go",
 		Change:   "A snapshot is taken before the last entries are applied that it should contain.",
 		Expected: rules(SingleCopy),
-		Old:      "	if len(t.Entries) > 0 {\n		if err := r.applyAll(t)",
-		New:      "	if t.Save != nil {\n		r.save(t.Group, t.Save)\n		t.Save = nil\n	}\n	if len(t.Entries) > 0 {\n		if err := r.applyAll(t)",
+		Old:      "	if len(t.Entries) > 0 {\n		if err := r.applyInBatches(t)",
+		New:      "	if t.Save != nil {\n		r.save(t.Group, t.Save)\n		t.Save = nil\n	}\n	if len(t.Entries) > 0 {\n		if err := r.applyInBatches(t)",
 	},
 	{
 		Number: "39", Name: "file-recycled-too-early", File: "raftlog/recover.go",
