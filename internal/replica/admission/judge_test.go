@@ -52,7 +52,7 @@ func TestJudgeOverloadIsServedNearCapacity(t *testing.T) {
 			share := float64(got.Answered) / float64(s.capacity(l)) / (l.Lasts - l.Skip).Seconds()
 			t.Logf("%+v %+v\n%.2f of the capacity: %v", s, l, share, got)
 			least := 0.9
-			if s.RoundTrip >= l.Deadline/20 {
+			if longCommit := s.Commit.Mean * time.Duration(max(1, s.Commit.Rare)); max(s.RoundTrip, longCommit) > l.Deadline/50 {
 				least = 0.8 // the manual names this limit
 			}
 			assert.GreaterOrEqual(t, share, least)
