@@ -52,7 +52,7 @@ voters() { raftctl status --wait 1m; [ "$(raftctl members | grep -cE ' (leader|f
 var guideSteps = []struct{ begins, then string }{
 	{"HOSTS=", ""},
 	{"go install", `visits 10.0.0.3 1 3; voters 3; [ -z "$(find "$MACHINES" -name ca.key)" ]`},
-	{"raftctl ok-to-stop", "ssh 10.0.0.1 systemctl --user restart counters; raftctl status --url https://10.0.0.1:8000/raft/ --wait 1m"},
+	{"raftctl ok-to-stop", "ssh 10.0.0.1 'systemctl --user restart counters'; raftctl status --url https://10.0.0.1:8000/raft/ --wait 1m"},
 	{"raftctl verify", ""},
 	{"raftctl status", ""},
 	{"raftctl backup", "visits 10.0.0.2 10 13"},
