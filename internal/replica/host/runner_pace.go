@@ -33,7 +33,8 @@ func (r *Runner) clock() time.Duration {
 // applyInBatches applies the entries of a task, usually all together.
 func (r *Runner) applyInBatches(t *engine.Task) error {
 	for from := 0; from < len(t.Entries); {
-		batch := engine.Task{Entries: t.Entries[from:]}
+		batch := *t
+		batch.Entries = t.Entries[from:]
 		if t.Calls != nil {
 			batch.Calls = t.Calls[from:]
 			batch.Entries = batch.Entries[:r.batchSize(batch.Calls)]
