@@ -4,10 +4,13 @@
 //
 // Each DIR holds the files of such a commit. Apicheck compares the exported API of their packages
 // with that in the current directory. It compiles nothing.
+//
+// The last DIR is the last release. Apicheck also fails unless additions.txt lists exactly the additions since then.
 package main
 
 import (
 	"cmp"
+	_ "embed"
 	"fmt"
 	"go/types"
 	"log"
@@ -26,6 +29,9 @@ import (
 // api holds the packages that programs can import, by their paths.
 type api map[string]*types.Package
 
+//go:embed additions.txt
+var allowedAdditions string
+
 func main() {
 	log.SetFlags(0)
 	if len(os.Args) < 2 {
@@ -35,8 +41,9 @@ func main() {
 	if err != nil {
 		log.Fatal(err)
 	}
+	var former api
 	for _, dir := range os.Args[1:] {
-		former, err := load(dir)
+		former, err = load(dir)
 		if err != nil {
 			log.Fatal(err)
 		}
@@ -44,6 +51,9 @@ func main() {
 			log.Fatalf("programs that were written for %s may not build any more:\n%s", filepath.Base(dir), strings.Join(broken, "\n"))
 		}
 		fmt.Printf("%s: %d packages are compatible\n", filepath.Base(dir), len(former))
+	}
+	if complaints := unexplained(former.addedBy(present), allowedAdditions); len(complaints) > 0 {
+		log.Fatalf("the API is closed, see tools/apicheck/additions.txt:\n%s", strings.Join(complaints, "\n"))
 	}
 }
 

@@ -1,6 +1,9 @@
 package main
 
-import "go/types"
+import (
+	"go/types"
+	"slices"
+)
 
 // reachable holds the named types that programs can get at, by their qualified names. Some are in internal packages.
 type reachable map[string]*types.TypeName
@@ -28,24 +31,10 @@ func (r reachable) add(t types.Type) {
 		if o := t.Obj(); o.Pkg() != nil && r[qualified(o)] == nil {
 			r[qualified(o)] = o
 			r.add(t.Underlying())
-			for m := range t.Methods() {
-				if m.Exported() {
-					r.add(m.Type())
-				}
-			}
+			r.addMembers(t)
 		}
-	case *types.Struct:
-		for f := range t.Fields() {
-			if f.Exported() {
-				r.add(f.Type())
-			}
-		}
-	case *types.Interface:
-		for m := range t.Methods() {
-			if m.Exported() {
-				r.add(m.Type())
-			}
-		}
+	case *types.Struct, *types.Interface:
+		r.addMembers(t)
 	case *types.Signature:
 		r.add(t.Params())
 		r.add(t.Results())
@@ -59,4 +48,39 @@ func (r reachable) add(t types.Type) {
 	case interface{ Elem() types.Type }:
 		r.add(t.Elem())
 	}
+}
+
+func (r reachable) addMembers(t types.Type) {
+	for _, m := range members(t) {
+		r.add(m.Type())
+	}
+}
+
+// members returns the exported fields and methods of a type, also the promoted ones. Some may occur twice.
+func members(t types.Type) []types.Object {
+	all := fields(t, nil)
+	for _, receiver := range []types.Type{t, types.NewPointer(t)} {
+		for m := range types.NewMethodSet(receiver).Methods() {
+			all = append(all, m.Obj())
+		}
+	}
+	return slices.DeleteFunc(all, func(o types.Object) bool { return !o.Exported() })
+}
+
+// fields takes the fields through which t is embedded, because a type may embed a pointer to itself.
+func fields(t types.Type, through []*types.Var) (all []types.Object) {
+	if pointer, ok := t.Underlying().(*types.Pointer); ok {
+		t = pointer.Elem()
+	}
+	s, ok := t.Underlying().(*types.Struct)
+	if !ok {
+		return nil
+	}
+	for f := range s.Fields() {
+		all = append(all, f)
+		if f.Embedded() && !slices.Contains(through, f.Origin()) {
+			all = append(all, fields(f.Type(), append(through, f.Origin()))...)
+		}
+	}
+	return all
 }
