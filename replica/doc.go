@@ -55,6 +55,18 @@
 // is written. That happens in the background. The manual says how to [run a member], and how to
 // [add and replace members].
 //
+// # For storage layers
+//
+// Most programs need none of the following. It serves a layer such as raftsql, which keeps its own files and offers its own calls.
+//
+//   - [Member.ReportFull] and [Member.ReportRoom] report on the layer's disk, and [Member.ReportDamage] on its files.
+//   - [Member.UnlessStuck] ends the layer's calls for operators if the member cannot catch up.
+//   - [Member.CountTransactions] puts the layer's calls on the status page.
+//   - [Member.Logged] and [Previewer] announce commands before they are committed.
+//   - [Pinner] lets a member send a snapshot without a copy on disk.
+//   - [ReadStored] and [Stored] read the directory of a stopped member.
+//   - [NewCodec] and [Codec] encode the values that the layer's commands carry.
+//
 // [The manual]: https://github.com/raft/raft/blob/main/docs/README.md
 // [The page on commands]: https://github.com/raft/raft/blob/main/docs/program/commands.md
 // [run a member]: https://github.com/raft/raft/blob/main/docs/operate/deploy.md
