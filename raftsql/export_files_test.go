@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql"
@@ -98,18 +99,24 @@ func invertByte(t *testing.T, path string, at int) {
 func TestExportOfStoredData(t *testing.T) {
 	tier.LongWithRace(t)
 	const lone, all = "7000318481165591109 2026-12-27 04:51:18", "one two three four"
-	for _, c := range []struct{ archive, dir, lost, want string }{
+	type sample struct{ archive, dir, lost, want string }
+	samples := []sample{
 		{"format1", ".", "", lone},
 		{"pages1", ".", "", lone},
 		{"pages1", ".", "sqlite", lone},
 		{"pages1", ".", "log/LOCK", lone},
 		{"f059914a", "a", "", all},
 		{"f059914a", "c", "", "one two"},
-		{"e2318acb", "a", "", all},
-		{"e2318acb", "a", "snapshots", all},
-		{"e2318acb", "b", "", all},
-		{"e2318acb", "c", "", "one two"},
-	} {
+	}
+	for _, r := range released.Since("0.5") {
+		samples = append(samples, []sample{
+			{r.Commit, "a", "", all},
+			{r.Commit, "a", "snapshots", all},
+			{r.Commit, "b", "", all},
+			{r.Commit, "c", "", "one two"},
+		}...)
+	}
+	for _, c := range samples {
 		t.Run(c.archive+" "+c.dir+" "+c.lost, func(t *testing.T) {
 			dir := filepath.Join(unpack(t, c.archive+".zip"), c.dir)
 			if c.lost != "" {

@@ -7,21 +7,29 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/replica"
 )
 
 // The files of these tests are named after the released commit that wrote them. Never regenerate them.
 
+// releasedClusters is what a release has noted of its clusters "members" and "peers".
+type releasedClusters map[string]struct {
+	Cluster string
+	IDs     []uint64
+	// These are tokens.
+	ThreeVisitsAgo, Latest string
+}
+
 // unpackReleased returns a directory with a copy of the files that a commit wrote.
 func unpackReleased(t *testing.T, commit string) (dir string) {
-	archive, err := zip.OpenReader(filepath.Join("testdata", commit+".zip"))
+	archive, err := zip.OpenReader(released.Sample(t, commit+".zip"))
 	require.NoError(t, err)
 	defer archive.Close()
 	dir = t.TempDir()
@@ -70,20 +78,14 @@ func openStored(t *testing.T, dir string, peers bool) (members []*counterMember)
 func TestFormatOfReleasedClustersOpens(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	for name, tt := range map[string]struct {
-		cluster string
-		ids     []uint64
-	}{
-		"127d18f5/members": {"035403d45bcd713a", []uint64{1, 2, 3}},
-		"127d18f5/peers":   {"5d71e8f527b24a3d", []uint64{7617177609506924, 7163367920792334, 5568587955205290}},
-		"f059914a/members": {"ff08ab74274be391", []uint64{1, 2, 3}},
-		"f059914a/peers":   {"a5f5116b457a0569", []uint64{6274583533909811, 1943716729110474, 5634267294708135}},
-		"e2318acb/members": {"259fa6321c607beb", []uint64{1, 2, 3}},
-		"e2318acb/peers":   {"39ecb441c0f3e41d", []uint64{5814343644707517, 3593218059390255, 1279765189344237}},
-	} {
-		t.Run(name, func(t *testing.T) {
-			commit, kind, _ := strings.Cut(name, "/")
-			dir, ctx := unpackReleased(t, commit), within(t, time.Minute)
+	released.Each(t, "0.3", testReleasedClusters)
+}
+
+func testReleasedClusters(t *testing.T, r released.Release) {
+	dir := unpackReleased(t, r.Commit)
+	for _, kind := range []string{"members", "peers"} {
+		t.Run(kind, func(t *testing.T) {
+			want, ctx := released.Expected[releasedClusters](t, r)[kind], within(t, time.Minute)
 			for restarts := range 2 {
 				members := openStored(t, filepath.Join(dir, kind), kind == "peers")
 				for i, m := range members {
@@ -91,8 +93,8 @@ func TestFormatOfReleasedClustersOpens(t *testing.T) {
 						require.Equal(t, Counters{"restored": 7, "visits": 1005 + restarts}, c)
 					}))
 					status := m.Status()
-					require.Equal(t, tt.cluster, status.Cluster)
-					require.Equal(t, tt.ids[i], status.ID)
+					require.Equal(t, want.Cluster, status.Cluster)
+					require.Equal(t, want.IDs[i], status.ID)
 					require.Len(t, status.Members, 3)
 				}
 				_, err := members[2].Do(ctx, Add{Key: "visits", By: 1})
@@ -108,20 +110,24 @@ func TestFormatOfReleasedClustersOpens(t *testing.T) {
 func TestFormatOfReleasedTokensStaysValid(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
-	const threeVisitsAgo, latest = "JZ-mMhxge-sAAAAAAAAAMbCSkpk", "JZ-mMhxge-sAAAAAAAAANMD4ZhY"
+	released.Each(t, "0.5", testReleasedTokens)
+}
+
+func testReleasedTokens(t *testing.T, r released.Release) {
+	want := released.Expected[releasedClusters](t, r)["members"]
 	ctx := within(t, time.Minute)
-	m := openStored(t, filepath.Join(unpackReleased(t, commitWithTokens), "members"), false)[0]
+	m := openStored(t, filepath.Join(unpackReleased(t, r.Commit), "members"), false)[0]
 
 	var token replica.Token
-	require.NoError(t, token.UnmarshalText([]byte(latest)))
+	require.NoError(t, token.UnmarshalText([]byte(want.Latest)))
 	require.NoError(t, m.ReadAfter(ctx, token, func(c Counters) { require.Equal(t, 1005, c["visits"]) }))
 
-	require.NoError(t, token.UnmarshalText([]byte(threeVisitsAgo)))
+	require.NoError(t, token.UnmarshalText([]byte(want.ThreeVisitsAgo)))
 	followed := Counters{}
 	for c, err := range m.Commands(ctx, token) {
 		require.NoError(t, err)
 		followed.Apply(c.Command)
-		if c.Token.String() == latest {
+		if c.Token.String() == want.Latest {
 			break
 		}
 	}
@@ -132,8 +138,12 @@ func TestFormatOfReleasedTokensStaysValid(t *testing.T) {
 func TestFormatOfReleasedHostsLetsGroupsReturn(t *testing.T) {
 	tier.LongWithRace(t)
 	t.Parallel()
+	released.Each(t, "0.5", testReleasedHosts)
+}
+
+func testReleasedHosts(t *testing.T, r released.Release) {
 	ctx, groups := within(t, time.Minute), map[uint64][]*counterMember{}
-	for _, cfg := range storedConfigs(t, filepath.Join(unpackReleased(t, commitWithTokens), "hosts"), false) {
+	for _, cfg := range storedConfigs(t, filepath.Join(unpackReleased(t, r.Commit), "hosts"), false) {
 		host, err := replica.NewHost(cfg)
 		require.NoError(t, err)
 		defer host.Close()
@@ -156,9 +166,9 @@ func TestFormatOfReleasedHostsLetsGroupsReturn(t *testing.T) {
 }
 
 func TestFormatOfReleasedBackupIsRestored(t *testing.T) {
-	for _, commit := range []string{commitWithPeers, commitWithHealth, commitWithTokens} {
-		runInBubble(t, commit, func(t *testing.T) {
-			backup, err := os.Open(filepath.Join("testdata", "backup-"+commit))
+	for _, r := range released.Since("0.3") {
+		runInBubble(t, r.Version, func(t *testing.T) {
+			backup, err := os.Open(released.Sample(t, "backup-"+r.Commit))
 			require.NoError(t, err)
 			defer backup.Close()
 			m := newCluster(t, 1).Member(1)
@@ -168,4 +178,16 @@ func TestFormatOfReleasedBackupIsRestored(t *testing.T) {
 			}))
 		})
 	}
+}
+
+// The cluster has 5 visits. The snapshot of member c has a wrong number with a right checksum, so only its mark shows the damage.
+func TestFormatOfReleasedDamageIsMended(t *testing.T) {
+	tier.LongWithRace(t)
+	t.Parallel()
+	released.Each(t, "0.6", func(t *testing.T, r released.Release) {
+		m := openStored(t, filepath.Join(unpackReleased(t, r.Commit), "damaged"), false)[2]
+		var visits int
+		require.NoError(t, m.Read(within(t, time.Minute), func(c Counters) { visits = c["visits"] }))
+		require.Equal(t, 5, visits)
+	})
 }

@@ -22,21 +22,13 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// The released commits that have package replica.
-const (
-	commitWithoutClusterIDs = "8806283"
-	commitWithPeers         = "127d18f5"
-	commitWithHealth        = "f059914a"
-	commitWithTokens        = "e2318acb"
-)
-
-// buildMembers builds the program testdata/member with the library of an earlier commit, and with this one.
-func buildMembers(t *testing.T, commit string) (earlier, current string) {
-	return buildMemberAt(t, commit), buildMember(t, filepath.Join("testdata", "member"))
+// buildMembers builds the program testdata/member with the library of an earlier version, and with this one.
+func buildMembers(t *testing.T, version string) (earlier, current string) {
+	return buildMemberAt(t, version), buildMember(t, filepath.Join("testdata", "member"))
 }
 
-func buildMemberAt(t *testing.T, commit string) (program string) {
-	dir := released.Source(t, commit)
+func buildMemberAt(t *testing.T, version string) (program string) {
+	dir := released.Source(t, released.Commit(version))
 	require.NoError(t, os.CopyFS(filepath.Join(dir, "member"), os.DirFS(filepath.Join("testdata", "member"))))
 	return buildMember(t, filepath.Join(dir, "member"))
 }
@@ -206,7 +198,7 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	oldest, current := buildMembers(t, commitWithoutClusterIDs)
+	oldest, current := buildMembers(t, "0.2")
 	const remedy = "upgrade it through 0.3 first, or stop all members and start all with this version"
 	t.Run("one upgraded member refuses the others", func(t *testing.T) {
 		c := newProcesses(t, oldest, oldest, oldest)
@@ -264,7 +256,7 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 		c.write(4)
 	})
 	t.Run("one by one, through the version between", func(t *testing.T) {
-		between := buildMemberAt(t, commitWithPeers)
+		between := buildMemberAt(t, "0.3")
 		c := newProcesses(t, oldest, oldest, oldest)
 		c.write(1)
 		for _, program := range []string{between, current} {
@@ -276,17 +268,16 @@ func TestUpgradeFromVersionWithoutClusterIDs(t *testing.T) {
 	})
 }
 
-func TestUpgradeFromVersionWithPeers(t *testing.T) { testRollingUpgrade(t, commitWithPeers) }
+func TestUpgradeOneByOne(t *testing.T) {
+	t.Parallel()
+	released.Each(t, "0.3", testRollingUpgrade)
+}
 
-func TestUpgradeFromVersionWithHealth(t *testing.T) { testRollingUpgrade(t, commitWithHealth) }
-
-func TestUpgradeFromVersionWithTokens(t *testing.T) { testRollingUpgrade(t, commitWithTokens) }
-
-func testRollingUpgrade(t *testing.T, commit string) {
+func testRollingUpgrade(t *testing.T, r released.Release) {
 	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	earlier, current := buildMembers(t, commit)
+	earlier, current := buildMembers(t, r.Version)
 	for name, peers := range map[string]bool{"Members": false, "Peers": true} {
 		t.Run(name+"/one by one, and back", func(t *testing.T) {
 			c := startProcesses(t, peers, earlier, earlier, earlier)
@@ -328,12 +319,12 @@ func testRollingUpgrade(t *testing.T, commit string) {
 	})
 }
 
-// Members of commitWithPeers take different bytes for different states, and turn unready.
+// Members of 0.3 take different bytes for different states, and turn unready.
 func TestUpgradeRaisesNoAlarmForOtherBytes(t *testing.T) {
 	tier.Long(t)
 	race.Skip(t) // the members are other processes
 	t.Parallel()
-	earlier, current := buildMembers(t, commitWithPeers)
+	earlier, current := buildMembers(t, "0.3")
 	c := newProcesses(t, earlier, current, current)
 	c.write(1)
 	c.lead(1)
@@ -349,7 +340,7 @@ func TestUpgradeRaisesNoAlarmForOtherBytes(t *testing.T) {
 func TestUpgradeLetsAGroupReturnOnlyAtItsEnd(t *testing.T) {
 	tier.Long(t)
 	race.Skip(t)
-	earlier, current := buildMembers(t, commitWithHealth)
+	earlier, current := buildMembers(t, "0.4")
 	c := newProcesses(t)
 	c.hosts, c.members = true, map[uint64]string{1: ports.Reserve(t), 2: ports.Reserve(t), 3: ports.Reserve(t)}
 	c.start(1, current)

@@ -24,8 +24,6 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-const lastRelease = "e2318acb" // 0.5
-
 // example is a program that takes the flags of the guide, and counts its writes.
 type example struct {
 	pkg string
@@ -41,10 +39,19 @@ var (
 )
 
 // .ci/run runs this test, so keep it short.
-func TestUpgradeFromLastRelease(t *testing.T) {
+func TestUpgradeFromLastRelease(t *testing.T) { testUpgradeLoop(t, released.Last()) }
+
+func TestUpgradeFromEarlierReleases(t *testing.T) {
+	releases := released.Since("0.5")
+	for _, r := range releases[:len(releases)-1] {
+		t.Run(r.Version, func(t *testing.T) { testUpgradeLoop(t, r) })
+	}
+}
+
+func testUpgradeLoop(t *testing.T, r released.Release) {
 	for name, program := range map[string]example{"replica": countersExample, "raftsql": jobsExample} {
 		t.Run(name, func(t *testing.T) {
-			u := startUpgrade(t, lastRelease, program)
+			u := startUpgrade(t, r.Commit, program)
 			u.deployToFirst("new")
 			u.deployToFirst("old")
 			u.runLoop()
@@ -55,7 +62,7 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 
 // In version 0.4, raftsql has calls in its log. The cluster switches to pages after the last member is upgraded.
 func TestUpgradeFromCalls(t *testing.T) {
-	u := startUpgrade(t, "f059914a", jobsExample)
+	u := startUpgrade(t, released.Commit("0.4"), jobsExample)
 	u.shell("crash 10.0.0.1")
 	u.deployToFirst("new")
 	u.shell("raftctl status --url https://10.0.0.1:8000/raft/ | grep '10.0.0.[23]:7000 has not been upgraded'")

@@ -11,21 +11,19 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/released"
 	"github.com/raft/raft/replica/certs"
 )
 
-// "raftctl certs issue a.example" of these commits wrote the files. Never regenerate them.
-func TestReleasedCertificatesWork(t *testing.T) {
-	for _, commit := range []string{"127d18f5", "f059914a", "e2318acb"} {
-		t.Run(commit, func(t *testing.T) { testCertificatesOf(t, commit) })
-	}
-}
+// "raftctl certs issue a.example" of each release wrote the files. Never regenerate them.
+func TestReleasedCertificatesWork(t *testing.T) { released.Each(t, "0.3", testCertificatesOf) }
 
-func testCertificatesOf(t *testing.T, commit string) {
+func testCertificatesOf(t *testing.T, r released.Release) {
 	synctest.Test(t, func(t *testing.T) {
 		dir := t.TempDir()
-		require.NoError(t, os.CopyFS(dir, os.DirFS(filepath.Join("testdata", commit))))
-		time.Sleep(time.Until(time.Date(2027, time.February, 1, 0, 0, 0, 0, time.UTC))) // they are valid then
+		require.NoError(t, os.CopyFS(dir, os.DirFS(released.Sample(t, r.Commit))))
+		leaf := must(certs.LoadCertificates(filepath.Join(dir, "members", "tls.crt")))[0]
+		time.Sleep(time.Until(leaf.NotBefore.AddDate(0, 1, 0))) // they are valid then
 
 		stored := must(certs.Load(filepath.Join(dir, "members")))
 		issuedNow := must(certs.Load(issue(t, must(authorityIn(dir)), t.TempDir(), time.Hour)))

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// list has a line for each release, from the oldest on. .ci/run reads it too.
+// list has a line for each release, from the oldest on. The scripts in .ci read it too.
 //
 //go:embed releases.txt
 var list string

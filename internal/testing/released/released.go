@@ -1,4 +1,4 @@
-// Package released gives tests the source of released versions. It needs git, and the history of the repository.
+// Package released gives tests the list of the releases, their sample files, and their source.
 package released
 
 import (
@@ -14,7 +14,7 @@ import (
 	"github.com/raft/raft/internal/testing/ci"
 )
 
-// Source returns a temporary directory with all files of a commit.
+// Source returns a temporary directory with all files of a commit. It needs git, and the history of the repository.
 func Source(t *testing.T, commit string) (dir string) {
 	t.Helper()
 	root, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
