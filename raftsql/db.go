@@ -109,6 +109,7 @@ func (db *DB) run() {
 // Besides those in the manual, there are these differences from a local file:
 //   - If a call begins a transaction and then fails, that transaction is ruined at once. Send ROLLBACK, as you would
 //     to a local file.
+//   - Closing a sql.Conn rolls back the transaction that a statement has begun on it.
 //   - A ruined transaction refuses its further statements, instead of committing each alone. In a sql.Tx, OR ROLLBACK
 //     ruins it too.
 //   - ROLLBACK right after a failed call succeeds, even without a transaction. It then confirms no provisional rows.

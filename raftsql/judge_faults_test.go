@@ -23,7 +23,7 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// This half of the judge makes random calls on member 1, with faults before, inside and after their statements. Each
+// This judge makes random calls on member 1, with faults before, inside and after their statements. Each
 // write inserts a mark with a new number. The judge sees only what the calls return, and demands of the rows:
 //
 //   - a mark is there once after nil, never after ErrNoEffect or a rollback, and at most once after ErrUnknownOutcome;
@@ -42,6 +42,9 @@ func TestJudgeCallsTellTheTruth(t *testing.T) {
 				ctx.ResultInt(0)
 			})
 		})
+		if j.guesses = seed%4 == 3; j.guesses {
+			app = raftsql.New(marks)
+		}
 		j.c = newFaultyCluster(t, app, quiet)
 		for range 25 {
 			j.settle()
@@ -73,6 +76,8 @@ type trial struct {
 	c     *faultyCluster
 	pool  *sql.DB
 	event atomic.Pointer[func()] // happens when a statement reaches meanwhile()
+	// guesses says that the program has no such function, so its statements may run on a guess.
+	guesses bool
 
 	last     int         // mark
 	pragma   int         // the cache_size of the pool's only connection, or 0 if that is not known
@@ -104,6 +109,9 @@ func (j *trial) exec(h handle, text string) fate { return j.said(text, try(soon(
 
 // insert makes a statement that writes a new mark, and then evaluates an expression.
 func (j *trial) insert(then string) (mark int, text string) {
+	if j.guesses && then == "meanwhile()" {
+		then = "0"
+	}
 	j.last++
 	j.pragmas[j.last] = j.pragma
 	return j.last, fmt.Sprintf("INSERT INTO marks SELECT %d, cache_size, zeroblob(%d) FROM pragma_cache_size UNION ALL SELECT 0, 0, %s", j.last, j.IntN(2)*100_000, then)
@@ -207,7 +215,7 @@ func (j *trial) byBeginTx(h beginner) {
 	if j.said("BeginTx", err) != stored {
 		return
 	}
-	pending, sound := j.steps(tx, false)
+	pending, sound := j.steps(tx)
 	if j.IntN(8) == 0 {
 		cancel()
 		synctest.Wait()
@@ -225,7 +233,7 @@ func (j *trial) byStatements(h beginner) {
 	if j.disturbed(h, words[0]) != stored {
 		return
 	}
-	pending, sound := j.steps(h, true)
+	pending, sound := j.steps(h)
 	if j.IntN(3) == 0 {
 		mark, text := j.insert("meanwhile()")
 		pending, words[1] = append(pending, mark), text+"; "+words[1]
@@ -244,7 +252,7 @@ func (j *trial) byStatements(h beginner) {
 }
 
 // steps goes on after a write that had no effect. After any other error, the transaction is not sound.
-func (j *trial) steps(h handle, mayStray bool) (pending []int, sound bool) {
+func (j *trial) steps(h handle) (pending []int, sound bool) {
 	var savepoints []int
 	sound = true
 	for steps := 1 + j.IntN(6); steps > 0 && sound; steps-- {
@@ -263,10 +271,10 @@ func (j *trial) steps(h handle, mayStray bool) (pending []int, sound bool) {
 			mark, text := j.insert("0")
 			require.Equal(j.t, dropped, j.exec(h, text+" UNION ALL SELECT NULL, 0, 0"))
 			j.expect(dropped, mark)
-		case choice == 7:
+		case choice == 7 && !j.guesses:
 			j.disturbed(h, "SELECT meanwhile() FROM generate_series(1, 2000)")
-		case choice == 8 && mayStray:
-			j.stray(h)
+		case choice == 8 && h == handle(j.pool):
+			j.stray()
 		case choice == 9 && h != handle(j.pool):
 			rows, err := h.QueryContext(context.Background(), "SELECT * FROM marks")
 			if j.said("open rows", err) == stored {
@@ -286,12 +294,10 @@ func (j *trial) steps(h handle, mayStray bool) (pending []int, sound bool) {
 }
 
 // stray sends a write of the transaction to another connection.
-func (j *trial) stray(h handle) {
+func (j *trial) stray() {
 	j.pool.SetMaxOpenConns(2)
-	if h == handle(j.pool) {
-		if own, err := j.pool.Conn(soon(j.t)); err == nil {
-			defer own.Close()
-		}
+	if own, err := j.pool.Conn(soon(j.t)); err == nil {
+		defer own.Close()
 	}
 	other, err := j.pool.Conn(soon(j.t))
 	if j.said("another connection", err) != stored {

@@ -49,7 +49,8 @@ type health struct {
 
 func (db paged) health(s replica.Status) health {
 	v := db.verdict.Load()
-	return health{final: v.final, err: v.err, warnings: db.engine.Warnings(s), notice: db.engine.ArchiveNotice()}
+	warnings := append(db.engine.Warnings(s), db.pool.Warnings()...)
+	return health{final: v.final, err: v.err, warnings: warnings, notice: db.engine.ArchiveNotice()}
 }
 
 // amend keeps a rolling update from going on before the migrations have succeeded.

@@ -45,6 +45,14 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		"failed whole transaction":    {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
 		"stray":                       {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "!ROLLBACK", "free", "COMMIT"}, "a"},
 		"stray after a lost turn":     {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
+		"a ruin lapses":               {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "!" + b, "40 s", b, "!COMMIT"}, "b"},
+		"a ruin waits for a write":    {[]string{"BEGIN", a, "outage", "!SELECT 1", "40 s", "40 s", "SELECT 1", "!WITH t AS (SELECT 1)" + a, b}, "b"},
+		"queries pass a ruin":         {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "SELECT 1", "!" + b, "!COMMIT"}, ""},
+		"BeginTx passes a ruin":       {[]string{"BEGIN", a, "outage", "BeginTx", "!" + b, "!COMMIT"}, ""},
+		"slow, but in no one's way":   {[]string{"BEGIN", a, "40 s", "40 s", b, "COMMIT"}, "a b"},
+		"overdue":                     {[]string{"BEGIN", a, "busy", "!" + b, "free", "40 s", "!" + b, "!" + b, "!COMMIT"}, ""},
+		"a guard lapses":              {[]string{"BEGIN", a, "busy", "!" + b, "40 s", "40 s", b, "free", "!" + a, "!COMMIT"}, "b"},
+		"only BEGIN follows":          {[]string{"BEGIN", a, "40 s", "!BEGIN", "40 s", "!BEGIN", "40 s", "BEGIN", b, "COMMIT"}, "b"},
 		"stray rollback of a ruin":    {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
 	} {
 		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
@@ -53,6 +61,10 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 				switch text, fails := strings.CutPrefix(step, "!"); step {
 				case "outage":
 					outage(t, c)
+				case "40 s":
+					time.Sleep(40 * time.Second)
+				case "BeginTx":
+					require.NoError(t, begin(t, c.DB(1)).Commit(), name)
 				case "busy":
 					busy = connOf(t, c.DB(1).SQL())
 				case "free":
@@ -67,11 +79,34 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 	}
 }
 
+func TestStatusSaysWhileAPoolRefuses(t *testing.T) {
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		warnings := func() string { return fmt.Sprint(c.DB(1).Member().Status().Warnings) }
+		for _, end := range []func(*sql.DB){
+			func(pool *sql.DB) { run(t, pool, "ROLLBACK") },
+			func(pool *sql.DB) { require.NoError(t, pool.Close()) },
+			func(*sql.DB) { time.Sleep(time.Minute) },
+		} {
+			pool := sql.OpenDB(c.DB(1).Connector())
+			defer pool.Close()
+			run(t, pool, "BEGIN")
+			assert.Equal(t, "[]", warnings())
+			outage(t, c)
+			require.Error(t, try(soon(t), pool, insertNote))
+			time.Sleep(time.Second)
+			run(t, pool, "SELECT 1")
+			assert.Contains(t, warnings(), "refuses statements")
+			end(pool)
+			assert.Equal(t, "[]", warnings())
+		}
+	})
+}
+
 func TestWriterWaitsForALongBeginInAlone(t *testing.T) {
 	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		assert.NoError(t, c.DB(1).Alone(soon(t), func(ctx context.Context) error {
-			conn := connOf(t, c.DB(1).SQL())
-			run(t, conn, "BEGIN")
+			run(t, c.DB(1).SQL(), "BEGIN")
+			conn := connOf(t, c.DB(1).SQL()) // the one with that transaction
 			time.AfterFunc(17*time.Second, func() { run(t, conn, "COMMIT") })
 			return try(ctx, c.DB(1).SQL(), insertNote)
 		}))
@@ -155,11 +190,24 @@ func TestArgumentsAreCheckedBeforeAnythingCommits(t *testing.T) {
 			{values: "?1 ?2 ?3", args: []any{1, 2, 3}, want: "1 2 3"},
 			{values: ":a @a", args: []any{sql.Named("a", 1)}, want: "1 1"},
 			{values: "$1 $1", args: []any{1, 2}, why: "argument 2 of 2"},
-			{values: "?1 ?3", args: []any{1, 2, 3}, why: "argument 2 of 3"},
-			{values: "$2", args: []any{1, 2}, why: "2 arguments for 1"},
+			{values: "?1 ?3", args: []any{1, 2, 3}, want: "1 3"},
+			{values: "$1 $1", args: []any{1, 1}, want: "1 1"},
+			{values: "$2||$1 $2||$1", args: []any{1, 2, 1, 2}, want: "21 21"},
+			{values: "$1||$2 $2", args: []any{1, 2, 2}, want: "12 2"},
+			{values: "$1||$3 $1||$3", args: []any{1, 2, 3}, want: "13 13"},
+			{values: "$1 $1||$2", args: []any{1, 2, 2}, why: "argument 3 of 3"},
+			{values: "$1 $1 $1", args: []any{1, 2}, why: "argument 2 of 2"},
+			{values: "$1 $1 ?", args: []any{1, 2, 3}, why: "argument 2 of 3"},
+			{values: "$1 $1", args: []any{1, 2, sql.Named("a", 1)}, why: "argument 2 of 3"},
+			{values: "$1 $1", args: []any{sql.Named("a", 1), sql.Named("b", 2)}, why: "argument 2 of 2"},
+			{values: ":a :a", args: []any{sql.Named("a", 1), sql.Named("a", 2)}, why: "two different values"},
+			{values: "?", args: []any{sql.Named("a", 1), 2, sql.Named("b", 3)}, why: "named arguments last"},
+			{values: ":a", args: []any{sql.Named("A", 1)}, why: "no argument"},
+			{values: "", args: []any{1}},
+			{values: "$2", args: []any{1, 2}, want: "2"},
 			{values: "? ?", args: []any{1, 2, 3}, why: "3 arguments for 2"},
 			{values: "? ?", args: []any{1}, why: "no argument"},
-			{values: ":a", args: []any{sql.Named("a", 1), sql.Named("b", 2)}, why: `argument "b"`},
+			{values: ":a", args: []any{sql.Named("a", 1), sql.Named("b", 2)}, want: "1"},
 		} {
 			script := ""
 			for value := range strings.FieldsSeq(test.values) {

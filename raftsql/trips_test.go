@@ -23,7 +23,8 @@ func TestWritesTakeFewRoundTrips(t *testing.T) {
 	const trip, calls = 2 * time.Millisecond, 30
 	const transaction = "BEGIN;" + insertNote + "; COMMIT"
 	synctest.Test(t, func(t *testing.T) {
-		c := sqltest.NewCluster(t, 3, raftsql.New(notes), quiet, workload.RoundTrip(trip))
+		app := raftsql.New(notes).OnConnect(func(c *sqlite3.Conn) error { return c.Exec("PRAGMA foreign_keys = OFF; PRAGMA busy_timeout = 5000") })
+		c := sqltest.NewCluster(t, 3, app, quiet, workload.RoundTrip(trip))
 		require.NoError(t, c.DB(1).Member().Lead(soon(t), 1))
 		for _, test := range []struct {
 			script  string
@@ -90,23 +91,26 @@ func TestWrongGuessGoesUnnoticed(t *testing.T) {
 	})
 }
 
+// A function of the program would prevent the guess. So the statement is slow because it needs a new connection.
 func TestSlowStatementAsksForTheTurn(t *testing.T) {
-	var runs atomic.Int32
-	p := newProgram(notes)
-	p.OnConnect(func(c *sqlite3.Conn) error {
-		return c.CreateFunction("slow", 0, 0, func(sqlite3.Context, ...sqlite3.Value) {
-			runs.Add(1)
+	var isSlow atomic.Bool
+	p := newProgram()
+	p.OnConnect(func(*sqlite3.Conn) error {
+		if isSlow.Swap(false) {
 			time.Sleep(time.Second)
-		})
+		}
+		return nil
 	})
 	p.onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		run(t, c.DB(2).SQL(), notes)
 		time.Sleep(time.Second)
+		isSlow.Store(true)
 		var slow sync.WaitGroup
-		slow.Go(func() { run(t, c.DB(1).SQL(), "INSERT INTO notes (body) VALUES (slow())") })
+		slow.Go(func() { assert.Equal(t, "1", query(t, c.DB(1).SQL(), insertNote+" RETURNING id")) })
 		time.Sleep(10 * time.Millisecond)
+		require.False(t, isSlow.Load())
 		run(t, c.DB(2).SQL(), insertNote)
 		slow.Wait()
-		assert.EqualValues(t, 1, runs.Load())
 	})
 }
 

@@ -18,6 +18,9 @@ func parametersOf(text string) (names []string) {
 	if !strings.ContainsAny(text, parameterSigns) {
 		return nil
 	}
+	if creates(text, "VIRTUAL") { // a module gets its arguments as text
+		return nil
+	}
 	seen := map[string]bool{}
 	for t, rest := token(text); t != ""; t, rest = token(rest) {
 		switch {
@@ -51,34 +54,31 @@ func withNumbered(names []string, name string) []string {
 	return names
 }
 
-// assign returns a value for each parameter of a script, statement after statement. It fails unless each parameter
-// has an argument, and each argument a parameter. So such a mistake is found before the first statement runs.
+// assign returns a value for each parameter of a script, statement after statement. So a missing or misplaced
+// argument is found before the first statement runs.
 func assign(script []statement, args []driver.NamedValue) ([]driver.Value, error) {
 	values := make([]driver.Value, 0, len(args))
+	taken := make([]int, 0, 16)
 	bound := make([]bool, len(args))
 	for _, s := range script {
 		for _, name := range s.parameters {
 			switch at := indexOf(args, name, len(values)); {
-			case name == "" && len(script) > 1: // a skipped number must not hide a surplus argument
+			case name == "": // a skipped number
 				values = append(values, nil)
+				taken = append(taken, -1)
 			case at < 0 || at >= len(args):
 				return nil, fmt.Errorf("raftsql: no argument for parameter %s", cmp.Or(strings.TrimPrefix(name, "?"), strconv.Itoa(len(values)+1)))
 			default:
 				values = append(values, args[at].Value)
+				taken = append(taken, at)
 				bound[at] = true
 			}
 		}
 	}
-	switch at := slices.Index(bound, false); {
-	case at < 0:
-		return values, nil
-	case args[at].Name != "":
-		return nil, fmt.Errorf("raftsql: no parameter takes the argument %q", args[at].Name)
-	case len(args) > len(values):
-		return nil, fmt.Errorf("raftsql: %d arguments for %d parameters: none takes argument %d", len(args), len(values), at+1)
-	default:
-		return nil, fmt.Errorf("raftsql: no parameter takes argument %d of %d: $1 and ?1 mean the first argument in all statements of a call", at+1, len(args))
+	if slices.Contains(bound, false) {
+		return values, checkSurplus(script, args, taken)
 	}
+	return values, nil
 }
 
 // indexOf returns the argument for a parameter such as ?, ?2, $2 or :name. It may be out of range.

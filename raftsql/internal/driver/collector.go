@@ -37,7 +37,7 @@ func (c *collector) open(raw *sqlite3.Conn) {
 	c.raw = raw
 	c.tables.raw = raw
 	c.own = c.onRow
-	field := reflect.ValueOf(raw).Elem().FieldByName("preupdate")
+	field := privateField(raw, "preupdate")
 	if field.IsValid() && field.Type() == reflect.TypeFor[rowHook]() {
 		c.installed = (*rowHook)(field.Addr().UnsafePointer())
 	}

@@ -47,6 +47,8 @@ type conn struct {
 	settings           settings
 	personal, hasState bool
 
+	// callsProgram says that a statement may run a function or a hook of the program.
+	callsProgram bool
 	// editedSchema says that a statement has written with PRAGMA writable_schema, since the schema was last read.
 	editedSchema bool
 	// sawTemp says that the last statement may write a temporary table. wroteTemp says so of the transaction.
@@ -82,6 +84,7 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error, tolerant bool) (err erro
 	if err != nil {
 		return err
 	}
+	c.callsProgram = !isBare(c.raw)
 	c.memory = memoryOf(c.raw)
 	c.collector.open(c.raw)
 	c.raw.Limit(sqlite3.LIMIT_LENGTH, maxValue)
@@ -94,11 +97,8 @@ func (c *conn) setUp(hooks []func(*sqlite3.Conn) error, tolerant bool) (err erro
 	countersErr := c.defineCounters()
 	authorizerErr := c.raw.SetAuthorizer(authorizeHook)
 	err = cmp.Or(err, ftsErr, rtreeErr, countersErr, authorizerErr)
-	for _, hook := range hooks {
-		if err == nil {
-			err = hook(c.raw)
-			c.collector.install()
-		}
+	if err == nil {
+		err = c.onConnect(hooks)
 	}
 	if c.files.main.wantedToWrite || !c.raw.GetAutocommit() {
 		return errors.New("a function of OnConnect must not write, or leave a transaction open: run that with DB.SQL, also PRAGMA auto_vacuum")

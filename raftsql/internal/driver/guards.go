@@ -15,18 +15,41 @@ import (
 // statement waited for the turn, it would end the transaction at its limit, and then commit alone. So it first waits
 // for the transaction's guard, and fails as it would with a local file.
 
-// leastWait is how long a writer waits for a guard. It goes on while that transaction is within its limit.
-const leastWait = 5 * time.Second
+const (
+	// leastWait is how long a writer waits for a guard. It goes on while that transaction is within its limit.
+	leastWait = 5 * time.Second
+	// The program may have abandoned the transaction. So its guard lapses this long after the first refusal.
+	lapse = time.Minute
+	// If it is still open, it is ruined earlier. A caller that goes on then gets errors, and does not commit alone.
+	overdue = lapse / 2
+)
 
 var errLocked = fmt.Errorf("%w: raftsql: a statement BEGIN or SAVEPOINT has left a transaction open on another connection of this pool: "+
 	"end it with COMMIT or ROLLBACK; to keep statements on one connection, use BeginTx", sqlite3.BUSY)
 
-// guard lasts until the program ends a transaction that a statement has begun, even if that has lost its turn.
+// guard lasts until it lapses, or the program ends the transaction, even if that has lost its turn.
 type guard struct {
+	of     *guards
 	turn   Turn // or nil
 	lifted chan struct{}
-	// These are transaction.pooled and ruinIsKnown, from the last time that the session returned to the pool.
+	// These are transaction.pooled and ruinIsKnown.
 	pooled, ruined atomic.Bool
+	firstRefusal   atomic.Pointer[time.Time]
+}
+
+// refuses reports whether the transaction has lost its turn, or is past its limit.
+func (g *guard) refuses() bool { return g.turn == nil || !g.turn.WithinLimit() }
+
+// noteRefusal is called when a call has failed because of the transaction. g may be nil.
+func (g *guard) noteRefusal() {
+	if g != nil && g.refuses() && g.firstRefusal.CompareAndSwap(nil, new(time.Now())) {
+		time.AfterFunc(lapse, func() { g.of.lift(g) })
+	}
+}
+
+func (g *guard) isOverdue() bool {
+	first := g.firstRefusal.Load()
+	return first != nil && time.Since(*first) >= overdue
 }
 
 func (g *guard) isLifted() bool {
@@ -47,7 +70,7 @@ func (g *guard) await(ctx context.Context) error {
 			return interruption{fmt.Errorf("%w: %w", ctx.Err(), errLocked)}
 		case <-time.After(leastWait):
 		}
-		if (g.turn == nil || !g.turn.WithinLimit()) && !g.isLifted() {
+		if g.refuses() && !g.isLifted() {
 			return interruption{errLocked}
 		}
 	}
@@ -55,12 +78,17 @@ func (g *guard) await(ctx context.Context) error {
 
 // guards are those of one sql.DB.
 type guards struct {
+	pool *Pool
+	// seesReturns is set once a session has learnt of a stay in the pool. A wrapper may hide those.
+	seesReturns atomic.Bool
+
 	mu  sync.Mutex
 	all []*guard
 }
 
 func (gs *guards) add(t Turn) *guard {
-	g := &guard{turn: t, lifted: make(chan struct{})}
+	g := &guard{of: gs, turn: t, lifted: make(chan struct{})}
+	gs.pool.guarded.Store(g, nil)
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	gs.all = append(gs.all, g)
@@ -73,6 +101,7 @@ func (gs *guards) lift(g *guard) {
 	defer gs.mu.Unlock()
 	if i := slices.Index(gs.all, g); i >= 0 {
 		gs.all = slices.Delete(gs.all, i, i+1)
+		gs.pool.guarded.Delete(g)
 		close(g.lifted)
 	}
 }
@@ -106,7 +135,19 @@ func (s *session) awaitGuards(ctx context.Context) error {
 		err := g.await(ctx)
 		stop()
 		if err != nil {
+			g.noteRefusal()
 			return err
+		}
+	}
+	return nil
+}
+
+// Warnings says whether one of the program's pools refuses statements.
+func (p *Pool) Warnings() []string {
+	for key := range p.guarded.Range {
+		if g := key.(*guard); g.firstRefusal.Load() != nil || g.turn == nil || g.turn.Err() != nil {
+			return []string{"a pool of this member refuses statements, because a transaction that a statement BEGIN or SAVEPOINT has begun on it " +
+				"was not ended. That lasts until a ROLLBACK, or for a minute after the first refusal. To prevent it, use BeginTx or a sql.Conn"}
 		}
 	}
 	return nil

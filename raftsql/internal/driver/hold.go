@@ -78,6 +78,9 @@ func (h *hold) attach() (err error) {
 	if err != nil {
 		return err
 	}
+	if h.conn.callsProgram {
+		h.pool.callsProgram.Store(true)
+	}
 	if h.turn != nil {
 		h.conn.collector.begin(h.turn.Changed(), h.view.Schema)
 	}

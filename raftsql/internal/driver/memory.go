@@ -22,15 +22,7 @@ type memory struct {
 
 // memoryOf reads a private field, because package sqlite3 does not report the size.
 func memoryOf(raw *sqlite3.Conn) memory {
-	v := reflect.ValueOf(raw)
-	for _, name := range [...]string{"wrp", "Memory", "Buf"} {
-		v = reflect.Indirect(v)
-		if v.Kind() != reflect.Struct {
-			return memory{}
-		}
-		v = v.FieldByName(name)
-	}
-	return memory{buffer: v}
+	return memory{buffer: privateField(raw, "wrp", "Memory", "Buf")}
 }
 
 // size assumes the worst if a later version of package sqlite3 has other fields.

@@ -3,6 +3,7 @@
 // A session (session.go, sql.go) gets a version from its Source for each transaction (hold.go), and borrows a connection
 // to SQLite (conn.go), whose database is that version (files.go). script.go decides when a transaction begins and ends,
 // and outcome.go what a failed call says. call.go keeps a statement from harming more than its caller.
+// owner.go and guards.go deal with BEGIN as a statement.
 // idle.go and memory.go limit what connections keep between transactions. guest.go has the session of an operator.
 package driver
 
@@ -10,6 +11,8 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -89,12 +92,16 @@ type Pool struct {
 	source  Source
 	cfg     Config
 	idle    idleConns
+	// callsProgram is set once that is true of a conn.
+	callsProgram atomic.Bool
+	// guarded has the guards of all its sql.DBs as keys.
+	guarded sync.Map
 }
 
 // NewPool opens no connection yet.
 func NewPool(source Source, cfg Config) *Pool {
 	p := &Pool{source: source, cfg: cfg}
-	p.DB, p.managed = sql.OpenDB(p.Connector()), sql.OpenDB(connector{pool: p, guards: &guards{}, managed: true})
+	p.DB, p.managed = sql.OpenDB(p.Connector()), sql.OpenDB(connector{pool: p, guards: &guards{pool: p}, managed: true})
 	p.DB.SetMaxIdleConns(mostIdleSessions)
 	p.managed.SetMaxIdleConns(mostIdleSessions)
 	return p

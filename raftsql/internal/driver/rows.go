@@ -138,7 +138,7 @@ func (r *rows) Close() error {
 
 // afterRows gives up a version that only open rows have needed, or whose conn they have broken.
 func (s *session) afterRows() {
-	unneeded := s.state == idle && len(s.reading) == 0
+	unneeded := !s.isOpen() && len(s.reading) == 0
 	if s.view != nil && (s.conn.broken || unneeded) {
 		s.ruin(breakdown{errEnded})
 	}

@@ -18,7 +18,8 @@ type script struct {
 	rest []statement
 	args []driver.Value // for the parameters of the rest
 	// wantsRows asks for the rows of the last statement.
-	wantsRows bool
+	wantsRows  bool
+	preparedBy route
 
 	rows     *rows
 	result   result
@@ -45,9 +46,14 @@ func (sc *script) leading() []statement {
 
 // run runs all statements, until one fails.
 func (s *session) run(ctx context.Context, sc *script) (err error) {
+	s.enter()
+	if s.letsPass(sc.rest) {
+		s.stepAside()
+	}
 	// A program may repeat a call that had no effect. So a failed call ends the transaction only if it does no work first.
 	ending := s.tx.endsIn(sc.leading())
 	writes := slices.ContainsFunc(sc.rest, statement.writes) && !sc.rest[0].kind.opens()
+	lastRefusal := s.tx.guard != nil && s.tx.guard.isLifted() && !areQueries(sc.rest)
 	for len(sc.rest) > 0 && err == nil {
 		switch s.state {
 		case idle:
@@ -61,30 +67,15 @@ func (s *session) run(ctx context.Context, sc *script) (err error) {
 		s.expectsRollback = err != nil && !errors.Is(err, errLocked)
 	}
 	switch {
-	case s.state == idle || s.ctx != nil:
+	case !s.isByStatement():
 	case s.state == ruined && (ending && !sc.began || errors.Is(err, replica.ErrUnknownOutcome)):
 		s.end()
 	default:
 		s.leaveOpen(sc, err)
-		s.tx.ruinIsKnown = s.state == ruined && (s.tx.ruinIsKnown || writes || sc.began)
+		s.tx.ruinIsKnown = s.state == ruined && (s.tx.ruinIsKnown || writes || sc.began || lastRefusal)
+		s.updateGuard()
 	}
 	return outcome(sc.effects, err)
-}
-
-// leaveOpen is called if a transaction that a statement has begun outlasts a call.
-func (s *session) leaveOpen(sc *script, err error) {
-	if err != nil && sc.began {
-		s.ruin(err) // the program may not know of it, so it must not keep the turn
-		s.tx.pooled = !isCutShort(err) && !s.tx.endsIn(sc.rest)
-	}
-	if s.state == ruined { // the program counts on these savepoints being gone
-		for _, refused := range sc.leading() {
-			s.tx.follow(refused)
-		}
-	}
-	if s.tx.guard == nil && (s.isOpen() || s.tx.pooled) {
-		s.tx.guard = s.guards.add(s.turn)
-	}
 }
 
 func (s *session) runIdle(ctx context.Context, sc *script) error {
@@ -117,14 +108,6 @@ func (s *session) runRuined(sc *script) error {
 		return nil
 	}
 	return refusal(s.tx.ruin)
-}
-
-// startsOver reports whether the BEGIN of a script means that the program has given up the ruined transaction.
-func (s *session) startsOver(sc *script) bool {
-	if !s.tx.pooled {
-		return true
-	}
-	return s.tx.ruinIsKnown && !transaction{}.endsIn(sc.rest)
 }
 
 // refusal does not match the code of an earlier statement. Programs take a conflict as proof that their row exists.
@@ -176,12 +159,13 @@ func (s *session) write(ctx context.Context, sc *script) error {
 	return err
 }
 
-// forFirstAttempt lets a single statement run on a guess, unless a wrong one could cost the session its state.
+// forFirstAttempt lets a single statement run on a guess, unless a wrong one could cost the session its state,
+// or reach the program.
 func (s *session) forFirstAttempt(ctx context.Context, sc *script) context.Context {
 	k := sc.rest[0].kind
 	singleDML := len(sc.rest) == 1 && (k == modifies || k == selects)
 	risksState := s.hasState || s.lostState || sc.temporary
-	if !singleDML || risksState {
+	if !singleDML || risksState || s.pool.callsProgram.Load() {
 		return ctx
 	}
 	return context.WithValue(ctx, MayGuess{}, true)
@@ -190,6 +174,10 @@ func (s *session) forFirstAttempt(ctx context.Context, sc *script) context.Conte
 func (s *session) writeOnce(ctx context.Context, sc *script) error {
 	if err := s.take(ctx, true); err != nil {
 		return err
+	}
+	if s.conn.callsProgram && s.turn.IsGuess() { // the pool has only just learnt that
+		s.drop(nil)
+		return turn.ErrLost
 	}
 	opens := sc.rest[0].kind.opens()
 	err := s.step(ctx, sc)

@@ -29,6 +29,8 @@ type session struct {
 
 	state state
 	tx    transaction // zero while the session is idle
+	// aside is a ruined transaction on the pool, while the session serves another caller.
+	aside *transaction
 	// expectsRollback says that the last call has failed. That may have ended its transaction already.
 	expectsRollback bool
 
@@ -38,16 +40,18 @@ type session struct {
 
 // transaction is one that may last for several calls.
 type transaction struct {
-	asked time.Time // for the turn; zero for a read
-	ruin  error
+	asked    time.Time // for the turn; zero for a read
+	ruin     error
+	ruinedAt time.Time
 	// ruinIsKnown says that a write has got the error. A query or a BEGIN may have been that of another caller of the pool.
 	ruinIsKnown bool
 	// bySavepoint says that the first of the savepoints has begun it.
 	bySavepoint bool
 	savepoints  []string
 	// pooled says that the program goes on with it through the pool, and has no other hold on the session.
-	pooled bool
-	guard  *guard
+	// onConn says that it holds a sql.Conn. Neither is set as long as that is unknown.
+	pooled, onConn bool
+	guard          *guard
 }
 
 // find returns the place of the savepoint that a statement names, or -1.
@@ -111,6 +115,8 @@ func (s *session) ruin(why error) {
 	s.drop(why)
 	if s.isOpen() {
 		s.state, s.tx.ruin = ruined, why
+		s.tx.ruinedAt = time.Now()
+		s.updateGuard()
 	}
 }
 
@@ -178,20 +184,4 @@ func (s *session) limits(ctx context.Context) limits {
 		l.transaction = context.Background()
 	}
 	return l
-}
-
-// returnToPool ends a ruined transaction whose caller has left for good: it has closed its sql.Conn, or the
-// transaction was a part of one call.
-func (s *session) returnToPool() {
-	s.lostState = false
-	switch {
-	case s.state == idle || s.ctx != nil:
-	case s.state == ruined && !s.tx.pooled:
-		s.end()
-		s.expectsRollback = true
-	default:
-		s.tx.pooled = true
-		s.tx.guard.pooled.Store(true)
-		s.tx.guard.ruined.Store(s.tx.ruinIsKnown)
-	}
 }

@@ -50,6 +50,11 @@ type statement struct {
 
 func (s statement) writes() bool { return s.kind == modifies || s.kind.long() }
 
+// isQuery is false for a write that begins with WITH.
+func (s statement) isQuery() bool {
+	return s.kind == selects && !HasWord(s.text, "INTO") && !HasWord(s.text, "UPDATE") && !HasWord(s.text, "DELETE")
+}
+
 // scripts remembers the results of split, because programs repeat their SQL. Callers must not change them.
 type scripts struct {
 	mu    sync.Mutex
@@ -142,7 +147,7 @@ func lengthOfFirst(script string) int {
 	if !strings.Contains(script, ";") {
 		return len(script)
 	}
-	trigger := isTrigger(script)
+	trigger := creates(script, "TRIGGER")
 	var last, beforeLast string
 	for t, rest := token(script); t != ""; t, rest = token(rest) {
 		if t == ";" && (!trigger || endsTrigger(beforeLast, last)) {
@@ -157,14 +162,15 @@ func endsTrigger(beforeLast, last string) bool {
 	return beforeLast == ";" && strings.EqualFold(last, "END")
 }
 
-func isTrigger(script string) bool {
+// creates reports whether this word follows the CREATE of the first statement.
+func creates(script, word string) bool {
 	t, rest := token(script)
 	for _, optional := range []string{"EXPLAIN", "QUERY", "PLAN", "CREATE", "TEMP", "TEMPORARY"} {
 		if strings.EqualFold(t, optional) {
 			t, rest = token(rest)
 		}
 	}
-	return strings.EqualFold(t, "TRIGGER")
+	return strings.EqualFold(t, word)
 }
 
 // HasWord reports whether SQL has a word outside its texts and comments.

@@ -16,6 +16,7 @@ func FuzzSplit(f *testing.F) {
 		"create temp trigger g after insert on t begin select case 1 when 1 then 2 end; delete from t; /**/ end ; SELECT 1",
 		"EXPLAIN CREATE TRIGGER g DELETE ON t BEGIN SELECT 1; END; CREATE TABLE trigger (a); END",
 		"SELECT ?, ?5, :a, ?2, @a, :a, $1, ?1, ?6, '?', ?3x; SELECT #b, 1 a$b -- ?", "SELECT $a::b, $a(x;'y), :c",
+		"create /**/ virtual table v USING m(:a, ?, (@b)); EXPLAIN CREATE VIRTUAL TABLE w USING m($1); SELECT ? virtual",
 	} {
 		f.Add(script)
 	}

@@ -19,7 +19,7 @@ type connector struct {
 }
 
 // Connector returns the connector for a further sql.DB.
-func (p *Pool) Connector() driver.Connector { return connector{pool: p, guards: &guards{}} }
+func (p *Pool) Connector() driver.Connector { return connector{pool: p, guards: &guards{pool: p}} }
 
 func (c connector) Driver() driver.Driver                        { return c }
 func (c connector) Connect(context.Context) (driver.Conn, error) { return c.Open("") }
@@ -37,15 +37,16 @@ func (c connector) Close() error {
 
 // IsValid is the only sign of package sql that the session returns to the pool.
 func (s *session) IsValid() bool {
+	if !s.guards.seesReturns.Load() {
+		s.guards.seesReturns.Store(true)
+	}
 	s.returnToPool()
 	return true
 }
 
-// ResetSession is called when it leaves the pool. The program may have ended its transaction through another session.
+// ResetSession is called when it leaves the pool. A wrapper may have hidden IsValid.
 func (s *session) ResetSession(context.Context) error {
-	if s.tx.guard != nil && s.tx.guard.isLifted() {
-		s.end()
-	}
+	s.IsValid()
 	return nil
 }
 
@@ -59,6 +60,10 @@ func (s *session) CheckNamedValue(v *driver.NamedValue) error {
 
 func (s *session) Close() error {
 	s.end()
+	if s.aside != nil {
+		s.tx = *s.aside
+		s.end()
+	}
 	s.discard()
 	return nil
 }
@@ -73,11 +78,11 @@ func (s *session) Ping(ctx context.Context) error {
 }
 
 func (s *session) ExecContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Result, error) {
-	return stmt{s, s.pool.scripts.split(query)}.ExecContext(ctx, args)
+	return stmt{session: s, statements: s.pool.scripts.split(query)}.ExecContext(ctx, args)
 }
 
 func (s *session) QueryContext(ctx context.Context, query string, args []driver.NamedValue) (driver.Rows, error) {
-	return stmt{s, s.pool.scripts.split(query)}.QueryContext(ctx, args)
+	return stmt{session: s, statements: s.pool.scripts.split(query)}.QueryContext(ctx, args)
 }
 
 func (s *session) Prepare(query string) (driver.Stmt, error) {
@@ -86,16 +91,21 @@ func (s *session) Prepare(query string) (driver.Stmt, error) {
 
 // PrepareContext only checks the first statement. Each conn keeps its own prepared ones.
 func (s *session) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
+	s.enter()
 	all := s.pool.scripts.split(query)
+	prepared := stmt{session: s, statements: all}
+	if slices.ContainsFunc(all, func(s statement) bool { return s.kind.opens() }) {
+		prepared.route = routeOfCall()
+	}
 	skipsCheck := len(all) == 0 || s.state == ruined || HasWord(all[0].text, "PRAGMA")
 	if skipsCheck {
-		return stmt{s, all}, nil
+		return prepared, nil
 	}
 	err := s.check(context.WithValue(ctx, AnyAge{}, true), all[0])
 	if err != nil && s.state == idle && !isCutShort(err) { // this member may not have the table yet
 		err = s.check(ctx, all[0])
 	}
-	return stmt{s, all}, outcome(effects{}, err)
+	return prepared, outcome(effects{}, err)
 }
 
 func (s *session) check(ctx context.Context, first statement) error {
@@ -122,6 +132,7 @@ func (s *session) check(ctx context.Context, first statement) error {
 type stmt struct {
 	session    *session
 	statements []statement
+	route      route // of its preparation, if it may begin a transaction
 }
 
 func (stmt) Close() error                               { return nil }
@@ -153,6 +164,7 @@ func (p stmt) run(ctx context.Context, sc *script, args []driver.NamedValue) (er
 		p.session.expectsRollback = true
 		return err
 	}
+	sc.preparedBy = p.route
 	return p.session.run(ctx, sc)
 }
 
@@ -169,13 +181,9 @@ func (s *session) Begin() (driver.Tx, error) {
 
 // BeginTx accepts each level of isolation, because none is stronger than what it gives.
 func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	switch {
-	case s.isOpen():
-		return nil, errors.New("raftsql: cannot start a transaction within a transaction: a statement BEGIN has left one open on this connection")
-	case s.state == ruined && (s.tx.pooled || s.ctx != nil):
-		return nil, outcome(effects{}, refusal(s.tx.ruin))
-	case s.state == ruined:
-		s.end()
+	s.enter()
+	if err := s.makeWayForTx(); err != nil {
+		return nil, err
 	}
 	asked := time.Now()
 	if err := s.startTx(ctx, !options.ReadOnly); err != nil {
@@ -190,11 +198,6 @@ func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (driver
 }
 
 func (s *session) startTx(ctx context.Context, write bool) error {
-	if write && !s.managed {
-		if err := s.awaitGuards(ctx); err != nil {
-			return err
-		}
-	}
 	if err := s.take(ctx, write); err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-package raftsql_test
+package calljudge_test
 
 import (
 	"database/sql"
@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/ncruces/go-sqlite3"
+	_ "github.com/ncruces/go-sqlite3/driver"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
@@ -16,29 +17,32 @@ import (
 	"github.com/raft/raft/raftsql/sqltest"
 )
 
-// The judge of the driver has two halves. This one has no faults: it makes the same random calls on a cluster and, with
-// the stock driver, on a local file. All results, error codes and rows must be equal. The calls avoid only the
-// differences that docs/program/sql.md lists, and what the stock driver cannot do.
+// The same random calls go to a cluster and, with the stock driver, to a local file. All results, error codes and rows
+// must be equal. The calls avoid only the differences that docs/program/sql.md lists, and what the stock driver cannot do.
 func TestJudgeLikeALocalFile(t *testing.T) {
-	tier.LongWithRace(t)
-	forSeeds(t, tier.Size(2, 100), func(t *testing.T, seed uint64) {
-		c := sqltest.NewCluster(t, 3, raftsql.New(), quiet)
-		path := "file:" + filepath.Join(t.TempDir(), "local.db") + "?_pragma=journal_mode(wal)&_pragma=synchronous(0)&_pragma=busy_timeout(0)"
-		open := func() *sql.DB {
-			pool, err := sql.Open("sqlite3", path)
-			require.NoError(t, err)
-			t.Cleanup(func() { _ = pool.Close() })
-			pool.SetMaxIdleConns(256) // so package sql chooses the same connections on both sides
-			return pool
-		}
-		j := &twins{story: newStory(t, seed), pool: pair[*sql.DB]{open(), c.DB(1).SQL()}, other: pair[handle]{open(), c.DB(2).SQL()}}
-		j.exec(j.other, shop)
-		for range 40 {
+	forSeeds(t, tier.Size(2, 100), func(s *story) {
+		j := newTwins(s)
+		for range []int{75, 5}[j.IntN(2)] { // an earlier version, which has known faults, passes more of the short ones
 			j.episode()
 			j.query(j.other, everything)
 		}
 		j.query(j.other, "PRAGMA integrity_check")
 	})
+}
+
+func newTwins(s *story) *twins {
+	c := sqltest.NewCluster(s.t, 3, raftsql.New(), quiet)
+	path := "file:" + filepath.Join(s.t.TempDir(), "local.db") + "?_pragma=journal_mode(wal)&_pragma=synchronous(0)&_pragma=busy_timeout(0)"
+	open := func() *sql.DB {
+		pool, err := sql.Open("sqlite3", path)
+		require.NoError(s.t, err)
+		s.t.Cleanup(func() { _ = pool.Close() })
+		pool.SetMaxIdleConns(256) // so package sql chooses the same connections on both sides
+		return pool
+	}
+	j := &twins{story: s, pool: pair[*sql.DB]{open(), c.DB(1).SQL()}, other: pair[handle]{open(), c.DB(2).SQL()}}
+	j.exec(j.other, shop)
+	return j
 }
 
 const (
@@ -178,9 +182,6 @@ func (j *twins) byStatements(h pair[handle]) {
 	j.exec(h, j.oneOf("BEGIN", "begin immediate transaction", "SAVEPOINT whole"))
 	j.exec(h, "INSERT INTO audit VALUES ('begun')") // a local file may take its lock only now
 	j.steps(h, someSavepoints...)
-	if j.IntN(4) == 0 {
-		j.exec(handles(j.pool), "INSERT INTO audit VALUES ('perhaps astray')")
-	}
 	j.query(j.other, everything)
 	if ok := j.exec(h, j.oneOf("COMMIT", "END", "RELEASE whole", "ROLLBACK", "BEGIN", "INSERT OR ROLLBACK INTO items (price) VALUES (99)")); !ok {
 		j.query(h, everything)
@@ -277,7 +278,7 @@ func (j *twins) writeBesideRows(h pair[handle]) {
 	})
 	j.write(h)
 	if j.IntN(2) == 0 {
-		j.both("read the rows", func(i int) (any, error) { return joined(rows[i], nil) })
+		j.both("read the rows", func(i int) (any, error) { return table(rows[i], nil) })
 	}
 	j.both("close the rows", func(i int) (any, error) { return nil, rows[i].Close() })
 }
