@@ -1,7 +1,6 @@
 package raftsql_test
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -15,21 +14,10 @@ import (
 	"github.com/raft/raft/raftsql"
 )
 
-// site describes a cluster under load. The cost of a call is the time for which its transaction stays open.
-type site struct {
-	RoundTrip time.Duration
-	// Commit is the time that each member takes to apply a batch of entries.
-	Commit workload.Times
-	// Called is the number of members that share the calls. A transaction writes Bytes.
-	Called, Bytes int
-	// warns may be nil. It learns whether the status warns of an overload at the end of the load.
-	warns *bool
-}
-
 // run returns a function that starts the cluster, and counts the calls of the last load. The others run before it.
 func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 	return func(t *testing.T) workload.Tally {
-		c := newFaultyCluster(t, raftsql.New("CREATE TABLE t (id INTEGER PRIMARY KEY, data)"), quiet, workload.RoundTrip(s.RoundTrip))
+		c := newFaultyCluster(t, raftsql.New(siteSchema), quiet, workload.RoundTrip(s.RoundTrip))
 		for id := uint64(1); id <= 3; id++ {
 			run(t, c.db(id).SQL(), "DELETE FROM t")
 			r := rand.New(rand.NewPCG(id, 0))
@@ -40,9 +28,7 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 		assert.NoError(t, m.Lead(soon(t), 1))
 		var calls *workload.Calls
 		for _, l := range loads {
-			calls = l.Offer(func(ctx context.Context, caller int, cost time.Duration) error {
-				return s.transact(ctx, c.db(uint64(1+caller%s.Called)), caller%16, cost)
-			})
+			calls = l.Offer(s.call(c.db))
 		}
 		warnings, got := m.Status().Warnings, calls.Wait()
 		if s.warns != nil {
@@ -52,31 +38,10 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 	}
 }
 
-func (s site) transact(ctx context.Context, db *raftsql.DB, row int, cost time.Duration) error {
-	tx, err := db.SQL().BeginTx(ctx, nil)
-	if err != nil {
-		return err
-	}
-	defer tx.Rollback()
-	if err := try(ctx, tx, "REPLACE INTO t VALUES (?, randomblob(?))", row, s.Bytes); err != nil {
-		return err
-	}
-	time.Sleep(cost)
-	return tx.Commit()
-}
-
 func TestJudgeAdmissionHarmsNoTransactions(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(1, 60), func(seed uint64) workload.Trial {
-		r := rand.New(rand.NewPCG(seed, 0))
-		l := workload.DrawArrivals(r, workload.OneOf(r, 10, 30, 100))
-		cost := time.Second * workload.OneOf[time.Duration](r, 1, 10, 30, 70) / 100 / time.Duration(l.Rate)
-		l.Cost = workload.Times{Mean: cost, Spread: r.IntN(3) == 0, Rare: workload.OneOf(r, 0, 20)}
-		s := site{
-			RoundTrip: workload.OneOf[time.Duration](r, 0, 2, 20, 100) * time.Millisecond,
-			Commit:    workload.Times{Mean: l.Deadline / workload.OneOf[time.Duration](r, 2000, 200, 50, 15), Rare: workload.OneOf(r, 0, 5)},
-			Called:    workload.OneOf(r, 1, 3), Bytes: workload.OneOf(r, 10, 10, 20000),
-		}
+		s, l := drawSite(seed)
 		return workload.Trial{Name: fmt.Sprintf("%+v %+v", s, l), Run: s.run(l), Control: s.run(l), Deadline: l.Deadline}
 	})
 }

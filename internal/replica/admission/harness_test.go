@@ -3,9 +3,11 @@ package admission_test
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"sync"
 	"testing"
 	"time"
 
@@ -106,9 +108,7 @@ func (s servers) start(t *testing.T) *cluster {
 		require.NoError(t, m.Lead(within(t, time.Minute), 1))
 	}
 	time.Sleep(3 * time.Second)
-	for _, id := range s.Called {
-		c.called = append(c.called, c.hosts[id]...)
-	}
+	c.called = c.membersOf(s.Called)
 	if c.called == nil {
 		c.called = c.hosts[1]
 	}
@@ -116,6 +116,13 @@ func (s servers) start(t *testing.T) *cluster {
 		go s.keepReading(t.Context(), m)
 	}
 	return c
+}
+
+func (c *cluster) membersOf(hosts []uint64) (members []*member) {
+	for _, id := range hosts {
+		members = append(members, c.hosts[id]...)
+	}
+	return members
 }
 
 func (s servers) startHost(t *testing.T, n *rafttest.Network, id uint64) []*member {
@@ -157,20 +164,80 @@ func (c *cluster) call(ctx context.Context, caller int, cost time.Duration) (err
 	return err
 }
 
+// read is a workload.Call that takes no time.
+func (c *cluster) read(ctx context.Context, caller int, _ time.Duration) error {
+	return c.called[caller%len(c.called)].Read(ctx, func(sleepy) {})
+}
+
+// callers are a class of callers that is counted on its own.
+type callers struct {
+	Class string
+	workload.Load
+	// Hosts, unless it is nil, replaces the hosts that are called.
+	Hosts []uint64
+	// After is the time before the load begins.
+	After time.Duration
+	// They call Submit, or Read. By default, the servers decide between Do and Submit.
+	Submit, Read bool
+	// Yields is that of workload.Outcome.
+	Yields bool
+}
+
+func (c *cluster) serve(k callers) workload.Outcome {
+	own := *c
+	own.Submit = c.Submit || k.Submit
+	if k.Hosts != nil {
+		own.called = c.membersOf(k.Hosts)
+	}
+	call := own.call
+	if k.Read {
+		call = own.read
+	}
+	time.Sleep(k.After)
+	return workload.Outcome{Class: k.Class, Load: k.Load, Tally: k.Offer(call).Wait(), Yields: k.Yields}
+}
+
+// scene is a whole workload.
+type scene struct {
+	servers servers
+	classes []callers
+}
+
+// play starts the servers, and runs all classes of callers beside each other.
+func (s scene) play(t *testing.T) []workload.Outcome {
+	c := s.servers.start(t)
+	outcomes := make([]workload.Outcome, len(s.classes))
+	var others sync.WaitGroup
+	for i := 1; i < len(s.classes); i++ {
+		others.Go(func() { outcomes[i] = c.serve(s.classes[i]) })
+	}
+	outcomes[0] = c.serve(s.classes[0])
+	others.Wait()
+	return outcomes
+}
+
+// run counts the calls of the first class.
+func (s scene) run(t *testing.T) tally { return s.play(t)[0].Tally }
+
+func (s scene) String() string {
+	text := fmt.Sprintf("%+v", s.servers)
+	for _, k := range s.classes {
+		text += fmt.Sprintf("\n%+v", k)
+	}
+	return text
+}
+
 // run returns a function that starts the servers, and counts the calls of the first load. The others run beside it.
 func (s servers) run(counted load, others ...load) func(*testing.T) tally {
-	return func(t *testing.T) tally {
-		c, done := s.start(t), make(chan tally)
-		beside := *c
-		if s.Beside != 0 {
-			beside.called = c.hosts[s.Beside]
-		}
-		for _, l := range others {
-			go func() { done <- l.Offer(beside.call).Wait() }()
-			defer func() { <-done }()
-		}
-		return counted.Offer(c.call).Wait()
+	var hosts []uint64
+	if s.Beside != 0 {
+		hosts = []uint64{s.Beside}
 	}
+	classes := []callers{{Load: counted}}
+	for _, l := range others {
+		classes = append(classes, callers{Load: l, Hosts: hosts})
+	}
+	return scene{s, classes}.run
 }
 
 func within(t *testing.T, d time.Duration) context.Context {

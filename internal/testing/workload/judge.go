@@ -2,21 +2,12 @@ package workload
 
 import (
 	"fmt"
-	"runtime"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/testing/tier"
 )
-
-// With runs a workload in virtual time. It uses one processor, which is faster there, and makes runs more alike.
-func With[T any](t *testing.T, run func(*testing.T) T) (result T) {
-	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
-	synctest.Test(t, func(t *testing.T) { result = run(t) })
-	return result
-}
 
 // Without is like With, but turns admission off in the whole process. So the test must not be parallel.
 func Without[T any](t *testing.T, run func(*testing.T) T) T {

@@ -1,4 +1,6 @@
 // Package workload draws callers from a seed, runs them in virtual time, and counts how their calls end.
+//
+// Package compat copies it into old releases. So all files but judge.go use only the public API of 0.5.
 package workload
 
 import (
@@ -46,6 +48,9 @@ func (t Times) String() string {
 	}
 }
 
+// NoDeadline is a Deadline for calls that have none.
+const NoDeadline time.Duration = -1
+
 // Load describes callers.
 type Load struct {
 	Seed uint64
@@ -59,6 +64,10 @@ type Load struct {
 	Callers int
 	// Deadline is the time that each call has. The default is 2 s.
 	Deadline time.Duration
+	// Cancel, unless it is 0, is the time after which a caller cancels its call. The member cannot foresee that.
+	Cancel time.Duration
+	// Retries is how often a caller repeats a failed call, at once. All attempts count as one call.
+	Retries int
 	// Calls begin for the time Lasts. Those in the first part of it, Skip, are not counted.
 	Lasts, Skip time.Duration
 }
@@ -76,6 +85,14 @@ func DrawArrivals(r *rand.Rand, rate int) Load {
 	return l
 }
 
+// DrawLeaving returns the load with callers that cancel when their time is up, and may retry. They have a later deadline, or none.
+func (l Load) DrawLeaving(r *rand.Rand) Load {
+	l.Cancel = l.Deadline
+	l.Deadline = OneOf(r, NoDeadline, 5*l.Cancel, time.Minute)
+	l.Retries = OneOf(r, 0, 2)
+	return l
+}
+
 // Call makes a call with a cost. The number of the caller selects a member.
 type Call func(ctx context.Context, caller int, cost time.Duration) error
 
@@ -87,10 +104,12 @@ func (l Load) Offer(call Call) *Calls {
 		return time.Since(began) < l.Lasts
 	}
 	one := func(caller int, cost time.Duration) {
-		ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(l.Deadline, 2*time.Second))
-		defer cancel()
 		at := time.Now()
-		if err := call(ctx, caller, cost); at.Sub(began) >= l.Skip {
+		err := l.attempt(call, caller, cost)
+		for left := l.Retries; err != nil && left > 0; left-- {
+			err = l.attempt(call, caller, cost)
+		}
+		if at.Sub(began) >= l.Skip {
 			calls.note(time.Since(at), err)
 		}
 	}
@@ -111,6 +130,22 @@ func (l Load) Offer(call Call) *Calls {
 	}
 	goesOn(l.Lasts)
 	return calls
+}
+
+func (l Load) attempt(call Call, caller int, cost time.Duration) error {
+	ctx, cancel := l.context()
+	defer cancel()
+	if l.Cancel > 0 {
+		defer time.AfterFunc(l.Cancel, cancel).Stop()
+	}
+	return call(ctx, caller, cost)
+}
+
+func (l Load) context() (context.Context, context.CancelFunc) {
+	if l.Deadline == NoDeadline {
+		return context.WithCancel(context.Background())
+	}
+	return context.WithTimeout(context.Background(), cmp.Or(l.Deadline, 2*time.Second))
 }
 
 // Calls are the calls of a Load.
