@@ -1,0 +1,3 @@
+// Package compat lets released versions judge a newer one. It has only tests, which ".ci/long last-release" runs.
+// CONTRIBUTING.md describes them.
+package compat

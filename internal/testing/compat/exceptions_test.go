@@ -1,0 +1,133 @@
+package compat
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/released"
+	"github.com/raft/raft/internal/testing/tier"
+)
+
+var kindsOfReasons = []string{"wrong result", "wording", "moved internal"}
+
+// exception is a line of exceptions.txt.
+type exception struct {
+	version, dir, test, reason string
+	// from is a text that becomes to. Without one, the test is left out.
+	from, to string
+}
+
+func (e exception) isFile() bool { return strings.HasSuffix(e.test, "_test.go") }
+
+func listed(t *testing.T) (list []exception) {
+	for line := range strings.SplitSeq(read(t, "exceptions.txt"), "\n") {
+		if line != "" && !strings.HasPrefix(line, "#") {
+			e, err := parseException(line)
+			require.NoError(t, err, "exceptions.txt: %s", line)
+			list = append(list, e)
+		}
+	}
+	return list
+}
+
+func parseException(line string) (exception, error) {
+	subject, rest, _ := strings.Cut(line, " | ")
+	reason, change, changes := strings.Cut(rest, " | ")
+	kind, why, _ := strings.Cut(reason, ": ")
+	from, to, hasArrow := strings.Cut(change, " => ")
+	names := strings.Fields(subject)
+	switch {
+	case len(names) != 3:
+		return exception{}, errors.New("a line must begin with a version, a directory and a test")
+	case !slices.ContainsFunc(released.All(), func(r released.Release) bool { return r.Version == names[0] }):
+		return exception{}, fmt.Errorf("%s is no release", names[0])
+	case !slices.Contains(judged, names[1]):
+		return exception{}, fmt.Errorf("the directory must be one of %q", judged)
+	case !slices.Contains(kindsOfReasons, kind) || why == "":
+		return exception{}, fmt.Errorf("the reason must be one of %q, with a colon and an explanation", kindsOfReasons)
+	case changes && (!hasArrow || from == ""):
+		return exception{}, errors.New("a change must have the form OLD => NEW")
+	}
+	return exception{version: names[0], dir: names[1], test: names[2], reason: reason, from: from, to: to}, nil
+}
+
+// testWith runs the tests of a directory with exceptions. It restores their files afterwards.
+func (tr tree) testWith(t *testing.T, dir string, list []exception, flags ...string) run {
+	var changes, leftOut []string
+	for _, e := range list {
+		switch {
+		case e.from != "":
+			changes = append(changes, e.from, e.to)
+		case e.isFile():
+			name := tr.path(dir, e.test)
+			defer write(t, name, read(t, name))
+			require.NoError(t, os.Remove(name))
+		default:
+			leftOut = append(leftOut, e.test)
+		}
+	}
+	for _, name := range glob(t, tr.path(dir, "*_test.go")) {
+		text := read(t, name)
+		if changed := strings.NewReplacer(changes...).Replace(text); changed != text {
+			write(t, name, changed)
+			defer write(t, name, text)
+		}
+	}
+	return tr.test(t, dir, quick, append(flags, "-skip="+exactly(leftOut...))...)
+}
+
+// stale returns the exceptions without which their tests do not fail.
+func (tr tree) stale(t *testing.T, dir string, list []exception) (stale []exception) {
+	for i, e := range list {
+		others := slices.Concat(list[:i], list[i+1:])
+		if tr.testWith(t, dir, others, "-run="+exactly(tr.testsOf(t, dir, e)...)).passed {
+			stale = append(stale, e)
+		}
+	}
+	return stale
+}
+
+func (tr tree) testsOf(t *testing.T, dir string, e exception) (names []string) {
+	if !e.isFile() {
+		return []string{e.test}
+	}
+	for _, match := range testFunction.FindAllStringSubmatch(read(t, tr.path(dir, e.test)), -1) {
+		names = append(names, match[1])
+	}
+	return names
+}
+
+var testFunction = regexp.MustCompile(`(?m)^func ((?:Test|Example|Fuzz)\w*)`)
+
+func TestExceptionsAreWellFormed(t *testing.T) {
+	listed(t)
+	for line, says := range map[string]string{
+		"0.5 replica | wording: why":               "must begin with",
+		"0.0 replica TestA | wording: why":         "no release",
+		"0.5 raftpb TestA | wording: why":          "the directory",
+		"0.5 replica TestA | documented: why":      "the reason",
+		"0.5 replica TestA | wording":              "the reason",
+		"0.5 replica TestA | wording: why | a > b": "a change",
+	} {
+		_, err := parseException(line)
+		assert.ErrorContains(t, err, says, line)
+	}
+}
+
+func TestExceptionsMustBeNeeded(t *testing.T) {
+	tier.Long(t)
+	tr := sample(t, `t.Run("b", (*testing.T).Fail); t.Run("bb", (*testing.T).Gone); t.Run("c", (*testing.T).Helper)`)
+	write(t, tr.path("p", "b_test.go"), "package p_test; var _ = gone")
+	needed := []exception{{test: "b_test.go"}, {test: "TestA/b"}, {test: "TestA/bb", from: "Gone", to: "Helper"}}
+	needless := []exception{{test: "TestA/c"}, {test: "TestMissing"}, {test: "TestA", from: "missing", to: "other"}}
+	assert.Equal(t, []string{"TestA", "TestA/bb", "TestA/c"}, tr.testWith(t, "p", needed).with("pass"))
+	assert.Equal(t, needless, tr.stale(t, "p", slices.Concat(needed, needless)))
+}

@@ -1,0 +1,111 @@
+package compat
+
+import (
+	"flag"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/released"
+)
+
+const (
+	root        = "../../.."
+	workingTree = "the working tree"
+)
+
+var (
+	judging       = flag.Bool("judge", false, "let released versions judge the new one")
+	oldFlag       = flag.String("old", "", "the only release that judges")
+	newFlag       = flag.String("new", "", "a release that is judged instead of the working tree")
+	workloadsFlag = flag.String("workloads", "", "a pattern for the workloads to run, such as TestReport/import/^5$")
+)
+
+// tree is a temporary copy of a version.
+type tree struct{ version, dir string }
+
+// checkOut returns the trees that the flags ask for. By default, the old ones are those of these versions.
+func checkOut(t *testing.T, versions ...string) (olds []tree, next tree) {
+	if !*judging {
+		t.Skip("run .ci/long last-release")
+	}
+	t.Parallel()
+	if *oldFlag != "" {
+		versions = []string{*oldFlag}
+	}
+	for _, version := range versions {
+		olds = append(olds, releasedTree(t, version))
+	}
+	if *newFlag != "" {
+		return olds, releasedTree(t, *newFlag)
+	}
+	return olds, presentTree(t)
+}
+
+func releasedTree(t *testing.T, version string) tree {
+	return tree{version: version, dir: released.Source(t, released.Commit(version))}
+}
+
+// presentTree includes the changes that are not committed.
+func presentTree(t *testing.T) tree {
+	names, err := exec.Command("git", "-C", root, "ls-files", "-z", "--cached", "--others", "--exclude-standard").Output()
+	require.NoError(t, err)
+	present := tree{version: workingTree, dir: t.TempDir()}
+	for name := range strings.SplitSeq(strings.TrimSuffix(string(names), "\x00"), "\x00") {
+		source := filepath.Join(root, name)
+		if _, err := os.Stat(source); !os.IsNotExist(err) {
+			present.add(t, filepath.Dir(name), source)
+		}
+	}
+	return present
+}
+
+func (tr tree) path(parts ...string) string { return filepath.Join(tr.dir, filepath.Join(parts...)) }
+
+// add copies files into a directory of the tree.
+func (tr tree) add(t *testing.T, dir string, sources ...string) {
+	for _, source := range sources {
+		write(t, tr.path(dir, filepath.Base(source)), read(t, source))
+	}
+}
+
+// install replaces a directory of the tree by the files of the working tree that match the patterns.
+func (tr tree) install(t *testing.T, dir string, patterns ...string) {
+	require.NoError(t, os.RemoveAll(tr.path(dir)))
+	for _, pattern := range patterns {
+		sources := glob(t, filepath.Join(root, pattern))
+		require.NotEmpty(t, sources, pattern)
+		tr.add(t, dir, sources...)
+	}
+}
+
+// checkOutForJudges returns trees that have the present helpers for seeds. Version 0.5 is among them,
+// because it served some programs better than 0.6.
+func checkOutForJudges(t *testing.T) (olds []tree, next tree) {
+	olds, next = checkOut(t, "0.5", released.Last().Version)
+	for _, tr := range append(olds, next) {
+		tr.install(t, "internal/testing/tier", "internal/testing/tier/*.go")
+	}
+	return olds, next
+}
+
+func glob(t *testing.T, pattern string) []string {
+	names, err := filepath.Glob(pattern)
+	require.NoError(t, err)
+	return names
+}
+
+func read(t *testing.T, name string) string {
+	data, err := os.ReadFile(name)
+	require.NoError(t, err)
+	return string(data)
+}
+
+func write(t *testing.T, name, text string) {
+	require.NoError(t, os.MkdirAll(filepath.Dir(name), 0o755))
+	require.NoError(t, os.WriteFile(name, []byte(text), 0o644))
+}

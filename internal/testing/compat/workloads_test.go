@@ -1,0 +1,90 @@
+package compat
+
+import (
+	"encoding/json"
+	"maps"
+	"os"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/workload"
+)
+
+// A seed does not repeat the order of goroutines. So a loss counts only if it shows in so many runs of both versions.
+const runsPerLoss = 3
+
+// reporters holds the files that make up each TestReport.
+var reporters = map[string][]string{
+	"replica": {"internal/replica/admission/draw_test.go", "internal/replica/admission/harness_test.go"},
+	"raftsql": {"raftsql/site_test.go"},
+}
+
+func TestReleaseWorkloads(t *testing.T) {
+	olds, next := checkOutForJudges(t)
+	for _, tr := range append(olds, next) {
+		tr.install(t, "internal/testing/workload", "internal/testing/workload/*.go")
+		require.NoError(t, os.Remove(tr.path("internal/testing/workload/judge.go")))
+	}
+	for name, files := range reporters {
+		t.Run(name, func(t *testing.T) {
+			dir := name + "/reporter"
+			for _, tr := range append(olds, next) {
+				tr.install(t, dir, files...)
+			}
+			t.Parallel()
+			got := next.report(t, dir, *workloadsFlag)
+			for _, old := range olds {
+				t.Run(old.version, func(t *testing.T) {
+					t.Parallel()
+					compareWorkloads(t, dir, old, next, got)
+				})
+			}
+		})
+	}
+}
+
+func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
+	found := compare(old.report(t, dir, *workloadsFlag), got)
+	t.Logf("old is %s, new is %s\n%s", old.version, next.version, found.summary)
+	for i := 1; i < runsPerLoss && len(found.losses) > 0; i++ {
+		var suspects []string
+		for c := range found.losses {
+			suspects = append(suspects, c.test)
+		}
+		pattern := exactly(suspects...)
+		again := compare(old.report(t, dir, pattern), next.report(t, dir, pattern))
+		maps.DeleteFunc(found.losses, func(c class, _ string) bool { return again.losses[c] == "" })
+	}
+	described := ""
+	for _, c := range slices.SortedFunc(maps.Keys(found.losses), class.compare) {
+		if c.test != described {
+			t.Logf("%s\n%s", c.test, got.run.excerpt(c.test))
+			described = c.test
+		}
+		t.Errorf("%v: %s serves them, and %s does not: %s", c, old.version, next.version, found.losses[c])
+	}
+}
+
+// report holds the outcomes of a TestReport.
+type report struct {
+	run      run
+	outcomes map[class]workload.Outcome
+}
+
+func (tr tree) report(t *testing.T, dir, pattern string) report {
+	r := report{run: tr.test(t, dir, reporting, "-run="+pattern), outcomes: map[class]workload.Outcome{}}
+	if !r.run.passed {
+		t.Fatalf("the workloads do not run on %s:\n%s", tr.version, r.run.failures())
+	}
+	for _, test := range r.run.passedLeaves() {
+		var outcomes []workload.Outcome
+		require.NoError(t, json.Unmarshal([]byte(r.run.attributes[test]["outcomes"]), &outcomes), "%s has no outcomes", test)
+		for _, o := range outcomes {
+			r.outcomes[class{test: test, name: o.Class}] = o
+		}
+	}
+	require.NotEmpty(t, r.outcomes)
+	return r
+}
