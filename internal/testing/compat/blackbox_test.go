@@ -53,6 +53,9 @@ func (tr tree) takeTests(t *testing.T, old tree, dir string) {
 		}
 	}
 	for _, name := range glob(t, old.path(dir, "*_test.go")) {
+		if filepath.Base(name) == "mutants_test.go" {
+			continue // it quotes the source, so it is no black-box test
+		}
 		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.PackageClauseOnly)
 		require.NoError(t, err)
 		// In 0.5, the black-box tests of the core need helpers of the other ones.

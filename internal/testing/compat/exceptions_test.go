@@ -84,11 +84,11 @@ func (tr tree) testWith(t *testing.T, dir string, list []exception, flags ...str
 	return tr.test(t, dir, quick, append(flags, "-skip="+exactly(leftOut...))...)
 }
 
-// stale returns the exceptions without which their tests do not fail.
+// stale returns the exceptions without which their tests neither fail nor hang.
 func (tr tree) stale(t *testing.T, dir string, list []exception) (stale []exception) {
 	for i, e := range list {
 		others := slices.Concat(list[:i], list[i+1:])
-		if tr.testWith(t, dir, others, "-run="+exactly(tr.testsOf(t, dir, e)...)).passed {
+		if tr.testWith(t, dir, others, "-timeout=1m", "-run="+exactly(tr.testsOf(t, dir, e)...)).passed {
 			stale = append(stale, e)
 		}
 	}

@@ -36,7 +36,7 @@ type run struct {
 
 // test runs the tests of a directory.
 func (tr tree) test(t *testing.T, dir, mode string, flags ...string) run {
-	command := exec.CommandContext(t.Context(), "go", "test", "-json", "-trimpath", "-vet=off", "-count=1", "-timeout=30m")
+	command := exec.CommandContext(t.Context(), "go", "test", "-json", "-trimpath", "-vet=off", "-count=1", "-timeout=15m")
 	command.Args = append(command.Args, flags...)
 	command.Dir = tr.path(dir)
 	command.Env = append(command.Environ(), mode, "GOWORK=")
@@ -94,6 +94,9 @@ func (r run) passedLeaves() []string {
 func (r run) failures() string {
 	var text strings.Builder
 	for _, name := range append(r.with("fail", "run"), "") {
+		if r.ends[name] == "run" {
+			text.WriteString("--- " + name + " has not ended\n")
+		}
 		text.WriteString(r.excerpt(name))
 	}
 	return text.String()

@@ -63,7 +63,7 @@ func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
 			t.Logf("%s\n%s", c.test, got.run.excerpt(c.test))
 			described = c.test
 		}
-		t.Errorf("%v: %s serves them, and %s does not: %s", c, old.version, next.version, found.losses[c])
+		t.Errorf("%v: %s serves them worse than %s: %s", c, next.version, old.version, found.losses[c])
 	}
 }
 
