@@ -6,7 +6,8 @@
 //   - A strict Decode fails if the sender has used a field that the type lacks (unknown.go, proto.go).
 //
 // The bytes are plain JSON, protobuf or the result of MarshalBinary, without a header. Usual JSON is written
-// and read in one pass, by a layout for each type (writer.go, reader.go). Package json does the rest.
+// and read in one pass, by a layout for each type (writer.go, reader.go). Package json does the rest,
+// unless it would decode by other rules than those of Go 1.26 (classic.go).
 package codec
 
 import (

@@ -17,12 +17,19 @@ import (
 
 // These tests compare the reader and the writer with package json.
 
+// leaves have the types from which randomType builds others.
+var leaves = []any{
+	"", "", "", false, int8(0), int32(0), time.Second, uint8(0), uint16(0), uint64(0), float32(0), 0.0, 0.0,
+	[]byte{}, time.Time{}, time.Time{}, json.RawMessage{}, json.Number(""), netip.Addr{}, seconds{}, word(""), own[[]int]{},
+	one[any]{}, node{}, Right{}, Clear{}, struct{ Left }{}, mixed{},
+	level(0), verbatim(""), labelled{}, timePointer(nil), struct{ time.Time }{}, new(""), new(0), host{},
+	own[Put]{}, own[json.RawMessage]{}, own[any]{},
+}
+
 // randomType returns a type for commands.
 func randomType(r *rand.Rand, depth int) reflect.Type {
 	if depth > 3 || r.IntN(5) <= depth {
-		return pick[any](r, "", "", "", false, int8(0), int32(0), time.Second, uint8(0), uint16(0), uint64(0), float32(0), 0.0, 0.0,
-			[]byte{}, time.Time{}, time.Time{}, json.RawMessage{}, json.Number(""), netip.Addr{}, seconds{}, word(""), own[[]int]{},
-			one[any]{}, node{}, Right{}, Clear{}, struct{ Left }{}, mixed{}).Type()
+		return pick(r, leaves...).Type()
 	}
 	switch r.IntN(8) {
 	case 0:
@@ -32,12 +39,16 @@ func randomType(r *rand.Rand, depth int) reflect.Type {
 	case 2:
 		return reflect.ArrayOf(r.IntN(3), randomType(r, depth+1))
 	case 3:
-		return reflect.MapOf(pick[any](r, "", "", int8(0), uint64(0), netip.Addr{}).Type(), randomType(r, depth+1))
+		return reflect.MapOf(pick[any](r, "", "", int8(0), uint64(0), netip.Addr{}, time.Time{}, level(0), word(""), verbatim(""), 0.0).Type(), randomType(r, depth+1))
 	}
 	fields := make([]reflect.StructField, 1+r.IntN(6))
 	for i := range fields {
 		name := pick(r, "", "", "", "", "", "", "f1", "F2", "é", "0", "[]", "<", "-")
 		option := pick(r, "", "", ",omitempty", ",omitzero", ",string")
+		if r.IntN(8) == 0 { // these mean something else with jsonV2
+			name = pick(r, "", "", "", "€", "'F1'", "it's", "f_1")
+			option = pick(r, "", ",inline", ",embed", ",unknown", ",case:strict", ",case:ignore", ",format:hex", ",string ")
+		}
 		tag := reflect.StructTag(fmt.Sprintf(`json:"%s%s"`, name, option))
 		fields[i] = reflect.StructField{Name: fmt.Sprint("F", i), Type: randomType(r, depth+1), Tag: tag}
 	}
@@ -79,7 +90,7 @@ func damage(r *rand.Rand, text []byte) []byte {
 
 // checkReader checks that the reader gives up, or has the result of a strict decodeInSteps.
 func checkReader(t *testing.T, l *layout, text []byte) (read bool) {
-	got, want := reflect.New(l.typ), reflect.New(l.typ)
+	got := reflect.New(l.typ)
 	var r reader
 	data := slices.Clip(bytes.Clone(text))
 	if !r.command(data, got.Elem(), l) {
@@ -88,18 +99,21 @@ func checkReader(t *testing.T, l *layout, text []byte) (read bool) {
 	require.Equal(t, text, data)
 	clear(data) // the command must not refer to the buffers
 	clear(r.unescaped[:cap(r.unescaped)])
-	steps := format[any]{
-		unmarshal: func(data []byte) (any, error) { return want.Interface(), json.Unmarshal(data, want.Interface()) },
-		unknown:   func(data []byte, _ any) *fault { return findUnknown(data, l) },
-		times:     standardTimes,
-	}
-	_, err := steps.decodeInSteps(text, true)
+	want, err := formatOf(l.typ).decodeInSteps(text, true)
 	require.NoError(t, err, "%q as %v", text, l.typ)
-	require.Equal(t, want.Interface(), got.Interface(), "%q", text)
-	wantText, _ := json.Marshal(want.Interface()) // tells -0 from 0
+	require.Equal(t, want, got.Interface(), "%q", text)
+	wantText, _ := json.Marshal(want) // tells -0 from 0
 	gotText, _ := json.Marshal(got.Interface())
 	require.Equal(t, wantText, gotText, "%q", text)
 	return true
+}
+
+// spelling hides one difference: with jsonV2, package json does not escape the replacement of invalid UTF-8.
+func spelling(text []byte) string {
+	if jsonV2 {
+		text = bytes.ReplaceAll(text, []byte(`\ufffd`), []byte("\ufffd"))
+	}
+	return string(text)
 }
 
 // checkWriter checks that a value without fields has the text of json.Marshal, or that both refuse it.
@@ -110,7 +124,7 @@ func checkWriter(t *testing.T, value any) {
 	want, err := json.Marshal(value)
 	require.Equal(t, err == nil, bad == nil, "%#v", value)
 	if err == nil {
-		require.Equal(t, string(want), string(w.out))
+		require.Equal(t, spelling(want), spelling(w.out))
 		require.True(t, w.zeros || !mayHideZeros(w.out), "%s", w.out)
 		require.True(t, checkReader(t, l, w.out), "%s", w.out)
 	}

@@ -35,7 +35,7 @@ type field struct {
 // isExcluded reports whether the program leaves the field out on purpose.
 func isExcluded(f *reflect.StructField) bool { return f.Tag.Get("json") == "-" }
 
-// fieldsOf returns the fields of a struct by the rules of package json. lossy means that they do
+// fieldsOf returns the fields of a struct by the rules of package json in Go 1.26. lossy means that they do
 // not cover the whole struct.
 func fieldsOf(t reflect.Type) (fields []field, lossy bool) {
 	var s fieldSearch
@@ -163,11 +163,14 @@ func (f *field) in(v reflect.Value) (reflect.Value, bool) {
 	return v, true
 }
 
-// reach returns the field's value in an addressable struct. It allocates the embedded pointers on the way,
-// which are exported (lostField).
+// reach returns the field's value in an addressable struct. It allocates the embedded pointers on the way.
+// If one is unexported, it returns that pointer, which cannot be set.
 func (f *field) reach(v reflect.Value) reflect.Value {
 	for _, i := range f.index {
 		if v.Kind() == reflect.Pointer {
+			if !v.CanSet() {
+				return v
+			}
 			if v.IsNil() {
 				v.Set(reflect.New(v.Type().Elem()))
 			}

@@ -1,12 +1,11 @@
 package codec
 
 import (
-	"encoding/json"
 	"reflect"
 	"sync"
 )
 
-// jsonFormat encodes with a writer. It decodes with a reader, or with package json if the reader gives up.
+// jsonFormat encodes with a writer. It decodes with a reader, or with unmarshal if the reader gives up.
 func jsonFormat[C any](typ reflect.Type) *format[C] {
 	all := layouts{known: map[reflect.Type]*layout{}}
 	root := all.of(typ)
@@ -17,7 +16,7 @@ func jsonFormat[C any](typ reflect.Type) *format[C] {
 		f.read = p.read
 	}
 	f.unmarshal = func(data []byte) (c C, err error) {
-		err = json.Unmarshal(data, &c)
+		err = unmarshal(data, &c)
 		return c, err
 	}
 	if all.limited {

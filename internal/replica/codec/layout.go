@@ -68,7 +68,7 @@ func (s *layouts) of(t reflect.Type) *layout {
 		s.times = max(s.times, standardTimes)
 	case t == rawType:
 		l.form = formRaw
-	case t == reflect.TypeFor[json.Number]():
+	case t == numberType:
 	case marshalsItself(t) || unmarshalsItself(t):
 		l.custom = true
 		s.limited = true

@@ -65,10 +65,10 @@ func fill(r *rand.Rand, v reflect.Value, depth int) {
 	switch t := v.Type(); {
 	case t == timeType:
 		v.Set(reflect.ValueOf(time.Unix(r.Int64N(1<<38), r.Int64N(1e9)).In(time.FixedZone("", r.IntN(9)*450))))
-	case t == reflect.TypeFor[json.Number]():
+	case t == numberType:
 		v.Set(pick[json.Number](r, "1", "-0.5", "1e999"))
 	case t == rawType:
-		v.SetBytes([]byte(pick(r, "null", "0", `"\"]"`, `{"a":[0],"b":{}}`, "[1,2.5]").String()))
+		v.SetBytes([]byte(pick(r, "null", "0", `"\"]"`, `{"a":[0],"b":{}}`, "[1,2.5]", `{"a": 1E2,"a":"<\ud800\/"}`, "\"\xff\u2028\"").String()))
 	case t == reflect.TypeFor[netip.Addr]():
 		v.Set(pick(r, netip.IPv6Loopback(), netip.IPv4Unspecified()))
 	case t == reflect.TypeFor[seconds]():

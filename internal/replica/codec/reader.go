@@ -3,7 +3,6 @@ package codec
 import (
 	"bytes"
 	"encoding"
-	"encoding/base64"
 	"encoding/json"
 	"reflect"
 	"slices"
@@ -12,8 +11,8 @@ import (
 
 // reader decodes the usual output of the writer in one pass: known fields in their order, without white space.
 //
-// It never refuses a command. Its methods report false for anything else, valid or not, and then package json
-// decides. If it does read a command, the result is that of json.Unmarshal and pinZones, and findUnknown would
+// It never refuses a command. Its methods report false for anything else, valid or not, and then unmarshal
+// decides. If it does read a command, the result is that of unmarshal and pinZones, and findUnknown would
 // find nothing. Each string and slice of the result has memory of its own.
 type reader struct {
 	data  []byte
@@ -237,13 +236,7 @@ func (r *reader) entries(m reflect.Value, l *layout) bool {
 
 func (r *reader) bytes(v reflect.Value) bool {
 	text, ok := r.plainString()
-	if !ok {
-		return false
-	}
-	b := make([]byte, base64.StdEncoding.DecodedLen(len(text)))
-	n, err := base64.StdEncoding.Decode(b, text)
-	v.SetBytes(b[:n])
-	return err == nil
+	return ok && setBase64(v, text) == nil
 }
 
 func (r *reader) time(v reflect.Value) bool {

@@ -13,9 +13,10 @@ import (
 )
 
 var (
-	timeType = reflect.TypeFor[time.Time]()
-	rawType  = reflect.TypeFor[json.RawMessage]()
-	urlType  = reflect.TypeFor[url.URL]()
+	timeType   = reflect.TypeFor[time.Time]()
+	rawType    = reflect.TypeFor[json.RawMessage]()
+	numberType = reflect.TypeFor[json.Number]()
+	urlType    = reflect.TypeFor[url.URL]()
 )
 
 // traits are the facts about a type that the walks through a command need. Their functions take
@@ -26,6 +27,10 @@ type traits struct {
 	// holdsTime and holdsMap are set if a value may contain one, at any depth.
 	holdsTime, holdsMap bool
 	fields              []reflect.StructField
+	// jsonFields returns the result of fieldsOf for a struct.
+	jsonFields func() []field
+	// ownV2 is set if package json encodes the type, and decodes it by its method UnmarshalJSONFrom.
+	ownV2 bool
 	// marshal calls the type's own encoding. It is nil if there is none.
 	marshal marshalFunc
 	// equal is the type's own idea of equality, or nil.
@@ -52,6 +57,13 @@ func traitsOf(t reflect.Type) *traits {
 		for i := range t.NumField() {
 			tr.fields = append(tr.fields, t.Field(i))
 		}
+		tr.jsonFields = sync.OnceValue(func() []field {
+			fields, _ := fieldsOf(t)
+			return fields
+		})
+	}
+	if marshalsItself(t) || unmarshalsItself(t) {
+		_, tr.ownV2 = reflect.PointerTo(t).MethodByName("UnmarshalJSONFrom")
 	}
 	switch p := reflect.PointerTo(t); {
 	case t == timeType: // its Equal ignores the offset

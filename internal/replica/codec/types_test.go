@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/netip"
 	"strconv"
 	"strings"
 	"time"
@@ -193,3 +194,36 @@ type own[T any] struct{ V T }
 
 func (o own[T]) MarshalJSON() ([]byte, error)     { return json.Marshal(o.V) }
 func (o *own[T]) UnmarshalJSON(data []byte) error { return json.Unmarshal(data, &o.V) }
+
+// level has methods for text and for JSON, with different results.
+type level uint8
+
+func (l level) MarshalText() ([]byte, error) { return fmt.Append(nil, uint8(l)), nil }
+func (l level) MarshalJSON() ([]byte, error) { return fmt.Appendf(nil, `"%x"`, uint8(l)), nil }
+
+func (l *level) UnmarshalText(text []byte) error {
+	_, err := fmt.Sscan(string(text), l)
+	return err
+}
+
+func (l *level) UnmarshalJSON(data []byte) error {
+	_, err := fmt.Sscanf(string(data), `"%x"`, l)
+	return err
+}
+
+// verbatim keeps the JSON that it is decoded from.
+type verbatim string
+
+func (v *verbatim) UnmarshalJSON(data []byte) error { *v = verbatim(data); return nil }
+
+// timePointer hides the methods of the time.
+type timePointer *time.Time
+
+// host has its own text, but embeds a method AppendText, which package json prefers with jsonV2.
+type host struct{ netip.Addr }
+
+func (h host) MarshalText() ([]byte, error) { return h.AppendText([]byte("ip:")) }
+
+func (h *host) UnmarshalText(text []byte) error {
+	return h.Addr.UnmarshalText(bytes.TrimPrefix(text, []byte("ip:")))
+}

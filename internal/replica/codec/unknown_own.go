@@ -35,7 +35,7 @@ func findIgnored(text []byte, typ reflect.Type, exact bool) *fault {
 func recode(text []byte, typ reflect.Type) (again []byte) {
 	defer func() { _ = recover() }() // a stored command must decode even if it cannot be encoded
 	v := reflect.New(typ).Interface()
-	if json.Unmarshal(text, v) == nil {
+	if unmarshal(text, v) == nil {
 		again, _ = json.Marshal(v)
 	}
 	return again

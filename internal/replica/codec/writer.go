@@ -119,10 +119,7 @@ func (w *writer) close(bracket byte) {
 
 // delegate lets package json write the value.
 func (w *writer) delegate(v reflect.Value) *fault {
-	if v.CanAddr() {
-		v = v.Addr()
-	}
-	data, err := json.Marshal(v.Interface())
+	data, err := marshal(v)
 	if err != nil {
 		return faultf("cannot be encoded: %w", err)
 	}
