@@ -1,4 +1,5 @@
 # Runs .ci/run on each change, and the parts of .ci/long each night or on demand.
+# Each night, also runs the quick tests with the newest Go and dependencies.
 # Checks the pins on main and at each release.
 name: CI
 
@@ -47,6 +48,26 @@ jobs:
           go-version: "1.26"
           cache: false # this job ends first, and would save a cache without compiled packages
       - run: .ci/pin check
+
+  newest:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the checks build released commits
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: stable
+          check-latest: true
+          cache: false # its key would not cover the updates
+      - name: Let tests mount disks and make networks in namespaces of their own
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - run: .ci/update
+      - run: go test -timeout 40m work
+      - run: RAFTTEST_LONG=1 go test ./internal/replica/codec
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
