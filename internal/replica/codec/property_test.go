@@ -120,18 +120,18 @@ func difference(a, b mixed) string {
 }
 
 // checkAgainstJSON checks that Encode accepts each command that package json keeps, and that an
-// accepted command arrives, also at a member that uses package json alone.
+// accepted command arrives, also at a member that uses only package json of Go 1.26.
 func checkAgainstJSON(t *testing.T, given mixed) (accepted bool) {
 	data, err := encode(given)
 	if err != nil {
 		var plain mixed
-		if text, failed := json.Marshal(&given); failed == nil && json.Unmarshal(text, &plain) == nil {
+		if text, failed := json.Marshal(&given); failed == nil && unmarshal(text, &plain) == nil {
 			require.NotEmpty(t, difference(given, plain), "refused without need: %v", err)
 		}
 		return false
 	}
 	var plain mixed
-	require.NoError(t, json.Unmarshal(data, &plain), "%s", data)
+	require.NoError(t, unmarshal(data, &plain), "%s", data)
 	require.Empty(t, difference(given, plain), "%s", data)
 	require.Empty(t, difference(given, must(decode[mixed](data))), "%s", data)
 	return true
