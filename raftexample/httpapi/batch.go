@@ -56,8 +56,9 @@ func decodeBatch(body []byte) ([]BatchOp, error) {
 		return nil, err
 	}
 	var ops []BatchOp
+	end := int64(len(bytes.TrimRight(body, " \t\r\n"))) // since Go 1.27, More is true at the end of a cut body
 	// Decode the operations one by one, and stop at the limit, so that further ones take no memory.
-	for d.More() {
+	for d.More() && d.InputOffset() < end {
 		if len(ops) == MaxBatchOps {
 			return nil, errorf(http.StatusBadRequest, "the batch has more than %d operations", MaxBatchOps)
 		}
@@ -78,15 +79,27 @@ func decodeBatch(body []byte) ([]BatchOp, error) {
 
 // syntaxFault returns a message about the first syntax error in body, or "" if it is valid JSON.
 func syntaxFault(body []byte) string {
-	var all json.RawMessage
-	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(body, &all))
-	if !ok || syntax.Offset == 0 {
+	offset, invalid := syntaxOffset(body)
+	if !invalid || len(body) == 0 {
 		return ""
 	}
-	at := syntax.Offset - 1
+	// The version of package json decides whether the offset lies before, inside or after the character.
+	first, _ := syntaxOffset([]byte("?"))
+	at := min(max(offset-first, 0), len(body)-1)
+	for at > 0 && !utf8.RuneStart(body[at]) && body[at-1] >= utf8.RuneSelf {
+		at--
+	}
 	line := 1 + bytes.Count(body[:at], []byte("\n"))
 	found, _ := utf8.DecodeRune(body[at:])
 	return fmt.Sprintf(" (line %d, at %q)", line, found)
+}
+
+func syntaxOffset(text []byte) (offset int, invalid bool) {
+	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
+	if !ok {
+		return 0, false
+	}
+	return int(syntax.Offset), true
 }
 
 func decodeOp(d *json.Decoder, body []byte) (op BatchOp, err error) {
