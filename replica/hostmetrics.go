@@ -32,7 +32,7 @@ type HostMetrics struct {
 	// The fields from Commands to SnapshotsReceived are the sums of the same fields in the Metrics
 	// of all groups.
 	Commands, Reads, Failed                          uint64
-	Shed, Elections                                  uint64
+	Shed, Abandoned, Elections                       uint64
 	SnapshotsSaved, SnapshotsSent, SnapshotsReceived uint64
 	// LogWrites counts how often the log, which all groups share, was written and synced.
 	// LogBytes is the number of bytes written, and LogTime the time that it took.
@@ -93,6 +93,7 @@ func (h *Host) Metrics() HostMetrics {
 		Reads:             reads.Count,
 		Failed:            h.host.failed.Load(),
 		Shed:              t.Counts.Shed,
+		Abandoned:         t.Counts.Abandoned,
 		Elections:         t.Counts.Elections,
 		SnapshotsSaved:    t.Counts.Saved,
 		SnapshotsSent:     t.Counts.Sent,

@@ -19,6 +19,8 @@ type Metrics struct {
 	Commands, Reads, Failed uint64
 	// Shed counts those of the failed calls that ended with ErrOverloaded.
 	Shed uint64
+	// Abandoned counts the commands that were already proposed when their callers left. Most of them are still applied.
+	Abandoned uint64
 	// Elections counts how often this member became the leader.
 	Elections uint64
 	// SnapshotsSaved counts snapshots that this member wrote, SnapshotsSent those that it
@@ -84,6 +86,7 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 		Reads:             m.counts.reads.Load(),
 		Failed:            m.counts.failed.Load(),
 		Shed:              counts.Shed,
+		Abandoned:         counts.Abandoned,
 		Elections:         counts.Elections,
 		SnapshotsSaved:    counts.Saved,
 		SnapshotsSent:     counts.Sent,

@@ -32,6 +32,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		Reads:             m.Reads,
 		Failed:            m.Failed,
 		Shed:              m.Shed,
+		Abandoned:         m.Abandoned,
 		Elections:         m.Elections,
 		SnapshotsSaved:    m.SnapshotsSaved,
 		SnapshotsSent:     m.SnapshotsSent,
@@ -77,6 +78,7 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.counter("reads_total", "Reads answered on this member.", m.Reads)
 	p.counter("failed_calls_total", "Commands and reads that ended with an error.", m.Failed)
 	p.counter("shed_commands_total", "Commands that were refused, because the state machine had too much work.", m.Shed)
+	p.counter("abandoned_commands_total", "Commands that were already proposed when their callers left.", m.Abandoned)
 	p.counter("elections_won_total", "How often this member became the leader.", m.Elections)
 	p.counter("snapshots_saved_total", "Snapshots written by this member.", m.SnapshotsSaved)
 	p.counter("snapshots_sent_total", "Snapshots offered to members that lag.", m.SnapshotsSent)

@@ -34,6 +34,8 @@ func (f *Future[R]) Result() (result R, err error) {
 // If a command fails, later ones go on. After [ErrNoEffect] it is left out; after [ErrUnknownOutcome] it is
 // applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
 // applied, then all later ones with that context or one derived from it, too. That includes a Do.
+//
+// If many callers cancel under overload, a command whose context no other command has may fail with [ErrOverloaded].
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
 	f := &Future[R]{}
 	f.submission.Prepare((*counter[M, C, R])(m), time.Since(m.opened))

@@ -8,11 +8,14 @@ type backlog struct {
 	// committed counts the unfinished entries of all members, and running those in the present batch of a machine on disk.
 	committed, running int
 	// own counts the commands of this member among the committed ones.
-	own, proposed, waiting int
+	own, proposed int
+	// waiting leaves out the deferred commands.
+	waiting int
 	// sharers is the number of entries that are likely to come for each own one.
-	sharers    float64
-	members    int
-	overloaded bool
+	sharers float64
+	members int
+	// crowded is also set if the overload shows only in callers that leave.
+	overloaded, crowded bool
 	// These two are observed: the time from a proposal to its commit, and from there until the machine is done.
 	trip, waited time.Duration
 }
@@ -23,13 +26,14 @@ const mostDoubt = 8
 func (g *Gate) backlog(v View) backlog {
 	b := backlog{
 		Machine: v.Machine, committed: between(g.slower.limit(v.Index, v.Now), v.Commit), running: between(v.Index, v.Taken),
-		own: g.own, proposed: v.Proposed, waiting: v.Waiting, sharers: 1, members: v.Members,
+		own: g.own, proposed: v.Proposed, waiting: max(min(1, v.Waiting), v.Waiting-v.Deferred), sharers: 1, members: v.Members,
 		trip: min(g.trips[0], g.trips[1]), waited: g.waited(v.Now), overloaded: g.overload.lasts(v.Now),
 	}
+	b.crowded = b.overloaded || g.leaving.lasts(v.Now)
 	if b.trip == 0 && v.Proposed > 0 {
 		b.trip = v.Now - v.ProposedAt
 	}
-	if g.holds || b.overloaded { // the others probably wait for the same room
+	if g.holds || b.crowded { // the others probably wait for the same room
 		b.sharers = max(1, min(float64(v.Members), g.recentEntries/max(1, g.recentOwn)))
 	}
 	if ranDry := len(g.tasks) == 0 && v.Index > g.heldAt; ranDry {
@@ -49,7 +53,7 @@ func (b *backlog) withOthers(own int) int { return int(float64(own) * b.sharers)
 // entriesWith returns the number of unfinished entries, if so many more commands are proposed. Under overload, the
 // other members add theirs meanwhile.
 func (b *backlog) entriesWith(more int) int {
-	if b.overloaded {
+	if b.crowded {
 		return b.committed + b.withOthers(b.proposed+more)
 	}
 	return b.committed + b.proposed + more

@@ -93,13 +93,14 @@ func (s servers) machine(host uint64) sleepy {
 
 type cluster struct {
 	servers
-	hosts  map[uint64][]*member // the members of each host
-	called []*member
+	network *rafttest.Network
+	hosts   map[uint64][]*member // the members of each host
+	called  []*member
 }
 
 func (s servers) start(t *testing.T) *cluster {
 	n := rafttest.NewNetwork(t, 3, workload.RoundTrip(s.RoundTrip), func(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) })
-	c := &cluster{servers: s, hosts: map[uint64][]*member{}}
+	c := &cluster{servers: s, network: n, hosts: map[uint64][]*member{}}
 	for id := uint64(1); id <= 3; id++ {
 		c.hosts[id] = s.startHost(t, n, id)
 	}

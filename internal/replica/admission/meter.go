@@ -22,6 +22,8 @@ type Cost struct {
 	Pause time.Duration
 	// Batch is about the most commands of a recent batch.
 	Batch int
+	// Measured counts the commands so far, up to manyCommands.
+	Measured int
 }
 
 // likely is for decisions that do harm with an error in either direction.
@@ -40,8 +42,8 @@ type Meter struct {
 	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
 	fixedCommit, reads time.Duration
 
-	mean, low, last, pause, batch atomic.Int64
-	recent                        atomic.Int64 // less unknownCost
+	mean, low, last, pause, batch, measured atomic.Int64
+	recent                                  atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
@@ -63,6 +65,7 @@ func (m *Meter) Note(b Batch) {
 	m.last.Store(last)
 	m.recent.Add((last - int64(unknownCost) - m.recent.Load()) * min(commands, fewCommands) / fewCommands)
 	m.batch.Store(max(commands, m.batch.Load()*7/8))
+	m.measured.Store(min(manyCommands, m.measured.Load()+commands))
 }
 
 // Cost returns the present estimates.
@@ -70,6 +73,6 @@ func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
-		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()),
+		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

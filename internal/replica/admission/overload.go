@@ -52,5 +52,7 @@ func (o *overload) noteRefusal(now, work, timeout time.Duration) {
 	}
 }
 
-// Sheds reports whether this member has lately refused commands, because it was overloaded.
-func (g *Gate) Sheds(now time.Duration) bool { return now < g.overload.warningEnds }
+// Sheds reports whether this member has lately refused or passed over commands, because it was overloaded.
+func (g *Gate) Sheds(now time.Duration) bool {
+	return now < g.overload.warningEnds || g.holds && g.leaving.lasts(now)
+}

@@ -3,7 +3,7 @@ package admission
 // mayRefuse reports whether waits have really happened, and the amount of work explains them. A quick machine that
 // hangs is not overloaded.
 func (r *Round) mayRefuse(c Command) bool {
-	if c.Timeout == 0 || c.Kept || !r.works {
+	if c.Timeout == 0 || c.Kept && !c.Blocks || !r.works {
 		return false
 	}
 	return c.held()+r.backlog.waited >= c.plenty()/2 && r.crowd-r.backlog.trip >= c.Timeout/4

@@ -5,12 +5,13 @@ import "time"
 // trifle is so little work that no deadline needs a look.
 const trifle = 5 * time.Millisecond
 
-// Round judges the waiting commands at one moment, from the oldest on.
+// Round judges the waiting commands at one moment, in the order of their turns.
 type Round struct {
 	gate    *Gate
 	backlog backlog
 	// crowd is the time that all waiting commands needed when the round began.
-	crowd time.Duration
+	crowd     time.Duration
+	overtaken int // as in Gate
 
 	open, works, holds bool
 }
@@ -25,11 +26,12 @@ func (g *Gate) Begin(v View) Round {
 		g.heldAt = v.Index
 	}
 	b := g.backlog(v)
-	return Round{gate: g, backlog: b, crowd: b.timeFor(v.Waiting), open: b.isWithin(trifle), works: v.Works}
+	open := v.Deferred == 0 && b.isWithin(trifle)
+	return Round{gate: g, backlog: b, crowd: b.timeFor(b.waiting), open: open, works: v.Works, overtaken: g.overtaken}
 }
 
 // End ends a round whose commands were really proposed. A round that only looks for refusals needs no end.
-func (r *Round) End() { r.gate.holds = r.holds }
+func (r *Round) End() { r.gate.holds, r.gate.overtaken = r.holds, r.overtaken }
 
 // IsOpen reports whether all commands may be proposed without a call of Judge.
 func (r *Round) IsOpen() bool { return r.open }
@@ -38,7 +40,7 @@ func (r *Round) IsOpen() bool { return r.open }
 func (r *Round) Judge(c Command) Verdict {
 	b := &r.backlog
 	switch {
-	case r.mayRefuse(c) && r.isCrowdedOut(c):
+	case r.mayRefuse(c) && !c.Kept && r.isCrowdedOut(c):
 		r.gate.overload.prove(b.Now, c.Timeout)
 		return r.refuse(c)
 	case r.mayRefuse(c) && r.isLate(c):
@@ -50,6 +52,10 @@ func (r *Round) Judge(c Command) Verdict {
 	}
 	b.waiting--
 	b.proposed++
+	r.overtaken = min(patientShare, r.overtaken+1)
+	if c.Rank == Patient {
+		r.overtaken = 0
+	}
 	return Propose
 }
 
@@ -58,6 +64,7 @@ func (r *Round) refuse(c Command) Verdict {
 	b.waiting--
 	o.noteRefusal(b.Now, b.Low, c.Timeout)
 	b.overloaded = o.lasts(b.Now)
+	b.crowded = b.crowded || b.overloaded
 	return Refuse
 }
 

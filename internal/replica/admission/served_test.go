@@ -35,12 +35,15 @@ func TestWorkBelowCapacityIsServed(t *testing.T) {
 			load{Cost: times{Mean: 20 * ms}, Rate: 200, Lasts: 4 * s}),
 		"callers without pause on disk": servers{Commit: times{Mean: 20 * ms}, Called: allHosts}.run(
 			load{Cost: times{Mean: 10 * ms}, Rate: 1400, Callers: 140, Skip: 5 * s, Lasts: 15 * s}),
-		"a burst beside the calls of another member": servers{Commit: times{Mean: 20 * ms}, Beside: 2}.run(
-			load{Cost: times{Mean: 5 * ms}, Rate: 50, Burst: 600, Deadline: 5 * s, Lasts: 13 * s},
-			load{Cost: times{Mean: 5 * ms}, Rate: 120, Deadline: 5 * s, Lasts: 17 * s}),
+		"calls beside a burst of another member": servers{Commit: times{Mean: 20 * ms}, Beside: 2}.run(
+			load{Cost: times{Mean: 5 * ms}, Rate: 120, Deadline: 5 * s, Lasts: 17 * s},
+			load{Cost: times{Mean: 5 * ms}, Rate: 50, Burst: 600, Deadline: 5 * s, Lasts: 13 * s}),
 		"quick commands after a peak of slow ones": servers{RoundTrip: 80 * ms}.run(
 			load{Cost: quick, Rate: 500, Deadline: 500 * ms, Skip: 10 * s, Lasts: 13 * s},
 			load{Cost: times{Mean: 100 * ms}, Rate: 30, Lasts: 6 * s}),
+		"bursts beside a few callers that leave at once": servers{Commit: times{Mean: 50 * ms}}.run(
+			load{Cost: times{Mean: 5 * ms}, Rate: 150, Burst: 500, Deadline: 5 * s, Lasts: 15 * s},
+			load{Cost: times{Mean: 5 * ms}, Rate: 8, Deadline: 5 * s, Cancel: 100 * ms, Lasts: 15 * s}),
 		"after one very slow command": servers{RoundTrip: 20 * ms}.run(
 			load{Cost: quick, Rate: 500, Skip: 1500 * ms, Lasts: 5 * s},
 			load{Cost: times{Mean: 3 * s}, Rate: 1, Burst: 1, Lasts: ms}),

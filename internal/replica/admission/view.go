@@ -22,6 +22,8 @@ type View struct {
 	Commit uint64
 	// Proposed counts the proposals of this member that are not committed, and Waiting its calls that are not proposed.
 	Proposed, Waiting int
+	// Deferred of the waiting calls come after all pressing ones.
+	Deferred int
 	// ProposedAt is the time of the oldest of these proposals.
 	ProposedAt time.Duration
 	Members    int
@@ -36,8 +38,13 @@ const MostTime = 100_000 * time.Second
 type Command struct {
 	// Timeout is the time from its arrival to its deadline, or 0 if it has none. Left is what remains of that.
 	Timeout, Left time.Duration
-	// A Kept command is never refused.
-	Kept bool
+	// Age is about the time since its arrival.
+	Age time.Duration
+	// No later command overtakes a Kept one. A round refuses it only if it Blocks one with a later deadline.
+	Kept, Blocks bool
+	// MayLeave says that its caller may cancel it at any time.
+	MayLeave bool
+	Rank     Rank
 }
 
 func (c Command) held() time.Duration { return c.Timeout - c.Left }

@@ -63,6 +63,7 @@ func (q *calls) hasSubmitted() bool {
 
 // putBack queues a call at the place that it had before it was proposed.
 func (q *calls) putBack(c *Call) {
+	q.restoreOrder()
 	i, _ := slices.BinarySearchFunc(q.waiting, c.number+1, func(c *Call, n uint64) int { return cmp.Compare(c.number, n) })
 	q.waiting = slices.Insert(q.waiting, i, c)
 }

@@ -80,7 +80,7 @@ func TestCallFailsAfterCallerHasGivenUp(t *testing.T) {
 	for name, drop := range map[string]func(*calls, *Call){
 		"waiting": func(q *calls, c *Call) {
 			q.waiting = []*Call{c}
-			q.propose(rn, 1, mostProposed, &intake{round: new(admission.Gate).Begin(admission.View{})})
+			q.propose(rn, 1, mostProposed, &intake{gate: &gate{}, round: new(admission.Gate).Begin(admission.View{})})
 		},
 		"proposed": func(q *calls, c *Call) { c.again() },
 		"a read":   func(_ *calls, c *Call) { c.Kind = CallRead; c.dropAbandoned() },

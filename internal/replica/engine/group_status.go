@@ -172,9 +172,7 @@ func (g *Group) warnings(signs, shared health.Signs) (all []string) {
 	if cause, remedy := describe(signs &^ (health.Silent | health.Fetching | health.Behind)); cause != "" {
 		all = append(all, cause+": "+remedy)
 	}
-	if g.isOverloaded() {
-		all = append(all, overloadWarning)
-	}
+	all = append(all, g.overloadWarnings()...)
 	if w := g.verifying.work; w != nil && w.Failure() != "" {
 		all = append(all, "it could not read its state for the last comparison: "+w.Failure())
 	}
@@ -276,8 +274,8 @@ func (g *Group) Summary() Summary {
 	return s
 }
 
-// Counts counts won elections, snapshots that were saved, sent and received, and commands that were shed.
-type Counts struct{ Elections, Saved, Sent, Received, Shed uint64 }
+// Counts counts won elections, snapshots that were saved, sent and received, and commands that were shed or abandoned.
+type Counts struct{ Elections, Saved, Sent, Received, Shed, Abandoned uint64 }
 
 // Add adds the counts of another group.
 func (c *Counts) Add(other Counts) {
@@ -286,6 +284,7 @@ func (c *Counts) Add(other Counts) {
 	c.Sent += other.Sent
 	c.Received += other.Received
 	c.Shed += other.Shed
+	c.Abandoned += other.Abandoned
 }
 
 // Explain returns what prevents this member from answering a call of this kind, or "" if it knows of nothing.

@@ -1,6 +1,8 @@
 package engine
 
 import (
+	"context"
+	"errors"
 	"sync/atomic"
 
 	"github.com/raft/raft"
@@ -18,6 +20,9 @@ type published struct {
 	logged atomic.Uint64
 	// holds is the result of HoldsCommands.
 	holds atomic.Bool
+	// abandoned counts the proposed commands whose callers have left since the last tick, and cancelled those of
+	// them that have left before a deadline.
+	abandoned, cancelled atomic.Uint32
 	// knowsMembers is set once this member has caught up. Until then, its list may lack members.
 	knowsMembers bool
 }
@@ -30,6 +35,20 @@ func (g *Group) Version() uint64 { return g.published.version.Load() }
 
 // HoldsCommands reports whether commands wait until the machine has less to do. Any goroutine may call it.
 func (g *Group) HoldsCommands() bool { return g.published.holds.Load() }
+
+// Abandon is like Call.Abandon, for a call that the group has got. Any goroutine may call it.
+func (g *Group) Abandon(c *Call, cause error) error {
+	if c.Kind == CallCommand && c.state.Load() == callProposed {
+		g.published.abandoned.Add(1)
+		if errors.Is(cause, context.Canceled) {
+			g.published.cancelled.Add(1)
+		}
+	}
+	return c.Abandon(cause)
+}
+
+func (g *Group) takeAbandoned() uint64 { return uint64(g.published.abandoned.Swap(0)) }
+func (g *Group) takeCancelled() int    { return int(g.published.cancelled.Swap(0)) }
 
 // Logged implements replica.Member.Logged. Any goroutine may call it.
 func (g *Group) Logged() uint64 { return g.published.logged.Load() }

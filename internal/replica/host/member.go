@@ -122,7 +122,7 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 		return nil
 	}
 	cause := &waitError{cause: cmp.Or(stuck, m.whyEnded(ctx))}
-	err := c.Abandon(cause)
+	err := m.group.Abandon(c, cause)
 	select {
 	case <-c.Done:
 		if c.Err != engine.ErrAbandoned {

@@ -81,7 +81,7 @@ func (s *submitted) abandon(w *watch) {
 	}
 	why := all[0].member.explain()
 	for _, c := range all {
-		c.End(c.call.Abandon(&waitError{cause: c.member.whyEnded(c.ctx), why: why}))
+		c.End(c.member.group.Abandon(&c.call, &waitError{cause: c.member.whyEnded(c.ctx), why: why}))
 	}
 }
 

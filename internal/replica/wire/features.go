@@ -49,12 +49,14 @@ const (
 	FeatureReturn
 	// FeatureMend: the host answers a FrameAskState.
 	FeatureMend
+	// FeatureHurry: the host reads a FrameHurry.
+	FeatureHurry
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth | FeaturePermits | FeatureReturn | FeatureMend
+	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth | FeaturePermits | FeatureReturn | FeatureMend | FeatureHurry
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"report", "converge", "health", "permits", "return", "mend"}
+var featureNames = []string{"report", "converge", "health", "permits", "return", "mend", "hurry"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

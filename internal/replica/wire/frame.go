@@ -165,8 +165,11 @@ const (
 	FrameNoState
 	// FrameState offers a snapshot to a damaged member. Numbers: its index and term, and the term of the sender.
 	FrameState
+	// FrameHurry: calls of the sender need a short log. Numbers: their shortest timeout in nanoseconds, and
+	// those of a FrameBacklog if the machine lags.
+	FrameHurry
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameState
+	LastFrameKind = FrameHurry
 
 	withCluster = 0x80
 )

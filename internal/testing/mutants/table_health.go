@@ -142,7 +142,7 @@ var tableHealth = []Mutant{
 		Number: "368b", Name: "no-command-is-shed", File: "internal/replica/admission/refusing.go",
 		Change:   "Commands wait until their deadlines, although they cannot meet them.",
 		Expected: rules(Progress),
-		Old:      `c.Timeout == 0 || c.Kept`,
+		Old:      `c.Timeout == 0 || c.Kept && !c.Blocks`,
 		New:      `true`,
 	},
 	{

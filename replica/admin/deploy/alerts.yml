@@ -131,6 +131,11 @@ groups:
         for: 5m
         labels: {severity: warn}
         annotations: {summary: "{{ $labels.instance }} sheds {{ $value | humanize }} commands per second: send fewer, or make Apply faster"}
+      - alert: ReplicaWorksInVain
+        expr: rate(replica_abandoned_commands_total[5m]) > rate(replica_commands_total[5m]) > 0.1
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "On {{ $labels.instance }}, most commands are applied after their callers have left: let callers wait longer, send fewer, or make Apply faster"}
       - alert: ReplicaCallsFail
         expr: rate(replica_failed_calls_total[5m]) > 1
         for: 5m

@@ -67,6 +67,7 @@ var ofReplica = []incident{
 	{"SlowToApply", series{"apply_backlog_entries": turns(100, 20000)}},
 	{"SlowDisk", slows("log_sync_duration_seconds_bucket")},
 	{"Overloaded", series{"shed_commands_total": grows(120)}},
+	{"WorksInVain", series{"abandoned_commands_total": grows(120), "commands_total": grows(60)}},
 	{"CallsFail", series{"failed_calls_total": grows(120)}},
 	{"CertificateExpires", series{"certificate_expiry_timestamp_seconds": stays(14*86400 + 200*60)}},
 }

@@ -1,0 +1,101 @@
+package admission
+
+import "time"
+
+// Each call waits for the whole log, on any member. So patient callers must keep the log short enough for hurried ones.
+// The members tell each other how long their most hurried callers wait.
+
+const (
+	// A timeout is remembered for hurryLasts, and told again after hurryRepeats.
+	hurryLasts, hurryRepeats = 10 * time.Second, 2 * time.Second
+	// With quicker batches, a member tells nothing until entries have waited for noticeableWait.
+	noticeableBatch, noticeableWait = time.Millisecond, 50 * time.Millisecond
+)
+
+// shortest is the shortest of the recent timeouts.
+type shortest struct{ timeout, ends time.Duration }
+
+func (s *shortest) note(timeout, now time.Duration) {
+	if known := s.at(now); known == 0 || timeout <= known+known/8 {
+		*s = shortest{timeout: timeout, ends: now + hurryLasts}
+	}
+}
+
+// at returns 0 if there is none.
+func (s *shortest) at(now time.Duration) time.Duration {
+	if now >= s.ends {
+		return 0
+	}
+	return s.timeout
+}
+
+type hurry struct {
+	own, all     shortest
+	told, toldAt time.Duration
+	// lagging is the slowest machine for which hurried callers wait.
+	lagging slower
+}
+
+// Called takes the timeout of a command or a read of this member. A sample of the calls is enough.
+func (g *Gate) Called(timeout, now time.Duration) {
+	if timeout > 0 {
+		g.hurry.own.note(timeout, now)
+		g.hurry.all.note(timeout, now)
+	}
+}
+
+// Hurry is what a member tells the others of its callers. The Report has no Index unless its machine lags.
+type Hurry struct {
+	Timeout time.Duration
+	Report
+}
+
+// TakeHurry returns what the other members must learn now, if anything.
+func (g *Gate) TakeHurry(m Machine) (_ Hurry, due bool) {
+	h := &g.hurry
+	timeout, waited := h.own.at(m.Now), g.waited(m.Now)
+	matters := m.Pause+m.Mean >= noticeableBatch || waited >= noticeableWait
+	isNews := h.told == 0 || timeout < h.told/2 || m.Now >= h.toldAt+hurryRepeats
+	bearable := min(timeout, usualTimeout) // beyond that, the machine may hang
+	switch {
+	case timeout == 0 || !matters:
+	case bearable/4 <= waited && waited <= 2*bearable:
+		return Hurry{Timeout: timeout, Report: Report{Index: m.Index, Mean: m.Mean}}, true
+	case isNews:
+		h.told, h.toldAt = timeout, m.Now
+		return Hurry{Timeout: timeout}, true
+	}
+	return Hurry{}, false
+}
+
+// ToldHurry takes a result of TakeHurry on another member.
+func (g *Gate) ToldHurry(h Hurry, own Machine) {
+	g.hurry.all.note(h.Timeout, own.Now)
+	if h.Index != 0 && h.Mean <= own.Mean*5/2 {
+		g.hurry.lagging.follow(h.Report, own)
+	}
+}
+
+// hurried returns the timeout of the callers to which a command yields, or 0.
+func (r *Round) hurried(c Command) time.Duration {
+	timeout := r.gate.hurry.all.at(r.backlog.Now)
+	if c.Timeout != 0 && c.Timeout <= timeout*9/4 {
+		return 0
+	}
+	return timeout
+}
+
+// outrunsOthers reports whether a burst with time to spare should wait, although the own machine seems to have room.
+func (r *Round) outrunsOthers(c Command, window time.Duration) bool {
+	b := &r.backlog
+	hasTime := !b.crowded && (c.Timeout == 0 || c.Left > 3*r.crowd)
+	if !hasTime || r.hurried(c) == 0 {
+		return false
+	}
+	if unproved := b.own+b.proposed > 8*(fewCommands+b.Measured); unproved {
+		return true
+	}
+	behind := between(r.gate.hurry.lagging.limit(b.Index, b.Now), b.Index)
+	isBurst := r.crowd > usualTimeout/2
+	return isBurst && behind > 0 && times(behind+b.entriesWith(0), b.Mean) > window
+}
