@@ -119,6 +119,8 @@ func (db *DB) SQL() *sql.DB { return db.pool.DB }
 
 // Connector is for a further pool, by sql.OpenDB, or for a wrapper such as otelsql. Call it once for each pool. Such a
 // pool works like [DB.SQL], but has its own settings, and you close it yourself. That does not end the member.
+//
+// A wrapper must pass on IsValid or ResetSession. Otherwise the next sql.Conn may inherit the transaction of a closed one.
 func (db *DB) Connector() sqldriver.Connector { return db.pool.Connector() }
 
 // Request returns a context whose queries share one check with the majority. Take one for each request of a client.

@@ -77,7 +77,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"pragmas stay with their session", "internal/driver/conn.go", " || c.settings != nil", "", "./internal/calljudge", "JudgeLike"},
 	{"a stray write is locked out", "internal/driver/guards.go", "return interruption{errLocked}", "return nil", "./internal/calljudge", "JudgeLike"},
 	{"a guard outlasts the turn", "internal/driver/session.go", "s.drop(why)", "s.drop(why); s.guards.lift(s.tx.guard)", ".", "JudgeCalls"},
-	{"counting anew is refused", "internal/driver/surplus.go", "if mayCountAnew &&", "if false && mayCountAnew &&", ".", "JudgeCalls"},
+	{"counting anew is refused", "internal/driver/surplus.go", "case b.mayCountAnew() &&", "case false &&", ".", "JudgeCalls"},
 	{"a closed Conn rolls back", "internal/driver/owner.go", " || s.tx.onConn", "", "./internal/calljudge", "JudgeCallers"},
 	{"a guard lapses", "internal/driver/guards.go", "g.of.lift(g)", "", "./internal/calljudge", "JudgeCallers"},
 	{"a ruin that steps aside returns", "internal/driver/owner.go", "s.aside = new(s.tx)", "s.end()", ".", "ByStatements"},

@@ -34,26 +34,29 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		steps []string
 		want  string
 	}{
-		"commit":                      {[]string{"BEGIN", a, "!" + a, b, "COMMIT"}, "a b"},
-		"ruin lasts":                  {[]string{"BEGIN", a, "outage", "!" + b, "!" + b, "!SELECT 1", "!BEGIN;" + b + "COMMIT", "!COMMIT", "ROLLBACK"}, ""},
-		"repeat without rollback":     {[]string{"BEGIN", a, "outage", "!" + b, "BEGIN", a, b, "COMMIT"}, "a b"},
-		"BEGIN of another caller":     {[]string{"BEGIN", a, "outage", "!SELECT 1", "!BEGIN", "!BEGIN", "!" + b, "!COMMIT"}, ""},
-		"BEGIN on another connection": {[]string{"BEGIN", a, "outage", "!SELECT 1", "busy", "!BEGIN", "!ROLLBACK", "free", "!" + b, "!COMMIT"}, ""},
-		"work before commit":          {[]string{"BEGIN", a, "outage", "!" + b + "COMMIT", "!" + b + "COMMIT", "ROLLBACK"}, ""},
-		"nested savepoints":           {[]string{`SAVEPOINT "it's"`, a, "SAVEPOINT [IT'S]", "outage", "!RELEASE [it's]", "!" + a, "!ROLLBACK TO 'it''s'; RELEASE 'it''s'", b}, "b"},
-		"failed first call":           {[]string{"!BEGIN;" + a + a, "!" + b, "ROLLBACK"}, ""},
-		"failed whole transaction":    {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
-		"stray":                       {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "!ROLLBACK", "free", "COMMIT"}, "a"},
-		"stray after a lost turn":     {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
-		"a ruin lapses":               {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "!" + b, "40 s", b, "!COMMIT"}, "b"},
-		"a ruin waits for a write":    {[]string{"BEGIN", a, "outage", "!SELECT 1", "40 s", "40 s", "SELECT 1", "!WITH t AS (SELECT 1)" + a, b}, "b"},
-		"queries pass a ruin":         {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "SELECT 1", "!" + b, "!COMMIT"}, ""},
-		"BeginTx passes a ruin":       {[]string{"BEGIN", a, "outage", "BeginTx", "!" + b, "!COMMIT"}, ""},
-		"slow, but in no one's way":   {[]string{"BEGIN", a, "40 s", "40 s", b, "COMMIT"}, "a b"},
-		"overdue":                     {[]string{"BEGIN", a, "busy", "!" + b, "free", "40 s", "!" + b, "!" + b, "!COMMIT"}, ""},
-		"a guard lapses":              {[]string{"BEGIN", a, "busy", "!" + b, "40 s", "40 s", b, "free", "!" + a, "!COMMIT"}, "b"},
-		"only BEGIN follows":          {[]string{"BEGIN", a, "40 s", "!BEGIN", "40 s", "!BEGIN", "40 s", "BEGIN", b, "COMMIT"}, "b"},
-		"stray rollback of a ruin":    {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
+		"commit":                         {[]string{"BEGIN", a, "!" + a, b, "COMMIT"}, "a b"},
+		"ruin lasts":                     {[]string{"BEGIN", a, "outage", "!" + b, "!" + b, "!SELECT 1", "!BEGIN;" + b + "COMMIT", "!COMMIT", "ROLLBACK"}, ""},
+		"repeat without rollback":        {[]string{"BEGIN", a, "outage", "!" + b, "BEGIN", a, b, "COMMIT"}, "a b"},
+		"BEGIN of another caller":        {[]string{"BEGIN", a, "outage", "!SELECT 1", "!BEGIN", "!BEGIN", "!" + b, "!COMMIT"}, ""},
+		"BEGIN on another connection":    {[]string{"BEGIN", a, "outage", "!SELECT 1", "busy", "!BEGIN", "!ROLLBACK", "free", "!" + b, "!COMMIT"}, ""},
+		"work before commit":             {[]string{"BEGIN", a, "outage", "!" + b + "COMMIT", "!" + b + "COMMIT", "ROLLBACK"}, ""},
+		"nested savepoints":              {[]string{`SAVEPOINT "it's"`, a, "SAVEPOINT [IT'S]", "outage", "!RELEASE [it's]", "!" + a, "!ROLLBACK TO 'it''s'; RELEASE 'it''s'", b}, "b"},
+		"failed first call":              {[]string{"!BEGIN;" + a + a, "!" + b, "ROLLBACK"}, ""},
+		"failed whole transaction":       {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
+		"stray":                          {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "!ROLLBACK", "free", "COMMIT"}, "a"},
+		"stray after a lost turn":        {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
+		"a ruin lapses":                  {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "!" + b, "40 s", b, "!COMMIT"}, "b"},
+		"a ruin waits for a write":       {[]string{"BEGIN", a, "outage", "!SELECT 1", "40 s", "40 s", "SELECT 1", "!WITH t AS (SELECT 1)" + a, b}, "b"},
+		"queries pass a ruin":            {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "SELECT 1", "!" + b, "!COMMIT"}, ""},
+		"BeginTx passes a ruin":          {[]string{"BEGIN", a, "outage", "BeginTx", "!" + b, "!COMMIT"}, ""},
+		"slow, but in no one's way":      {[]string{"BEGIN", a, "40 s", "40 s", b, "COMMIT"}, "a b"},
+		"a guard waits for a write":      {[]string{"BEGIN", a, "outage", "BeginTx", "40 s", "40 s", "busy", "!" + b, b, "free", a}, "a b"},
+		"a whole transaction passes":     {[]string{"BEGIN", "outage", "!" + a, "40 s", "BEGIN;" + b + "COMMIT", "PRAGMA table_info(notes)", "!" + a}, "b"},
+		"a stray write learns of a ruin": {[]string{"BEGIN", "outage", "BeginTx", "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
+		"overdue":                        {[]string{"BEGIN", a, "busy", "!" + b, "free", "40 s", "!" + b, "!" + b, "!COMMIT"}, ""},
+		"a guard lapses":                 {[]string{"BEGIN", a, "busy", "!" + b, "40 s", "40 s", b, "free", "!" + a, "!COMMIT"}, "b"},
+		"only BEGIN follows":             {[]string{"BEGIN", a, "40 s", "!BEGIN", "40 s", "!BEGIN", "40 s", "BEGIN", b, "COMMIT"}, "b"},
+		"stray rollback of a ruin":       {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
 	} {
 		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 			var busy *sql.Conn
@@ -77,6 +80,21 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 			assert.Equal(t, test.want, read(t, c.DB(2), "SELECT body FROM notes ORDER BY 1"), name)
 		})
 	}
+}
+
+func TestConnForEachStatementCommitsNoHalf(t *testing.T) {
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		send := func(text string) error {
+			conn := connOf(t, c.DB(1).SQL())
+			defer conn.Close()
+			return try(soon(t), conn, text)
+		}
+		require.NoError(t, send("BEGIN"))
+		assert.ErrorContains(t, send(insertNote), "keep one Conn")
+		time.Sleep(time.Second)
+		assert.NoError(t, send(insertNote))
+		assert.Equal(t, "1", read(t, c.DB(2), countNotes))
+	})
 }
 
 func TestStatusSaysWhileAPoolRefuses(t *testing.T) {
@@ -201,7 +219,11 @@ func TestArgumentsAreCheckedBeforeAnythingCommits(t *testing.T) {
 			{values: "$1 $1", args: []any{1, 2, sql.Named("a", 1)}, why: "argument 2 of 3"},
 			{values: "$1 $1", args: []any{sql.Named("a", 1), sql.Named("b", 2)}, why: "argument 2 of 2"},
 			{values: ":a :a", args: []any{sql.Named("a", 1), sql.Named("a", 2)}, why: "two different values"},
-			{values: "?", args: []any{sql.Named("a", 1), 2, sql.Named("b", 3)}, why: "named arguments last"},
+			{values: "?", args: []any{sql.Named("a", 1), 2, sql.Named("b", 3)}, why: "name all arguments"},
+			{values: "?||:a", args: []any{sql.Named("a", 1), 2}, why: "name all arguments"},
+			{values: ":a||?", args: []any{2, sql.Named("a", 1)}, why: "name all arguments"},
+			{values: "?2 ?1", args: []any{1, 2, 3}, why: "argument 3 of 3"},
+			{values: "$2 $2", args: []any{1, 2}, want: "2 2"},
 			{values: ":a", args: []any{sql.Named("A", 1)}, why: "no argument"},
 			{values: "", args: []any{1}},
 			{values: "$2", args: []any{1, 2}, want: "2"},

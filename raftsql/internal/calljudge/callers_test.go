@@ -78,7 +78,7 @@ func newSharedPool(s *story) *sharedPool {
 	s.t.Cleanup(func() { _ = pool.Close() })
 	pool.SetMaxIdleConns(256)
 	pool.SetMaxOpenConns(limit)
-	return &sharedPool{story: s, c: c, pool: pool, prepares: hidden == "nothing" && s.IntN(3) == 0, stored: []int{0}}
+	return &sharedPool{story: s, c: c, pool: pool, prepares: s.IntN(3) == 0, stored: []int{0}}
 }
 
 func (p *sharedPool) send(h handle, text string) (err error) {

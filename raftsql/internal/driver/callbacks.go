@@ -38,25 +38,24 @@ func isBuiltIn(handle reflect.Value) bool {
 	return handle.Type().Implements(reflect.TypeFor[vfs.File]())
 }
 
-// hooksOf counts the hooks of a connection, with its authorizer. A busy handler is never called, so it does not count.
-func hooksOf(raw *sqlite3.Conn) (hooks int) {
+// hasHooks ignores the fields with these names. It also ignores a busy handler, which is never called.
+func hasHooks(raw *sqlite3.Conn, ignored ...string) bool {
 	for field, value := range reflect.ValueOf(raw).Elem().Fields() {
-		if value.Kind() == reflect.Func && !value.IsNil() && field.Name != "busy" {
-			hooks++
+		if value.Kind() == reflect.Func && !value.IsNil() && field.Name != "busy" && !slices.Contains(ignored, field.Name) {
+			return true
 		}
 	}
-	return hooks
+	return false
 }
 
 // isBare reports whether a new connection has no callbacks. sqlite3.AutoExtension may have added some.
 func isBare(raw *sqlite3.Conn) bool {
 	handles, known := handlesOf(raw)
-	return known && len(handles) == 0 && hooksOf(raw) == 0
+	return known && len(handles) == 0 && !hasHooks(raw)
 }
 
 // onConnect runs the program's functions, and notes whether they leave callbacks.
 func (c *conn) onConnect(functions []func(*sqlite3.Conn) error) error {
-	const ownHooks = 2 // the authorizer and the collector
 	before, _ := handlesOf(c.raw)
 	for _, f := range functions {
 		if err := f(c.raw); err != nil {
@@ -65,7 +64,7 @@ func (c *conn) onConnect(functions []func(*sqlite3.Conn) error) error {
 		c.collector.install()
 	}
 	after, _ := handlesOf(c.raw)
-	hooked := hooksOf(c.raw) != ownHooks || c.collector.ofProgram != nil
+	hooked := hasHooks(c.raw, "authorizer", "preupdate") || c.collector.ofProgram != nil
 	c.callsProgram = c.callsProgram || hooked || !slices.Equal(before, after)
 	return nil
 }

@@ -18,7 +18,8 @@ import (
 const (
 	// leastWait is how long a writer waits for a guard. It goes on while that transaction is within its limit.
 	leastWait = 5 * time.Second
-	// The program may have abandoned the transaction. So its guard lapses this long after the first refusal.
+	// The program may have abandoned the transaction. So its guard lapses this long after the first refusal, but
+	// not before it has refused a write.
 	lapse = time.Minute
 	// If it is still open, it is ruined earlier. A caller that goes on then gets errors, and does not commit alone.
 	overdue = lapse / 2
@@ -32,24 +33,47 @@ type guard struct {
 	of     *guards
 	turn   Turn // or nil
 	lifted chan struct{}
-	// These are transaction.pooled and ruinIsKnown.
+	// These describe the transaction.
 	pooled, ruined atomic.Bool
-	firstRefusal   atomic.Pointer[time.Time]
+	// ruinIsKnown says that a write has got an error for the ruin. A query or a BEGIN may have been that of a stranger.
+	ruinIsKnown atomic.Bool
+	// refusedWrite also counts a BEGIN, and refusals before the ruin.
+	refusedWrite atomic.Bool
+	firstRefusal atomic.Pointer[time.Time]
 }
 
 // refuses reports whether the transaction has lost its turn, or is past its limit.
 func (g *guard) refuses() bool { return g.turn == nil || !g.turn.WithinLimit() }
 
 // noteRefusal is called when a call has failed because of the transaction. g may be nil.
-func (g *guard) noteRefusal() {
-	if g != nil && g.refuses() && g.firstRefusal.CompareAndSwap(nil, new(time.Now())) {
-		time.AfterFunc(lapse, func() { g.of.lift(g) })
+func (g *guard) noteRefusal(script []statement) {
+	if g == nil || !g.refuses() {
+		return
+	}
+	if !areQueries(script) {
+		g.refusedWrite.Store(true)
+	}
+	if g.ruined.Load() && slices.ContainsFunc(script, statement.writes) && !script[0].kind.opens() {
+		g.ruinIsKnown.Store(true)
+	}
+	if first := g.firstRefusal.CompareAndSwap(nil, new(time.Now())); first {
+		time.AfterFunc(lapse, g.liftIfLapsed)
+	}
+	g.liftIfLapsed()
+}
+
+func (g *guard) liftIfLapsed() {
+	if g.age() >= lapse && g.refusedWrite.Load() {
+		g.of.lift(g)
 	}
 }
 
-func (g *guard) isOverdue() bool {
-	first := g.firstRefusal.Load()
-	return first != nil && time.Since(*first) >= overdue
+// age counts from the first refusal.
+func (g *guard) age() time.Duration {
+	if first := g.firstRefusal.Load(); first != nil {
+		return time.Since(*first)
+	}
+	return 0
 }
 
 func (g *guard) isLifted() bool {
@@ -79,11 +103,8 @@ func (g *guard) await(ctx context.Context) error {
 // guards are those of one sql.DB.
 type guards struct {
 	pool *Pool
-	// seesReturns is set once a session has learnt of a stay in the pool. A wrapper may hide those.
-	seesReturns atomic.Bool
-
-	mu  sync.Mutex
-	all []*guard
+	mu   sync.Mutex
+	all  []*guard
 }
 
 func (gs *guards) add(t Turn) *guard {
@@ -115,7 +136,7 @@ func (gs *guards) present() []*guard {
 // liftRuined is for a program that sends ROLLBACK. It cannot choose the session that gets it.
 func (gs *guards) liftRuined() (lifted bool) {
 	for _, g := range gs.present() {
-		if g.ruined.Load() {
+		if g.ruinIsKnown.Load() {
 			gs.lift(g)
 			lifted = true
 		}
@@ -129,13 +150,17 @@ func (gs *guards) anyPooled() bool {
 }
 
 // awaitGuards waits for the present guards. The caller cannot belong to a transaction that begins later.
-func (s *session) awaitGuards(ctx context.Context) error {
+func (s *session) awaitGuards(ctx context.Context, sc *script) error {
 	for _, g := range s.guards.present() {
+		if sc.cannotStray() {
+			return nil
+		}
 		ctx, stop := s.pool.MaxWait.Limit(ctx)
 		err := g.await(ctx)
 		stop()
 		if err != nil {
-			g.noteRefusal()
+			g.refusedWrite.Store(g.refuses()) // also if it is a pragma
+			g.noteRefusal(sc.rest)
 			return err
 		}
 	}
@@ -145,9 +170,9 @@ func (s *session) awaitGuards(ctx context.Context) error {
 // Warnings says whether one of the program's pools refuses statements.
 func (p *Pool) Warnings() []string {
 	for key := range p.guarded.Range {
-		if g := key.(*guard); g.firstRefusal.Load() != nil || g.turn == nil || g.turn.Err() != nil {
+		if g := key.(*guard); g.refuses() && g.age() < lapse {
 			return []string{"a pool of this member refuses statements, because a transaction that a statement BEGIN or SAVEPOINT has begun on it " +
-				"was not ended. That lasts until a ROLLBACK, or for a minute after the first refusal. To prevent it, use BeginTx or a sql.Conn"}
+				"was not ended in time. That lasts until a ROLLBACK, or for a minute after the first refusal. To prevent it, use BeginTx or a sql.Conn"}
 		}
 	}
 	return nil

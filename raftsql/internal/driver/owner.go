@@ -2,6 +2,7 @@ package driver
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"slices"
 	"time"
@@ -13,36 +14,40 @@ import (
 // may be its next one, or that of a stranger. So its ruin refuses writes for a while (guards.go), but steps aside for
 // calls that cannot commit a part of it.
 
-// queriesRefusedFor is how long a ruin on the pool refuses queries, too.
-const queriesRefusedFor = time.Second
+// moment is the time in which a caller usually sends its next statement. That long, a ruin on the pool refuses them all.
+const moment = time.Second
 
-var errOverdue = interruption{errors.New("raftsql: a statement BEGIN or SAVEPOINT has kept other callers of this pool out for too long")}
+var (
+	errOverdue = interruption{errors.New("raftsql: a statement BEGIN or SAVEPOINT has kept other callers of this pool out for too long")}
+	errDropped = interruption{errors.New("raftsql: a sql.Conn has just been closed after its BEGIN, which has rolled back: keep one Conn for a whole transaction")}
+)
 
 func (s *session) isByStatement() bool { return s.state != idle && s.ctx == nil }
 
 // enter begins each call that may meet a transaction of an earlier one.
-func (s *session) enter() {
+func (s *session) enter(preparedBy route) {
+	if s.isByStatement() && !s.tx.pooled {
+		s.noteFurtherCall(preparedBy)
+	}
 	if s.state == idle && s.aside != nil {
 		s.state, s.tx = ruined, *s.aside
 		s.aside = nil
 	}
-	if s.isByStatement() && !s.tx.pooled {
-		s.noteFurtherCall()
-	}
 	switch g := s.tx.guard; {
 	case g == nil:
-	case s.isOpen() && g.isOverdue():
+	case s.isOpen() && g.age() >= overdue:
 		s.ruin(errOverdue)
-	case s.tx.ruinIsKnown && g.isLifted():
+		s.tx.ruinedAt = time.Now().Add(overdue - g.age())
+	case g.ruinIsKnown.Load() && g.isLifted():
 		s.end()
 		s.expectsRollback = true
 	}
 }
 
 // noteFurtherCall is for a call without a stay in the pool before it. That proves a sql.Conn, unless a wrapper hides the stays.
-func (s *session) noteFurtherCall() {
-	if !s.guards.seesReturns.Load() {
-		switch routeOfCall() {
+func (s *session) noteFurtherCall(preparedBy route) {
+	if !s.seesReturns {
+		switch cmp.Or(routeOfCall(), preparedBy) {
 		case throughPool:
 			s.returnToPool()
 			return
@@ -50,15 +55,17 @@ func (s *session) noteFurtherCall() {
 			return
 		}
 	}
+	s.tx.onlyCall = nil
 	s.tx.onConn = true
 	s.guards.lift(s.tx.guard)
 	s.tx.guard = nil
 }
 
 // leaveOpen is called if the transaction outlasts a call.
-func (s *session) leaveOpen(sc *script, err error) {
+func (s *session) leaveOpen(ctx context.Context, sc *script, err error) {
 	if sc.began {
-		route := cmp.Or(routeOfCall(), sc.preparedBy)
+		route := sc.route()
+		s.tx.onlyCall = ctx
 		s.tx.onConn = route == throughConn
 		s.tx.pooled = route == throughPool
 	}
@@ -75,9 +82,42 @@ func (s *session) leaveOpen(sc *script, err error) {
 	if s.tx.guard == nil && mayStray {
 		s.tx.guard = s.guards.add(s.turn)
 	}
-	if err != nil && len(sc.rest) > 0 && sc.rest[0].kind == begins {
-		s.tx.guard.noteRefusal()
+	s.updateGuard()
+}
+
+// noteFailure tells the guard what the caller of a script has learnt.
+func (s *session) noteFailure(sc *script, whole []statement, err error) {
+	g := s.tx.guard
+	switch {
+	case err == nil || g == nil:
+	case s.state == ruined:
+		g.noteRefusal(whole)
+		if sc.began || g.isLifted() && !areQueries(whole) {
+			g.ruinIsKnown.Store(true)
+		}
+	case whole[0].kind == begins:
+		g.noteRefusal(whole)
 	}
+}
+
+func (sc *script) route() route { return cmp.Or(routeOfCall(), sc.preparedBy) }
+
+// cannotStray reports whether a script begins a transaction that stays on its session: it is whole, or on a sql.Conn.
+func (sc *script) cannotStray() bool {
+	if len(sc.rest) == 0 || sc.rest[0].kind != begins {
+		return false
+	}
+	isWhole := slices.IndexFunc(sc.rest, func(s statement) bool { return s.kind.ends() }) == len(sc.rest)-1
+	return isWhole || sc.route() == throughConn
+}
+
+// mayContinueDropped reports whether a script may come from a program that takes a new sql.Conn for each statement of a
+// transaction. It must neither commit alone, nor join a transaction that may be a stranger's.
+func (s *session) mayContinueDropped(sc *script) bool {
+	if s.droppedAt.IsZero() || s.state != idle || time.Since(s.droppedAt) >= moment {
+		return false
+	}
+	return slices.ContainsFunc(sc.rest, statement.writes) && sc.rest[0].kind != begins && sc.route() == throughConn
 }
 
 // returnToPool ends a transaction whose caller has left for good: it has closed its sql.Conn, or the transaction was a
@@ -87,6 +127,9 @@ func (s *session) returnToPool() {
 	switch {
 	case !s.isByStatement() || s.tx.pooled:
 	case s.state == ruined || s.tx.onConn:
+		if s.isOpen() && s.tx.onlyCall != nil && s.tx.onlyCall.Err() == nil {
+			s.droppedAt = time.Now()
+		}
 		s.end()
 		s.expectsRollback = true
 	default:
@@ -102,22 +145,25 @@ func (s *session) updateGuard() {
 		return
 	}
 	g.pooled.Store(true)
-	g.ruined.Store(s.tx.ruinIsKnown)
 	if s.state == ruined {
-		g.noteRefusal()
+		g.ruined.Store(true)
+		g.noteRefusal(nil)
 	}
 }
 
 // letsPass reports whether a script may run although the session has a ruin.
-func (s *session) letsPass(script []statement) bool {
-	return s.state == ruined && s.tx.pooled && time.Since(s.tx.ruinedAt) >= queriesRefusedFor && areQueries(script)
+func (s *session) letsPass(sc *script) bool {
+	if s.state != ruined || !s.tx.pooled || time.Since(s.tx.ruinedAt) < moment {
+		return false
+	}
+	return areQueries(sc.rest) || sc.cannotStray()
 }
 
 func areQueries(script []statement) bool {
 	return !slices.ContainsFunc(script, func(s statement) bool { return !s.isQuery() })
 }
 
-// stepAside makes a ruined session idle, for one call or one sql.Tx.
+// stepAside makes a ruined session idle, for one call or one transaction.
 func (s *session) stepAside() {
 	s.aside = new(s.tx)
 	s.state, s.tx = idle, transaction{}
@@ -125,10 +171,10 @@ func (s *session) stepAside() {
 
 // startsOver reports whether the BEGIN of a script means that the program has given up the ruined transaction.
 func (s *session) startsOver(sc *script) bool {
-	if !s.tx.pooled || s.tx.guard.isLifted() {
+	if !s.tx.pooled || s.tx.guard.age() >= lapse {
 		return true
 	}
-	return s.tx.ruinIsKnown && !transaction{}.endsIn(sc.rest)
+	return s.tx.guard.ruinIsKnown.Load() && !transaction{}.endsIn(sc.rest)
 }
 
 // makeWayForTx makes the session idle, or says why it cannot.
@@ -138,7 +184,7 @@ func (s *session) makeWayForTx() error {
 	}
 	switch {
 	case s.isOpen():
-		s.tx.guard.noteRefusal()
+		s.tx.guard.noteRefusal(nil)
 		return errors.New("raftsql: cannot start a transaction within a transaction: a statement BEGIN has left one open on this connection")
 	case s.state == idle:
 	case s.ctx != nil:

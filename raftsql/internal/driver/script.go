@@ -6,7 +6,6 @@ import (
 	"database/sql/driver"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/turn"
@@ -46,14 +45,16 @@ func (sc *script) leading() []statement {
 
 // run runs all statements, until one fails.
 func (s *session) run(ctx context.Context, sc *script) (err error) {
-	s.enter()
-	if s.letsPass(sc.rest) {
+	s.enter(sc.preparedBy)
+	if s.mayContinueDropped(sc) {
+		return outcome(effects{}, errDropped)
+	}
+	if s.letsPass(sc) {
 		s.stepAside()
 	}
+	whole := sc.rest
 	// A program may repeat a call that had no effect. So a failed call ends the transaction only if it does no work first.
 	ending := s.tx.endsIn(sc.leading())
-	writes := slices.ContainsFunc(sc.rest, statement.writes) && !sc.rest[0].kind.opens()
-	lastRefusal := s.tx.guard != nil && s.tx.guard.isLifted() && !areQueries(sc.rest)
 	for len(sc.rest) > 0 && err == nil {
 		switch s.state {
 		case idle:
@@ -71,9 +72,8 @@ func (s *session) run(ctx context.Context, sc *script) (err error) {
 	case s.state == ruined && (ending && !sc.began || errors.Is(err, replica.ErrUnknownOutcome)):
 		s.end()
 	default:
-		s.leaveOpen(sc, err)
-		s.tx.ruinIsKnown = s.state == ruined && (s.tx.ruinIsKnown || writes || sc.began || lastRefusal)
-		s.updateGuard()
+		s.leaveOpen(ctx, sc, err)
+		s.noteFailure(sc, whole, err)
 	}
 	return outcome(sc.effects, err)
 }
@@ -141,7 +141,7 @@ func (s *session) write(ctx context.Context, sc *script) error {
 	asked := time.Now()
 	start := *sc
 	counters := s.counters
-	err := s.awaitGuards(ctx)
+	err := s.awaitGuards(ctx, sc)
 	if err == nil {
 		err = s.writeOnce(s.forFirstAttempt(ctx, sc), sc)
 	}

@@ -31,6 +31,10 @@ type session struct {
 	tx    transaction // zero while the session is idle
 	// aside is a ruined transaction on the pool, while the session serves another caller.
 	aside *transaction
+	// seesReturns is set once the session has learnt of a stay in the pool. A wrapper may hide those.
+	seesReturns bool
+	// droppedAt is when a sql.Conn was last closed right after its BEGIN.
+	droppedAt time.Time
 	// expectsRollback says that the last call has failed. That may have ended its transaction already.
 	expectsRollback bool
 
@@ -43,15 +47,15 @@ type transaction struct {
 	asked    time.Time // for the turn; zero for a read
 	ruin     error
 	ruinedAt time.Time
-	// ruinIsKnown says that a write has got the error. A query or a BEGIN may have been that of another caller of the pool.
-	ruinIsKnown bool
 	// bySavepoint says that the first of the savepoints has begun it.
 	bySavepoint bool
 	savepoints  []string
 	// pooled says that the program goes on with it through the pool, and has no other hold on the session.
 	// onConn says that it holds a sql.Conn. Neither is set as long as that is unknown.
 	pooled, onConn bool
-	guard          *guard
+	// onlyCall is the context of its first call, until a second one comes.
+	onlyCall context.Context
+	guard    *guard
 }
 
 // find returns the place of the savepoint that a statement names, or -1.

@@ -48,12 +48,16 @@ type statement struct {
 	truncates  bool   // it is a DELETE without WHERE
 }
 
-func (s statement) writes() bool { return s.kind == modifies || s.kind.long() }
-
-// isQuery is false for a write that begins with WITH.
-func (s statement) isQuery() bool {
-	return s.kind == selects && !HasWord(s.text, "INTO") && !HasWord(s.text, "UPDATE") && !HasWord(s.text, "DELETE")
+// writes also knows the writes that begin with WITH.
+func (s statement) writes() bool {
+	if s.kind == selects {
+		return HasWord(s.text, "INTO") || HasWord(s.text, "UPDATE") || HasWord(s.text, "DELETE")
+	}
+	return s.kind == modifies || s.kind.long()
 }
+
+// isQuery includes pragmas.
+func (s statement) isQuery() bool { return (s.kind == selects || s.kind == other) && !s.writes() }
 
 // scripts remembers the results of split, because programs repeat their SQL. Callers must not change them.
 type scripts struct {

@@ -37,9 +37,7 @@ func (c connector) Close() error {
 
 // IsValid is the only sign of package sql that the session returns to the pool.
 func (s *session) IsValid() bool {
-	if !s.guards.seesReturns.Load() {
-		s.guards.seesReturns.Store(true)
-	}
+	s.seesReturns = true
 	s.returnToPool()
 	return true
 }
@@ -91,10 +89,10 @@ func (s *session) Prepare(query string) (driver.Stmt, error) {
 
 // PrepareContext only checks the first statement. Each conn keeps its own prepared ones.
 func (s *session) PrepareContext(ctx context.Context, query string) (driver.Stmt, error) {
-	s.enter()
+	s.enter(unknownRoute)
 	all := s.pool.scripts.split(query)
 	prepared := stmt{session: s, statements: all}
-	if slices.ContainsFunc(all, func(s statement) bool { return s.kind.opens() }) {
+	if !s.seesReturns || slices.ContainsFunc(all, func(s statement) bool { return s.kind.opens() }) {
 		prepared.route = routeOfCall()
 	}
 	skipsCheck := len(all) == 0 || s.state == ruined || HasWord(all[0].text, "PRAGMA")
@@ -132,7 +130,7 @@ func (s *session) check(ctx context.Context, first statement) error {
 type stmt struct {
 	session    *session
 	statements []statement
-	route      route // of its preparation, if it may begin a transaction
+	route      route // of its preparation, if that may matter
 }
 
 func (stmt) Close() error                               { return nil }
@@ -181,7 +179,7 @@ func (s *session) Begin() (driver.Tx, error) {
 
 // BeginTx accepts each level of isolation, because none is stronger than what it gives.
 func (s *session) BeginTx(ctx context.Context, options driver.TxOptions) (driver.Tx, error) {
-	s.enter()
+	s.enter(unknownRoute)
 	if err := s.makeWayForTx(); err != nil {
 		return nil, err
 	}
