@@ -47,7 +47,8 @@ type Status struct {
 	HasPeers bool
 
 	// Unready says why this member should get no calls, and why a rolling update must not go on yet. It is empty if the
-	// member works, has caught up, and can be reached by all voters that run. The text is for people, and may change.
+	// member works, and has caught up. After its start, it also waits until all voters that run can reach it.
+	// The text is for people, and may change.
 	Unready string
 	// Spare is how many more voters may fail. It is negative if those that work are no majority.
 	// A voter that has reserved a stop is not spare.

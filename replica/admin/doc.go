@@ -50,8 +50,9 @@
 // other members: a restart would not help then.
 //
 // ready is for load balancers and readiness probes. It succeeds unless the member has ended, or has a
-// replica.Status.Unready: it counts in majorities, has caught up, and all voters that run can reach it. So a rolling
-// restart waits until the restarted member counts again. A usual election leaves it ready. With the parameter leader, it
+// replica.Status.Unready: it counts in majorities, and has caught up. After its start, all voters that run must also reach
+// it once. So a rolling restart waits until the restarted member counts again.
+// A usual election leaves it ready, and so does a broken link while it serves. With the parameter leader, it
 // succeeds only on the leader. It asks no other member, and answers at once.
 //
 // No member is ready until all founders run. So a StatefulSet of Kubernetes needs

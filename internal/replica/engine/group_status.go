@@ -100,7 +100,7 @@ func (e *Engine) status(g *Group, answers map[uint64]Status) Status {
 			m.Silent = e.silence(m.ID)
 			facts.Down = contact.Trouble != ""
 			facts.Answer = answers[m.ID].Answer
-			facts.Undialed = e.remotes.dialed[m.ID] == nil && (facts.Down || e.now < g.belonging.BeganAt()+silentAfter)
+			facts.Undialed = g.isUndialed(facts, silentAfter)
 		}
 	}
 	for i, m := range s.Members {

@@ -93,6 +93,7 @@ func (g *Group) tickHealth() {
 	s := g.rn.BasicStatus()
 	if periodic {
 		g.findGoal()
+		g.noteReady()
 	}
 	logActive := s.Commit < s.LastIndex || g.writes.writingMark != 0 || now < g.writes.wroteAt+ElectionTicks
 	works := logActive || g.calls.oldest() != nil || g.snapshots.saving || g.snapshots.sign(now) != 0
@@ -100,6 +101,29 @@ func (g *Group) tickHealth() {
 	if works || !routine || !g.health.Calm() {
 		g.observe()
 	}
+}
+
+// noteReady lets package health remember that this member is ready, even if no caller asks.
+func (g *Group) noteReady() {
+	if g.health.WasReady() || g.health.NeedsGoal() {
+		return
+	}
+	e := g.engine
+	v := g.facts()
+	dialTicks := uint64(2 * wire.SilenceTimeout / max(1, e.tickLength)) // a dial that hangs has failed by then
+	for i := range v.Members {
+		if m := &v.Members[i]; m.ID != e.self {
+			m.Down = e.remotes.contacts(m.ID).Trouble != ""
+			m.Undialed = g.isUndialed(m, max(dialTicks, silentAfter))
+		}
+	}
+	g.health.NoteReady(v)
+}
+
+// isUndialed returns Member.Undialed. After so many ticks without a failure, the member counts as reached at another address.
+func (g *Group) isUndialed(m *health.Member, patience uint64) bool {
+	e := g.engine
+	return e.remotes.dialed[m.ID] == nil && (m.Down || e.now < g.belonging.BeganAt()+patience)
 }
 
 // findGoal finds out how far this member must catch up. The commit index in an append would not do: that may have

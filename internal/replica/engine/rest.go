@@ -173,6 +173,7 @@ func (g *Group) askedToWake(f *wire.Frame) {
 
 func (g *Group) beginRest() {
 	if !g.rest.resting {
+		g.noteReady()
 		g.rest.resting = true
 		g.engine.unschedule(g)
 	}
@@ -198,7 +199,8 @@ func (e *Engine) releaseMemory() {
 		if working := g.health.IsApplying() || g.snapshots.saving; working {
 			return false
 		}
-		g.rest.used = len(g.rest.absent) > 0
+		g.noteReady()
+		g.rest.used = len(g.rest.absent) > 0 || !g.health.WasReady()
 		if err := g.acknowledge(); err != nil {
 			e.Remove(g, err)
 			return true

@@ -58,10 +58,11 @@ func (s *State) observeArrival(v *View) {
 	}
 }
 
-// Unready returns why this member is not ready, or "". It is ready if it counts, has caught up, and all voters that run
-// can reach it. name returns what people call a member.
+// Unready returns why this member is not ready, or "". It is ready if it counts, and has caught up. To become ready for
+// the first time, it also needs links with all voters that run, so that a rolling restart waits for them.
+// name returns what people call a member.
 func (s *State) Unready(v *View, name func(id uint64) string) string {
-	if why := s.lags(v, s.Shared(v)); why != "" || !v.votes(v.Self) {
+	if why := s.lags(v, s.Shared(v)); why != "" || !v.votes(v.Self) || s.wasReady {
 		return why
 	}
 	for m := range v.others {
@@ -74,6 +75,21 @@ func (s *State) Unready(v *View, name func(id uint64) string) string {
 		}
 	}
 	return ""
+}
+
+// WasReady reports whether NoteReady has found this member ready since its start.
+func (s *State) WasReady() bool { return s.wasReady }
+
+// NoteReady remembers it if this member is ready, unless its first connection to a running voter may still fail.
+func (s *State) NoteReady(v *View) {
+	for m := range v.others {
+		if v.votes(m.ID) && m.Undialed && m.Host.met && !m.Host.silent {
+			return
+		}
+	}
+	if s.Unready(v, func(uint64) string { return "" }) == "" {
+		s.wasReady = true
+	}
 }
 
 // isMissedByMost reports whether a majority, with this member, does not hear another one. Then that one has the fault.

@@ -36,6 +36,7 @@ import (
 //	passed 2 12            member 2 says that its machine has reached this index
 //	restart, goal 20       the member starts again, or learns how far the leader is
 //	rest 70                ticks pass without an observation
+//	note                   calls NoteReady
 //	release                calls ReleaseMemory
 func TestHealthScripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
@@ -143,6 +144,8 @@ func (s *script) perform(words []string) {
 		s.LeaderReached(a, v.Now)
 	case "rest":
 		v.Now += a
+	case "note":
+		s.NoteReady(v)
 	case "release":
 		s.ReleaseMemory(v.Now)
 	default:

@@ -9,6 +9,8 @@ type State struct {
 	machine gauge
 	// lagged: the machine has needed stallTicks for its last mark, and had more work then.
 	lagged bool
+	// wasReady: broken links no longer count against its readiness.
+	wasReady bool
 	// recent is a commit index that is up to two rounds old. A follower has caught up if it has stored that, so a
 	// distant one can, too. next takes its place in the round after the tick nextAt.
 	recent, next, nextAt uint64
