@@ -156,6 +156,7 @@ func New(cfg Config) *Engine {
 		e.remotes.contacts = func(uint64) belonging.Contact { return belonging.Contact{} }
 	}
 	e.greeted(&cfg.Self)
+	e.own.Measures = e.supports(e.self, wire.FeatureTrips)
 	return e
 }
 
@@ -264,6 +265,10 @@ func (e *Engine) deliver(frames []wire.Frame) {
 			(*next).prefetchNode()
 		}
 		f := &frames[i]
+		if isAboutTrips(f.Kind) {
+			e.receivedTrip(f)
+			continue
+		}
 		e.alive(f)
 		forHost := f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing
 		if f.Kind == wire.FrameExtent {
@@ -279,6 +284,7 @@ func (e *Engine) deliver(frames []wire.Frame) {
 func (e *Engine) tick() {
 	e.now++
 	e.tickNeighbours()
+	e.tickTrips()
 	if e.now%ReleaseTicks == 0 {
 		e.releaseMemory()
 		e.out.Frames.releaseMemory()

@@ -12,6 +12,7 @@ import (
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/raftpb"
 )
 
 // Package health decides which members work, and who should lead. This file supplies its facts, and performs its actions.
@@ -95,6 +96,9 @@ func (g *Group) tickHealth() {
 		g.findGoal()
 		g.noteReady()
 	}
+	if g.restores.running() {
+		g.engine.excuseLinks()
+	}
 	logActive := s.Commit < s.LastIndex || g.writes.writingMark != 0 || now < g.writes.wroteAt+ElectionTicks
 	works := logActive || g.calls.oldest() != nil || g.snapshots.saving || g.snapshots.sign(now) != 0
 	routine := follows && g.hears(g.leader.id) || g.leader.isSelf && now%ElectionTicks != 0
@@ -164,9 +168,13 @@ func (g *Group) observe() {
 	}
 	switch {
 	case a.StepDown:
-		cause, remedy := health.Isolated.Describe()
-		g.logger.Warn("this leader steps down", "cause", cause, "remedy", remedy)
+		g.logger.Warn("this leader steps down", "cause", a.Because, "remedy", health.Remedy(a.Because))
 		corehooks.StepDown(g.rn)
+		if a.HandTo != raft.None {
+			// Until a new term begins, the appends that are still on their way keep the others from an election.
+			m := &raftpb.Message{Type: raftpb.MsgTimeoutNow, From: e.self, To: a.HandTo, Term: v.Term}
+			_ = g.sendMessage(wire.FrameMessage, m) // without it, the election only comes later
+		}
 	case a.HandTo != raft.None && a.Because != "":
 		g.logger.Warn("handing leadership over to a healthier member", "to", a.HandTo, "cause", a.Because)
 		g.transfer(a.HandTo)

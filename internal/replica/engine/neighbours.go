@@ -38,6 +38,8 @@ type neighbour struct {
 	// received is the last result of Config.Received. It has grown recently until the tick sendsUntil.
 	received, sendsUntil uint64
 	departsUntil         uint64 // no sign of life ends its departure before this tick
+	meter                health.Meter
+	loadedUntil          uint64 // see loadedTicks
 }
 
 // A host that is closing reports this value as its time per write.
@@ -113,6 +115,8 @@ func (e *Engine) watch(id uint64) *neighbour {
 		n = &neighbour{id: id, Host: health.NewHost(e.now), shares: true}
 		n.Priority = e.priorities[id]
 		n.Earlier = e.lacks(id, wire.FeatureHealth)
+		n.Measures = e.supports(id, wire.FeatureTrips)
+		n.meter.Reset(e.now)
 		if e.hasGreeted(id) {
 			n.Heard(e.now)
 		}

@@ -8,6 +8,7 @@
 //	limits.go     the times and other thresholds
 //	view.go       the facts that the engine supplies; host.go has those that all groups of a host share
 //	state.go      what a member remembers; progress.go has its gauges, and pauses.go the memory of relapses
+//	trips.go      the round trips between the hosts, and the signs that follow from them
 //	observe.go    finds the signs, and says what to do about them
 //	leader.go     chooses the leader, and the first candidate of an election
 //	majority.go   the guard for changes, how many members may fail, and whether this one may stop
@@ -21,6 +22,9 @@
 //
 // If Apply or Commit takes seconds and varies, the leader may seem to be the only one that stalls. The handover then
 // costs one more Commit. If all disks and all links take seconds, a rare needless handover costs one more write.
+//
+// A slow link adds up to 3 s to a handover. If that fails, the leader steps down. If commands fill its links, those of the
+// others may be no wider. So after one such handover, the next one and the priorities wait for at least two minutes.
 //
 // A link that needs more than 1.5 seconds for one packet or TLS record counts as broken. If all links are that slow,
 // the leader changes several times before the cluster adapts.

@@ -17,6 +17,8 @@ type Host struct {
 	Earlier bool
 	// Receives: large frames from this host are arriving there. That tells a slow link from one that drops them.
 	Receives bool
+	// Measures: it reports its long round trips.
+	Measures bool
 
 	heardAt     uint64
 	met, silent bool
@@ -28,6 +30,9 @@ type Host struct {
 	missed       []miss
 	// Until this tick, some group has trouble with the disk or the link of the host. Idle groups would meet that, too.
 	ailsUntil uint64
+	// links are those with long round trips. So many of them have been slow for a while.
+	links     []link
+	slowLinks int
 }
 
 // miss says that a host does not hear the one with this id, or hears it again since that tick.

@@ -237,6 +237,13 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	if heir == v.Self {
 		return
 	}
+	self := v.Member(v.Self)
+	slow := v.linkSign(self)
+	if failed != 0 && slow != 0 { // the rest of its log may take minutes to arrive
+		s.stepDown(slow, v.Now, a)
+		a.HandTo = heir
+		return
+	}
 	o := &s.openNotes().office
 	if heir == failed {
 		o.pauseUntil = min(s.of(failed).probation.until, v.Now+hangTicks)
@@ -246,8 +253,8 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	o.term = v.Term
 	o.heir = heir
 	o.pauseUntil = v.Now + SilentTicks
-	if self := v.Member(v.Self); s.ownRank(v, self) < rankFit {
-		a.Tell = append(a.Tell, s.Relieve(v, Full.when(self.Host.Full)))
+	if s.ownRank(v, self) < rankFit {
+		a.Tell = append(a.Tell, s.Relieve(v, Full.when(self.Host.Full)|slow))
 		a.Because = cmp.Or(s.Signs(v, self).Cause(), "commands do not pass between it and another member")
 		if self.Outvoted {
 			a.Because = "the last comparison has found it to differ from most members"

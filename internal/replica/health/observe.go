@@ -11,7 +11,7 @@ type Actions struct {
 	Tell, Log []Report
 	// AskApplied, unless it is 0, asks the others to say when their machines have applied that index.
 	AskApplied uint64
-	// StepDown: this leader must become a follower, and let the others elect.
+	// StepDown: this leader must become a follower, and let the others elect. With HandTo, that member is to campaign at once.
 	StepDown bool
 	// Stay: package raft must not make this leader step down for its slow disk.
 	Stay bool
@@ -118,11 +118,17 @@ func (s *State) observeOffice(v *View, a *Actions) {
 	o.pending = o.commits.stuckFor(v.Now)
 	o.starved.observe(v.Commit < v.Last && v.margin(func(m *Member) bool { return s.awaitsEntries(v, m) }) >= 0, v.Now)
 	if o.starved.hasLasted(stuckTicks<<n.unconfirmed, v.Now) {
-		a.StepDown = true
+		s.stepDown(Isolated, v.Now, a)
 		n.isolatedAt = v.Now
 		n.unconfirmed = min(n.unconfirmed+1, mostDoublings)
 		n.confirmedBy = v.Own.Committed + max(v.Own.InFlight, leastStuck)
 	}
+}
+
+func (s *State) stepDown(cause Signs, now uint64, a *Actions) {
+	a.StepDown = true
+	a.Because = cause.Cause()
+	s.notes.steppedDownAt = now
 }
 
 // awaitsEntries reports whether a follower runs, and would store entries at once if they arrived.
@@ -134,7 +140,7 @@ func (s *State) awaitsEntries(v *View, m *Member) bool {
 // HoldsBack reports whether this member must not campaign, because it has just stepped down. With the longest
 // log, it would win again. If the others elect no leader in time, it may.
 func (s *State) HoldsBack(leaderSince, now uint64) bool {
-	at := s.known().isolatedAt
+	at := s.known().steppedDownAt
 	if leaderSince <= at {
 		return at != 0 && now < at+stallTicks
 	}

@@ -32,6 +32,7 @@ import (
 //	mute 3, hear 3         nothing arrives from the host any more, or it does again
 //	unmet 3                nothing has ever arrived from the host
 //	misses 2 3             host 2 says from now on that it does not hear host 3; "finds" ends that
+//	trip 1 2 20            round trips between two hosts take 20 ticks from now on; "loaded" may follow
 //	handed 12, applied 11  the machine gets entries, or has applied them
 //	passed 2 12            member 2 says that its machine has reached this index
 //	restart, goal 20       the member starts again, or learns how far the leader is
@@ -77,6 +78,7 @@ type script struct {
 	mute    map[uint64]bool
 	missing map[[2]uint64]bool
 	growing []string
+	links   map[[2]uint64]*scriptLink
 
 	watched []datadriven.CmdArg
 	last    map[string]string
@@ -87,6 +89,7 @@ func newScript(t *testing.T, watched []datadriven.CmdArg) *script {
 	s := &script{
 		t: t, watched: watched, handed: 10, v: View{Now: firstTick, Self: 1, Leader: 1, Term: 1, Last: 10, Commit: 10},
 		reports: map[uint64]Signs{}, mute: map[uint64]bool{}, missing: map[[2]uint64]bool{}, last: map[string]string{},
+		links: map[[2]uint64]*scriptLink{},
 	}
 	s.addMembers(3)
 	s.Applied(10, 10, s.v.Now)
@@ -96,7 +99,7 @@ func newScript(t *testing.T, watched []datadriven.CmdArg) *script {
 
 func (s *script) addMembers(last uint64) {
 	for id := uint64(len(s.v.Members)) + 1; id <= last; id++ {
-		host := &Host{met: id != s.v.Self, heardAt: s.v.Now}
+		host := &Host{met: id != s.v.Self, heardAt: s.v.Now, Measures: true}
 		s.v.Members, s.v.Voters = append(s.v.Members, Member{ID: id, Host: host, Heard: host.met, HeardAt: s.v.Now, Match: 10}), append(s.v.Voters, id)
 	}
 }
@@ -144,6 +147,9 @@ func (s *script) perform(words []string) {
 		s.LeaderReached(a, v.Now)
 	case "rest":
 		v.Now += a
+	case "trip":
+		s.setTrip(a, b, words[3:])
+		s.setTrip(b, a, words[3:])
 	case "note":
 		s.NoteReady(v)
 	case "release":
@@ -205,6 +211,7 @@ func (s *script) tick() {
 		m.Host.Tick(v.Now)
 		m.Host.CompareDisks(v.Members[0].Host.Load, v.Now)
 	}
+	s.tickLinks()
 	if s.actions = s.Observe(v); s.actions.StepDown {
 		v.Leader, v.LeaderSince = 0, v.Now
 	}
@@ -235,7 +242,7 @@ func (s *script) probe(arg datadriven.CmdArg) string {
 	case "log":
 		return either(len(a.Log) > 0, fmt.Sprint("logs ", a.Log), "")
 	case "handover":
-		return either(a.HandTo != 0, fmt.Sprint("hands to ", a.HandTo), "") + either(a.StepDown, "steps down", "")
+		return strings.TrimSpace(either(a.StepDown, "steps down ", "") + either(a.HandTo != 0, fmt.Sprint("hands to ", a.HandTo), ""))
 	case "ask":
 		return either(a.AskApplied != 0, fmt.Sprint("asks for ", a.AskApplied), "")
 	case "reached":
@@ -288,7 +295,7 @@ func either(condition bool, yes, no string) string {
 	return no
 }
 
-var signNames = strings.Fields("Silent Full Hanging NoState Stalled Isolated Fetching NotStoring NoSnapshot SlowMachine SlowDisk Behind Unanswered Writing Relieved Deaf Arriving")
+var signNames = strings.Fields("Silent Full Hanging NoState Stalled Isolated Fetching NotStoring NoSnapshot SlowMachine SlowDisk Behind Unanswered Writing Relieved Deaf Arriving Damaged SlowLink Saturated")
 
 func (s *script) parseSigns(names []string) (signs Signs) {
 	for _, name := range names {

@@ -24,6 +24,8 @@ type notes struct {
 	snapshot, steps gauge
 	// isolatedAt is the tick at which this member has stepped down as Isolated, or 0.
 	isolatedAt uint64
+	// steppedDownAt is the same for any cause.
+	steppedDownAt uint64
 	// unconfirmed counts the recent such steps after which no successor has done better. Each doubles the patience: a
 	// proxy may hide the progress of a slow link, and a large command must still get through.
 	// A successor has done better if it has committed as many bytes as were stuck, so that Work.Committed is confirmedBy.
@@ -144,7 +146,7 @@ func (s *State) Told(from uint64, r Report, leader, now uint64) {
 	switch from {
 	case r.About:
 		known := s.open(from)
-		known.own = report{signs: r.Signs &^ (verdicts | Relieved | Full), at: now}
+		known.own = report{signs: r.Signs &^ (verdicts | Relieved | Full | fromTrips), at: now}
 		known.complaint.told(r.Signs.Has(Unanswered), leader, now)
 		if r.Signs.Has(Relieved) {
 			known.probation.observe(true, now)
@@ -206,7 +208,7 @@ func (s *State) Signs(v *View, m *Member) Signs {
 	if v.leads() { // it need not wait for the next observation
 		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
 	}
-	return signs | Full.when(m.Host.Full)
+	return signs | Full.when(m.Host.Full) | v.linkSign(m)
 }
 
 // Busy reports whether a report is valid or due, so that the group needs ticks.

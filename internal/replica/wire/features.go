@@ -51,12 +51,14 @@ const (
 	FeatureMend
 	// FeatureHurry: the host reads a FrameHurry.
 	FeatureHurry
+	// FeatureTrips: the host sends and reads FrameProbe, FrameEcho and FrameTrip.
+	FeatureTrips
 	// AllFeatures are those of this version.
-	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth | FeaturePermits | FeatureReturn | FeatureMend | FeatureHurry
+	AllFeatures = FeatureReport | FeatureConverge | FeatureHealth | FeaturePermits | FeatureReturn | FeatureMend | FeatureHurry | FeatureTrips
 )
 
 // featureNames are the names of the features, in the order of their bits.
-var featureNames = []string{"report", "converge", "health", "permits", "return", "mend", "hurry"}
+var featureNames = []string{"report", "converge", "health", "permits", "return", "mend", "hurry", "trips"}
 
 // Has reports whether f includes a feature.
 func (f Features) Has(other Features) bool { return f&other != 0 }

@@ -168,8 +168,16 @@ const (
 	// FrameHurry: calls of the sender need a short log. Numbers: their shortest timeout in nanoseconds, and
 	// those of a FrameBacklog if the machine lags.
 	FrameHurry
+	// FrameProbe asks a host for a FrameEcho. Its group only leads that to the sender's worker. Numbers: the sender's
+	// tick, and 1 if both frames take LaneBulk.
+	FrameProbe
+	// FrameEcho repeats the group and the numbers of a FrameProbe.
+	FrameEcho
+	// FrameTrip holds a health.Trip, and belongs to no group. Numbers: the host at the other end; Latest; and twice
+	// Lasting, plus 1 if Loaded.
+	FrameTrip
 	// LastFrameKind is the last kind that this version knows.
-	LastFrameKind = FrameHurry
+	LastFrameKind = FrameTrip
 
 	withCluster = 0x80
 )

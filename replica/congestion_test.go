@@ -1,0 +1,202 @@
+package replica_test
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
+)
+
+// congestion slows some links. Their delay grows to 1.2 s, unless they have a rate, or are cut.
+type congestion struct {
+	hits  func(from, to uint64) bool
+	rate  int // the bytes per second of a connection
+	cuts  bool
+	began atomic.Pointer[time.Time]
+}
+
+func (c *congestion) begin(t *testing.T) {
+	c.began.Store(new(time.Now()))
+	t.Cleanup(func() { c.end(); time.Sleep(2 * time.Second) }) // lets the writes end
+}
+
+func (c *congestion) end() { c.began.Store(nil) }
+
+func (c *congestion) attach(cfg *replica.Config) {
+	dial, from := cfg.Dial, cfg.ID
+	cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+		conn, err := dial(ctx, address)
+		if to := uint64(address[len(address)-1] - '0'); err != nil || !c.hits(from, to) {
+			return conn, err
+		}
+		return &congestedConn{Conn: conn, of: c}, nil
+	}
+}
+
+type congestedConn struct {
+	net.Conn
+	of   *congestion
+	last chan struct{} // closed when the last delayed write has ended
+}
+
+func (c *congestedConn) Write(b []byte) (int, error) {
+	for rest := bytes.Clone(b); len(rest) > 0; {
+		packet := rest[:min(len(rest), 8<<10)]
+		rest = rest[len(packet):]
+		switch began := c.of.began.Load(); {
+		case began == nil:
+			c.send(packet, 0)
+		case c.of.cuts:
+			return 0, net.ErrClosed
+		case c.of.rate != 0:
+			time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(c.of.rate))
+			c.send(packet, 0)
+		default:
+			c.send(packet, min(time.Since(*began)/10, 1200*time.Millisecond))
+		}
+	}
+	return len(b), nil
+}
+
+func (c *congestedConn) send(packet []byte, delay time.Duration) {
+	before, done := c.last, make(chan struct{})
+	c.last = done
+	time.AfterFunc(delay, func() {
+		defer close(done)
+		if before != nil {
+			<-before
+		}
+		_, _ = c.Conn.Write(packet)
+	})
+}
+
+func linksOfFirst(from, to uint64) bool { return from == 1 || to == 1 }
+
+func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
+	tier.Long(t)
+	out := func(from, _ uint64) bool { return from == 1 }
+	in := func(_, to uint64) bool { return to == 1 }
+	all := func(_, _ uint64) bool { return true }
+	for name, tt := range map[string]struct {
+		hits      func(from, to uint64) bool
+		members   int
+		rate      int
+		caller    uint64 // 0 for an idle cluster
+		handovers uint64
+		blamed    uint64 // for its delay
+		staysSlow bool
+	}{
+		"both ways":         {hits: linksOfFirst, members: 5, caller: 2, handovers: 1, blamed: 1},
+		"outwards":          {hits: out, members: 3, caller: 1, handovers: 1, blamed: 1},
+		"inwards":           {hits: in, members: 3, caller: 2, handovers: 1, blamed: 1},
+		"at rest":           {hits: linksOfFirst, members: 3, handovers: 1, blamed: 1},
+		"a follower":        {hits: func(from, to uint64) bool { return from == 3 || to == 3 }, members: 3, caller: 2, blamed: 3},
+		"all":               {hits: all, members: 3, caller: 2, staysSlow: true},
+		"narrow, outwards":  {hits: out, members: 3, rate: 12e3, caller: 2, handovers: 1},
+		"narrow, both ways": {hits: linksOfFirst, members: 3, rate: 12e3, caller: 2, handovers: 1},
+		"very narrow":       {hits: out, members: 5, rate: 6e3, caller: 1, handovers: 1},
+		"all are narrow":    {hits: all, members: 3, rate: 16e3, caller: 1, handovers: 1, staysSlow: true},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			links := &congestion{hits: tt.hits, rate: tt.rate}
+			c := rafttest.NewCluster(t, tt.members, newCounters, links.attach, func(cfg *replica.Config) {
+				cfg.Quiesce = tt.caller == 0
+				cfg.Priority = int(1 / cfg.ID)
+			})
+			time.Sleep(3 * time.Second)
+			require.EqualValues(t, 1, c.Leader())
+			term := c.Member(2).Status().Term
+			command := Add{strings.Repeat("k", min(tt.rate, 4<<10)), 1}
+			links.begin(t)
+			var calls sync.WaitGroup
+			for range 200 {
+				if tt.caller != 0 {
+					calls.Go(func() { _, _ = c.Member(tt.caller).Do(within(t, 2*time.Second), command) })
+				}
+				time.Sleep(200 * time.Millisecond)
+			}
+			s := c.Member(2).Status()
+			assert.Equal(t, tt.handovers == 0, s.Leader == 1)
+			if tt.rate == 0 || tt.staysSlow { // otherwise the first candidate may lack entries
+				assert.Equal(t, tt.handovers, s.Term-term)
+			}
+			for _, m := range s.Members {
+				assert.Equal(t, m.ID == tt.blamed, strings.Contains(m.Trouble, "links are much slower"), "%d: %s", m.ID, m.Trouble)
+			}
+			_, err := c.Member(2).Do(within(t, 100*time.Millisecond), command)
+			assert.Equal(t, tt.staysSlow, err != nil, err)
+			calls.Wait()
+			if links.end(); tt.rate == 0 {
+				time.Sleep(10 * time.Second)
+				assert.EqualValues(t, 1, c.Leader())
+				assert.Equal(t, term+2*tt.handovers, c.Member(2).Status().Term)
+				assert.Empty(t, c.Member(1).Status().Warnings)
+			}
+		})
+	}
+}
+
+func TestHostBehindCongestedLinksLeadsNoGroup(t *testing.T) {
+	runInBubble(t, "six idle groups", func(t *testing.T) {
+		links := &congestion{hits: linksOfFirst}
+		network := rafttest.NewNetwork(t, 3, links.attach)
+		var first *replica.Host
+		for id := uint64(3); id > 0; id-- {
+			first = network.StartHost(id)
+			for group := range uint64(6) {
+				_, err := replica.Start(t.Context(), first, replica.Group{ID: group + 1}, Counters{})
+				require.NoError(t, err)
+			}
+		}
+		leaders := func() (ids []uint64) {
+			for _, g := range first.Status() {
+				ids = append(ids, g.Leader)
+			}
+			return ids
+		}
+		time.Sleep(5 * time.Second)
+		require.Contains(t, leaders(), uint64(1))
+		links.begin(t)
+		time.Sleep(30 * time.Second)
+		assert.Subset(t, []uint64{2, 3}, leaders())
+		links.end()
+		time.Sleep(15 * time.Second)
+		assert.Contains(t, leaders(), uint64(1))
+	})
+}
+
+func TestReadinessOutlastsABrokenLink(t *testing.T) {
+	for _, rests := range []bool{false, true} {
+		runInBubble(t, fmt.Sprint("Quiesce ", rests), func(t *testing.T) {
+			links := &congestion{hits: func(from, to uint64) bool { return !linksOfFirst(from, to) }, cuts: true}
+			c := newWard(t, 1, links.attach, func(cfg *replica.Config) { cfg.Quiesce = rests })
+			cutLeavesAllReady := func() {
+				links.begin(t)
+				c.serve(t, 5*time.Second, time.Second)
+				assert.Empty(t, c.Member(2).Status().Unready+c.Member(3).Status().Unready)
+				assert.Zero(t, c.Member(1).Status().Spare)
+				assert.NotEmpty(t, c.surveyed(t, 1).MustStay)
+			}
+			cutLeavesAllReady()
+			require.NoError(t, c.Stop(3))
+			c.Start(3)
+			time.Sleep(15 * time.Second)
+			assert.NotEmpty(t, c.Member(3).Status().Unready, "a rolling restart must wait")
+			links.end()
+			time.Sleep(10 * time.Second)
+			cutLeavesAllReady()
+		})
+	}
+}
