@@ -97,6 +97,13 @@ var tableHealth = []Mutant{
 		New:      `true`,
 	},
 	{
+		Number: "364c", Name: "broken-link-ends-readiness", File: healthDir + "ready.go",
+		Change:   "Two followers that serve are not ready if they lose their link.",
+		Expected: rules(NoFalseAlarm),
+		Old:      `s.wasReady = true`,
+		New:      `s.wasReady = false`,
+	},
+	{
 		Number: "365", Name: "hanging-snapshot-has-no-remedy", File: healthDir + "signs.go",
 		Change:   "The advice for a snapshot that hangs does not end that.",
 		Expected: rules(Advice),

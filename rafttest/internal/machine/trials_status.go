@@ -179,9 +179,19 @@ func (r *trialsRun) checkStatus() {
 				r.checkSound(m)
 			case c == disabled && m.sim != nil && m.sim.Status().Unready == "":
 				r.failIn(g, TrueStatus, "%v says that it is ready", m)
+			case r.servesBesideBrokenLink(m) && m.sim.Status().Unready != "":
+				r.failIn(g, cluster.NoFalseAlarm, "%v is not ready, although it lacks only a link with another follower", m)
 			}
 		}
 	}
+}
+
+// servesBesideBrokenLink reports whether the only fault is a broken link between two followers, and the member runs.
+func (r *trialsRun) servesBesideBrokenLink(m *machineMember) bool {
+	if len(r.lasting) != 1 || r.lasting[0].other == nil || m.sim == nil || m.aside {
+		return false
+	}
+	return slices.ContainsFunc(m.group.those(sound), func(other *machineMember) bool { return other.sim.View().Leads.Term != 0 })
 }
 
 func isFlappingLeader(m *machineMember) bool {
