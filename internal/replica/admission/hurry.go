@@ -1,6 +1,9 @@
 package admission
 
-import "time"
+import (
+	"cmp"
+	"time"
+)
 
 // Each call waits for the whole log, on any member. So patient callers must keep the log short enough for hurried ones.
 // The members tell each other how long their most hurried callers wait.
@@ -32,15 +35,24 @@ func (s *shortest) at(now time.Duration) time.Duration {
 type hurry struct {
 	own, all     shortest
 	told, toldAt time.Duration
+	// Until this time, some callers have a long deadline or none. They may leave much sooner.
+	unknownUntil time.Duration
 	// lagging is the slowest machine for which hurried callers wait.
 	lagging slower
 }
 
-// Called takes the timeout of a command or a read of this member. A sample of the calls is enough.
+func (h *hurry) note(timeout, now time.Duration) {
+	h.all.note(timeout, now)
+	if (Command{Timeout: timeout}).isPatient() {
+		h.unknownUntil = now + hurryLasts
+	}
+}
+
+// Called takes the timeout of a command or a read of this member, or MostTime. A sample of the calls is enough.
 func (g *Gate) Called(timeout, now time.Duration) {
 	if timeout > 0 {
 		g.hurry.own.note(timeout, now)
-		g.hurry.all.note(timeout, now)
+		g.hurry.note(timeout, now)
 	}
 }
 
@@ -70,7 +82,7 @@ func (g *Gate) TakeHurry(m Machine) (_ Hurry, due bool) {
 
 // ToldHurry takes a result of TakeHurry on another member.
 func (g *Gate) ToldHurry(h Hurry, own Machine) {
-	g.hurry.all.note(h.Timeout, own.Now)
+	g.hurry.note(h.Timeout, own.Now)
 	if h.Index != 0 && h.Mean <= own.Mean*5/2 {
 		g.hurry.lagging.follow(h.Report, own)
 	}
@@ -79,10 +91,20 @@ func (g *Gate) ToldHurry(h Hurry, own Machine) {
 // hurried returns the timeout of the callers to which a command yields, or 0.
 func (r *Round) hurried(c Command) time.Duration {
 	timeout := r.gate.hurry.all.at(r.backlog.Now)
-	if c.Timeout != 0 && c.Timeout <= timeout*9/4 {
+	if cmp.Or(c.Timeout, MostTime) <= timeout*9/4 {
 		return 0
 	}
 	return timeout
+}
+
+// mayFillLog reports whether no other caller is likely to suffer if the log grows as long as the timeout of a command.
+func (r *Round) mayFillLog(c Command) bool {
+	b, h := &r.backlog, &r.gate.hurry
+	if c.isPatient() || c.Timeout > h.all.at(b.Now)*9/8 {
+		return false
+	}
+	competes := 5*r.gate.recentOwn < 4*r.gate.recentEntries
+	return c.Timeout <= usualTimeout || competes && b.Now >= h.unknownUntil
 }
 
 // outrunsOthers reports whether a burst with time to spare should wait, although the own machine seems to have room.
