@@ -42,7 +42,7 @@ func TestJudgeAdmissionHarmsNoTransactions(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(1, 60), func(seed uint64) workload.Trial {
 		s, l := drawSite(seed)
-		return workload.Trial{Name: fmt.Sprintf("%+v %+v", s, l), Run: s.run(l), Control: s.run(l), Deadline: l.Deadline}
+		return workload.Trial{Name: fmt.Sprintf("%+v %+v", s, l), Run: s.run(l), Control: s.run(l)}
 	})
 }
 

@@ -15,7 +15,7 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(10, 300), func(seed uint64) workload.Trial {
 		s := drawUsual(seed)
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Deadline: s.classes[0].Deadline}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Yields: s.classes[0].Yields}
 	})
 }
 
@@ -25,7 +25,7 @@ func TestJudgePeakLeavesNoTrace(t *testing.T) {
 	workload.Judge(t, tier.Size(1, 100), func(seed uint64) workload.Trial {
 		s := drawPeak(seed)
 		users := s.classes[0].Load
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.servers.run(users), Deadline: users.Deadline}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.servers.run(users)}
 	})
 }
 

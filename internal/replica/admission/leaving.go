@@ -18,6 +18,8 @@ type leaving struct {
 	// longest has the longest wait of this period, and of the one before.
 	longest    [2]time.Duration
 	periodEnds time.Duration
+	// usual is patience.usual, as of the last tick.
+	usual time.Duration
 	// timeout is that of the last one. Until submitsEnd, commands of Submit are among them.
 	timeout, submitsEnd time.Duration
 }
@@ -41,6 +43,9 @@ const leastPatience = 150 * time.Millisecond
 // An overload begins if one caller leaves for beginsAt commands that are applied. It goes on with one for lastsAt.
 // Some callers always leave, and they must not slow the others.
 const beginsAt, lastsAt = 3, 16
+
+// Refusals alone keep an overload going for at most this time after the last cancellation.
+const mostUnproved = 20 * time.Second
 
 // Cancelled is called when a caller has left before its deadline, while commands are held.
 func (g *Gate) Cancelled(c Command, m Machine) {
@@ -68,7 +73,7 @@ func (g *Gate) MadeWay(c Command, m Machine) {
 	o.left++
 	begins := o.left >= beginsAt && o.left*beginsAt >= o.handed
 	if begins || l.lasts(m.Now) && o.left*lastsAt >= o.handed {
-		l.ends = m.Now + calm + min(proofLasts, l.longest[0])
+		l.ends = min(m.Now+calm+min(proofLasts, l.longest[0]), l.periodEnds+mostUnproved)
 	}
 	if c.Kept {
 		l.submitsEnd = m.Now + proofLasts

@@ -25,6 +25,9 @@ const patientShare, muchLonger = 4, 4
 // Rank sets the Rank of each held command. It reports whether they must be arranged.
 func (g *Gate) Rank(commands []Command, now time.Duration) (differ bool) {
 	p := g.leaving.patience(now)
+	if g.leaving != nil {
+		g.leaving.usual = p.usual
+	}
 	hurried := p.usual
 	for _, c := range commands {
 		if c.Timeout != 0 && (hurried == 0 || c.Timeout < hurried) {
@@ -40,7 +43,7 @@ func (g *Gate) Rank(commands []Command, now time.Duration) (differ bool) {
 }
 
 func rank(c Command, p patience, hurried time.Duration) Rank {
-	mayLeave := c.MayLeave && c.Age < p.most && (c.Timeout == 0 || c.Timeout > p.usual*5/4)
+	mayLeave := c.MayLeave && c.Age < p.most && (c.Timeout == 0 || c.Timeout > p.usual*5/4 && c.Left > min(c.Timeout/2, 2*usualTimeout))
 	switch {
 	case mayLeave && c.Age > p.usual/4:
 		return Doubtful

@@ -44,6 +44,12 @@ func TestWorkBelowCapacityIsServed(t *testing.T) {
 		"bursts beside a few callers that leave at once": servers{Commit: times{Mean: 50 * ms}}.run(
 			load{Cost: times{Mean: 5 * ms}, Rate: 150, Burst: 500, Deadline: 5 * s, Lasts: 15 * s},
 			load{Cost: times{Mean: 5 * ms}, Rate: 8, Deadline: 5 * s, Cancel: 100 * ms, Lasts: 15 * s}),
+		"requests beside a hurried probe": servers{Commit: times{Mean: 100 * ms}, Beside: 2}.run(
+			load{Cost: times{Mean: 10 * ms}, Rate: 75, Deadline: 10 * s, Cancel: 3 * s, Lasts: 15 * s},
+			load{Cost: quick, Rate: 1, Burst: 1, Deadline: 100 * ms, Lasts: 15 * s}),
+		"bursts of Submit after clients have hung up": servers{Submit: true}.run(
+			load{Cost: times{Mean: 10 * ms}, Rate: 70, Burst: 120, Deadline: 10 * s, Cancel: 2 * s, Skip: 12 * s, Lasts: 18 * s},
+			load{Cost: times{Mean: 10 * ms}, Rate: 300, Deadline: 10 * s, Cancel: 2 * s, Lasts: 3 * s}),
 		"after one very slow command": servers{RoundTrip: 20 * ms}.run(
 			load{Cost: quick, Rate: 500, Skip: 1500 * ms, Lasts: 5 * s},
 			load{Cost: times{Mean: 3 * s}, Rate: 1, Burst: 1, Lasts: ms}),

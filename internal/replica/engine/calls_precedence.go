@@ -14,7 +14,8 @@ import (
 // submitted command that would only keep later ones from their answers must be left out. Two rules keep that from
 // tearing a gap into the commands of one context:
 //   - One that is too late for its deadline waits for it. All commands whose deadlines are no later are left out, too.
-//   - One whose caller will probably leave is refused, but only if no other command has had its context.
+//   - One whose caller will probably leave is refused, but only if no other held command has had its context.
+//     So the caller has that error before it submits the next one.
 
 // precedence is the state of these rules.
 type precedence struct {
@@ -47,7 +48,7 @@ func (c *Call) done() <-chan struct{} {
 func (p *precedence) ownsContext(c *Call) bool { return p.contexts[c.done()].commands <= 1 }
 
 // A context with so many commands is that of a job, not of a request.
-const commandsOfAJob = 16
+const commandsOfAJob = 128
 
 // mayLeave returns admission.Command.MayLeave.
 func (p *precedence) mayLeave(c *Call) bool {
@@ -121,7 +122,6 @@ func (q *calls) arrange(in *intake, cancelled int) {
 	commands := make([]admission.Command, len(q.waiting))
 	for i, c := range q.waiting {
 		commands[i] = in.describe(c)
-		commands[i].MayLeave = q.gate.mayLeave(c)
 	}
 	if differ := q.gate.Rank(commands, in.now); !differ {
 		return

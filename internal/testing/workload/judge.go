@@ -3,7 +3,6 @@ package workload
 import (
 	"fmt"
 	"testing"
-	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/testing/tier"
@@ -20,14 +19,14 @@ func Without[T any](t *testing.T, run func(*testing.T) T) T {
 type Trial struct {
 	Name         string
 	Run, Control func(*testing.T) Tally
-	Deadline     time.Duration
+	// Yields is that of Outcome.
+	Yields bool
 }
 
 // Judge runs a trial for each of n seeds, and fails if admission does harm.
 //
-// A seed does not repeat the order of goroutines, so calls at the edge of their deadlines fail by chance in either run.
-// So only a workload whose control has a fifth of its time to spare is judged alone: nine tenths of its calls must be
-// answered. The others count in the sums.
+// Of the workloads that are served without admission, 2 % may be harmed, and none may fall below 90 %. Only a burst that
+// yields to other members may.
 func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
 	var served, harmed, answered, controlAnswered int
 	for _, seed := range tier.Seeds(n) {
@@ -45,14 +44,14 @@ func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
 				harmed++
 				t.Log("harmed")
 			}
-			if with.Served() < 90 && without.Longest < trial.Deadline*4/5 {
-				t.Error("admission fails a workload that is served with ease without it")
+			if with.Served() < 90 && !trial.Yields {
+				t.Error("admission fails a workload that is served without it")
 			}
 		})
 	}
 	t.Logf("Of %d workloads that are served to 99 %% without admission, %d are so with it. It keeps %d of %d answers.",
 		served, served-harmed, answered, controlAnswered)
-	if harmed > 1+served/20 || answered < controlAnswered*97/100 {
+	if harmed > max(1, served/50) || answered < controlAnswered*97/100 {
 		t.Error("admission does too much harm")
 	}
 }
