@@ -64,6 +64,13 @@ func TestOverloadOfTransactions(t *testing.T) {
 			assert.GreaterOrEqual(t, got.Answered, capacity.Answered*9/10)
 			assert.True(t, *site.warns)
 
+			for _, rate := range tier.Size([]int{50}, []int{35, 250}) {
+				hangUp := peak // as with the handlers of the examples
+				hangUp.Rate, hangUp.Deadline, hangUp.Cancel = rate, 10*s, s
+				got = workload.With(t, site.run(hangUp))
+				assert.GreaterOrEqual(t, got.Answered, capacity.Answered*9/10, "%d clients a second that hang up: %v", rate, got)
+			}
+
 			after := workload.With(t, site.run(peak, workload.Load{Cost: closed.Cost, Rate: 12, Burst: 1, Skip: s, Lasts: 6 * s}))
 			assert.EqualValues(t, 100, after.Served(), "%v", after)
 			assert.False(t, *site.warns)

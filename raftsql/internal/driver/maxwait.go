@@ -16,7 +16,17 @@ func (m MaxWait) Limit(ctx context.Context) (context.Context, context.CancelFunc
 	if _, limited := ctx.Deadline(); limited {
 		return ctx, func() {}
 	}
-	return context.WithTimeout(ctx, time.Duration(m))
+	return context.WithTimeout(context.WithValue(ctx, unlimitedKey{}, ctx), time.Duration(m))
+}
+
+type unlimitedKey struct{}
+
+// Unlimited returns the context that Limit has got. That one does not end with the wait.
+func Unlimited(ctx context.Context) context.Context {
+	if caller, limited := ctx.Value(unlimitedKey{}).(context.Context); limited {
+		return caller
+	}
+	return ctx
 }
 
 // toSend adds a second for each MiB, because sending a large change is work.

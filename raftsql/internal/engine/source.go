@@ -25,7 +25,7 @@ func (e *Engine) Local() (*pages.View, time.Time, error) {
 
 // Write implements driver.Source.
 func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
-	t, began := &transaction{engine: e}, time.Now()
+	t, began := &transaction{engine: e, caller: driver.Unlimited(ctx)}, time.Now()
 	if e.machine.store.Err() != nil { // a holder of the turn would begin at once, and not wait for the repair
 		if err := e.Barrier(ctx); err != nil {
 			return nil, turn.NoEffect(err)
@@ -74,6 +74,7 @@ func (e *Engine) Overwrite(ctx context.Context, content *pages.View) error {
 type transaction struct {
 	*turn.Tx
 	engine *Engine
+	caller context.Context
 	// base is the version from which it began. replaced says that its View does not rest on that.
 	base     pages.Version
 	replaced bool
@@ -90,8 +91,16 @@ func (t *transaction) WithinLimit() (within bool) {
 }
 
 func (t *transaction) Abort() {
+	t.noteIfLeft()
 	t.engine.update(func() { t.engine.writer.Abort(t.Tx) })
 	t.ended(t.Err())
+}
+
+// noteIfLeft is for a transaction that ends without an answer.
+func (t *transaction) noteIfLeft() {
+	if t.caller.Err() == context.Canceled {
+		t.engine.update(func() { t.engine.writer.Left(t.Tx, time.Now()) })
+	}
 }
 
 func (t *transaction) ended(err error) {
@@ -135,6 +144,9 @@ func (t *transaction) End(ctx context.Context, commit bool) (err error) {
 	})
 	if err == nil {
 		err = e.await(ctx, b)
+	}
+	if err != nil {
+		t.noteIfLeft()
 	}
 	t.ended(err)
 	if !commit {
