@@ -44,6 +44,7 @@ type ChangeOption int
 // Force makes the leader accept a change even if it could leave too few running voters for a
 // majority. If too few are left, the cluster answers nothing until enough voters are back.
 // Without Force, a voter that has reserved a stop with ok-to-stop does not count as running.
+// With it, a call waits at most 30 ticks until a majority knows that the change is committed.
 const Force ChangeOption = 1
 
 // NonVoter makes Add and Replace add a member that never votes or leads. It has the state and takes all
@@ -64,7 +65,8 @@ func changeOptions(options []ChangeOption) host.ChangeOptions {
 // ctx ends before an answer, the error matches [ErrNoEffect].
 //
 // The errors of Add and of the other methods that change the members are like those of Do. After
-// [ErrUnknownOutcome], call Add again.
+// [ErrUnknownOutcome], call Add again. They return nil only when a majority of the voters has stored that the
+// change is committed, so that the cluster can lose its leader and the removed members.
 func (m *Member[M, C, R]) Add(ctx context.Context, id uint64, address string, options ...ChangeOption) error {
 	return m.member.Add(ctx, id, address, changeOptions(options))
 }

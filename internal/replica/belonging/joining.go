@@ -191,6 +191,7 @@ func (s *State) receivedWithoutLog(f *wire.Frame) {
 	switch {
 	case f.Kind == wire.FrameRemoved && a.trace.Removals > 0: // it waits to be added again
 	case f.Kind == wire.FrameRemoved && a.others[f.From] != "" && s.isProven(f):
+		s.removal = &removal{settled: true} // without a log, it is of no use to the voters
 		s.end(ErrRemoved)
 	case f.Kind == wire.FrameWelcome:
 		s.answered(f)

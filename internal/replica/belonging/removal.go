@@ -19,10 +19,53 @@ const byRecovery = 1
 // errExpelled ends such a member.
 var errExpelled = fmt.Errorf("%w by a recovery on another host. Keep its data: they may hold answered commands that the recovered group lacks", ErrRemoved)
 
+// The third number in a FrameRemoved says whether the removal is settled: a majority of the voters has stored
+// that it is committed. The sender itself always has.
+const (
+	settlingUnsupported = iota // the sender runs version 0.6 or earlier
+	settlingUnknown            // the sender does not lead
+	settlingBegun
+	settlingDone
+)
+
 // removal is the confirmation that this member was removed.
 type removal struct {
 	at  uint64 // its tick
 	err error  // the member ends with this error
+	by  IDs    // the members that have confirmed it
+	// unsupported: one of them cannot say whether it is settled.
+	settled, unsupported bool
+}
+
+// RemovalIsSettled reports whether this member was removed, and the voters no longer need it.
+func (s *State) RemovalIsSettled() bool { return s.removal != nil && s.removal.settled }
+
+// settling returns the third number for a FrameRemoved.
+func (s *State) settling() uint64 {
+	switch {
+	case !s.world.Leader().IsSelf:
+		return settlingUnknown
+	case s.world.Progress().Settled:
+		return settlingDone
+	}
+	return settlingBegun
+}
+
+// countConfirmation notes a FrameRemoved. That of the leader may be enough, because this member may reach no other voter.
+func (s *State) countConfirmation(from, settling uint64) {
+	r := s.removal
+	r.by.Add(from)
+	voters := IDs(slices.Clone(s.world.Members().Conf.GetVoters()))
+	voters.Remove(s.self())
+	missing := slices.DeleteFunc(slices.Clone(voters), r.by.Has)
+	switch {
+	case r.settled || settling == settlingDone || 2*len(missing) < len(voters):
+		r.settled = true
+	case settling == settlingBegun:
+		r.at = s.world.Now()
+	case settling == settlingUnsupported:
+		r.unsupported = true
+	}
 }
 
 // tellRemoved answers a frame of a removed member, and reports whether it has done so.
@@ -36,7 +79,10 @@ func (s *State) tellRemoved(f *wire.Frame) (told bool) {
 	case s.isExpelled(f) && f.Known:
 		s.do(Send{To: f.From, Cluster: f.Cluster, Kind: wire.FrameRemoved, Numbers: wire.Numbers{byRecovery}}) // it still has the former id
 	case s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self()) && !s.OfOtherCluster(f):
-		s.send(f.From, wire.FrameRemoved, wire.Numbers{0, s.world.Progress().Applied})
+		s.send(f.From, wire.FrameRemoved, wire.Numbers{0, s.world.Progress().Applied, s.settling()})
+		if f.Kind == wire.FrameFence && s.settling() == settlingBegun && !s.world.Progress().Changing {
+			s.do(Settle{})
+		}
 	default:
 		return false
 	}
@@ -51,8 +97,10 @@ func (s *State) toldRemoved(f *wire.Frame) {
 		s.askBack(f.From)
 	case f.Numbers[0] == byRecovery:
 		s.leave(f.From, errExpelled)
+		s.removal.settled = true
 	default:
 		s.leave(f.From, ErrRemoved)
+		s.countConfirmation(f.From, f.Numbers[2])
 	}
 }
 
@@ -66,15 +114,20 @@ func (s *State) leave(by uint64, err error) {
 	s.do(Wake{})
 }
 
-// tickRemoval lets a removed member ask the others to confirm that. It ends lingerTicks after the first confirmation.
+// tickRemoval lets a removed member ask the others to confirm that. It ends lingerTicks after the first confirmation,
+// or after the leader has last said that it is settling the removal.
 func (s *State) tickRemoval() {
 	switch {
 	case s.removal != nil && s.world.Now() > s.removal.at+lingerTicks:
+		s.removal.settled = s.removal.settled || s.removal.unsupported // with such a leader, this wait has to do
 		s.end(s.removal.err)
-	case s.phase == Leaving && s.removal == nil && s.isPeriodic():
+	case s.phase != Leaving || s.RemovalIsSettled():
+	case s.removal != nil || s.isPeriodic() || slices.ContainsFunc(s.world.Members().Conf.GetVoters(), s.hearsOther):
 		s.askIfRemoved()
 	}
 }
+
+func (s *State) hearsOther(id uint64) bool { return id != s.self() && s.world.Hears(id) }
 
 // tickLeaderless is called every ElectionTicks ticks. A member without a leader may have been removed while it was down.
 func (s *State) tickLeaderless() {

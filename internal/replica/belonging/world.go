@@ -52,6 +52,8 @@ type Progress struct {
 	Applied, AppliedTerm uint64
 	// Changing: on a leader, a change of the members or a restore is under way.
 	Changing bool
+	// Settled is raft.BasicStatus.ConfigSettled.
+	Settled bool
 }
 
 // Leader is what a member knows of the leadership of its group.
@@ -199,6 +201,8 @@ type (
 		For    uint64
 		Line   Log
 	}
+	// Settle: commit an entry, so that a majority stores that the latest change of the members is committed.
+	Settle struct{}
 	// Wake: the group must not rest.
 	Wake struct{}
 	// End: end the member.
@@ -221,6 +225,7 @@ func (StoreDirs) isAction() {}
 func (Store) isAction()     {}
 func (Begin) isAction()     {}
 func (Propose) isAction()   {}
+func (Settle) isAction()    {}
 func (Wake) isAction()      {}
 func (End) isAction()       {}
 func (Log) isAction()       {}

@@ -105,6 +105,8 @@ func (g *Group) perform(a belonging.Action) error {
 		return g.takePart(a.Founders)
 	case belonging.Propose:
 		g.proposeFor(a)
+	case belonging.Settle:
+		g.settleMembers()
 	case belonging.Wake:
 		g.wake()
 		e.touch(g)

@@ -61,9 +61,12 @@ func (m *Member) requireKnown(ctx context.Context, known func() bool) error {
 func (m *Member) Remove(ctx context.Context, id uint64, force bool) error {
 	err := m.change(ctx, raftpb.ConfChangeRemoveNode, id, belonging.ChangeDetails{}, force)
 	if id == m.host.cfg.ID && errors.Is(err, engine.ErrRemoved) {
-		return nil // ErrRemoved means that this member is removed, as requested
+		err = nil // ErrRemoved means that this member is removed, as requested
 	}
-	return err
+	if err != nil && !errors.Is(err, engine.RefusedSpent) { // that refusal also says that the member is gone
+		return err
+	}
+	return cmp.Or(m.settle(ctx, force), err)
 }
 
 // Move implements replica.Member.Move.
@@ -73,7 +76,10 @@ func (m *Member) Move(ctx context.Context, id uint64, address string) error {
 		return err
 	}
 	details := belonging.ChangeDetails{Addresses: map[uint64]string{id: address}}
-	return m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false)
+	if err := m.change(ctx, raftpb.ConfChangeUpdateNode, id, details, false); err != nil {
+		return err
+	}
+	return m.settle(ctx, false)
 }
 
 // Lead implements replica.Member.Lead.
@@ -165,9 +171,9 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			current = true
 			continue
 		case known && !v.Members.Adding(id) && v.Members.Addresses[former] != "":
-			return m.change(ctx, raftpb.ConfChangeRemoveNode, former, belonging.ChangeDetails{}, how.Force)
+			return m.Remove(ctx, former, how.Force)
 		case known && !v.Members.Adding(id):
-			return nil
+			return m.settle(ctx, how.Force)
 		}
 		select {
 		case <-changed:

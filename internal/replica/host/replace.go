@@ -67,6 +67,9 @@ func (m *Member) replaceIfMember(ctx context.Context, former uint64, newID func(
 		return err
 	}
 	if !m.has(former) {
+		if v, _ := m.now(); v.Members.Removed[former] != "" {
+			return m.settle(ctx, how.Force) // an earlier call may have given up before that
+		}
 		return nil
 	}
 	id, err := newID()

@@ -99,8 +99,8 @@ const (
 	FrameFetchFailed
 	// FrameDropped: the leader refused a proposal. Numbers: the proposal's number, the refusal.
 	FrameDropped
-	// FrameRemoved: the receiver was removed from the cluster. Numbers: 1 if a recovery has done that; and
-	// an index at which the receiver was no member.
+	// FrameRemoved: the receiver was removed from the cluster. Numbers: 1 if a recovery has done that;
+	// an index at which the receiver was no member; and whether a majority knows that (removal.go in package belonging).
 	FrameRemoved
 	_ // reserved: earlier versions send this kind when their disk is full or has room again
 	// FrameIntroduction asks for a FrameWelcome. A new member sends it to be admitted

@@ -1,6 +1,6 @@
 package mutants
 
-// tableLife are mutants of returning groups, versions, tokens, feeds and RecoverBefore.
+// tableLife are mutants of returning groups, versions, tokens, feeds, settled changes and RecoverBefore.
 var tableLife = []Mutant{
 	{
 		Number: "500", Name: "stay-is-used-twice", File: "internal/replica/belonging/returning.go",
@@ -133,5 +133,19 @@ var tableLife = []Mutant{
 		Expected: rules(AppliedOnce),
 		Old:      `stored == term && applied >= first`,
 		New:      `stored == term && false`,
+	},
+	{
+		Number: "510a", Name: "read-settles-a-change", File: "internal/replica/engine/settlement.go",
+		Change:   "A change of the members returns when a majority has heard of its commit, but may not have stored that.",
+		Expected: rules(Recovery),
+		Old:      `return NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{Force: true}))`,
+		New:      `return &Call{Kind: CallRead, Done: make(chan struct{}, 1), change: belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{})}`,
+	},
+	{
+		Number: "510b", Name: "removal-needs-no-confirmation", File: "internal/replica/belonging/removal.go",
+		Change:   "A member that removes itself returns before the voters confirm that.",
+		Expected: rules(Recovery),
+		Old:      `s.removal != nil && s.removal.settled`,
+		New:      `s.phase == Leaving && s.removal == nil && !s.isPeriodic() || s.removal != nil`,
 	},
 }

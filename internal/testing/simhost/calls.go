@@ -110,6 +110,12 @@ func (m *Member) Move(id uint64, address string) *Call {
 	return m.begin(engine.NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, id, belonging.ChangeDetails{Addresses: map[uint64]string{id: address}})))
 }
 
+// Settle begins the last part of each call that changes the members. After ErrRemoved, that call waits for RemovalIsSettled.
+func (m *Member) Settle() *Call { return m.begin(engine.NewSettlement(m.Status().ID)) }
+
+// RemovalIsSettled reports whether this member was removed, and the voters no longer need it.
+func (m *Member) RemovalIsSettled() bool { return m.group.RemovalIsSettled() }
+
 // Lead asks the leader to hand leadership to a member.
 func (m *Member) Lead(id uint64) {
 	m.worker.Event(func(e *engine.Engine) { e.Transfer(m.group, id) })

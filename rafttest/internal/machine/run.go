@@ -63,8 +63,12 @@ func (r *machineRun) perform() *Broken {
 		if r.failure == nil {
 			r.heal()
 		}
-		if groups := r.running(); len(groups) > 0 && r.plan.noise(502)%4 == 0 {
+		switch groups, ending := r.running(), r.plan.noise(502)%4; {
+		case len(groups) == 0:
+		case ending == 0:
 			r.checkRescue(groups[0])
+		case r.failure == nil:
+			r.checkSettled(groups[0])
 		}
 	})
 }

@@ -1,0 +1,43 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/raftpb"
+)
+
+// A change of the members is settled when a majority of the new voters has stored that it is committed.
+
+// NewSettlement returns a call that settles all earlier changes. It is a change without an effect. A leader
+// appends it only after it has applied the earlier ones, so each follower stores their commit index with it.
+// Unlike a command, it passes full disks and admission, with leaders of all versions.
+func NewSettlement(self uint64) *Call {
+	return NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{Force: true}))
+}
+
+// MustSettleAgain reports whether a settlement has only met a snapshot, or the joint configuration of another change.
+// If it has met the removal of its member, the next one fails with ErrRemoved.
+func MustSettleAgain(err error) bool {
+	return errors.Is(err, errSnapshot) || errors.Is(err, refusedIllegal) || errors.Is(err, RefusedSpent)
+}
+
+// Unsettled returns the error of a change whose settlement has failed. It never matches ErrNoEffect.
+func Unsettled(err error) error {
+	if failed, is := errors.AsType[*outcomeError](err); is {
+		err = failed.cause
+	}
+	return UnknownOutcome(fmt.Errorf("the change is made, but a majority may not know that yet, so stop no member: %w", err))
+}
+
+// RemovalIsSettled reports whether this member was removed, and the voters no longer need it.
+func (g *Group) RemovalIsSettled() bool { return g.belonging.RemovalIsSettled() }
+
+// settleMembers appends an empty entry, unless an entry is under way that may settle the members as well.
+func (g *Group) settleMembers() {
+	if s := g.rn.BasicStatus(); s.Commit == s.LastIndex && s.Applied >= s.PendingConfIndex {
+		g.wakeAll()
+		_ = g.rn.ProposeIn(s.Term, nil) // after a refusal, the removed member asks again
+	}
+}

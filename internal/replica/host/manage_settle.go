@@ -1,0 +1,77 @@
+package host
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// forcedTicks is how long a forced change waits for a majority, which it may have destroyed.
+const forcedTicks = 3 * engine.ElectionTicks
+
+// settle waits until a majority of the voters has stored that the changes so far are committed. Until then,
+// an election may need the former voters.
+func (m *Member) settle(ctx context.Context, forced bool) error {
+	if forced {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, forcedTicks*m.host.cfg.Tick)
+		defer cancel()
+	}
+	err := m.commitSettlement(ctx)
+	if errors.Is(err, engine.ErrRemoved) {
+		err = m.awaitSettledRemoval(ctx)
+	}
+	if err == nil || forced {
+		return nil
+	}
+	return engine.Unsettled(err)
+}
+
+func (m *Member) commitSettlement(ctx context.Context) error {
+	for {
+		c := engine.NewSettlement(m.host.cfg.ID)
+		if err := m.Do(ctx, c); err != nil {
+			return err
+		}
+		if !engine.MustSettleAgain(c.Err) {
+			return c.Err
+		}
+		select {
+		case <-time.After(m.host.cfg.Tick):
+		case <-ctx.Done():
+			return m.whyEnded(ctx)
+		}
+	}
+}
+
+// awaitSettledRemoval is for a removed member, which can propose nothing, and depends on the answers of the voters.
+func (m *Member) awaitSettledRemoval(ctx context.Context) error {
+	w := watchdog{member: m, need: needsAnswer, kind: engine.CallChange, operator: true}
+	settled, report := context.WithCancel(context.Background())
+	defer report()
+	for {
+		m.worker.Event(func(*engine.Engine) {
+			if m.group.RemovalIsSettled() {
+				report()
+			}
+		})
+		select {
+		case <-settled.Done():
+			return nil
+		case <-m.ended:
+			if m.group.RemovalIsSettled() { // the worker no longer changes that
+				return nil
+			}
+			return fmt.Errorf("repeat the call on another member: %w", m.err)
+		case <-ctx.Done():
+			return m.whyEnded(ctx)
+		case <-time.After(m.host.cfg.Tick):
+			if err := w.check(ctx); err != nil {
+				return err
+			}
+		}
+	}
+}

@@ -1,0 +1,87 @@
+package machine
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/raft/raft/replica"
+)
+
+// checkSettled ends a run. It changes the members, and cuts the power of all hosts when that call returns. The leader
+// and the hosts without a vote stay down. The others must know of the change, and elect a leader if they are a majority.
+func (r *machineRun) checkSettled(g *machineGroup) {
+	e := r.drawChange(g)
+	index, returned := r.changeAndSettle(g.member(e.member), e)
+	if !returned || r.failure != nil {
+		return
+	}
+	v := g.newest()
+	left := slices.DeleteFunc(slices.Clone(v.Voters), func(id uint64) bool { return id == v.Lead })
+	r.mending = false
+	for _, h := range r.hosts {
+		r.crash(h, true, noTimeout)
+	}
+	for _, id := range left {
+		r.host(id).startAt = r.now
+	}
+	isDown := func(id uint64) bool { return g.member(id).sim == nil }
+	r.waitUntil(func() bool { return !slices.ContainsFunc(left, isDown) }, "restart after a change of the members")
+	if r.failure != nil {
+		return
+	}
+	unaware := slices.DeleteFunc(slices.Clone(left), func(id uint64) bool { return g.member(id).sim.CommitAtStart() >= index })
+	if 2*len(unaware) >= len(v.Voters) {
+		r.fail(Recovers, "the request to %s member %d has returned on member %d, but %v of the voters %v have not stored that it is committed",
+			e.what, e.other, e.member, unaware, v.Voters)
+	}
+	if 2*len(left) > len(v.Voters) {
+		r.waitUntil(func() bool { return g.newest().Lead != 0 }, "replace a leader that is lost just after a change of the members")
+	}
+}
+
+// drawChange draws a change of the members, and the member that asks for it.
+func (r *machineRun) drawChange(g *machineGroup) machineEvent {
+	v := g.newest()
+	draw := func(ids []uint64, salt uint64) uint64 { return ids[r.plan.noise(510, salt)%uint64(len(ids))] }
+	caller, other := draw(v.Voters, 1), draw(v.Voters, 2)
+	changes := []machineEvent{
+		{what: eventRemove, other: caller}, {what: eventRemove, other: other},
+		{what: eventDemote, other: other}, {what: eventMove, other: other},
+	}
+	if len(v.NonVoters) > 0 {
+		changes = append(changes, machineEvent{what: eventPromote, other: draw(v.NonVoters, 3)})
+	}
+	if id := uint64(len(r.hosts)) + 1; id <= mostMachineHosts && !r.plan.beside {
+		changes = append(changes, machineEvent{what: eventAdd, other: id}, machineEvent{what: eventReplace, other: id, length: int(other)})
+	}
+	e := changes[r.plan.noise(510)%uint64(len(changes))]
+	e.member = caller
+	return e
+}
+
+// changeAndSettle takes the steps of a call that changes the members. It returns an index that a majority must know to be committed.
+func (r *machineRun) changeAndSettle(m *machineMember, e machineEvent) (index uint64, returned bool) {
+	t, sim := &m.group.truth, m.sim
+	r.ask(m, e)
+	c := t.clients[len(t.clients)-1]
+	r.waitUntil(func() bool {
+		v := sim.View()
+		return m.sim == nil || c.over && !v.Adds && len(v.Outgoing) == 0
+	}, "change the members")
+	if c.err != nil || m.sim == nil {
+		return 0, false
+	}
+	index = t.place(c)
+	call := sim.Settle()
+	m.host.active = true
+	r.waitUntil(func() bool {
+		done, _, err := call.Done()
+		if errors.Is(err, replica.ErrRemoved) {
+			returned = sim.RemovalIsSettled()
+			return returned
+		}
+		returned = err == nil
+		return done
+	}, "settle a change of the members")
+	return index, returned
+}

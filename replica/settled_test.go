@@ -1,0 +1,124 @@
+package replica_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/replica"
+)
+
+// After each change, the voters are 1, 2 and 3. Then all lose their power, and only 2 and 3 come back.
+func TestChangeSurvivesTheLossOfTheLeader(t *testing.T) {
+	removeOn := func(id uint64, options ...replica.ChangeOption) func(context.Context, *cluster) error {
+		return func(ctx context.Context, c *cluster) error { return c.Member(id).Remove(ctx, 4, options...) }
+	}
+	demote := func(ctx context.Context, c *cluster) error {
+		return c.Member(1).Add(ctx, 4, c.Address(4), replica.NonVoter)
+	}
+	// interrupt gives a call up as soon as the leader has applied its change.
+	interrupt := func(c *cluster, call func(context.Context, *cluster) error) {
+		ctx, cancel := context.WithCancel(c.t.Context())
+		go func() {
+			defer cancel()
+			for s := c.Member(1).Status(); len(s.Members) == 4 && s.Members[3].Voter; s = c.Member(1).Status() {
+				time.Sleep(tick / 10)
+			}
+		}()
+		err := call(ctx, c)
+		require.ErrorIs(c.t, err, replica.ErrUnknownOutcome)
+		require.NotErrorIs(c.t, err, replica.ErrNoEffect)
+	}
+	for name, test := range map[string]struct {
+		founders int
+		leader   uint64
+		call     func(context.Context, *cluster) error
+	}{
+		"Remove":                  {4, 1, removeOn(1)},
+		"Remove with Force":       {4, 1, removeOn(1, replica.Force)},
+		"follower removes itself": {4, 1, removeOn(4)},
+		"leader removes itself":   {4, 4, removeOn(4)},
+		"leader forces itself":    {4, 4, removeOn(4, replica.Force)},
+		"demotion":                {4, 1, demote},
+		"repeated demotion": {4, 1, func(ctx context.Context, c *cluster) error {
+			interrupt(c, demote)
+			return demote(ctx, c)
+		}},
+		"repeated Remove": {4, 1, func(ctx context.Context, c *cluster) error {
+			interrupt(c, removeOn(1))
+			require.ErrorIs(c.t, removeOn(1)(ctx, c), replica.ErrNoEffect)
+			return nil
+		}},
+		"Add by address": {2, 1, func(ctx context.Context, c *cluster) error { return c.Member(1).Add(ctx, 0, c.Address(3)) }},
+		"promotion": {2, 1, func(ctx context.Context, c *cluster) error {
+			require.NoError(c.t, c.Member(1).Add(ctx, 3, c.Address(3), replica.NonVoter))
+			return c.Member(1).Add(ctx, 3, c.Address(3))
+		}},
+		"Replace": {2, 1, func(ctx context.Context, c *cluster) error {
+			require.NoError(c.t, c.Member(1).Add(ctx, 4, c.join(4)))
+			return c.Member(1).Replace(ctx, 4, 3, c.Address(3))
+		}},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c, ctx := newCluster(t, test.founders), within(t, time.Minute)
+			c.add(1, 1)
+			if test.founders < 3 {
+				c.join(3)
+			}
+			require.NoError(t, c.Member(1).Lead(ctx, test.leader))
+			c.SlowDisk(2, tick)
+			c.SlowDisk(3, tick)
+			require.NoError(t, test.call(ctx, c))
+			for id := range c.running {
+				go c.Crash(id)
+			}
+			time.Sleep(10 * tick)
+			clear(c.running)
+			c.Start(2)
+			c.Start(3)
+			c.add(2, 2)
+		})
+	}
+}
+
+func TestMemberThatReachesOnlyTheLeaderRemovesItself(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4)
+		c.requireOneID()
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		c.stop(4)
+		c.Start(4, func(cfg *replica.Config) {
+			dial := cfg.Dial
+			cfg.Dial = func(ctx context.Context, address string) (net.Conn, error) {
+				if address != c.Address(1) {
+					return nil, errors.New("no route")
+				}
+				return dial(ctx, address)
+			}
+		})
+		c.add(4, 1)
+		require.NoError(t, c.Member(4).Remove(within(t, 10*tick), 4))
+		require.ErrorIs(t, c.ended(4), replica.ErrRemoved)
+	})
+}
+
+func TestForcedChangeReturnsWithoutAMajority(t *testing.T) {
+	for _, caller := range []uint64{1, 2} {
+		runInBubble(t, fmt.Sprint("on member ", caller), func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.requireOneID()
+			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+			c.stop(3)
+			began := time.Now()
+			require.NoError(t, c.Member(caller).Remove(t.Context(), 2, replica.Force))
+			require.Less(t, time.Since(began), 40*tick)
+			require.ErrorIs(t, c.ended(2), replica.ErrRemoved)
+		})
+	}
+}
