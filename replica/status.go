@@ -38,8 +38,9 @@ type Status struct {
 	// Warnings say what is wrong with this member itself, and what to do: a full or hanging disk, a stalled
 	// machine, a certificate that expires soon. The texts are for people, and may change.
 	Warnings []string
-	// Notice describes a state of the cluster that is no fault, such as a reserved stop, or an upgrade of raftsql that
-	// has not reached all members. It is set only for the member that is asked. The text is for people, and may change.
+	// Notice describes a state of the cluster that is no fault, such as a reserved stop, an automatic replacement
+	// within the last day, or an upgrade of raftsql that has not reached all members.
+	// It is set only for the member that is asked. The text is for people, and may change.
 	Notice string `json:",omitzero"`
 	// Removed: the cluster has removed this member, which will end with ErrRemoved in a moment.
 	Removed bool

@@ -171,6 +171,13 @@ func (m *Membership) Replaces(id uint64) bool {
 	return false
 }
 
+// ReplacedIn returns the members that a later membership has removed, and whose addresses others have there.
+func (m *Membership) ReplacedIn(later *Membership) []uint64 {
+	return slices.DeleteFunc(ids(m.Addresses), func(id uint64) bool {
+		return m.isCandidate(id) || !later.isSpent(id) || len(membersAt(later.Addresses, later.Removed[id])) == 0
+	})
+}
+
 // Candidate returns the ChangeDetails for adding a learner that becomes a voter when it has caught
 // up. If `former` is not 0, the new voter replaces the member with that id.
 func Candidate(id uint64, address string, former uint64) ChangeDetails {

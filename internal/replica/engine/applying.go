@@ -225,6 +225,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	if err != nil {
 		return nil, err
 	}
+	g.noteReplacements(step.to, e.Index)
 	g.setMembers(step.to)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true, Named: step.named})
@@ -239,6 +240,7 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.health.Handed(info.Index, g.engine.now)
 	g.calls.replaced(info.Term)
 	g.restores.drop(&g.node)
+	g.noteReplacements(info.Members, info.Index)
 	g.setMembers(info.Members)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true})

@@ -63,7 +63,10 @@ func (e *Engine) toldDeparture(n *neighbour, departs bool) {
 	n.Reserved = departs || e.now < n.departsUntil
 }
 
-// describeDepartures returns Status.Notice.
+// KnowsDeparture reports whether a member has reserved a stop.
+func (g *Group) KnowsDeparture() bool { return g.err == nil && g.describeDepartures(g.facts()) != "" }
+
+// describeDepartures returns a part of Status.Notice.
 func (g *Group) describeDepartures(v *health.View) string {
 	var names []string
 	for _, m := range v.Members {

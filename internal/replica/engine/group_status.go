@@ -27,6 +27,7 @@ type Status struct {
 	Removed                         bool     `json:",omitzero"`
 	HasPeers                        bool     `json:",omitzero"`
 	Unready, MustStay               string   `json:",omitzero"`
+	Replaced                        []string `json:",omitzero"` // the addresses of recent automatic replacements
 	Spare                           int
 	Answer                          *health.Answer // for the member that makes a survey
 	Usage                           *wire.Usage    `json:",omitzero"`
@@ -120,11 +121,19 @@ func (e *Engine) status(g *Group, answers map[uint64]Status) Status {
 	s.Split = g.belonging.Split()
 	s.Warnings = g.warnings(s.Answer.Signs, g.health.Shared(v))
 	s.Removed = g.isRemoved()
-	s.Notice = g.describeDepartures(v)
+	s.Replaced = g.replaced.recent(e)
+	s.Notice = joinSentences(g.describeDepartures(v), describeReplacements(s.Replaced, answers))
 	if g.restores.running() {
 		s.Restoring = g.restores.work.assembler.Bytes()
 	}
 	return s
+}
+
+func joinSentences(a, b string) string {
+	if a == "" || b == "" {
+		return a + b
+	}
+	return a + ". " + b
 }
 
 // unready returns Status.Unready.

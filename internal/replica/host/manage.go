@@ -229,7 +229,7 @@ func (m *Member) obstacle(id uint64) string {
 // knowsDeparture reports whether a member has reserved a stop. It is for error messages, and waits only briefly.
 func (m *Member) knowsDeparture() bool {
 	answer := make(chan bool, 1)
-	m.worker.Event(func(e *engine.Engine) { answer <- e.Status(m.group).Notice != "" })
+	m.worker.Event(func(*engine.Engine) { answer <- m.group.KnowsDeparture() })
 	select {
 	case departs := <-answer:
 		return departs
