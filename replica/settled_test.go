@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -121,4 +123,47 @@ func TestForcedChangeReturnsWithoutAMajority(t *testing.T) {
 			require.ErrorIs(t, c.ended(2), replica.ErrRemoved)
 		})
 	}
+}
+
+func TestChangesReturnIfAllDisksAreFull(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, _ := clusterOnFullDisk(t, 32, 1, 2, 3)
+		ctx := within(t, time.Minute)
+		var err error
+		for err == nil {
+			_, err = c.Member(1).Do(within(t, 100*tick), largeAdd(0))
+		}
+		_, err = c.Member(1).Do(ctx, largeAdd(0))
+		require.ErrorIs(t, err, replica.ErrFull)
+		require.NoError(t, c.Member(2).Move(ctx, 2, c.Address(2)))
+		require.NoError(t, c.Member(3).Remove(ctx, 3, replica.Force))
+		require.ErrorIs(t, c.ended(3), replica.ErrRemoved)
+		require.ErrorIs(t, c.Member(2).Remove(ctx, 3), replica.ErrNoEffect)
+	})
+}
+
+type slowCounters struct{ Counters }
+
+func (s slowCounters) Apply(a Add) int {
+	time.Sleep(10 * time.Millisecond)
+	return s.Counters.Apply(a)
+}
+
+func TestChangesReturnUnderOverload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 5, func(string) slowCounters { return slowCounters{Counters{}} })
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		var load sync.WaitGroup
+		defer load.Wait()
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		load.Go(func() {
+			for ; ctx.Err() == nil; time.Sleep(3 * time.Millisecond) {
+				load.Go(func() { _, _ = c.Member(2).Do(within(t, 2*time.Second), Add{"visits", 1}) })
+			}
+		})
+		time.Sleep(5 * time.Second)
+		require.NoError(t, c.Member(2).Remove(within(t, 5*time.Second), 5))
+		require.NoError(t, c.Member(4).Remove(within(t, 5*time.Second), 4))
+	})
 }

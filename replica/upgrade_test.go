@@ -316,6 +316,9 @@ func testRollingUpgrade(t *testing.T, r released.Release) {
 			c.add(by, added, program)
 			c.remove(by, added)
 		}
+		c.lead(1)
+		c.add(2, 6, current)
+		c.remove(6, 6)
 	})
 }
 

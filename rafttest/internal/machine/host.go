@@ -39,6 +39,8 @@ type machineHost struct {
 	// writeBegan and writeEnds are the steps at which the current write to the log began and will end.
 	// If no write is in progress, writeEnds is 0.
 	writeBegan, writeEnds int
+	// leastWrite is the least number of steps for a write on a disk without a fault.
+	leastWrite int
 	// active: the host has work to do.
 	active bool
 }
@@ -244,5 +246,5 @@ func (r *machineRun) writeDelay(h *machineHost) int {
 	if r.now < h.slowUntil {
 		return noise % 100
 	}
-	return noise % 4
+	return h.leastWrite + noise%4
 }

@@ -11,6 +11,11 @@ import (
 // and the hosts without a vote stay down. The others must know of the change, and elect a leader if they are a majority.
 func (r *machineRun) checkSettled(g *machineGroup) {
 	e := r.drawChange(g)
+	for _, h := range r.hosts {
+		if h.id != e.member && h.id != g.newest().Lead {
+			h.leastWrite = 2 * stepsPerTick // so it hears of a commit well before it has stored that
+		}
+	}
 	index, returned := r.changeAndSettle(g.member(e.member), e)
 	if !returned || r.failure != nil {
 		return
@@ -72,6 +77,9 @@ func (r *machineRun) changeAndSettle(m *machineMember, e machineEvent) (index ui
 		return 0, false
 	}
 	index = t.place(c)
+	if v := sim.View(); v.Members[e.member] != "" {
+		index = v.Index // an addition has several entries
+	}
 	call := sim.Settle()
 	m.host.active = true
 	r.waitUntil(func() bool {
