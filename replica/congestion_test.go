@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"net"
 	"strings"
 	"sync"
@@ -19,10 +20,11 @@ import (
 	"github.com/raft/raft/replica"
 )
 
-// congestion slows some links. Their delay grows to 1.2 s, unless they have a rate, or are cut.
+// congestion slows some links. Their delay grows to 1.2 s, unless they have a rate or their own delay, or are cut.
 type congestion struct {
 	hits  func(from, to uint64) bool
 	rate  int // the bytes per second of a connection
+	delay func(since time.Duration) time.Duration
 	cuts  bool
 	began atomic.Pointer[time.Time]
 }
@@ -60,6 +62,8 @@ func (c *congestedConn) Write(b []byte) (int, error) {
 			c.send(packet, 0)
 		case c.of.cuts:
 			return 0, net.ErrClosed
+		case c.of.delay != nil:
+			c.send(packet, c.of.delay(time.Since(*began)))
 		case c.of.rate != 0:
 			time.Sleep(time.Duration(len(packet)) * time.Second / time.Duration(c.of.rate))
 			c.send(packet, 0)
@@ -68,6 +72,15 @@ func (c *congestedConn) Write(b []byte) (int, error) {
 		}
 	}
 	return len(b), nil
+}
+
+// Read limits the rate of snapshots, which their receiver fetches.
+func (c *congestedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b[:min(len(b), 8<<10)])
+	if c.of.rate != 0 && c.of.began.Load() != nil {
+		time.Sleep(time.Duration(n) * time.Second / time.Duration(c.of.rate))
+	}
+	return n, err
 }
 
 func (c *congestedConn) send(packet []byte, delay time.Duration) {
@@ -95,14 +108,15 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 		rate      int
 		caller    uint64 // 0 for an idle cluster
 		handovers uint64
-		blamed    uint64 // for its delay
+		reads     bool
 		staysSlow bool
 	}{
-		"both ways":         {hits: linksOfFirst, members: 5, caller: 2, handovers: 1, blamed: 1},
-		"outwards":          {hits: out, members: 3, caller: 1, handovers: 1, blamed: 1},
-		"inwards":           {hits: in, members: 3, caller: 2, handovers: 1, blamed: 1},
-		"at rest":           {hits: linksOfFirst, members: 3, handovers: 1, blamed: 1},
-		"a follower":        {hits: func(from, to uint64) bool { return from == 3 || to == 3 }, members: 3, caller: 2, blamed: 3},
+		"both ways":         {hits: linksOfFirst, members: 5, caller: 2, handovers: 1},
+		"outwards":          {hits: out, members: 3, caller: 1, handovers: 1},
+		"inwards":           {hits: in, members: 3, caller: 2, handovers: 1},
+		"only readers":      {hits: linksOfFirst, members: 3, caller: 2, reads: true, handovers: 1},
+		"at rest":           {hits: linksOfFirst, members: 3, handovers: 1},
+		"a follower":        {hits: func(from, to uint64) bool { return from == 3 || to == 3 }, members: 3, caller: 2},
 		"all":               {hits: all, members: 3, caller: 2, staysSlow: true},
 		"narrow, outwards":  {hits: out, members: 3, rate: 12e3, caller: 2, handovers: 1},
 		"narrow, both ways": {hits: linksOfFirst, members: 3, rate: 12e3, caller: 2, handovers: 1},
@@ -122,7 +136,9 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 			links.begin(t)
 			var calls sync.WaitGroup
 			for range 200 {
-				if tt.caller != 0 {
+				if tt.reads {
+					calls.Go(func() { _ = c.Member(tt.caller).Read(within(t, 2*time.Second), func(Counters) {}) })
+				} else if tt.caller != 0 {
 					calls.Go(func() { _, _ = c.Member(tt.caller).Do(within(t, 2*time.Second), command) })
 				}
 				time.Sleep(200 * time.Millisecond)
@@ -133,7 +149,7 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 				assert.Equal(t, tt.handovers, s.Term-term)
 			}
 			for _, m := range s.Members {
-				assert.Equal(t, m.ID == tt.blamed, strings.Contains(m.Trouble, "links are much slower"), "%d: %s", m.ID, m.Trouble)
+				assert.NotContains(t, m.Trouble, "links are much slower", m.ID)
 			}
 			_, err := c.Member(2).Do(within(t, 100*time.Millisecond), command)
 			assert.Equal(t, tt.staysSlow, err != nil, err)
@@ -143,6 +159,47 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 				assert.EqualValues(t, 1, c.Leader())
 				assert.Equal(t, term+2*tt.handovers, c.Member(2).Status().Term)
 				assert.Empty(t, c.Member(1).Status().Warnings)
+			}
+		})
+	}
+}
+
+func TestDistanceAndPausesAreNoCongestion(t *testing.T) {
+	tier.Long(t)
+	distant := func(time.Duration) time.Duration { return 280 * time.Millisecond }
+	pauses := func(since time.Duration) time.Duration {
+		return max(0, 400*time.Millisecond-since%(450*time.Millisecond))
+	}
+	for name, tt := range map[string]struct {
+		delay             func(time.Duration) time.Duration
+		preferred, chosen uint64
+	}{
+		"a distant follower":         {delay: distant, preferred: 2},
+		"a distant preferred leader": {delay: distant, preferred: 1},
+		"a distant chosen leader":    {delay: distant, chosen: 1},
+		"a leader that pauses":       {delay: pauses, preferred: 1},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			links := &congestion{hits: linksOfFirst, delay: tt.delay}
+			links.begin(t)
+			c := rafttest.NewCluster(t, 3, newCounters, links.attach, func(cfg *replica.Config) {
+				if cfg.ID == tt.preferred {
+					cfg.Priority = 1
+				}
+			})
+			time.Sleep(20 * time.Second)
+			if tt.chosen != 0 {
+				require.NoError(t, c.Member(2).Lead(within(t, 20*time.Second), tt.chosen))
+			}
+			for range 30 {
+				_, err := c.Member(2).Do(within(t, 5*time.Second), Add{"k", 1})
+				require.NoError(t, err)
+				time.Sleep(time.Second)
+				s := c.Member(1).Status()
+				require.Equal(t, max(tt.preferred, tt.chosen), s.Leader)
+				require.Empty(t, s.Warnings)
+				require.Empty(t, s.Unready+s.Members[0].Trouble)
+				require.Equal(t, 1, s.Spare)
 			}
 		})
 	}
@@ -199,4 +256,41 @@ func TestReadinessOutlastsABrokenLink(t *testing.T) {
 			cutLeavesAllReady()
 		})
 	}
+}
+
+func TestRestartBehindOneWayLinkIsNotReady(t *testing.T) {
+	for _, cut := range [][2]uint64{{2, 3}, {3, 2}, {1, 3}, {3, 1}} {
+		runInBubble(t, fmt.Sprint(cut), func(t *testing.T) {
+			links := &congestion{hits: func(from, to uint64) bool { return cut == [2]uint64{from, to} }, cuts: true}
+			c := newWard(t, 1, links.attach)
+			require.NoError(t, c.Stop(3))
+			links.begin(t)
+			c.Start(3)
+			time.Sleep(15 * time.Second)
+			assert.NotEmpty(t, c.Member(3).Status().Unready)
+		})
+	}
+}
+
+func TestSnapshotOnNarrowLinksKeepsTheLeader(t *testing.T) {
+	tier.Long(t)
+	runInBubble(t, "100 kB/s", func(t *testing.T) {
+		links := &congestion{hits: linksOfFirst, rate: 100e3}
+		c := rafttest.NewCluster(t, 3, newCounters, links.attach, func(cfg *replica.Config) { cfg.SnapshotBytes = 64 << 10 })
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		require.NoError(t, c.Stop(3))
+		for range 200 {
+			_, err := c.Member(1).Do(t.Context(), Add{fmt.Sprint(rand.Perm(4000)), 1})
+			require.NoError(t, err)
+			time.Sleep(200 * time.Millisecond)
+		}
+		term := c.Member(1).Status().Term
+		links.begin(t)
+		c.Start(3)
+		time.Sleep(10 * time.Second)
+		require.Contains(t, c.Member(1).Status().Members[2].Trouble, "snapshot")
+		time.Sleep(time.Minute)
+		assert.Empty(t, c.Member(3).Status().Unready)
+		assert.Equal(t, term, c.Member(1).Status().Term)
+	})
 }

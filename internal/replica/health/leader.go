@@ -116,7 +116,7 @@ func rankBy(signs Signs, outvoted bool) rank {
 
 // rankOf returns the rank of a follower.
 func (s *State) rankOf(v *View, m *Member) rank {
-	signs, most := s.Signs(v, m), rankFit
+	signs, most := s.Signs(v, m)|v.linkSign(m), rankFit
 	switch {
 	case !m.Heard || m.Host.Closing || !slices.Contains(v.Voters, m.ID):
 		return rankNone

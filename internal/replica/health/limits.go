@@ -16,8 +16,9 @@ const (
 	round = SilentTicks / 2
 	// ProbeTicks is the time between two measurements of a link.
 	ProbeTicks = round
-	// A link is slow after slowTrips round trips of at least slowTrip, until one is shorter than recoveredTrip.
-	slowTrips, slowTrip, recoveredTrip = 3, round, round * 3 / 4
+	// A link is slow after slowTrips round trips that take twice its best time, and at least slowTrip.
+	// farthestTrip is slow on any link, because a host may start during a congestion.
+	slowTrips, slowTrip, farthestTrip = 3, round, stuckTicks
 	// stallTicks is long enough for a large query, or for an election with a split vote.
 	stallTicks = 2 * stuckTicks
 	// hangTicks is the time after which a write counts as hanging, however slow all disks are.

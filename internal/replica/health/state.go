@@ -208,7 +208,10 @@ func (s *State) Signs(v *View, m *Member) Signs {
 	if v.leads() { // it need not wait for the next observation
 		signs &^= (Silent | Deaf).when(m.Heard && !m.Down) | (Fetching | NotStoring | Behind).when(m.Match == v.Last)
 	}
-	return signs | Full.when(m.Host.Full) | v.linkSign(m)
+	if m.ID == v.Leader { // the slow links of a follower delay no other member
+		signs |= v.linkSign(m)
+	}
+	return signs | Full.when(m.Host.Full)
 }
 
 // Busy reports whether a report is valid or due, so that the group needs ticks.

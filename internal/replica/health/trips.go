@@ -23,10 +23,28 @@ type Meter struct {
 	// late counts the slow trips in a row. Those that end together, as after a pause or a large command,
 	// count once. The first ended at the tick firstAt, and the last at lastAt.
 	late, firstAt, lastAt uint64
+	distance              distance
 }
 
-// Reset forgets all probes so far.
-func (m *Meter) Reset(now uint64) { *m = Meter{sentAt: now} }
+// distance follows the round trip of a link at its best. A few short trips do not count: a pause may have cost ticks.
+type distance struct {
+	recent       [slowTrips]uint64
+	trips, least uint64
+}
+
+func (d *distance) observe(took uint64) {
+	d.recent[d.trips%slowTrips] = took
+	if longest := slices.Max(d.recent[:]); d.trips == 0 || longest < d.least {
+		d.least = longest
+	}
+	d.trips++
+}
+
+// limit returns the shortest round trip that the distance does not explain.
+func (d *distance) limit() uint64 { return min(max(2*d.least, slowTrip), farthestTrip) }
+
+// Reset forgets all probes so far, but not the distance.
+func (m *Meter) Reset(now uint64) { *m = Meter{sentAt: now, distance: m.distance} }
 
 // Excuse forgets that the link has been slow for a while.
 func (m *Meter) Excuse() { m.late = 0 }
@@ -38,9 +56,10 @@ func (m *Meter) Echoed(sentAt, now uint64) {
 	}
 	m.sentAt = sentAt
 	m.took = now - sentAt
-	limit := uint64(slowTrip)
+	m.distance.observe(m.took)
+	limit := m.distance.limit()
 	if m.isSlow() {
-		limit = recoveredTrip
+		limit = limit * 3 / 4
 	}
 	switch {
 	case m.took < limit:

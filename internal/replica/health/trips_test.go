@@ -20,6 +20,9 @@ func (s *script) setTrip(from, to uint64, words []string) {
 	if s.links[ends] == nil {
 		s.links[ends] = &scriptLink{}
 		s.links[ends].Reset(s.v.Now)
+		if !slices.Contains(words, "always") {
+			s.links[ends].Echoed(s.v.Now, s.v.Now)
+		}
 	}
 	takes, err := strconv.ParseUint(words[0], 10, 64)
 	require.NoError(s.t, err)
