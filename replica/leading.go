@@ -13,6 +13,7 @@ import (
 // A command that this Member gets with that context, or with one derived from it, takes effect before
 // all commands of later leaders, or never. So a program can read the state, decide, and propose, without
 // another leader deciding in between. A change of the members begins in this term or never.
+// Once it is made, its call waits up to 30 ticks beyond the leadership until a majority knows it.
 //
 // The context is no lease: another member may lead before it ends. For an effect outside the state
 // machine, pass Term along, and let the receiver refuse a lower term than it has seen.

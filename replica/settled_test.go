@@ -89,6 +89,43 @@ func TestChangeSurvivesTheLossOfTheLeader(t *testing.T) {
 	}
 }
 
+func TestChangeOutlastsItsLeadership(t *testing.T) {
+	for name, test := range map[string]struct {
+		cutOff         bool
+		deadline, most time.Duration
+		want           error
+	}{
+		"handover":                {false, time.Minute, 40 * tick, nil},
+		"cut off":                 {true, time.Minute, 70 * tick, replica.ErrDeposed},
+		"cut off, short deadline": {true, 35 * tick, 35 * tick, replica.ErrDeposed},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newCluster(t, 4)
+			m := c.Member(1)
+			c.add(1, 1)
+			require.NoError(t, m.Lead(t.Context(), 1))
+			time.Sleep(30 * tick)
+			for id := uint64(2); id <= 4; id++ {
+				c.SlowDisk(id, tick)
+			}
+			if test.cutOff {
+				time.AfterFunc(3*tick/2, func() { c.CutOff(1) })
+			} else {
+				time.AfterFunc(tick/2, func() { _ = m.Lead(t.Context(), 2) })
+			}
+			began := time.Now()
+			leading, err := m.Leading(within(t, test.deadline))
+			require.NoError(t, err)
+			err = m.Remove(leading, 4)
+			require.ErrorIs(t, err, test.want)
+			require.NotErrorIs(t, err, replica.ErrNoEffect)
+			require.LessOrEqual(t, time.Since(began), test.most)
+			c.Heal()
+			require.ErrorIs(t, c.ended(4), replica.ErrRemoved)
+		})
+	}
+}
+
 func TestMemberThatReachesOnlyTheLeaderRemovesItself(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 4)

@@ -20,14 +20,36 @@ func (m *Member) settle(ctx context.Context, forced bool) error {
 		ctx, cancel = context.WithTimeout(ctx, forcedTicks*m.host.cfg.Tick)
 		defer cancel()
 	}
-	err := m.commitSettlement(ctx)
-	if errors.Is(err, engine.ErrRemoved) {
-		err = m.awaitSettledRemoval(ctx)
+	err := m.awaitSettlement(ctx)
+	if errors.Is(err, engine.ErrDeposed) {
+		if again := m.settleUnderAnyLeader(ctx); again == nil {
+			return nil
+		}
 	}
 	if err == nil || forced {
 		return nil
 	}
 	return engine.Unsettled(err)
+}
+
+// settleUnderAnyLeader goes on after a context of Leading has ended, because only the change is bound to that leadership.
+// The caller can no longer cancel such a context, so the wait is as short as that of a forced change.
+func (m *Member) settleUnderAnyLeader(ctx context.Context) error {
+	limit := forcedTicks * m.host.cfg.Tick
+	if deadline, has := ctx.Deadline(); has {
+		limit = min(limit, time.Until(deadline))
+	}
+	unbound, cancel := context.WithTimeout(context.Background(), limit)
+	defer cancel()
+	return m.awaitSettlement(unbound)
+}
+
+func (m *Member) awaitSettlement(ctx context.Context) error {
+	err := m.commitSettlement(ctx)
+	if errors.Is(err, engine.ErrRemoved) {
+		return m.awaitSettledRemoval(ctx)
+	}
+	return err
 }
 
 func (m *Member) commitSettlement(ctx context.Context) error {
