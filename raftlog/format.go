@@ -92,8 +92,8 @@ package raftlog
 // anything valid follows a bad place, that place was durable once, and Open reports damage.
 //
 // The last write needs something valid after it too, so the log adds an empty frame. A Writer waits up
-// to 10 ms with that, because another write often follows. The empty frame is not synced. If a power
-// failure loses it, damage to the last write passes for a torn write.
+// to 10 ms with that, because another write often follows. The empty frame is not synced. If a kill
+// prevents it, or a power failure loses it, damage to the last write passes for a torn write.
 //
 // # Missing and shortened files
 //

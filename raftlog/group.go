@@ -183,6 +183,9 @@ func (g *Group) read(lo, hi, maxBytes uint64) (entries []*raftpb.Entry, whole bo
 		}
 		k := g.index.find(rd.next)
 		s := g.index.spans[k]
+		if s.at.file == 0 { // only in the remains of a damaged log
+			return nil, true, &DamageError{File: g.files.dir, Reason: fmt.Sprintf("entry %d is missing", rd.next)}
+		}
 		end := min(g.index.end(k)+1, hi)
 		g.mu.Unlock()
 		f := g.files.get(s.at.file)

@@ -27,7 +27,7 @@ func Open(dir string, opts Options) (*Log, error) {
 		return nil, err
 	}
 	if opts.ReadOnly {
-		return openReadOnly(dir, opts)
+		return openReadOnly(dir, opts, (*Log).readWhole)
 	}
 	if err := makeDir(opts.FS, dir); err != nil {
 		return nil, fmt.Errorf("raftlog: %w", err)

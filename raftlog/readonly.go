@@ -11,8 +11,16 @@ import (
 
 var errReadOnly = errors.New("raftlog: the log was opened with Options.ReadOnly")
 
-// openReadOnly finds the same records as Open would. It leaves an interrupted write in its file.
-func openReadOnly(dir string, opts Options) (*Log, error) {
+// readWhole finds the same records as Open would. It leaves an interrupted write in its file.
+func (l *Log) readWhole() error {
+	numbers, _, err := l.list()
+	if err != nil {
+		return err
+	}
+	return l.recover(numbers)
+}
+
+func openReadOnly(dir string, opts Options, read func(*Log) error) (*Log, error) {
 	if _, real := opts.FS.(osFS); real {
 		opts.FS = osFS{readOnly: true}
 	}
@@ -23,11 +31,7 @@ func openReadOnly(dir string, opts Options) (*Log, error) {
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	l := &Log{opts: opts, dir: dir, lock: lock, groups: map[uint64]*Group{}, files: files{dir: dir}, err: errReadOnly}
-	numbers, _, err := l.list()
-	if err == nil {
-		err = l.recover(numbers)
-	}
-	if err != nil {
+	if err := read(l); err != nil {
 		return nil, errors.Join(err, l.files.close(), lock.Close())
 	}
 	l.measure()

@@ -1,10 +1,10 @@
 package host
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"log/slog"
 	"path/filepath"
 	"slices"
 
@@ -20,7 +20,12 @@ type Stored struct {
 	log         *raftlog.Group
 	first, last uint64
 	files       *snapshot.Dir
+	damage      logDamage
+	reached     uint64
 }
+
+// Reached implements replica.Stored.Reached.
+func (s *Stored) Reached() uint64 { return s.reached }
 
 // ReadStored implements replica.ReadStored.
 func ReadStored(dir string, f func(*Stored) error) (err error) {
@@ -29,38 +34,36 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	if err != nil {
 		return fmt.Errorf("%w: the directory of the member cannot be read: %w", engine.ErrConfig, err)
 	}
-	me, err := readIdentity(files, dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return explainNoMember(files, dir, names)
-	} else if err != nil {
+	me, unknown := readIdentity(files, dir)
+	if unknown != nil {
+		me = unknownIdentity(files, dir)
+	} else if err := checkLog(files, dir); err != nil {
 		return err
 	}
-	if err := checkLog(files, dir); err != nil {
-		return err
-	}
-	log, err := raftlog.Open(filepath.Join(dir, "log"), raftlog.Options{
-		FS:       disk.Of(dir),
-		ReadOnly: true,
-		Logger:   slog.New(slog.DiscardHandler),
-	})
+	log, damage, err := openRemains(dir, me.Get().LogID)
 	if errors.Is(err, raftlog.ErrLocked) {
 		return fmt.Errorf("replica: the member is running: %w", err)
+	} else if err != nil && errors.Is(unknown, fs.ErrNotExist) {
+		return explainNoMember(files, dir, names)
 	} else if err != nil {
-		return err
+		return cmp.Or(unknown, err)
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	if err := me.checkOwns(log); err != nil {
+	if err := me.checkOwns(log); err != nil && !differInOneDigit(me.Get().LogID, log.ID()) {
 		return err
 	}
 	if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
 		return fmt.Errorf("%w: %s holds the groups of a Host, not a single member", engine.ErrConfig, dir)
 	}
-	s := &Stored{me: me, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
+	s := &Stored{me: me, damage: damage, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
 	if s.first, err = s.log.FirstIndex(); err != nil {
 		return err
 	}
 	if s.last, err = s.log.LastIndex(); err != nil {
 		return err
+	}
+	if s.last == 0 && damage.cause != nil {
+		return damage.cause
 	}
 	if s.last == 0 {
 		return fmt.Errorf("%w: the member in %s has never got data from a cluster: choose another member", engine.ErrConfig, dir)

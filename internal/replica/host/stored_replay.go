@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"github.com/raft/raft/internal/fileread"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/restore"
@@ -25,8 +26,10 @@ type Replay struct {
 
 // Replay implements replica.Stored.Replay.
 func (s *Stored) Replay(r Replay) error {
+	s.reached = r.Applied
 	usable, err := s.files.Usable(slog.New(slog.DiscardHandler), s.log)
-	if needless := errors.Is(err, engine.ErrSnapshotDamaged) && r.Applied+1 >= s.first; err != nil && !needless {
+	lost := errors.Is(err, engine.ErrSnapshotDamaged) || errors.Is(err, fileread.ErrFailed)
+	if needless := lost && r.Applied+1 >= s.first; err != nil && !needless {
 		return err
 	}
 	mending, err := marks{me: s.me}.read(markMending)
@@ -44,6 +47,7 @@ func (s *Stored) Replay(r Replay) error {
 			return err
 		}
 		r.Applied = info.Index
+		s.reached = info.Index
 		break
 	}
 	if r.Applied+1 < s.first {
@@ -55,7 +59,14 @@ func (s *Stored) Replay(r Replay) error {
 		return err
 	}
 	r.Committed = max(r.Committed, stored)
+	if logged := engine.LoggedMembers(s.log); logged != nil && len(usable) == 0 {
+		usable = append(usable, logged)
+	}
+	return s.walk(r, usable)
+}
 
+// walk passes the entries after r.Applied, up to the first one that is lost or undecided.
+func (s *Stored) walk(r Replay, usable []*engine.SnapshotInfo) error {
 	// Begin at a snapshot: it names the members, and never lies between the pieces of a restore.
 	w := &logWalk{Replay: r, self: s.me.Get().ID, log: s.log}
 	next := s.first
@@ -68,10 +79,21 @@ func (s *Stored) Replay(r Replay) error {
 			next = info.Index + 1
 		}
 	}
-	if err := eachEntry(s.log, next, s.last, w.visit); err != errUndecided {
+	from, to := s.intactAround(r.Applied, next)
+	if from > next {
+		w.skipped = s.damage.cause
+	}
+	err := eachEntry(s.log, from, to, func(e *raftpb.Entry) error {
+		err := w.visit(e)
+		if err == nil {
+			s.reached = max(s.reached, e.Index)
+		}
+		return err
+	})
+	if err != nil && err != errUndecided {
 		return err
 	}
-	return nil
+	return s.checkComplete(r.Applied, to)
 }
 
 func (s *Stored) commitIndex() (uint64, error) {
@@ -89,13 +111,19 @@ var errUndecided = errors.New("the entry may not be committed")
 // logWalk gives entries the effect that they have in a running member.
 type logWalk struct {
 	Replay
-	self    uint64
+	self    uint64 // 0 if the identity is lost
 	log     *raftlog.Group
 	members *belonging.Membership     // nil if their snapshot is lost
 	pieces  restore.Assembler[uint64] // remembers the index before the first piece
+	// skipped is the damage of entries that the state includes. They may have changed the members, or begun a restore.
+	skipped       error
+	sawFirstPiece bool
 }
 
 func (w *logWalk) visit(e *raftpb.Entry) error {
+	if e.Index > w.Committed && w.skipped != nil && (w.members == nil || len(w.members.Conf.GetVoters()) <= 1) {
+		return fmt.Errorf("replica: it is not known whether entry %d is committed: %w", e.Index, w.skipped)
+	}
 	if e.Index > w.Committed && !w.votesAlone() {
 		return errUndecided
 	}
@@ -115,9 +143,11 @@ func (w *logWalk) visit(e *raftpb.Entry) error {
 
 // votesAlone reports whether this member is a majority. No other leader can then overwrite its next entry.
 func (w *logWalk) votesAlone() bool {
-	return w.members != nil &&
-		slices.Equal(w.members.Conf.GetVoters(), []uint64{w.self}) &&
-		len(w.members.Conf.GetVotersOutgoing()) == 0
+	if w.members == nil || len(w.members.Conf.GetVotersOutgoing()) > 0 {
+		return false
+	}
+	voters := w.members.Conf.GetVoters()
+	return len(voters) == 1 && (voters[0] == w.self || w.self == 0)
 }
 
 func (w *logWalk) changeMembers(e *raftpb.Entry) error {
@@ -135,6 +165,10 @@ func (w *logWalk) changeMembers(e *raftpb.Entry) error {
 func (w *logWalk) addPiece(e *raftpb.Entry) error {
 	p := wire.ReadPiece(e.Data)
 	accepted := w.pieces.Add(p, e.Index-1)
+	w.sawFirstPiece = w.sawFirstPiece || accepted
+	if w.skipped != nil && !w.sawFirstPiece && p.Last && e.Index > w.Applied {
+		return fmt.Errorf("replica: the restore at entry %d has lost its beginning: %w", e.Index, w.skipped)
+	}
 	if !accepted || !p.Last {
 		return nil
 	}

@@ -1,0 +1,14 @@
+// Package loghooks lets this library read a log that raftlog.Open refuses. Package raftlog sets the variable.
+package loghooks
+
+// Doubts says what the lost writes of a log may have done to group 0.
+type Doubts struct {
+	// Replaced is the highest index whose entry they may have replaced, or 0.
+	Replaced uint64
+	// End says that they may have added entries after the last one.
+	End bool
+}
+
+// OpenDamaged takes a raftlog.FS, and returns a read-only *raftlog.Log with the intact writes. A lost entry has the term 0.
+// id is that of the log, or 0. It counts only if no file has an intact header.
+var OpenDamaged func(dir string, files any, id uint64) (log any, _ Doubts, _ error)

@@ -1,0 +1,81 @@
+package host
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"path/filepath"
+	"strconv"
+
+	"github.com/raft/raft/internal/fileread"
+	"github.com/raft/raft/internal/loghooks"
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/raftlog"
+)
+
+// logDamage describes the damage of a stopped member's log. It is zero for a whole log.
+type logDamage struct {
+	loghooks.Doubts
+	cause error
+}
+
+// openRemains opens a log for reading, even if it is damaged.
+func openRemains(dir string, id uint64) (*raftlog.Log, logDamage, error) {
+	path := filepath.Join(dir, "log")
+	log, cause := raftlog.Open(path, raftlog.Options{FS: disk.Of(dir), ReadOnly: true, Logger: slog.New(slog.DiscardHandler)})
+	if !errors.Is(cause, raftlog.ErrDamaged) && !errors.Is(cause, fileread.ErrFailed) {
+		return log, logDamage{}, cause
+	}
+	remains, doubts, err := loghooks.OpenDamaged(path, disk.Of(dir), id)
+	if err != nil {
+		return nil, logDamage{}, err
+	}
+	return remains.(*raftlog.Log), logDamage{Doubts: doubts, cause: cause}, nil
+}
+
+// intactAround narrows a range of the log to the entries that lie next to a state, with no lost one between.
+func (s *Stored) intactAround(applied, first uint64) (from, to uint64) {
+	for i := first; i <= s.last && s.damage.cause != nil; i++ {
+		if term, _ := s.log.Term(i); term != 0 {
+			continue
+		}
+		if i > applied {
+			return first, i - 1
+		}
+		first = i + 1
+	}
+	return first, s.last
+}
+
+// checkComplete returns an error if damage may have changed the result of a replay after `applied`, up to `to`.
+func (s *Stored) checkComplete(applied, to uint64) error {
+	switch d := s.damage; {
+	case to < s.last:
+		return fmt.Errorf("replica: entry %d of %d is lost: %w", to+1, s.last, d.cause)
+	case d.End:
+		return fmt.Errorf("replica: the log may have had entries after %d: %w", s.last, d.cause)
+	case d.Replaced > applied:
+		return fmt.Errorf("replica: a lost write may have replaced entry %d: %w", d.Replaced, d.cause)
+	}
+	return nil
+}
+
+// unknownIdentity stands in for a file that is lost.
+func unknownIdentity(files raftlog.FS, dir string) *Identity {
+	i := &Identity{fs: files, path: identityPath(dir)}
+	i.record.Store(&IdentityRecord{})
+	return i
+}
+
+// differInOneDigit tells a damaged id from another random one. The identity file has no checksum.
+func differInOneDigit(a, b uint64) bool {
+	x := strconv.FormatUint(a, 10)
+	y := strconv.FormatUint(b, 10)
+	differences := 0
+	for i := range min(len(x), len(y)) {
+		if x[i] != y[i] {
+			differences++
+		}
+	}
+	return len(x) == len(y) && differences == 1
+}
