@@ -19,7 +19,8 @@ import "github.com/raft/raft/raftsql/internal/export"
 //   - replica.ErrConfig if dir is not that of a member of raftsql, or the file would lie in it;
 //   - fs.ErrExist if the file exists;
 //   - replica.ErrFull if the file does not fit;
-//   - raft.ErrDataLoss if data are damaged. It names the first such block.
+//   - raft.ErrDataLoss if damage may have changed the result. The command "raftsql export --salvage" goes past that.
+//     Log entries and snapshots that the database already includes are not needed, nor is identity.json.
 //
 // A directory of version 0.4 is refused if its log holds calls that the member has not run yet.
 func Export(dir, file string) error { return export.Run(dir, file, export.Options{}) }

@@ -1,5 +1,6 @@
 // Package export makes a SQLite file from the directory of a member that does not run. It copies the last checkpoint,
 // and applies the committed entries to that copy (state.go). The file gets its name when it is complete (target.go).
+// As a last resort, it reads what is left of a directory (wreck.go), and mends that from others (salvage.go).
 package export
 
 import (
@@ -10,6 +11,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/ncruces/go-sqlite3"
 
@@ -36,10 +38,16 @@ func Run(dir, file string, o Options) error {
 	switch {
 	case err == nil:
 		return nil
-	case errors.Is(err, raft.ErrDataLoss):
-		return fmt.Errorf("raftsql: exporting %s: %w. Export another member, or use a backup", dir, err)
+	case errors.Is(err, raft.ErrDataLoss), errors.Is(err, syscall.EIO), errors.Is(err, replica.ErrConfig) && hasOnlyDatabase(dir):
+		return fmt.Errorf(`raftsql: exporting %s: %w. Export another member. If none is whole, use "raftsql export --salvage" with all their directories`, dir, err)
 	}
 	return fmt.Errorf("raftsql: exporting %s: %w", dir, pages.Explain(err))
+}
+
+// hasOnlyDatabase reports whether a directory has a database, but no usable log.
+func hasOnlyDatabase(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, "sqlite"))
+	return err == nil && replica.ReadStored(dir, func(*replica.Stored) error { return nil }) != nil
 }
 
 func run(dir, file string, o Options) error {

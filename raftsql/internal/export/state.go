@@ -67,11 +67,18 @@ func (s *state) build(stored *replica.Stored) error {
 	if err := stored.Replay(s.Index, cmp.Or(committed, wholeLog), s.restore, s.apply); err != nil {
 		return err
 	}
+	if err := s.checkSkipped(); err != nil {
+		return err
+	}
+	return s.copyCheckpoint()
+}
+
+func (s *state) checkSkipped() error {
 	if s.skipped > 0 {
 		return fmt.Errorf("the log holds %d calls of version 0.4 that the database lacks, and only your program can run them: "+
 			"export another member, or start this one until it is ready, stop it, and export again. If its majority is lost, recover it first", s.skipped)
 	}
-	return s.copyCheckpoint()
+	return nil
 }
 
 // buildFromLog handles a member without a database. Only its log can show that it is one of raftsql.
@@ -80,14 +87,20 @@ func (s *state) buildFromLog(stored *replica.Stored) error {
 	if _, ofDisk := errors.AsType[*fs.PathError](err); ofDisk || s.Format == engine.Pages {
 		return err
 	}
+	return s.errNoDatabase()
+}
+
+func (s *state) errNoDatabase() error {
 	return fmt.Errorf("%w: %s is missing, so this is a member of another program than raftsql, or its database is gone: choose another directory, or put that back", replica.ErrConfig, s.dir)
 }
 
 func (s *state) copyFormer() error {
 	applied, err := former.CopyStored(s.dir, s.out.Name())
-	if err != nil || applied == 0 {
-		clearErr := s.flat.Clear()
-		return cmp.Or(err, clearErr)
+	if err != nil {
+		return err
+	}
+	if applied == 0 {
+		return s.flat.Clear()
 	}
 	s.note = note{Format: engine.Suspended, Index: applied}
 	return nil
@@ -131,10 +144,14 @@ func (s *state) skipCall(data []byte) error {
 	return err
 }
 
-func (s *state) restore(from io.Reader) error {
+func (s *state) forget() {
 	s.note = note{}
 	s.unread = nil
 	s.skipped = 0
+}
+
+func (s *state) restore(from io.Reader) error {
+	s.forget()
 	r := bufio.NewReader(from)
 	if first, _ := r.Peek(len(sqlitefile.Magic)); string(first) == sqlitefile.Magic {
 		return s.restoreFormer(r)

@@ -18,8 +18,9 @@ type Flat struct {
 	out      *os.File
 	progress func(bytes int64)
 	current  Version
-	flaws    map[int64]flaw // by block
+	flaws    map[int64]*flaw // by block
 	buffer   content
+	patient  *Flat // see Donor
 
 	// An incomplete change consists of the staged table of a checkpoint, if begun is set, and the parts in the spool.
 	staged  Version
@@ -33,17 +34,22 @@ type Flat struct {
 type flaw struct {
 	at    slot
 	cause error
+	// The block should have the checksum sum. In the checkpoint, that was savedSum.
+	sum, savedSum uint32
+	// inverse equals the block only in the bytes that changes have set. It is nil before the first change.
+	inverse *content
 }
 
 var (
 	errFlawedSum  = fmt.Errorf("it has a wrong checksum: %w", raft.ErrDataLoss)
 	errFlawedFile = fmt.Errorf("that file is missing or too short: %w", raft.ErrDataLoss)
+	errFlawedRow  = fmt.Errorf("the checkpoint may have lost its place: %w", raft.ErrDataLoss)
 	errFlawedBase = fmt.Errorf("it is not that from which a change was made: %w", raft.ErrDataLoss)
 )
 
 // NewFlat takes two empty files. It calls progress for each block that it writes.
 func NewFlat(out, spool *os.File, progress func(bytes int64)) *Flat {
-	return &Flat{out: out, spool: spool, progress: progress, flaws: map[int64]flaw{}}
+	return &Flat{out: out, spool: spool, progress: progress, flaws: map[int64]*flaw{}}
 }
 
 // Clear empties the file.
@@ -168,18 +174,23 @@ func (f *Flat) patch(data []byte) error {
 }
 
 func (f *Flat) patchBlock(n int64, sum uint32, runs []byte) (rest []byte, _ error) {
-	length, err := f.out.ReadAt(f.buffer[:], n*BlockSize)
-	if err != nil && err != io.EOF {
+	if !f.keeps(n) {
+		return applyRuns(nil, runs)
+	}
+	err := f.readBuffer(n)
+	if err != nil {
 		return nil, err
 	}
-	clear(f.buffer[length:])
+	if w := f.flaws[n]; w != nil {
+		w.notePatch(&f.buffer, sum, runs)
+	}
 	if rest, err = applyRuns(&f.buffer, runs); err != nil {
 		return nil, err
 	}
 	if f.buffer.sum() == sum {
 		delete(f.flaws, n)
 	} else if _, known := f.flaws[n]; !known {
-		f.flaws[n] = flaw{cause: errFlawedBase}
+		f.flaws[n] = &flaw{cause: errFlawedBase, sum: sum}
 	}
 	return rest, f.writeBuffer(n)
 }
@@ -197,9 +208,21 @@ func (f *Flat) become(v Version) error {
 	return f.out.Truncate(v.Size)
 }
 
+func (f *Flat) readBuffer(n int64) error {
+	length, err := f.out.ReadAt(f.buffer[:], n*BlockSize)
+	clear(f.buffer[length:])
+	if err == io.EOF {
+		return nil
+	}
+	return err
+}
+
 func (f *Flat) writeBuffer(n int64) error {
 	length, err := f.out.WriteAt(f.buffer[:min(BlockSize, f.current.Size-n*BlockSize)], n*BlockSize)
 	f.progress(int64(length))
+	if err == nil && f.patient != nil {
+		return f.patient.mend(n, &f.buffer)
+	}
 	return err
 }
 

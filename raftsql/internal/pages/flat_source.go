@@ -18,9 +18,12 @@ import (
 type FlatSource struct {
 	// Note is that of Store.Save.
 	Note []byte
+	// Unsure says that any part of the checkpoint may be wrong, also the Note.
+	Unsure bool
 
 	dir      string
 	file     *os.File
+	data     io.ReaderAt // the file, or a corrected copy
 	head     head
 	tables   int64            // their offset in the file
 	segments map[int]*os.File // nil for a missing file
@@ -28,36 +31,48 @@ type FlatSource struct {
 
 // OpenFlatSource returns an error that matches fs.ErrNotExist if there is no checkpoint.
 func OpenFlatSource(dir string) (*FlatSource, error) {
+	return openSource(dir, (*FlatSource).loadHead)
+}
+
+func openSource(dir string, load func(*FlatSource) error) (*FlatSource, error) {
 	file, err := os.Open(filepath.Join(dir, checkpointName))
 	if err != nil {
 		return nil, err
 	}
-	s := &FlatSource{dir: dir, file: file, segments: map[int]*os.File{}}
-	if err := s.loadHead(); err != nil {
+	s := &FlatSource{dir: dir, file: file, data: file, segments: map[int]*os.File{}}
+	if err := load(s); err != nil {
 		s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
+const residue = 0x48674bc7 // the CRC-32C of any data that end in their own
+
+func (s *FlatSource) damage() error {
+	return fmt.Errorf("%s is damaged: %w", s.file.Name(), raft.ErrDataLoss)
+}
+
 func (s *FlatSource) loadHead() error {
-	const residue = 0x48674bc7 // the CRC-32C of any data that end in their own
 	sum := crc32.New(castagnoli)
 	size, err := io.Copy(sum, s.file)
 	if err != nil {
 		return err
 	}
-	damage := fmt.Errorf("%s is damaged: %w", s.file.Name(), raft.ErrDataLoss)
 	if sum.Sum32() != residue || size <= crc32.Size {
-		return damage
+		return s.damage()
 	}
-	r := io.NewSectionReader(s.file, 0, size)
+	return s.parseHead(size)
+}
+
+func (s *FlatSource) parseHead(size int64) (err error) {
+	r := io.NewSectionReader(s.data, 0, size)
 	if s.head, s.Note, err = readHead(r, checkpointMagic); err != nil {
 		return err
 	}
 	s.tables, _ = r.Seek(0, io.SeekCurrent) // it cannot fail
 	if size != s.tables+8*(s.head.Current.blocks()+s.head.Staged.blocks())+crc32.Size {
-		return damage
+		return s.damage()
 	}
 	return nil
 }
@@ -73,6 +88,9 @@ func (s *FlatSource) Close() {
 // read returns as `wrong` an error that concerns only this block.
 func (s *FlatSource) read(at slot, sum uint32, to *content) (wrong, err error) {
 	clear(to[:])
+	if at == 0 && s.Unsure {
+		return errFlawedRow, nil
+	}
 	if at == 0 {
 		return nil, nil
 	}
@@ -118,19 +136,25 @@ func (f *Flat) copyTable(s *FlatSource, v Version, skip int64) error {
 		return err
 	}
 	clear(f.flaws)
-	table := bufio.NewReader(io.NewSectionReader(s.file, s.tables+rowSize*skip, rowSize*v.blocks()))
+	table := bufio.NewReader(io.NewSectionReader(s.data, s.tables+rowSize*skip, rowSize*v.blocks()))
 	var row [rowSize]byte
 	for n := range v.blocks() {
-		if _, err := io.ReadFull(table, row[:]); err != nil {
+		if _, err := io.ReadFull(table, row[:]); err != nil && s.Unsure {
+			clear(row[:]) // the file is cut short
+		} else if err != nil {
 			return err
 		}
+		if !f.keeps(n) {
+			continue
+		}
 		at := slot(le.Uint32(row[:]))
-		wrong, err := s.read(at, le.Uint32(row[slotSize:]), &f.buffer)
+		sum := le.Uint32(row[slotSize:])
+		wrong, err := s.read(at, sum, &f.buffer)
 		if err != nil {
 			return err
 		}
 		if wrong != nil {
-			f.flaws[n] = flaw{at: at, cause: wrong}
+			f.flaws[n] = &flaw{at: at, cause: wrong, sum: sum, savedSum: sum}
 		}
 		if err := f.writeBuffer(n); err != nil {
 			return err

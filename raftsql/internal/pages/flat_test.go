@@ -125,3 +125,17 @@ func TestFlatReportsOnlyDamageThatRemains(t *testing.T) {
 		})
 	}
 }
+
+func TestFlatCorrectsAnyByteOfACheckpoint(t *testing.T) {
+	w := newFlatTwin(t)
+	w.apply(w.change(0, 3*BlockSize, 3*BlockSize)...)
+	require.NoError(t, w.store.Save(w.file, []byte("note")))
+	right, err := os.ReadFile(filepath.Join(w.dir, checkpointName))
+	require.NoError(t, err)
+	for at := range right {
+		data := bytes.Clone(right)
+		data[at] ^= byte(2*at + 1)
+		require.True(t, correctByte(data))
+		require.Equal(t, right, data)
+	}
+}

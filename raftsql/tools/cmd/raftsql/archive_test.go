@@ -135,12 +135,20 @@ func TestExportSalvages(t *testing.T) {
 	u.expect(0, "export data whole.db --salvage", "Wrote whole.db")
 	blocks, err := os.ReadFile("data/sqlite/blocks-1")
 	require.NoError(t, err)
+	require.NoError(t, os.CopyFS("other", os.DirFS("data")))
 	blocks[2<<12+1000]++
 	blocks[5<<12+1000]++
 	require.NoError(t, os.WriteFile("data/sqlite/blocks-1", blocks, 0o600))
 	u.expect(1, "export data x.db", "^raftsql: exporting data: block 2", "--salvage")
 	u.expect(4, "export data x.db --salvage", "block 2,.*\nblock 5,", "may be wrong")
 	require.FileExists(t, "x.db")
+	u.expect(2, "export data y.db other", "need --salvage")
+	u.expect(1, "export data y.db typo --salvage", "typo")
+	u.expect(1, "export data other/y.db other --salvage", "must not change")
+	u.expect(0, "export data y.db other --salvage", "replaced from other: 2", "Wrote y.db")
+	require.NoError(t, os.RemoveAll("other/log"))
+	u.expect(1, "export other z.db", "is gone", "--salvage")
+	u.expect(4, "export other z.db --salvage", `up to entry \d+`, "is from 2026-", "may be missing")
 }
 
 func TestInterruptionLeavesNoFile(t *testing.T) {

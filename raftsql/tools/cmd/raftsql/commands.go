@@ -9,7 +9,7 @@ import (
 
 var commands = []*cli.Command[*session]{
 	{Name: "shell", Args: "[SQL]", Flags: shellFlags, Run: (*session).shell, Summary: "run SQL on a running cluster", Details: aboutShell},
-	{Name: "export", Args: "DIR FILE", Flags: "salvage", Run: (*session).export,
+	{Name: "export", Args: "DIR FILE [DIR]...", Flags: "salvage", Run: (*session).export,
 		Summary: "make a SQLite file from a stopped member", Details: aboutExport},
 	{Name: "archive", Args: "COMMAND...", Run: (*session).unknownOfArchive, Details: aboutStore},
 	{Name: "archive list", Args: "STORE", Flags: "at within table", Run: (*session).list,
@@ -37,7 +37,7 @@ func (o *options) flags(getenv func(string) string) *flag.FlagSet {
 	set.StringVar(&o.file, "file", "", "a `FILE` with SQL")
 	set.BoolVar(&o.csv, "csv", false, "print CSV")
 	o.archiveOptions.define(set)
-	set.BoolVar(&o.salvage, "salvage", false, "go past damaged blocks, and list them")
+	set.BoolVar(&o.salvage, "salvage", false, "go past damage, and say what the file may lack")
 	set.BoolVar(&o.json, "json", false, "print JSON")
 	return set
 }

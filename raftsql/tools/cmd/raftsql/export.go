@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"strings"
+	"time"
 
 	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/cli"
@@ -13,39 +14,61 @@ import (
 )
 
 const aboutExport = `DIR is the member's directory, which stays unchanged. "raftctl restore" takes FILE.
-If --salvage has gone past damage, the exit status is 4`
+With --salvage, the directories of further stopped members give damaged blocks.
+If the file may then be incomplete or wrong, the exit status is 4`
 
 var errNoFile = errors.New("interrupted: no file was written")
 
 func (s *session) export(ctx context.Context, args []string) error {
-	dir, file := args[0], args[1]
-	var damage []error
-	progress := s.countBytes("wrote")
-	onDamage := func(_ int64, why error) error {
-		damage = append(damage, why)
-		if s.salvage {
-			return nil
-		}
-		return why
+	dir, file, others := args[0], args[1], args[2:]
+	if len(others) > 0 && !s.salvage {
+		return cli.Usagef("unexpected argument %q; further directories need --salvage", others[0])
 	}
-	err := export.Run(dir, file, export.Options{Context: ctx, Progress: progress.Set, Damaged: onDamage})
+	progress := s.countBytes("wrote")
+	options := export.Options{Context: ctx, Progress: progress.Set}
+	var report *export.Report
+	var err error
+	if s.salvage {
+		report, err = export.Salvage(append([]string{dir}, others...), file, options)
+	} else {
+		err = export.Run(dir, file, options)
+	}
 	progress.End()
 	switch {
 	case err != nil && ctx.Err() != nil:
 		return errNoFile
-	case err != nil && len(damage) > 0 && !s.salvage:
-		return fmt.Errorf("%s.\nAs a last resort, --salvage goes past damaged blocks", unprefixed(err))
 	case err != nil:
 		return errors.New(unprefixed(err))
-	case len(damage) == 0:
-		s.Printf("Wrote %s.\n", file)
-		return nil
+	case s.salvage:
+		return s.printSalvage(file, report)
 	}
-	for _, why := range damage {
+	s.Printf("Wrote %s.\n", file)
+	return nil
+}
+
+func (s *session) printSalvage(file string, r *export.Report) error {
+	for _, why := range r.Damaged {
 		s.Printf("%v\n", why)
 	}
-	return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, with damage in %d of its blocks of %d bytes. Rows there may be wrong or lost.\n"+
-		`Check it with "PRAGMA integrity_check" in sqlite3, and if that fails, use ".recover".`, file, len(damage), pages.BlockSize)}
+	if r.Index > 0 {
+		s.Printf("The file reaches up to entry %d of the log.\n", r.Index)
+	}
+	if !r.Time.IsZero() {
+		s.Printf("Its last transaction is from %s.\n", r.Time.Format(time.RFC3339Nano))
+	}
+	for _, sentence := range append(r.Notes, r.Doubts...) {
+		s.Printf("%s\n", sentence)
+	}
+	switch {
+	case len(r.Damaged) > 0:
+		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, with damage in %d of its blocks of %d bytes. Rows there may be wrong or lost.\n"+
+			"If further members have left directories, export again, and add those.\n"+
+			`Otherwise check it with "PRAGMA integrity_check" in sqlite3, and if that fails, use ".recover".`, file, len(r.Damaged), pages.BlockSize)}
+	case !r.Whole():
+		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, but it may not be the last committed state.", file)}
+	}
+	s.Printf("Wrote %s.\n", file)
+	return nil
 }
 
 // unprefixed leaves out the name of the package, which is also that of the command.
