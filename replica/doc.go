@@ -60,6 +60,7 @@
 // Most programs need none of the following. It serves a layer such as raftsql, which keeps its own files and offers its own calls.
 //
 //   - [Member.ReportFull] and [Member.ReportRoom] report on the layer's disk, and [Member.ReportDamage] on its files.
+//   - A [Resumer] goes on serving after [Member.ReportFlaw].
 //   - [Member.UnlessStuck] ends the layer's calls for operators if the member cannot catch up.
 //   - [Member.CountTransactions] puts the layer's calls on the status page.
 //   - [Member.Logged] and [Previewer] announce commands before they are committed.

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -287,23 +289,93 @@ func TestMendWaitsAndSaysWhyIfAllAreDamaged(t *testing.T) {
 }
 
 func TestMendEndsALoneMember(t *testing.T) {
-	for name, remedy := range map[string]func(*rotCluster){
-		"deleting the mark": func(c *rotCluster) { c.deleteMark(1) },
-		"Recover":           func(c *rotCluster) { _, err := replica.Recover(c.Dir(1)); require.NoError(c.t, err) },
-	} {
-		runInBubble(t, name, func(t *testing.T) {
-			c := newRotCluster(t, 1)
-			synctest.Wait()
-			c.Disk(1).Capacity = 1
-			c.report(1)
-			<-c.Member(1).Done()
-			require.ErrorIs(t, c.Stop(1), raft.ErrDataLoss)
-			c.Disk(1).Capacity = 0
-			_, err := c.Open(1, func(string) *rotting { return c.machines[1] })
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 1)
+		synctest.Wait()
+		c.Disk(1).Capacity = 1
+		c.report(1)
+		<-c.Member(1).Done()
+		require.ErrorIs(t, c.Stop(1), raft.ErrDataLoss)
+		c.Disk(1).Capacity = 0
+		_, err := c.Open(1, func(string) *rotting { return c.machines[1] })
+		require.ErrorIs(t, err, raft.ErrDataLoss)
+		c.machines[1].count = c.count
+		c.deleteMark(1)
+		c.Start(1)
+		c.requireMended()
+	})
+}
+
+func TestMendFollowsARefusedRecovery(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 3)
+		c.report(3)
+		c.restart(3, func() {
+			_, err := replica.Recover(c.Dir(3))
 			require.ErrorIs(t, err, raft.ErrDataLoss)
-			c.machines[1].count = c.count
-			remedy(c)
-			c.Start(1)
+			require.ErrorIs(t, replica.RecoverBefore(c.Dir(3), 1), raft.ErrDataLoss)
+		})
+		c.requireMended()
+	})
+}
+
+func TestMendIsNeedlessWithoutSnapshotFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 1)
+		c.restart(1, func() { spoilSnapshots(t, c.Network, 1, 0) })
+		c.requireMended()
+
+		c = newRotCluster(t, 3)
+		c.Kill(2)
+		c.Kill(3)
+		c.restart(1, func() {
+			spoilSnapshots(t, c.Network, 1, 0)
+			_, err := replica.Recover(c.Dir(1))
+			require.NoError(t, err)
+		})
+		c.write(1, 1)
+	})
+}
+
+// Only the log of member 2 reaches back to that of the healthy member.
+func TestMendingLeaderGivesWayIfItCannotHelp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 3)
+		c.Kill(3)
+		time.Sleep(300 * tick)
+		for range 3 {
+			c.write(1, 1)
+			require.NoError(t, c.Member(1).Snapshot(t.Context()))
+		}
+		time.Sleep(20 * tick)
+		c.CutOff(2)
+		c.report(1, 2)
+		c.Start(3)
+		time.Sleep(200 * tick)
+		c.Heal()
+		c.requireMended()
+	})
+}
+
+// Each operation on the marks fails in turn.
+func TestMendOutlastsAShortage(t *testing.T) {
+	for at := range int64(6) {
+		runInBubble(t, fmt.Sprint(at), func(t *testing.T) {
+			c := newRotCluster(t, 3)
+			var calls atomic.Int64
+			var armed atomic.Bool
+			c.restart(3, func() {
+				dir := c.Dir(3)
+				c.Disk(3).OpenFault = func(name string) error {
+					ofMark := name == dir || strings.HasPrefix(filepath.Base(name), "replica.")
+					if armed.Load() && ofMark && calls.Add(1) == at+1 {
+						return syscall.EMFILE
+					}
+					return nil
+				}
+			})
+			armed.Store(true)
+			c.report(3)
 			c.requireMended()
 		})
 	}

@@ -26,6 +26,7 @@ type Recovery struct {
 // connections. While they try, both sides report that in Status.Split.
 //
 // Recover also accepts a directory that Open refuses, because its member has ended on an older copy.
+// It refuses a member that remembers a damaged state, with an error that matches raft.ErrDataLoss.
 //
 // For the directory of a Host, the error matches [ErrConfig]: use RecoverGroups.
 func Recover(dir string) (r *Recovery, err error) {
@@ -66,7 +67,8 @@ func RecoverGroupBefore(dir string, group, index uint64) error {
 //
 // Each Status holds what is stored: it has no Leader and no Applied, and its Members include changes
 // that may not be committed. Warnings holds the error with which the member has ended after a loss of data,
-// if that keeps it from starting. Stopped is empty, unless the data of that group are damaged. The error
+// if that keeps it from starting, and any known damage of its state.
+// Stopped is empty, unless the data of that group are damaged. The error
 // matches raft.ErrDataLoss if the whole log is damaged, and raftlog.ErrLocked if the directory is in use.
 // A read that fails is an error of the call, and never matches raft.ErrDataLoss.
 func Inspect(dir string) (all []GroupStatus, err error) {

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
@@ -28,9 +29,11 @@ type stored struct {
 	// Unusable says why no recovery can begin with this log.
 	Unusable string `json:"unusable,omitempty"`
 	// Incomplete: the member has found that this log may lack commands that it had stored.
-	Incomplete bool           `json:"incomplete,omitempty"`
-	Log        admin.Log      `json:"log"`
-	Members    []storedMember `json:"members"`
+	Incomplete bool `json:"incomplete,omitempty"`
+	// Damage is the warning about a damaged state. The log is whole all the same.
+	Damage  string         `json:"damage,omitempty"`
+	Log     admin.Log      `json:"log"`
+	Members []storedMember `json:"members"`
 
 	// report is set if this comes from a file, and not from the directory itself.
 	report bool
@@ -48,6 +51,9 @@ func (l *stored) place() string {
 	}
 	return l.Dir
 }
+
+// lacksState reports whether the damage keeps the member from serving.
+func (l *stored) lacksState() bool { return strings.HasPrefix(l.Damage, host.DamagedWarning) }
 
 // readLogs returns what a directory holds, or what a file with the output of inspect --json says.
 func readLogs(path string) (logs []*stored, _ error) {
@@ -92,7 +98,13 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 			Term: g.Term, FirstIndex: g.FirstIndex, LastIndex: g.LastIndex, LastTerm: g.LastTerm, Committed: g.Committed, Snapshot: g.Snapshot,
 		},
 	}
-	l.Incomplete = len(g.Warnings) > 0
+	for _, warning := range g.Warnings {
+		if strings.HasPrefix(warning, host.DamagedWarning) || strings.HasPrefix(warning, host.FlawedWarning) {
+			l.Damage = warning
+		} else {
+			l.Incomplete = true
+		}
+	}
 	for _, m := range g.Members {
 		l.Members = append(l.Members, storedMember{admin.ID(m.ID), m.Address, m.Voter})
 	}
@@ -152,7 +164,7 @@ func areLogAndItsReport(a, b *stored) bool {
 	return a.report != b.report && a.ID == b.ID && a.Cluster == b.Cluster && a.Log == b.Log
 }
 
-// compareLogs orders the better log first. The id decides between equal ones, so that each machine chooses the same.
+// compareLogs orders the better log first. Of equal ones, the better state wins, and then the id, so that each machine chooses the same.
 func compareLogs(a, b *stored) int {
 	status := func(l *stored) replica.Status {
 		return replica.Status{LastTerm: l.Log.LastTerm, LastIndex: l.Log.LastIndex}
@@ -166,6 +178,8 @@ func compareLogs(a, b *stored) int {
 	return cmp.Or(
 		last(a.Unusable != "")-last(b.Unusable != ""),
 		status(b).CompareLog(status(a)),
+		last(a.lacksState())-last(b.lacksState()),
+		last(a.Damage != "")-last(b.Damage != ""),
 		cmp.Compare(a.ID, b.ID),
 		last(a.report)-last(b.report),
 	)
@@ -185,6 +199,10 @@ func (r rivals) best() (*stored, error) {
 	}
 	if r[0].Unusable != "" {
 		return nil, fmt.Errorf("%s cannot be recovered: %s", r[0].place(), r[0].Unusable)
+	}
+	if r[0].lacksState() {
+		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start it, and follow its status. "+
+			"Or leave it out, and lose the commands that only it has", r[0].place(), host.DamagedWarning)
 	}
 	return r[0], nil
 }
@@ -216,6 +234,9 @@ func (s *session) printLogs(all []rivals) {
 			}
 			if l.Incomplete {
 				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + "has ended with a loss of data"
+			}
+			if l.Damage != "" {
+				notes = append(notes, l.place()+": "+l.Damage+".")
 			}
 			rows = append(rows, []any{l.place(), l.Group, l.ID, orDash(l.Cluster), l.Log.LastTerm, l.Log.LastIndex, l.Log.Committed, l.Log.Snapshot, note})
 		}

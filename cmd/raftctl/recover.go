@@ -68,7 +68,7 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 
 // printRisks says whether another log is as new as the best, and what a recovery of the best may lose.
 func (s *session) printRisks(r rivals, best *stored) (err error) {
-	hasSecond := len(r) > 1 && r[1].Unusable == ""
+	hasSecond := len(r) > 1 && r[1].Unusable == "" && (r[1].Damage == "") == (best.Damage == "")
 	if hasSecond && r[1].Log.LastTerm == best.Log.LastTerm && r[1].Log.LastIndex == best.Log.LastIndex {
 		s.Printf("%s is as new. The lower id wins, so that only one of them is recovered.\n", r[1].place())
 	}

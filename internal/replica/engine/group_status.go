@@ -181,6 +181,9 @@ func (g *Group) warnings(signs, shared health.Signs) (all []string) {
 	if cause, remedy := describe(signs &^ (health.Silent | health.Fetching | health.Behind)); cause != "" {
 		all = append(all, cause+": "+remedy)
 	}
+	if f := g.mending.flaw; f != nil {
+		all = append(all, f.explain())
+	}
 	all = append(all, g.overloadWarnings()...)
 	if w := g.verifying.work; w != nil && w.Failure() != "" {
 		all = append(all, "it could not read its state for the last comparison: "+w.Failure())

@@ -21,6 +21,8 @@ type Damage struct {
 	Cause error
 	// Mark is the file that remembers the damage. It is empty if each start finds the damage again.
 	Mark string
+	// Resumable: the machine is a replica.Resumer, and no restore has touched its state.
+	Resumable bool
 }
 
 func (d *Damage) Error() string {
@@ -38,6 +40,7 @@ func (StoreDamage) isEffect() {}
 // mending is the part of a group that replaces a damaged state.
 type mending struct {
 	work *mendWork // nil unless the state is damaged
+	flaw *flaw     // nil unless the member serves with a flaw (mending_flaws.go)
 	// attempts counts the recent transfers. Each doubles the pause before the next one.
 	attempts failure
 	// membersAt is the index of the members that the log holds (mending_members.go).
@@ -54,6 +57,11 @@ type mendWork struct {
 	taken, replayed int64
 	// restoring: the runner has got a good snapshot.
 	restoring bool
+	// resuming: the runner has got a Resumption. The next one waits until the tick resumeAt.
+	resuming bool
+	resumeAt uint64
+	// outOfReach holds the members that lacked entries from before this log, each with the tick until which that counts.
+	outOfReach map[uint64]uint64
 }
 
 const (
@@ -61,14 +69,16 @@ const (
 	mostTaken = 16 << 20
 	// The other members have headStartTicks to elect one of them.
 	headStartTicks = 3 * ElectionTicks
-	never          = math.MaxUint64
+	// A damaged leader that cannot help leaves the others giveWayTicks to try.
+	giveWayTicks = 10 * headStartTicks
+	never        = math.MaxUint64
 )
 
 func newMendWork(d *Damage) *mendWork {
 	if d == nil {
 		return nil
 	}
-	return &mendWork{damage: d, search: search{upTo: never, answers: map[uint64]prospect{}}}
+	return &mendWork{damage: d, outOfReach: map[uint64]uint64{}, search: search{upTo: never, answers: map[uint64]prospect{}}}
 }
 
 // busy reports whether the state is damaged.
@@ -103,6 +113,7 @@ func (e *Engine) StateDamaged(g *Group, d *Damage) {
 	g.logger.Error("the state of this member is damaged, so it serves nothing until it has that of another member: check the disk", "err", d.Cause)
 	former := g.mending.work
 	g.mending.work = newMendWork(d)
+	g.mending.flaw = nil
 	if former != nil {
 		g.mending.work.taken = former.taken
 	}
@@ -160,12 +171,15 @@ func (g *Group) tickMending() {
 	if !g.health.Busy(e.now) {
 		g.observe() // the others must learn of the damage
 	}
+	g.noteOutOfReach()
 	switch {
-	case !m.discards():
+	case !m.discards() || m.work.resuming:
 	case g.isAlone() && m.work.triedStoring:
 		e.end(g, m.work.damage.Alone())
 	case g.leader.isSelf && !m.mayLead(&g.node):
 		corehooks.StepDown(g.rn)
+	case m.work.mayResume(&g.node, &g.snapshots):
+		m.work.resume(&g.node)
 	default:
 		m.seek(&g.node, &g.snapshots)
 	}
@@ -176,11 +190,27 @@ func (n *node) isAlone() bool {
 	return len(all) == 1 && all[n.engine.self] != "" && !corehooks.MayChangeAfter(n.rn, n.applying.index)
 }
 
+// noteOutOfReach finds the followers that need a snapshot, which a damaged leader cannot give.
+func (g *Group) noteOutOfReach() {
+	now := g.engine.now
+	if !g.leader.isSelf || now < g.leader.since+ElectionTicks { // the next leader may need the entries of this one first
+		return
+	}
+	g.rn.WithProgress(func(p raft.PeerStatus) {
+		if p.Next <= g.retention.begin.index {
+			g.mending.work.outOfReach[p.ID] = now + giveWayTicks
+		}
+	})
+}
+
 // mayLead reports whether a member with a good state may need entries that only this one can give it.
 func (m *mending) mayLead(n *node) bool {
-	mayBeGood := func(id uint64) bool { return m.work.answers[id] != alsoDamaged && m.work.answers[id] != unheard }
+	w := m.work
+	mayHelp := func(id uint64) bool {
+		return w.answers[id] != alsoDamaged && w.answers[id] != unheard && n.engine.now >= w.outOfReach[id]
+	}
 	return len(n.members.Conf.GetVoters()) == 1 ||
-		slices.ContainsFunc(n.others(), mayBeGood) ||
+		slices.ContainsFunc(n.others(), mayHelp) ||
 		corehooks.MayChangeAfter(n.rn, n.applying.index)
 }
 
@@ -252,13 +282,22 @@ func (e *Engine) Mended(g *Group, index uint64) {
 		return
 	}
 	g.logger.Info("this member has a good state again", "index", index)
-	g.mending.work = nil
 	g.snapshots.restored(index)
+	g.endMending()
+}
+
+func (g *Group) endMending() {
+	g.mending.work = nil
+	g.forgetFailedReads()
+	g.health.FellBehind()
+	g.calls.retry()
+	g.announceHealth()
+}
+
+// forgetFailedReads drops the failures of snapshots and digests, when the state can be read again.
+func (g *Group) forgetFailedReads() {
 	g.snapshots.failure.forget()
 	if w := g.verifying.work; w != nil {
 		w.ForgetFailure()
 	}
-	g.health.FellBehind()
-	g.calls.retry()
-	g.announceHealth()
 }

@@ -14,10 +14,27 @@ import (
 // A member that has lost its snapshot files must still know the members. So a log that was cut holds them too, as of
 // an index that it reaches back to. They are the data of the log's own snapshot record, which earlier versions ignore.
 
-func encodeMembers(m belonging.Membership) []byte {
-	m.Conf = nil               // the metadata have it
-	data, _ := json.Marshal(m) // maps of numbers and texts cannot fail
+type loggedMembers struct {
+	belonging.Membership
+	// OnDisk says that the machine keeps its state on disk. Version 0.6 does not store it.
+	OnDisk bool `json:",omitzero"`
+}
+
+func (s *snapshots) encodeMembers(m belonging.Membership) []byte {
+	m.Conf = nil // the metadata have it
+	// Maps of numbers and texts cannot fail.
+	data, _ := json.Marshal(loggedMembers{Membership: m, OnDisk: s.persistent})
 	return data
+}
+
+// IsStateOnDisk reports whether the log says that its member needs no snapshot file for its state.
+func IsStateOnDisk(log *raftlog.Group) bool {
+	record, err := log.Snapshot()
+	var logged loggedMembers
+	if err == nil {
+		err = json.Unmarshal(record.GetData(), &logged)
+	}
+	return err == nil && logged.OnDisk
 }
 
 // LoggedMembers returns the members that the log holds, as a snapshot without a file. It is nil if they are missing or too old.
@@ -49,7 +66,7 @@ func (g *Group) logMembers() error {
 	}
 	info := g.snapshots.newest()
 	g.mending.membersAt = info.Index
-	err := g.engine.batch().CreateSnapshot(g.log, info.Index, info.Members.Conf, encodeMembers(*info.Members))
+	err := g.engine.batch().CreateSnapshot(g.log, info.Index, info.Members.Conf, g.snapshots.encodeMembers(*info.Members))
 	if err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) { // an earlier version has received this snapshot
 		return fmt.Errorf("replica: storing the members: %w", err)
 	}
@@ -63,5 +80,5 @@ func (m *mending) withMembers(s *snapshots, record *raftpb.Snapshot) *raftpb.Sna
 		return record
 	}
 	m.membersAt = info.Index
-	return &raftpb.Snapshot{Metadata: record.Metadata, Data: encodeMembers(*info.Members)}
+	return &raftpb.Snapshot{Metadata: record.Metadata, Data: s.encodeMembers(*info.Members)}
 }

@@ -97,7 +97,7 @@ func (w *search) askNext(n *node, s *snapshots) {
 	i := max(0, slices.Index(w.next, n.leader.id)) // the leader is furthest
 	id := w.next[i]
 	w.next = slices.Delete(w.next, i, i+1)
-	if e.lacks(id, wire.FeatureMend) || !e.remote.Features.Has(wire.FeatureMend) {
+	if !e.canAskForState(id) {
 		w.answers[id] = outdated
 		return
 	}
@@ -107,6 +107,10 @@ func (w *search) askNext(n *node, s *snapshots) {
 	n.sendNumbers(id, wire.FrameAskState, wire.Numbers{w.upTo})
 }
 
+func (e *Engine) canAskForState(id uint64) bool {
+	return !e.lacks(id, wire.FeatureMend) && e.remote.Features.Has(wire.FeatureMend)
+}
+
 // awaits reports whether this member waits for an answer from another one.
 func (m *mending) awaits(from uint64) bool {
 	return m.discards() && m.work.donor == from && m.work.offeredIn == 0
@@ -114,6 +118,9 @@ func (m *mending) awaits(from uint64) bool {
 
 // answered handles a FrameNoState.
 func (m *mending) answered(from uint64, answer prospect, now uint64) {
+	if m.flaw.awaits(from) {
+		m.flaw.answered(answer, now)
+	}
 	if !m.awaits(from) {
 		return
 	}
@@ -131,6 +138,9 @@ func (m *mending) answered(from uint64, answer prospect, now uint64) {
 // offered handles a FrameState.
 func (m *mending) offered(n *node, s *snapshots, f *wire.Frame) {
 	index, term, donorTerm := f.Numbers.Three()
+	if m.flaw.awaits(f.From) {
+		m.flaw.offered(n)
+	}
 	if !m.awaits(f.From) || index < m.work.upTo || s.fetching != nil {
 		return
 	}

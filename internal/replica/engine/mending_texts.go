@@ -14,17 +14,29 @@ var prospectTexts = map[prospect]string{
 	undelivered: "has one, but the transfer has failed (make room here, or see the log)",
 }
 
-// putBack says how to go on with the files of this member.
-func (d *Damage) putBack() string {
-	if d.Mark == "" {
-		return "put good files back, and start it again"
+// salvage comes before the remedies that lose commands.
+const salvage = `with raftsql, stop all members, run "raftsql export --salvage" with all their directories, and restore that file in a new cluster`
+
+// Remedies says how to go on with the files of this member.
+func (d *Damage) Remedies() string {
+	text := "put good files back (a copy that the log reaches back to)"
+	if d.Mark != "" {
+		text += ", delete " + d.Mark
 	}
-	return fmt.Sprintf("put good files back, delete %s, and start it again", d.Mark)
+	return text + ", and start it again; or, " + salvage
 }
 
 // Alone returns the error of a member that has no other one to ask.
 func (d *Damage) Alone() error {
-	return fmt.Errorf("%w. It is the only member: %s; or replace it by a new cluster, and restore a backup", d, d.putBack())
+	return fmt.Errorf("%w. It is the only member: %s; or replace it by a new cluster, and restore a backup", d, d.Remedies())
+}
+
+func (f *flaw) explain() string {
+	if !f.lasts() {
+		return fmt.Sprintf("a part of its state cannot be read (%v), so calls that need it fail: check its disk", f.cause)
+	}
+	return fmt.Sprintf("a part of its state is damaged (%v), so calls that need it fail until another member can give a good state: "+
+		"check its disk, and start the other members; if none is whole, then %s", f.cause, salvage)
 }
 
 // refusal returns the error of a call that does not wait for the repair.
@@ -59,5 +71,5 @@ func (w *mendWork) outlook(n *node) string {
 	}
 	return fmt.Sprintf("no member can give it a good one; %s: if that lasts, stop this member, %s; "+
 		"or use Recover on an undamaged member, which loses the entries that it lacks; or restore a backup in a new cluster",
-		strings.Join(reasons, "; "), w.damage.putBack())
+		strings.Join(reasons, "; "), w.damage.Remedies())
 }

@@ -111,6 +111,8 @@ type Task struct {
 	Reserve *int64
 	// Mends: Restore replaces a damaged state. The runner then calls Engine.Mended or Engine.StateDamaged.
 	Mends bool
+	// Resume has a task of its own.
+	Resume *Resumption
 }
 
 // An effect is something rare that the host must do for the engine. The types are below.

@@ -145,7 +145,8 @@ func (g *Group) waitsForNothing() bool {
 		!g.reads.busy() &&
 		!g.applying.busy() &&
 		!g.snapshots.busy() &&
-		!g.mending.busy()
+		!g.mending.busy() &&
+		g.mending.flaw == nil
 }
 
 // askedToRest handles a FrameRest. This member rests if it has the same log as the leader.

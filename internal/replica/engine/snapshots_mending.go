@@ -36,7 +36,7 @@ func (g *Group) prospectFor(least uint64) prospect {
 	switch {
 	case g.mending.busy():
 		return alsoDamaged
-	case g.verifying.finding(g.engine.self).Mark == comparison.Diverged:
+	case g.mending.flaw != nil, g.verifying.finding(g.engine.self).Mark == comparison.Diverged:
 		return unable
 	case s.wholeFrom(least) != nil:
 		return willing

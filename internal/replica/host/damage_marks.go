@@ -23,6 +23,8 @@ const (
 	markDamaged = "damaged"
 	// markMending: the newest snapshot is from another member, and must be restored.
 	markMending = "mending"
+	// markFlawed: the member serves, but its machine has yet to find its whole state good. Only Inspect reads it.
+	markFlawed = "flawed"
 )
 
 func (m marks) dir() string { return filepath.Dir(m.me.path) }
@@ -49,10 +51,15 @@ func (m marks) read(kind string) (cause, err error) {
 
 // set makes a mark durable, in place of that of the other kind.
 func (m marks) set(kind, other string, cause error) error {
-	files, name := m.me.fs, m.path(kind)
-	if err := files.Rename(m.path(other), name); err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err := m.me.fs.Rename(m.path(other), m.path(kind)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("replica: %w", err)
 	}
+	return m.write(kind, cause)
+}
+
+// write makes a mark durable.
+func (m marks) write(kind string, cause error) error {
+	files, name := m.me.fs, m.path(kind)
 	if f, err := files.Open(name, true); err == nil {
 		_, _ = f.WriteAt(fmt.Appendln(nil, cause), 0) // the disk may be full
 		_ = errors.Join(f.Sync(), f.Close())

@@ -11,6 +11,12 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
+// A warning of Inspect begins with one of these, if it is about the state, and not about the log.
+const (
+	DamagedWarning = "its state is damaged"
+	FlawedWarning  = "a part of its state is damaged"
+)
+
 // Inspect implements replica.Inspect.
 func Inspect(dir string) (all []GroupStatus, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) error {
@@ -37,10 +43,15 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	if err := me.Get().of(log.ID()); err != nil {
 		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
 	}
-	if cause, err := (marks{me: me, group: log.ID()}).read(markDamaged); err != nil {
-		return s, err
-	} else if cause != nil {
-		s.Warnings = append(s.Warnings, fmt.Sprintf("its state is damaged (%v): prefer another member for Recover", cause))
+	for _, mark := range []struct{ kind, warning string }{{markDamaged, DamagedWarning}, {markFlawed, FlawedWarning}} {
+		cause, err := marks{me: me, group: log.ID()}.read(mark.kind)
+		if err != nil {
+			return s, err
+		}
+		if cause != nil {
+			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): prefer another member for Recover", mark.warning, cause))
+			break
+		}
 	}
 	hs, _, err := log.InitialState()
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 
 	"github.com/raft/raft"
@@ -26,8 +27,13 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	if err = explainSnapshots(r.files.Path(), err); err != nil && !errors.Is(err, engine.ErrSnapshotDamaged) {
 		return err
 	}
-	if damaged == nil && mending == nil && err == nil {
-		cfg.Snapshots, err = r.begin(ctx, usable, cfg.Log)
+	if damaged != nil && mending == nil && r.resumer() != nil {
+		if alone, _ := isAlone(cfg, usable); alone { // openDamaged reports an error
+			return r.resumeAlone(ctx, cfg, usable, err, r.newDamage(damaged))
+		}
+	}
+	if damaged == nil && mending == nil {
+		cfg.Snapshots, err = r.beginDespite(ctx, err, usable, cfg.Log)
 	} else if failed := r.askApplied(); failed != nil {
 		return failed
 	} else if damaged != nil {
@@ -41,6 +47,56 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 		return r.openDamaged(cfg, usable, err, "")
 	}
 	return err
+}
+
+// beginDespite is like begin. lost is the error if no snapshot file is usable. A machine on disk may need none.
+func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
+	if lost == nil {
+		return r.begin(ctx, usable, log)
+	}
+	if err := r.askApplied(); err != nil {
+		return nil, err
+	}
+	last, err := log.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	members, applied := engine.LoggedMembers(log), r.diskIndex
+	if members == nil || applied < members.Index || applied > last {
+		return nil, lost
+	}
+	if err := checkDropped(r.files, log, applied); err != nil {
+		return nil, err
+	}
+	r.disk.committed = applied
+	r.index.Store(applied)
+	_, _ = r.files.SaveAtOnce(members, func(io.Writer) error { return nil }) // only a log of version 0.6 needs it, for Recover
+	return []*engine.SnapshotInfo{members}, nil
+}
+
+// isAlone reports whether the stored members are only this one.
+func isAlone(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo) (bool, error) {
+	usable, err := orLoggedMembers(usable, cfg.Log)
+	if err != nil {
+		return false, err
+	}
+	members, _, err := membershipAfter(usable, cfg.Log)
+	return err == nil && len(members.Addresses) == 1 && members.Addresses[cfg.Self] != "", err
+}
+
+// resumeAlone checks the mark of a resumer that has no member to ask.
+func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, lost error, d *damage) (err error) {
+	cfg.Snapshots, err = r.beginDespite(ctx, lost, usable, cfg.Log)
+	if errors.Is(err, raft.ErrDataLoss) {
+		d.Cause = err
+		return d.Alone()
+	} else if err != nil {
+		return err
+	}
+	if _, err := r.rewind(cfg.Log); err != nil {
+		return d.Alone()
+	}
+	return r.lowerMark(d)
 }
 
 // askApplied learns how far a damaged state on disk has got, if the machine can tell.
@@ -74,6 +130,7 @@ func (r *Runner) resumeRepair(ctx context.Context, info *engine.SnapshotInfo) er
 // openDamaged prepares a member that must get its state from another one. mark is the kind of its mark, or "".
 func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, cause error, mark string) (err error) {
 	d := &damage{Damage: &engine.Damage{Cause: cause}, over: make(chan struct{}), stored: true}
+	d.Resumable = r.resumer() != nil && mark != markMending
 	if mark != "" {
 		d.Mark = r.marks.path(mark)
 	}
@@ -85,11 +142,9 @@ func (r *Runner) openDamaged(cfg *engine.GroupConfig, usable []*engine.SnapshotI
 	if cfg.Snapshots, err = orLoggedMembers(usable, cfg.Log); err != nil {
 		return fmt.Errorf("%w: %w", d.Damage, err)
 	}
-	members, _, err := membershipAfter(cfg.Snapshots, cfg.Log)
-	if err != nil {
+	if alone, err := isAlone(cfg, cfg.Snapshots); err != nil {
 		return err
-	}
-	if len(members.Addresses) == 1 && members.Addresses[cfg.Self] != "" {
+	} else if alone {
 		return d.Alone()
 	}
 	last, err := cfg.Log.LastIndex()

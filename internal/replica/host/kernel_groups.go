@@ -121,7 +121,7 @@ func (k *Kernel) RemoveData(group uint64, known func() bool, write func(*raftlog
 		return err
 	}
 	marks := marks{me: k.identity, group: group}
-	return errors.Join(marks.clear(markDamaged), marks.clear(markMending))
+	return errors.Join(marks.clear(markDamaged), marks.clear(markMending), marks.clear(markFlawed))
 }
 
 // openGroup restores the state of the state machine, and makes the group that will run it.

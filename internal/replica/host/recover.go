@@ -90,6 +90,9 @@ func withLog(dir string, f func(*Identity, *raftlog.Log) error) error {
 // removed members. Unless `before` is 0, it drops the commands from that index on.
 func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone bool) (*Recovery, error) {
 	id, group := me.Get().ID, log.Group(number)
+	if err := refuseDamaged(marks{me: me, group: number}); err != nil {
+		return nil, err
+	}
 	files, err := snapshot.OpenDir(me.fs, snapshot.Path(filepath.Dir(me.path), number), number)
 	if err != nil {
 		return nil, err
@@ -150,7 +153,17 @@ func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone b
 	if me.Get().of(number) != nil { // last, so that a crash cannot let it vote in its former cluster
 		err = me.update(func(r *IdentityRecord) { r.forgive(number, alone) })
 	}
-	return result, errors.Join(err, marks{me: me, group: number}.clear(markDamaged))
+	return result, err
+}
+
+// refuseDamaged keeps a damaged member from expelling those that could mend it.
+func refuseDamaged(m marks) error {
+	cause, err := m.read(markDamaged)
+	if cause == nil {
+		return err
+	}
+	d := &engine.Damage{Cause: cause, Mark: m.path(markDamaged)}
+	return fmt.Errorf("%w. It cannot be recovered: choose another member; or start it beside one with a good state; or %s", d, d.Remedies())
 }
 
 // expel makes this host refuse the connections of other members.
@@ -174,8 +187,12 @@ const readPiece = 8 << 20
 // It also returns the index of the newest snapshot, or 0.
 func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membership, snapshot uint64, _ error) {
 	usable, err := files.Usable(slog.New(slog.DiscardHandler), log)
+	if errors.Is(err, engine.ErrSnapshotDamaged) && engine.IsStateOnDisk(log) {
+		usable, err = orLoggedMembers(nil, log)
+	}
 	if errors.Is(err, engine.ErrSnapshotDamaged) {
-		return nil, 0, fmt.Errorf("%w: move them back, or start this member beside one with a good state, which replaces its own", err)
+		return nil, 0, fmt.Errorf("%w: move them back, or start this member beside one with a good state, which replaces its own; "+
+			"if its machine keeps the state on disk, as raftsql does, a start alone brings them back", err)
 	} else if err != nil {
 		return nil, 0, err
 	}

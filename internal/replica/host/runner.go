@@ -27,6 +27,7 @@ type Runner struct {
 
 	// damage is nil unless the state is damaged (runner_damage.go).
 	damage atomic.Pointer[damage]
+	flaw   *flaw // guarded by mu; nil unless a lasting one was reported (runner_flaws.go)
 	marks  marks
 	group  *engine.Group
 
@@ -201,7 +202,7 @@ func (r *Runner) nextChange() <-chan struct{} {
 }
 
 func onlyReads(t *engine.Task) bool {
-	return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil && t.Assemble == nil && t.Reserve == nil
+	return len(t.Entries) == 0 && t.Restore == nil && t.Save == nil && t.Assemble == nil && t.Reserve == nil && t.Resume == nil
 }
 
 // answersOf returns the number of calls that the task finishes.
@@ -315,7 +316,7 @@ func (r *Runner) try(t *engine.Task) error {
 	}
 	if t.Restore != nil {
 		restore := r.restore
-		if t.Mends {
+		if t.Mends && r.Damage() != nil { // the machine may have resumed meanwhile
 			restore = r.mend
 		}
 		if err := restore(t.Restore); err != nil {

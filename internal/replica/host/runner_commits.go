@@ -101,7 +101,7 @@ func canShareCommit(t, next *engine.Task) bool {
 	if len(t.Entries) == 0 || endsAtItsIndex {
 		return false
 	}
-	return next.Restore == nil && next.Reserve == nil
+	return next.Restore == nil && next.Reserve == nil && next.Resume == nil
 }
 
 // padded returns Task.Calls with one element for each entry.

@@ -5,10 +5,13 @@ import (
 	"context"
 	"errors"
 	"io"
+	"time"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftlog"
 )
 
 // damage is a period in which a runner keeps all calls away from its machine.
@@ -24,7 +27,8 @@ type damage struct {
 }
 
 func (r *Runner) newDamage(cause error) *damage {
-	return &damage{Damage: &engine.Damage{Cause: cause, Mark: r.marks.path(markDamaged)}, over: make(chan struct{})}
+	d := &engine.Damage{Cause: cause, Mark: r.marks.path(markDamaged), Resumable: r.resumer() != nil}
+	return &damage{Damage: d, over: make(chan struct{})}
 }
 
 // Damage returns why the state cannot be used, or nil.
@@ -52,6 +56,7 @@ func (r *Runner) swapDamage(expected, next *damage, tell func(*engine.Engine)) {
 		return
 	}
 	r.event(tell)
+	r.endFlaw()
 	if expected != nil {
 		close(expected.over)
 	}
@@ -101,9 +106,9 @@ func (r *Runner) watched(source func() (func(io.Writer) error, error)) func() (f
 		}
 		write, err := source()
 		if write == nil {
-			return nil, r.noteLoss(err)
+			return nil, r.noteFailedRead(err)
 		}
-		return func(w io.Writer) error { return r.writeWatched(write, w) }, r.noteLoss(err)
+		return func(w io.Writer) error { return r.writeWatched(write, w) }, r.noteFailedRead(err)
 	}
 }
 
@@ -119,13 +124,17 @@ func (r *Runner) writeWatched(write func(io.Writer) error, w io.Writer) error {
 	if errors.Is(ofWriter, raft.ErrDataLoss) { // that says nothing about this state
 		return cmp.Or(err, ofWriter)
 	}
-	loss := r.noteLoss(err)
+	loss := r.noteFailedRead(err)
 	return cmp.Or(loss, r.Damage())
 }
 
 // perform performs a task, or discards it if the state is damaged. An error ends the member.
 func (r *Runner) perform(t *engine.Task) error {
 	before := r.damage.Load()
+	if t.Resume != nil {
+		r.resume(before, t.Resume)
+		return nil
+	}
 	if before != nil && !t.Mends {
 		if t.Restore != nil {
 			r.gate.restored()
@@ -138,6 +147,7 @@ func (r *Runner) perform(t *engine.Task) error {
 	}
 	d := r.newDamage(err)
 	if t.Restore != nil && r.disk != nil {
+		d.Resumable = false
 		d.leftovers = []string{r.files.Name(t.Restore.Index, t.Restore.Term)}
 	}
 	r.swapDamage(before, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
@@ -183,18 +193,38 @@ func (r *Runner) discard(t *engine.Task) error {
 // mend replaces a damaged state by the durable snapshot of another member.
 func (r *Runner) mend(info *engine.SnapshotInfo) error {
 	d := r.damage.Load()
-	if err := r.beginRepair(d, info); err != nil {
+	if err := r.despiteShortage(func() error { return r.beginRepair(d, info) }); err != nil {
 		r.gate.restored()
 		return err
 	}
 	if err := r.restore(info); err != nil {
 		return err
 	}
-	if err := r.endRepair(); err != nil {
+	if err := r.despiteShortage(r.endRepair); err != nil {
 		return err
 	}
 	r.swapDamage(d, nil, func(e *engine.Engine) { e.Mended(r.group, info.Index) })
 	return nil
+}
+
+const shortagePause = 250 * time.Millisecond
+
+// despiteShortage repeats a step of a repair while it lacks room or file descriptors. A restart could do no more.
+func (r *Runner) despiteShortage(step func() error) error {
+	for first := true; ; first = false {
+		err := step()
+		mayPass := oserr.NoRoom(err) || oserr.NoDescriptors(err) || errors.Is(err, raftlog.ErrFull)
+		if !mayPass || r.simulated != nil { // a simulated runner cannot wait
+			return err
+		}
+		if first {
+			r.group.Logger().Error("the repair waits for room on the disk, or for a file descriptor", "err", err)
+		}
+		time.Sleep(shortagePause)
+		if why := r.stopped(); why != nil {
+			return why
+		}
+	}
 }
 
 // beginRepair lets each start restore the snapshot.
@@ -216,7 +246,10 @@ func (r *Runner) endRepair() error {
 			return err
 		}
 	}
-	return r.marks.clear(markMending)
+	if err := errors.Join(r.marks.clear(markFlawed), r.marks.clear(markMending)); err != nil {
+		return err
+	}
+	return r.files.FS().SyncDir(r.marks.dir()) // an earlier attempt may have removed the mark
 }
 
 // See calls f, unless the state machine has failed, the member has ended, or ctx ends while the machine

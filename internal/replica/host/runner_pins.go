@@ -37,7 +37,7 @@ func (r *Runner) savePinned(g *engine.Group, j *job, wanted *engine.SnapshotInfo
 				r.saved.Add(1)
 				return cmp.Or(j.interrupted(), r.stopped(), r.Damage())
 			})
-			err = r.noteLoss(err)
+			err = r.noteFailedRead(err)
 		}
 		j.end(err)
 		r.event(func(e *engine.Engine) { e.Saved(g, cmp.Or(saved, wanted), err) })

@@ -1,0 +1,60 @@
+package engine
+
+import (
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
+)
+
+// If no member can give a good state, a replica.Resumer tries its own again.
+
+// Resumption asks the runner to apply the entries that it has discarded, up to Last. Later entries wait for its
+// answer, which is Engine.Resumed or Engine.NotResumed.
+type Resumption struct {
+	Log  *raftlog.Group
+	Last uint64
+}
+
+// resumeTicks lie between two attempts.
+const resumeTicks = 10 * ElectionTicks
+
+func (w *mendWork) mayResume(n *node, s *snapshots) bool {
+	mayGive := func(id uint64) bool {
+		return w.answers[id] == unasked || w.answers[id] == willing || w.answers[id] == undelivered
+	}
+	idle := w.donor == raft.None && s.fetching == nil && !s.saving
+	due := w.damage.Resumable && w.triedStoring && n.engine.now >= w.resumeAt
+	return idle && due && !slices.ContainsFunc(n.others(), mayGive)
+}
+
+func (w *mendWork) resume(n *node) {
+	w.resuming = true
+	w.upTo = n.applying.index
+	n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Resume: &Resumption{Log: n.log, Last: w.upTo}})
+}
+
+// Resumed is called when the machine's own state durably includes an index.
+func (e *Engine) Resumed(g *Group, index uint64) {
+	if g.err != nil {
+		return
+	}
+	g.logger.Warn("no member can give a good state, so this one goes on with its own", "index", index)
+	if g.mending.discards() { // otherwise a snapshot of the leader follows
+		g.snapshots.stateAt = index
+	}
+	g.endMending()
+}
+
+// NotResumed is called when a Resumption has failed.
+func (e *Engine) NotResumed(g *Group, err error) {
+	w := g.mending.work
+	if g.err != nil || w == nil {
+		return
+	}
+	g.logger.Debug("this member cannot go on with its own state", "err", err)
+	w.resuming = false
+	w.resumeAt = e.now + resumeTicks
+	w.dismiss()
+	e.touch(g)
+}
