@@ -7,9 +7,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/engine"
+	"github.com/raft/raft/raftsql/internal/pages"
 	"github.com/raft/raft/raftsql/internal/schema"
 	"github.com/raft/raft/raftsql/internal/turn"
 	"github.com/raft/raft/replica"
@@ -54,7 +54,7 @@ func (db paged) checkLocally(ctx context.Context) error {
 	local := driver.NewScratch(view, db.config)
 	defer local.Close()
 	_, err = db.migrations().Done(ctx, local.Pool)
-	if errors.Is(err, raft.ErrDataLoss) { // the member gets another state, or ends
+	if pages.IsFlaw(err) { // the member must run to get another state
 		return nil
 	}
 	return err

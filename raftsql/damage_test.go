@@ -5,8 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,6 +19,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
@@ -80,17 +83,81 @@ func TestDamagedMemberChangesNothing(t *testing.T) {
 	})
 }
 
-func TestDamageEndsALoneMemberForGood(t *testing.T) {
+const twoTables = rightRow + "; CREATE TABLE other (a)"
+
+// storeMark does what version 0.6 did after any failed read.
+func storeMark(t *testing.T, n *rafttest.Network, id uint64) {
+	mark, err := n.Disk(id).Open(filepath.Join(n.Dir(id), "replica.damaged-0"), true)
+	require.NoError(t, err)
+	require.NoError(t, mark.Close())
+}
+
+func TestDamageWithoutADonorFailsOnlyItsReaders(t *testing.T) {
+	for name, tt := range map[string]struct {
+		members uint64
+		marked  bool
+	}{"lone": {1, false}, "lone with a mark": {1, true}, "three": {3, false}, "three with marks": {3, true}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := sqltest.NewCluster(t, int(tt.members), raftsql.New(twoTables))
+				for id := uint64(1); id <= tt.members; id++ {
+					require.NoError(t, c.Stop(id))
+					require.NoError(t, spoilRow(c.Dir(id)))
+					if tt.marked {
+						storeMark(t, c.Network, id)
+					}
+				}
+				for id := uint64(1); id <= tt.members; id++ {
+					c.Start(id)
+				}
+				time.Sleep(5 * time.Second)
+				db := c.DB(1)
+				require.Error(t, db.Member().Backup(soon(t), io.Discard))
+				for range 10 {
+					require.ErrorIs(t, try(soon(t), db.SQL(), "SELECT a FROM t"), raft.ErrDataLoss)
+					require.NoError(t, try(within(t, time.Second), db.SQL(), "INSERT INTO other VALUES (1)"))
+					require.Empty(t, db.Member().Status().Unready)
+					require.Contains(t, fmt.Sprint(db.Member().Status().Warnings), "--salvage")
+					time.Sleep(300 * time.Millisecond)
+				}
+
+				require.NoError(t, c.Stop(1))
+				_, err := replica.Recover(c.Dir(1))
+				require.NoError(t, err)
+				require.Contains(t, storedWarnings(t, c.Dir(1)), "damaged")
+				require.NoError(t, spoil("blocks-1", "WRONG", "RIGHT")(c.Dir(1)))
+				require.Equal(t, "RIGHT", query(t, c.Start(1).SQL(), "SELECT a FROM t"))
+				time.Sleep(3 * time.Second)
+				require.NoError(t, c.Stop(1))
+				require.Empty(t, storedWarnings(t, c.Dir(1)))
+			})
+		})
+	}
+}
+
+func storedWarnings(t *testing.T, dir string) string {
+	groups, err := replica.Inspect(dir)
+	require.NoError(t, err)
+	return strings.Join(groups[0].Warnings, "; ")
+}
+
+// Member 3 cannot apply a change, and the others cannot mend it. Then its disk returns the right bytes again.
+func TestDamagedMemberResumesWithTheDiscardedChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		app := raftsql.New(rightRow)
-		c := sqltest.NewCluster(t, 1, app)
-		require.NoError(t, c.Stop(1))
-		require.NoError(t, spoilRow(c.Dir(1)))
-		db := c.Start(1)
-		require.ErrorIs(t, try(soon(t), db.SQL(), "SELECT a FROM t"), raft.ErrDataLoss)
-		<-db.Member().Done()
-		assert.ErrorIs(t, c.Stop(1), raft.ErrDataLoss)
-		_, err := c.Open(1, app)
-		assert.ErrorIs(t, err, raft.ErrDataLoss)
+		c := sqltest.NewCluster(t, 3, raftsql.New(twoTables+"; INSERT INTO other VALUES (upper('unused'))"))
+		spoilOther := spoil("blocks-1", "UNUSED", "ABUSED")
+		for id, harm := range map[uint64]func(string) error{1: spoilOther, 2: spoilOther, 3: spoilRow} {
+			require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
+			require.NoError(t, harm(c.Dir(id)))
+		}
+		for i := range 3 {
+			run(t, c.DB(1).SQL(), "INSERT INTO t VALUES (?)", i)
+			time.Sleep(4 * time.Second)
+			require.Contains(t, c.DB(3).Member().Status().Unready, "damaged")
+		}
+		require.NoError(t, spoil("blocks-1", "WRONG", "RIGHT")(c.Dir(3)))
+		require.Equal(t, "RIGHT 0 1 2", query(t, c.DB(3).SQL(), "SELECT a FROM t"))
+		time.Sleep(10 * time.Second)
+		require.NoError(t, c.DB(1).Member().Verify(soon(t)), "it has mended the others")
 	})
 }

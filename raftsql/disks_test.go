@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"time"
 
@@ -44,6 +45,37 @@ type sizedFS struct {
 
 func (s sizedFS) Space(string) (free, size int64) { return s.space() }
 
+// failingFS fails reads with EIO while a flag is set.
+type failingFS struct {
+	raftlog.FS
+	fails *atomic.Bool
+}
+
+type truncatable interface {
+	raftlog.File
+	Truncate(int64) error
+}
+
+type failingFile struct {
+	truncatable
+	fails *atomic.Bool
+}
+
+func (s failingFS) Open(name string, create bool) (raftlog.File, error) {
+	f, err := s.FS.Open(name, create)
+	if err != nil {
+		return nil, err
+	}
+	return failingFile{truncatable: f.(truncatable), fails: s.fails}, nil
+}
+
+func (f failingFile) ReadAt(b []byte, at int64) (int, error) {
+	if f.fails.Load() {
+		return 0, syscall.EIO
+	}
+	return f.truncatable.ReadAt(b, at)
+}
+
 // sizeBelow returns the bytes of a file, or of all files below a directory.
 func sizeBelow(files raftlog.FS, path string) (bytes int64) {
 	if f, err := files.Open(path, false); err == nil {
@@ -64,6 +96,8 @@ type sizedCluster struct {
 	t       *testing.T
 	members [3]*servant
 	disks   [3]faultyDisk
+	// unreadable makes all reads of a database fail.
+	unreadable [3]atomic.Bool
 }
 
 func newSizedCluster(t *testing.T, sizes [3]int64, configure ...func(*replica.Config)) *sizedCluster {
@@ -83,16 +117,21 @@ func (c *sizedCluster) files(i int) (raftlog.FS, string) { return c.disks[i].FS,
 
 func (c *sizedCluster) start(all ...int) {
 	for _, i := range all {
-		d := &c.disks[i]
-		used := func() int64 { return sizeBelow(c.files(i)) }
-		space := func() (free, size int64) { return max(0, d.Capacity-used()), d.Capacity }
-		require.NoError(c.t, c.Run(uint64(i+1), func(cfg replica.Config) (io.Closer, error) {
-			disk.Mount(cfg.Dir, sizedFS{FS: disk.Of(cfg.Dir), space: space})
-			db, err := raftsql.OpenOn(raftsql.New(), c.t.Context(), cfg, pages.Disk{FS: d.FS, Space: space, Used: used})
-			c.members[i] = &servant{DB: db}
-			return c.members[i], err
-		}))
+		require.NoError(c.t, c.open(i))
 	}
+}
+
+func (c *sizedCluster) open(i int) error {
+	d := &c.disks[i]
+	used := func() int64 { return sizeBelow(c.files(i)) }
+	space := func() (free, size int64) { return max(0, d.Capacity-used()), d.Capacity }
+	return c.Run(uint64(i+1), func(cfg replica.Config) (io.Closer, error) {
+		disk.Mount(cfg.Dir, sizedFS{FS: disk.Of(cfg.Dir), space: space})
+		files := failingFS{FS: d.FS, fails: &c.unreadable[i]}
+		db, err := raftsql.OpenOn(raftsql.New(), c.t.Context(), cfg, pages.Disk{FS: files, Space: space, Used: used})
+		c.members[i] = &servant{DB: db}
+		return c.members[i], err
+	})
 }
 
 func (c *sizedCluster) kill(all ...int) {

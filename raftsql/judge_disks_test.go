@@ -209,7 +209,7 @@ func (l *life) fallBehind() {
 	l.down = -1
 }
 
-// rot flips a bit in the database of one or two members. Verify finds each wrong block.
+// rot flips a bit in the database of one or two members, or removes its checkpoint. Verify finds each wrong block.
 func (l *life) rot() {
 	l.requireServing()
 	victims := l.Perm(3)[:1+l.IntN(2)]
@@ -218,7 +218,11 @@ func (l *life) rot() {
 		files, dir := l.files(i)
 		names, err := files.List(filepath.Join(dir, "sqlite"))
 		require.NoError(l.t, err)
-		l.flip(files, filepath.Join(dir, "sqlite", l.oneOf(names...)))
+		if l.IntN(4) == 0 && slices.Contains(names, "checkpoint") {
+			l.tell(fmt.Sprint(i, " loses its checkpoint"), files.Remove(filepath.Join(dir, "sqlite", "checkpoint")))
+		} else {
+			l.flip(files, filepath.Join(dir, "sqlite", l.oneOf(names...)))
+		}
 	}
 	l.start(victims...)
 	_, err := l.try(victims[0], "query", listChunks)

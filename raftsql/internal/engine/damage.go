@@ -1,44 +1,85 @@
 package engine
 
 import (
+	"cmp"
 	"context"
+	"encoding/json"
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raft/raft/replica"
 )
 
-// reportDamage implements pages.Store.OnDamage.
-func (m *Machine) reportDamage(err error) {
-	if report := m.onDamage.Load(); report != nil {
-		(*report)(err)
-	}
-}
-
-// checkStore ends the member if its disk has failed. It also repeats a report that came during a repair.
+// checkStore ends the member if its disk has failed.
 func (e *Engine) checkStore() {
-	damage := e.machine.store.Err()
 	failure := e.machine.store.Failure()
 	e.update(func() { e.failure = failure })
 	if failure != nil {
 		e.log.Error("this member stops", "err", failure)
 		_ = e.Close() // Err returns the failure
-	} else if damage != nil {
-		e.ReportDamage(damage)
 	}
 }
 
-// makeWayForRepair gives up blocks without a checkpoint, if a snapshot may not fit beside them. They cannot be tidied,
-// and are of use only to an operator who has no other copy.
+// acceptFiles lets the store change its files, once the member serves with them.
+func (e *Engine) acceptFiles(ctx context.Context) {
+	for ; ctx.Err() == nil; Pause(ctx, e.tick) {
+		if err := e.ReadLocal(ctx, func(Wrapper) { e.machine.store.Accept() }); err == nil {
+			return
+		}
+	}
+}
+
+// makeWayForRepair gives up blocks without a checkpoint, if a snapshot may not fit beside them. They are of use only
+// to an operator who has no other copy.
 func (e *Engine) makeWayForRepair(ctx context.Context, blocks int64) {
-	if blocks == 0 || e.machine.disk.Free() > blocks {
+	m := e.machine
+	if blocks == 0 || m.disk.Free() > blocks {
 		return
 	}
-	if slices.ContainsFunc(e.Survey(ctx), func(s replica.Status) bool { return s.Unready == "" && s.Leader != 0 }) {
-		e.machine.store.DropUnlisted()
+	if all := e.Survey(ctx); slices.ContainsFunc(all, seemsWhole) {
+		m.saving <- struct{}{}
+		defer func() { <-m.saving }()
+		m.store.DropUnlisted()
 	}
+}
+
+func seemsWhole(s replica.Status) bool {
+	isFlaw := func(warning string) bool { return strings.HasPrefix(warning, "a part of its state") }
+	return s.Unready == "" && s.Leader != 0 && !slices.ContainsFunc(s.Warnings, isFlaw)
+}
+
+// ResumeDamaged implements replica.Resumer.
+func (m *Machine) ResumeDamaged() (uint64, error) {
+	m.saving <- struct{}{}
+	defer func() { <-m.saving }()
+	if err := cmp.Or(m.store.Failure(), m.working.refusal, m.committed.refusal); err != nil {
+		return 0, err
+	}
+	last, err := m.lastCommit()
+	if err != nil {
+		return 0, err
+	}
+	m.working.File.Release()
+	m.working = last
+	m.failure = nil
+	m.publish()
+	m.changes.addAnything()
+	return last.Index, nil
+}
+
+// lastCommit is like hold, but loads the checkpoint if Applied has failed to.
+func (m *Machine) lastCommit() (r record, err error) {
+	if m.store.Err() == nil {
+		return m.hold(), nil
+	}
+	var note []byte
+	if r.File, note, err = m.store.Reload(); err == nil {
+		err = json.Unmarshal(note, &r)
+	}
+	return r, err
 }
 
 const (
@@ -54,15 +95,15 @@ func (e *Engine) scrub(ctx context.Context) {
 	for rest := time.Second; ctx.Err() == nil; {
 		Pause(ctx, rest)
 		began := time.Now()
-		if len(e.Status().Members) > 1 { // a lone member could only end
-			e.readAll(ctx)
+		if err := e.readAll(ctx); err == nil && !e.machine.flaws.known() {
+			e.ReportFlaw(nil) // an earlier run may have reported one
 		}
 		rest = max(leastRest, scrubRests*time.Since(began))
 	}
 }
 
 // readAll begins anywhere, so that frequent restarts leave no part out. It holds no version while it pauses.
-func (e *Engine) readAll(ctx context.Context) {
+func (e *Engine) readAll(ctx context.Context) error {
 	pieces := e.Outline().Size/mib + 1
 	first := rand.N(pieces)
 	for i := int64(0); i < pieces && ctx.Err() == nil; i++ {
@@ -71,11 +112,12 @@ func (e *Engine) readAll(ctx context.Context) {
 		r.File.Release()
 		switch {
 		case err != nil: // the store has reported it
-			return
+			return err
 		case i < quickScrub:
 			Pause(ctx, time.Second/8)
 		default:
 			Pause(ctx, time.Second)
 		}
 	}
+	return ctx.Err()
 }

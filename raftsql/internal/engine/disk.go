@@ -57,7 +57,7 @@ func (e *Engine) tidy(ctx context.Context) {
 			slack = ample
 		}
 		added = u.Added
-		if u.Unlisted {
+		if !u.Accepted {
 			e.makeWayForRepair(ctx, u.Disk)
 		} else if wastesRoom := u.Disk+u.Buffered > size+slack && u.Disk > slack; wastesRoom {
 			m.tidy(slack)
@@ -77,7 +77,11 @@ func (m *Machine) tidy(slack int64) {
 }
 
 // reclaim implements pages.Store.Reclaim.
-func (m *Machine) reclaim() { m.tidy(leastSlack(m.Outline().Size)) }
+func (m *Machine) reclaim() {
+	if m.store.Usage().Accepted {
+		m.tidy(leastSlack(m.Outline().Size))
+	}
+}
 
 // makeRoom is called before an entry with so many bytes of new blocks. If they hardly fit, it lets go of the versions
 // of the last commit and the last checkpoint. Afterwards that may be too late, because a checkpoint needs all its blocks on disk.
@@ -90,6 +94,7 @@ func (m *Machine) makeRoom(needed int64) {
 	if m.store.Room() >= needed+8*mib || m.at == 0 {
 		return
 	}
+	m.store.Accept()
 	m.working.Index = m.at - 1
 	m.publish()
 	if u := m.store.Sweep(); u.Stale > leastSlack(m.working.File.Current.Size) {

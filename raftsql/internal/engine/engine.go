@@ -2,13 +2,15 @@
 // the clock, the goroutines and the lock.
 //
 // machine.go is the state machine. sending.go carries the messages of the turn.Writer to the log, and source.go serves
-// package driver. disk.go gives room back, and room.go refuses transactions that do not fit. damage.go looks for rot.
+// package driver. disk.go gives room back, and room.go refuses transactions that do not fit.
+// damage.go looks for rot, and flaws.go reports it.
 package engine
 
 import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"log/slog"
 	"sync"
@@ -55,6 +57,9 @@ func Open(ctx context.Context, cfg replica.Config, disk pages.Disk, wrap func(*M
 	m.previews.due = make(chan struct{}, 1)
 	wrapper := wrap(m)
 	member, err := replica.Open(ctx, cfg, wrapper)
+	if failed, is := errors.AsType[*pages.ReadError](err); is { // no data may be lost
+		err = fmt.Errorf("%w: check the disk, and start this member again", failed)
+	}
 	if err != nil {
 		return nil, errors.Join(err, wrapper.Close())
 	}
@@ -71,7 +76,7 @@ func Open(ctx context.Context, cfg replica.Config, disk pages.Disk, wrap func(*M
 	e.rooms.due = make(chan struct{}, 1)
 	e.reportRoom()
 	e.ReportFull(m.shortage.err)
-	m.onDamage.Store(new(member.ReportDamage))
+	m.flaws.report.Store(new(member.ReportFlaw))
 	m.shortage.patient.Store(true)
 	e.update(func() { m.onCommit = e.advance })
 	return e, nil
@@ -102,7 +107,9 @@ func (e *Engine) advance() {
 func (e *Engine) Run() {
 	var loops sync.WaitGroup
 	ctx, stop := context.WithCancel(context.Background())
-	for _, loop := range []func(context.Context){e.send, e.follow, e.tidy, e.lookAhead, e.scrub, e.watchMembers, e.watchRoom, e.watchOthers} {
+	for _, loop := range []func(context.Context){
+		e.send, e.follow, e.acceptFiles, e.tidy, e.lookAhead, e.scrub, e.watchFlaws, e.watchMembers, e.watchRoom, e.watchOthers,
+	} {
 		loops.Go(func() { loop(ctx) })
 	}
 	ticker := time.NewTicker(e.tick)
@@ -178,7 +185,9 @@ func (e *Engine) Close() error {
 
 // CloseFiles closes the database. Its checkpoint spares the next start the replay. After a failure, the last commit is still right.
 func (e *Engine) CloseFiles() error {
-	_, _ = e.machine.Checkpoint() // the log has all that this would store
+	if e.machine.store.Usage().Accepted {
+		_, _ = e.machine.Checkpoint() // the log has all that this would store
+	}
 	return e.wrapper.Close()
 }
 

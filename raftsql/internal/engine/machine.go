@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"sync"
-	"sync/atomic"
 
 	"github.com/raft/raft/raftsql/internal/driver"
 	"github.com/raft/raft/raftsql/internal/pages"
@@ -53,7 +52,7 @@ type Result struct {
 	Err   error
 }
 
-// Machine implements replica.Machine, Persistent, Positioned, Pinner and Digester.
+// Machine implements replica.Machine, Resumer, Positioned, Pinner and Digester.
 type Machine struct {
 	disk  pages.Disk
 	store *pages.Store // nil in the scratch machine of Engine.Load
@@ -77,7 +76,7 @@ type Machine struct {
 	saving   chan struct{} // a lock
 	shortage shortage
 	previews previews
-	onDamage atomic.Pointer[func(error)] // nil until the member runs
+	flaws    flaws
 }
 
 // Applied implements replica.Persistent. By now, the member has locked the directory.
@@ -90,7 +89,8 @@ func (m *Machine) Applied() (_ uint64, err error) {
 	if m.store != nil { // a damaged one waits for Restore
 		m.store.Reclaim = m.reclaim
 		m.store.AwaitRoom = m.shortage.await
-		m.store.OnDamage = m.reportDamage
+		m.store.AwaitRead = m.awaitRead
+		m.store.OnFlaw = m.flaws.found
 		driver.RemoveTemporaryFiles(m.disk)
 		m.committed = m.working.clone()
 	}

@@ -61,6 +61,18 @@ func (m *machine) openCalls(ofPages uint64) (uint64, error) {
 	return index, nil
 }
 
+// ResumeDamaged refuses the former database, which has no checksums.
+func (m *machine) ResumeDamaged() (uint64, error) {
+	if has, err := m.calls.HasFiles(); has || err != nil {
+		return 0, cmp.Or(err, errRunsCalls)
+	}
+	index, err := m.pages.ResumeDamaged()
+	if err == nil {
+		m.failure = nil
+	}
+	return index, err
+}
+
 func (m *machine) At(p replica.Position) {
 	m.calls.At(p)
 	m.pages.At(p)

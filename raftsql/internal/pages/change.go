@@ -177,7 +177,7 @@ func applyRuns(data *content, b []byte) (rest []byte, _ error) {
 
 // patch applies the blocks of a part. It gives each new block to put.
 func (v *View) patch(p part, put func(int64, *block) error) (err error) {
-	if err := v.resize(p.Size); err != nil {
+	if err := v.resize(p.Size, v.readBase); err != nil {
 		return err
 	}
 	v.Version = p.Version
@@ -206,7 +206,7 @@ func cutBlockHead(b []byte) (n int64, sum uint32, runs []byte, ok bool) {
 
 func (v *View) patchBlock(n int64, sum uint32, runs []byte, put func(int64, *block) error) (rest []byte, err error) {
 	data := new(content)
-	if err = v.read(n, data); err == nil {
+	if err = v.readBase(n, data); err == nil {
 		rest, err = applyRuns(data, runs)
 	}
 	if err != nil {
@@ -214,7 +214,7 @@ func (v *View) patchBlock(n int64, sum uint32, runs []byte, put func(int64, *blo
 	}
 	b := newBlock(data)
 	if b.sum != sum {
-		return nil, v.noteDamage("block %d is not that from which a change was made", n)
+		return nil, v.store.damage("block %d is not that from which a change was made", n)
 	}
 	return rest, put(n, b)
 }

@@ -73,7 +73,8 @@ func readHead(r io.Reader, magic string) (h head, note []byte, _ error) {
 }
 
 // Open returns the file and the note of the last checkpoint. Without one, both are empty.
-// If the checkpoint is damaged, Open returns an open Store and an empty File beside the error: see Discard.
+// If the checkpoint is damaged, Open returns an open Store and an empty File beside the error: see Discard and Reload.
+// All blocks stay until Accept.
 func Open(d Disk) (_ *Store, _ *File, note []byte, err error) {
 	// A killed process may have left a checkpoint whose name is not durable. The one before must not come back.
 	mkdirErr := d.FS.MkdirAll(d.Dir)
@@ -101,9 +102,45 @@ func Open(d Disk) (_ *Store, _ *File, note []byte, err error) {
 		s.Close(err)
 		return nil, nil, nil, err
 	}
-	s.markSaved(f)
-	s.sweep()
+	s.adopt(f)
 	return s, f, note, nil
+}
+
+// adopt takes the file of the checkpoint.
+func (s *Store) adopt(f *File) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.unlisted = false
+	s.damaged.Store(nil)
+	s.markSaved(f)
+	s.slots.markFree(byOpen)
+	s.sweep()
+}
+
+// Reload tries the checkpoint again that Open could not load. DropUnlisted must not run meanwhile.
+func (s *Store) Reload() (_ *File, note []byte, err error) {
+	f := &File{Current: s.Empty()}
+	if note, err = s.load(f); err != nil {
+		f.Release()
+		return nil, nil, err
+	}
+	s.adopt(f)
+	return f, note, nil
+}
+
+// Accept says that the checkpoint is the right one, and frees the blocks that it does not name. Save and Discard imply it.
+func (s *Store) Accept() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.accept()
+}
+
+func (s *Store) accept() {
+	if !s.accepted && !s.unlisted {
+		s.accepted = true
+		s.slots.unmarkAll(byOpen)
+		s.sweep()
+	}
 }
 
 func parseSegmentName(name string) (_ int, ok bool) {
@@ -120,7 +157,7 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 	defer file.Close()
 	data, err := io.ReadAll(io.NewSectionReader(file, 0, math.MaxInt64))
 	if errors.Is(err, syscall.EIO) {
-		return nil, s.damage("its checkpoint cannot be read: %v", err)
+		return nil, (&ReadError{what: "the checkpoint", dir: s.disk.Dir, cause: err}).AsLoss() // another member may help
 	} else if err != nil {
 		return nil, err
 	}
@@ -149,6 +186,8 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 
 // loadTables gives the views of a file their blocks. A staged view shares those that it has not changed.
 func (s *Store) loadTables(f *File, r *bytes.Buffer) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	for _, v := range f.views() {
 		for n := range v.blocks() {
 			at := slot(le.Uint32(r.Next(slotSize)))
@@ -171,6 +210,7 @@ func (s *Store) loadTables(f *File, r *bytes.Buffer) error {
 
 // Save makes a checkpoint of a file, with a note. Only one call may run at a time.
 func (s *Store) Save(f *File, note []byte) error {
+	s.Accept()
 	f = f.Clone()
 	defer f.Release()
 	err := s.syncBlocks()
@@ -213,7 +253,7 @@ func (s *Store) Discard() error {
 	if err := s.remove(checkpointName); err != nil {
 		return s.failWrite(err)
 	}
-	if err := s.synced(s.disk.FS.SyncDir(s.disk.Dir)); err != nil {
+	if err := s.syncDirPatiently(); err != nil {
 		return err
 	}
 	s.mu.Lock()
@@ -221,9 +261,24 @@ func (s *Store) Discard() error {
 	s.era++
 	s.unlisted = false
 	s.damaged.Store(nil)
+	s.suspects = nil
+	s.accept()
 	s.slots.unmarkAll(byCheckpoint)
 	s.sweep()
 	return nil
+}
+
+// syncDirPatiently waits for a file descriptor.
+func (s *Store) syncDirPatiently() error {
+	for {
+		err := s.synced(s.disk.FS.SyncDir(s.disk.Dir))
+		if !noDescriptors(err) || s.AwaitRoom == nil {
+			return err
+		}
+		if again := s.AwaitRoom(); !again {
+			return err
+		}
+	}
 }
 
 func (s *Store) path(name string) string { return filepath.Join(s.disk.Dir, name) }

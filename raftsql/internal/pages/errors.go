@@ -28,7 +28,7 @@ func noDescriptors(err error) bool {
 	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
 }
 
-// Err returns the Failure, or else the first damage since Discard.
+// Err returns the Failure, or else why the checkpoint could not be loaded.
 func (s *Store) Err() error { return cmp.Or(s.Failure(), load(&s.damaged)) }
 
 // Failure returns the first failure of the disk. From then on, the store writes nothing.
@@ -48,22 +48,6 @@ func (s *Store) fail(err error) error {
 
 func (s *Store) damage(format string, args ...any) error {
 	return fmt.Errorf("%w: raftsql: the database in %s is damaged: %s", raft.ErrDataLoss, s.disk.Dir, fmt.Sprintf(format, args...))
-}
-
-// noteDamage returns an error, and keeps it unless the content of the View has been discarded.
-func (v *View) noteDamage(format string, args ...any) error {
-	s := v.store
-	err := s.damage(format, args...)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if v.era != s.era {
-		return err
-	}
-	s.damaged.CompareAndSwap(nil, &err)
-	if s.OnDamage != nil {
-		s.OnDamage(err)
-	}
-	return err
 }
 
 // failWrite returns the error for a write that has failed, and keeps it unless its cause may pass.

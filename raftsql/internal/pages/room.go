@@ -18,8 +18,8 @@ type Usage struct {
 	// Added grows with each new block.
 	Added uint64
 	Views int
-	// Unlisted says that the checkpoint could not be read, so that no block has a known place.
-	Unlisted bool
+	// Accepted says that Store.Accept has taken effect.
+	Accepted bool
 }
 
 // Usage returns the present figures.
@@ -28,7 +28,7 @@ func (s *Store) Usage() Usage {
 	defer s.mu.Unlock()
 	return Usage{
 		Disk: s.slots.size(), Used: bytesOf(s.slots.kept + s.slots.taken + s.slots.stale), Stale: bytesOf(s.slots.stale),
-		Buffered: bytesOf(s.fresh + s.unwritten), Added: s.added, Views: len(s.views), Unlisted: s.unlisted,
+		Buffered: bytesOf(s.fresh + s.unwritten), Added: s.added, Views: len(s.views), Accepted: s.accepted,
 	}
 }
 
@@ -175,10 +175,12 @@ func (s *Store) moveForward(b *block) error {
 	return s.writeBlock(b, &data)
 }
 
-// DropUnlisted removes all blocks if the checkpoint could not be read. That stays, so each start finds the damage again.
+// DropUnlisted is like Accept, but removes all blocks if the checkpoint could not be read. That stays, so each start
+// finds the damage again.
 func (s *Store) DropUnlisted() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	s.accept()
 	if s.unlisted {
 		s.slots.removeEmpty()
 	}

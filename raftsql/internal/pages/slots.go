@@ -1,6 +1,7 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -36,6 +37,8 @@ const (
 	byView use = 1 << iota
 	// byCheckpoint marks the slots of each checkpoint that a crash could leave.
 	byCheckpoint
+	// byOpen marks the slots that Open has found, but not in the checkpoint. That may be missing, or an older one.
+	byOpen
 )
 
 // segment is a file with slots.
@@ -165,6 +168,14 @@ func (s *slots) files(yield func(int, *segment) bool) {
 
 func (s *slots) mark(at slot, u use) { s.segments[at.segment()].used[at.position()] |= u }
 
+func (s *slots) markFree(u use) {
+	for _, g := range s.files {
+		for i := range g.used {
+			g.used[i] = cmp.Or(g.used[i], u)
+		}
+	}
+}
+
 func (s *slots) unmarkAll(u use) {
 	for _, g := range s.files {
 		for i := range g.used {
@@ -175,14 +186,14 @@ func (s *slots) unmarkAll(u use) {
 
 // recount is called when the marks are complete.
 func (s *slots) recount() {
-	var counts [byView | byCheckpoint + 1]int
+	var counts [byOpen + 1]int
 	for _, g := range s.files {
 		for _, u := range g.used {
 			counts[u]++
 		}
 	}
 	s.kept = counts[byView] + counts[byView|byCheckpoint]
-	s.stale = counts[byCheckpoint]
+	s.stale = counts[byCheckpoint] + counts[byOpen]
 	s.nextSegment, s.nextPosition, s.taken = 0, 0, 0
 }
 

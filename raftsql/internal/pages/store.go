@@ -32,8 +32,10 @@ type Store struct {
 	Reclaim func()
 	// AwaitRoom, if it is set, is called when a committed change cannot go on. It reports whether to try again.
 	AwaitRoom func() bool
-	// OnDamage, if it is set, is called before a reader learns of damage. It must not use the Store.
-	OnDamage func(error)
+	// AwaitRead is like AwaitRoom, for a ReadError. It gets the number of its earlier calls for this read.
+	AwaitRead func(pauses int) bool
+	// OnFlaw, if it is set, is called before a reader gets an error for which IsFlaw holds.
+	OnFlaw func(error)
 
 	disk    Disk
 	failure atomic.Pointer[error]
@@ -50,6 +52,9 @@ type Store struct {
 	era uint64
 	// unlisted says that the checkpoint could not be read. Then no file is changed until Discard.
 	unlisted bool
+	// accepted is set by Accept.
+	accepted bool
+	suspects []int64 // see flaws.go
 	// offers are the drafts whose changes are on their way through the log, by their ID.
 	offers map[uint64]*View
 	saving bool
@@ -168,6 +173,7 @@ func (s *Store) flush() error {
 	}
 	err := s.writeBlocks()
 	if errors.Is(err, raftlog.ErrFull) {
+		s.accept() // new blocks rest on this checkpoint
 		s.sweep()
 		err = s.writeBlocks()
 	}
@@ -214,7 +220,7 @@ func (s *Store) sweep() {
 	s.slots.unmarkAll(byView)
 	s.eachStored(func(b *block) { s.slots.mark(b.slot(), byView) })
 	s.slots.recount()
-	if !s.saving { // otherwise their files are being synced
+	if s.accepted && !s.saving { // Save may be syncing their files
 		s.slots.removeEmpty()
 	}
 }

@@ -169,8 +169,8 @@ func (v *View) set(n int64, b *block) {
 	l.children[n%fanOut], l.stored = b, false
 }
 
-// read copies a block, and checks it if it comes from the disk.
-func (v *View) read(n int64, to *content) error {
+// load copies a block, and checks it if it comes from the disk.
+func (v *View) load(n int64, to *content) error {
 	v.reads.Add(1)
 	b := v.block(n)
 	if b == nil {
@@ -191,9 +191,9 @@ func (v *View) read(n int64, to *content) error {
 	case v.released.Load(): // the slot may have another block by now
 		return errReleased
 	case err == io.EOF || err == nil && to.sum() != b.sum:
-		return v.noteDamage("block %d, in %s, has a wrong checksum", n, segmentName(at.segment()))
-	case errors.Is(err, syscall.EIO): // a bad sector, or a file system with checksums
-		return v.noteDamage("block %d cannot be read: %v", n, err)
+		return v.store.damage("block %d, in %s, has a wrong checksum", n, segmentName(at.segment()))
+	case errors.Is(err, syscall.EIO): // a bad sector, or storage that is away for a while
+		return &ReadError{what: fmt.Sprint("block ", n), dir: v.store.disk.Dir, cause: err}
 	case err != nil:
 		return v.store.fail(fmt.Errorf("raftsql: reading the database: %w", err))
 	}
@@ -258,7 +258,7 @@ func (v *View) WriteAt(p []byte, at int64) (n int, _ error) {
 // Truncate sets the size of a draft.
 func (v *View) Truncate(size int64) error {
 	v.touch()
-	return v.resize(size)
+	return v.resize(size, v.read)
 }
 
 func (v *View) touch() {
@@ -268,7 +268,7 @@ func (v *View) touch() {
 	v.ID = v.draft
 }
 
-func (v *View) resize(size int64) error {
+func (v *View) resize(size int64, read func(int64, *content) error) error {
 	before := v.Version
 	v.Size = size
 	if size >= before.Size {
@@ -279,7 +279,7 @@ func (v *View) resize(size int64) error {
 		return nil
 	}
 	last := new(content)
-	if err := v.read(size/BlockSize, last); err != nil {
+	if err := read(size/BlockSize, last); err != nil {
 		return err
 	}
 	clear(last[size%BlockSize:])
