@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/sqltest"
 	"github.com/raft/raft/rafttest"
@@ -160,4 +161,47 @@ func TestDamagedMemberResumesWithTheDiscardedChanges(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		require.NoError(t, c.DB(1).Member().Verify(soon(t)), "it has mended the others")
 	})
+}
+
+func TestRefusedDatabaseStaysAsItIs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := newBadLife(t, 1)
+		l.cutLogs(0)
+		l.shutDown(0, 1, 2)
+		files, dir := l.files(0)
+		require.NoError(t, files.Remove(filepath.Join(dir, "sqlite", "checkpoint")))
+		before := l.sums(0, "sqlite")
+		l.start(0)
+		time.Sleep(5 * time.Second)
+		l.shutDown(0)
+		require.Equal(t, before, l.sums(0, "sqlite"))
+	})
+}
+
+func TestReadErrorIsDamageOnlyIfItLasts(t *testing.T) {
+	tier.LongWithRace(t)
+	for name, tt := range map[string]struct {
+		lasts          time.Duration
+		writes, mended bool
+	}{
+		"short":          {lasts: 20 * time.Second},
+		"short in Apply": {lasts: 20 * time.Second, writes: true},
+		"long":           {lasts: 45 * time.Second, mended: true},
+		"long in Apply":  {lasts: 35 * time.Second, writes: true, mended: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				l := newBadLife(t, 1)
+				l.cutLogs(2)
+				l.c.unreadable[2].Store(true)
+				if tt.writes {
+					l.insist(0, "exec", writeBeside)
+				}
+				time.Sleep(tt.lasts)
+				l.c.unreadable[2].Store(false)
+				l.requireServing()
+				require.Equal(t, tt.mended, l.c.members[2].Member().Metrics().SnapshotsReceived > 0)
+			})
+		})
+	}
 }

@@ -27,14 +27,19 @@ type badLife struct {
 	c *sizedCluster
 }
 
+func newBadLife(t *testing.T, seed uint64, configure ...func(*replica.Config)) badLife {
+	c := newSizedCluster(t, [3]int64{advisedDisk, advisedDisk, advisedDisk}, configure...)
+	l := badLife{c: c, life: &life{story: newStory(t, seed), servers: c, ages: map[int]int{}, down: -1, reader: -1}}
+	l.write("CREATE TABLE IF NOT EXISTS beside (a)")
+	l.put(0, 1)
+	return l
+}
+
 func TestJudgeDisksWithDamage(t *testing.T) {
 	tier.LongWithRace(t)
 	forSeeds(t, tier.Size(1, 30), func(t *testing.T, seed uint64) {
 		rests := func(cfg *replica.Config) { cfg.Quiesce = seed%3 == 0 }
-		c := newSizedCluster(t, [3]int64{advisedDisk, advisedDisk, advisedDisk}, rests)
-		l := badLife{c: c, life: &life{story: newStory(t, seed), servers: c, ages: map[int]int{}, down: -1, reader: -1}}
-		l.write("CREATE TABLE IF NOT EXISTS beside (a)")
-		l.put(0, 1)
+		l := newBadLife(t, seed, rests)
 		events := []func(){l.failReads, l.failReads, l.misplaceFiles, l.loseSnapshots, l.rotEverywhere}
 		for _, i := range l.Perm(len(events)) {
 			l.cutLogs(0, 1, 2)
