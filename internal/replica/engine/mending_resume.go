@@ -41,7 +41,7 @@ func (e *Engine) Resumed(g *Group, index uint64) {
 	}
 	g.logger.Warn("no member can give a good state, so this one goes on with its own", "index", index)
 	if g.mending.discards() { // otherwise a snapshot of the leader follows
-		g.snapshots.stateAt = index
+		g.snapshots.resumedAt(index)
 	}
 	g.endMending()
 }
