@@ -17,10 +17,9 @@ func (m *Member[M, C, R]) ReportDamage(cause error) { m.member.ReportDamage(caus
 // state. Reports wait for that during the first 10 ticks, so that a repeated call waits for the repair.
 func (m *Member[M, C, R]) ReportFlaw(cause error) { m.member.ReportFlaw(cause) }
 
-// Resumer is for a layer such as raftsql, which checks all that it reads: damage makes calls fail, but never gives a
-// wrong result. Errors of its Snapshot, Digest and Pin count only as [Member.ReportFlaw].
+// Resumer is a [Persistent] machine that checks all that it reads, as raftsql does: damage makes calls fail, but never
+// gives a wrong result. Errors of its Snapshot, Digest and Pin count only as [Member.ReportFlaw].
 type Resumer interface {
-	Persistent
 	// ResumeDamaged is called now and then while no member can mend a damaged state. It undoes all since the last
 	// Commit, and returns the index of that. If the later commands then succeed, the member serves again.
 	ResumeDamaged() (uint64, error)

@@ -52,7 +52,7 @@ type Result struct {
 	Err   error
 }
 
-// Machine implements replica.Machine, Resumer, Positioned, Pinner and Digester.
+// Machine implements replica.Machine, Persistent, Resumer, Positioned, Pinner and Digester.
 type Machine struct {
 	disk  pages.Disk
 	store *pages.Store // nil in the scratch machine of Engine.Load

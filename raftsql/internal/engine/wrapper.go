@@ -13,6 +13,7 @@ import (
 // It calls the methods in this file only where Apply may be called.
 type Wrapper interface {
 	replica.Machine[[]byte, Result]
+	replica.Persistent
 	replica.Resumer
 	replica.Digester
 	replica.Pinner
