@@ -49,7 +49,7 @@ func newRuin(t *testing.T) *ruin {
 			require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
 		}
 		if item == savedItems+1 {
-			require.NoError(t, c.DB(1).Member().Lead(soon(t), 2))
+			c.elect(2)
 		}
 	}
 	time.Sleep(time.Second)
@@ -57,6 +57,15 @@ func newRuin(t *testing.T) *ruin {
 		crashHard(t, killing{c.Cluster}, id)
 	}
 	return c
+}
+
+// elect slows the disks meanwhile, so that no vote shares its write with the new leader's first entry.
+func (c *ruin) elect(leader uint64) {
+	for id := uint64(1); id <= 3; id++ {
+		c.SlowDisk(id, time.Millisecond)
+		defer c.SlowDisk(id, 0)
+	}
+	require.NoError(c.t, c.DB(1).Member().Lead(soon(c.t), leader))
 }
 
 type killing struct{ *sqltest.Cluster }

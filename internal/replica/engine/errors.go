@@ -39,7 +39,8 @@ func ExplainLoss(who string, err error) error {
 	if !errors.Is(err, raftlog.ErrDamaged) {
 		return err
 	}
-	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w", who, err)
+	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w. "+
+		"If no majority is left, keep all directories, and use Recover on an undamaged member; if none is whole, then %s", who, err, salvage)
 }
 
 // AsDataLoss returns an error with the text of err that matches raft.ErrDataLoss, too. Use it only for bytes that were

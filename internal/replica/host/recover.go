@@ -33,7 +33,7 @@ func Recover(dir string) (r *Recovery, err error) {
 		r, err = recoverGroup(me, log, 0, 0, true)
 		return err
 	})
-	return r, err
+	return r, engine.ExplainLoss("member", err)
 }
 
 // RecoverGroups implements replica.RecoverGroups.
