@@ -11,7 +11,7 @@ import (
 // patience is how long a call of a Store may show no progress.
 const patience = time.Minute
 
-var errHangs = fmt.Errorf("the store has made no progress for %v", patience)
+var errHangs = fmt.Errorf("the store has made no progress for %v or more", patience)
 
 // watchdog cancels a call of a Store that hangs.
 type watchdog struct {
@@ -23,7 +23,21 @@ type watchdog struct {
 // newWatchdog returns the context for one call. Stop the watchdog afterwards.
 func newWatchdog(ctx context.Context) (context.Context, *watchdog) {
 	ctx, cancel := context.WithCancelCause(ctx)
-	return ctx, &watchdog{ctx: ctx, cancel: cancel, timer: time.AfterFunc(patience, func() { cancel(errHangs) })}
+	w := &watchdog{ctx: ctx, cancel: cancel, timer: time.AfterFunc(patience, func() { cancel(errHangs) })}
+	return context.WithValue(ctx, watchdogKey{}, w), w
+}
+
+type watchdogKey struct{}
+
+// NoteProgress lets a Store report that the call with this context works, although it has no bytes or names to show.
+func NoteProgress(ctx context.Context) { AllowSilence(ctx, patience) }
+
+// AllowSilence lets a Store announce that the next step of a call may show no progress for this long.
+func AllowSilence(ctx context.Context, d time.Duration) {
+	w, isWatched := ctx.Value(watchdogKey{}).(*watchdog)
+	if isWatched && ctx.Err() == nil {
+		w.timer.Reset(d)
+	}
 }
 
 // moved notes progress.

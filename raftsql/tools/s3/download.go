@@ -11,6 +11,8 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+
+	"github.com/raft/raft/raftsql/internal/history"
 )
 
 func (s *store) Get(ctx context.Context, name string) (io.ReadCloser, error) {
@@ -59,6 +61,7 @@ func (d *download) request() error {
 	} else if err != nil {
 		return err
 	}
+	history.NoteProgress(ctx)
 	d.body = object.Body
 	switch {
 	case d.offset == 0:

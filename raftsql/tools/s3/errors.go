@@ -68,7 +68,7 @@ func remedy(err error) string {
 		return "let these credentials list the bucket, and get, put and delete its objects"
 	case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "InvalidRegionName":
 		return "set AWS_REGION to the region of the bucket"
-	case "RequestTimeTooSkewed":
+	case "RequestTimeTooSkewed", "ExpiredRequest":
 		return "set the clock of this machine"
 	case "InvalidObjectState":
 		return "bring the objects back from cold storage"

@@ -2,12 +2,13 @@
 //
 //	store, err := s3.Open(ctx, "s3://bucket/prefix")
 //	...
-//	go archive.Run(ctx, db, store, archive.Options{})
+//	err = archive.Run(ctx, db, store, archive.Options{})
 //
 // It needs the rights s3:ListBucket, s3:GetObject, s3:PutObject, s3:DeleteObject and s3:AbortMultipartUpload.
 //
 // Give the bucket a lifecycle rule that removes incomplete uploads, which a killed member leaves. If the bucket keeps
-// versions, as Backblaze B2 does, the rule should also remove old versions. It must not expire current objects.
+// versions, as Backblaze B2 does, the rule should also remove old versions and expired delete markers, which slow
+// down listings. It must not expire current objects. MinIO removes incomplete uploads without a rule.
 package s3
 
 import (
@@ -26,6 +27,7 @@ import (
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 
 	"github.com/raft/raft/raftsql/archive"
+	"github.com/raft/raft/raftsql/internal/history"
 	"github.com/raft/raft/replica"
 )
 
@@ -121,11 +123,13 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 	if after != "" {
 		request.StartAfter = s.key(after)
 	}
+	tokens := map[string]bool{}
 	for last := after; ; {
 		page, err := s.client.ListObjectsV2(ctx, request)
 		if err != nil {
 			return err
 		}
+		history.NoteProgress(ctx) // delete markers can leave many pages empty
 		for _, object := range page.Contents {
 			name, ours := strings.CutPrefix(aws.ToString(object.Key), s.prefix)
 			repeated := name <= after || name == last
@@ -146,9 +150,10 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 			return errors.New("the answer is not a listing: " + checkEndpoint)
 		case !aws.ToBool(page.IsTruncated):
 			return nil
-		case next == "" || next == aws.ToString(request.ContinuationToken):
+		case next == "" || tokens[next]:
 			return errors.New("the service does not continue its listing: use one that has ListObjectsV2")
 		}
+		tokens[*page.NextContinuationToken] = true
 		request.StartAfter, request.ContinuationToken = nil, page.NextContinuationToken
 	}
 }

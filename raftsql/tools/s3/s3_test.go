@@ -173,6 +173,51 @@ func TestWatchdogTellsSlowFromStuck(t *testing.T) {
 	})
 }
 
+// inMemory is a service without sockets, for virtual time.
+type inMemory http.HandlerFunc
+
+func (serve inMemory) Do(r *http.Request) (*http.Response, error) {
+	if r.Body == nil {
+		r.Body = http.NoBody
+	}
+	w := httptest.NewRecorder()
+	serve(w, r)
+	return w.Result(), r.Context().Err()
+}
+
+func TestWatchdogWaitsForWorkingService(t *testing.T) {
+	s, m := newMock(t, noFault)
+	require.NoError(t, s.Delete(t.Context(), "a")) // loads the credentials in real time
+	synctest.Test(t, func(t *testing.T) {
+		use := func(service inMemory) {
+			s.client = sdk.New(s.client.Options(), func(o *sdk.Options) { o.HTTPClient = service })
+		}
+		complete := func(pause time.Duration) error {
+			use(func(w http.ResponseWriter, r *http.Request) {
+				if r.Method == "POST" && r.URL.Query().Has("uploadId") {
+					engine.Pause(r.Context(), pause)
+				}
+				m.serve(w, r)
+			})
+			return history.Object{}.Put(t.Context(), s, engine.Cursor{}, io.NopCloser(bytes.NewReader(random(300))))
+		}
+		assert.NoError(t, complete(10*time.Minute))
+		assert.ErrorContains(t, complete(time.Hour), "no progress")
+
+		listEmptyPages := func(pause time.Duration) error {
+			use(func(w http.ResponseWriter, r *http.Request) {
+				engine.Pause(r.Context(), pause)
+				next := r.URL.Query().Get("continuation-token") + "x"
+				fmt.Fprint(w, page(len(next) < 10, next))
+			})
+			_, err := history.Open(t.Context(), s)
+			return err
+		}
+		assert.ErrorContains(t, listEmptyPages(30*time.Second), "there is no archive")
+		assert.ErrorContains(t, listEmptyPages(2*time.Minute), "no progress")
+	})
+}
+
 func TestDownloadBreaks(t *testing.T) {
 	for _, tt := range []struct {
 		name, want string
@@ -219,6 +264,7 @@ func TestOddListings(t *testing.T) {
 		"lists in order":    {page(true, "1", "p/c"), page(false, "", "p/b")},
 		"does not continue": {page(true, "", "p/b")},
 		"has ListObjectsV2": {page(true, "1"), page(true, "1")},
+		"its listing":       {page(true, "1"), page(true, "2"), page(true, "1")},
 		"not a listing":     {"<html>Sign in</html>"},
 	} {
 		s, _ := newMock(t, func(_ *mock, n int64, w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, pages[n-1]) })
@@ -236,6 +282,7 @@ func TestErrorsNameRemedy(t *testing.T) {
 		{403, "AccessDenied", "list the bucket"},
 		{403, "InvalidAccessKeyId", "AWS_ACCESS_KEY_ID"},
 		{301, "PermanentRedirect", "region of the bucket"},
+		{400, "ExpiredRequest", "clock"},
 		{503, "SlowDown", "later"},
 	} {
 		s, _ := newMock(t, func(_ *mock, _ int64, w http.ResponseWriter, _ *http.Request) { refuse(w, tt.status, tt.code) })

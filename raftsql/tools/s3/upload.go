@@ -7,25 +7,29 @@ import (
 	"encoding/base64"
 	"fmt"
 	"io"
-	"sync"
 	"time"
 
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
+
+	"github.com/raft/raft/raftsql/internal/history"
 )
 
-// abortTime limits the work after a failed or cancelled upload.
-const abortTime = 2 * time.Second
+const (
+	// abortTime limits the work after a failed or cancelled upload.
+	abortTime = 2 * time.Second
+	// completionTime is how long the archive waits while a service joins the parts. Amazon may need several minutes.
+	completionTime = 15 * time.Minute
+)
 
 func (s *store) Put(ctx context.Context, name string, content io.Reader) error {
-	first, err := s.readPart(content)
+	first, err := s.readPart(ctx, content)
 	if err != nil {
 		return err
 	}
 	if len(first.data) == s.partSize {
 		return s.explain(ctx, s.putParts(ctx, s.key(name), first, content))
 	}
-	defer first.release()
 	_, err = s.client.PutObject(ctx, &sdk.PutObjectInput{Bucket: &s.bucket, Key: s.key(name), Body: first.body(), ContentMD5: first.sum()})
 	return s.explain(ctx, err)
 }
@@ -68,12 +72,11 @@ func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
 			Body:       p.body(),
 			ContentMD5: p.sum(),
 		})
-		p.release()
 		if err != nil {
 			return err
 		}
 		u.sent.Parts = append(u.sent.Parts, types.CompletedPart{PartNumber: number, ETag: stored.ETag})
-		p, err = u.readPart(rest)
+		p, err = u.readPart(ctx, rest)
 		if err != nil {
 			return err
 		}
@@ -82,6 +85,7 @@ func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
 }
 
 func (u *upload) complete(ctx context.Context) error {
+	history.AllowSilence(ctx, completionTime)
 	_, err := u.client.CompleteMultipartUpload(ctx, &sdk.CompleteMultipartUploadInput{Bucket: &u.bucket, Key: u.key, UploadId: u.id, MultipartUpload: &u.sent})
 	if codeOf(err) != "NoSuchUpload" {
 		return err
@@ -103,14 +107,13 @@ func (u *upload) abort(ctx context.Context) {
 
 // part is the body of one request. It is in memory, so that the request can be repeated.
 type part struct {
-	mu     sync.Mutex // package http may still read after a request has failed
-	data   []byte
-	source io.Reader
+	ctx  context.Context
+	data []byte
 }
 
-func (s *store) readPart(source io.Reader) (*part, error) {
+func (s *store) readPart(ctx context.Context, source io.Reader) (*part, error) {
 	data, err := io.ReadAll(io.LimitReader(source, int64(s.partSize)))
-	return &part{data: data, source: source}, err
+	return &part{ctx: ctx, data: data}, err
 }
 
 func (p *part) body() io.ReadSeeker { return io.NewSectionReader(p, 0, int64(len(p.data))) }
@@ -120,23 +123,8 @@ func (p *part) sum() *string {
 	return new(base64.StdEncoding.EncodeToString(sum[:]))
 }
 
-// ReadAt also reads zero bytes of the source. The archive cancels a Put that does not read for a minute, and on a slow
-// link a part takes longer.
+// ReadAt reports progress, because a part may take minutes on a slow link.
 func (p *part) ReadAt(b []byte, offset int64) (int, error) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.source == nil {
-		return 0, io.EOF
-	}
-	_, err := p.source.Read(nil)
-	if err != nil && err != io.EOF {
-		return 0, err
-	}
+	history.NoteProgress(p.ctx)
 	return bytes.NewReader(p.data).ReadAt(b, offset)
-}
-
-func (p *part) release() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.data, p.source = nil, nil
 }
