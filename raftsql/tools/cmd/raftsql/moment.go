@@ -11,9 +11,9 @@ import (
 	"time"
 )
 
-const aboutTime = `TIME is like "2026-03-01 14:05", "yesterday 14:05:30", "14:05", "10m ago" or "now",
+const aboutTime = `TIME is like "2026-03-01 14:05", "yesterday 14:05:30", "5pm", "10m ago" or "now",
 in the zone of this computer. It may end in another zone: UTC, +01:00, Europe/Paris.
-RFC 3339 works too, and so does each time that this command prints.
+RFC 3339, Unix seconds, and the times that "date" and this command print work too.
 
 `
 
@@ -21,7 +21,7 @@ var errTime = errors.New(`write it like "2026-03-01 14:05", 2026-03-01T14:05:00Z
 
 // stamp writes a time as one word, from which parseMoment gets the same nanosecond.
 func stamp(t time.Time) string {
-	if _, offset := t.Zone(); offset%60 != 0 { // the layout has no seconds in its offset
+	if _, offset := t.Zone(); !isZoneOffset(time.Duration(offset) * time.Second) {
 		t = t.UTC()
 	}
 	return t.Format("2006-01-02T15:04:05.000000000Z07:00")
@@ -29,13 +29,17 @@ func stamp(t time.Time) string {
 
 // parseMoment reads a time as people type it. `now` has their zone, and so has the result.
 func parseMoment(text string, now time.Time) (t time.Time, err error) {
-	text = strings.Trim(strings.Join(strings.Fields(text), " "), "\"'“”\ufeff ")
+	text = strings.Trim(strings.Join(strings.Fields(text), " "), "\"'“”[]\ufeff ")
 	text = strings.TrimRight(text, ".,") // it was copied from a sentence
 	switch span, relative := strings.CutSuffix(strings.ToLower(text), "ago"); {
+	case relative && capitalM.MatchString(text):
+		err = errors.New(`M could mean minutes or months: write it like "10m ago" or "30d ago"`)
 	case relative:
 		t, err = parseAgo(span, now)
 	case span == "now":
 		t = now
+	case unixTime.MatchString(text):
+		t, err = parseUnix(text)
 	default:
 		t, err = parseCalendar(text, now)
 	}
@@ -46,7 +50,21 @@ func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	return t.In(now.Location()), err
 }
 
+// unixTime matches seconds, and their thousandths, millionths or billionths.
+var unixTime = regexp.MustCompile(`^@?(\d{10})(?:\.(\d{1,9})|((?:\d{3}){0,3}))$`)
+
+func parseUnix(text string) (time.Time, error) {
+	if hour, err := time.Parse("2006010215", text); err == nil && hour.Year() >= 2000 {
+		return hour, fmt.Errorf("that could be a date or Unix seconds: choose %q or @%s", hour.Format(time.DateTime), text)
+	}
+	m := unixTime.FindStringSubmatch(text)
+	seconds, _ := strconv.ParseInt(m[1], 10, 64) // the pattern has checked both
+	fraction, _ := time.ParseDuration("0." + m[2] + m[3] + "s")
+	return time.Unix(seconds, int64(fraction)), nil
+}
+
 var (
+	capitalM  = regexp.MustCompile(`\d ?M\b`)
 	amount    = regexp.MustCompile(`^ ?(\d*\.?\d+) ?([a-z]+) ?`)
 	timeUnits = map[time.Duration][]string{
 		time.Millisecond:   {"ms"},
@@ -86,15 +104,26 @@ func parseAgo(span string, t time.Time) (time.Time, error) {
 	}
 }
 
+const dayPattern = `(\d{4}[-/]\d\d?[-/]\d\d?|today|yesterday)`
+
 // calendar matches a day, a time of day and a zone. Go prints the name of a zone after its offset.
-var calendar = regexp.MustCompile(`(?i)^(\d{4}[-/]\d\d?[-/]\d\d?|today|yesterday)?` +
+var calendar = regexp.MustCompile(`(?i)^` + dayPattern + `?` +
 	`(?:[T ]?(\d\d?:\d\d)(:\d\d(?:[.,]\d{1,9})?)?(?: ?([AP]M)\b)?)?` +
 	` ?(?:(?:UTC|GMT)?([+-](?:[01]\d|2[0-3]|\d\b)):?([0-5]\d)?(?: [A-Z]{3,5}| [+-]\d+)?|([A-Z][\w/+-]*))?$`)
 
 func parseCalendar(text string, now time.Time) (time.Time, error) {
+	weekday, text := cutWeekday(text)
+	text, err := respell(text, now)
+	if err != nil {
+		return now, err
+	}
 	m := calendar.FindStringSubmatch(text)
 	if m == nil || m[1]+m[2] == "" {
 		return now, errTime
+	}
+	err = checkOffset(text, offsetOf(m[5], m[6]))
+	if err != nil {
+		return now, err
 	}
 	day := strings.ToLower(m[1])
 	clock := cmp.Or(m[2], "0:00") + cmp.Or(m[3], ":00")
@@ -113,6 +142,9 @@ func parseCalendar(text string, now time.Time) (time.Time, error) {
 	if err != nil {
 		return now, fmt.Errorf("there is no such day or hour: %w", errTime)
 	}
+	if weekday != "" && (m[1] == "" || !strings.EqualFold(weekday, wall.Format("Mon"))) {
+		return now, fmt.Errorf("the weekday needs a date that fits it: %w", errTime)
+	}
 	switch found := instants(wall, zone, abbreviation); {
 	case len(found) == 1:
 		return found[0], nil
@@ -128,8 +160,7 @@ func parseCalendar(text string, now time.Time) (time.Time, error) {
 func findZone(hours, minutes, name string, local *time.Location) (_ *time.Location, abbreviation string) {
 	switch {
 	case hours != "":
-		offset, _ := time.ParseDuration(hours + "h0" + minutes + "m") // the pattern has checked both
-		return time.FixedZone("", int(offset.Seconds())), ""
+		return time.FixedZone("", int(offsetOf(hours, minutes).Seconds())), ""
 	case slices.Contains([]string{"Z", "UTC", "GMT"}, strings.ToUpper(name)):
 		return time.UTC, ""
 	case strings.Contains(name, "/"):
