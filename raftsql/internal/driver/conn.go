@@ -65,7 +65,7 @@ type counters struct{ lastID, changes, total int64 }
 func openConn(cfg *Config, view *pages.View, tolerant bool) (*conn, error) {
 	c := &conn{
 		vfsName: rand.Text(),
-		files:   files{disk: cfg.Disk, main: mainFile{view: view}},
+		files:   files{disk: cfg.Disk, main: mainFile{view: view}, limited: cfg.confinement != nil},
 		cached:  map[string]*prepared{},
 		schema:  view.Schema,
 	}

@@ -24,6 +24,9 @@ type files struct {
 	main mainFile
 	// exporting lets VACUUM INTO write a file of the operating system. All others are only read.
 	exporting bool
+	// limited applies guestFiles to tempBytes, the room that all open temporary files take.
+	limited   bool
+	tempBytes int64
 	// failure is the cause of an error that SQLite would report as "disk I/O error".
 	failure error
 	// journalBase is that of the last journal. After a panic, SQLite does not close it.

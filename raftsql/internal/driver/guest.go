@@ -15,12 +15,15 @@ const (
 	guestMemory = min(maxMemory, 256<<20)
 	// guestRows limits the bytes of all rows that a Guest gets.
 	guestRows = 16 << 20
+	// guestFiles limits the temporary files of a Guest. Twice the database is added, for VACUUM and CREATE INDEX.
+	guestFiles = 1 << 30
 )
 
 // The errors for the limits of a Guest.
 var (
 	errOnlyReads   = errors.New("this would write, but the shell only reads: give --write")
 	errGuestRows   = fmt.Errorf("the results need more than %d MiB: select fewer columns, add LIMIT, or query a backup", guestRows>>20)
+	errGuestFiles  = fmt.Errorf("the temporary files need more than %d GiB plus twice the database: sort fewer rows, or query a backup", guestFiles>>30)
 	errGuestMemory = fmt.Errorf("the statement needs more than %d MiB of memory: divide its work, or query a backup", guestMemory>>20)
 )
 

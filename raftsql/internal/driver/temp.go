@@ -37,6 +37,7 @@ type tempFile struct {
 	file   raftlog.File
 	path   string
 	size   int64
+	taken  int64 // the largest size so far, because Truncate frees no room
 }
 
 func (t *tempFile) ReadAt(b []byte, at int64) (int, error) {
@@ -50,11 +51,15 @@ func (t *tempFile) ReadAt(b []byte, at int64) (int, error) {
 func (t *tempFile) WriteAt(b []byte, at int64) (n int, err error) {
 	before := t.size
 	t.size = max(t.size, at+int64(len(b)))
+	if t.size > t.taken {
+		t.files.tempBytes += t.size - t.taken
+		t.taken = t.size
+	}
 	if t.file == nil && t.size <= mostInMemory {
 		return t.memory.WriteAt(b, at)
 	}
 	if t.size/pages.Step > before/pages.Step {
-		if err := t.files.main.view.RequireFileRoom(t.size); err != nil {
+		if err := t.requireRoom(); err != nil {
 			return 0, t.files.note(err)
 		}
 	}
@@ -68,6 +73,14 @@ func (t *tempFile) WriteAt(b []byte, at int64) (n int, err error) {
 		return 0, t.files.note(fmt.Errorf("raftsql: writing a temporary file: %w", pages.Explain(err)))
 	}
 	return n, nil
+}
+
+func (t *tempFile) requireRoom() error {
+	f := t.files
+	if f.limited && f.tempBytes > guestFiles+2*f.main.view.Size {
+		return errGuestFiles
+	}
+	return f.main.view.RequireFileRoom(t.size)
 }
 
 func (t *tempFile) moveToDisk() error {
@@ -88,6 +101,7 @@ func (t *tempFile) Truncate(size int64) error {
 }
 
 func (t *tempFile) Close() error {
+	t.files.tempBytes -= t.taken
 	if t.file != nil {
 		_, _ = t.file.Close(), t.files.disk.FS.Remove(t.path) // see RemoveTemporaryFiles
 	}
