@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -32,16 +33,29 @@ func Read(path string) ([]byte, error) {
 	return text, nil
 }
 
-// Decode returns the text as UTF-8 without a byte-order mark, with \n as the line end. A
-// byte-order mark in data shows whether the text is UTF-8 or UTF-16.
+// Decode is ToUTF8, and also makes \n the line end.
 func Decode(data []byte) ([]byte, error) {
+	text, err := ToUTF8(data)
+	if err != nil {
+		return nil, err
+	}
+	text = bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n"))
+	return bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), nil
+}
+
+// ToUTF8 returns the same characters as UTF-8, without a byte-order mark. Such a mark in data
+// shows whether the text is UTF-8 or UTF-16.
+func ToUTF8(data []byte) (_ []byte, err error) {
 	switch {
 	case bytes.HasPrefix(data, []byte(markUTF8)):
 		data = data[len(markUTF8):]
 	case bytes.HasPrefix(data, []byte(markUTF16LE)):
-		data = fromUTF16(data[2:], binary.LittleEndian)
+		data, err = fromUTF16(data[2:], binary.LittleEndian)
 	case bytes.HasPrefix(data, []byte(markUTF16BE)):
-		data = fromUTF16(data[2:], binary.BigEndian)
+		data, err = fromUTF16(data[2:], binary.BigEndian)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
 		return nil, errors.New("this is no text, or text in UTF-16 without a byte-order mark: save it as UTF-8")
@@ -49,14 +63,17 @@ func Decode(data []byte) ([]byte, error) {
 	if !utf8.Valid(data) {
 		return nil, errors.New("this is no text in UTF-8: save it as that")
 	}
-	data = bytes.ReplaceAll(data, []byte("\r\n"), []byte("\n"))
-	return bytes.ReplaceAll(data, []byte("\r"), []byte("\n")), nil
+	return data, nil
 }
 
-func fromUTF16(data []byte, order binary.ByteOrder) []byte {
+func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	units := make([]uint16, len(data)/2)
 	for i := range units {
 		units[i] = order.Uint16(data[2*i:])
 	}
-	return []byte(string(utf16.Decode(units)))
+	characters := utf16.Decode(units)
+	if !slices.Equal(utf16.Encode(characters), units) {
+		return nil, errors.New("this text in UTF-16 has half a character: save it as UTF-8")
+	}
+	return []byte(string(characters)), nil
 }

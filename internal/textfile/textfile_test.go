@@ -28,8 +28,9 @@ func TestDecodeEncodings(t *testing.T) {
 
 func TestDecodeRefusesBinary(t *testing.T) {
 	for data, says := range map[string]string{
-		"a\x00b\x00": "UTF-16 without a byte-order mark",
-		"\xe4":       "no text in UTF-8",
+		"a\x00b\x00":       "UTF-16 without a byte-order mark",
+		"\xff\xfe\x00\xd8": "half a character",
+		"\xe4":             "no text in UTF-8",
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		require.NoError(t, os.WriteFile(path, []byte(data), 0o600))

@@ -33,7 +33,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 		Intro:    "Raftsql looks into a database of package raftsql, and brings back its earlier states.",
 		Outro:    aboutAll,
 		Notes:    map[string]string{"url": remote.AboutVariables},
-		Unknown:  "check with a query before you repeat it.",
+		Unknown:  "a query cannot prove that it has failed. Repeat it only if running it twice does no harm.",
 	}
 	return p.Run(ctx, s, args)
 }

@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/url"
 	"os"
+	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -83,11 +84,27 @@ func (s *session) readScript(args []string) (string, error) {
 	case len(data) > largestFile:
 		return "", errLargeScript
 	}
-	text, err := textfile.Decode(data)
+	text, err := textfile.ToUTF8(data)
 	if err != nil {
 		return "", fmt.Errorf("line %d: %w", firstBadLine(data), err)
 	}
-	return string(text), nil
+	return unifyLineEnds(string(text)), nil
+}
+
+// quotedOrReturn matches a quoted text or name, a comment, or a line end with a carriage return.
+var quotedOrReturn = regexp.MustCompile("`[^`]*`" + `|'[^']*'|"[^"]*"|\[[^]]*]|--[^\r\n]*|(?s:/\*.*?\*/)|\r\n?`)
+
+// unifyLineEnds leaves values and names as they are. SQLite would let a comment run on past a lone carriage return.
+func unifyLineEnds(script string) string {
+	if !strings.Contains(script, "\r") {
+		return script
+	}
+	return quotedOrReturn.ReplaceAllStringFunc(script, func(match string) string {
+		if match[0] == '\r' {
+			return "\n"
+		}
+		return match
+	})
 }
 
 func firstBadLine(data []byte) (number int) {

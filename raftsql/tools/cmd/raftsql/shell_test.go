@@ -24,6 +24,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/internal/shell"
 	"github.com/raft/raft/replica"
@@ -192,12 +193,33 @@ DELETE FROM t;
 DROP TRIGGER r;
 COMMIT;
 `
-	u, crlf := newShellUser(t), strings.ReplaceAll(script, "\n", "\r\n")
-	for _, text := range []string{script, "\ufeff" + crlf, "\xff\xfe" + strings.Join(strings.Split(crlf, ""), "\x00") + "\x00"} {
-		require.NoError(t, os.WriteFile("f.sql", []byte(text), 0o600))
-		u.expect(0, "shell --write --file f.sql", "Rows changed: 1")
-		u.holds(";\n.quit")
+	u := newShellUser(t)
+	for _, end := range []string{"\n", "\r\n", "\r"} {
+		plain := strings.ReplaceAll(script, "\n", end)
+		for _, text := range []string{plain, "\ufeff" + plain, "\xff\xfe" + strings.Join(strings.Split(plain, ""), "\x00") + "\x00"} {
+			require.NoError(t, os.WriteFile("f.sql", []byte(text), 0o600))
+			u.expect(0, "shell --write --file f.sql", "Rows changed: 1")
+			u.holds(";" + end + ".quit")
+		}
 	}
+}
+
+func TestShellKeepsBytesOfValues(t *testing.T) {
+	u := newShellUser(t)
+	for _, before := range []string{"", "-- '\r", "/* '\r\n*/", `1 "'",`, "1 ['],", "1 `'`,", "'--''/*',"} {
+		u.sql(0, "", "SELECT "+before+" hex('a\r\nb\rc\ufeff');\r\n", "610D0A620D63EFBBBF")
+	}
+}
+
+func TestShellLimitsTemporaryFiles(t *testing.T) {
+	tier.Long(t)
+	u := newShellUser(t)
+	spillMB := func(n int) string {
+		return fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT %d), "+
+			"large AS MATERIALIZED (SELECT zeroblob(1e6) b FROM n) SELECT sum(length(b)) FROM large;\n", n)
+	}
+	u.sql(1, "--timeout 1m", spillMB(600)+spillMB(600)+spillMB(1200), "line 3: the temporary files need more")
+	u.holds("1")
 }
 
 func TestShellSendsOnce(t *testing.T) {
@@ -208,7 +230,7 @@ func TestShellSendsOnce(t *testing.T) {
 		panic(http.ErrAbortHandler)
 	}
 	urls := "--url " + u.serve() + "," + u.serve()
-	u.sql(cli.ExitUnknown, urls+" --write", "DELETE FROM t", "may have had an effect")
+	u.sql(cli.ExitUnknown, urls+" --write", "DELETE FROM t", "may still have one: a query cannot prove")
 	require.EqualValues(t, 1, calls.Load())
 	u.sql(cli.ExitFailed, urls, "SELECT 1", "")
 }
