@@ -117,7 +117,7 @@ func TestPageShowsOnlyWhatItKnows(t *testing.T) {
 		} else {
 			n := seconds.Add(1)
 			usage := admin.Usage{UptimeSeconds: float64(n), Commands: 500 * n, CommandSeconds: float64(2 * n), DiskFree: 25e9, DiskSize: 100e9}
-			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Leader: 1, Advice: []string{}, Members: []admin.Member{
+			_ = json.NewEncoder(w).Encode(admin.Status{Level: admin.OK, Leader: 1, Advice: []string{"The archive is up to date."}, Members: []admin.Member{
 				{ID: 1, State: admin.StateUp, Usage: &usage}, {ID: 2, State: admin.StateUp},
 			}})
 		}
@@ -127,6 +127,8 @@ func TestPageShowsOnlyWhatItKnows(t *testing.T) {
 	for _, text := range []string{"500 answered here", "Latency4 ms", "25 GB25%"} {
 		shows(p, "member-1", text)
 	}
+	shows(p, "about", "The archive is up to date.")
+	holds(p, `all('#advice li').length === 0`)
 	holds(p, `all('#member-2 .value').filter((v) => v.textContent === 'not known').length === 4`)
 	for _, answer := range []http.HandlerFunc{
 		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusBadGateway) },

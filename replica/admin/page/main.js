@@ -64,20 +64,24 @@ function scope(status) {
   return status.group === undefined ? '' : 'Latency and disk space cover all groups of a host.';
 }
 
+// A working archive of raftsql ends the advice with this sentence, which asks for no action.
+const workingArchive = /The archive is (up to date|\d+s behind)\.$/;
+
 function show(status) {
+  const archive = status.advice.at(-1)?.match(workingArchive)?.[0] ?? '';
   const own = status.members.find((m) => m.id === status.asked)?.address ?? status.asked;
   shownAt = new Date();
   record(status);
   say('title', status.totals ? `Host ${own}` : status.group === undefined ? 'Cluster' : `Group ${status.group}`);
   if (paused() || document.hidden) showPause();
   else showVerdict(status.level, status.summary);
-  showAdvice(status.advice);
+  showAdvice(status.advice.map((line) => line.replace(workingArchive, '')).filter(Boolean));
   showOverview(status);
   showMembers(status);
   showGroups(status);
   showTools(status);
   showLock(status.locked ?? (hasLeader(status) ? null : {error: 'Changes and backups need a leader.'}));
-  say('about', `As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are means of about 5 seconds. ${scope(status)}`);
+  say('about', `${archive} As seen from ${own}${status.cluster ? `, cluster id ${status.cluster}` : ''}. Rates and latencies are means of about 5 seconds. ${scope(status)}`.trim());
 }
 
 function showFailure(e) {
