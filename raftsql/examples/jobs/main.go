@@ -28,7 +28,6 @@ import (
 	"os"
 	"os/signal"
 	"strings"
-	"sync"
 	"syscall"
 	"time"
 
@@ -74,12 +73,12 @@ func run(ctx context.Context, cfg replica.Config, clients net.Listener, certific
 	}
 	server, failed := &http.Server{Handler: handler(db, shell), ReadHeaderTimeout: 5 * time.Second}, make(chan error, 1)
 	go func() { failed <- server.Serve(clients) }()
-	ctx, stop := context.WithCancel(ctx)
-	var archiving sync.WaitGroup
-	if *archiveDir != "" {
-		archiving.Go(func() {
-			log.Print("the archive ends: ", archive.Run(ctx, db, archive.Dir(*archiveDir), archive.Options{}))
-		})
+	archiving, stopArchive := context.WithCancel(context.Background()) // it outlasts the server
+	archived := make(chan error, 1)
+	if *archiveDir == "" {
+		close(archived)
+	} else {
+		go func() { archived <- archive.Run(archiving, db, archive.Dir(*archiveDir), archive.Options{}) }()
 	}
 	log.Printf("to add a job, type: curl -d hello %s://%s/jobs", scheme, clients.Addr())
 	select {
@@ -88,7 +87,9 @@ func run(ctx context.Context, cfg replica.Config, clients net.Listener, certific
 	case err = <-failed:
 	}
 	err = errors.Join(err, server.Close())
-	stop()
-	archiving.Wait() // for the last upload
+	stopArchive()
+	if failure := <-archived; failure != context.Canceled { // the last upload may have failed
+		err = errors.Join(err, failure)
+	}
 	return errors.Join(err, db.Close())
 }

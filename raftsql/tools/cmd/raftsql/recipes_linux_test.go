@@ -1,7 +1,7 @@
 package main
 
 import (
-	"context"
+	"fmt"
 	"io"
 	"net/http"
 	"os"
@@ -16,7 +16,9 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ci"
 	"github.com/raft/raft/internal/testing/ports"
+	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql/tools/internal/s3test"
 )
 
@@ -27,8 +29,8 @@ func TestRealS3Recipes(t *testing.T) {
 	followRecipes(t, "s3://bucket/prefix")
 }
 
-func followRecipes(t *testing.T, store string) {
-	undo, rebuild := recipe(t, "Undo a wrong DELETE", 3), recipe(t, "Rebuild a lost cluster", 2)
+// install builds the programs, and moves to an empty directory.
+func install(t *testing.T, store string) {
 	bin := t.TempDir()
 	t.Setenv("PATH", bin+":"+os.Getenv("PATH"))
 	paste(t, "go build -o "+bin+" . ./testdata/member github.com/raft/raft/cmd/raftctl")
@@ -36,9 +38,15 @@ func followRecipes(t *testing.T, store string) {
 	t.Setenv("STORE", store)
 	t.Setenv("TZ", "Asia/Kolkata")
 	t.Setenv("RAFTCTL_TOKEN", "only-for-this-test-0123456789")
+}
+
+func followRecipes(t *testing.T, store string) {
+	undo, rebuild := recipe(t, "Undo a wrong DELETE", 3), recipe(t, "Rebuild a lost cluster", 2)
+	rehearse := recipe(t, "Rehearse a rebuild", 1)
+	install(t, store)
 	const all = "SELECT group_concat(body, '') FROM notes"
 
-	query, lose := startProcesses(t)
+	query, stop := startProcesses(t, "RAFTCTL_URL", store)
 	paste(t, "raftctl status --wait 1m")
 	awaitOutput(t, undo[0], "span")
 	query("INSERT INTO notes VALUES ('a'), ('b') RETURNING 1")
@@ -52,22 +60,94 @@ func followRecipes(t *testing.T, store string) {
 
 	query("INSERT INTO notes VALUES (1), (2), (3), (4) RETURNING 1")
 	awaitOutput(t, undo[0], "notes: 4")
-	lose()
+	trial, stopTrial := startProcesses(t, "TRIAL", store+"-trial")
+	paste(t, rehearse[0])
+	require.Equal(t, "abc1234", trial(all))
+	trial("INSERT INTO notes VALUES ('trial') RETURNING 1")
+	awaitOutput(t, `raftsql archive list "$STORE-trial"`, "span")
+	stopTrial(os.Interrupt)
+
+	query("INSERT INTO notes VALUES (5), (6), (7), (8), (9) RETURNING 1")
+	awaitOutput(t, undo[0], "notes: 5")
+	stop(os.Kill)
 	paste(t, rebuild[0])
-	query, _ = startProcesses(t)
+	query, stop = startProcesses(t, "RAFTCTL_URL", store)
 	paste(t, rebuild[1])
-	require.Equal(t, "abc1234", query(all))
+	require.Equal(t, "abc123456789", query(all))
 	awaitOutput(t, `raftsql archive check "$STORE"`, `(?s)000001-.*000002-.*intact`)
+
+	query("INSERT INTO notes VALUES ('just before the shutdown') RETURNING 1")
+	stop(os.Interrupt)
+	paste(t, `raftsql archive extract "$STORE" last.db; grep -q 'just before the shutdown' last.db`)
+}
+
+func TestRecipesKeepLaterWrites(t *testing.T) {
+	tier.Long(t)
+	if _, err := exec.LookPath("sqlite3"); err != nil {
+		ci.Missing(t, "sqlite3 is not installed")
+	}
+	undo, keep := recipe(t, "Undo a wrong DELETE", 3), recipe(t, "Keep the later writes", 2)
+	for _, tt := range []struct {
+		name, script string
+		bytesInRow   int
+	}{
+		{"by a restore", keep[0], tier.Size(1000, 50_000)},
+		{"by the shell", keep[1], 1000},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			store := t.TempDir()
+			install(t, store)
+			query, _ := startProcesses(t, "RAFTCTL_URL", store)
+			paste(t, "raftctl status --wait 1m")
+			awaitOutput(t, undo[0], "span")
+			for range 30 {
+				query(fmt.Sprintf(`WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT 100)
+					INSERT INTO mails (owner, body) SELECT 'ann', hex(randomblob(%d)) || char(13, 10) FROM n RETURNING 1`, tt.bytesInRow/2))
+			}
+			query("INSERT INTO mails (owner, body) VALUES ('bob', 'a'), ('bob', 'b') RETURNING 1")
+			const ofAnn = "SELECT group_concat(id || initial || size || substr(body, -9)) FROM mails WHERE owner = 'ann'"
+			lost := query(ofAnn)
+			awaitOutput(t, `raftsql archive list "$STORE" --at now`, `mails: 2\b`)
+			query("DELETE FROM mails WHERE owner = 'ann' RETURNING 1")
+			query("DELETE FROM mails WHERE id = 3001 RETURNING 1")
+			query("UPDATE mails SET body = 'changed' RETURNING 1")
+			query("INSERT INTO mails (id, owner, body) VALUES (2000, 'bob', 'new') RETURNING 1")
+			t.Setenv("BEFORE", awaitOutput(t, undo[0], `(\S+) +mails: (many|3,?000)`)[1])
+			paste(t, undo[1])
+
+			output, err := exec.CommandContext(t.Context(), "sh", "-c", tt.script).CombinedOutput()
+			require.Error(t, err, "a later row has the key of a lost one")
+			require.Contains(t, string(output), "UNIQUE")
+			require.Equal(t, "2", query("SELECT count(*) FROM mails"))
+
+			query("UPDATE mails SET id = 4000 WHERE id = 2000 RETURNING 1")
+			paste(t, tt.script)
+			require.Equal(t, lost, query(ofAnn))
+			require.Equal(t, "changed,new", query("SELECT group_concat(body) FROM mails WHERE owner = 'bob'"))
+		})
+	}
+}
+
+func TestRecipesRunTheFirstExample(t *testing.T) {
+	program, err := os.ReadFile("testdata/member/main.go")
+	require.NoError(t, err)
+	example := regexp.MustCompile("```go\nstore := .*\n([^`]+)").FindStringSubmatch(manual(t))
+	require.NotNil(t, example)
+	require.Contains(t, strings.ReplaceAll(string(program), "\n\t", "\n"), example[1])
+}
+
+func manual(t *testing.T) string {
+	page, err := os.ReadFile("../../../../docs/operate/sql-archive.md")
+	require.NoError(t, err)
+	return string(page)
 }
 
 // recipe returns the commands below a heading of the manual, by step.
 func recipe(t *testing.T, heading string, count int) (steps []string) {
-	page, err := os.ReadFile("../../../../docs/operate/sql-archive.md")
-	require.NoError(t, err)
-	_, section, _ := strings.Cut(string(page), "\n## "+heading+"\n")
+	_, section, _ := strings.Cut(manual(t), "\n## "+heading+"\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	for _, m := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(section, -1) {
-		steps = append(steps, strings.ReplaceAll(m[1], "raftctl restore", "raftctl restore --yes")) // a person types that
+		steps = append(steps, strings.ReplaceAll(m[1], " restore ", " restore --yes ")) // a person types that
 	}
 	require.Len(t, steps, count)
 	return steps
@@ -89,21 +169,25 @@ func awaitOutput(t *testing.T, script, pattern string) []string {
 	return regexp.MustCompile(pattern).FindStringSubmatch(string(output))
 }
 
-// startProcesses starts a new cluster, and points raftctl at it.
-func startProcesses(t *testing.T) (query func(string) string, kill func()) {
+// startProcesses starts a new cluster, and puts its URL into an environment variable.
+func startProcesses(t *testing.T, variable, store string) (query func(string) string, stop func(os.Signal)) {
 	peers, clients, dir := ports.ReserveMany(t, 3), ports.ReserveMany(t, 3), t.TempDir()
-	t.Setenv("RAFTCTL_URL", "http://"+clients[0]+"/raft/")
+	t.Setenv(variable, "http://"+clients[0]+"/raft/")
 	var running sync.WaitGroup
-	ctx, cancel := context.WithCancel(t.Context())
-	kill = func() {
-		cancel()
+	var processes []*os.Process
+	stop = func(signal os.Signal) {
+		for _, p := range processes {
+			require.NoError(t, p.Signal(signal))
+		}
 		running.Wait()
 	}
-	t.Cleanup(kill)
+	t.Cleanup(running.Wait)
 	for i, address := range peers {
-		member := exec.CommandContext(ctx, "member", append([]string{filepath.Join(dir, address), clients[i], address}, peers...)...)
+		member := exec.CommandContext(t.Context(), "member", append([]string{filepath.Join(dir, address), clients[i], address}, peers...)...)
+		member.Env = append(os.Environ(), "STORE="+store)
 		member.Stderr = t.Output()
 		require.NoError(t, member.Start())
+		processes = append(processes, member.Process)
 		running.Go(func() { _ = member.Wait() })
 	}
 	return func(statement string) string {
@@ -113,5 +197,5 @@ func startProcesses(t *testing.T) (query func(string) string, kill func()) {
 		value, err := io.ReadAll(answer.Body)
 		require.NoError(t, err)
 		return string(value)
-	}, kill
+	}, stop
 }

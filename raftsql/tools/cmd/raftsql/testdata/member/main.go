@@ -7,7 +7,9 @@ import (
 	"log"
 	"net/http"
 	"os"
+	"os/signal"
 	"strings"
+	"sync"
 
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/archive"
@@ -15,6 +17,9 @@ import (
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
 )
+
+const schema = `CREATE TABLE notes (body);
+CREATE TABLE mails (id INTEGER PRIMARY KEY, owner, size AS (length(body)) STORED, initial AS (substr(owner, 1, 1)), body)`
 
 func must[T any](value T, err error) T {
 	if err != nil {
@@ -30,13 +35,26 @@ func main() {
 	if strings.HasPrefix(place, "s3://") {
 		store = must(s3.Open(ctx, place))
 	}
-	db := must(raftsql.New("CREATE TABLE notes (body)").Open(ctx, replica.Config{Dir: dir, Address: address, Peers: peers}))
-	go archive.Run(ctx, db, store, archive.Options{})
-	http.Handle("/raft/", db.Handler(admin.Options{Token: os.Getenv("RAFTCTL_TOKEN")}))
+	db := must(raftsql.New(schema).Open(ctx, replica.Config{Dir: dir, Address: address, Peers: peers}))
+	defer db.Close()
+	ctx, stop := context.WithCancel(context.Background())
+	var archiving sync.WaitGroup
+	archiving.Go(func() {
+		err := archive.Run(ctx, db, store, archive.Options{})
+		if err != context.Canceled {
+			log.Print("the archive may lack changes: ", err)
+		}
+	})
+	defer archiving.Wait() // for the last upload, before db.Close
+	defer stop()
+	http.Handle("/raft/", db.Handler(admin.Options{Token: os.Getenv("RAFTCTL_TOKEN"), Shell: db.Shell}))
 	http.HandleFunc("POST /sql", func(w http.ResponseWriter, r *http.Request) {
 		var value string
 		err := db.SQL().QueryRowContext(r.Context(), string(must(io.ReadAll(r.Body)))).Scan(&value)
 		io.WriteString(w, must(value, err))
 	})
-	log.Fatal(http.ListenAndServe(clients, nil))
+	interrupted := make(chan os.Signal, 1)
+	signal.Notify(interrupted, os.Interrupt)
+	go func() { log.Fatal(http.ListenAndServe(clients, nil)) }()
+	<-interrupted
 }
