@@ -121,6 +121,7 @@ func TestRecipesKeepLaterWrites(t *testing.T) {
 			require.Equal(t, "2", query("SELECT count(*) FROM mails"))
 
 			query("UPDATE mails SET id = 4000 WHERE id = 2000 RETURNING 1")
+			paste(t, "rm -f present.db")
 			paste(t, tt.script)
 			require.Equal(t, lost, query(ofAnn))
 			require.Equal(t, "changed,new", query("SELECT group_concat(body) FROM mails WHERE owner = 'bob'"))

@@ -218,7 +218,8 @@ func TestShellLimitsTemporaryFiles(t *testing.T) {
 		return fmt.Sprintf("WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i+1 FROM n LIMIT %d), "+
 			"large AS MATERIALIZED (SELECT zeroblob(1e6) b FROM n) SELECT sum(length(b)) FROM large;\n", n)
 	}
-	u.sql(1, "--timeout 1m", spillMB(600)+spillMB(600)+spillMB(1200), "line 3: the temporary files need more")
+	u.sql(0, "--timeout 1m", spillMB(600)+spillMB(600), "600000000")
+	u.sql(1, "--timeout 1m", spillMB(1200), "the temporary files need more")
 	u.holds("1")
 }
 
