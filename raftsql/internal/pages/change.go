@@ -120,6 +120,15 @@ func IsLast(data []byte) bool {
 	return p.last
 }
 
+// Versions returns the ids of the current version before and after a part.
+func Versions(data []byte) (before, after uint64) {
+	p, _ := decodePart(data) // a malformed one fits no version
+	if p.last {
+		return p.base, p.ID
+	}
+	return p.base, p.base
+}
+
 // Touched returns the bytes of the blocks that a part changes.
 func Touched(data []byte) (bytes int64) {
 	p, _ := decodePart(data) // File.Apply reports that, and bad runs

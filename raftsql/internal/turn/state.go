@@ -48,6 +48,9 @@ const (
 	Alone
 )
 
+// restores stands in the place of the lock in a change that replaces the database. Earlier versions ignore it there.
+const restores = Alone
+
 // Op begins each entry, with its fields in this order, little-endian.
 type Op struct {
 	Kind   Kind
@@ -131,6 +134,10 @@ type State struct {
 	Queues [2]Queue    // by Lock
 	// Clock is the time of the last transaction, in nanoseconds since 1970.
 	Clock int64
+	// Origin is a random number from the first change, which outlasts a recovery. RestoredAt is the Clock of the last
+	// restore. Both are only evidence for the archive. Version 0.6 drops them, so they may be 0 on some members.
+	Origin     uint64 `json:",omitempty"`
+	RestoredAt int64  `json:",omitempty"`
 }
 
 // Apply applies an entry. It refuses only changes. After an error, the State is of no use.
@@ -162,11 +169,17 @@ func (s *State) ApplyTo(file Target, b []byte) (accepted bool, err error) {
 		return false, nil
 	}
 	s.Queues[Writing].sign(0)
+	if s.Clock == 0 {
+		s.Origin = o.Ticket
+	}
 	s.Clock = int64(o.Value)
 	if o.Fence != 0 {
 		s.Queues[Alone].sign(0)
 	}
 	accepted, err = file.Apply(b[opSize:])
+	if accepted && o.Lock == restores && file.Staged() == 0 {
+		s.RestoredAt = s.Clock
+	}
 	if accepted && o.Kind != Change && file.Staged() == 0 {
 		q := &s.Queues[Writing]
 		q.apply(o.then(q.Holder().Member))

@@ -104,6 +104,7 @@ type Tx struct {
 
 	failure  atomic.Pointer[error]
 	began    time.Time
+	replaced bool
 	deferred bool // it has waited for GuessAt
 	// long counts the reasons for LongLimit, since longAt. Limit leaves out those times, which sum up to excused.
 	long    int
@@ -146,6 +147,9 @@ func (w *Writer) Commit(t *Tx) (*Batch, error) {
 		w.tip, w.active = t.View, nil
 		b.written += t.View.Written()
 		b.changed.AddCommit(&t.Changed)
+		if t.replaced {
+			b.op.Lock = restores
+		}
 	}
 	return b, err
 }
@@ -156,6 +160,7 @@ func (w *Writer) Replace(t *Tx, content *pages.View) {
 		t.View.Release()
 		t.View = content.Draft(w.NewID())
 		t.View.NewSchema()
+		t.replaced = true
 	}
 }
 
