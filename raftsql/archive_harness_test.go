@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"io"
 	"io/fs"
 	"iter"
@@ -37,6 +38,7 @@ const (
 	isFull
 	losesAnswers // Put stores the object, and fails
 	listsLate    // so several members upload
+	listsUnordered
 	storeFaults
 )
 
@@ -45,7 +47,8 @@ var errStore = errors.New("the store is out of order")
 // faultyStore is an archive.Store in memory.
 type faultyStore struct {
 	fault, puts atomic.Int32
-	onGet       func() // or nil
+	onGet       func()   // or nil
+	unreadable  sync.Map // names
 
 	mu       sync.Mutex
 	objects  map[string][]byte
@@ -91,6 +94,9 @@ func (s *faultyStore) Get(ctx context.Context, name string) (io.ReadCloser, erro
 	if s.onGet != nil {
 		s.onGet()
 	}
+	if _, is := s.unreadable.Load(name); is {
+		return nil, errStore
+	}
 	var data []byte
 	err := s.call(ctx, func() { data = s.objects[name] })
 	if err == nil && data == nil {
@@ -109,6 +115,11 @@ func (s *faultyStore) List(ctx context.Context, after string) iter.Seq2[string, 
 		})
 		if err != nil {
 			yield("", err)
+		}
+		if s.has(listsUnordered) {
+			slices.SortFunc(names, func(a, b string) int {
+				return cmp.Compare(crc32.ChecksumIEEE([]byte(a)), crc32.ChecksumIEEE([]byte(b)))
+			})
 		}
 		slices.Values(names)(func(name string) bool { return yield(name, nil) })
 	}
@@ -175,6 +186,7 @@ type archived struct {
 	*faultyCluster
 	seed    string // a part of the migration
 	store   *faultyStore
+	front   archive.Store // for the members, if it is not nil
 	options archive.Options
 	moments []moment
 	stops   [4]func()
@@ -203,8 +215,8 @@ func (a *archived) onAll(f func(id uint64)) {
 func (a *archived) archive(id uint64) {
 	var running sync.WaitGroup
 	ctx, cancel := context.WithCancel(a.t.Context())
-	db := a.db(id)
-	running.Go(func() { _ = archive.Run(ctx, db, a.store, a.options) }) // it always ends with an error
+	db, store := a.db(id), cmp.Or[archive.Store](a.front, a.store)
+	running.Go(func() { _ = archive.Run(ctx, db, store, a.options) }) // it always ends with an error
 	a.stops[id] = func() { cancel(); running.Wait() }
 	a.t.Cleanup(a.stops[id])
 }

@@ -223,7 +223,7 @@ func TestArchiveTakesNoMigrationForData(t *testing.T) {
 			a.requireBack(a.newest())
 			run(t, a.db(1).SQL(), "UPDATE diary SET v = 'used'")
 			time.Sleep(3 * time.Second)
-			a.requireBack(a.remember(1))
+			a.requireAdvice(time.Now(), a.moments[0], a.remember(1))
 		})
 	}
 }
@@ -239,6 +239,8 @@ func TestArchiveBeginsWhileItsStoreFails(t *testing.T) {
 			time.Sleep(outage)
 			a.store.set(works)
 			time.Sleep(5 * time.Second)
+			require.NoError(t, a.restore(former.at))
+			time.Sleep(3 * time.Second)
 			a.requireBack(former, second)
 			if outage < time.Minute {
 				a.requireBack(first)

@@ -14,6 +14,7 @@ import (
 )
 
 // archiveJudge lets faults happen to a cluster and its store. Then each moment must come back exactly. An error needs an excuse.
+// Whenever a member says "up to date", the extraction must give its state.
 type archiveJudge struct {
 	*archived
 	story *story
@@ -21,6 +22,8 @@ type archiveJudge struct {
 	excusedUntil time.Time
 	// After a wrong clock, a moment may be ambiguous.
 	hadWrongClock bool
+	// unnoticed says that the members have not had the time to notice a change of the store.
+	unnoticed bool
 }
 
 func TestJudgeArchive(t *testing.T) { forSeeds(t, tier.Size(1, 20), judgeArchive) }
@@ -29,7 +32,10 @@ func judgeArchive(t *testing.T, seed uint64) {
 	s := newStory(t, seed)
 	keep := []time.Duration{time.Minute, 12 * time.Minute}[seed%2]
 	j := &archiveJudge{archived: newArchived(t, archive.Options{Keep: keep}), story: s}
-	faults := []func(){j.crash, j.crashAll, j.cutOffOne, j.failStore, j.failStore, j.uploadTwice, j.setClock, j.goBack, j.loseObject, j.pause, j.rebuild}
+	faults := []func(){
+		j.crash, j.crashAll, j.cutOffOne, j.failStore, j.failStore, j.uploadTwice, j.setClock, j.goBack, j.loseObject, j.pause, j.rebuild,
+		j.secondCluster, j.cloneCluster, j.blockObject, j.disorder,
+	}
 	j.work(1, 2, 3)
 	j.settle()
 	for _, i := range s.Perm(len(faults))[:tier.Size(5, 9)] {
@@ -51,11 +57,32 @@ func (j *archiveJudge) work(ids ...uint64) {
 			size = 5 << 20 // more than a piece
 		}
 		j.write(id, size)
+		j.requireHonest(id)
 		time.Sleep(time.Duration(j.story.IntN(2)*j.story.IntN(3000)) * time.Millisecond)
 		if j.story.IntN(3) == 0 {
 			j.remember(id)
 		}
+		j.requireHonest(id)
 	}
+}
+
+// requireHonest takes a member that has applied the last write.
+func (j *archiveJudge) requireHonest(id uint64) {
+	canExtract := !j.store.has(fails) && !j.store.has(hangs) && !j.store.has(listsLate)
+	if canExtract && !j.unnoticed && strings.HasPrefix(j.notice(id), upToDate) {
+		j.requireBack(j.newest())
+	}
+}
+
+// workUntilNoticed follows a change of the store. The cluster may also be idle.
+func (j *archiveJudge) workUntilNoticed(limit time.Duration) {
+	j.unnoticed = true
+	if j.story.IntN(3) > 0 {
+		j.work(1, 2, 3)
+	}
+	time.Sleep(limit)
+	j.unnoticed = false
+	j.onAll(j.requireHonest)
 }
 
 // settle waits until all members call the archive up to date. That must be true.
@@ -63,7 +90,7 @@ func (j *archiveJudge) settle() {
 	time.Sleep(time.Second)
 	ctx := within(j.t, 3*time.Minute)
 	j.onAll(func(id uint64) {
-		for ; j.notice(id) != "The archive is up to date"; time.Sleep(time.Second) {
+		for ; j.notice(id) != upToDate; time.Sleep(time.Second) {
 			require.NoError(j.t, ctx.Err(), j.notice(id))
 		}
 	})
@@ -166,8 +193,7 @@ func (j *archiveJudge) loseObject() {
 	name := names[j.story.IntN(len(names))]
 	j.story.tell("lost "+name, nil)
 	j.store.spoil(name, []func([]byte) []byte{lose, flipBit}[j.story.IntN(2)])
-	j.work(1, 2, 3)
-	time.Sleep(j.options.Keep/4 + 10*time.Second)
+	j.workUntilNoticed(j.options.Keep/4 + 10*time.Second)
 	j.excuse()
 }
 
@@ -187,4 +213,61 @@ func (j *archiveJudge) rebuild() {
 	j.requireBack(j.newest())
 	require.NoError(j.t, j.restore(time.Time{}))
 	j.settle()
+}
+
+func (j *archiveJudge) blockObject() {
+	names := j.store.names(j.story.oneOf(".base", ""))
+	name := names[len(names)-1]
+	j.story.tell("unreadable "+name, nil)
+	j.store.unreadable.Store(name, true)
+	j.workUntilNoticed(j.options.Keep/4 + 10*time.Second)
+	j.excuse()
+}
+
+func (j *archiveJudge) disorder() {
+	j.store.set(listsUnordered)
+	j.work(1, 2, 3)
+	j.crash()
+	j.work(1, 2, 3)
+	j.store.set(works)
+}
+
+// secondCluster is a rehearsal of a rebuild, or a stranger.
+func (j *archiveJudge) secondCluster() {
+	other := j.second()
+	if j.story.IntN(2) == 0 {
+		require.NoError(j.t, other.restore(time.Time{}))
+	}
+	j.liveBeside(other)
+}
+
+func (j *archiveJudge) cloneCluster() {
+	other := j.clone()
+	other.onAll(other.archive)
+	j.liveBeside(other)
+	j.excusedUntil = time.Now() // the shared chain was removed
+}
+
+// liveBeside lets another cluster write to the store. No moment may give its state. In the end, an operator tidies up.
+func (j *archiveJudge) liveBeside(other *archived) {
+	from := len(j.moments)
+	for range 3 {
+		other.writeSlowly(1, 100)
+		if j.story.IntN(2) == 0 {
+			j.write(1, 100)
+		}
+		j.remember(1)
+	}
+	other.shutDown()
+	j.workUntilNoticed(2 * noticeTime)
+	for _, m := range j.moments[from:] {
+		if got, err := extract(j.t, j.store, m.at); err == nil {
+			require.Equal(j.t, m.state, got.state, m.at)
+		}
+	}
+	require.Contains(j.t, j.offered("", time.Time{}), j.newest().state)
+	for j.notice(1) != upToDate { // an earlier chain may have lost its successor
+		j.removeRivals()
+		time.Sleep(2 * noticeTime)
+	}
 }

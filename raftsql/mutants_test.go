@@ -97,6 +97,9 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"overlapping changes count once", "internal/history/extract.go", "r.Index <= after", "false", ".", "JudgeArchive"},
 	{"expiry trusts no single clock", "archive/expiry.go", "at-b.at-2*longest >= u.Keep && ", "", ".", "ArchiveExpires"},
 	{"expiry needs a sound base", "archive/expiry.go", "u.store, nil); err != nil", "u.store, nil); false", ".", "ArchiveKeeps"},
+	{"a replaced chain had ended", "internal/history/lives.go", "wentOn || lastSign >= since && !clocksDiffer", "wentOn && clocksDiffer", ".", "ArchiveOffersAll"},
+	{"a clone's piece is no own one", "archive/looks.go", "known && version != o.To.Version, o.To.Index > committed", "version == committed", ".", "ArchiveOffersAll"},
+	{"a note counts only for its store", "archive/notes.go", "err == nil && h.Uploader == id", "err != nil || h.Uploader != 0", ".", "ArchiveTakesNoNotes"},
 	{"an empty cluster begins no chain", "archive/start.go", "if unused {", "if unused && false {", ".", "ArchiveOutlasts"},
 
 	{"calls pause for the switch", "internal/former/internal/state/commands.go", "case m.paused:", "case false:", ".", "SwitchLoses"},

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/engine"
@@ -19,126 +20,243 @@ const (
 	leastWork = 1 << 20
 	// mostPieces limits the requests of an extraction.
 	mostPieces = 20_000
-	// reviewPause lies between two searches for a missing object.
-	reviewPause = 10 * time.Minute
+	// longestReviewPause lies between two searches for a missing object.
+	longestReviewPause = 10 * time.Minute
 	// A member that stands by expects another one to upload a base at slowRate bytes a second.
 	slowRate = 1 << 20
 )
 
 func workOf(piece history.Object) int64 { return piece.Work + max(4<<10, piece.Size/mostPieces) }
 
-// review is what the listing says of the newest state.
-type review struct {
-	usable bool
-	// left is the work that further pieces may add until the next base, and renewAt the time at which any piece calls for one.
-	left    int64
-	renewAt time.Time
+func (o Options) reviewPause() time.Duration {
+	return min(longestReviewPause, max(retryPause, o.Keep/8))
 }
 
-// keepBases uploads a base when the newest state cannot be extracted, or takes too much work.
-func (u *uploader) keepBases(ctx context.Context) {
-	if u.firstBase != nil {
-		u.status.note(ctx, basing, u.putBase(ctx, u.firstBase))
-	}
-	var dueSince time.Time
-	for pause := retryPause; ctx.Err() == nil; {
-		r, err := u.review(ctx)
-		baseSuffices := r.usable && r.left > 0
-		if err == nil && baseSuffices {
-			dueSince, pause = time.Time{}, retryPause
-			u.status.note(ctx, basing, nil)
-			u.awaitWork(ctx, r)
-			continue
-		}
-		dueSince = cmp.Or(dueSince, time.Now())
-		place := 1 + u.rank()
-		uploadTime := time.Duration(1+u.db.Outline().Size/slowRate) * time.Second
-		patience := takeOver + place*uploadTime
-		overdue := func() bool { return !r.usable && time.Since(dueSince) >= patience }
-		if err == nil && (u.active.Load() || overdue()) {
-			if !r.usable {
-				u.db.Log.Warn("the archive lacks objects, and gets a new copy of the database: check that its store is mounted")
-			}
-			err = u.renewBase(ctx)
-		}
-		u.status.note(ctx, basing, err)
-		engine.Pause(ctx, pause)
-		pause = min(2*pause, patience/4, time.Minute)
+var errNoBase = errors.New("the store lacks a whole copy of the database")
+
+// baseKeeper uploads a base when the newest state cannot be extracted, or takes too much work.
+type baseKeeper struct {
+	*archiver
+	progress *progress
+	// added gets a signal for each piece. wake calls for a review.
+	added, wake chan struct{}
+	// broken says that the newest state is known to be out of reach.
+	broken atomic.Bool
+
+	first *frozen // or nil
+	// index is that of the last base that was listed.
+	index    uint64
+	scrubber *scrubber
+	// examined is the last position.suspect that was looked for.
+	examined string
+	// renewals limits the bases that only save work.
+	renewals budget
+}
+
+func (a *archiver) newBaseKeeper(p *progress, index uint64) *baseKeeper {
+	return &baseKeeper{
+		archiver: a, progress: p, added: newSignal(), wake: newSignal(), index: index,
+		scrubber: newScrubber(a.store, a.Keep), renewals: budget{interval: min(time.Minute, a.Keep/8), burst: 3},
 	}
 }
 
-func (u *uploader) review(ctx context.Context) (r review, _ error) {
-	u.work.Store(0)
-	stored := u.stored.Load()
-	l, err := u.sinceLastBase(ctx, u.chain)
-	if err != nil {
-		return r, err
+// lack returns an error if pieces alone do not help. Any goroutine may call it.
+func (k *baseKeeper) lack() error {
+	if k.broken.Load() {
+		return errNoBase
 	}
-	var route history.Line
-	l = slices.DeleteFunc(l, func(o history.Object) bool { return u.damaged[o] })
-	if len(l) > 0 && l[len(l)-1].To.Index >= stored {
-		route = l.Route(l[len(l)-1].To, nil)
-	}
-	u.status.setUsable(route != nil)
-	if route == nil {
-		return r, nil
-	}
-	if err := u.scrub(ctx, route); err != nil {
-		return r, err
-	}
-	base, last := route[0], route[len(route)-1]
-	r = review{usable: true, left: max(leastWork, last.Size), renewAt: time.Unix(0, base.Last).Add(u.Keep / 2)}
-	r.left -= max(0, base.Size-last.Size) // the database has shrunk
-	for _, piece := range route[1:] {
-		r.left -= workOf(piece)
-	}
-	if time.Unix(0, last.Last).After(r.renewAt) { // only a new base lets the old one expire
-		r.left = 0
-	}
-	return r, nil
-}
-
-// scrub now and then reads what the newest state needs. It may take several calls for that.
-func (u *uploader) scrub(ctx context.Context, route history.Line) error {
-	if !u.active.Load() || time.Now().Before(u.scrubAt) {
-		return nil
-	}
-	for _, o := range route {
-		if o.To.Index <= u.scrubbed {
-			continue
-		}
-		_, err := o.Read(ctx, u.store, nil)
-		if _, flawed := errors.AsType[*history.Flaw](err); flawed {
-			u.damaged[o] = true
-		}
-		if err != nil {
-			return err
-		}
-		u.scrubbed = o.To.Index
-	}
-	u.scrubbed = 0
-	u.scrubAt = time.Now().Add(min(24*time.Hour, u.Keep/8))
 	return nil
 }
 
-// awaitWork returns when a review may have another result.
-func (u *uploader) awaitWork(ctx context.Context, r review) {
-	ctx, cancel := context.WithTimeout(ctx, min(reviewPause, max(retryPause, u.Keep/8)))
-	defer cancel()
+// alert takes the note of another member's review. Any goroutine may call it.
+func (k *baseKeeper) alert(suspect string) {
+	if suspect != "" && suspect == k.progress.get().suspect {
+		return
+	}
+	k.progress.update(func(p *position) { p.suspect = cmp.Or(suspect, p.suspect) })
+	signal(k.wake)
+}
+
+// review is what the store says of the newest state.
+type review struct {
+	usable bool
+	flaw   *history.Flaw // or nil
+	// The next base is due when position.work reaches mostWork, or with a change after renewAt.
+	mostWork, renewAt int64
+}
+
+// repair is a time in which the newest state is not known to be in reach.
+type repair struct {
+	since time.Time
+	// A store may spoil each new base, so the pause after one grows.
+	notBefore time.Time
+	failure   error
+}
+
+// run returns with errForked, or when ctx has ended.
+func (k *baseKeeper) run(ctx context.Context) error {
+	var open *repair
+	if k.first != nil {
+		failure := k.put(ctx, k.first)
+		open = &repair{since: time.Now(), failure: failure}
+	}
 	for ctx.Err() == nil {
-		await(ctx, u.added, reviewPause)
-		if u.work.Load() >= r.left || u.db.WallClock().After(r.renewAt) {
-			return
+		r, err := k.review(ctx)
+		if err == errForked || ctx.Err() != nil {
+			return err
 		}
+		if err == nil {
+			k.broken.Store(!r.usable)
+		}
+		k.announce(r, open == nil)
+		if r.usable {
+			open = nil
+			k.status.confirm(basing)
+			k.renewWhenDue(ctx, r)
+			continue
+		}
+		open = cmp.Or(open, &repair{since: time.Now()})
+		if err != nil {
+			k.status.fail(ctx, basing, err, time.Now())
+			engine.Pause(ctx, 2*retryPause)
+			continue
+		}
+		k.mend(ctx, r.flaw, open)
+	}
+	return ctx.Err()
+}
+
+// announce repeats a flaw, for members that start later.
+func (k *baseKeeper) announce(r review, wasUsable bool) {
+	switch {
+	case r.flaw != nil && k.watches(k.progress.get()):
+		k.peers.announce(note{Kind: reviewed, Name: r.flaw.Object.Name()})
+	case r.usable != wasUsable:
+		k.peers.announce(note{Kind: reviewed})
 	}
 }
 
-func (u *uploader) renewBase(ctx context.Context) error {
-	base, err := u.freeze(ctx, u.chain)
+// mend uploads a base, or waits a while for another member to do so. The flaw may be nil.
+func (k *baseKeeper) mend(ctx context.Context, flaw *history.Flaw, r *repair) {
+	if flaw == nil {
+		k.status.fail(ctx, basing, r.failure, r.since)
+	} else {
+		k.status.fail(ctx, basing, cmp.Or(r.failure, error(flaw)), time.Unix(0, flaw.Object.First))
+	}
+	lasted := time.Since(r.since)
+	wait := time.Until(r.notBefore)
+	if p := k.progress.get(); !p.active {
+		uploadTime := time.Duration(1+k.db.Outline().Size/slowRate) * time.Second
+		patience := takeOver + (1+k.rank())*uploadTime
+		wait = max(wait, patience-min(lasted, time.Since(p.baseAt)))
+	}
+	if wait > 0 {
+		await(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
+		return
+	}
+	k.db.Log.Warn("the archive lacks objects, and gets a new copy of the database: check that its store is mounted")
+	r.failure = k.renew(ctx)
+	longest := min(time.Hour, k.Keep/8)
+	if r.failure != nil {
+		longest = min(time.Minute, time.Duration(k.db.Outline().Size/slowRate)*time.Second)
+	}
+	r.notBefore = time.Now().Add(max(retryPause, min(lasted, longest)))
+}
+
+// renewWhenDue returns when a review may have another result.
+func (k *baseKeeper) renewWhenDue(ctx context.Context, r review) {
+	if !k.isDue(r) {
+		k.status.note(ctx, basing, nil)
+	} else if k.renewals.wait() <= 0 {
+		k.renewals.spend(1)
+		err := k.renew(ctx)
+		k.status.note(ctx, basing, err)
+		if err != nil {
+			engine.Pause(ctx, retryPause)
+		}
+		return
+	}
+	nextReview := time.After(k.reviewPause())
+	for {
+		var renewal <-chan time.Time
+		if k.isDue(r) {
+			renewal = time.After(k.renewals.wait())
+		}
+		select {
+		case <-k.added:
+			continue
+		case <-renewal:
+		case <-k.wake:
+		case <-nextReview:
+		case <-ctx.Done():
+		}
+		return
+	}
+}
+
+// isDue leaves out the work for an incomplete change, because a base would hold its parts again.
+func (k *baseKeeper) isDue(r review) bool {
+	const margin = 2 // position.staged is an estimate
+	p := k.progress.get()
+	isOld := p.head.Last > r.renewAt && p.head.To.Index > k.index // only a new base lets the old one expire
+	return p.active && (p.work-margin*p.staged >= r.mostWork || isOld)
+}
+
+func (k *baseKeeper) review(ctx context.Context) (review, error) {
+	p := k.progress.get()
+	l, _, err := p.head.Chain.List(ctx, k.store, k.index)
+	if err != nil || len(l) == 0 || l[len(l)-1].To.Index < p.head.To.Index {
+		return review{}, err
+	}
+	if branches := l.Branches(ctx, k.store); len(branches) > 1 {
+		return review{}, errForked
+	}
+	k.index = max(k.index, lastBaseIndex(l))
+	l = slices.DeleteFunc(l, func(o history.Object) bool { return o.To.Index < k.index })
+	route, flaw := k.route(ctx, l, p)
+	if route == nil {
+		return review{flaw: flaw}, nil
+	}
+	base, last := route[0], route[len(route)-1]
+	left := max(leastWork, last.Size)
+	left -= max(0, base.Size-last.Size) // the database has shrunk
+	for _, piece := range route[1:] {
+		left -= workOf(piece)
+	}
+	return review{usable: true, mostWork: p.work + left, renewAt: base.Last + int64(k.Keep/2)}, nil
+}
+
+// route returns the way to the newest state. It reads that back now and then, and after any member has found a flaw in it.
+func (k *baseKeeper) route(ctx context.Context, l history.Line, p position) (history.Line, *history.Flaw) {
+	s := k.scrubber
+	route := s.route(l)
+	if suspect, _ := history.Parse(p.suspect); p.suspect != k.examined && slices.Contains(route, suspect) {
+		s.doubted = true
+		k.status.doubt(basing)
+	}
+	k.examined = p.suspect
+	if s.doubted || !time.Now().Before(s.dueAt) && k.watches(p) {
+		return s.scrub(ctx, l)
+	}
+	return route, nil
+}
+
+// lastBaseIndex returns 0 if there is no base.
+func lastBaseIndex(l history.Line) uint64 {
+	for _, o := range slices.Backward(l) {
+		if o.Kind == history.Base {
+			return o.To.Index
+		}
+	}
+	return 0
+}
+
+func (k *baseKeeper) renew(ctx context.Context) error {
+	base, err := k.freeze(ctx, k.progress.get().head.Chain)
 	if err != nil {
 		return err
 	}
-	return u.putBase(ctx, base)
+	return k.put(ctx, base)
 }
 
 // releasing is the body of a base.
@@ -152,8 +270,13 @@ func (r releasing) Close() error {
 	return nil
 }
 
-func (u *uploader) putBase(ctx context.Context, base *frozen) error {
+func (k *baseKeeper) put(ctx context.Context, base *frozen) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if othersWait := k.broken.Load(); othersWait {
+		go k.peers.keepAnnouncing(ctx, sendingBase)
+	}
 	snapshot := io.NewSectionReader(base.file.Snapshot(nil), 0, math.MaxInt64)
-	progress := u.db.NewProgress("uploading the database to the archive")
-	return base.Put(ctx, u.store, base.cursor, releasing{Reader: io.TeeReader(snapshot, progress), file: base.file})
+	progress := k.db.NewProgress("uploading the database to the archive")
+	return base.PutWith(ctx, k.store, k.header(base.cursor), releasing{Reader: io.TeeReader(snapshot, progress), file: base.file})
 }

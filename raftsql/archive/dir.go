@@ -11,15 +11,24 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/raft/raft/raftlog"
 )
 
 // Dir returns a store in a directory, which it makes if needed. Put it on another server, and mount it on all members.
-func Dir(path string) Store { return dir(path) }
+// If the mount hangs, a call returns when its context ends, and may still take effect.
+func Dir(path string) Store { return &dir{root: path} }
 
-type dir string
+type dir struct {
+	root string
+	caller
+}
+
+// String returns the path.
+func (d *dir) String() string { return d.root }
 
 const (
 	// Files are written in this directory, and then renamed.
@@ -28,9 +37,13 @@ const (
 	abandonedAfter = time.Hour
 )
 
-func (d dir) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
+func (d *dir) path(name string) string { return filepath.Join(d.root, filepath.FromSlash(name)) }
 
-func (d dir) Put(_ context.Context, name string, content io.Reader) error {
+func (d *dir) Put(ctx context.Context, name string, content io.Reader) error {
+	return d.call(ctx, func() error { return d.put(name, content) }, nil)
+}
+
+func (d *dir) put(name string, content io.Reader) error {
 	path := d.path(name)
 	if _, err := os.Stat(path); err == nil {
 		return raftlog.OS().SyncDir(filepath.Dir(path))
@@ -75,7 +88,7 @@ func makeDir(path string) error {
 }
 
 // removeAbandoned ignores errors, because the next Put tries again.
-func (d dir) removeAbandoned() {
+func (d *dir) removeAbandoned() {
 	entries, _ := os.ReadDir(d.path(unfinishedDir))
 	for _, entry := range entries {
 		info, err := entry.Info()
@@ -86,27 +99,66 @@ func (d dir) removeAbandoned() {
 	}
 }
 
-func (d dir) Get(_ context.Context, name string) (io.ReadCloser, error) { return os.Open(d.path(name)) }
+func (d *dir) Get(ctx context.Context, name string) (io.ReadCloser, error) {
+	f := &openFile{ctx: ctx, caller: &d.caller}
+	err := d.call(ctx, func() (err error) {
+		f.file, err = os.Open(d.path(name))
+		return err
+	}, func() { _ = f.file.Close() })
+	if err != nil {
+		return nil, err
+	}
+	return f, nil
+}
 
-func (d dir) List(ctx context.Context, after string) iter.Seq2[string, error] {
-	return func(yield func(string, error) bool) {
-		err := fs.WalkDir(os.DirFS(cmp.Or(string(d), ".")), ".", func(name string, entry fs.DirEntry, err error) error {
-			switch {
-			case errors.Is(err, fs.ErrNotExist): // it has expired meanwhile, or nothing was stored yet
-				return nil
-			case err != nil || ctx.Err() != nil || name == ".":
-				return cmp.Or(err, ctx.Err())
-			case entry.IsDir() && skipsDir(name, after):
-				return fs.SkipDir
-			case !entry.IsDir() && name > after && !yield(name, nil):
-				return fs.SkipAll
-			}
-			return nil
-		})
-		if err != nil {
-			yield("", fmt.Errorf("in %s: %w", d, err))
+func (d *dir) List(ctx context.Context, after string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) { d.walk(ctx, "", after, yield) }
+}
+
+// walk lists the directory with a prefix, which is empty or ends in a slash.
+func (d *dir) walk(ctx context.Context, prefix, after string, yield func(string, error) bool) (more bool) {
+	names, err := d.namesIn(ctx, prefix)
+	isForeign := prefix != "" && prefix[0] != '0'
+	switch {
+	case errors.Is(err, fs.ErrNotExist): // it has expired meanwhile, or nothing was stored yet
+	case errors.Is(err, fs.ErrPermission) && isForeign:
+	case err != nil:
+		yield("", fmt.Errorf("in %s: %w", d, err))
+		return false
+	}
+	for _, name := range names {
+		more = true
+		if below, isDir := strings.CutSuffix(name, "/"); isDir && !skipsDir(below, after) {
+			more = d.walk(ctx, name, after, yield)
+		} else if !isDir && name > after {
+			more = yield(name, nil)
+		}
+		if !more {
+			return false
 		}
 	}
+	return true
+}
+
+// namesIn adds a slash to directories, so that they sort like the names in them.
+func (d *dir) namesIn(ctx context.Context, prefix string) (names []string, _ error) {
+	var entries []fs.DirEntry
+	err := d.call(ctx, func() (err error) {
+		entries, err = os.ReadDir(cmp.Or(d.path(prefix), "."))
+		return err
+	}, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, entry := range entries {
+		name := prefix + entry.Name()
+		if entry.IsDir() {
+			name += "/"
+		}
+		names = append(names, name)
+	}
+	slices.Sort(names)
+	return names, nil
 }
 
 // skipsDir reports whether a listing that starts after a name needs nothing from a directory.
@@ -116,7 +168,11 @@ func skipsDir(name, after string) bool {
 	return holdsNoObjects || highestName <= after
 }
 
-func (d dir) Delete(_ context.Context, name string) error {
+func (d *dir) Delete(ctx context.Context, name string) error {
+	return d.call(ctx, func() error { return d.delete(name) }, nil)
+}
+
+func (d *dir) delete(name string) error {
 	if err := os.Remove(d.path(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}

@@ -3,8 +3,9 @@ package archive
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
+	"io/fs"
 	"math"
 	"slices"
 	"time"
@@ -18,10 +19,10 @@ import (
 
 // keepExpiring runs on all members. The others mostly find the work done.
 func (u *uploader) keepExpiring(ctx context.Context) {
-	seen := map[history.Object]time.Time{}
+	var known ages
 	usual := min(time.Hour, max(retryPause/4, u.Keep/8))
 	for retry := retryPause; ctx.Err() == nil; {
-		err := u.expire(ctx, seen)
+		err := u.expire(ctx, &known)
 		u.status.note(ctx, expiring, err)
 		if err != nil {
 			retry = min(2*retry, usual)
@@ -37,42 +38,77 @@ func (u *uploader) keepExpiring(ctx context.Context) {
 // aged is a base, and the sum of the steps in time from the beginning of its chain.
 type aged struct {
 	history.Object
-	at time.Duration
+	at     time.Duration
+	seenAt time.Time
 }
 
-// oldBases returns the bases that are old enough. It trusts no single wall clock: this process must have seen the base for
-// long enough, or the later objects must show that time in small steps. `first` is the oldest object that can expire.
-func (u *uploader) oldBases(ctx context.Context, seen map[history.Object]time.Time) (old []aged, first uint64, _ error) {
-	var at time.Duration
-	var before time.Time
-	first, longest := math.MaxUint64, u.Keep/4
-	err := u.chain.Each(ctx, u.store, 0, func(o history.Object) bool {
-		if o.Kind == history.Start {
+// ages holds the bases of a chain, so that only the objects since the last one are listed again.
+type ages struct{ bases []aged }
+
+// update returns the sum of the steps up to the end of the chain. No step counts for more than `longest`.
+func (a *ages) update(ctx context.Context, s Store, chain history.Chain, longest time.Duration) (time.Duration, error) {
+	var last aged
+	if len(a.bases) > 0 {
+		last = a.bases[len(a.bases)-1]
+	}
+	at, before := last.at, last.Last
+	err := chain.Each(ctx, s, last.To.Index, func(o history.Object) bool {
+		isCounted := o.To.Index == last.To.Index && o.Name() <= last.Name()
+		if o.Kind == history.Start || isCounted {
 			return true
 		}
-		t := time.Unix(0, o.Last)
-		at += max(-longest, min(longest, t.Sub(before)))
-		before, first = t, min(first, o.To.Index)
-		if isBase(o) {
-			seen[o] = cmp.Or(seen[o], time.Now())
-			old = append(old, aged{Object: o, at: at})
+		at += max(-longest, min(longest, time.Duration(o.Last-before)))
+		before = o.Last
+		if o.Kind == history.Base {
+			a.bases = append(a.bases, aged{Object: o, at: at, seenAt: time.Now()})
 		}
 		return true
 	})
-	maps.DeleteFunc(seen, func(o history.Object, _ time.Time) bool { return err == nil && o.To.Index < first })
-	return slices.DeleteFunc(old, func(b aged) bool {
-		byClocks := at-b.at-2*longest >= u.Keep && u.db.WallClock().Sub(time.Unix(0, b.Last)) >= u.Keep
-		return !byClocks && time.Since(seen[b.Object]) < u.Keep
-	}), first, err
+	return at, err
 }
 
-func (u *uploader) expire(ctx context.Context, seen map[history.Object]time.Time) error {
-	old, first, err := u.oldBases(ctx, seen)
-	if err != nil || len(old) == 0 || old[len(old)-1].To.Index <= first {
+// oldBases returns the bases that are old enough. It trusts no single wall clock: this process must have seen the base for
+// long enough, or the later objects must show that time in small steps.
+func (u *uploader) oldBases(ctx context.Context, known *ages) ([]aged, error) {
+	longest := u.Keep / 4
+	at, err := known.update(ctx, u.store, u.chain, longest)
+	return slices.DeleteFunc(slices.Clone(known.bases), func(b aged) bool {
+		byClocks := at-b.at-2*longest >= u.Keep && u.db.WallClock().Sub(time.Unix(0, b.Last)) >= u.Keep
+		return !byClocks && time.Since(b.seenAt) < u.Keep
+	}), err
+}
+
+// oldestIndex returns that of the first object that can expire.
+func (u *uploader) oldestIndex(ctx context.Context) (uint64, error) {
+	index := uint64(math.MaxUint64)
+	err := u.chain.Each(ctx, u.store, 0, func(o history.Object) bool {
+		if o.Kind != history.Start {
+			index = o.To.Index
+		}
+		return o.Kind == history.Start
+	})
+	return index, err
+}
+
+func (u *uploader) expire(ctx context.Context, known *ages) error {
+	old, err := u.oldBases(ctx, known)
+	if err != nil || len(old) == 0 {
 		return err
 	}
+	oldest, err := u.oldestIndex(ctx)
+	if err != nil {
+		return err
+	}
+	known.bases = slices.DeleteFunc(known.bases, func(b aged) bool { return b.To.Index < oldest })
 	base := old[len(old)-1]
+	if base.To.Index <= oldest {
+		return nil
+	}
 	if _, err := base.Read(ctx, u.store, nil); err != nil {
+		if flaw, is := errors.AsType[*history.Flaw](err); is && errors.Is(flaw.Cause, fs.ErrNotExist) {
+			known.bases = slices.DeleteFunc(known.bases, func(b aged) bool { return b == base })
+			return nil
+		}
 		return fmt.Errorf("nothing expires, because %w", err)
 	}
 	var failure error

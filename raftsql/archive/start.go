@@ -2,6 +2,7 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -22,34 +23,67 @@ type archiver struct {
 	db     engine.Archived
 	store  Store
 	status status
+	peers  *peers
 	// stuckAt is the place from which the last uploader could not go on, and stuck is the cause.
 	stuckAt history.Place
 	stuck   error
+	// A clone has written to the chain `forked`, from the time forkedAt on, if that is not 0.
+	forked   history.Chain
+	forkedAt int64
+	// unreadableSince is when the end of the chain first could not be read, or zero.
+	unreadableSince time.Time
 	// headIndex is the end of the chain at the last look.
 	headIndex uint64
 	early     *early // or nil
 }
 
-func (a *archiver) run(ctx context.Context) {
+// run returns why the archive lacks changes at the end of ctx, or nil.
+func (a *archiver) run(ctx context.Context) (failure error) {
 	defer a.dropEarly()
 	for ctx.Err() == nil {
 		before := a.db.Outline().Commits
 		u, err := a.resume(ctx)
 		a.status.note(ctx, uploading, err)
-		switch err {
-		case nil:
-			a.dropEarly()
-			a.stuck = u.run(ctx)
-			a.stuckAt = u.end
-			a.status.setUsable(false)
+		switch {
+		case err == nil:
+			failure = a.runUploader(ctx, u)
 			engine.Pause(ctx, readPause)
-		case errUnused:
+		case ctx.Err() != nil:
+			a.db.Log.Warn("the archive ends before it has caught up")
+		case err == errUnused:
+			failure = nil
 			a.dropEarly()
 			_ = a.db.Await(ctx, func() bool { return a.db.Outline().Commits != before }) // the next attempt meets the same error
 		default:
+			failure = err
 			engine.Pause(ctx, retryPause)
 		}
 	}
+	return failure
+}
+
+// runUploader keeps what the next attempt must know of its end.
+func (a *archiver) runUploader(ctx context.Context, u *uploader) error {
+	a.dropEarly()
+	a.forked = history.Chain{}
+	a.forkedAt = 0
+	a.unreadableSince = time.Time{}
+	a.status.confirm(uploading)
+	err := u.run(ctx)
+	a.status.doubt(basing)
+	a.stuckAt = u.progress.end()
+	a.stuck = err
+	switch err {
+	case errMoved:
+		a.stuck = nil
+	case errForked:
+		a.forked = u.chain
+	}
+	return err
+}
+
+func (a *archiver) header(c engine.Cursor) history.Header {
+	return history.Header{Cursor: c, Uploader: a.peers.self}
 }
 
 // rank orders the members, so that they do not all act at once. That of the leader is 0.
@@ -64,23 +98,27 @@ func (a *archiver) rank() (before time.Duration) {
 	return before
 }
 
-var errUnused = errors.New("it holds the data of another cluster, and this one is empty: extract and restore those data, or just write")
+var errUnused = errors.New("it holds the data of another cluster, and this one is empty: extract and restore those data, or give this one another store")
 
 // resume leaves a new start to a member of a lower rank, if that makes one soon.
 func (a *archiver) resume(ctx context.Context) (*uploader, error) {
 	if err := a.freezeEarly(ctx); err != nil {
 		return nil, err
 	}
-	u, _, err := a.find(ctx)
-	if u != nil || err != nil {
-		return u, err
-	}
-	engine.Pause(ctx, a.rank()*min(a.Every/4, time.Second))
 	u, chain, err := a.find(ctx)
 	if u != nil || err != nil {
 		return u, err
 	}
-	return a.start(ctx, chain)
+	signs, err := history.LastSigns(ctx, a.store, chain)
+	if err != nil {
+		return nil, err
+	}
+	engine.Pause(ctx, a.rank()*min(a.Every/4, time.Second))
+	u, chain, err = a.find(ctx)
+	if u != nil || err != nil {
+		return u, err
+	}
+	return a.start(ctx, chain, signs)
 }
 
 // find returns an uploader that continues the archive, or else the chain that needs a start.
@@ -95,6 +133,9 @@ func (a *archiver) find(ctx context.Context) (*uploader, history.Chain, error) {
 	}
 	next.Number += chains[len(chains)-1].Number
 	own := slices.DeleteFunc(chains, func(c history.Chain) bool { return c.Cluster != next.Cluster })
+	if len(own) == 0 && a.early.cursor.State.RestoredAt != 0 {
+		return nil, next, nil
+	}
 	if len(own) == 0 {
 		unused, err := a.db.IsUnused(ctx)
 		if unused {
@@ -104,6 +145,7 @@ func (a *archiver) find(ctx context.Context) (*uploader, history.Chain, error) {
 	}
 	u, err := a.continueChain(ctx, own[len(own)-1])
 	if err == errForked {
+		a.headIndex = 0
 		return nil, next, nil
 	}
 	return u, own[len(own)-1], err
@@ -122,24 +164,29 @@ func (a *archiver) continueChain(ctx context.Context, chain history.Chain) (*upl
 	head := lastOf(recent)
 	a.headIndex = head.To.Index
 	aheadOfCluster := head.To.Index > now.Token.Index()
-	knownFork := head.To == a.stuckAt && a.stuck == errForked
+	knownFork := chain == a.forked
 	upToDate := head.To.Version == now.Track.Current.ID && now.Track.Parts == 0
 	switch {
 	case aheadOfCluster, knownFork:
 		return nil, errForked
 	case upToDate:
-		return a.newUploader(head, now, now), nil
+		return a.newUploader(head, lastBaseIndex(recent), now, now), nil
 	case head.To == a.stuckAt && a.stuck != nil:
 		return nil, nil
 	}
 	from, err := head.Read(ctx, a.store, nil)
-	if _, flawed := errors.AsType[*history.Flaw](err); flawed {
+	if flaw, flawed := errors.AsType[*history.Flaw](err); flawed {
+		const lasting = 30 * time.Second // a passing error should not cost a hole
+		a.unreadableSince = cmp.Or(a.unreadableSince, time.Now())
+		if flaw.Unreadable && time.Since(a.unreadableSince) < lasting {
+			return nil, err
+		}
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	a.db.Submit(ctx, turn.Op{Kind: turn.Probe}.Encode()) // so the tail passes `now`, also in an idle cluster
-	return a.newUploader(head, from, now), nil
+	return a.newUploader(head, lastBaseIndex(recent), from, now), nil
 }
 
 // lastOf returns the object from which the pieces go on. A base may be ahead of them.
@@ -161,14 +208,12 @@ func (a *archiver) sinceLastBase(ctx context.Context, chain history.Chain) (hist
 	const firstWindow = 1 << 12 // entries of the log
 	const growth = 8
 	for back := uint64(firstWindow); ; back *= growth {
-		l, err := chain.List(ctx, a.store, end-min(end, back))
-		if err != nil || back >= end || slices.ContainsFunc(l, isBase) {
+		l, _, err := chain.List(ctx, a.store, end-min(end, back))
+		if err != nil || back >= end || l.HasBase() {
 			return l, err
 		}
 	}
 }
-
-func isBase(o history.Object) bool { return o.Kind == history.Base }
 
 func (a *archiver) present(ctx context.Context) (engine.Cursor, error) {
 	file, c, err := a.db.Freeze(ctx)
@@ -179,25 +224,50 @@ func (a *archiver) present(ctx context.Context) (engine.Cursor, error) {
 }
 
 // start begins a chain, or records a hole. The other members follow from there, while this one uploads the base.
-func (a *archiver) start(ctx context.Context, chain history.Chain) (*uploader, error) {
+func (a *archiver) start(ctx context.Context, chain history.Chain, signs map[string]int64) (*uploader, error) {
 	base, err := a.takeEarly(ctx, chain)
 	if err != nil {
 		return nil, err
 	}
 	mark := base.Object
 	mark.Kind = history.Start
+	mark.Work = int64(a.rank())
 	mark.First = a.early.First
+	if a.forkedAt != 0 { // from then on, the former chain is not the only one that fits
+		mark.First = min(mark.First, a.forkedAt)
+	}
+	h := a.header(base.cursor)
+	h.LastSigns = signs
+	h.SeenAt = a.db.WallClock().UnixNano()
 	hangs := time.AfterFunc(time.Minute, base.file.Release) // its blocks take room; the next base then follows
 	defer hangs.Stop()
-	if err := mark.Put(ctx, a.store, base.cursor, io.NopCloser(bytes.NewReader(nil))); err != nil {
+	if err := mark.PutWith(ctx, a.store, h, io.NopCloser(bytes.NewReader(nil))); err != nil {
 		base.file.Release()
 		return nil, err
 	}
 	if a.stuck != nil {
 		a.db.Log.Warn("the archive has a hole, and goes on with a new base", "cause", a.stuck)
 	}
-	u := a.newUploader(mark, base.cursor, base.cursor)
-	u.firstBase = base
-	u.active.Store(true)
+	a.peers.announce(note{Kind: stored, Name: mark.Name()})
+	if first := a.firstStartLike(ctx, mark); first != mark {
+		base.file.Release()
+		return a.newUploader(mark, first.To.Index, base.cursor, base.cursor), nil
+	}
+	u := a.newUploader(mark, mark.To.Index, base.cursor, base.cursor)
+	u.bases.first = base
+	u.bases.broken.Store(true)
+	u.progress.update(func(p *position) { p.active = true })
 	return u, nil
+}
+
+// firstStartLike returns a new start with the same state and a lower rank, or the own one. With a slow store, several
+// members make one at once. Only one needs a base.
+func (a *archiver) firstStartLike(ctx context.Context, own history.Object) history.Object {
+	l, _, _ := own.Chain.List(ctx, a.store, a.headIndex+1) // an error costs a second base at most
+	for _, o := range l {
+		if o.Kind == history.Start && o.To.Version == own.To.Version && o.Work < own.Work {
+			return o
+		}
+	}
+	return own
 }

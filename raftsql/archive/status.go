@@ -16,6 +16,7 @@ type job int
 const (
 	uploading job = iota
 	basing
+	surveying
 	expiring
 	jobs
 )
@@ -25,47 +26,77 @@ type status struct {
 	db engine.Archived
 
 	mu sync.Mutex
-	// tail is that of the running uploader, or nil.
-	tail *tail
-	// brokenAt is when the newest state of the archive ceased to be of use, or zero.
-	brokenAt time.Time
-	troubles [jobs]error
-	ended    bool
+	// These are of the last uploader, or nil.
+	tail     *tail
+	progress *progress
+	// doubtedAt is since when a job cannot confirm that Extract gives the newest state, or zero.
+	doubtedAt [jobs]time.Time
+	troubles  [jobs]error
+	ended     bool
 }
 
 var errEnded = errors.New("archive.Run has ended on this member")
 
 func (s *status) begin(db engine.Archived) {
-	s.db, s.brokenAt = db, time.Now()
+	s.db = db
+	s.doubt(basing)
 	db.WatchArchive(s.get)
 }
 
 func (s *status) get() engine.ArchiveStatus {
+	version := s.db.Outline().ID
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	now := engine.ArchiveStatus{Trouble: cmp.Or(s.troubles[:]...), Ended: s.ended}
-	if !s.brokenAt.IsZero() {
-		now.Age = max(1, time.Since(s.brokenAt))
+	for _, at := range s.doubtedAt {
+		if !at.IsZero() {
+			now.Age = max(now.Age, 1, time.Since(at))
+		}
 	}
-	if s.tail != nil {
-		now.Age = max(now.Age, s.tail.backlog().age)
+	if s.tail == nil {
+		return now
+	}
+	now.Age = max(now.Age, s.tail.backlog().age)
+	if s.progress.end().Version != version { // the tail may not have read the change yet
+		now.Age = max(now.Age, 1)
 	}
 	return now
 }
 
-func (s *status) follow(t *tail) {
+func (s *status) follow(t *tail, p *progress) {
+	s.doubt(surveying)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.tail = t
+	s.progress = p
 }
 
-func (s *status) setUsable(usable bool) {
+// doubt lets the age grow until the job confirms the archive.
+func (s *status) doubt(j job) { s.doubtSince(j, time.Now()) }
+
+func (s *status) doubtSince(j job, at time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.brokenAt = cmp.Or(s.brokenAt, time.Now())
-	if usable {
-		s.brokenAt = time.Time{}
+	at = time.Now().Add(-max(0, time.Since(at))) // on the monotonic clock, and not in the future
+	if s.doubtedAt[j].IsZero() || at.Before(s.doubtedAt[j]) {
+		s.doubtedAt[j] = at
 	}
+}
+
+func (s *status) confirm(j job) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.doubtedAt[j] = time.Time{}
+}
+
+func (s *status) fail(ctx context.Context, j job, err error, since time.Time) {
+	s.doubtSince(j, since)
+	s.note(ctx, j, err)
+}
+
+func (s *status) succeed(ctx context.Context, j job) {
+	s.confirm(j)
+	s.note(ctx, j, nil)
 }
 
 // note logs when the failures of a job begin and end.
@@ -85,7 +116,7 @@ func (s *status) note(ctx context.Context, j job, err error) {
 }
 
 func (s *status) end() {
-	s.setUsable(false)
+	s.doubt(basing)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.ended, s.troubles[uploading], s.tail = true, errEnded, nil

@@ -1,9 +1,11 @@
 package archive
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
+	"sort"
 	"sync"
 	"time"
 
@@ -39,10 +41,49 @@ type tail struct {
 	changes []change
 	bytes   int
 	end     error // why no more changes come
+	// versions has the places at which the version has changed. It is complete up to the index readTo.
+	versions []history.Place
+	readTo   uint64
 }
 
-// read follows the log after a cursor. `known` is a later one, which it must pass.
-func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.Cursor) (err error) {
+// newTail takes the end of the archive, and an index up to which its version has stayed.
+func newTail(end history.Place, readTo uint64) *tail {
+	return &tail{grown: newSignal(), versions: []history.Place{end}, readTo: readTo}
+}
+
+// versionAt returns the version of this cluster at an index.
+func (t *tail) versionAt(index uint64) (version uint64, known bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	n := t.countUpTo(index)
+	if n == 0 || index > t.readTo {
+		return 0, false
+	}
+	return t.versions[n-1].Version, true
+}
+
+func (t *tail) countUpTo(index uint64) int {
+	return sort.Search(len(t.versions), func(i int) bool { return t.versions[i].Index > index })
+}
+
+// extend takes a later place of this cluster. It has an effect if no change lies between.
+func (t *tail) extend(p history.Place) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if p.Version == t.versions[len(t.versions)-1].Version {
+		t.readTo = max(t.readTo, p.Index)
+	}
+}
+
+// forget drops the versions before that of an index.
+func (t *tail) forget(index uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.versions = t.versions[max(0, t.countUpTo(index)-1):]
+}
+
+// read follows the log after a cursor. `known` is a later one, which it must pass. `overhear` gets each entry.
+func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.Cursor, overhear func([]byte)) (err error) {
 	defer func() {
 		t.mu.Lock()
 		defer t.mu.Unlock()
@@ -59,6 +100,10 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 		if passesKnown && f.Track != known.Track {
 			return errForked
 		}
+		if passesKnown { // a cursor of version 0.6 lacks these
+			f.State.Origin = cmp.Or(f.State.Origin, known.State.Origin)
+			f.State.RestoredAt = cmp.Or(f.State.RestoredAt, known.State.RestoredAt)
+		}
 		part, rows, err := f.Follow(entry)
 		if err != nil {
 			return err
@@ -67,6 +112,8 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 			record := history.Record{Index: f.Token.Index(), Time: f.State.Clock, Rows: rows, Part: part}
 			t.add(change{Record: record, after: f.Cursor, readAt: time.Now()})
 		}
+		t.extend(placeOf(f.Cursor))
+		overhear(entry.Command)
 		caughtUp := entry.Token == db.Seen()
 		smallPart := len(part) < pages.PartSize/4
 		if caughtUp && smallPart {
@@ -79,6 +126,8 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 	return ctx.Err()
 }
 
+func newSignal() chan struct{} { return make(chan struct{}, 1) }
+
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -90,6 +139,8 @@ func (t *tail) add(c change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.changes = append(t.changes, c)
+	t.versions = append(t.versions, placeOf(c.after))
+	t.readTo = max(t.readTo, c.Index)
 	t.bytes += c.Size() + overhead
 	if len(t.changes) == 1 || t.bytes >= history.PieceSize {
 		signal(t.grown)

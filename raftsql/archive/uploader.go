@@ -2,15 +2,17 @@ package archive
 
 import (
 	"bytes"
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
 	"io"
-	"math"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/history"
+	"github.com/raft/raft/replica"
 )
 
 const (
@@ -18,86 +20,147 @@ const (
 	takeOver = 2 * time.Second
 	// lastUpload limits the work after the end of the context.
 	lastUpload = 2 * time.Second
+	// Under steady writes, lookPause lies between two looks at the store. Without writes, watchPause does.
+	lookPause  = 10 * time.Second
+	watchPause = time.Minute
+	// An uploader keeps the others waiting while its piece may be on its way at crawlRate bytes a second.
+	crawlRate = 128 << 10
 )
 
-// uploader continues one chain with pieces. Members agree on who does so only by looking at the store. If two do, their
-// pieces overlap, and the one that sees the other's first stands by.
+var errOutOfTime = fmt.Errorf("the last upload took more than %v", lastUpload)
+
+// uploader continues one chain with pieces. No lock says which member does so. If two do, their pieces overlap, and the
+// one that learns of the other's stands by.
 type uploader struct {
 	*archiver
 	chain       history.Chain
 	from, known engine.Cursor // for the tail
-	tail        tail
-	end         history.Place // of the archive
-	stored      atomic.Uint64 // its index, for other goroutines
-	// advancedAt is when another member was last seen to upload.
-	advancedAt time.Time
-	// active says that this member has uploaded the last piece.
-	active atomic.Bool
+	tail        *tail
+	progress    *progress
+	bases       *baseKeeper
+	rivals      *surveyor
+	inbox       chan note
+	// quit ends run with a cause.
+	quit context.CancelCauseFunc
 
-	firstBase *frozen // or nil
-	// work sums up the pieces since the bases were last reviewed. added gets a signal for each.
-	work  atomic.Int64
-	added chan struct{}
-
-	// The next scrub begins at scrubAt, after the index `scrubbed`.
-	scrubAt  time.Time
-	scrubbed uint64
-	damaged  map[history.Object]bool
+	looks    budget
+	lookedAt time.Time
+	// The objects before the index `compared` are known to be of this cluster. `next` followed the chain at the last look.
+	compared uint64
+	next     history.Chain
+	// failed says that the last step has failed. None follows before notBefore.
+	failed    bool
+	notBefore time.Time
+	// restoredAt is that of the last own piece.
+	restoredAt int64
 }
 
-func (a *archiver) newUploader(head history.Object, from, known engine.Cursor) *uploader {
-	u := &uploader{archiver: a, chain: head.Chain, end: head.To, from: from, known: known, added: make(chan struct{}, 1)}
-	u.stored.Store(u.end.Index)
-	u.scrubAt = time.Now().Add(min(reviewPause, a.Keep/8))
-	u.damaged = map[history.Object]bool{}
-	u.tail.grown = make(chan struct{}, 1)
-	u.active.Store(a.rank() == 0 && head.Kind != history.Start)
-	return u
+// newUploader takes the index of the last base, or an earlier one.
+func (a *archiver) newUploader(head history.Object, baseIndex uint64, from, known engine.Cursor) *uploader {
+	p := &progress{now: position{head: head, active: a.rank() == 0 && head.Kind != history.Start}}
+	return &uploader{
+		archiver: a, chain: head.Chain, from: from, known: known, progress: p,
+		tail: newTail(head.To, from.Token.Index()), bases: a.newBaseKeeper(p, baseIndex), rivals: a.newSurveyor(p),
+		inbox: make(chan note, mostNotes), looks: budget{interval: min(lookPause, 10*a.Every), burst: 5},
+		lookedAt: time.Now(), compared: head.To.Index, restoredAt: from.State.RestoredAt,
+	}
 }
 
-// run returns why the tail has ended, once that is uploaded.
+// run returns why it cannot go on. If ctx has ended, it returns why the archive lacks changes, or nil.
 func (u *uploader) run(ctx context.Context) error {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	working, stop := context.WithCancel(context.WithoutCancel(ctx))
-	defer stop()
+	working, quit := context.WithCancelCause(context.WithoutCancel(ctx))
+	defer quit(nil)
+	u.quit = quit
+	u.status.follow(u.tail, u.progress)
 	loops.Go(func() {
 		select {
 		case <-ctx.Done():
 			engine.Pause(working, lastUpload)
-			stop()
+			quit(errOutOfTime)
 		case <-working.Done():
 		}
 	})
-	loops.Go(func() { _ = u.tail.read(working, u.db, u.from, u.known) }) // the backlog has the error
-	loops.Go(func() { u.keepBases(working) })
+	loops.Go(func() { _ = u.tail.read(working, u.db, u.from, u.known, u.overhear) }) // the backlog has the error
+	loops.Go(func() { u.peers.send(working, func(entry []byte) { u.db.Submit(working, entry) }) })
+	loops.Go(func() { quit(u.bases.run(working)) })
+	loops.Go(func() { u.rivals.run(working) })
 	loops.Go(func() { u.keepExpiring(working) })
-	u.status.follow(&u.tail)
 	for ctx.Err() == nil {
-		u.tail.drop(u.end.Index)
-		b := u.tail.backlog()
-		if b.bytes == 0 && b.end != nil {
-			return b.end
+		b := u.backlog()
+		if working.Err() != nil {
+			return context.Cause(working)
+		} else if b.bytes == 0 && b.end != nil {
+			return u.explainEnd(b.end)
 		}
-		if wait := u.untilDue(b); wait > 0 {
-			await(ctx, u.tail.grown, wait)
+		wait := max(u.untilDue(b), time.Until(u.notBefore))
+		if wait <= 0 && len(u.inbox) == 0 {
+			u.report(ctx, u.step(working, false))
 			continue
 		}
-		pause, err := u.step(working, false)
-		u.status.note(ctx, uploading, err)
-		engine.Pause(ctx, pause)
+		select {
+		case n := <-u.inbox:
+			u.hear(working, n)
+		case <-u.tail.grown:
+		case <-time.After(wait):
+		case <-working.Done():
+		case <-ctx.Done():
+		}
 	}
-	u.uploadRest(working)
-	return ctx.Err()
+	return u.uploadRest(working)
 }
 
-// uploadRest lets the tail read the last changes, and uploads them. It gives up at the first error.
-func (u *uploader) uploadRest(ctx context.Context) {
+// explainEnd returns nil if the tail has ended with its member, and the archive lacks nothing.
+func (u *uploader) explainEnd(err error) error {
+	memberHasEnded := u.db.Err() != nil || errors.Is(err, replica.ErrClosed)
+	if memberHasEnded && u.progress.end().Version == u.db.Outline().ID {
+		return u.bases.lack()
+	}
+	return err
+}
+
+func (u *uploader) backlog() backlog {
+	u.tail.drop(u.progress.end().Index)
+	return u.tail.backlog()
+}
+
+// report takes the outcome of a step.
+func (u *uploader) report(ctx context.Context, err error) {
+	u.failed = err != nil
+	if err == nil {
+		u.status.succeed(ctx, uploading)
+		return
+	}
+	u.status.fail(ctx, uploading, err, time.Now())
+	u.notBefore = time.Now().Add(retryPause)
+	if err == errForked {
+		u.quit(err)
+	}
+}
+
+// uploadRest uploads the changes up to now, and waits for a base that they need. It gives up at the first error.
+func (u *uploader) uploadRest(ctx context.Context) error {
 	const last = true
 	engine.Pause(ctx, 2*readPause)
-	for u.tail.backlog().age > readPause/2 {
-		if _, err := u.step(ctx, last); err != nil {
-			return
+	index := u.db.Seen().Index()
+	for {
+		b, end := u.backlog(), u.progress.end()
+		version, known := u.tail.versionAt(index)
+		isStored := end.Index >= index || known && end.Version == version || end.Version == u.db.Outline().ID
+		switch {
+		case isStored && u.bases.lack() == nil:
+			return nil
+		case ctx.Err() != nil:
+			return cmp.Or(u.bases.lack(), context.Cause(ctx))
+		case isStored || b.bytes == 0 && b.end == nil:
+			engine.Pause(ctx, readPause)
+		case b.bytes == 0:
+			return b.end
+		default:
+			if err := u.step(ctx, last); err != nil {
+				return err
+			}
 		}
 	}
 }
@@ -110,85 +173,85 @@ func await(ctx context.Context, signal <-chan struct{}, most time.Duration) {
 	}
 }
 
-// untilDue returns the time until the next look at the store.
+// untilDue returns the time until the next step.
 func (u *uploader) untilDue(b backlog) time.Duration {
+	p := u.progress.get()
 	switch {
-	case b.bytes == 0:
-		return time.Hour
-	case u.active.Load() && b.bytes >= history.PieceSize, b.bytes >= mostBuffered/4:
+	case u.failed:
 		return 0
-	case u.active.Load():
+	case b.bytes == 0 && u.watches(p):
+		return watchPause - time.Since(u.lookedAt)
+	case b.bytes == 0:
+		return watchPause / 4
+	case p.active && b.bytes >= history.PieceSize, b.bytes >= mostBuffered/2:
+		return 0
+	case p.active:
 		return u.Every - b.age
 	}
-	return u.Every + takeOver/4 - b.age
+	return takeOver - u.stalledFor(b)
 }
 
-// lookAtEnd learns what others have uploaded, and whether the end of the archive is still there.
-func (u *uploader) lookAtEnd(ctx context.Context) error {
-	l, err := u.chain.List(ctx, u.store, u.end.Index)
-	if err == nil && len(l) == 0 {
-		u.work.Store(math.MaxInt64 / 2) // so the bases are reviewed
-		signal(u.added)
-	}
-	for _, o := range l {
-		if o.Continues(u.end) {
-			u.active.Store(false)
-			u.advancedAt = time.Now()
-			u.advance(o)
+// stalledFor returns for how long another member should have stored a piece.
+func (u *uploader) stalledFor(b backlog) time.Duration {
+	return min(b.age-u.Every, time.Since(u.progress.get().pieceAt))
+}
+
+// step looks at the store if needed. Then it uploads a piece, unless another member does.
+func (u *uploader) step(ctx context.Context, last bool) error {
+	isRoutine := u.progress.get().active && !u.failed && u.backlog().bytes > 0
+	if !isRoutine || u.looks.wait() <= 0 {
+		if err := u.look(ctx); err != nil {
+			return err
+		}
+		if isRoutine {
+			u.looks.spend(1)
 		}
 	}
-	return err
-}
-
-// step uploads a piece, unless another member does.
-func (u *uploader) step(ctx context.Context, last bool) (pause time.Duration, _ error) {
-	err := u.lookAtEnd(ctx)
-	u.tail.drop(u.end.Index)
-	b := u.tail.backlog()
-	switch {
-	case err != nil:
-		return retryPause, err
-	case b.bytes == 0:
-		return 0, nil
-	case !last && u.leavesToOthers(b.age):
-		return takeOver / 8, nil
+	b := u.backlog()
+	if b.bytes == 0 {
+		return nil
 	}
-	if err := u.upload(ctx); err != nil {
-		return retryPause, err
+	if last || u.progress.get().active || u.stalledFor(b) >= takeOver+u.rank()*time.Second {
+		return u.upload(ctx)
 	}
-	return 0, nil
-}
-
-// leavesToOthers reports whether another member still has time to upload a backlog of this age.
-func (u *uploader) leavesToOthers(age time.Duration) bool {
-	if u.active.Load() {
-		return false
-	}
-	stalledFor := min(age-u.Every, time.Since(u.advancedAt))
-	return stalledFor < takeOver+u.rank()*time.Second
+	u.notBefore = time.Now().Add(takeOver / 8)
+	return nil
 }
 
 func (u *uploader) advance(piece history.Object) {
-	u.end = piece.To
-	u.stored.Store(u.end.Index)
-	u.work.Add(workOf(piece))
-	signal(u.added)
+	u.progress.update(func(p *position) {
+		p.head = piece
+		p.work += workOf(piece)
+	})
+	u.tail.drop(piece.To.Index)
+	signal(u.bases.added)
 }
 
 func (u *uploader) upload(ctx context.Context) error {
 	body, first, last := u.tail.piece(u.Every + takeOver/2)
+	sending, cancel := context.WithTimeout(ctx, time.Duration(len(body))*time.Second/crawlRate)
+	defer cancel()
+	go u.peers.keepAnnouncing(sending, sendingPiece)
 	o := history.Object{
-		Chain: u.chain, Kind: history.Piece, From: u.end, To: placeOf(last.after),
+		Chain: u.chain, Kind: history.Piece, From: u.progress.end(), To: placeOf(last.after),
 		First: first.Time, Last: last.Time, Until: u.currentUntil(ctx, last), Size: last.after.Track.Current.Size, Work: int64(len(body)),
 	}
-	if err := o.Put(ctx, u.store, last.after, io.NopCloser(bytes.NewReader(body))); err != nil {
+	if err := o.PutWith(ctx, u.store, u.header(last.after), io.NopCloser(bytes.NewReader(body))); err != nil {
 		return err
 	}
-	if wasActive := u.active.Swap(true); !wasActive {
+	if !u.progress.get().active {
 		u.db.Log.Info("this member now uploads the archive")
 	}
+	u.progress.update(func(p *position) {
+		p.active = true
+		p.staged = last.after.Track.Staged()
+	})
 	u.advance(o)
-	u.tail.drop(o.To.Index)
+	u.peers.announce(note{Kind: stored, Name: o.Name(), Compared: u.compared})
+	if restoredAt := last.after.State.RestoredAt; restoredAt != u.restoredAt { // this chain may now continue the others
+		u.restoredAt = restoredAt
+		signal(u.rivals.urgent)
+	}
 	return nil
 }
 

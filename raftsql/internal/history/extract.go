@@ -9,6 +9,7 @@ import (
 	"math"
 	"slices"
 	"sort"
+	"strings"
 	"sync"
 	"time"
 
@@ -24,25 +25,35 @@ type Archive struct {
 	Bad map[Object]bool
 	// Progress may be nil. It gets the bytes that were written or checked so far.
 	Progress func(bytes int64)
+	// Chosen is the name of the only chain or branch that counts, or empty.
+	Chosen string
 
 	store Store
+	// partial says that the lines lack their middles.
+	partial bool
 }
 
 // Open lists a Store.
 func Open(ctx context.Context, s Store) (*Archive, error) {
 	a := &Archive{store: s, Bad: map[Object]bool{}}
-	err := each(ctx, s, "", func(o Object) bool {
-		if n := len(a.Lines); n == 0 || a.Lines[n-1][0].Chain != o.Chain {
-			a.Lines = append(a.Lines, nil)
-		}
-		l := &a.Lines[len(a.Lines)-1]
-		*l = append(*l, o)
-		return true
-	})
+	all, err := listAll(ctx, s)
+	for len(all) > 0 {
+		n := sort.Search(len(all), func(i int) bool { return all[i].Chain != all[0].Chain })
+		a.Lines = append(a.Lines, all[:n:n])
+		all = all[n:]
+	}
 	if err == nil && len(a.Lines) == 0 {
 		err = errors.New("there is no archive: give the same place as to archive.Run, and check that this has run")
 	}
 	return a, err
+}
+
+// OpenFor lists what an extraction of a moment needs.
+func OpenFor(ctx context.Context, s Store, at time.Time) (*Archive, error) {
+	if at.IsZero() {
+		return openNewest(ctx, s)
+	}
+	return Open(ctx, s)
 }
 
 // newest stands for the zero time.
@@ -57,50 +68,10 @@ func nanoseconds(t time.Time) int64 {
 
 func stamp(t time.Time) string { return t.Local().Format(time.RFC3339Nano) }
 
-// lineAt returns the last chain that had begun at a time.
-func (a *Archive) lineAt(at int64) Line {
-	for i := len(a.Lines) - 1; i > 0; i-- {
-		before := a.Lines[i-1]
-		if a.Lines[i].beginningAfter(before[len(before)-1]) <= at {
-			return a.Lines[i]
-		}
-	}
-	return a.Lines[0]
-}
-
-// beginningAfter returns the time from which a chain replaces the one with the given last object.
-func (l Line) beginningAfter(end Object) int64 {
-	first := l[0]
-	switch {
-	case !slices.ContainsFunc(l, func(o Object) bool { return o.Kind == Start && o.To == first.To }):
-		return min(first.First, end.Until+1) // its beginning is lost
-	case first.Last <= end.Last: // a recovery has gone back to this state, and the later ones stay
-		return first.First
-	}
-	return min(first.First, first.Last)
-}
-
-// Doubt returns an error if the last chain may be that of a cluster that was started by mistake, without the data.
-func (a *Archive) Doubt() error {
-	last := a.Lines[len(a.Lines)-1]
-	largest := slices.MaxFunc(last, func(a, b Object) int { return cmp.Compare(a.Size, b.Size) }).Size
-	for _, l := range slices.Backward(a.Lines) {
-		const suspiciousRatio = 4
-		if end := l[len(l)-1]; end.Size > suspiciousRatio*largest {
-			return fmt.Errorf("the last cluster has had only %d KiB, but an earlier one ended with %d KiB. Choose a time: %s for the earlier one, or %s",
-				largest>>10, end.Size>>10, stamp(time.Unix(0, end.Last)), stamp(time.Unix(0, last[len(last)-1].Last)))
-		}
-	}
-	return nil
-}
-
 // Extract implements archive.Extract.
 func (a *Archive) Extract(ctx context.Context, at time.Time, file string) (got time.Time, err error) {
-	if err := a.Doubt(); err != nil && at.IsZero() {
-		return got, err
-	}
 	err = export.Make(file, export.Options{Progress: a.Progress, Context: ctx}, func(f *pages.Flat) (err error) {
-		got, err = a.fill(ctx, f, nanoseconds(at))
+		got, err = a.fill(ctx, f, nanoseconds(at), errHole)
 		return err
 	})
 	if err != nil {
@@ -109,32 +80,70 @@ func (a *Archive) Extract(ctx context.Context, at time.Time, file string) (got t
 	return got, nil
 }
 
-// fill tries another route after each flaw.
-func (a *Archive) fill(ctx context.Context, f *pages.Flat, at int64) (time.Time, error) {
-	l := a.lineAt(at)
+var errHole = errors.New("the archive has a hole there, or does not reach back so far")
+
+func (a *Archive) errOutOfReach(at int64, why error) error {
+	return fmt.Errorf("this moment cannot be brought back: %w. %s", why, a.nearest(at))
+}
+
+// fill tries another route after each flaw. `why` is the reason if there is none.
+func (a *Archive) fill(ctx context.Context, f *pages.Flat, at int64, why error) (time.Time, error) {
+	if a.partial && strings.Contains(a.Chosen, "@") { // a branch may have ended long ago
+		return a.fillFromAll(ctx, f, at, why)
+	}
+	l, err := a.lineAt(ctx, at)
+	if err != nil {
+		return time.Time{}, err
+	}
 	n, err := l.countUpTo(at)
 	if err != nil {
 		return time.Time{}, err
 	}
-	why := errors.New("the archive has a hole there, or does not reach back so far")
+	var b bearing
 	for {
 		p := l.plan(at, n, a.Bad)
-		if p.route == nil {
-			return time.Time{}, fmt.Errorf("this moment cannot be brought back: %w. %s", why, a.nearest(at))
+		if p.route == nil && a.partial {
+			return a.fillFromAll(ctx, f, at, why)
+		} else if p.route == nil {
+			return time.Time{}, a.errOutOfReach(at, why)
 		}
 		got, err := a.follow(ctx, f, p, at)
-		flaw, is := errors.AsType[*Flaw](err)
-		if !is {
+		flaw := b.bear(err)
+		if flaw == nil {
 			return time.Unix(0, got), err
 		}
 		a.Bad[flaw.Object], why = true, flaw
 	}
 }
 
+// fillFromAll first completes a partial listing.
+func (a *Archive) fillFromAll(ctx context.Context, f *pages.Flat, at int64, why error) (time.Time, error) {
+	whole, err := Open(ctx, a.store)
+	if err != nil {
+		return time.Time{}, err
+	}
+	// An object that has vanished meanwhile still shows how far its chain went.
+	for _, known := range a.Lines {
+		i := slices.IndexFunc(whole.Lines, func(l Line) bool { return l[0].Chain == known[0].Chain })
+		if i < 0 {
+			return time.Time{}, a.errOutOfReach(at, why)
+		}
+		if whole.Lines[i].last().To.Index < known.last().To.Index {
+			whole.Lines[i] = append(whole.Lines[i], known.last())
+		}
+	}
+	a.Lines = whole.Lines
+	a.partial = false
+	return a.fill(ctx, f, at, why)
+}
+
 // nearest names the good moments around a time.
 func (a *Archive) nearest(at int64) string {
 	var before, after string
 	for _, l := range a.Lines {
+		if a.Chosen != "" && !strings.HasPrefix(a.Chosen, l[0].Chain.String()) {
+			continue
+		}
 		for _, s := range l.Spans(a.Bad) {
 			if nanoseconds(s.From) <= at {
 				before = stamp(s.To)
@@ -172,7 +181,7 @@ func (a *Archive) follow(ctx context.Context, f *pages.Flat, p plan, at int64) (
 			if err != nil {
 				return err
 			} else if !accepted {
-				return &Flaw{Object: o, Cause: errors.New("it does not follow its predecessor")}
+				return &Flaw{Object: o, Cause: errUnrelated}
 			}
 			index = r.Index
 			if f.Staged() == 0 {

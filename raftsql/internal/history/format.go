@@ -12,9 +12,10 @@ import (
 	"io"
 	"io/fs"
 	"sync"
+	"time"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/raftsql/internal/engine"
+	"github.com/raft/raft/raftsql/internal/pages"
 )
 
 // An object is its magic, and a gzip stream, which ends in a CRC-32. The stream begins with a header, as one line of
@@ -29,10 +30,17 @@ const (
 	PieceSize = 4 << 20
 )
 
-type header struct {
+// Header describes an object. Version 0.6 knows only the first two fields.
+type Header struct {
 	Name string
 	// Cursor is the place at its end, from which any member can go on.
 	Cursor engine.Cursor
+	// Uploader is a random number for one call of archive.Run.
+	Uploader uint64 `json:",omitempty"`
+	// In a start, LastSigns has the last sign of life of each chain, as it was listed at SeenAt. So no clock is needed to
+	// tell that a chain went on.
+	LastSigns map[string]int64 `json:",omitempty"`
+	SeenAt    int64            `json:",omitempty"`
 }
 
 // Record is a part of a change, which the members have accepted.
@@ -77,8 +85,17 @@ var compressors = sync.Pool{New: func() any {
 	return w
 }}
 
-// Put stores an object. It closes the body as soon as that is read, or the store hangs.
+// completionTime is how long a store may take for a base after its last byte.
+const completionTime = 10 * time.Minute
+
+// Put stores an object with the header of version 0.6.
 func (o Object) Put(ctx context.Context, s Store, c engine.Cursor, body io.ReadCloser) error {
+	return o.PutWith(ctx, s, Header{Cursor: c}, body)
+}
+
+// PutWith stores an object. It closes the body as soon as that is read, or the store hangs.
+func (o Object) PutWith(ctx context.Context, s Store, h Header, body io.ReadCloser) error {
+	h.Name = o.Name()
 	var encoding sync.WaitGroup
 	defer encoding.Wait()
 	ctx, guard := newWatchdog(ctx)
@@ -87,15 +104,19 @@ func (o Object) Put(ctx context.Context, s Store, c engine.Cursor, body io.ReadC
 	context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) })
 	encoding.Go(func() {
 		defer body.Close()
-		w.CloseWithError(encode(w, header{Name: o.Name(), Cursor: c}, body))
+		w.CloseWithError(encode(w, h, body))
 	})
-	if err := s.Put(ctx, o.Name(), &watched{Reader: r, guard: guard}); err != nil {
+	content := &watched{Reader: r, guard: guard}
+	if o.Kind == Base {
+		content.afterEnd = completionTime
+	}
+	if err := s.Put(ctx, o.Name(), content); err != nil {
 		return fmt.Errorf("storing a %s: %w", o.Kind, guard.explain(err))
 	}
 	return nil
 }
 
-func encode(w io.Writer, h header, body io.Reader) error {
+func encode(w io.Writer, h Header, body io.Reader) error {
 	buffered, packed := bufio.NewWriterSize(w, 64<<10), compressors.Get().(*gzip.Writer)
 	defer compressors.Put(packed)
 	_, _ = buffered.WriteString(magic) // Flush reports an error
@@ -119,68 +140,95 @@ func (o Object) Delete(ctx context.Context, s Store) error {
 	return nil
 }
 
-// Flaw says that an object is missing or damaged. Other errors say nothing about the archive.
-type Flaw struct {
-	Object Object
-	Cause  error
-}
-
-func (f *Flaw) Error() string {
-	if errors.Is(f.Cause, fs.ErrNotExist) {
-		return f.Object.Name() + " is missing"
-	}
-	return fmt.Sprintf("%s is damaged: %v", f.Object.Name(), f.Cause)
-}
-
-// Unwrap returns raft.ErrDataLoss.
-func (*Flaw) Unwrap() error { return raft.ErrDataLoss }
-
 // Read checks a whole object. `use` gets its body, and may be nil. That may fail with an fs.PathError for a fault of its own.
-func (o Object) Read(ctx context.Context, s Store, use func(io.Reader) error) (c engine.Cursor, _ error) {
-	ctx, guard := newWatchdog(ctx)
+func (o Object) Read(ctx context.Context, s Store, use func(io.Reader) error) (engine.Cursor, error) {
+	h, err := o.open(ctx, s, func(body io.Reader) error {
+		if use != nil {
+			if err := use(body); err != nil {
+				return err
+			}
+		}
+		_, err := io.Copy(io.Discard, body)
+		return err
+	})
+	return h.Cursor, err
+}
+
+// Header reads the beginning of an object. It reaches the checksum only in a small one.
+func (o Object) Header(ctx context.Context, s Store) (Header, error) {
+	return o.open(ctx, s, func(body io.Reader) error {
+		_, err := io.Copy(io.Discard, io.LimitReader(body, 64<<10))
+		return err
+	})
+}
+
+func (o Object) open(caller context.Context, s Store, use func(io.Reader) error) (h Header, _ error) {
+	ctx, guard := newWatchdog(caller)
 	defer guard.stop()
 	content, err := s.Get(ctx, o.Name())
 	if errors.Is(err, fs.ErrNotExist) {
-		return c, &Flaw{Object: o, Cause: err}
+		return h, &Flaw{Object: o, Cause: err}
 	}
 	source := &watched{Reader: content, guard: guard, err: err}
 	if err == nil {
 		defer content.Close()
-		c, err = o.decode(bufio.NewReaderSize(source, 64<<10), use)
+		h, err = o.decode(bufio.NewReaderSize(source, 64<<10), use)
 	}
 	switch _, ofDisk := errors.AsType[*fs.PathError](err); {
+	case source.err != nil && caller.Err() != nil:
+		return h, context.Cause(caller)
 	case source.err != nil:
-		return c, fmt.Errorf("reading %s: %w", o.Name(), guard.explain(source.err))
+		return h, &Flaw{Object: o, Cause: guard.explain(source.err), Unreadable: true}
 	case err != nil && !ofDisk:
-		return c, &Flaw{Object: o, Cause: err}
+		return h, &Flaw{Object: o, Cause: err}
 	}
-	return c, err
+	return h, err
 }
 
-func (o Object) decode(r *bufio.Reader, use func(io.Reader) error) (c engine.Cursor, _ error) {
+func (o Object) decode(r *bufio.Reader, use func(io.Reader) error) (h Header, _ error) {
 	if first, _ := r.ReadSlice('\n'); string(first) != magic {
-		return c, fmt.Errorf("it begins with %.20q; if a later version of raftsql has written it, use that", first)
+		return h, fmt.Errorf("it begins with %.20q; if a later version of raftsql has written it, use that", first)
 	}
 	packed, err := gzip.NewReader(r)
 	if err != nil {
-		return c, err
+		return h, err
 	}
 	body := bufio.NewReaderSize(packed, 64<<10)
 	line, err := body.ReadSlice('\n')
-	var h header
 	if err = cmp.Or(err, json.Unmarshal(line, &h)); err != nil {
-		return c, err
+		return h, err
 	}
 	if h.Name != o.Name() {
-		return c, errors.New("it has the content of another object")
+		return h, errors.New("it has the content of another object")
 	}
-	if use != nil {
-		if err := use(body); err != nil {
-			return c, err
+	return h, use(body)
+}
+
+// Verify reads an object. The changes in a piece must lead from one of its places to the other.
+func (o Object) Verify(ctx context.Context, s Store) error {
+	if o.Kind != Piece {
+		_, err := o.Read(ctx, s, nil)
+		return err
+	}
+	records, err := o.Records(ctx, s)
+	return cmp.Or(err, o.checkVersions(records))
+}
+
+var errUnrelated = errors.New("it does not follow its predecessor")
+
+func (o Object) checkVersions(records []Record) error {
+	version := o.From.Version
+	for _, r := range records {
+		before, after := pages.Versions(r.Part)
+		if before != version {
+			return &Flaw{Object: o, Cause: errUnrelated}
 		}
+		version = after
 	}
-	_, err = io.Copy(io.Discard, body)
-	return h.Cursor, err
+	if version != o.To.Version {
+		return &Flaw{Object: o, Cause: errors.New("it does not lead to the version in its name")}
+	}
+	return nil
 }
 
 // Records reads a piece.

@@ -1,8 +1,8 @@
 package history
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"io"
 	"slices"
 	"time"
@@ -20,9 +20,10 @@ func (a *Archive) Check(ctx context.Context, found func(*Flaw)) error {
 			a.Progress(checked)
 		}
 	}
+	var b bearing
 	note := func(err error) error {
-		flaw, is := errors.AsType[*Flaw](err)
-		if !is {
+		flaw := b.bear(err)
+		if flaw == nil {
 			return err
 		}
 		a.Bad[flaw.Object] = true
@@ -40,9 +41,9 @@ func (a *Archive) Check(ctx context.Context, found func(*Flaw)) error {
 			return err
 		}
 	}
-	return a.eachPiece(ctx, pieces, func(o Object, _ []Record, err error) error {
+	return a.eachPiece(ctx, pieces, func(o Object, records []Record, err error) error {
 		count(o.Work)
-		return note(err)
+		return note(cmp.Or(err, o.checkVersions(records)))
 	})
 }
 
@@ -69,12 +70,19 @@ type Event struct {
 // Events calls visit for the changes between two times, in their order. It passes over flawed pieces, and adds them to Bad.
 func (a *Archive) Events(ctx context.Context, from, to time.Time, visit func(Event)) error {
 	first, last := nanoseconds(from), nanoseconds(to)
-	for _, l := range a.Lines {
-		irrelevant := func(o Object) bool { return o.Kind != Piece || o.Last < first || o.First > last }
-		pieces := slices.DeleteFunc(slices.Clone(l), irrelevant)
+	candidates, err := a.Candidates(ctx)
+	if err != nil {
+		return err
+	}
+	var b bearing
+	shown := map[Object]bool{} // branches share pieces
+	for _, c := range candidates {
+		irrelevant := func(o Object) bool { return o.Kind != Piece || o.Last < first || o.First > last || shown[o] }
+		pieces := slices.DeleteFunc(slices.Clone(c.Line), irrelevant)
 		var index uint64
 		err := a.eachPiece(ctx, pieces, func(o Object, records []Record, err error) error {
-			if _, flawed := errors.AsType[*Flaw](err); flawed {
+			shown[o] = true
+			if flaw := b.bear(err); flaw != nil {
 				a.Bad[o] = true
 				return nil
 			}

@@ -8,6 +8,13 @@ import (
 // Line holds objects of one chain, in the order of their names.
 type Line []Object
 
+func (l Line) last() Object { return l[len(l)-1] }
+
+// HasBase reports whether one of the objects is a base.
+func (l Line) HasBase() bool {
+	return slices.ContainsFunc(l, func(o Object) bool { return o.Kind == Base })
+}
+
 // Span is a time of which each moment can be brought back.
 type Span struct {
 	From, To time.Time

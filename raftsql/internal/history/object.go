@@ -3,6 +3,7 @@
 // A chain is the history of one cluster. A base has its whole database at one place in the log, and a piece the changes
 // between two places (object.go, format.go). All members have the same log, so the pieces of two uploaders may overlap.
 // Names only help to plan (line.go): each change names the version before it, and extract.go checks that.
+// choice.go finds the history of a moment, among chains (lives.go) and their branches (branches.go).
 package history
 
 import (
@@ -43,7 +44,7 @@ const (
 	Base Kind = "base"
 	// Piece holds changes.
 	Piece Kind = "piece"
-	// Start holds nothing. It begins a chain, or ends a hole.
+	// Start holds nothing. It begins a chain, ends a hole, or shows that an idle cluster lives.
 	Start Kind = "start"
 )
 
@@ -59,7 +60,7 @@ type Object struct {
 	// First and Last are the times of its changes, in nanoseconds since 1970. No further one was committed before Until.
 	// In a base, First is when it was taken. In a start, it is when that was first tried.
 	First, Last, Until int64
-	// Size is that of the database. Work is about the bytes that a reader must apply.
+	// Size is that of the database. Work is about the bytes that a reader must apply. In a start, it is the rank of its member.
 	Size, Work int64
 }
 
@@ -73,6 +74,9 @@ func (o Object) Name() string {
 	return fmt.Sprintf("%s-%x-%x-%x-%x-%x-%x-%x-%x.%s", o.Chain.prefix(o.To.Index), o.To.Version, o.From.Index, o.From.Version,
 		uint64(o.First), uint64(o.Last), uint64(o.Until), o.Size, o.Work, o.Kind)
 }
+
+// Parse returns the object with a name, unless that is of another file.
+func Parse(name string) (o Object, ours bool) { return parse(name) }
 
 // parse accepts only what Name returns.
 func parse(name string) (o Object, ours bool) {
@@ -108,52 +112,4 @@ func parse(name string) (o Object, ours bool) {
 // Continues reports whether an object is a piece that leads on from a place.
 func (o Object) Continues(p Place) bool {
 	return o.Kind == Piece && o.To.Index > p.Index && (o.From.Index <= p.Index || o.From.Version == p.Version)
-}
-
-// each passes over other files, such as those of a file manager. It stops when visit returns false.
-func each(ctx context.Context, s Store, after string, visit func(Object) bool) error {
-	ctx, guard := newWatchdog(ctx)
-	defer guard.stop()
-	for name, err := range s.List(ctx, after) {
-		if err != nil {
-			return fmt.Errorf("listing the archive: %w", guard.explain(err))
-		}
-		guard.moved()
-		o, ours := parse(name)
-		if !ours || name <= after {
-			continue
-		}
-		if more := visit(o); !more {
-			break
-		}
-	}
-	return nil
-}
-
-// Chains returns the oldest chain first.
-func Chains(ctx context.Context, s Store) (all []Chain, _ error) {
-	for after := ""; ; after = all[len(all)-1].String() + "/~" {
-		known := len(all)
-		err := each(ctx, s, after, func(o Object) bool {
-			all = append(all, o.Chain)
-			return false
-		})
-		if err != nil || len(all) == known {
-			return all, err
-		}
-	}
-}
-
-// Each calls visit for the objects that end at an index or later, as long as it returns true.
-func (c Chain) Each(ctx context.Context, s Store, index uint64, visit func(Object) bool) error {
-	return each(ctx, s, c.prefix(index), func(o Object) bool { return o.Chain == c && visit(o) })
-}
-
-// List returns the objects that end at an index or later.
-func (c Chain) List(ctx context.Context, s Store, index uint64) (l Line, _ error) {
-	err := c.Each(ctx, s, index, func(o Object) bool {
-		l = append(l, o)
-		return true
-	})
-	return l, err
 }

@@ -62,6 +62,8 @@ type watched struct {
 	io.Reader
 	guard *watchdog
 	err   error
+	// afterEnd may allow a longer silence after the last byte.
+	afterEnd time.Duration
 }
 
 func (w *watched) Read(b []byte) (int, error) {
@@ -72,6 +74,8 @@ func (w *watched) Read(b []byte) (int, error) {
 	w.guard.moved()
 	if err != io.EOF {
 		w.err = err
+	} else if w.afterEnd > 0 {
+		w.guard.timer.Reset(w.afterEnd)
 	}
 	return n, err
 }

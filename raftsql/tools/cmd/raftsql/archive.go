@@ -25,11 +25,12 @@ Amazon's, also set AWS_ENDPOINT_URL`
 To undo one, extract the time in its column JUST BEFORE.
 
 `
-	aboutCheck = `The exit status is 1 if an object is damaged, or the newest state is out of reach.
+	aboutCheck = `The exit status is 1 if an object is damaged, or the newest state is lost or ambiguous.
 It is 4 if the archive has earlier holes, as after the loss of an object.
 
 `
 	aboutExtract = `FILE gets the last state up to --at, or the newest one. "raftctl restore" takes it.
+If several clusters fit that moment, the error lists their names for --chain.
 
 `
 )
@@ -38,6 +39,7 @@ type archiveOptions struct {
 	at        time.Time // or zero
 	within    time.Duration
 	onlyTable string
+	chain     string
 }
 
 func (o *archiveOptions) define(set *flag.FlagSet) {
@@ -46,6 +48,7 @@ func (o *archiveOptions) define(set *flag.FlagSet) {
 		return err
 	})
 	set.Func("within", "look this `long` before and after --at (5m)", cli.Duration(&o.within))
+	set.StringVar(&o.chain, "chain", "", "use only the chain or branch with this `name`")
 	set.StringVar(&o.onlyTable, "table", "", "show only changes of the table with this `name`")
 }
 
@@ -64,8 +67,11 @@ func openStore(ctx context.Context, place string) (archive.Store, error) {
 	return archive.Dir(place), nil
 }
 
+// opener lists a store, or a part of it.
+type opener func(context.Context, history.Store) (*history.Archive, error)
+
 // openArchive lists a store, and says how --at was understood.
-func (s *session) openArchive(ctx context.Context, place string) (*history.Archive, error) {
+func (s *session) openArchive(ctx context.Context, place string, open opener) (*history.Archive, error) {
 	if !s.at.IsZero() {
 		s.Notef("Understood the time as %s (%s).\n", s.at.Format(time.RFC3339Nano), s.at.Format("Monday, zone MST"))
 	}
@@ -75,10 +81,11 @@ func (s *session) openArchive(ctx context.Context, place string) (*history.Archi
 	}
 	progress := s.StartProgress(func(int64) string { return "listing the archive" })
 	defer progress.End()
-	a, err := history.Open(ctx, store)
+	a, err := open(ctx, store)
 	if err != nil {
 		return nil, err
 	}
+	a.Chosen = strings.TrimSuffix(s.chain, "/")
 	if now := time.Now(); s.at.After(now) && s.at.After(latest(a)) { // the clock of a member may be ahead
 		return nil, cli.Usagef("that is %v in the future: check the day and the zone, or leave out --at", s.at.Sub(now).Round(time.Second))
 	}
@@ -101,11 +108,16 @@ func (s *session) list(ctx context.Context, args []string) error {
 	if s.at.IsZero() && filters {
 		return cli.Usagef(`--within and --table need a time, such as --at now`)
 	}
-	a, err := s.openArchive(ctx, args[0])
+	a, err := s.openArchive(ctx, args[0], history.Open)
 	if err != nil {
 		return err
 	}
-	s.printSpans(a)
+	if _, err := s.printSpans(ctx, a); err != nil {
+		return err
+	}
+	if _, err := a.Newest(ctx); err != nil {
+		s.Notef("Warning: %v\n", err)
+	}
 	if s.at.IsZero() {
 		s.Notef("To see changes, add a time, such as --at \"10m ago\".\n")
 		return nil
@@ -114,7 +126,9 @@ func (s *session) list(ctx context.Context, args []string) error {
 }
 
 func (s *session) extract(ctx context.Context, args []string) error {
-	a, err := s.openArchive(ctx, args[0])
+	a, err := s.openArchive(ctx, args[0], func(ctx context.Context, store history.Store) (*history.Archive, error) {
+		return history.OpenFor(ctx, store, s.at)
+	})
 	if err != nil {
 		return err
 	}
@@ -130,7 +144,6 @@ func (s *session) extract(ctx context.Context, args []string) error {
 	s.Printf("Wrote %s. Its last change is from %s (%s).\n", args[1], stamp(got), age(got))
 	if s.at.IsZero() || s.at.After(latest(a)) {
 		s.Notef("The archive ends there. If there were later changes, they have not reached it.\n")
-		s.noteDoubt(a)
 	}
 	s.noteFlaws(a)
 	return nil
@@ -144,20 +157,14 @@ func age(t time.Time) string {
 	return "age " + since.String()
 }
 
-func (s *session) noteDoubt(a *history.Archive) {
-	if doubt := a.Doubt(); doubt != nil {
-		s.Notef("Warning: %v\n", doubt)
-	}
-}
-
 func (s *session) noteFlaws(a *history.Archive) {
 	if len(a.Bad) > 0 {
-		s.Notef("Warning: missing or damaged objects were passed over. Run \"raftsql archive check\".\n")
+		s.Notef("Warning: missing, damaged or unreadable objects were passed over. Run \"raftsql archive check\".\n")
 	}
 }
 
 func (s *session) check(ctx context.Context, args []string) error {
-	a, err := s.openArchive(ctx, args[0])
+	a, err := s.openArchive(ctx, args[0], history.Open)
 	if err != nil {
 		return err
 	}
@@ -171,7 +178,7 @@ func (s *session) check(ctx context.Context, args []string) error {
 	}
 	// An object may have expired since the listing. If it was needed, a new listing has a hole.
 	if slices.ContainsFunc(flaws, isGone) {
-		fresh, err := s.openArchive(ctx, args[0])
+		fresh, err := s.openArchive(ctx, args[0], history.Open)
 		if err != nil {
 			return err
 		}
@@ -181,8 +188,14 @@ func (s *session) check(ctx context.Context, args []string) error {
 	for _, flaw := range flaws {
 		s.Printf("%v\n", flaw)
 	}
-	switch all := s.printSpans(a); {
-	case all[len(all)-1].hole:
+	all, err := s.printSpans(ctx, a)
+	if err != nil {
+		return err
+	}
+	switch newest, err := a.Newest(ctx); {
+	case err != nil:
+		return err
+	case newest.Route(newest[len(newest)-1].To, a.Bad) == nil:
 		return errors.New("the newest state cannot be brought back: take a backup now, and look at the store and at \"raftctl status\"")
 	case len(flaws) > 0:
 		return errors.New("the archive is damaged: check the store. The spans above can still be brought back")

@@ -75,6 +75,30 @@ func TestArchiveMistakes(t *testing.T) {
 	})
 }
 
+func TestArchiveChainCanBeNamed(t *testing.T) {
+	withArchive(t, func(t *testing.T, u user) {
+		db := sqltest.NewCluster(t, 1, raftsql.New("CREATE TABLE notes (body)")).DB(1)
+		_, err := db.SQL().Exec("INSERT INTO notes VALUES ('stranger')")
+		require.NoError(t, err)
+		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+		defer cancel()
+		require.ErrorIs(t, archive.Run(ctx, db, archive.Dir("store"), archive.Options{}), context.DeadlineExceeded)
+
+		u.expect(1, "archive extract store x.db", "--chain.*000001-.*000002-")
+		u.expect(1, "archive extract store x.db --chain typo", "no chain.*000001-")
+		u.expect(1, "archive check store", "several clusters")
+		listing := u.expect(0, "archive list store", "Warning: several clusters")
+		for i, row := range []string{"row-2", "stranger"} {
+			name := regexp.MustCompile(fmt.Sprintf(`%06d-\w+`, i+1)).FindString(listing)
+			u.expect(0, "archive check store --chain "+name, "intact")
+			u.expect(0, "archive extract store "+row+" --chain "+name)
+			data, err := os.ReadFile(row)
+			require.NoError(t, err)
+			require.Contains(t, string(data), row)
+		}
+	})
+}
+
 func requireOnly(t *testing.T, name string) {
 	names, err := filepath.Glob("*")
 	require.NoError(t, err)

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"slices"
 
 	"github.com/raft/raft/internal/advice"
@@ -10,21 +11,22 @@ import (
 // period is a span, or a hole. A hole has no times of its own, because no state could be extracted for them.
 type period struct {
 	history.Span
-	chain history.Chain
+	chain string
 	hole  bool
 }
 
 // periods returns at least one period.
-func periods(l history.Line, bad map[history.Object]bool) (all []period) {
+func periods(c history.Candidate, bad map[history.Object]bool) (all []period) {
+	l := c.Line
 	first, last := l[0], l[len(l)-1]
-	hole := period{chain: first.Chain, hole: true}
+	hole := period{chain: c.Name, hole: true}
 	for i, span := range l.Spans(bad) {
 		// Expiry leaves the start of a chain, but not the pieces that follow it.
 		isCutOff := func(o history.Object) bool { return o.Continues(first.To) && o.Last < span.From.UnixNano() }
 		if i > 0 || slices.ContainsFunc(l, isCutOff) {
 			all = append(all, hole)
 		}
-		all = append(all, period{Span: span, chain: first.Chain})
+		all = append(all, period{Span: span, chain: c.Name})
 	}
 	if len(all) == 0 || l.Route(last.To, bad) == nil {
 		all = append(all, hole)
@@ -32,9 +34,20 @@ func periods(l history.Line, bad map[history.Object]bool) (all []period) {
 	return all
 }
 
-func (s *session) printSpans(a *history.Archive) (all []period) {
-	for _, l := range a.Lines {
-		all = append(all, periods(l, a.Bad)...)
+func (s *session) printSpans(ctx context.Context, a *history.Archive) (all []period, _ error) {
+	candidates, err := a.Candidates(ctx)
+	if err != nil {
+		return nil, err
+	}
+	gaps, err := a.Gaps(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, c := range candidates {
+		all = append(all, periods(c, a.Bad)...)
+		if gaps[c.Line[0].Chain] && !all[len(all)-1].hole {
+			all = append(all, period{chain: c.Name, hole: true})
+		}
 	}
 	var rows [][]any
 	for _, p := range all {
@@ -45,6 +58,5 @@ func (s *session) printSpans(a *history.Archive) (all []period) {
 		}
 	}
 	s.Table("KIND\tFROM\tTO\tDATABASE\tDIRECTORY", rows)
-	s.noteDoubt(a)
-	return all
+	return all, nil
 }
