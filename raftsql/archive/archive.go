@@ -1,6 +1,6 @@
 // Package archive keeps the history of a database of package raftsql outside its cluster, and brings back any moment.
 //
-//	go archive.Run(ctx, db, archive.Dir("/mnt/archive"), archive.Options{}) // on every member
+//	err := archive.Run(ctx, db, archive.Dir("/mnt/archive"), archive.Options{}) // on every member, in a goroutine
 //
 // The manual is https://github.com/raft/raft/blob/main/docs/operate/sql-archive.md.
 //

@@ -2,6 +2,7 @@ package history
 
 import (
 	"context"
+	"errors"
 	"math"
 	"slices"
 )
@@ -99,7 +100,7 @@ func openNewest(ctx context.Context, s Store) (*Archive, error) {
 			return err
 		})
 	}
-	if err == errUnordered || err == nil && len(lines) == 0 {
+	if errors.Is(err, ErrUnordered) || err == nil && len(lines) == 0 {
 		return Open(ctx, s)
 	}
 	return &Archive{Lines: lines, Bad: map[Object]bool{}, store: s, partial: true}, err

@@ -17,7 +17,8 @@ const (
 	lookAhead = 32
 )
 
-var errUnordered = errors.New("the store does not list its names in ascending order")
+// ErrUnordered may also come from a Store, but only after it has yielded all names.
+var ErrUnordered = errors.New("the store does not list its names in ascending order")
 
 // each calls visit until that returns false. It passes over other files, but stops at one that is greater than `until`.
 func each(ctx context.Context, s Store, after, until string, visit func(Object) bool) error {
@@ -28,7 +29,7 @@ func each(ctx context.Context, s Store, after, until string, visit func(Object) 
 		o, ours := parse(name)
 		switch {
 		case ours && name < last:
-			disorder = errUnordered
+			disorder = ErrUnordered
 			return false
 		case !more:
 			left--
@@ -73,7 +74,7 @@ func listAll(ctx context.Context, s Store) (all []Object, _ error) {
 		all = append(all, o)
 		return true
 	})
-	mayBeUnordered := err == errUnordered || err == nil && len(all) == 0
+	mayBeUnordered := errors.Is(err, ErrUnordered) || err == nil && len(all) == 0
 	if !mayBeUnordered {
 		return all, err
 	}
@@ -84,6 +85,9 @@ func listAll(ctx context.Context, s Store) (all []Object, _ error) {
 		}
 		return true
 	})
+	if errors.Is(err, ErrUnordered) {
+		err = nil
+	}
 	all = nil
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
 		all = append(all, byName[name])

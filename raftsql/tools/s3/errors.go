@@ -11,6 +11,8 @@ import (
 
 	"github.com/aws/smithy-go"
 	smithyhttp "github.com/aws/smithy-go/transport/http"
+
+	"github.com/raft/raft/raftsql/internal/history"
 )
 
 const (
@@ -34,6 +36,8 @@ func (s *store) explain(ctx context.Context, err error) error {
 		return nil
 	case ctx.Err() != nil:
 		return fmt.Errorf("%s: %w", place, ctx.Err())
+	case err == history.ErrUnordered:
+		return fmt.Errorf("%s: %w: move other files away from this prefix, or use a service that lists in order", place, err)
 	case codeOf(err) == noSuchKey:
 		return fmt.Errorf("%s: %w", place, fs.ErrNotExist)
 	}

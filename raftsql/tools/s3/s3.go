@@ -117,12 +117,14 @@ func (s *store) List(ctx context.Context, after string) iter.Seq2[string, error]
 	}
 }
 
-// list fails rather than end early or out of order, because a part of a listing looks like an older archive.
+// list fails rather than end early, because a part of a listing looks like an older archive. It reports a wrong order
+// after the last name, so that an extraction can sort them.
 func (s *store) list(ctx context.Context, after string, yield func(string, error) bool) error {
 	request := &sdk.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.prefix}
 	if after != "" {
 		request.StartAfter = s.key(after)
 	}
+	var disorder error
 	tokens := map[string]bool{}
 	for last := after; ; {
 		page, err := s.client.ListObjectsV2(ctx, request)
@@ -138,7 +140,7 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 				continue
 			}
 			if name < last {
-				return fmt.Errorf("the service lists %q after %q: move other files away from this prefix, or use a service that lists in order", name, last)
+				disorder = history.ErrUnordered
 			}
 			last = name
 			if !yield(name, nil) {
@@ -149,7 +151,7 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 		case page.IsTruncated == nil && page.Name == nil:
 			return errors.New("the answer is not a listing: " + checkEndpoint)
 		case !aws.ToBool(page.IsTruncated):
-			return nil
+			return disorder
 		case next == "" || tokens[next]:
 			return errors.New("the service does not continue its listing: use one that has ListObjectsV2")
 		}

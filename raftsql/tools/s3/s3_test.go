@@ -272,6 +272,21 @@ func TestOddListings(t *testing.T) {
 	}
 }
 
+func TestUnorderedServiceCanBeRead(t *testing.T) {
+	var want history.Line
+	for i := range uint64(3) {
+		o := history.Object{Chain: history.Chain{Number: 1, Cluster: "c"}, Kind: history.Base}
+		o.To.Index = i + 1
+		want = append(want, o)
+	}
+	s, _ := newMock(t, func(_ *mock, _ int64, w http.ResponseWriter, _ *http.Request) {
+		fmt.Fprint(w, page(false, "", "p/"+want[1].Name(), "p/"+want[0].Name(), "p/"+want[2].Name()))
+	})
+	a, err := history.Open(t.Context(), s)
+	require.NoError(t, err)
+	assert.Equal(t, []history.Line{want}, a.Lines)
+}
+
 func TestErrorsNameRemedy(t *testing.T) {
 	for _, tt := range []struct {
 		status     int
