@@ -37,7 +37,7 @@ const (
 	hangs
 	isFull
 	losesAnswers // Put stores the object, and fails
-	listsLate    // so several members upload
+	listsLate    // so a member that takes over repeats pieces
 	listsUnordered
 	storeFaults
 )

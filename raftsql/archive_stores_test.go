@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"iter"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -18,6 +19,7 @@ import (
 
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftsql/archive"
+	objects "github.com/raft/raft/raftsql/internal/history"
 )
 
 // meteredStore counts requests as S3 does.
@@ -146,6 +148,27 @@ func TestArchiveWaitsForASlowBase(t *testing.T) {
 		time.Sleep(75 * time.Second)
 		a.requireUpToDate()
 		require.EqualValues(t, 1, bases.Load())
+	})
+}
+
+// The store is so slow that the other members take over.
+func TestArchiveTakesOverlapsForOneHistory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newMetered(t, &meteredStore{delay: func(string, int) time.Duration { return 5 * time.Second }}, archive.Options{})
+		time.Sleep(15 * time.Second)
+		for range 15 {
+			a.write(1, 100)
+			time.Sleep(700 * time.Millisecond)
+		}
+		time.Sleep(20 * time.Second)
+		a.requireUpToDate()
+		a.requireBack(a.moments...)
+
+		listed, err := objects.Open(t.Context(), a.store)
+		require.NoError(t, err)
+		_, err = listed.Extract(t.Context(), time.Time{}, filepath.Join(t.TempDir(), "newest.db"))
+		require.NoError(t, err)
+		require.Empty(t, listed.Bad, "an overlap is no flaw")
 	})
 }
 

@@ -33,7 +33,7 @@ func judgeArchive(t *testing.T, seed uint64) {
 	keep := []time.Duration{time.Minute, 12 * time.Minute}[seed%2]
 	j := &archiveJudge{archived: newArchived(t, archive.Options{Keep: keep}), story: s}
 	faults := []func(){
-		j.crash, j.crashAll, j.cutOffOne, j.failStore, j.failStore, j.uploadTwice, j.setClock, j.goBack, j.loseObject, j.pause, j.rebuild,
+		j.crash, j.crashAll, j.cutOffOne, j.failStore, j.failStore, j.listLate, j.setClock, j.goBack, j.loseObject, j.pause, j.rebuild,
 		j.secondCluster, j.cloneCluster, j.blockObject, j.disorder,
 	}
 	j.work(1, 2, 3)
@@ -164,7 +164,7 @@ func (j *archiveJudge) failStore() {
 	j.store.set(works)
 }
 
-func (j *archiveJudge) uploadTwice() {
+func (j *archiveJudge) listLate() {
 	j.store.set(listsLate)
 	for range 3 {
 		j.work(1, 2, 3)
