@@ -167,6 +167,7 @@ func TestExportSalvages(t *testing.T) {
 	u.expect(4, "export data x.db --salvage", "block 2,.*\nblock 5,", "may be wrong")
 	require.FileExists(t, "x.db")
 	u.expect(2, "export data y.db other", "need --salvage")
+	u.expect(2, "export data other y.db --salvage", "other is a directory: the second argument")
 	u.expect(1, "export data y.db typo --salvage", "typo")
 	u.expect(1, "export data other/y.db other --salvage", "must not change")
 	u.expect(0, "export data y.db other --salvage", "replaced from other: 2", "Wrote y.db")

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 	"time"
 
@@ -23,6 +24,9 @@ func (s *session) export(ctx context.Context, args []string) error {
 	dir, file, others := args[0], args[1], args[2:]
 	if len(others) > 0 && !s.salvage {
 		return cli.Usagef("unexpected argument %q; further directories need --salvage", others[0])
+	}
+	if isDirectory(file) {
+		return cli.Usagef("%s is a directory: the second argument names the new SQLite file", file)
 	}
 	progress := s.countBytes("wrote")
 	options := export.Options{Context: ctx, Progress: progress.Set}
@@ -44,6 +48,11 @@ func (s *session) export(ctx context.Context, args []string) error {
 	}
 	s.Printf("Wrote %s.\n", file)
 	return nil
+}
+
+func isDirectory(path string) bool {
+	info, err := os.Stat(path)
+	return err == nil && info.IsDir()
 }
 
 func (s *session) printSalvage(file string, r *export.Report) error {
