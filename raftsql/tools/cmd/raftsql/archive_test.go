@@ -164,7 +164,7 @@ func TestExportSalvages(t *testing.T) {
 	blocks[5<<12+1000]++
 	require.NoError(t, os.WriteFile("data/sqlite/blocks-1", blocks, 0o600))
 	u.expect(1, "export data x.db", "^raftsql: exporting data: block 2", "--salvage")
-	u.expect(4, "export data x.db --salvage", "block 2,.*\nblock 5,", "may be wrong")
+	u.expect(4, "export data x.db --salvage", "block 2,.*\nblock 5,", "may be wrong", "archive extract")
 	require.FileExists(t, "x.db")
 	u.expect(2, "export data y.db other", "need --salvage")
 	u.expect(2, "export data other y.db --salvage", "other is a directory: the second argument")
@@ -173,7 +173,7 @@ func TestExportSalvages(t *testing.T) {
 	u.expect(0, "export data y.db other --salvage", "replaced from other: 2", "Wrote y.db")
 	require.NoError(t, os.RemoveAll("other/log"))
 	u.expect(1, "export other z.db", "is gone", "--salvage")
-	u.expect(4, "export other z.db --salvage", `up to entry \d+`, "is from 2026-", "may be missing")
+	u.expect(4, "export other z.db --salvage", `up to entry \d+`, "is from 2026-", "may be missing", "archive extract")
 }
 
 func TestInterruptionLeavesNoFile(t *testing.T) {

@@ -46,5 +46,5 @@ const aboutAll = `
 Flags may stand anywhere. "raftsql help COMMAND" lists them.
 
 Exit status: 0 success, 1 failure, 2 wrong command line, 3 the call may have had
-an effect.
+an effect, 4 the file or archive may be incomplete.
 `

@@ -18,6 +18,8 @@ const aboutExport = `DIR is the member's directory, which stays unchanged. "raft
 With --salvage, the directories of further stopped members give damaged blocks.
 If the file may then be incomplete or wrong, the exit status is 4`
 
+const tryArchive = `If you have an archive, "raftsql archive extract" may bring back more.`
+
 var errNoFile = errors.New("interrupted: no file was written")
 
 func (s *session) export(ctx context.Context, args []string) error {
@@ -72,9 +74,9 @@ func (s *session) printSalvage(file string, r *export.Report) error {
 	case len(r.Damaged) > 0:
 		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, with damage in %d of its blocks of %d bytes. Rows there may be wrong or lost.\n"+
 			"If further members have left directories, export again, and add those.\n"+
-			`Otherwise check it with "PRAGMA integrity_check" in sqlite3, and if that fails, use ".recover".`, file, len(r.Damaged), pages.BlockSize)}
+			`Otherwise check it with "PRAGMA integrity_check" in sqlite3, and if that fails, use ".recover".`+"\n%s", file, len(r.Damaged), pages.BlockSize, tryArchive)}
 	case !r.Whole():
-		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, but it may not be the last committed state.", file)}
+		return &cli.Exit{Status: cli.ExitWarning, Text: fmt.Sprintf("wrote %s, but it may not be the last committed state.\n%s", file, tryArchive)}
 	}
 	s.Printf("Wrote %s.\n", file)
 	return nil
