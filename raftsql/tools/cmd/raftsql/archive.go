@@ -47,7 +47,10 @@ func (o *archiveOptions) define(set *flag.FlagSet) {
 		o.at, err = parseMoment(text, time.Now())
 		return err
 	})
-	set.Func("within", "look this `long` before and after --at (5m)", cli.Duration(&o.within))
+	set.Func("within", "look this `long` before and after --at (5m)", func(text string) (err error) {
+		o.within, err = parseSpan(text)
+		return err
+	})
 	set.StringVar(&o.chain, "chain", "", "use only the chain or branch with this `name`")
 	set.StringVar(&o.onlyTable, "table", "", "show only changes of the table with this `name`")
 }

@@ -71,6 +71,9 @@ func TestArchiveMistakes(t *testing.T) {
 		u.expect(2, "archive ls store", "list, check or extract")
 		u.expect(2, "archive list store --table notes", "need a time")
 		u.expect(0, "archive list store --at now --within 1s", "longer --within")
+		u.expect(0, "archive list store --at now --within 2d", "within 48h0m0s")
+		u.expect(2, "archive list store --at now --within 0d", "positive number")
+		u.expect(2, "archive list store --at now --within 1M", "a unit")
 		requireOnly(t, "store")
 	})
 }

@@ -104,6 +104,20 @@ func parseAgo(span string, t time.Time) (time.Time, error) {
 	}
 }
 
+// parseSpan reads a length of time, in the units that work before "ago" and in those of Go.
+func parseSpan(text string) (time.Duration, error) {
+	span, err := time.ParseDuration(text)
+	if err != nil {
+		var start, end time.Time
+		start, err = parseAgo(text, end)
+		span = end.Sub(start)
+	}
+	if err != nil || span <= 0 {
+		return 0, errors.New("it needs a positive number and a unit, as 90s, 5m or 2d")
+	}
+	return span, nil
+}
+
 const dayPattern = `(\d{4}[-/]\d\d?[-/]\d\d?|today|yesterday)`
 
 // calendar matches a day, a time of day and a zone. Go prints the name of a zone after its offset.
