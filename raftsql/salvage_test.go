@@ -2,7 +2,9 @@ package raftsql_test
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
+	"hash/crc32"
 	"os"
 	"path/filepath"
 	"testing"
@@ -30,6 +32,15 @@ func TestSalvage(t *testing.T) {
 	type harm = []injury
 	olderLog := rewriting("log/*.log", func(data []byte) { clear(data[bytes.Index(data, []byte(itemMark(all))):]) })
 	lostRows := rewriting(checkpoint, func(data []byte) { clear(data[len(data)-30:]) })
+	// With a database of 1 GiB, one in nine damaged checkpoints has the checksum of one with a single wrong byte.
+	seeminglyOneByte := rewriting(checkpoint, func(data []byte) {
+		const row = 8
+		end := len(data) - crc32.Size
+		clear(data[end-3*row : end-row])
+		data[end-4*row] ^= 1
+		binary.LittleEndian.PutUint32(data[end:], crc32.Checksum(data[:end], crc32.MakeTable(crc32.Castagnoli)))
+		data[end-4*row] ^= 1
+	})
 	olderMark := rewriting("sqlite/committed", func(data []byte) { data[0], data[8] = 1, ^byte(1) })
 	firstBlock := wrongBitAfter("sqlite/blocks-*", "SQLite format 3", 200) // later changes touch it
 	for name, c := range map[string]struct {
@@ -61,6 +72,7 @@ func TestSalvage(t *testing.T) {
 		"bits in the note":  {first: harm{wrongBits(checkpoint, 77, 78)}, items: savedItems, says: "lost its place"},
 		"bits in the table": {first: harm{wrongBits(checkpoint, -12, -20)}, items: all, says: "checksum alone"},
 		"lost rows":         {first: harm{lostRows}, second: harm{}, items: all, says: "replaced from"},
+		"false correction":  {first: harm{seeminglyOneByte}, second: harm{}, items: all, says: "replaced from"},
 		"no checkpoint":     {first: harm{losing(checkpoint)}, second: harm{wrongBlock(3)}, items: all, says: "The file is from"},
 
 		"block":             {first: harm{wrongBlock(2)}, items: all - 1, says: "wrong checksum"},

@@ -21,22 +21,51 @@ func OpenDamagedSource(dir string, sizeOf func(block []byte) int64) (*FlatSource
 		for at := 0; at < len(data); at += BlockSize {
 			_, _ = s.file.ReadAt(data[at:min(at+BlockSize, len(data))], int64(at)) // an unreadable part stays zero
 		}
-		corrected := correctByte(data)
 		s.data = bytes.NewReader(data)
-		err = s.parseHead(info.Size())
-		s.Unsure = !corrected || err != nil
-		if err == nil {
+		if corrected := s.correct(data); corrected {
+			return nil
+		}
+		s.Unsure = true
+		if err := s.parseHead(info.Size()); err == nil {
 			return nil
 		}
 		return s.findTable(data, sizeOf)
 	})
 }
 
-// correctByte makes data fit the checksum at their end, if a change of one byte does that. It prefers the fewest bits.
-func correctByte(data []byte) (fits bool) {
+// correct changes one byte and parses the head, or leaves the data as they are.
+func (s *FlatSource) correct(data []byte) (corrected bool) {
+	place, wrong, fits := findWrongByte(data)
+	if !fits {
+		return false
+	}
+	data[place] ^= wrong
+	if err := s.parseHead(int64(len(data))); err == nil && s.confirms(data, place) {
+		return true
+	}
+	data[place] ^= wrong
+	return false
+}
+
+// confirms checks a corrected row against its block. In a table of 2 MiB, some byte fits one in nine checksums by chance.
+func (s *FlatSource) confirms(data []byte, place int) bool {
+	tables := int(s.tables)
+	if place < tables || place >= len(data)-crc32.Size {
+		return true
+	}
+	row := data[place-(place-tables)%rowSize:]
+	at := slot(le.Uint32(row))
+	sum := le.Uint32(row[slotSize:])
+	if at == 0 {
+		return sum == 0
+	}
+	wrong, err := s.read(at, sum, new(content))
+	return wrong == nil && err == nil
+}
+
+// findWrongByte returns the bits of one byte that make data fit the checksum at their end. It prefers the fewest bits.
+func findWrongByte(data []byte) (place int, wrong byte, fits bool) {
 	difference := crc32.Checksum(data, castagnoli) ^ residue
-	var place int
-	var wrong byte
 	for i := len(data) - 1; i >= 0; i-- {
 		for range 8 { // run the CRC backwards
 			carry := difference >> 31
@@ -48,10 +77,7 @@ func correctByte(data []byte) (fits bool) {
 			fits = true
 		}
 	}
-	if fits {
-		data[place] ^= wrong
-	}
-	return fits
+	return place, wrong, fits
 }
 
 // findTable does without the lengths in the head: it looks for the row of the first block.

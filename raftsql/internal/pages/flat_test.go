@@ -135,7 +135,9 @@ func TestFlatCorrectsAnyByteOfACheckpoint(t *testing.T) {
 	for at := range right {
 		data := bytes.Clone(right)
 		data[at] ^= byte(2*at + 1)
-		require.True(t, correctByte(data))
+		place, wrong, fits := findWrongByte(data)
+		require.True(t, fits)
+		data[place] ^= wrong
 		require.Equal(t, right, data)
 	}
 }
