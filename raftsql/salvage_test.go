@@ -41,6 +41,7 @@ func TestSalvage(t *testing.T) {
 		binary.LittleEndian.PutUint32(data[end:], crc32.Checksum(data[:end], crc32.MakeTable(crc32.Castagnoli)))
 		data[end-4*row] ^= 1
 	})
+	lagging := harm{olderLog, losing("sqlite/committed")}
 	olderMark := rewriting("sqlite/committed", func(data []byte) { data[0], data[8] = 1, ^byte(1) })
 	firstBlock := wrongBitAfter("sqlite/blocks-*", "SQLite format 3", 200) // later changes touch it
 	for name, c := range map[string]struct {
@@ -63,7 +64,7 @@ func TestSalvage(t *testing.T) {
 		"header of the log": {first: harm{wrongBits("log/*.log", 20)}, items: all, says: "may be missing"},
 		"no log":            {first: harm{losing("log")}, items: savedItems, says: "lacks the entries"},
 		"only a database":   {first: harm{losing("log"), losing("identity.json"), losing("snapshots")}, items: savedItems, says: "may be missing"},
-		"seemingly torn":    {first: harm{olderLog}, items: all - 1, exports: true, says: "lacks the entries"},
+		"seemingly torn":    {first: harm{olderLog}, items: all - 1, says: "lacks the entries"},
 		"open outcome":      {first: harm{olderMark}, items: all, exports: true, says: "never have been committed"},
 
 		"bit in the note":   {first: harm{wrongBitAfter(checkpoint, `"Index":`, 0)}, items: all, whole: true, says: "corrected"},
@@ -81,6 +82,9 @@ func TestSalvage(t *testing.T) {
 		"no blocks":         {first: harm{losing("sqlite/blocks-1")}, second: harm{}, items: all, whole: true},
 		"donor without log": {first: harm{firstBlock}, second: harm{losing("log")}, items: all, whole: true},
 		"donor ahead":       {first: harm{firstBlock, wrongEntry(12)}, second: harm{}, items: 11, says: "name it first"},
+
+		"donor was ahead":      {first: lagging, second: harm{wrongEntry(12)}, items: all - 1, exports: true, says: "had applied"},
+		"lost donor was ahead": {first: lagging, second: harm{losing(checkpoint)}, items: all - 1, exports: true, says: "had applied"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dirs := []string{t.TempDir()}

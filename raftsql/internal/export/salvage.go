@@ -156,6 +156,13 @@ func (s *salvage) consult(dir string) error {
 	case donor.isAheadOf(s.result):
 		s.result.doubt("%s has later transactions, up to entry %d. If it is of the same cluster, export again, and name it first.", dir, donor.Index)
 	}
+	known := s.result.Index
+	if err == nil {
+		known = max(known, donor.Index)
+	}
+	if applied := donor.applied(); applied > known {
+		s.result.doubt("Later transactions may be missing: %s had applied entry %d.", dir, applied)
+	}
 	if taken := before - s.flat.Flaws(); taken > 0 {
 		s.result.remark("Damaged blocks replaced from %s: %d.", dir, taken)
 	}

@@ -11,6 +11,7 @@ import (
 	"math"
 	"os"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/raftsql/internal/former"
 	"github.com/raft/raft/raftsql/internal/pages"
@@ -66,6 +67,9 @@ func (s *state) build(stored *replica.Stored) error {
 	}
 	if err := stored.Replay(s.Index, cmp.Or(committed, wholeLog), s.restore, s.apply); err != nil {
 		return err
+	}
+	if reached := stored.Reached(); reached < committed { // an older log, or a damaged last write that passes for a torn one
+		return fmt.Errorf("%w: the log ends at entry %d, but the member had applied entry %d", raft.ErrDataLoss, reached, committed)
 	}
 	if err := s.checkSkipped(); err != nil {
 		return err

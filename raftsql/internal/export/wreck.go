@@ -185,9 +185,15 @@ func (w *wreck) noteTime() {
 	}
 }
 
+// applied returns the index in the commit mark, or 0 if that is lost.
+func (w *wreck) applied() uint64 {
+	index, _ := engine.ReadCommitMark(w.state.dir)
+	return index
+}
+
 // compareWithMark also notices an older copy of the log, and a damaged last write that passes for a torn one.
 func (w *wreck) compareWithMark() {
-	committed, _ := engine.ReadCommitMark(w.state.dir) // 0 if it is lost
+	committed := w.applied()
 	switch {
 	case committed > w.Index && w.Index > 0:
 		w.doubt("The file lacks the entries %d to %d, which the member had applied.", w.Index+1, committed)
