@@ -88,13 +88,14 @@ func joined(beginning, end Line) Line {
 
 // openNewest is like Open, but lists only the beginning of each chain, and what its newest state needs.
 func openNewest(ctx context.Context, s Store) (*Archive, error) {
-	lines, err := beginnings(ctx, s)
+	strict := strictOrder{s}
+	lines, err := beginnings(ctx, strict)
 	if err == nil {
 		err = concurrently(len(lines), func(i int) error {
 			first := lines[i][0]
-			end, err := first.Chain.end(ctx, s, 0)
+			end, err := first.Chain.end(ctx, strict, 0)
 			if err == nil && len(end) > 0 {
-				end, err = end.backToBase(ctx, s, first.To.Index)
+				end, err = end.backToBase(ctx, strict, first.To.Index)
 			}
 			lines[i] = joined(lines[i], end)
 			return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -65,12 +66,32 @@ func eachName(ctx context.Context, s Store, after string, visit func(string) boo
 	return nil
 }
 
+// strictOrder also checks the order of other files. Among many of those, a listing may stop before it has met a second
+// object, and would pass for an older archive. It is for readers that can fall back on a whole listing.
+type strictOrder struct{ Store }
+
+// List implements Store.
+func (s strictOrder) List(ctx context.Context, after string) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		var last string
+		for name, err := range s.Store.List(ctx, after) {
+			if err == nil && name < last {
+				err = ErrUnordered
+			}
+			if more := yield(name, err); !more || err != nil {
+				return
+			}
+			last = name
+		}
+	}
+}
+
 // beforeChain sorts just before the chains with a number.
 func beforeChain(number uint64) string { return fmt.Sprintf("%06d", number) }
 
 // listAll returns all objects in order, even if the store does not sort them.
 func listAll(ctx context.Context, s Store) (all []Object, _ error) {
-	err := each(ctx, s, beforeChain(1), beyondChains, func(o Object) bool {
+	err := each(ctx, strictOrder{s}, beforeChain(1), beyondChains, func(o Object) bool {
 		all = append(all, o)
 		return true
 	})
