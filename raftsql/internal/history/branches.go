@@ -59,13 +59,13 @@ func (t *tracer) strangers(ctx context.Context, l Line) map[Object]bool {
 	return found
 }
 
-// contradicts reports whether an object covers the index of a place, and lacks its version. A flawed one proves nothing.
+// contradicts reports whether an object covers the index of a place, and lacks its version. Of a flawed one, only the name counts.
 func (t *tracer) contradicts(ctx context.Context, o Object, p Place) bool {
 	const mostFailures = 3
 	switch {
 	case p.Index < o.From.Index || p.Version == o.From.Version || p.Version == o.To.Version:
 		return false
-	case o.Kind != Piece:
+	case p.Index == o.From.Index || p.Index == o.To.Index || o.Kind != Piece:
 		return true
 	case t.failures == mostFailures:
 		return false
