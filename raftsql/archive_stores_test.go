@@ -172,6 +172,24 @@ func TestArchiveTakesOverlapsForOneHistory(t *testing.T) {
 	})
 }
 
+// All this happens within the pause between two readings of the log.
+func TestArchiveReadsTheLogBeforeItIsCut(t *testing.T) {
+	withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
+		require.NoError(t, a.db(1).Member().Lead(soon(t), 1))
+		a.stopArchive(2)
+		a.stopArchive(3)
+		a.SlowDisk(1, 100*time.Microsecond) // virtual time passes only when the reader waits
+		a.writeSlowly(3, 100)
+		for range 6 {
+			a.write(1, 100)
+			require.NoError(t, a.db(1).Member().Snapshot(soon(t)))
+		}
+		time.Sleep(10 * time.Second)
+		a.requireBack(a.moments...)
+		require.Len(t, a.store.names(".start"), 1)
+	})
+}
+
 func TestArchiveTakesNoNotesOfAnotherStore(t *testing.T) {
 	withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
 		b := &archived{faultyCluster: a.faultyCluster, store: newFaultyStore()}

@@ -117,7 +117,7 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 		caughtUp := entry.Token == db.Seen()
 		smallPart := len(part) < pages.PartSize/4
 		if caughtUp && smallPart {
-			engine.Pause(ctx, readPause)
+			db.PauseReading(ctx, entry.Token, readPause)
 		}
 		for t.backlog().bytes >= mostBuffered && ctx.Err() == nil {
 			engine.Pause(ctx, readPause)

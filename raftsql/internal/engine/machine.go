@@ -72,6 +72,8 @@ type Machine struct {
 	commits   uint64 // that may have changed rows
 	revised   chan struct{}
 	onCommit  func()
+	// checkpointBegins is nil unless a reader of the log has paused since the last checkpoint.
+	checkpointBegins chan struct{}
 
 	saving   chan struct{} // a lock
 	shortage shortage
@@ -194,6 +196,7 @@ func (m *Machine) Sync() error {
 
 // Checkpoint may run beside all other methods. It does nothing with the format Suspended.
 func (m *Machine) Checkpoint() (saved bool, _ error) {
+	m.announceCheckpoint()
 	m.saving <- struct{}{}
 	defer func() { <-m.saving }()
 	return m.save()

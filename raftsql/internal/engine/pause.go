@@ -1,0 +1,40 @@
+package engine
+
+import (
+	"context"
+	"time"
+
+	"github.com/raft/raft/replica"
+)
+
+// PauseReading lets a reader of the log wait if it has caught up. A checkpoint ends the pause, because the log is cut
+// after one, and keeps nothing for its readers.
+func (e *Engine) PauseReading(ctx context.Context, read replica.Token, most time.Duration) {
+	checkpoint := e.machine.nextCheckpoint()
+	if read != e.Seen() {
+		return
+	}
+	select {
+	case <-checkpoint:
+	case <-time.After(most):
+	case <-ctx.Done():
+	}
+}
+
+func (m *Machine) nextCheckpoint() <-chan struct{} {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.checkpointBegins == nil {
+		m.checkpointBegins = make(chan struct{})
+	}
+	return m.checkpointBegins
+}
+
+func (m *Machine) announceCheckpoint() {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.checkpointBegins != nil {
+		close(m.checkpointBegins)
+		m.checkpointBegins = nil
+	}
+}
