@@ -225,6 +225,52 @@ func TestArchiveReportsAFailedLastUpload(t *testing.T) {
 	}
 }
 
+// A short program ends before Run has found the end of the archive.
+func TestArchiveEndsWhileItBegins(t *testing.T) {
+	for name, tt := range map[string]struct {
+		fault   storeFault
+		rebuilt bool
+		want    string
+	}{
+		"first run":       {want: "^context canceled$"},
+		"after a restore": {rebuilt: true, want: "^context canceled$"},
+		"hanging store":   {fault: hangs, want: "missing.*more than 2s"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
+				if tt.rebuilt {
+					a.shutDown()
+					a.found(t)
+				}
+				a.onAll(a.stopArchive)
+				if !tt.rebuilt {
+					a.store = newFaultyStore()
+				}
+				a.store.set(tt.fault)
+				slow := &meteredStore{faultyStore: a.store, delay: func(string, int) time.Duration { return 200 * time.Millisecond }}
+				ctx, cancel := context.WithCancel(t.Context())
+				ended := make(chan error, 1)
+				go func() { ended <- archive.Run(ctx, a.db(1), slow, archive.Options{}) }()
+				if tt.rebuilt {
+					time.Sleep(time.Second)
+					require.NoError(t, a.restore(time.Time{}))
+				}
+				a.write(1, 100)
+				cancel()
+				began := time.Now()
+				err := <-ended
+				require.LessOrEqual(t, time.Since(began), 2*time.Second)
+				require.Regexp(t, tt.want, err.Error())
+				if tt.fault == works {
+					a.requireBack(a.newest())
+				} else {
+					require.NotErrorIs(t, err, context.Canceled)
+				}
+			})
+		})
+	}
+}
+
 func TestArchiveReplacesAnUnreadableObjectWhileIdle(t *testing.T) {
 	tier.LongWithRace(t)
 	for _, kind := range []string{".base", ".piece"} {

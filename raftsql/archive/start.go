@@ -40,36 +40,57 @@ type archiver struct {
 // run returns why the archive lacks changes at the end of ctx, or nil.
 func (a *archiver) run(ctx context.Context) (failure error) {
 	defer a.dropEarly()
-	for ctx.Err() == nil {
+	working, stop := withLastUpload(ctx)
+	defer stop()
+	for {
 		before := a.db.Outline().Commits
-		u, err := a.resume(ctx)
+		hasChanged := func() bool { return a.db.Outline().Commits != before }
+		u, err := a.resume(working)
 		a.status.note(ctx, uploading, err)
 		switch {
 		case err == nil:
-			failure = a.runUploader(ctx, u)
+			failure = a.runUploader(ctx, working, u)
 			engine.Pause(ctx, readPause)
-		case ctx.Err() != nil:
-			a.db.Log.Warn("the archive ends before it has caught up")
 		case err == errUnused:
 			failure = nil
 			a.dropEarly()
-			_ = a.db.Await(ctx, func() bool { return a.db.Outline().Commits != before }) // the next attempt meets the same error
+			_ = a.db.Await(ctx, hasChanged) // the next attempt meets the same error
+			if hasChanged() {
+				continue
+			}
+		case ctx.Err() != nil && a.early == nil: // without a majority, this member cannot tell
+			a.db.Log.Warn("the archive ends before it has caught up")
 		default:
-			failure = err
+			failure = cmp.Or(context.Cause(working), err)
 			engine.Pause(ctx, retryPause)
 		}
+		if ctx.Err() != nil {
+			return failure
+		}
 	}
-	return failure
+}
+
+// withLastUpload returns a context that outlasts ctx by the time for the last upload.
+func withLastUpload(ctx context.Context) (working context.Context, stop func()) {
+	working, quit := context.WithCancelCause(context.WithoutCancel(ctx))
+	forget := context.AfterFunc(ctx, func() {
+		engine.Pause(working, lastUpload)
+		quit(errOutOfTime)
+	})
+	return working, func() {
+		forget()
+		quit(nil)
+	}
 }
 
 // runUploader keeps what the next attempt must know of its end.
-func (a *archiver) runUploader(ctx context.Context, u *uploader) error {
+func (a *archiver) runUploader(ctx, working context.Context, u *uploader) error {
 	a.dropEarly()
 	a.forked = history.Chain{}
 	a.forkedAt = 0
 	a.unreadableSince = time.Time{}
 	a.status.confirm(uploading)
-	err := u.run(ctx)
+	err := u.run(ctx, working)
 	a.status.doubt(basing)
 	a.stuckAt = u.progress.end()
 	a.stuck = err

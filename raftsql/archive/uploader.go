@@ -67,21 +67,14 @@ func (a *archiver) newUploader(head history.Object, baseIndex uint64, from, know
 }
 
 // run returns why it cannot go on. If ctx has ended, it returns why the archive lacks changes, or nil.
-func (u *uploader) run(ctx context.Context) error {
+// The requests end with `working`.
+func (u *uploader) run(ctx, working context.Context) error {
 	var loops sync.WaitGroup
 	defer loops.Wait()
-	working, quit := context.WithCancelCause(context.WithoutCancel(ctx))
+	working, quit := context.WithCancelCause(working)
 	defer quit(nil)
 	u.quit = quit
 	u.status.follow(u.tail, u.progress)
-	loops.Go(func() {
-		select {
-		case <-ctx.Done():
-			engine.Pause(working, lastUpload)
-			quit(errOutOfTime)
-		case <-working.Done():
-		}
-	})
 	loops.Go(func() { _ = u.tail.read(working, u.db, u.from, u.known, u.overhear) }) // the backlog has the error
 	loops.Go(func() { u.peers.send(working, func(entry []byte) { u.db.Submit(working, entry) }) })
 	loops.Go(func() { quit(u.bases.run(working)) })
