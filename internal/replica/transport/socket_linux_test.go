@@ -1,11 +1,14 @@
 package transport
 
 import (
+	"io"
+	"log/slog"
 	"net"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/internal/testing/ports"
 )
 
@@ -21,4 +24,17 @@ func TestPortIsReleasedDespiteCopiedDescriptor(t *testing.T) {
 	l, err = net.Listen("tcp", l.Addr().String())
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
+}
+
+func TestSmallFramesNeedNoOtherGoroutine(t *testing.T) {
+	for _, withTLS := range []bool{false, true} {
+		conn, receiver := connectedPair(t, withTLS)
+		p := newPeer(wire.Route{Host: 2}, nil, slog.New(slog.DiscardHandler), nil)
+		p.connected(conn)
+		p.send([]byte("frame"))
+		require.Empty(t, p.wake, "TLS: %v", withTLS)
+		received, err := io.ReadAll(io.LimitReader(receiver, 5))
+		require.NoError(t, err)
+		require.Equal(t, "frame", string(received))
+	}
 }
