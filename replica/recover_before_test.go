@@ -127,6 +127,25 @@ func TestRecoverBeforeRefusesAStateThatIncludesTheIndex(t *testing.T) {
 	}
 }
 
+func TestRecoverBeforeChecksAgainAfterRefusedStart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		create := func(dir string) indexOnDisk { return indexOnDisk{Counters{}, filepath.Join(dir, "index")} }
+		c := rafttest.NewCluster(t, 1, create)
+		m := c.Member(1)
+		for range 4 {
+			require.NoError(t, m.Snapshot(t.Context()))
+			_, err := m.Do(t.Context(), Add{})
+			require.NoError(t, err)
+		}
+		c.Kill(1)
+		require.NoError(t, replica.RecoverBefore(c.Dir(1), m.Seen().Index()))
+		_, err := c.Open(1, func(string) indexOnDisk { return create(t.TempDir()) })
+		require.ErrorContains(t, err, "put the data of the machine back")
+		_, err = c.Open(1, create)
+		require.ErrorContains(t, err, "RecoverBefore has dropped the commands")
+	})
+}
+
 func TestLogShowsWhereApplyHasPanicked(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var log logText

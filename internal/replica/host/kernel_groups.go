@@ -145,6 +145,9 @@ func openGroup(ctx context.Context, cfg engine.GroupConfig, files *snapshot.Dir,
 	cfg.Preview = CapabilitiesOf(machine).Previewer()
 	cfg.Digester = machine.Digester() != nil
 	r.group, err = engine.NewGroup(cfg)
+	if err == nil && cfg.Persistent {
+		err = forgetDropped(files)
+	}
 	return r.group, err
 }
 

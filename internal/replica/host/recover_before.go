@@ -209,6 +209,16 @@ func checkDropped(files *snapshot.Dir, log *raftlog.Group, applied uint64) error
 		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, but the database of the machine has reached %d: "+
 			"move this directory aside, and recover that of a member that has failed at this index, or restore a backup", engine.ErrConfig, first, applied)
 	}
+	return nil
+}
+
+// forgetDropped is called when a start has accepted the machine. After a refused one, the machine may get other data.
+func forgetDropped(files *snapshot.Dir) error {
+	var first uint64
+	name := filepath.Join(files.Path(), droppedFile)
+	if err := readNumbers(files.FS(), name, &first); err != nil || first == 0 {
+		return err
+	}
 	return errors.Join(files.FS().Remove(name), files.FS().SyncDir(files.Path()))
 }
 
