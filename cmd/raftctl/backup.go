@@ -142,6 +142,9 @@ func (s *session) backupFrom(ctx context.Context, a *remote.Answer, path string)
 		defer body.Close()
 		to := &target{w: w}
 		about, err = s.scan(io.TeeReader(body, to), "received")
+		if errors.Is(err, io.ErrUnexpectedEOF) {
+			err = fmt.Errorf(`the member or the network has broken it off (%w): see "raftctl status", and the log of that member`, err)
+		}
 		partlyStreamed := path == stream && to.used
 		mayRepeat = err != nil && !to.failed && !partlyStreamed
 		return err

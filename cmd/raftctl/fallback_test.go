@@ -14,6 +14,7 @@ import (
 	"github.com/raft/raft/internal/cli"
 	"github.com/raft/raft/replica"
 	"github.com/raft/raft/replica/admin"
+	"github.com/raft/raft/replica/sqlitefile"
 )
 
 // failingBackups fails after the beginning of a backup, which may be empty.
@@ -36,6 +37,10 @@ func TestBackupTurnsToAnotherMember(t *testing.T) {
 	full, broken := serve(t, n[1].failingHandler(nil)), serve(t, n[1].failingHandler(make([]byte, 1<<20)))
 	u.expect(cli.ExitFailed, "backup b --url "+full, "disk is full", "these were up: .*"+n[2].address)
 	u.expect(cli.ExitFailed, "backup b --url "+broken)
+	half := make([]byte, 1<<20)
+	copy(half, sqlitefile.Magic)
+	half[16], half[30] = 0x10, 2 // 512 pages of 4 KiB
+	u.expect(cli.ExitFailed, "backup b --url "+serve(t, n[1].failingHandler(half)), "the log of that member")
 	u.expect(cli.ExitFailed, "backup - --url "+broken+","+n[2].url)
 	require.Equal(t, []string{"d1", "d2", "d3"}, must(filepath.Glob("*")))
 	for _, bad := range []string{full, broken} {
