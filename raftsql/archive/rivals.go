@@ -64,7 +64,7 @@ func (s *surveyor) check(ctx context.Context) error {
 		return nil
 	}
 	err = fmt.Errorf("another cluster or a clone has written %v, so an extraction must name the chain of this one, %v. "+
-		"If this cluster lacks the data, extract and restore them. Otherwise stop the other one, and move its directory out of the store", now.Rivals, own)
+		"If this cluster lacks the data, extract and restore them. Otherwise stop the unwanted one, and move its directory out of the store", now.Rivals, own)
 	s.status.fail(ctx, surveying, err, time.Unix(0, now.Since))
 	if pieceFollows := now.End.To.Version != s.progress.end().Version; now.ReplacedAt == 0 || pieceFollows {
 		return nil
