@@ -33,7 +33,7 @@ func parseMoment(text string, now time.Time) (t time.Time, err error) {
 	text = strings.TrimRight(text, ".,") // it was copied from a sentence
 	switch span, relative := strings.CutSuffix(strings.ToLower(text), "ago"); {
 	case relative && capitalM.MatchString(text):
-		err = errors.New(`M could mean minutes or months: write it like "10m ago" or "30d ago"`)
+		err = errors.New(`the unit M could mean minutes or months: write it like "10m ago" or "30d ago"`)
 	case relative:
 		t, err = parseAgo(span, now)
 	case span == "now":
