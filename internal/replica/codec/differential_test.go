@@ -189,6 +189,7 @@ func FuzzBothWays(f *testing.F) {
 		checkReader(t, all[typ], text)
 		checkWriter(t, map[string][]string{string(text): {string(text)}, "k": {"v"}})
 		checkWriter(t, []float64{float64(n) / math.Pow10(int(typ%20)), math.Float64frombits(uint64(n))})
+		checkWriter(t, time.Unix(n>>24, n%1e9).UTC())
 		checkWriter(t, math.Float32frombits(uint32(n)))
 	})
 }
