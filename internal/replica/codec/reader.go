@@ -13,13 +13,14 @@ import (
 //
 // It never refuses a command. Its methods report false for anything else, valid or not, and then unmarshal
 // decides. If it does read a command, the result is that of unmarshal and pinZones, and findUnknown would
-// find nothing. Each string and slice of the result has memory of its own.
+// find nothing. The result shares no memory with the data.
 type reader struct {
 	data  []byte
 	at    int
 	depth int
 	// unescaped is the buffer for strings with escapes.
 	unescaped []byte
+	blocks    blocks
 }
 
 // alwaysUnusual reports whether even the zero value is written with a part at which the reader gives up.
@@ -111,12 +112,16 @@ func (r *reader) fields(s reflect.Value, l *layout) bool {
 		f := &l.fields[i]
 		var ok bool
 		switch {
-		case f.simple && r.takeText(f.head):
-			ok = r.scalar(s.Field(f.index[0]))
 		case !f.simple && r.takeText(f.label):
 			ok = r.field(f.reach(s), f)
-		default:
+		case !f.simple || !r.takeText(f.head):
 			continue
+		case f.block > 0:
+			var text []byte
+			text, ok = r.string()
+			s.Field(f.index[0]).SetString(r.blocks.string(f.block, text))
+		default:
+			ok = r.scalar(s.Field(f.index[0]))
 		}
 		if !ok {
 			return false

@@ -77,7 +77,8 @@ func (r *reader) run() (text []byte, valid bool) {
 		backslashes := (x ^ '\\'*ones) - ones
 		if ends := (controls | quotes | backslashes) &^ x & highs; ends != 0 {
 			n += bits.TrailingZeros64(ends) / 8
-			break
+			r.at += n
+			return rest[:n], seen&highs == 0 || utf8.Valid(rest[:n])
 		}
 	}
 	for ; n < len(rest) && rest[n] != '"' && rest[n] != '\\' && rest[n] >= ' '; n++ {
