@@ -69,4 +69,4 @@
 // with no_ack. The field "vote" is only for messages that this library does not use.
 package raftpb
 
-//go:generate env GOWORK=off go -C ../tools run ./genproto
+//go:generate env GOWORK=off go -C ../tools run ./genproto raftpb/raft.proto

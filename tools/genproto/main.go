@@ -1,5 +1,5 @@
-// Genproto generates raftpb/raft.pb.go from raftpb/raft.proto. It needs no protoc: the compiler is
-// a library, and the plugin a tool of this module. To run it, use go generate in raftpb.
+// Genproto generates the Go code of the .proto files that its arguments name, from the repository's root.
+// It needs no protoc: the compiler is a library, and the plugin a tool of this module. To run it, use go generate.
 package main
 
 import (
@@ -22,28 +22,29 @@ const (
 	root = ".."
 	// module is the import path of the repository's root.
 	module = "github.com/raft/raft"
-	source = "raftpb/raft.proto"
-	// registered is the file's name in the protobuf registry of a program. No other file in the
+	// prefix begins a file's name in the protobuf registry of a program. No other file in the
 	// program may have the same name.
-	registered = "raft/raft/raftpb/raft.proto"
+	prefix = "raft/raft/"
 )
 
 func main() {
-	if err := generate(); err != nil {
-		fmt.Fprintln(os.Stderr, "genproto:", err)
-		os.Exit(1)
+	for _, source := range os.Args[1:] {
+		if err := generate(source); err != nil {
+			fmt.Fprintln(os.Stderr, "genproto:", err)
+			os.Exit(1)
+		}
 	}
 }
 
-func generate() error {
-	file, err := compile()
+func generate(source string) error {
+	files, err := compile(source)
 	if err != nil {
 		return err
 	}
 	resp, err := runPlugin(&pluginpb.CodeGeneratorRequest{
-		FileToGenerate: []string{registered},
+		FileToGenerate: []string{prefix + source},
 		Parameter:      proto.String("module=" + module),
-		ProtoFile:      []*descriptorpb.FileDescriptorProto{file},
+		ProtoFile:      files,
 	})
 	if err != nil {
 		return err
@@ -55,23 +56,29 @@ func generate() error {
 	return os.WriteFile(filepath.Join(root, filepath.FromSlash(generated.GetName())), []byte(generated.GetContent()), 0o644)
 }
 
-// compile returns the descriptor of the source, with its comments.
-func compile() (*descriptorpb.FileDescriptorProto, error) {
+// compile returns the descriptors of the standard files that the source imports, and then its own, with its comments.
+func compile(source string) ([]*descriptorpb.FileDescriptorProto, error) {
 	text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(source)))
 	if err != nil {
 		return nil, err
 	}
+	registered := prefix + source
 	compiler := protocompile.Compiler{
-		Resolver: &protocompile.SourceResolver{
+		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{
 			Accessor: protocompile.SourceAccessorFromMap(map[string]string{registered: string(text)}),
-		},
+		}),
 		SourceInfoMode: protocompile.SourceInfoStandard,
 	}
 	files, err := compiler.Compile(context.Background(), registered)
 	if err != nil {
 		return nil, fmt.Errorf("compile %s: %w", source, err)
 	}
-	return protoutil.ProtoFromFileDescriptor(files[0]), nil
+	var all []*descriptorpb.FileDescriptorProto
+	imports := files[0].Imports()
+	for i := range imports.Len() {
+		all = append(all, protoutil.ProtoFromFileDescriptor(imports.Get(i).FileDescriptor))
+	}
+	return append(all, protoutil.ProtoFromFileDescriptor(files[0])), nil
 }
 
 // runPlugin runs protoc-gen-go as protoc would. It writes the request to the plugin's standard
