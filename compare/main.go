@@ -8,6 +8,11 @@
 //
 //	go -C compare run . -manual ../docs/figures.md -rounds 3
 //
+// With -beside, it measures this library against another version of it. Copy this directory into a clone of that
+// version, and build it there. The two builds take turns, which last a fraction of a second in most cases with one group:
+//
+//	go -C compare run . -beside ../../old/compare/compare -run service-1x1:
+//
 // The command in the directory sql compares raftsql with PostgreSQL.
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
@@ -85,6 +90,10 @@ type options struct {
 	dir    string
 	run    string
 	alone  bool
+	// beside is another build of this program.
+	beside string
+	// summary adds the rows of the manual to the output.
+	summary bool
 	// manual is the page whose table and plot are written.
 	manual string
 	// cpuprofile is the file for a CPU profile of this process. Those of members are beside it.
@@ -94,7 +103,7 @@ type options struct {
 const maxScale = 1000
 
 func main() {
-	child.Serve(&durable.Member{}, store.Server{})
+	child.Serve(&durable.Member{}, store.Server{}, &Build{})
 	if err := run(os.Args[1:], os.Stdout, os.Stderr); err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
@@ -132,7 +141,7 @@ func run(args []string, out, progress io.Writer) error {
 		}
 		defer os.Unsetenv(child.ProfileVariable)
 	}
-	results, rounds, failure := measure.Run(cases, o.rounds, progress)
+	results, rounds, failure := o.measure(cases, progress)
 	pprof.StopCPUProfile()
 	failure = errors.Join(failure, writeFile(o.cpuprofile, func(w io.Writer) error {
 		_, err := profile.WriteTo(w)
@@ -144,13 +153,30 @@ func run(args []string, out, progress io.Writer) error {
 	if err := measure.WriteTables(out, results); err != nil {
 		return err
 	}
-	fmt.Fprintf(out, "\n%v\n%s A ratio says how many times better this library is (in the worst and the best round).\n", machine, o.extent(rounds))
+	if o.summary {
+		fmt.Fprint(out, "\n", measure.Summary(results))
+	}
+	fmt.Fprintf(out, "\n%v\n%s %s\n", machine, o.extent(rounds), o.legend())
 	return errors.Join(
 		failure,
 		writeFile(o.json, func(w io.Writer) error { return measure.WriteJSON(w, machine, rounds, results) }),
 		writeFile(o.plot, func(w io.Writer) error { return measure.WritePlot(w, results) }),
 		o.writeManual(machine, rounds, results),
 	)
+}
+
+func (o options) measure(cases []measure.Case, progress io.Writer) (_ []measure.Result, rounds int, _ error) {
+	if o.beside != "" {
+		return o.runBeside(cases, progress)
+	}
+	return measure.Run(cases, o.rounds, progress)
+}
+
+func (o options) legend() string {
+	if o.beside != "" {
+		return measure.PairedLegend
+	}
+	return "A ratio says how many times better this library is (in the worst and the best round)."
 }
 
 // choose returns the cases that match -run. With -alone, it omits the other libraries. With
@@ -161,7 +187,7 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 		return nil, fmt.Errorf("-run: %w", err)
 	}
 	for _, c := range cases {
-		if !pattern.MatchString(c.Group + ": " + c.Name) {
+		if !pattern.MatchString(c.Title()) {
 			continue
 		}
 		if o.manual != "" {
@@ -251,6 +277,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.dir, "dir", os.TempDir(), "where data directories are made, on a disk: in memory, syncing costs nothing")
 	flags.StringVar(&o.run, "run", "", "a regular expression: only cases with a matching title are measured, such as 'apart-1x64|size-'")
 	flags.BoolVar(&o.alone, "alone", false, "measure this library alone")
+	flags.StringVar(&o.beside, "beside", "", "this program, built with another version of the library: measure it instead of the other libraries, in short turns")
+	flags.BoolVar(&o.summary, "summary", false, "also print the rows that the manual has for the measured cases")
 	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
 	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure the cases that it shows, and write its table and its plot")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
@@ -266,6 +294,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 		return o, fmt.Errorf("%q is no flag; to measure one kind of work, use -only", flags.Arg(0))
 	case o.manual != "" && (o.only != "" || o.run != "" || o.alone):
 		return o, errors.New("-manual chooses the cases and the libraries itself: omit -only, -run and -alone")
+	case o.beside != "" && (o.manual != "" || o.summary || o.alone):
+		return o, errors.New("-beside compares only two builds: omit -manual, -summary and -alone")
 	case o.rounds < 1:
 		return o, fmt.Errorf("-rounds %d: at least one is needed", o.rounds)
 	case !(o.scale > 0 && o.scale <= maxScale):

@@ -15,8 +15,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/durable"
 	"github.com/raft/raft/compare/internal/measure"
 )
+
+func TestMain(m *testing.M) {
+	child.Serve(&durable.Member{}, &Build{})
+	m.Run()
+}
 
 // onDisk are the kinds of work whose clusters take seconds to start. Their own packages test them.
 var onDisk = []string{"durable", "restart", "groups", "overload", "store"}
@@ -100,6 +107,8 @@ func TestInvalidFlags(t *testing.T) {
 		"-manual /no/such.md":              "-manual: ",
 		"-manual main.go":                  "it needs the lines",
 		"-manual page.md -alone":           "omit -only",
+		"-beside old -alone":               "only two builds",
+		"-beside /no/such":                 "-beside: ",
 		"-run (":                           "-run: ",
 		"-only core -run idle":             "it matches no case",
 		"-cpuprofile /no/such/file":        "/no/such/file",
@@ -125,6 +134,20 @@ func TestAloneMeasuresOnlyThisLibrary(t *testing.T) {
 	info, err := os.Stat(profile)
 	require.NoError(t, err)
 	assert.NotZero(t, info.Size())
+}
+
+func TestBuildsTakeTurns(t *testing.T) {
+	self, err := os.Executable()
+	require.NoError(t, err)
+	for title, turns := range map[string]int{"ordered-0s:": 2 * measure.Turns, "1 entry, encode": 2} {
+		dir := t.TempDir()
+		var out, progress bytes.Buffer
+		require.NoError(t, run([]string{"-beside", self, "-run", title, "-rounds", "2", "-scale", "0.001", "-dir", dir}, &out, &progress))
+		assert.Contains(t, out.String(), "| this build | "+filepath.Base(self)+" | ratio | to reach |")
+		assert.Contains(t, out.String(), "× [")
+		assert.Equal(t, turns, strings.Count(progress.String(), title))
+		assert.NoError(t, os.Remove(dir), "the run leaves no files")
+	}
 }
 
 func TestManualIsWrittenBetweenMarkers(t *testing.T) {

@@ -4,6 +4,11 @@
 //	go -C compare run ./sql
 //	go -C compare run ./sql -run 'web.*2ms' -rounds 1
 //
+// With -beside, it also measures another version of raftsql. Copy the directory compare into a clone of that version,
+// and build this program there. Many short rounds cancel most of the noise:
+//
+//	go -C compare run ./sql -beside ../../old/compare/sql/sql -rounds 30 -time 300ms
+//
 // There are three sites. Scenarios are named workload-placement-clients-distance:
 //
 //   - insert: one statement.
@@ -54,6 +59,7 @@ func run(ctx context.Context, args []string, out, progress io.Writer) error {
 	flags.IntVar(&o.Rounds, "rounds", 3, "the number of measurements for each median")
 	flags.DurationVar(&o.Time, "time", 1500*time.Millisecond, "the length of a measurement; its warm-up adds a third")
 	flags.StringVar(&o.Dir, "dir", os.TempDir(), "the place for the databases: on a disk, not in memory")
+	flags.StringVar(&o.Beside, "beside", "", "this program, built with another version of raftsql: measure that, too")
 	switch err := flags.Parse(args); {
 	case err != nil:
 		return err
@@ -107,5 +113,8 @@ func compare(ctx context.Context, scenarios []databases.Scenario, o databases.Op
 	}
 	fmt.Fprintf(out, "\n%v\nMedians of %s of %v. A ratio says how many times better raftsql is (in the worst and the best round).\n",
 		machine, measure.Count(o.Rounds, "round", "rounds"), o.Time)
+	if o.Beside != "" {
+		fmt.Fprintln(out, measure.PairedLegend)
+	}
 	return failure
 }

@@ -29,10 +29,12 @@ func TestAllScenariosRun(t *testing.T) {
 	defer os.RemoveAll(dir)
 	require.NoError(t, os.Chmod(dir, 0o755))
 
+	self, err := os.Executable()
+	require.NoError(t, err)
 	var out strings.Builder
-	require.NoError(t, run(t.Context(), []string{"-rounds=1", "-time=30ms", "-dir", dir}, &out, t.Output()))
+	require.NoError(t, run(t.Context(), []string{"-rounds=1", "-time=30ms", "-dir", dir, "-beside", self}, &out, t.Output()))
 	for _, s := range databases.Scenarios {
-		require.Regexp(t, s.String()+"(.* /s){3}", out.String())
+		require.Regexp(t, s.String()+"(.* /s){4}", out.String())
 	}
 	require.NoError(t, os.Remove(dir), "the run leaves no files")
 }

@@ -13,6 +13,7 @@ import (
 	"net/rpc"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime/pprof"
 	"strings"
 	"time"
@@ -91,6 +92,15 @@ type Process struct {
 // Start starts a child with dir as its working directory.
 func Start(dir string) (*Process, error) {
 	name, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return StartProgram(name, dir)
+}
+
+// StartProgram is Start for another build of this program.
+func StartProgram(name, dir string) (*Process, error) {
+	name, err := filepath.Abs(name)
 	if err != nil {
 		return nil, err
 	}

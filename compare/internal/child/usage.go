@@ -3,6 +3,7 @@ package child
 import (
 	"context"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -18,6 +19,8 @@ type Usage struct {
 	Resident, Peak float64
 	// Written is the number of bytes written to disks, in whole pages.
 	Written float64
+	// Allocations counts the objects that were allocated on the heap.
+	Allocations uint64
 }
 
 // Used returns the usage of these processes, added up.
@@ -31,6 +34,7 @@ func Used(ctx context.Context, processes ...*Process) (sum Usage, _ error) {
 		sum.Resident += u.Resident
 		sum.Peak += u.Peak
 		sum.Written += u.Written
+		sum.Allocations += u.Allocations
 	}
 	return sum, nil
 }
@@ -40,11 +44,14 @@ type Self struct{}
 
 // Usage returns the usage of this process.
 func (Self) Usage(_ bool, u *Usage) error {
+	var memory runtime.MemStats
+	runtime.ReadMemStats(&memory)
 	*u = Usage{
 		ProcessorTime: measure.ProcessorTime(),
 		Resident:      1024 * ofProcess("status", "VmRSS:"),
 		Peak:          1024 * ofProcess("status", "VmHWM:"),
 		Written:       ofProcess("io", "write_bytes:"),
+		Allocations:   memory.Mallocs,
 	}
 	return nil
 }

@@ -22,12 +22,13 @@ const (
 // cluster controls the sites, with all systems. Only one system has work at a time.
 type cluster struct {
 	Options
-	distance time.Duration
-	data     string // the temporary directory
-	password string // keeps other users of the computer out of PostgreSQL
-	ports    ports.Set
-	sites    []*child.Process
-	cleanups []func()
+	distance   time.Duration
+	data       string // the temporary directory
+	password   string // keeps other users of the computer out of PostgreSQL
+	ports      ports.Set
+	sites      []*child.Process
+	otherSites []*child.Process // those of Options.Beside
+	cleanups   []func()
 }
 
 func (c *cluster) onStop(f func()) { c.cleanups = append(c.cleanups, f) }
@@ -52,37 +53,44 @@ func (c *cluster) start(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if err := c.startSites(ctx, primary); err != nil {
+	c.sites, err = c.startSites(ctx, primary, child.Start)
+	if err != nil || c.Beside == "" {
 		return err
 	}
-	return await(ctx, func() error { return call(ctx, c.sites[0], "CheckRoles", true) })
+	c.otherSites, err = c.startSites(ctx, primary, func(dir string) (*child.Process, error) { return child.StartProgram(c.Beside, dir) })
+	return err
 }
 
-func (c *cluster) startSites(ctx context.Context, primary place) error {
+// startSites returns when the first site leads.
+func (c *cluster) startSites(ctx context.Context, primary place, start func(dir string) (*child.Process, error)) (sites []*child.Process, _ error) {
+	dir, err := os.MkdirTemp(c.data, "sites-")
+	if err != nil {
+		return nil, err
+	}
 	listen, members := map[uint64]string{}, map[uint64]string{}
 	for id := uint64(1); id <= siteCount; id++ {
 		p, err := c.newPlace()
 		if err != nil {
-			return err
+			return nil, err
 		}
 		listen[id], members[id] = p.near, p.far
 	}
 	for id := uint64(1); id <= siteCount; id++ {
-		site, err := child.Start(c.data)
+		site, err := start(dir)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		c.onStop(site.Stop)
-		c.sites = append(c.sites, site)
+		sites = append(sites, site)
 		cfg := SiteConfig{ID: id, Listen: listen[id], Members: members, Primary: primary.far, Password: c.password}
 		if id == 1 {
 			cfg.Primary = primary.near
 		}
 		if err := call(ctx, site, "Open", cfg); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	return nil
+	return sites, await(ctx, func() error { return call(ctx, sites[0], "CheckRoles", true) })
 }
 
 // place has the loopback addresses of a server. It listens at near, and other sites reach it at far.

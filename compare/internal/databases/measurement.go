@@ -41,10 +41,9 @@ func (o *Outcome) figures() []measure.Figure {
 }
 
 // measure runs a scenario once, on new tables, and verifies their content.
-func (c *cluster) measure(ctx context.Context, s Scenario, system string) (none measure.Sample, _ error) {
+func (c *cluster) measure(ctx context.Context, sites []*child.Process, s Scenario, system string) (none measure.Sample, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, 2*c.Time+patience)
 	defer cancel()
-	sites := c.sites
 	if system == sqlite {
 		sites = sites[:1]
 	}

@@ -68,6 +68,7 @@ type Options struct {
 	Rounds   int
 	Time     time.Duration // of one measurement; its warm-up adds a third
 	Progress io.Writer
+	Beside   string // another build of this program, or empty
 }
 
 // Settings returns the notes below the tables.
@@ -110,8 +111,12 @@ func runAt(ctx context.Context, distance time.Duration, scenarios []Scenario, o 
 	for _, s := range scenarios {
 		var sides []measure.Side
 		for _, system := range []string{ours, postgres, sqlite} {
-			run := func() (measure.Sample, error) { return c.measure(ctx, s, system) }
+			run := func() (measure.Sample, error) { return c.measure(ctx, c.sites, s, system) }
 			sides = append(sides, measure.Side{Library: system, Run: run})
+		}
+		if o.Beside != "" {
+			run := func() (measure.Sample, error) { return c.measure(ctx, c.otherSites, s, ours) }
+			sides = slices.Insert(sides, 1, measure.Side{Library: "the other build", Run: run, OtherBuild: true})
 		}
 		cases = append(cases, measure.Case{Group: title, Name: s.String(), Sides: sides})
 	}

@@ -41,6 +41,8 @@ type Load struct {
 	ReadTime time.Duration
 	// With Tokens, a read need only see the earlier calls of its client. Only this library can do that.
 	Tokens bool
+	// With Barrier, hashicorp/raft reads by Barrier instead of VerifyLeader.
+	Barrier bool
 	// Requests go to the groups First to Last in turn. Default: all groups. With ToLeaders, each goes
 	// to the group's leader, which must be in this process.
 	First, Last int
@@ -53,10 +55,10 @@ type Load struct {
 
 // Outcome is the result of a Load. The rate and the latencies are those of the successful requests.
 type Outcome struct {
-	Done, Failed uint64
-	Reads        uint64 // among those that are done
-	PerSecond    float64
-	P50, P99     time.Duration
+	Done, Failed   uint64
+	Reads          uint64 // among those that are done
+	PerSecond      float64
+	P50, P99, P999 time.Duration
 }
 
 // loadRun is a Load in progress.
@@ -95,7 +97,9 @@ func (l Load) run(members [members + 1]*member) (Outcome, error) {
 	if o.Done > 0 {
 		o.PerSecond = float64(o.Done) / time.Since(begun).Seconds()
 		slices.Sort(r.latencies)
-		o.P50, o.P99 = load.Percentile(r.latencies, 50), load.Percentile(r.latencies, 99)
+		o.P50 = load.Percentile(r.latencies, 50)
+		o.P99 = load.Percentile(r.latencies, 99)
+		o.P999 = load.Percentile(r.latencies, 99.9)
 	}
 	return o, context.Cause(r.ctx)
 }
@@ -182,6 +186,9 @@ func (r *loadRun) clients() {
 			if r.Tokens {
 				ctx = context.WithValue(ctx, tokenKey{}, new(replica.Token))
 			}
+			if r.Barrier {
+				ctx = context.WithValue(ctx, barrierKey{}, true)
+			}
 			var own []time.Duration
 			for n := client; ctx.Err() == nil && (r.Count == 0 || n < r.Count); n += r.Clients {
 				begun := time.Now()
@@ -231,15 +238,16 @@ func (r *loadRun) ordered() {
 		r.latencies = append(r.latencies, time.Since(queue[0].at))
 		queue = queue[1:]
 	}
-	for position := uint64(1); ; position++ {
+	m := r.members[r.Member]
+	for n := 0; ; n++ {
 		now := time.Now()
-		timeIsUp := position > 1 && !now.Before(r.end) // the first write is always made
+		timeIsUp := n > 0 && !now.Before(r.end) // the first write is always made
 		if timeIsUp || r.ctx.Err() != nil {
 			break
 		}
 		command := slices.Clone(r.command)
-		binary.BigEndian.PutUint64(command, position)
-		wait := r.members[r.Member].submit(r.ctx, command)
+		binary.BigEndian.PutUint64(command, m.position.Add(1))
+		wait := m.submit(r.ctx, command)
 		queue = append(queue, submitted{now, wait})
 		if len(queue) == r.Ordered {
 			finish()

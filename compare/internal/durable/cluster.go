@@ -36,6 +36,7 @@ type cluster struct {
 	dir     string
 	scale   measure.Scale
 	figures []measure.Figure
+	pause   func(measure.Sample) // that of Side.RunInTurns, or nil
 
 	setup setup
 	// These arrays are indexed by the id of a member.
@@ -50,7 +51,7 @@ type cluster struct {
 }
 
 // runScenario runs a scenario with one library, and checks that the members have done the work.
-func runScenario(scenario func(*cluster), library, dir string, scale measure.Scale) (measure.Sample, error) {
+func runScenario(scenario func(*cluster), library, dir string, scale measure.Scale, pause func(measure.Sample)) (measure.Sample, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return measure.Sample{}, err
@@ -58,12 +59,31 @@ func runScenario(scenario func(*cluster), library, dir string, scale measure.Sca
 	limit := time.Duration(float64(patience) * max(1, float64(scale)))
 	ctx, cancel := context.WithTimeoutCause(context.Background(), limit, fmt.Errorf("not done after %v", limit))
 	defer cancel()
-	c := &cluster{library: library, dir: dir, scale: scale}
+	c := &cluster{library: library, dir: dir, scale: scale, pause: pause}
 	c.ctx, c.fail = context.WithCancelCause(ctx)
 	defer c.stop()
 	scenario(c)
 	c.verify()
 	return measure.Sample{Figures: c.figures}, context.Cause(c.ctx)
+}
+
+// eachTurn is the last step of a scenario that can run in turns. If it does, the measurement is shorter, and repeated.
+func (c *cluster) eachTurn(measurement func()) {
+	if c.pause == nil {
+		measurement()
+		return
+	}
+	const shorter = 6
+	c.scale /= shorter
+	for turn := 1; ; turn++ {
+		measurement()
+		c.verify() // so no follower catches up in the turn of another cluster
+		if turn == measure.Turns || c.ctx.Err() != nil {
+			return
+		}
+		c.pause(measure.Sample{Figures: c.figures})
+		c.figures = nil
+	}
 }
 
 func (c *cluster) stop() {
@@ -109,7 +129,9 @@ func (c *cluster) reportRate(name, unit string, value float64) {
 	c.figures[len(c.figures)-1].More = true
 }
 
-func (c *cluster) reportTime(name string, d time.Duration) { c.report(name, "ms", float64(d)/1e6) }
+func (c *cluster) reportTime(name string, d time.Duration) { c.report(name, "ms", milliseconds(d)) }
+
+func milliseconds(d time.Duration) float64 { return float64(d) / float64(ms) }
 
 func (c *cluster) reportLatency(prefix string, o Outcome) {
 	c.reportTime(prefix+load.P50, o.P50)

@@ -73,7 +73,7 @@ func writeSoftSettings(dir string) error {
 func (n *dragonNode) start(group int, s *state) error {
 	c := config.Config{
 		ReplicaID: n.cfg.ID, ShardID: uint64(group), CheckQuorum: true, PreVote: true, ElectionRTT: 10, HeartbeatRTT: 1,
-		SnapshotEntries: uint64(n.cfg.SnapshotAfter), CompactionOverhead: 1024,
+		SnapshotEntries: uint64(n.cfg.SnapshotAfter), CompactionOverhead: n.cfg.keptEntries(),
 	}
 	if n.cfg.ApplyTime > 0 {
 		c.MaxInMemLogSize = dragonLogLimit

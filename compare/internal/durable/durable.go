@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
 )
 
@@ -42,6 +43,7 @@ type scenario struct {
 	measure.Case
 	libraries []string
 	run       func(*cluster)
+	hasTurns  bool
 }
 
 // cases returns the scenarios as cases of one table. The members keep their files below dir.
@@ -49,9 +51,15 @@ func cases(dir string, scale measure.Scale, table string, scenarios ...scenario)
 	for _, s := range scenarios {
 		s.Group = table
 		for _, library := range s.libraries {
-			side := measure.OnDisk(library, dir, func(dir string) (measure.Sample, error) {
-				return runScenario(s.run, library, dir, scale)
-			})
+			sideWith := func(pause func(measure.Sample)) measure.Side {
+				return measure.OnDisk(library, dir, func(dir string) (measure.Sample, error) {
+					return runScenario(s.run, library, dir, scale, pause)
+				})
+			}
+			side := sideWith(nil)
+			if s.hasTurns {
+				side.RunInTurns = func(pause func(measure.Sample)) (measure.Sample, error) { return sideWith(pause).Run() }
+			}
 			side.MayFail = library != Ours
 			s.Sides = append(s.Sides, side)
 		}
@@ -83,6 +91,12 @@ func (s scenario) unlisted() scenario {
 	return s
 }
 
+// inTurns marks a scenario that ends with eachTurn, and whose cluster costs little while it waits.
+func (s scenario) inTurns() scenario {
+	s.hasTurns = true
+	return s
+}
+
 // atMost adds a limit for a figure as a goal.
 func (s scenario) atMost(figure string, limit float64) scenario {
 	s.Goals = append(s.Goals, measure.Goal{Figure: figure, AtMost: limit})
@@ -104,11 +118,25 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
 				writes("service", "structs over TLS", service, 1, 0),
 				writes("service", "structs over TLS", service, 64, 0),
-				writes("service", "structs over TLS", service, 512, 2.5),
-				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, 1.7, all, balanced).
+				writes("service", "structs over TLS", service, 512, 2.5).
+					and(allocations, allocations).atMost(allocations, 12),
+				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, 1.7, all, balanced).inTurns().
 					and(mostlyReads, "calls, if 90 % are reads").
-					and(mostlyReads+onLeader, "the same with all clients on the leader").
+					and(mostlyReads+withBarrier, "the same, if hashicorp/raft reads with `Barrier`").
+					and(mostlyReads+onLeader, "90 % reads, with all clients on the leader").
+					and(mostlyReads+onLeader+withBarrier, "the same with `Barrier`").
 					and(mostlyReads+withTokens, "on all members with `ReadAfter`, a weaker guarantee"),
+			),
+			cases(dir, scale, "Protobuf: the same data as messages, TLS, 3 members with a process each, synced",
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 1, 0).unlisted(),
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512, 0),
+			),
+			cases(dir, scale, "The slowest calls: structs, TLS, snapshots of 10 MB in all libraries",
+				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, 2, all, slowest).
+					and(load.P99, load.P99).
+					and(longestSync, "control: "+longestSync).
+					and(longestOversleep, "control: "+longestOversleep).
+					and(takenByOthers, "control: "+takenByOthers),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
 			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
@@ -117,11 +145,11 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 				writes("apart", "bytes without TLS", Config{}, 512, 2),
 			),
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
-				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, 1.5, all, ordered(0)),
+				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, 1.5, all, ordered(0)).inTurns(),
 				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, 0.97, all, ordered(far)).unlisted(),
-				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)).unlisted(),
-				describe("size-1024k", "commands of 1 MiB", bandwidth, 1.2, all, large(1<<20, 16)),
-				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)),
+				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)).inTurns().unlisted(),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, 1.2, all, large(1<<20, 16)).inTurns(),
+				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)).inTurns(),
 				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, 0, all, latency(far)).
 					and(leaderWrite, "a write on the leader").
 					and(followerWrite, "a write on a follower").
@@ -141,7 +169,7 @@ func writes(name, about string, cfg Config, clients int, goal float64) scenario 
 	s := describe(fmt.Sprint(name, "-1x", clients), about+": writes of "+measure.Count(clients, "client", "clients"),
 		measure.Throughput, goal, all, apart(cfg, clients))
 	s.Concurrency = clients
-	return s
+	return s.inTurns()
 }
 
 func failovers() (s []scenario) {

@@ -1,6 +1,8 @@
 package durable
 
 import (
+	"bytes"
+	"context"
 	"encoding/binary"
 	"encoding/json"
 	"os"
@@ -8,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
@@ -32,7 +36,7 @@ func TestScenariosYieldTheirHeadlines(t *testing.T) {
 	var running errgroup.Group
 	running.SetLimit(4) // more than t.Parallel allows on two cores: they mostly wait for elections
 	for name, libraries := range map[string][]string{
-		"service-2ms": all, "overload-2x": all, "freeze-equal": alone,
+		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x1": all, "tail-15k": all,
 		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
 		"size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
 	} {
@@ -76,8 +80,41 @@ func expectHeadlines(t *testing.T, c measure.Case, side measure.Side) {
 }
 
 func TestFailureEndsScenario(t *testing.T) {
-	_, err := runScenario(failover, Ours, filepath.Join(t.TempDir(), "missing"), 1)
+	_, err := runScenario(failover, Ours, filepath.Join(t.TempDir(), "missing"), 1, nil)
 	assert.ErrorIs(t, err, os.ErrNotExist)
+}
+
+func TestSnapshotHasItsFilling(t *testing.T) {
+	cfg := &Config{StateBytes: 1000}
+	saved, restored := &state{cfg: cfg}, &state{cfg: cfg}
+	saved.count()
+	var b bytes.Buffer
+	require.NoError(t, saved.snapshot()(&b))
+	assert.Greater(t, b.Len(), cfg.StateBytes)
+	assert.EqualValues(t, 1, saved.snapshots.Load())
+	require.NoError(t, restored.restore(&b))
+	assert.Zero(t, b.Len())
+	assert.EqualValues(t, 1, restored.applied.Load())
+}
+
+// stalledNode answers no write before a time.
+type stalledNode struct {
+	node
+	until time.Time
+}
+
+func (n stalledNode) write(context.Context, int, []byte) error {
+	time.Sleep(time.Until(n.until))
+	return nil
+}
+
+func TestStallDelaysAllCallsThatAreDue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := &member{node: stalledNode{until: time.Now().Add(100 * ms)}, cfg: Config{Groups: 1}}
+		o, err := Load{Member: 1, Rate: 1000, For: time.Second}.run([members + 1]*member{1: m})
+		require.NoError(t, err)
+		assert.Equal(t, []time.Duration{0, 90 * ms, 99 * ms}, []time.Duration{o.P50, o.P99, o.P999})
+	})
 }
 
 func TestStateCountsDisorder(t *testing.T) {
@@ -94,7 +131,7 @@ func TestStateCountsOnlyCompleteBookings(t *testing.T) {
 	require.NoError(t, err)
 	assert.Len(t, command, valueSize)
 	assert.Equal(t, theBooking, decodeBooking(command))
-	s := &state{cfg: &Config{Structs: true}}
+	s := &state{cfg: &Config{Commands: structs}}
 	s.apply(command)
 	s.apply([]byte("{}"))
 	assert.EqualValues(t, 1, s.applied.Load())

@@ -43,7 +43,7 @@ func (n *hashicorpNode) config() *raft.Config {
 	c.HeartbeatTimeout, c.ElectionTimeout = 500*ms, 500*ms
 	const never = 1 << 40
 	c.SnapshotThreshold = never
-	c.TrailingLogs = 1024
+	c.TrailingLogs = n.cfg.keptEntries()
 	if n.cfg.ApplyTime > 0 {
 		c.MaxAppendEntries = hashicorpShortBatch
 	}
@@ -149,9 +149,21 @@ func (n *hashicorpNode) submit(_ context.Context, command []byte) func() error {
 	return n.raft.Apply(command, 0).Error
 }
 
+// The context of a client has a value under barrierKey if its reads use Barrier.
+type barrierKey struct{}
+
+// confirm checks that this member leads. VerifyLeader also counts answers to heartbeats from before the call.
+// Barrier is strict, but writes an entry.
+func (n *hashicorpNode) confirm(ctx context.Context) error {
+	if ctx.Value(barrierKey{}) != nil {
+		return n.raft.Barrier(0).Error()
+	}
+	return n.raft.VerifyLeader().Error()
+}
+
 // read works only on the leader, which has applied all writes that it has answered.
-func (n *hashicorpNode) read(_ context.Context, _ int, f func()) error {
-	if err := n.raft.VerifyLeader().Error(); err != nil {
+func (n *hashicorpNode) read(ctx context.Context, _ int, f func()) error {
+	if err := n.confirm(ctx); err != nil {
 		return hashicorpError(err)
 	}
 	n.fsm.mu.RLock()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -22,13 +23,14 @@ type Config struct {
 	Groups  int
 	// RoundTrip is the delay that proxies add between the members.
 	RoundTrip time.Duration
-	// With Structs, each write proposes theBooking instead of its bytes, and each member decodes it.
-	Structs bool
+	Commands  commands
 	// With TLS, the members use the certificate in their working directory.
 	TLS bool
 	// SnapshotAfter is the number of commands of valueSize after which a snapshot is due. With 0,
 	// package replica keeps its default, and the others take no snapshots.
 	SnapshotAfter int
+	// StateBytes is the size of the filling in a snapshot.
+	StateBytes int
 	// If CommitTime is not 0, the machine syncs a file for each commit, and then waits that long.
 	CommitTime time.Duration
 	// ApplyTime is the time that each command takes. If it is set, a request that a library sheds is not repeated.
@@ -36,6 +38,10 @@ type Config struct {
 	// Gaps makes the machine record the longest time between two commands.
 	Gaps bool
 }
+
+// keptEntries is the log that the others keep before a snapshot. Like that of package replica, it reaches back to
+// the previous one, so a follower that lags a little needs no snapshot.
+func (c Config) keptEntries() uint64 { return uint64(max(1024, c.SnapshotAfter)) }
 
 // node is a library's member of all groups. Groups are numbered from 1.
 type node interface {
@@ -68,6 +74,8 @@ type member struct {
 	states []state // by group
 	// empty is the memory of the process before the library was opened.
 	empty uint64
+	// position is that of the last ordered command. The next Load continues from it.
+	position atomic.Uint64
 }
 
 func (m *Member) all() [members + 1]*member {
@@ -86,8 +94,8 @@ func (m *Member) Open(cfg Config, _ *bool) (err error) {
 	if n.node, err = openers[cfg.Library](cfg); err != nil {
 		return err
 	}
-	if cfg.Structs && cfg.Library != Ours {
-		n.node = encodingNode{n.node}
+	if cfg.Commands != plainBytes && cfg.Library != Ours {
+		n.node = encodingNode{n.node, cfg.Commands}
 	}
 	var starting errgroup.Group
 	starting.SetLimit(64)
@@ -111,8 +119,8 @@ type Status struct {
 	// Applied counts the commands of all groups, and Led the groups that the member leads.
 	Applied, Led uint64
 	// The other fields describe group 1. See state.
-	Leader, Disorder, Commits uint64
-	LongestGap                time.Duration
+	Leader, Disorder, Commits, Snapshots uint64
+	LongestGap                           time.Duration
 }
 
 // Status describes a member.
@@ -128,6 +136,7 @@ func (m *Member) Status(id uint64, s *Status) error {
 	s.Leader = n.leader(1)
 	s.Disorder = first.disorder.Load()
 	s.Commits = first.commits.Load()
+	s.Snapshots = first.snapshots.Load()
 	s.LongestGap = time.Duration(first.longestGap.Load())
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"log/slog"
 
+	"github.com/raft/raft/compare/internal/bookingpb"
 	"github.com/raft/raft/replica"
 )
 
@@ -24,7 +25,11 @@ type ourNode[C any] struct {
 }
 
 func openOurs(cfg Config) (node, error) {
-	if cfg.Structs {
+	switch cfg.Commands {
+	case messages:
+		n := &ourNode[*bookingpb.Booking]{machine: forMessages, command: func([]byte) *bookingpb.Booking { return theMessage }}
+		return n, n.open(cfg)
+	case structs:
 		n := &ourNode[booking]{machine: forBookings, command: func([]byte) booking { return theBooking }}
 		return n, n.open(cfg)
 	}
@@ -120,6 +125,15 @@ type bookings struct{ inMemory }
 func forBookings(s *state) ourMachine[booking] { return bookings{inMemory{s}} }
 
 func (m bookings) Apply(b booking) struct{} {
-	m.book(b)
+	m.book(b.Wish)
+	return struct{}{}
+}
+
+type bookingMessages struct{ inMemory }
+
+func forMessages(s *state) ourMachine[*bookingpb.Booking] { return bookingMessages{inMemory{s}} }
+
+func (m bookingMessages) Apply(b *bookingpb.Booking) struct{} {
+	m.book(b.GetWish())
 	return struct{}{}
 }

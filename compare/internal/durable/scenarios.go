@@ -14,6 +14,7 @@ import (
 const (
 	bandwidth      = "bandwidth"
 	processorTime  = "processor time of a write, all members"
+	allocations    = "allocations of a write, all members"
 	writtenPerByte = "written to disk per byte"
 	atRate         = "at 5,000 a second, "
 	longestGap     = "longest gap"
@@ -21,6 +22,7 @@ const (
 	leaderGrowth   = "growth of the leader"
 	mostlyReads    = "throughput with 90 % reads"
 	onLeader       = ", all on the leader"
+	withBarrier    = ", hashicorp/raft by Barrier"
 	withTokens     = ", by ReadAfter (weaker)"
 	firstWrite     = "until a new leader has answered a write"
 	leaderWrite    = "write on the leader"
@@ -38,16 +40,21 @@ func apart(cfg Config, clients int) func(*cluster) {
 		each(func(id uint64) {
 			c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
 		})
-		var o [members + 1]Outcome
-		before := c.used(1, 2, 3)
-		each(func(id uint64) {
-			o[id] = c.load(id, Load{Clients: clients, For: c.scaled(1500 * ms), OwnGroups: true})
+		c.eachTurn(func() {
+			var o [members + 1]Outcome
+			before := c.used(1, 2, 3)
+			each(func(id uint64) {
+				o[id] = c.load(id, Load{Clients: clients, For: c.scaled(1500 * ms), OwnGroups: true})
+			})
+			after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
+			c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
+			c.reportLatency("", o[c.leader])
+			c.report(processorTime, "µs", float64(after.ProcessorTime-before.ProcessorTime)/1e3/writes)
+			c.report(allocations, "", float64(after.Allocations-before.Allocations)/writes)
+			if cfg.Commands != messages { // those are shorter than valueSize
+				c.report(writtenPerByte, "", (after.Written-before.Written)/(members*writes*valueSize))
+			}
 		})
-		after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
-		c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
-		c.reportLatency("", o[c.leader])
-		c.report(processorTime, "µs", float64(after.ProcessorTime-before.ProcessorTime)/1e3/writes)
-		c.report(writtenPerByte, "", (after.Written-before.Written)/(members*writes*valueSize))
 	}
 }
 
@@ -56,7 +63,9 @@ func ordered(roundTrip time.Duration) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{roundTrip: roundTrip})
 		c.warmUp()
-		c.reportRate(measure.Throughput, "/s", c.load(c.leader, Load{Ordered: 1024, For: c.scaled(time.Second)}).PerSecond)
+		c.eachTurn(func() {
+			c.reportRate(measure.Throughput, "/s", c.load(c.leader, Load{Ordered: 1024, For: c.scaled(time.Second)}).PerSecond)
+		})
 	}
 }
 
@@ -65,13 +74,15 @@ func large(size, clients int) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{})
 		c.load(c.leader, Load{Clients: clients, Size: size, For: c.scaled(500 * ms)})
-		before := c.used(c.leader)
-		o := c.load(c.leader, Load{Clients: clients, Size: size, For: c.scaled(2 * time.Second)})
-		after := c.used(c.leader)
-		c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
-		c.reportLatency("", o)
-		c.report("peak memory of the leader", "MB", after.Peak/1e6)
-		c.report(writtenPerByte, "", (after.Written-before.Written)/float64(o.Done)/float64(size))
+		c.eachTurn(func() {
+			before := c.used(c.leader)
+			o := c.load(c.leader, Load{Clients: clients, Size: size, For: c.scaled(2 * time.Second)})
+			after := c.used(c.leader)
+			c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
+			c.reportLatency("", o)
+			c.report("peak memory of the leader", "MB", after.Peak/1e6)
+			c.report(writtenPerByte, "", (after.Written-before.Written)/float64(o.Done)/float64(size))
+		})
 	}
 }
 
@@ -80,11 +91,13 @@ func onDisk(commitTime time.Duration) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{Config: Config{CommitTime: commitTime}})
 		c.warmUp()
-		before := c.status(c.leader).Commits
-		o := c.load(c.leader, Load{Clients: 64, For: c.scaled(time.Second)})
-		c.reportRate(measure.Throughput, "/s", o.PerSecond)
-		c.reportRate("commands in a commit", "", float64(o.Done)/float64(c.status(c.leader).Commits-before))
-		c.reportLatency(atRate, c.load(c.leader, Load{Rate: 5000, For: c.scaled(1500 * ms)}))
+		c.eachTurn(func() {
+			before := c.status(c.leader).Commits
+			o := c.load(c.leader, Load{Clients: 64, For: c.scaled(time.Second)})
+			c.reportRate(measure.Throughput, "/s", o.PerSecond)
+			c.reportRate("commands in a commit", "", float64(o.Done)/float64(c.status(c.leader).Commits-before))
+			c.reportLatency(atRate, c.load(c.leader, Load{Rate: 5000, For: c.scaled(1500 * ms)}))
+		})
 	}
 }
 
@@ -137,12 +150,22 @@ func balanced(c *cluster) {
 		each(func(id uint64) { rates[id] = c.load(id, l).PerSecond })
 		return rates[1] + rates[2] + rates[3]
 	}
-	c.reportRate(measure.Throughput, "/s", spread(Load{}))
-	c.reportRate(mostlyReads, "/s", spread(Load{Reads: 0.9}))
-	c.reportRate(mostlyReads+onLeader, "/s", atLeader(Load{Reads: 0.9}))
-	if c.library == Ours { // the others have no such read
-		c.reportRate(mostlyReads+withTokens, "/s", spread(Load{Reads: 0.9, Tokens: true}))
+	reportReads := func(name string, rateOf func(Load) float64) {
+		rate := rateOf(Load{Reads: 0.9})
+		c.reportRate(name, "/s", rate)
+		if c.library == Hashicorp { // the reads of the others are strict anyway
+			rate = rateOf(Load{Reads: 0.9, Barrier: true})
+		}
+		c.reportRate(name+withBarrier, "/s", rate)
 	}
+	c.eachTurn(func() {
+		c.reportRate(measure.Throughput, "/s", spread(Load{}))
+		reportReads(mostlyReads, spread)
+		reportReads(mostlyReads+onLeader, atLeader)
+		if c.library == Ours { // the others have no such read
+			c.reportRate(mostlyReads+withTokens, "/s", spread(Load{Reads: 0.9, Tokens: true}))
+		}
+	})
 }
 
 // silence freezes the leader, so the others learn of its failure only by a timeout. The write goes

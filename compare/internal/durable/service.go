@@ -1,16 +1,13 @@
 package durable
 
 import (
-	"context"
 	"time"
-
-	"github.com/goccy/go-json"
 
 	"github.com/raft/raft/replica/certs"
 )
 
 // service is a member as the manual shows it.
-var service = Config{Structs: true, TLS: true}
+var service = Config{Commands: structs, TLS: true}
 
 // booking is a typical command: it has strings, numbers, a time and a list.
 type booking struct {
@@ -34,24 +31,6 @@ var theBooking = booking{
 	Arrival: time.Date(2027, time.March, 14, 15, 30, 0, 250e6, time.UTC),
 	Rooms:   []room{{Kind: "double-sea", Nights: 3, Rate: 129.5}, {Kind: "single-yard", Nights: 12, Rate: 74.25}},
 	Wish:    "a quiet room with a desk, far from the stairs",
-}
-
-// encodingNode encodes each command for a library that takes only bytes.
-type encodingNode struct{ node }
-
-func (n encodingNode) write(ctx context.Context, group int, _ []byte) error {
-	command, err := json.Marshal(&theBooking)
-	if err != nil {
-		return err
-	}
-	return n.node.write(ctx, group, command)
-}
-
-func decodeBooking(command []byte) (b booking) {
-	if err := json.Unmarshal(command, &b); err != nil {
-		panic(err) // encodingNode has made the command
-	}
-	return b
 }
 
 // tlsFiles are in the working directory, which the processes of a cluster share.

@@ -3,6 +3,7 @@ package durable
 import (
 	"encoding/binary"
 	"io"
+	"math/rand/v2"
 	"os"
 	"sync/atomic"
 	"time"
@@ -18,8 +19,8 @@ type state struct {
 	appliedAt, busyUntil time.Time
 
 	// disorder counts the ordered commands that did not follow their predecessor.
-	applied, disorder, commits atomic.Uint64
-	longestGap                 atomic.Int64
+	applied, disorder, commits, snapshots atomic.Uint64
+	longestGap                            atomic.Int64
 }
 
 func (s *state) open(cfg *Config) (err error) {
@@ -31,10 +32,17 @@ func (s *state) open(cfg *Config) (err error) {
 }
 
 func (s *state) apply(command []byte) {
-	if s.cfg.Structs {
-		s.book(decodeBooking(command))
-		return
+	switch s.cfg.Commands {
+	case structs:
+		s.book(decodeBooking(command).Wish)
+	case messages:
+		s.book(decodeMessage(command).GetWish())
+	default:
+		s.applyBytes(command)
 	}
+}
+
+func (s *state) applyBytes(command []byte) {
 	if position := binary.BigEndian.Uint64(command); position > 0 {
 		if position != s.position+1 {
 			s.disorder.Add(1)
@@ -45,8 +53,8 @@ func (s *state) apply(command []byte) {
 }
 
 // book counts only a booking that was decoded up to its last field.
-func (s *state) book(b booking) {
-	if b.Wish == theBooking.Wish {
+func (s *state) book(wish string) {
+	if wish == theBooking.Wish {
 		s.count()
 	}
 }
@@ -90,7 +98,14 @@ func (s *state) commit(index uint64) error {
 // snapshot returns a function that writes the current state.
 func (s *state) snapshot() func(io.Writer) error {
 	saved := [2]uint64{s.applied.Load(), s.position}
-	return func(w io.Writer) error { return binary.Write(w, binary.BigEndian, saved) }
+	return func(w io.Writer) error {
+		defer s.snapshots.Add(1)
+		if err := binary.Write(w, binary.BigEndian, saved); err != nil || s.cfg.StateBytes == 0 {
+			return err
+		}
+		_, err := io.CopyN(w, rand.NewChaCha8([32]byte{}), int64(s.cfg.StateBytes))
+		return err
+	}
 }
 
 func (s *state) restore(r io.Reader) error {
@@ -100,5 +115,6 @@ func (s *state) restore(r io.Reader) error {
 	}
 	s.applied.Store(saved[0])
 	s.position = saved[1]
-	return nil
+	_, err := io.CopyN(io.Discard, r, int64(s.cfg.StateBytes))
+	return err
 }

@@ -4,6 +4,7 @@ package load
 import (
 	"context"
 	"fmt"
+	"math"
 	"runtime"
 	"slices"
 	"sync"
@@ -17,8 +18,9 @@ import (
 
 // The names of the figures for latency.
 const (
-	P50 = "p50"
-	P99 = "p99"
+	P50  = "p50"
+	P99  = "p99"
+	P999 = "p99.9"
 )
 
 // Patience limits the time for all requests of a run.
@@ -65,8 +67,9 @@ func Run(clients, n int, request func(ctx context.Context, client, i int) error)
 }
 
 // Percentile returns a percentile of the sorted latencies. There must be at least one.
-func Percentile(sorted []time.Duration, p int) time.Duration {
-	rank := (len(sorted)*p + 99) / 100 // rounded up
+func Percentile(sorted []time.Duration, p float64) time.Duration {
+	perMille := int64(math.Round(10 * p))
+	rank := (int64(len(sorted))*perMille + 999) / 1000 // rounded up
 	return sorted[max(0, rank-1)]
 }
 

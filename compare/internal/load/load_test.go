@@ -42,6 +42,7 @@ func TestPercentiles(t *testing.T) {
 	}
 	assert.Equal(t, 100*time.Microsecond, Percentile(sorted, 50))
 	assert.Equal(t, 198*time.Microsecond, Percentile(sorted, 99))
+	assert.Equal(t, 200*time.Microsecond, Percentile(sorted, 99.9))
 	assert.Equal(t, 1*time.Microsecond, Percentile(sorted[:1], 99))
 }
 

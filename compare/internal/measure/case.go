@@ -23,6 +23,9 @@ type Case struct {
 	Headlines []Headline
 }
 
+// Title identifies the case.
+func (c *Case) Title() string { return c.Group + ": " + c.Name }
+
 // Headline is a row of the summary: the name of a figure, and a text that explains it.
 type Headline struct{ Figure, Text string }
 
@@ -31,12 +34,20 @@ type Side struct {
 	Library string
 	// Run performs the whole work once. Each call is independent of earlier ones.
 	Run func() (Sample, error)
+	// RunInTurns may be nil. It prepares the work once, and measures it in Turns short turns. It returns the last
+	// sample, and passes the others to pause, which returns when the next turn is due.
+	RunInTurns func(pause func(Sample)) (Sample, error)
 	// If MayFail is set, a run that fails is repeated once. A second failure appears in the table, and
 	// the measurement goes on.
 	MayFail bool
 	// Variant marks another use of the first library. It does not count as another library.
 	Variant bool
+	// OtherBuild marks another version of the first library. Its ratios are those of PairedLegend.
+	OtherBuild bool
 }
+
+// Turns is the number of turns in a run. It is odd, so that two sides alternate in beginning a run.
+const Turns = 9
 
 // Sample is the result of one run.
 type Sample struct {
@@ -76,6 +87,10 @@ type Figure struct {
 	Value      float64
 	// More is set if a higher value is better.
 	More bool
+	// With EachRound, tables list all values instead of their range.
+	EachRound bool
+	// A Control describes the circumstances of a run. It has no ratio.
+	Control bool
 }
 
 // Find returns the figure with this name. There must be one.

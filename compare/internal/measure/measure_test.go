@@ -63,6 +63,28 @@ func TestTable(t *testing.T) {
 `, b.String())
 }
 
+func TestKindsOfCells(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		figure     Figure
+		otherBuild bool
+		want       string
+	}{
+		{"ratio of medians", Figure{}, false, "3 (1–5) | 8 (3–36) | 2.67× (1–9)"},
+		{"paired ratios", Figure{}, true, "3 (1–5) | 8 (3–36) | 4× [2–5]"},
+		{"each round", Figure{EachRound: true}, false, "3 (2; 1; 3; 4; 5) | 8 (8; 5; 3; 36; 10) | 2.67× (4; 5; 1; 9; 2)"},
+		{"control", Figure{Control: true}, false, "3 (1–5) | 8 (3–36) | "},
+	} {
+		other := fixed("other", tt.figure, 8, 5, 3, 36, 10)
+		other.OtherBuild = tt.otherBuild
+		results, _, err := Run([]Case{{Sides: []Side{fixed("ours", tt.figure, 2, 1, 3, 4, 5), other}}}, 5, io.Discard)
+		require.NoError(t, err)
+		var b bytes.Buffer
+		require.NoError(t, WriteTables(&b, results))
+		assert.Contains(t, b.String(), "| "+tt.want+" |", tt.name)
+	}
+}
+
 func TestTableShowsFailedLibrary(t *testing.T) {
 	speed := Figure{Name: Throughput, Unit: "/s", More: true}
 	failing := Side{Library: "other", MayFail: true, Run: func() (Sample, error) { return Sample{}, errors.New("too | many") }}

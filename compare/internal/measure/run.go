@@ -20,14 +20,16 @@ type SideResult struct {
 	Library string
 	Figures []Series
 	// Failure is the reason why the library has failed, or empty.
-	Failure string
+	Failure    string
+	otherBuild bool // as in Side
 }
 
 // Series holds the values of one figure in all rounds.
 type Series struct {
-	Name, Unit string
-	More       bool
-	Values     []float64
+	Name, Unit         string
+	More               bool
+	Values             []float64
+	eachRound, control bool // as in Figure
 }
 
 // Run runs all cases in several rounds, and reports the start of each case to the parameter
@@ -43,12 +45,12 @@ func Run(cases []Case, rounds int, progress io.Writer) (results []Result, comple
 	}
 	for round := range rounds {
 		for i := range results {
-			fmt.Fprintf(progress, "round %d of %d: %s: %s\n", round+1, rounds, cases[i].Group, cases[i].Name)
+			fmt.Fprintf(progress, "round %d of %d: %s\n", round+1, rounds, cases[i].Title())
 			if err := results[i].round(round, progress); err != nil {
 				for k := range results {
 					results[k].cut(round)
 				}
-				return results, round, fmt.Errorf("%s: %s: %w", cases[i].Group, cases[i].Name, err)
+				return results, round, fmt.Errorf("%s: %w", cases[i].Title(), err)
 			}
 		}
 	}
@@ -80,6 +82,7 @@ func (r *Result) round(round int, progress io.Writer) error {
 	for k := range sides {
 		i := turn(k, round, len(sides))
 		r.Sides[i].Library = sides[i].Library
+		r.Sides[i].otherBuild = sides[i].OtherBuild
 		if r.Sides[i].Failure != "" {
 			continue
 		}
@@ -109,7 +112,7 @@ func (s *SideResult) add(figures []Figure) {
 	for _, f := range figures {
 		series := s.Series(f.Name)
 		if series == nil {
-			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More})
+			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More, eachRound: f.EachRound, control: f.Control})
 			series = &s.Figures[len(s.Figures)-1]
 		}
 		series.Values = append(series.Values, f.Value)

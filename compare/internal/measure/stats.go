@@ -18,6 +18,13 @@ func (s *Series) Median() float64 {
 	return (v[k-1] + v[k]) / 2
 }
 
+// quartiles returns the range without the lowest and the highest quarter of the values. There must be at least one.
+func (s *Series) quartiles() (lower, upper float64) {
+	v := slices.Sorted(slices.Values(s.Values))
+	quarter := len(v) / 4
+	return v[quarter], v[len(v)-1-quarter]
+}
+
 // Min returns the lowest value. There must be at least one.
 func (s *Series) Min() float64 { return slices.Min(s.Values) }
 
@@ -27,7 +34,7 @@ func (s *Series) Max() float64 { return slices.Max(s.Values) }
 // Ratio returns how many times better our median is than theirs. It returns NaN if that is not
 // defined, for example for two zeros.
 func Ratio(ours, theirs *Series) float64 {
-	if ours == nil || theirs == nil {
+	if ours == nil || theirs == nil || ours.control {
 		return math.NaN()
 	}
 	if ours.More {
@@ -38,7 +45,7 @@ func Ratio(ours, theirs *Series) float64 {
 
 // ratios returns the Ratio within each round.
 func ratios(ours, theirs *Series) *Series {
-	s := &Series{}
+	s := &Series{eachRound: ours.eachRound}
 	for i := range min(len(ours.Values), len(theirs.Values)) {
 		ourRound := &Series{More: ours.More, Values: ours.Values[i : i+1]}
 		theirRound := &Series{Values: theirs.Values[i : i+1]}
@@ -71,7 +78,7 @@ func (r *Result) best(figure string) *SideResult {
 	best := &SideResult{}
 	for i := 1; i < len(r.Sides); i++ {
 		s := r.Sides[i].Series(figure)
-		if s == nil || r.Case.Sides[i].Variant {
+		if s == nil || s.control || r.Case.Sides[i].Variant {
 			continue
 		}
 		if isFirst := best.Library == ""; isFirst || Ratio(s, best.Series(figure)) > 1 {

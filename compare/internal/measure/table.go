@@ -88,7 +88,10 @@ func writeCells(b *strings.Builder, r *Result, figure, library string, ratio, fi
 		text = "failed: " + strings.NewReplacer("|", "/", "\n", "; ").Replace(side.Failure)
 	}
 	fmt.Fprintf(b, " %s |", text)
-	if ratio {
+	switch {
+	case side.otherBuild:
+		fmt.Fprintf(b, " %s |", paired(r.Sides[0].Series(figure), series))
+	case ratio:
 		fmt.Fprintf(b, " %s |", times(r.Sides[0].Series(figure), series))
 	}
 }
@@ -104,10 +107,17 @@ func cell(s *Series) string {
 	return text + spread(s)
 }
 
-// spread formats the lowest and the highest value, if they differ.
+// spread formats the lowest and the highest value, or that of each round, if they differ.
 func spread(s *Series) string {
 	if len(s.Values) < 2 || number(s.Min()) == number(s.Max()) {
 		return ""
+	}
+	if s.eachRound {
+		var all []string
+		for _, v := range s.Values {
+			all = append(all, number(v))
+		}
+		return " (" + strings.Join(all, "; ") + ")"
 	}
 	return fmt.Sprintf(" (%s–%s)", number(s.Min()), number(s.Max()))
 }
@@ -120,6 +130,19 @@ func times(ours, theirs *Series) string {
 		return ""
 	}
 	return number(ratio) + "×" + spread(ratios(ours, theirs))
+}
+
+// PairedLegend explains the ratios of a side with OtherBuild.
+const PairedLegend = "Beside another build, each pair of turns gives a ratio: how many times better this build is. The table has their median [and quartiles]."
+
+// paired is times for a side with OtherBuild.
+func paired(ours, theirs *Series) string {
+	if times(ours, theirs) == "" {
+		return ""
+	}
+	pairs := ratios(ours, theirs)
+	lower, upper := pairs.quartiles()
+	return fmt.Sprintf("%s× [%s–%s]", number(pairs.Median()), number(lower), number(upper))
 }
 
 // Number formats n with separators for thousands.

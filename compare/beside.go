@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+
+	"github.com/raft/raft/compare/internal/child"
+	"github.com/raft/raft/compare/internal/measure"
+)
+
+// runBeside does the work of measure.Run for -beside. It finishes one case after the other, and returns the finished
+// ones after a failure.
+func (o options) runBeside(cases []measure.Case, progress io.Writer) (all []measure.Result, rounds int, _ error) {
+	for _, c := range cases {
+		results, err := o.alternate(c, progress)
+		if err != nil {
+			return all, rounds, err
+		}
+		all = append(all, results...)
+		rounds = o.rounds
+	}
+	return all, rounds, nil
+}
+
+// alternate starts a child of each build, and lets them take turns in a case.
+func (o options) alternate(c measure.Case, progress io.Writer) ([]measure.Result, error) {
+	dir, err := os.MkdirTemp(o.dir, "compare-")
+	if err != nil {
+		return nil, err
+	}
+	defer os.RemoveAll(dir)
+	present, err := child.Start(dir)
+	if err != nil {
+		return nil, err
+	}
+	defer present.Stop()
+	other, err := child.StartProgram(o.beside, dir)
+	if err != nil {
+		return nil, fmt.Errorf("-beside: %w", err)
+	}
+	defer other.Stop()
+
+	turns := o.rounds
+	if c.Sides[0].RunInTurns != nil {
+		turns *= measure.Turns
+	}
+	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale)}
+	c.Goals = nil
+	c.Sides = []measure.Side{
+		{Library: "this build", Run: job.in(present)},
+		{Library: filepath.Base(o.beside), Run: job.in(other), OtherBuild: true},
+	}
+	results, _, err := measure.Run([]measure.Case{c}, turns, progress)
+	return results, err
+}
+
+// Job names a case for a Build.
+type Job struct {
+	Title string
+	Scale measure.Scale
+}
+
+// in returns a function that takes the next turn in a child.
+func (j Job) in(build *child.Process) func() (measure.Sample, error) {
+	return func() (measure.Sample, error) {
+		return child.Call[measure.Sample](context.Background(), build, "Build.Turn", j)
+	}
+}
+
+// side returns this library's side of the case. It keeps its files in the working directory.
+func (j Job) side() (measure.Side, error) {
+	for _, k := range kinds(".") {
+		for _, c := range k.cases(j.Scale) {
+			if c.Title() == j.Title {
+				return c.Sides[0], nil
+			}
+		}
+	}
+	return measure.Side{}, fmt.Errorf("this build has no case %q", j.Title)
+}
+
+// Build is the service of a child that measures its own version of the library, in a single Job.
+type Build struct {
+	next func() (measure.Sample, error, bool)
+}
+
+// Turn takes the next turn. That is a whole run, unless the case has shorter turns.
+func (b *Build) Turn(j Job, s *measure.Sample) (err error) {
+	if b.next == nil {
+		side, err := j.side()
+		if err != nil {
+			return err
+		}
+		b.next, _ = iter.Pull2(turnsOf(side)) // it ends with the process
+	}
+	*s, err, _ = b.next()
+	return err
+}
+
+// turnsOf repeats the runs of a side without end.
+func turnsOf(side measure.Side) iter.Seq2[measure.Sample, error] {
+	return func(yield func(measure.Sample, error) bool) {
+		pause := func(s measure.Sample) { yield(s, nil) }
+		for {
+			if side.RunInTurns == nil {
+				yield(side.Run())
+			} else {
+				yield(side.RunInTurns(pause))
+			}
+		}
+	}
+}
