@@ -297,6 +297,16 @@ func (r *raft) becomePreCandidate() {
 	r.countVote(r.id, true)
 }
 
+// withdraw implements corehooks.Withdraw. It is as safe as a lost pre-vote.
+func (r *raft) withdraw() {
+	if r.state != StatePreCandidate || len(r.tally.ofTerm) > 0 || r.failed != nil {
+		return
+	}
+	elapsed := r.clock.election
+	r.becomeFollower(r.term, None)
+	r.clock.election = elapsed
+}
+
 // becomeCandidate starts an election in a new term (§5.2). This member's own vote counts only when
 // it is durable.
 func (r *raft) becomeCandidate(transfer bool) {

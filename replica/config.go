@@ -91,7 +91,7 @@ type Config struct {
 	// addresses can then read and change everything.
 	Plaintext bool
 
-	// Tick is the time between two heartbeats of a leader. Members that hear no leader for 10 to 20
+	// Tick is the time between two heartbeats of a leader. Members that hear no leader for 10
 	// ticks elect another one. Tick must be the same on each member. Default 50 ms.
 	Tick time.Duration
 
@@ -103,7 +103,7 @@ type Config struct {
 
 	// Quiesce lets a group rest while it has nothing to do: it sends no heartbeats until there is
 	// work. So thousands of idle groups cost next to nothing. But some things take longer. If a
-	// host falls silent, its groups get new leaders after 15 to 45 ticks instead of 10 to 20. The last
+	// host falls silent, its groups get new leaders after about 20 ticks instead of 10. The last
 	// commands before a rest may reach the followers' state machines up to 15 ticks after the
 	// leader's. Quiesce must be the same on each host.
 	Quiesce bool

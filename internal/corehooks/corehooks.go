@@ -10,6 +10,9 @@ var SetApplyLimit func(node any, bytes uint64)
 // StepDown makes a leader a follower, as if it had lost its quorum.
 var StepDown func(node any)
 
+// Withdraw makes a pre-candidate a follower, unless it may still get late votes. Its election timer runs on.
+var Withdraw func(node any)
+
 // ExcuseDisk lets a leader pass its next quorum check, however slow its disk is.
 var ExcuseDisk func(node any)
 

@@ -131,6 +131,10 @@ func (g *Group) step(f *wire.Frame) {
 		return
 	case isOfElection(m) && g.awaitsWitnesses():
 		return
+	case m.Type == raftpb.MsgVote:
+		g.joinElection(m)
+	case m.Type == raftpb.MsgPreVote:
+		g.yieldToRival(m)
 	case m.Type == raftpb.MsgPreVoteResp && !m.Reject && g.health.HoldsBack(g.leader.since, g.engine.now):
 		return
 	case m.Type == raftpb.MsgSnap && g.snapshots.lacksFile(&g.node, m):

@@ -19,6 +19,8 @@ type leader struct {
 	campaignAt uint64
 	// resignedAt is the tick at which this leader last handed over in order to be removed, or 0.
 	resignedAt uint64
+	// elects is the election that the last succession has agreed on. It outlasts the return of the leader.
+	elects     election
 	succession *succession // nil unless a leader seems to be gone
 }
 

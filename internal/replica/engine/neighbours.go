@@ -243,6 +243,12 @@ func (e *Engine) measureLinks() {
 	}
 }
 
+// receivesLarge reports whether the last call of measureLinks has found large frames of a host arriving.
+func (e *Engine) receivesLarge(host uint64) bool {
+	n := e.neighbour[host]
+	return n != nil && e.now+ElectionTicks < n.sendsUntil+AliveTicks
+}
+
 // alive notes that the host that sent a frame is running. A FrameAlive also says how busy that host
 // is, and whether its disk is full. If that host was silent or full until now, its members may have missed
 // entries. So alive wakes each resting leader here whose group has a member on that host.

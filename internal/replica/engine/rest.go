@@ -27,8 +27,8 @@ const (
 	restAfter = 8
 	// Spare memory is released every ReleaseTicks ticks.
 	ReleaseTicks = 64
-	// After a leader's host falls silent, the member that is to lead next waits successionTicks
-	// before it campaigns. The other members refuse to vote until they notice the silence, too.
+	// The member that is to lead next waits up to successionTicks for the reports of the others.
+	// They refuse to vote until they miss the leader, too.
 	successionTicks = 2
 )
 

@@ -144,7 +144,7 @@ const (
 	FrameStatus
 	// FrameRestoring: the sender goes on with a restore. Numbers: the id of its pieces.
 	FrameRestoring
-	// FrameOrphaned: the process of the sender's leader has ended. Numbers: the term, and the term and index of
+	// FrameOrphaned: the sender's leader has ended or is silent. Numbers: the term, and the term and index of
 	// the sender's last entry.
 	FrameOrphaned
 	// FrameExtent belongs to no group. Numbers: how far the synced data of the sender reach (extent.go).
