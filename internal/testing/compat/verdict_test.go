@@ -36,7 +36,7 @@ func compare(old, next report) verdict {
 	for _, c := range slices.SortedFunc(maps.Keys(old.outcomes), class.compare) {
 		before, after := old.outcomes[c], next.outcomes[c].Tally
 		text := fmt.Sprintf("old %s, new %s", describe(before.Tally), describe(after))
-		lost := after.Served() < owed(before)
+		lost := !before.Faults && after.Served() < owed(before)
 		switch {
 		case lost && before.Yields:
 			v.summary += fmt.Sprintf("%v: accepted, because a burst yields to other members: %s\n", c, text)
@@ -57,6 +57,7 @@ func compare(old, next report) verdict {
 			v.losses[kind] = text
 		}
 	}
+	v.judgeFaults(old, next)
 	return v
 }
 

@@ -18,6 +18,7 @@ const runsPerLoss = 3
 // reporters holds the files that make up each TestReport.
 var reporters = map[string][]string{
 	"replica": {"internal/replica/admission/draw_test.go", "internal/replica/admission/harness_test.go"},
+	"pauses":  {"internal/testing/pauses/report_test.go", "internal/testing/pauses/harness_test.go"},
 	"raftsql": {"raftsql/site_test.go"},
 }
 

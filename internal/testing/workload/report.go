@@ -27,6 +27,8 @@ type Outcome struct {
 	Tally Tally
 	// Yields marks bursts beside the steady calls of another member. If they conflict, the bursts wait, and may time out.
 	Yields bool
+	// Faults marks calls during faults. Over all seeds, their failures, unknown outcomes and waiting must not grow.
+	Faults bool
 }
 
 // Report runs the workloads of n seeds, and attaches the outcomes to their subtests. Package compat compares them between versions.

@@ -12,12 +12,20 @@ import (
 type Tally struct {
 	// Refused calls have got ErrOverloaded with ErrNoEffect, and Failed ones any other error.
 	Answered, Refused, Failed int
+	// Unknown counts the failed calls without ErrNoEffect.
+	Unknown int
+	// Waited is the time of all calls together.
+	Waited time.Duration
 	// Longest is the time of the slowest answer.
 	Longest             time.Duration
 	answering, refusing time.Duration
 }
 
 func (t *Tally) note(took time.Duration, err error) {
+	t.Waited += took
+	if err != nil && !errors.Is(err, replica.ErrNoEffect) {
+		t.Unknown++
+	}
 	switch {
 	case err == nil:
 		t.Answered++
