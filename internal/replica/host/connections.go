@@ -21,6 +21,7 @@ func (h *Host) connect(l net.Listener) {
 	}
 	connections := h.TransportConfig()
 	connections.Listener, connections.Needs = l, h.needs
+	connections.IsLight = h.takesShortcuts
 	connections.Events.Serve = h.serve
 	connections.Events.Failed = h.fail
 	h.transport = transport.New(h.ctx, connections)

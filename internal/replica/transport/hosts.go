@@ -62,6 +62,7 @@ func (t *Transport) startPeers(to wire.Route) *peer {
 		p := newPeer(wire.Route{Host: to.Host, Lane: l}, t.dialer, t.cfg.Logger, &t.cfg.Events)
 		p.sends = &h.sends
 		p.contact = h.contact
+		p.isLight = t.cfg.IsLight
 		peers[p.route] = p
 		t.crew.start(jobConnection, func() { p.run(ctx) })
 	}

@@ -66,6 +66,7 @@ func TestFrameOrder(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			conn, receiver := connectedPair(t, tt.withTLS)
 			p := newPeer(wire.Route{Host: 2}, nil, slog.New(slog.DiscardHandler), &Events{Lost: func(uint64) { t.Error("frames were lost") }})
+			p.isLight = func() bool { return true }
 			ended := make(chan error, 1)
 			go func() { ended <- p.use(t.Context(), conn) }()
 			expect := func(sent []byte) {

@@ -4,7 +4,10 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"os"
+	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -30,11 +33,44 @@ func TestSmallFramesNeedNoOtherGoroutine(t *testing.T) {
 	for _, withTLS := range []bool{false, true} {
 		conn, receiver := connectedPair(t, withTLS)
 		p := newPeer(wire.Route{Host: 2}, nil, slog.New(slog.DiscardHandler), nil)
+		p.isLight = func() bool { return true }
 		p.connected(conn)
 		p.send([]byte("frame"))
 		require.Empty(t, p.wake, "TLS: %v", withTLS)
 		received, err := io.ReadAll(io.LimitReader(receiver, 5))
 		require.NoError(t, err)
 		require.Equal(t, "frame", string(received))
+	}
+}
+
+func TestAcceptedConnectionGivesUsualErrors(t *testing.T) {
+	l := port{ports.Listen(t)}
+	defer l.Close()
+	for want, cause := range map[error]func(near net.Conn, far *net.TCPConn) error{
+		io.EOF:                 func(_ net.Conn, far *net.TCPConn) error { return far.Close() },
+		net.ErrClosed:          func(near net.Conn, _ *net.TCPConn) error { return near.Close() },
+		os.ErrDeadlineExceeded: func(near net.Conn, _ *net.TCPConn) error { return near.SetDeadline(time.Now().Add(time.Millisecond)) },
+		syscall.ECONNRESET: func(_ net.Conn, far *net.TCPConn) error {
+			defer far.Close()
+			return far.SetLinger(0)
+		},
+	} {
+		far, err := net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr))
+		require.NoError(t, err)
+		defer far.Close()
+		near, err := l.Accept()
+		require.NoError(t, err)
+		defer near.Close()
+		_, err = far.Write([]byte("x"))
+		require.NoError(t, err)
+		buf := make([]byte, 8)
+		n, err := near.Read(buf)
+		require.NoError(t, err)
+		require.Equal(t, "x", string(buf[:n]))
+
+		require.NoError(t, cause(near, far))
+		n, err = near.Read(buf)
+		require.ErrorIs(t, err, want)
+		require.Zero(t, n)
 	}
 }

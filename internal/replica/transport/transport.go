@@ -34,6 +34,8 @@ type Config struct {
 	Needs  func(host uint64) bool
 	Logger *slog.Logger
 	Events Events
+	// IsLight reports whether Send should encrypt small frames itself, because no others will join them. It may be nil.
+	IsLight func() bool
 }
 
 // Events tell a host what happens on its connections. They are called from several goroutines. Only

@@ -1,0 +1,55 @@
+package host
+
+import (
+	"sync/atomic"
+
+	"github.com/raft/raft/internal/replica/engine"
+)
+
+// Each hand-off between goroutines wakes a thread, and a lone call waits for that. So a host with a single group takes two
+// shortcuts while its load is light:
+//   - The goroutine that has received frames, or has written a batch, steps an idle worker itself.
+//   - That step encrypts and sends its frames itself.
+//
+// Under more load they would do harm, because the hand-offs let calls share packets and syncs.
+
+const (
+	// fewCalls is the most that a light step has. One transaction of raftsql makes two commands.
+	fewCalls = 2
+	// The load is light again after lightSteps such steps in a row.
+	lightSteps = 200
+)
+
+// lightness tells whether the load of a worker is light. Any goroutine may call isLight.
+type lightness struct{ missingSteps atomic.Int32 }
+
+func (l *lightness) isLight() bool { return l.missingSteps.Load() == 0 }
+
+// observe takes the input of each step.
+func (l *lightness) observe(in *engine.Input) {
+	calls := len(in.Calls)
+	for i := range in.Frames {
+		calls += len(in.Frames[i].Message.GetEntries())
+	}
+	if calls > fewCalls {
+		l.missingSteps.Store(lightSteps)
+	} else if !l.isLight() {
+		l.missingSteps.Add(-1)
+	}
+}
+
+// takesShortcuts may be called by any goroutine, once the loops exist.
+func (h *Host) takesShortcuts() bool { return !h.many && h.loops[0].load.isLight() }
+
+// tryStep steps the worker on the caller's goroutine, if that is a shortcut. Calls are left to loop.gather.
+func (l *loop) tryStep() (stepped bool) {
+	if !l.host.takesShortcuts() || !l.host.quickSteps.Load() || l.waitingCalls() > 0 {
+		return false
+	}
+	if idle := l.stepping.TryLock(); !idle {
+		return false
+	}
+	defer l.stepping.Unlock()
+	l.step()
+	return true
+}
