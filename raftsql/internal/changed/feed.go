@@ -44,6 +44,13 @@ func (f *Feed) Publish(set []byte) {
 	}
 }
 
+// HasReaders reports whether a Reader is open.
+func (f *Feed) HasReaders() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.readers > 0
+}
+
 // Reader is a place in a Feed.
 type Reader struct {
 	feed *Feed

@@ -56,6 +56,7 @@ func (t *transaction) Changed() *changed.Set { return &t.Tx.Changed }
 
 // Changes implements DB.Changes. It returns nil if yield returns false.
 func (e *Engine) Changes(ctx context.Context, yield func(changed.Item) bool) error {
+	e.following.noteUse()
 	reader := e.machine.changes.feed.Open()
 	defer reader.Close()
 	// The zero Item comes first. It says that anything may have changed, so the queued items can be dropped.

@@ -46,9 +46,10 @@ type Engine struct {
 	counts  counts
 	failure error // of the disk
 
-	wake     chan struct{}
-	rooms    rooms
-	archives archives
+	wake      chan struct{}
+	following following
+	rooms     rooms
+	archives  archives
 }
 
 // Open starts a member. Call Run next.
@@ -73,6 +74,7 @@ func Open(ctx context.Context, cfg replica.Config, disk pages.Disk, wrap func(*M
 		wake:    make(chan struct{}, 1),
 	}
 	e.writer = turn.NewWriter(turn.Config{Member: member.Status().ID, Silence: silentTicks * e.tick, NewID: driver.NewID, Send: e.post})
+	e.following.resumed = make(chan struct{}, 1)
 	e.rooms.due = make(chan struct{}, 1)
 	e.reportRoom()
 	e.ReportFull(m.shortage.err)
@@ -123,19 +125,12 @@ func (e *Engine) Run() {
 				s.patient.Store(false)
 			}
 			e.checkStore()
+			e.following.tick(e.Outline().Commits, e.machine.changes.feed.HasReaders())
 		}
 	}
 	<-e.closeWriter()
 	stop()
 	loops.Wait()
-}
-
-// follow waits until ctx or the member ends: a follower that waits hears of each commit at once.
-func (e *Engine) follow(ctx context.Context) {
-	for ctx.Err() == nil {
-		_ = e.Await(ctx, func() bool { return false }) // a lack of room may pass
-		Pause(ctx, e.tick)
-	}
 }
 
 // watchMembers lets a lone member keep its turn. Asking for it would cost each transaction a second sync.

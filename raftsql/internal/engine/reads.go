@@ -37,6 +37,7 @@ func (r *request) isChecked(now time.Time) bool {
 
 // Read implements driver.Source.
 func (e *Engine) Read(ctx context.Context) (view *pages.View, now time.Time, err error) {
+	e.following.noteUse()
 	failure := e.see(ctx, func(Wrapper) { view, now, err = e.Local() })
 	return view, now, turn.NoEffect(cmp.Or(failure, err))
 }

@@ -25,6 +25,7 @@ func (e *Engine) Local() (*pages.View, time.Time, error) {
 
 // Write implements driver.Source.
 func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
+	e.following.noteUse()
 	t, began := &transaction{engine: e, caller: driver.Unlimited(ctx)}, time.Now()
 	if e.machine.store.Err() != nil || e.machine.flaws.known() { // a holder of the turn would begin at once, and not wait for the repair
 		if err := e.Barrier(ctx); err != nil {
