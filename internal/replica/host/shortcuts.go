@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 
 	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/raftpb"
 )
 
 // Each hand-off between goroutines wakes a thread, and a lone call waits for that. So a host with a single group takes two
@@ -14,8 +15,9 @@ import (
 // Under more load they would do harm, because the hand-offs let calls share packets and syncs.
 
 const (
-	// fewCalls is the most that a light step has. One transaction of raftsql makes two commands.
+	// A light step has at most fewCalls, with fewBytes. One transaction of raftsql makes two commands.
 	fewCalls = 2
+	fewBytes = 32 << 10
 	// The load is light again after lightSteps such steps in a row.
 	lightSteps = 200
 )
@@ -27,15 +29,27 @@ func (l *lightness) isLight() bool { return l.missingSteps.Load() == 0 }
 
 // observe takes the input of each step.
 func (l *lightness) observe(in *engine.Input) {
-	calls := len(in.Calls)
-	for i := range in.Frames {
-		calls += len(in.Frames[i].Message.GetEntries())
-	}
-	if calls > fewCalls {
+	if !hasFewCalls(in) {
 		l.missingSteps.Store(lightSteps)
 	} else if !l.isLight() {
 		l.missingSteps.Add(-1)
 	}
+}
+
+func hasFewCalls(in *engine.Input) bool {
+	calls, bytes := len(in.Calls), 0
+	for _, c := range in.Calls[:min(calls, fewCalls)] {
+		bytes += len(c.Call.Data)
+	}
+	for i := range in.Frames {
+		entries := in.Frames[i].Message.GetEntries()
+		calls += len(entries)
+		if calls > fewCalls {
+			return false
+		}
+		bytes += raftpb.EntriesSize(entries)
+	}
+	return calls <= fewCalls && bytes <= fewBytes
 }
 
 // takesShortcuts may be called by any goroutine, once the loops exist.

@@ -2,6 +2,7 @@ package host
 
 import (
 	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,15 +14,22 @@ import (
 )
 
 func TestLoadIsLightWithFewCalls(t *testing.T) {
-	entries := func(n int) wire.Frame { return wire.Frame{Message: &raftpb.Message{Entries: make([]*raftpb.Entry, n)}} }
+	calls := func(n, size int) []engine.GroupCall {
+		return slices.Repeat([]engine.GroupCall{{Call: &engine.Call{Data: make([]byte, size)}}}, n)
+	}
+	entries := func(n, size int) wire.Frame {
+		return wire.Frame{Message: &raftpb.Message{Entries: slices.Repeat([]*raftpb.Entry{{Data: make([]byte, size)}}, n)}}
+	}
 	for name, tt := range map[string]struct {
 		in    engine.Input
 		light bool
 	}{
-		"few calls":    {engine.Input{Calls: make([]engine.GroupCall, fewCalls)}, true},
-		"few entries":  {engine.Input{Frames: []wire.Frame{{}, entries(0), entries(fewCalls)}}, true},
-		"more calls":   {engine.Input{Calls: make([]engine.GroupCall, fewCalls+1)}, false},
-		"more entries": {engine.Input{Frames: []wire.Frame{entries(1), entries(fewCalls)}}, false},
+		"few calls":     {engine.Input{Calls: calls(fewCalls, 256)}, true},
+		"few entries":   {engine.Input{Frames: []wire.Frame{{}, entries(0, 0), entries(fewCalls, 256)}}, true},
+		"more calls":    {engine.Input{Calls: calls(fewCalls+1, 0)}, false},
+		"more entries":  {engine.Input{Frames: []wire.Frame{entries(1, 0), entries(fewCalls, 0)}}, false},
+		"a large call":  {engine.Input{Calls: calls(1, fewBytes+1)}, false},
+		"a large entry": {engine.Input{Frames: []wire.Frame{entries(1, fewBytes+1)}}, false},
 	} {
 		var l lightness
 		l.observe(&tt.in)
