@@ -294,7 +294,7 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 816 remove 3 3 85
 839 do 1 56 40
 872 kill 1 2 15`},
-		"a witness hears of a write just before its power fails": {false, `seed 5015907, 2 members, snapshots after 1068 bytes, beside another cluster
+		"an auditor hears of a write just before its power fails": {false, `seed 5015907, 2 members, snapshots after 1068 bytes, beside another cluster
 145 move 2 1 91
 155 power 1 6 57
 183 do 2 16 1000000
@@ -391,7 +391,7 @@ func TestMachineDemandsNothingImpossible(t *testing.T) {
 437 wipe 6 0 8
 1120 wipe 2 0 126
 1129 do 1 62 1000000`},
-		"an older copy has no witness after a Move to a wrong address": {false, `seed 17985277890409, 3 members, snapshots after 2569 bytes, idle groups rest
+		"an older copy has no auditor after a Move to a wrong address": {false, `seed 17985277890409, 3 members, snapshots after 2569 bytes, idle groups rest
 148 move 1 3 8
 152 joiners 2 4 3
 290 move 1 2 446

@@ -82,17 +82,17 @@ func TestOlderCopyOfADirectoryEnds(t *testing.T) {
 	quiesce := func(cfg *replica.Config) { cfg.Quiesce = true }
 	for _, test := range []struct {
 		name           string
-		older, witness uint64
-		meanwhile      func(c *cluster, witness uint64)
-		late           time.Duration // from the start of the copy until that of a witness that is down
+		older, auditor uint64
+		meanwhile      func(c *cluster, auditor uint64)
+		late           time.Duration // from the start of the copy until that of an auditor that is down
 		configure      func(*replica.Config)
 	}{
-		{name: "a follower", older: 3, witness: 1},
-		{name: "the leader", older: 1, witness: 3},
-		{name: "in a group that rests", older: 1, witness: 3, configure: quiesce},
-		{name: "the witness was closed", older: 1, witness: 3, meanwhile: (*cluster).stop},
-		{name: "the witness had a power cut", older: 1, witness: 3, meanwhile: (*cluster).Crash},
-		{name: "the witness starts a moment later", older: 1, witness: 3, meanwhile: (*cluster).stop, late: 8 * tick},
+		{name: "a follower", older: 3, auditor: 1},
+		{name: "the leader", older: 1, auditor: 3},
+		{name: "in a group that rests", older: 1, auditor: 3, configure: quiesce},
+		{name: "the auditor was closed", older: 1, auditor: 3, meanwhile: (*cluster).stop},
+		{name: "the auditor had a power cut", older: 1, auditor: 3, meanwhile: (*cluster).Crash},
+		{name: "the auditor starts a moment later", older: 1, auditor: 3, meanwhile: (*cluster).stop, late: 8 * tick},
 	} {
 		runInBubble(t, test.name, func(t *testing.T) {
 			if test.configure == nil {
@@ -100,27 +100,27 @@ func TestOlderCopyOfADirectoryEnds(t *testing.T) {
 			}
 			c, revert := withImage(t, test.older, test.configure)
 			if test.meanwhile != nil {
-				test.meanwhile(c, test.witness)
+				test.meanwhile(c, test.auditor)
 			}
 			revert()
 			c.Start(2)
 			c.Start(test.older)
 			if time.Sleep(test.late); test.meanwhile != nil {
-				c.Start(test.witness)
+				c.Start(test.auditor)
 			}
 			err := c.ended(test.older)
 			require.ErrorIs(t, err, raft.ErrDataLoss)
 			require.ErrorContains(t, err, "older copy")
 			c.add(2, 3)
 
-			c.stop(test.witness)
+			c.stop(test.auditor)
 			c.stop(2)
 			c.requireRefused(test.older, "move its directory aside")
 		})
 	}
 }
 
-// The copy grows beyond what its witness has heard, while that is down.
+// The copy grows beyond what its auditor has heard, while that is down.
 func TestOlderCopyEndsAlthoughItHasCaughtUp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
@@ -193,7 +193,7 @@ func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
 		c.Start(3)
 		c.add(3, 2)
 	})
-	runInBubble(t, "a witness that the recovered log does not name comes back", func(t *testing.T) {
+	runInBubble(t, "an auditor that the recovered log does not name comes back", func(t *testing.T) {
 		c := newCluster(t, 3)
 		c.add(1, 1)
 		time.Sleep(time.Second)
@@ -272,7 +272,7 @@ func TestLossThatTheLeaderShowsIsStored(t *testing.T) {
 	})
 }
 
-// The only witness was down for too long. Its history is as good as that of the others.
+// The only auditor was down for too long. Its history is as good as that of the others.
 func TestMemberThatTheLeaderContradictsIsNotToldToGiveWay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c, revert := withImage(t, 1)

@@ -285,7 +285,7 @@ func (v *view) observations(id uint64) (seen replica.MemberStatus) {
 		seen.Outdated = seen.Outdated || by.Outdated
 		seen.Differs = seen.Differs || by.Differs
 		if endedOnOlderCopy(by.LastError) {
-			seen.LastError = by.LastError // only a witness of the later writes knows this cause
+			seen.LastError = by.LastError // only an auditor of the later writes knows this cause
 		}
 	}
 	return seen

@@ -32,7 +32,7 @@ const (
 
 // WaitsFor returns what keeps a new member from taking part, or "".
 func (s *State) WaitsFor() string {
-	a := s.admission
+	a := s.enrolment
 	switch {
 	case a == nil:
 		return ""
@@ -94,7 +94,7 @@ func (s *State) Split() string {
 // reportForeign logs now and then that a host belongs to another cluster.
 func (s *State) reportForeign(id uint64, details ...any) {
 	text := "ignoring a member of another cluster: stop it, or give that cluster other addresses"
-	if s.world.Members().isCandidate(id) {
+	if s.world.Members().isJoiner(id) {
 		text = "a member that is being added belongs to another cluster, or has begun one of its own: " + ForeignAdvice
 	}
 	s.do(Log{Level: slog.LevelError, Text: text, Args: append([]any{"id", id}, details...), Rare: true})
@@ -178,7 +178,7 @@ func explainRejection(why error) error {
 	return err
 }
 
-func (a *admission) notAdded() string {
+func (a *enrolment) notAdded() string {
 	return "this member has not been added to the cluster yet: call Add on one of its members, with the address " + a.members[a.self]
 }
 
@@ -188,7 +188,7 @@ func began(founders map[uint64]string) string {
 }
 
 // unanswered names the given members that have not answered, and why. It returns "" if all have.
-func (a *admission) unanswered(members map[uint64]string) string {
+func (a *enrolment) unanswered(members map[uint64]string) string {
 	var missing []string
 	own := a.members[a.self]
 	unexplained := 0

@@ -82,7 +82,7 @@ func notFound(address string, there Identity) string {
 }
 
 // notAccepted says why the running cluster that w describes has not added this member.
-func (a *admission) notAccepted(w *answer) string {
+func (a *enrolment) notAccepted(w *answer) string {
 	lead := a.leader(w)
 	why := "a cluster runs, and has not added this member yet"
 	switch heard := a.heardLeader(w); {
@@ -102,7 +102,7 @@ func (a *admission) notAccepted(w *answer) string {
 }
 
 // whyNotAdding returns ", because" and the reason why a leader would not grant the request of this member, or "".
-func (a *admission) whyNotAdding(lead *answer) string {
+func (a *enrolment) whyNotAdding(lead *answer) string {
 	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
 	if former := membersAt(lead.Members, a.roster.own); len(former) > 0 {
 		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
@@ -119,7 +119,7 @@ func (a *admission) whyNotAdding(lead *answer) string {
 }
 
 // heardLeader returns a leader that a member of the cluster that w describes hears, or 0.
-func (a *admission) heardLeader(w *answer) uint64 {
+func (a *enrolment) heardLeader(w *answer) uint64 {
 	for _, id := range ids(a.answers) {
 		if other := a.answers[id]; other.Leader != 0 && other.same(w.Lineage) {
 			return other.Leader
@@ -130,7 +130,7 @@ func (a *admission) heardLeader(w *answer) uint64 {
 
 // noMajority describes the voters that do not answer, if the others are no majority, and know no leader.
 // Otherwise it returns "".
-func (a *admission) noMajority(w *answer) string {
+func (a *enrolment) noMajority(w *answer) string {
 	if a.roster == nil || !a.overdue || a.heardLeader(w) != 0 {
 		return ""
 	}
@@ -149,7 +149,7 @@ func (a *admission) noMajority(w *answer) string {
 }
 
 // describeMissing names a voter that does not answer, with the reason if that is known.
-func (a *admission) describeMissing(id uint64, address string) string {
+func (a *enrolment) describeMissing(id uint64, address string) string {
 	text := fmt.Sprintf("member %d at %s", id, address)
 	there := a.roster.found[address].ID
 	otherAnswers := there != 0 && there != id

@@ -38,7 +38,7 @@ func (s *State) claimed() {
 }
 
 func (s *State) claimedWithoutLog() {
-	a, c := s.admission, s.world.Claim()
+	a, c := s.enrolment, s.world.Claim()
 	foundsAlone := !a.drawn && a.roster == nil && len(a.others) == 0
 	if foundsAlone && s.world.Now() >= max(c.first, s.world.Leader().Since)+graceTicks {
 		s.end(fmt.Errorf("%w: %w. If that member is left over from another cluster, stop it, and start this one again", ErrIdentity, c.why))
@@ -60,14 +60,14 @@ func (r *Record) refusal() error {
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.
 func (s *State) rejectedWithoutLog(e Rejected) {
-	if s.admission.needs(e.By, e.Address) {
+	if s.enrolment.needs(e.By, e.Address) {
 		s.end(explainRejection(e.Why))
 	}
 }
 
 // rejectedByCandidate notes that a member that is being added belongs to another cluster.
 func (s *State) rejectedByCandidate(e Rejected) {
-	if m := s.world.Members(); m.isCandidate(e.By) && m.Addresses[e.By] == e.Address {
+	if m := s.world.Members(); m.isJoiner(e.By) && m.Addresses[e.By] == e.Address {
 		s.doubts().foreign.Add(e.By)
 		s.reportForeign(e.By, "err", e.Why)
 	}

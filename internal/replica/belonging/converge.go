@@ -36,7 +36,7 @@ func (s *State) converge(ready uint64) {
 func (s *State) stepIsDue() bool {
 	return s.misplaced || s.survey != nil || s.world.Members().awaitsPromotion() ||
 		s.doubled && s.world.Leader().IsSelf && (!s.knowsWhoRuns() || s.contested() != "" ||
-			s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().isCandidate))
+			s.surplus() != 0 || slices.ContainsFunc(s.displaced(), s.world.Members().isJoiner))
 }
 
 // Delays reports whether this leader must not accept a change yet: a new member must not get an address that
@@ -68,7 +68,7 @@ func (s *State) correctAddress() (proposed bool) {
 func (s *State) dropCandidate() (proposed bool) {
 	m := s.world.Members()
 	for _, id := range s.displaced() {
-		if !m.isCandidate(id) {
+		if !m.isJoiner(id) {
 			continue
 		}
 		if there, fresh := s.look(m.Addresses[id]); fresh && there.ID != 0 && there.ID != id {
@@ -81,7 +81,7 @@ func (s *State) dropCandidate() (proposed bool) {
 // promote ends the addition of a candidate. If the member that it would replace is back, one of them has to move or go first.
 func (s *State) promote(id uint64) (proposed bool) {
 	m := s.world.Members()
-	if !m.isCandidate(id) {
+	if !m.isJoiner(id) {
 		return false
 	}
 	if former := m.Candidates[id]; s.doubled && m.sharesAddress(former) && s.runs(former) {
@@ -100,7 +100,7 @@ func (s *State) addApplicant() (proposed bool) {
 			continue
 		}
 		there := membersAt(m.Addresses, r.address)
-		if i := slices.IndexFunc(there, m.isCandidate); i >= 0 || len(there) > 1 {
+		if i := slices.IndexFunc(there, m.isJoiner); i >= 0 || len(there) > 1 {
 			gone := there[max(i, 0)]
 			r.nonVoter = r.nonVoter || m.Voteless[gone]
 			return s.remove(gone, r.id, "removing a member, because a new one has its address")
@@ -131,7 +131,7 @@ func (s *State) hasRoomFor(r *request) bool {
 func (s *State) predecessor(there []uint64) uint64 {
 	m := s.world.Members()
 	for _, id := range slices.Concat(there, s.displaced()) {
-		if !m.isCandidate(id) && (!m.Replaces(id) || slices.Contains(there, id)) {
+		if !m.isJoiner(id) && (!m.Replaces(id) || slices.Contains(there, id)) {
 			return id
 		}
 	}

@@ -54,7 +54,7 @@ func (w *testWorld) run(ticks int, running hosts, slow bool) {
 func (w *testWorld) roster() string {
 	var all []string
 	for _, id := range ids(w.members.Addresses) {
-		marks := strings.Repeat("?", int(oneIf(w.members.isCandidate(id)))) + strings.Repeat("-", int(oneIf(w.members.NonVoter(id))))
+		marks := strings.Repeat("?", int(oneIf(w.members.isJoiner(id)))) + strings.Repeat("-", int(oneIf(w.members.NonVoter(id))))
 		all = append(all, fmt.Sprint(id, "@", w.members.Addresses[id], marks))
 	}
 	return strings.Join(all, " ")

@@ -20,7 +20,7 @@
 //
 // The numbers are those of docs/develop/one-cluster.md.
 //
-//	1, 4  admission.go  whether a member without a log founds, joins or is refused
+//	1, 4  enrolment.go  whether a member without a log founds, joins or is refused
 //	2     lineage.go    the id of a cluster; naming.go gives one to a cluster that has none
 //	3     trust.go      which frames count; welcome.go has the question that clears up a doubt
 //	5     claims.go     another cluster knows this member by another directory

@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/internal/replica/wire"
 )
 
-// This file leads a member from the phase New to Member. admission.go has the decisions.
+// This file leads a member from the phase New to Member. enrolment.go has the decisions.
 
 // answerTicks is how long the answer of a host counts, unless it is repeated.
 const answerTicks = 3 * ElectionTicks
@@ -37,7 +37,7 @@ func (s *State) start(how Entrance) {
 		s.disown(s.world.Claim().why)
 	default:
 		s.phase, s.foundedAlone = Asking, alone
-		s.admission = &admission{
+		s.enrolment = &enrolment{
 			self:    s.self(),
 			group:   s.world.Group(),
 			dirID:   s.world.Self().DirID,
@@ -51,15 +51,15 @@ func (s *State) start(how Entrance) {
 			roster:  r,
 		}
 		s.identifyPeers()
-		s.admission.follow(nil)
+		s.enrolment.follow(nil)
 		s.introduceAgain()
 	}
 }
 
-// takePart starts this member, and stores a Record so that a restart needs no new admission.
+// takePart starts this member, and stores a Record so that a restart needs no new enrolment.
 func (s *State) takePart(l Lineage) {
 	store := Store{Record: &Record{Lineage: l}}
-	if a := s.admission; a != nil {
+	if a := s.enrolment; a != nil {
 		if w := a.newest(); w != nil {
 			s.stay = w.Offered
 			store.Resumed = a.trace.resumed(w)
@@ -76,7 +76,7 @@ func (s *State) takePart(l Lineage) {
 
 func (s *State) begin(l Lineage) {
 	s.phase = Member
-	s.admission = nil
+	s.enrolment = nil
 	s.beganAt = s.world.Now()
 	s.cluster = l.Cluster
 	s.key = cmp.Or(l.Key, s.key)
@@ -88,7 +88,7 @@ func (s *State) tickWithoutLog() {
 	if !s.isPeriodic() {
 		return
 	}
-	s.admission.overdue, s.admission.welcomed = true, nil
+	s.enrolment.overdue, s.enrolment.welcomed = true, nil
 	if why := s.WaitsFor(); why != "" && s.world.Now() >= s.world.Leader().Since+2*ElectionTicks {
 		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true, Reason: why})
 	}
@@ -99,10 +99,10 @@ func (s *State) tickWithoutLog() {
 // introduceAgain repeats the introduction of a new member, because messages may be lost, and the
 // other members may change. It forgets answers that were not repeated.
 func (s *State) introduceAgain() {
-	a, now := s.admission, s.world.Now()
+	a, now := s.enrolment, s.world.Now()
 	maps.DeleteFunc(a.answers, func(_ uint64, w *answer) bool { return now >= w.at+answerTicks })
 	s.decide()
-	if s.admission == nil {
+	if s.enrolment == nil {
 		return
 	}
 	s.do(Reach{Addresses: a.others})
@@ -113,7 +113,7 @@ func (s *State) introduceAgain() {
 
 // askAgain is called when there is a new connection with a host, which may have missed the introduction.
 func (s *State) askAgain(host uint64) {
-	a := s.admission
+	a := s.enrolment
 	a.welcomed.Remove(host)
 	w := a.answers[host]
 	agreed := w != nil && a.proposal != 0 && w.Cluster == a.proposal && w.Key == a.key
@@ -125,7 +125,7 @@ func (s *State) askAgain(host uint64) {
 
 // decide acts on the answers so far.
 func (s *State) decide() {
-	a := s.admission
+	a := s.enrolment
 	v := a.evaluate()
 	if v.refusedBy != 0 {
 		s.end(fmt.Errorf("%w: member %d counts on its votes", ErrIdentity, v.refusedBy))
@@ -153,7 +153,7 @@ func (s *State) decide() {
 
 // askMembers asks the members of a running cluster from now on.
 func (s *State) askMembers(members map[uint64]string) {
-	a := s.admission
+	a := s.enrolment
 	asked := a.others
 	a.follow(members)
 	if maps.Equal(asked, a.others) {
@@ -169,15 +169,15 @@ func (s *State) askMembers(members map[uint64]string) {
 
 // welcomeAll tells the other new members that the answer of this one has changed.
 func (s *State) welcomeAll() {
-	for _, id := range ids(s.admission.answers) {
-		if w := s.admission.answers[id]; !w.Begun {
+	for _, id := range ids(s.enrolment.answers) {
+		if w := s.enrolment.answers[id]; !w.Begun {
 			s.welcome(id, w.from.DirID)
 		}
 	}
 }
 
 func (s *State) receivedWithoutLog(f *wire.Frame) {
-	a := s.admission
+	a := s.enrolment
 	if f.Kind == wire.FrameIntroduction {
 		if s.isOfFounder(f) {
 			if a.welcomed.Has(f.From) {
@@ -202,13 +202,13 @@ func (s *State) receivedWithoutLog(f *wire.Frame) {
 
 // isOfFounder reports whether a frame comes from a new member with which this one is about to found a group.
 func (s *State) isOfFounder(f *wire.Frame) bool {
-	a := s.admission
+	a := s.enrolment
 	return f.Cluster == 0 && a.roster == nil && a.running == nil && a.members[f.From] != "" && s.isProven(f)
 }
 
 // answered handles a welcome for a member without a log.
 func (s *State) answered(f *wire.Frame) {
-	a, w := s.admission, s.readWelcome(f)
+	a, w := s.enrolment, s.readWelcome(f)
 	asked := a.others[f.From] != ""
 	if w == nil {
 		return
@@ -236,14 +236,14 @@ func (s *State) answered(f *wire.Frame) {
 		a.running = &Lineage{Founders: chosen.Founders, Cluster: chosen.Cluster}
 	}
 	s.decide()
-	if s.admission != nil {
+	if s.enrolment != nil {
 		s.askToBeListed()
 	}
 }
 
 // identifySender spares a new member the wait for the next round when a peer has started.
 func (s *State) identifySender(f *wire.Frame) {
-	r, address := s.admission.roster, f.Remote.Address
+	r, address := s.enrolment.roster, f.Remote.Address
 	isOtherPeer := r != nil && address != r.own && slices.Contains(r.peers, address)
 	if isOtherPeer && r.found[address].ID != f.From {
 		s.do(Identify{Address: address})
@@ -252,7 +252,7 @@ func (s *State) identifySender(f *wire.Frame) {
 
 // foundPeer notes who has answered at an address in Peers.
 func (s *State) foundPeer(address string, there Identity) {
-	a := s.admission
+	a := s.enrolment
 	if a.roster == nil {
 		return
 	}

@@ -38,7 +38,7 @@ func (m *Membership) IsVoter(id uint64) bool {
 	return slices.Contains(m.Conf.GetVoters(), id) || slices.Contains(m.Conf.GetVotersOutgoing(), id)
 }
 
-func (m *Membership) isCandidate(id uint64) bool {
+func (m *Membership) isJoiner(id uint64) bool {
 	_, is := m.Candidates[id]
 	return is
 }
@@ -174,7 +174,7 @@ func (m *Membership) Replaces(id uint64) bool {
 // ReplacedIn returns the members that a later membership has removed, and whose addresses others have there.
 func (m *Membership) ReplacedIn(later *Membership) []uint64 {
 	return slices.DeleteFunc(ids(m.Addresses), func(id uint64) bool {
-		return m.isCandidate(id) || !later.isSpent(id) || len(membersAt(later.Addresses, later.Removed[id])) == 0
+		return m.isJoiner(id) || !later.isSpent(id) || len(membersAt(later.Addresses, later.Removed[id])) == 0
 	})
 }
 

@@ -103,7 +103,7 @@ func (s *State) mayRequest(f *wire.Frame) bool {
 		if moved := m.Addresses[f.From] != f.Remote.Address; !moved {
 			return false
 		}
-		return f.Known || m.isCandidate(f.From) && s.world.DirOf(f.From) == ""
+		return f.Known || m.isJoiner(f.From) && s.world.DirOf(f.From) == ""
 	}
 	return s.peers != nil && s.cluster != 0
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // With Config.Peers, a new member knows addresses, but no ids. It asks the host at each address for its
-// id, and uses the results as others use Config.Members. The rules of admission.go then apply unchanged.
+// id, and uses the results as others use Config.Members. The rules of enrolment.go then apply unchanged.
 
 // strangerTicks is how long a new member waits for one of its Peers that is no member of the cluster that has
 // answered. It is asked several times meanwhile, because its name may have been wrong.
@@ -56,7 +56,7 @@ func (s *State) trusted(address string, there Identity) Identity {
 }
 
 // identified notes the host at an address, and reports whether it is another one than before.
-func (a *admission) identified(address string, now Identity) (changed bool) {
+func (a *enrolment) identified(address string, now Identity) (changed bool) {
 	r := a.roster
 	before := r.found[address]
 	if now.ID == 0 {
@@ -92,7 +92,7 @@ func (a *admission) identified(address string, now Identity) (changed bool) {
 }
 
 // clusters returns, for each running cluster that answers, the answer that knows most.
-func (a *admission) clusters() (all []*answer) {
+func (a *enrolment) clusters() (all []*answer) {
 	for _, id := range ids(a.answers) {
 		w := a.answers[id]
 		switch i := slices.IndexFunc(all, func(other *answer) bool { return other.same(w.Lineage) }); {
@@ -109,7 +109,7 @@ func (a *admission) clusters() (all []*answer) {
 // ownCluster chooses among the clusters that answer. Rule 9: of several, it is the one that lists this member, or
 // else the one that has a member at its address, unless a recovery has left that behind. If that does not decide,
 // the result is nil.
-func (a *admission) ownCluster() *answer {
+func (a *enrolment) ownCluster() *answer {
 	all := a.clusters()
 	lists := func(w *answer) bool { return w.Members[a.self] != "" || w.Founders[a.self] != "" }
 	for _, fits := range []func(*answer) bool{lists, a.goesOn, a.hasOwnAddress} {
@@ -124,7 +124,7 @@ func (a *admission) ownCluster() *answer {
 }
 
 // goesOn reports whether a cluster has a leader, or none of its members answers for another cluster, as after Recover.
-func (a *admission) goesOn(w *answer) bool {
+func (a *enrolment) goesOn(w *answer) bool {
 	hasLeft := func(id uint64) bool {
 		other := a.answers[id]
 		return other != nil && other.Begun && !other.same(w.Lineage) && other.from.DirID == w.Dirs[id]
@@ -133,13 +133,13 @@ func (a *admission) goesOn(w *answer) bool {
 }
 
 // hasOwnAddress reports whether a cluster has another member at the address of this one.
-func (a *admission) hasOwnAddress(w *answer) bool {
+func (a *enrolment) hasOwnAddress(w *answer) bool {
 	return slices.ContainsFunc(membersAt(w.Members, a.roster.own), func(id uint64) bool { return id != a.self })
 }
 
 // leader returns the answer of a leader of the cluster that w describes, or nil. Of several, it returns the
 // one with the highest term.
-func (a *admission) leader(of *answer) (best *answer) {
+func (a *enrolment) leader(of *answer) (best *answer) {
 	for _, id := range ids(a.answers) {
 		w := a.answers[id]
 		leadsCluster := w.Leads && w.same(of.Lineage)
@@ -153,7 +153,7 @@ func (a *admission) leader(of *answer) (best *answer) {
 // askToBeListed sends a request to the leader of this member's own cluster. If that has no member at its
 // address, all Peers get time to answer first: one of them may be of a cluster that has.
 func (s *State) askToBeListed() {
-	a := s.admission
+	a := s.enrolment
 	r, w := a.roster, a.newest()
 	if r == nil || w == nil || w.Members[a.self] == r.own || r.misspelled() != "" {
 		return
@@ -181,7 +181,7 @@ func (r *roster) isServedBy(lead *answer) bool {
 }
 
 // whyNoFounding returns why the hosts that were found cannot be the founders, or "".
-func (a *admission) whyNoFounding() string {
+func (a *enrolment) whyNoFounding() string {
 	r, unfit := a.roster, ""
 	var missing []string
 	for _, address := range r.peers {

@@ -15,7 +15,7 @@ func TestFoundingWithPeersNeverGoesBackToAnID(t *testing.T) {
 	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
 	appears := func(id uint64) Phase {
 		w.Handle(Identified{Address: "a:2", There: Identity{ID: id, Address: "a:2"}})
-		require.Empty(t, w.admission.answers)
+		require.Empty(t, w.enrolment.answers)
 		w.Handle(w.welcomeOf(id, welcome{Lineage: Lineage{Founders: map[uint64]string{1: "a:1", id: "a:2"}}, Peers: peers}))
 		return w.Phase()
 	}
@@ -60,7 +60,7 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			w := newTestWorld(t)
 			w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
-			w.admission.overdue, w.now = tt.overdue, tt.now
+			w.enrolment.overdue, w.now = tt.overdue, tt.now
 			var asked, want IDs
 			for _, id := range ids(tt.answers) {
 				w.Handle(Identified{Address: testRemote(id).Address, There: Identity{ID: id, Address: testRemote(id).Address}})
@@ -90,7 +90,7 @@ func TestMemberThatHasSeenAClusterDoesNotFound(t *testing.T) {
 func TestMemberWithMisspelledAddressDoesNotJoin(t *testing.T) {
 	w, peers := newTestWorld(t), []string{"A:1", "a:2"}
 	w.Handle(Started{How: Entrance{Members: listOf(1), Peers: peers}})
-	w.admission.overdue = true
+	w.enrolment.overdue = true
 	w.Handle(Identified{Address: "A:1", There: Identity{ID: 1, Address: "a:1"}})
 	w.Handle(Identified{Address: "a:2", There: Identity{ID: 2, Address: "a:2"}})
 	for _, a := range w.Handle(w.welcomeOf(2, welcome{Begun: true, Leads: true, Lineage: lineageOf(2), Members: listOf(2), Peers: peers})) {
@@ -126,5 +126,5 @@ func TestNewMemberThatTwoClustersListTakesThePlaceOfItsPredecessor(t *testing.T)
 		w.Handle(w.welcomeOf(id, welcome{Begun: true, Leads: true, Lineage: lineageOf(id), Members: members, Peers: peers}))
 	}
 	require.Equal(t, Joining, w.Phase(), w.WaitsFor())
-	require.Equal(t, lineageOf(3).Cluster, w.admission.newest().Cluster)
+	require.Equal(t, lineageOf(3).Cluster, w.enrolment.newest().Cluster)
 }

@@ -50,7 +50,7 @@ type State struct {
 	beganAt    uint64 // the tick at which the phase Member began
 	stay       uint64 // Record.Stay
 
-	admission *admission // set in the phases Asking, Founding and Joining
+	enrolment *enrolment // set in the phases Asking, Founding and Joining
 	doubted   *doubts    // see State.doubts
 	peers     *peers     // set with Config.Peers
 	survey    *survey    // set while this leader has news for converge
@@ -240,12 +240,12 @@ func (s *State) log(level slog.Level, text string, args ...any) {
 }
 
 func (s *State) end(err error) {
-	s.phase, s.admission = Ended, nil
+	s.phase, s.enrolment = Ended, nil
 	s.do(End{Err: err})
 }
 
 // storeDirs reports whether this host has stored directory ids for all these hosts. If not, it begins to store
-// the given ones. Afterwards this member goes on with its admission, or with its check of the host `then`.
+// the given ones. Afterwards this member goes on with its enrolment, or with its check of the host `then`.
 func (s *State) storeDirs(then uint64, dirs map[uint64]string) (stored bool) {
 	missing := maps.Clone(dirs)
 	maps.DeleteFunc(missing, func(id uint64, _ string) bool { return s.world.DirOf(id) != "" })

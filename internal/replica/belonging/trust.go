@@ -90,7 +90,7 @@ func (s *State) isOurs(host uint64, cluster wire.ClusterID) bool {
 }
 
 // isMember reports whether a host is a member according to this log or to another member. Until the log names
-// members, those count that the Config names, or whose directory ids the admission has stored.
+// members, those count that the Config names, or whose directory ids the enrolment has stored.
 func (s *State) isMember(id uint64) bool {
 	members := s.world.Members().Addresses
 	_, known := members[id]
@@ -179,7 +179,7 @@ func (s *State) welcomed(f *wire.Frame) {
 // mayVouchFor reports whether this member may store a first directory id for one that may have no log (rule 4).
 // A member that was added completely, and has no log, has lost it. An entry that is not applied here may have done that.
 func (s *State) mayVouchFor(id uint64) bool {
-	return s.world.DirOf(id) == "" && s.world.Members().isCandidate(id) && !s.world.MembersMayChange()
+	return s.world.DirOf(id) == "" && s.world.Members().isJoiner(id) && !s.world.MembersMayChange()
 }
 
 // believe takes over what a member of this cluster says in its welcome, once its directory id is stored.
@@ -235,7 +235,7 @@ func (s *State) check(id uint64) {
 	}
 	s.invite(id)
 	// The voters that have admitted it may be replaced before it has met this member.
-	if lead := s.world.Leader().ID; lead != 0 && s.world.DirOf(id) == "" && s.world.Members().isCandidate(id) {
+	if lead := s.world.Leader().ID; lead != 0 && s.world.DirOf(id) == "" && s.world.Members().isJoiner(id) {
 		s.askBack(lead)
 	}
 }
@@ -245,7 +245,7 @@ func (s *State) invite(id uint64) {
 	if there := s.world.Dialed(id); dir == "" && there != nil {
 		dir = there.DirID
 	}
-	if s.world.Members().isCandidate(id) && dir != "" {
+	if s.world.Members().isJoiner(id) && dir != "" {
 		s.welcome(id, dir)
 	}
 	s.introduceTo(id)
@@ -260,6 +260,6 @@ func (s *State) isUnchecked(id uint64) bool {
 	if s.world.DirOf(id) == "" {
 		return true
 	}
-	silentCandidate := m.isCandidate(id) && !heard
+	silentCandidate := m.isJoiner(id) && !heard
 	return silentCandidate || s.MayBeFormer(id)
 }

@@ -81,8 +81,8 @@ func (s *State) welcome(to uint64, dirID string) {
 	if s.cluster != 0 {
 		w.Key = s.key
 	}
-	if s.admission != nil {
-		s.admission.describe(&w)
+	if s.enrolment != nil {
+		s.enrolment.describe(&w)
 	} else if record := s.world.Record(); record != nil { // the others rely on Begun, so the record must be durable
 		p := s.world.Progress()
 		w.Begun = true

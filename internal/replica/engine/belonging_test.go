@@ -34,7 +34,7 @@ type welcome struct {
 // A member may tell others that it takes part only when its record is durable. Because of that
 // answer, the others may wait for this member to start the log. If a crash then erased the record,
 // this member could wait for them in turn, and the log would never start.
-func TestAdmissionAnswerIsDurable(t *testing.T) {
+func TestEnrolmentAnswerIsDurable(t *testing.T) {
 	m := startEngineMember(t, listOf(1), nil)
 	m.step()
 	begun := func() bool {
@@ -56,7 +56,7 @@ func welcomeFrame(t *testing.T, from uint64, w welcome) wire.Frame {
 
 // A new member must ignore answers that were meant for an earlier directory of its host. Such
 // answers can arrive late, after the host has lost its disk.
-func TestAdmissionIgnoresLateAnswers(t *testing.T) {
+func TestEnrolmentIgnoresLateAnswers(t *testing.T) {
 	m := startEngineMember(t, listOf(1, 2), nil)
 	m.step()
 	m.in.Frames = []wire.Frame{welcomeFrame(t, 2, welcome{Lineage: belonging.Lineage{Founders: listOf(1, 2)}, DirID: testDirOf(1)})}

@@ -75,7 +75,7 @@ func newEngineMember(t *testing.T) *engineMember {
 }
 
 // startEngineMember is like newEngineMember, but the member begins to take part only in the next
-// step. If recorded is nil, the member needs an admission.
+// step. If recorded is nil, the member needs an enrolment.
 func startEngineMember(t *testing.T, members map[uint64]string, recorded *belonging.Lineage) *engineMember {
 	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true, Logger: slog.New(slog.DiscardHandler)})
 	require.NoError(t, err)

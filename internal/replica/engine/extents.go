@@ -52,7 +52,7 @@ func (e *Engine) toldExtent(f *wire.Frame) {
 		return // a copy has announced its address while the real member was down
 	}
 	e.extents.heard[f.From] = extent
-	e.out.Effects = append(e.out.Effects, Witnessed{Host: f.From, Extent: f.Extent()})
+	e.out.Effects = append(e.out.Effects, ExtentHeard{Host: f.From, Extent: f.Extent()})
 }
 
 // hasCompared reports whether this host has had a connection with a member since its start, and believes what that
@@ -66,9 +66,9 @@ func (e *Engine) hasCompared(id uint64) bool {
 	return foundAtAddress && !e.remotes.storing.Has(id)
 }
 
-// awaitsWitnesses reports whether this member must neither vote nor campaign yet, because it may run on an older copy
+// awaitsAuditors reports whether this member must neither vote nor campaign yet, because it may run on an older copy
 // of its directory. That lasts until it has heard all members in its log, but at most an election timeout.
-func (g *Group) awaitsWitnesses() bool {
+func (g *Group) awaitsAuditors() bool {
 	e, stored := g.engine, g.applying.replayed.last
 	if e.now >= g.belonging.BeganAt()+ElectionTicks || stored == 0 || e.extents.synced == nil {
 		return false

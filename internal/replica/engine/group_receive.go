@@ -129,7 +129,7 @@ func (g *Group) step(f *wire.Frame) {
 	switch {
 	case g.belonging.Stay() != 0 && g.belonging.Ignores(m, g.rn.BasicStatus().Commit, g.rn.BasicStatus().LastIndex):
 		return
-	case isOfElection(m) && g.awaitsWitnesses():
+	case isOfElection(m) && g.awaitsAuditors():
 		return
 	case m.Type == raftpb.MsgVote:
 		g.joinElection(m)

@@ -64,7 +64,7 @@ func (g *Group) leadChanged(s *raft.SoftState) {
 
 // tickLeader is called at the end of each tick. It begins a campaign that is due.
 func (g *Group) tickLeader() {
-	if g.leader.campaignAt != 0 && g.engine.now >= g.leader.campaignAt && !g.awaitsWitnesses() {
+	if g.leader.campaignAt != 0 && g.engine.now >= g.leader.campaignAt && !g.awaitsAuditors() {
 		// A founder is refused until it has applied its first entries. Otherwise another member may lead already.
 		if err := g.rn.Campaign(); err == nil || !g.leader.awaitsFirst(g.engine.now) {
 			g.leader.campaignAt = 0
@@ -101,7 +101,7 @@ func (g *Group) missesFirstChoice() bool {
 func (g *Group) campaignIfAlone() bool {
 	conf := g.members.Conf
 	oneVoter := len(conf.GetVoters()) == 1 && len(conf.GetVotersOutgoing()) == 0
-	if g.leader.id != raft.None || !oneVoter || !g.votes() || g.awaitsWitnesses() {
+	if g.leader.id != raft.None || !oneVoter || !g.votes() || g.awaitsAuditors() {
 		return false
 	}
 	return g.rn.BasicStatus().RaftState == raft.StateFollower && g.rn.Campaign() == nil // refused until all changes are applied

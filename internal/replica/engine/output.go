@@ -131,8 +131,8 @@ type (
 	Identify struct{ Address string }
 	// SaveDirs: store the directory ids of these hosts, then call Engine.DirsSaved.
 	SaveDirs struct{ Dirs map[uint64]string }
-	// Witnessed: remember how far the synced data of a host reach.
-	Witnessed struct {
+	// ExtentHeard: remember how far the synced data of a host reach.
+	ExtentHeard struct {
 		Host   uint64
 		Extent wire.Extent
 	}
@@ -171,7 +171,7 @@ func (ViewChanged) isEffect()   {}
 func (HostsNamed) isEffect()    {}
 func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
-func (Witnessed) isEffect()     {}
+func (ExtentHeard) isEffect()   {}
 func (StoreLoss) isEffect()     {}
 func (FetchSnapshot) isEffect() {}
 func (DropSnapshots) isEffect() {}

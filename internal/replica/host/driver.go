@@ -75,18 +75,18 @@ func (h *Host) watchRoom() {
 	}
 }
 
-// watchWitness stores new extents, until the host has ended.
-func (h *Host) watchWitness() {
+// watchAuditor stores new extents, until the host has ended.
+func (h *Host) watchAuditor() {
 	for ended := false; !ended; {
 		select {
 		case <-h.ctx.Done():
 			ended = true
-		case <-h.witnessed:
+		case <-h.extentHeard:
 		}
-		h.SaveWitness()
+		h.SaveAuditor()
 		select {
 		case <-h.ctx.Done():
-		case <-time.After(WitnessTicks * h.cfg.Tick):
+		case <-time.After(AuditorTicks * h.cfg.Tick):
 		}
 	}
 }

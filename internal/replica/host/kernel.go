@@ -21,7 +21,7 @@ type Kernel struct {
 
 	log       *raftlog.Log
 	identity  *Identity
-	witness   *Witness
+	auditor   *Auditor
 	placement *Placement
 	greeter   *wire.Greeter
 
@@ -36,8 +36,8 @@ type Kernel struct {
 
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it
-	// maybeFull and witnessed receive a signal when CheckRoom and SaveWitness have work.
-	maybeFull, witnessed chan struct{}
+	// maybeFull and extentHeard receive a signal when CheckRoom and SaveAuditor have work.
+	maybeFull, extentHeard chan struct{}
 }
 
 // Driver performs the slow work of a Kernel, and follows its members. No method may wait for that work.
@@ -104,7 +104,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	if err := checkLog(o.Log.FS, cfg.Dir); err != nil {
 		return nil, err
 	}
-	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), witnessed: make(chan struct{}, 1)}
+	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), extentHeard: make(chan struct{}, 1)}
 	o.Log.Logger = cfg.Logger
 	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
 	// Open the log first: its file lock also keeps other processes away from the identity file.
@@ -121,7 +121,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	return k, nil
 }
 
-// openRecords opens the identity, the witness and the placement. With Config.Address, it fills in ID and Members.
+// openRecords opens the identity, the auditor and the placement. With Config.Address, it fills in ID and Members.
 func (k *Kernel) openRecords(o KernelOptions) (err error) {
 	cfg, files := &k.cfg, o.Log.FS
 	if cfg.drawsID() {
@@ -133,7 +133,7 @@ func (k *Kernel) openRecords(o KernelOptions) (err error) {
 	if k.identity, err = OpenIdentity(files, cfg.Dir, IdentityRecord{ID: cfg.ID, DirID: o.DirID}, k.log); err != nil {
 		return err
 	}
-	k.witness, err = openWitness(k.identity)
+	k.auditor, err = openAuditor(k.identity)
 	if err = cmp.Or(k.identity.Get().CheckHost(), err); err != nil {
 		return err
 	}
@@ -191,10 +191,10 @@ func (k *Kernel) MeasureLoad(now raftlog.Stats) {
 	k.load.Waits(now.Waiting)
 }
 
-// SaveWitness stores new extents. A failure is no reason to stop: the log reports a disk that is full or broken, and
+// SaveAuditor stores new extents. A failure is no reason to stop: the log reports a disk that is full or broken, and
 // the next extent causes another attempt.
-func (k *Kernel) SaveWitness() {
-	if err := k.witness.Save(); err != nil {
+func (k *Kernel) SaveAuditor() {
+	if err := k.auditor.Save(); err != nil {
 		k.logger.Debug("storing how far the other members were has failed", "err", err)
 	}
 }

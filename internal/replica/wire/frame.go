@@ -104,7 +104,7 @@ const (
 	FrameRemoved
 	_ // reserved: earlier versions send this kind when their disk is full or has room again
 	// FrameIntroduction asks for a FrameWelcome. A new member sends it to be admitted
-	// (admission.go in package engine). Other members send it to check a host. The data are
+	// (enrolment.go in package belonging). Other members send it to check a host. The data are
 	// the directory id of the sender's host.
 	FrameIntroduction
 	// FrameWelcome answers a FrameIntroduction. The data are a welcome, as JSON.

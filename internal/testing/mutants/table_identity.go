@@ -3,14 +3,14 @@ package mutants
 // tableIdentity are mutants that break the rules of docs/develop/one-cluster.md.
 var tableIdentity = []Mutant{
 	{
-		Number: "63a", Name: "majority-founds", File: "internal/replica/belonging/admission.go",
+		Number: "63a", Name: "majority-founds", File: "internal/replica/belonging/enrolment.go",
 		Change:   "A majority of the founders is enough to found. Members that are to be added found a second cluster.",
 		Expected: rules(OneHistory, StateMachineSafety, Recovery),
 		Old:      "	case len(dirs) < len(a.members):\n",
 		New:      "	case len(dirs) < len(a.members) && 2*(len(dirs)-1) >= len(a.members):\n		return verdict{admitted: &Lineage{Founders: a.members}, dirs: dirs}\n	case len(dirs) < len(a.members):\n",
 	},
 	{
-		Number: "63b", Name: "lost-founder-takes-part", File: "internal/replica/belonging/admission.go",
+		Number: "63b", Name: "lost-founder-takes-part", File: "internal/replica/belonging/enrolment.go",
 		Change:   "A founder with an empty directory takes part as a late founder, and the others accept its new directory.",
 		Expected: rules(OneHistory),
 		Old:      "	return verdict{refusedBy: w.from.ID}\n}",
@@ -75,7 +75,7 @@ var tableIdentity = []Mutant{
 		New:      "case true:",
 	},
 	{
-		Number: "66", Name: "joiner-founds", File: "internal/replica/belonging/admission.go",
+		Number: "66", Name: "joiner-founds", File: "internal/replica/belonging/enrolment.go",
 		Change:   "A member with Join founds a cluster if its Members name only itself.",
 		Expected: rules(OneHistory, StateMachineSafety),
 		Old:      "		return verdict{why: a.notAdded()}\n",

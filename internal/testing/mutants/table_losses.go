@@ -10,7 +10,7 @@ var tableLosses = []Mutant{
 		New:      "		if !e.hasCompared(id) && false {",
 	},
 	{
-		Number: "210b", Name: "witness-forgets-at-a-restart", File: "internal/replica/host/witness.go",
+		Number: "210b", Name: "auditor-forgets-at-a-restart", File: "internal/replica/host/auditor.go",
 		Change:   "A host does not read what it has heard of the others in earlier runs.",
 		Expected: rules(Recovery, OneHistory),
 		Old:      "	w.decode(data)\n",

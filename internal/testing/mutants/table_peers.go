@@ -99,6 +99,6 @@ var tablePeers = []Mutant{
 		Change:   "An applicant is added beside a displaced member, which then stays for ever.",
 		Expected: rules(Convergence),
 		Old:      "\t\treturn s.runs(id) || !slices",
-		New:      "\t\treturn s.runs(id) || !m.isCandidate(id) || !slices",
+		New:      "\t\treturn s.runs(id) || !m.isJoiner(id) || !slices",
 	},
 }

@@ -196,8 +196,8 @@ func (h *Host) Tick() {
 	h.stopping = slices.DeleteFunc(h.stopping, (*Member).tickStopping)
 	h.kernel.MeasureLoad(h.writer.statsAt(h.clock.ticks))
 	h.kernel.CheckRoom(h.clock.ticks)
-	if h.clock.ticks%host.WitnessTicks == 0 {
-		h.kernel.SaveWitness()
+	if h.clock.ticks%host.AuditorTicks == 0 {
+		h.kernel.SaveAuditor()
 	}
 }
 

@@ -10,12 +10,12 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 )
 
-// This file has the fault that sets a host back to an older copy of its disk. Only a witness can notice that: another
+// This file has the fault that sets a host back to an older copy of its disk. Only an auditor can notice that: another
 // member that has heard of later writes, and answers within an election timeout. So the fault makes sure of one.
 
 const (
 	eventImage = "image" // host M is killed, its disk is copied, and it starts again after N steps
-	// Host M starts from that copy, cut off from its witness for N steps. If X is odd, that has had a power cut.
+	// Host M starts from that copy, cut off from its auditor for N steps. If X is odd, that has had a power cut.
 	// After M has ended, as eventWipe.
 	eventRevert = "revert"
 )
@@ -23,9 +23,9 @@ const (
 var imageKinds = []string{eventImage, eventRevert}
 
 const (
-	// witnessSteps is enough for a host to hear of a write, and to store that.
-	witnessSteps = 25 * stepsPerTick
-	// longestMute leaves a host a second attempt to connect before it stops waiting for a witness.
+	// auditorSteps is enough for a host to hear of a write, and to store that.
+	auditorSteps = 25 * stepsPerTick
+	// longestMute leaves a host a second attempt to connect before it stops waiting for an auditor.
 	longestMute = 4 * stepsPerTick
 )
 
@@ -106,8 +106,8 @@ func (r *machineRun) takeImage(h *machineHost, down int) {
 	h.image = i
 }
 
-// witnessOf returns a host that shares all groups with h, as it did when the image was taken; or nil.
-func (r *machineRun) witnessOf(h *machineHost) *machineHost {
+// auditorOf returns a host that shares all groups with h, as it did when the image was taken; or nil.
+func (r *machineRun) auditorOf(h *machineHost) *machineHost {
 	if h.image == nil || !h.takesPart() {
 		return nil
 	}
@@ -143,7 +143,7 @@ func (r *machineRun) sharesAllGroups(h, w *machineHost) bool {
 
 // revert starts a host from its image. It must end without a vote, and must not start again.
 func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
-	w := r.witnessOf(h)
+	w := r.auditorOf(h)
 	if w == nil || h.sim.Synced() == h.image.synced {
 		return
 	}
@@ -152,8 +152,8 @@ func (r *machineRun) revert(h *machineHost, how uint64, mute int) {
 	}
 	pair := [2]uint64{min(h.id, w.id), max(h.id, w.id)}
 	delete(r.cut, pair)
-	r.pass(w.linkFrom(h).backlog(r.now) + witnessSteps)
-	if r.witnessOf(h) != w {
+	r.pass(w.linkFrom(h).backlog(r.now) + auditorSteps)
+	if r.auditorOf(h) != w {
 		return
 	}
 	if how%2 == 1 {

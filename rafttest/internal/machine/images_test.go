@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The copy names its witness as a member, but lacks its directory id.
-func TestOlderCopyIsNoticedByAWitnessThatWasBeingAdded(t *testing.T) {
+// The copy names its auditor as a member, but lacks its directory id.
+func TestOlderCopyIsNoticedByAnAuditorThatWasBeingAdded(t *testing.T) {
 	test, err := NewTest[*sum, int, int](func(string) *sum { return &sum{} }, t.TempDir())
 	require.NoError(t, err)
 	test.Command = func(r *rand.Rand) any { return r.IntN(1000) }

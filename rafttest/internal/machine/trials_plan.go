@@ -93,7 +93,7 @@ func (p *machinePlan) newLastingEvent(rng *rand.Rand, kind string, slot uint64) 
 // rules hold. Like addPrograms, it has random numbers of its own.
 func (p *machinePlan) addLasting() {
 	rng := rand.New(rand.NewPCG(p.seed, 5))
-	if rng.IntN(6) > 0 || p.has(eventImage) || len(p.events) == 0 { // an image needs a witness that answers in time
+	if rng.IntN(6) > 0 || p.has(eventImage) || len(p.events) == 0 { // an image needs an auditor that answers in time
 		return
 	}
 	kinds := slices.DeleteFunc(slices.Clone(lastingKinds), func(kind string) bool { return kind == faultDown || kind == faultFull }) // other events do that

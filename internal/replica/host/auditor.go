@@ -18,11 +18,11 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// Witness remembers the most that a host has heard of the directory of each other one (extent.go in package wire).
+// Auditor remembers the most that a host has heard of the directory of each other one (extent.go in package wire).
 //
 // To forget an extent only lets an older copy go unnoticed, but a wrong one would end a healthy member. So the file is
 // simply overwritten, and a record counts only with its checksum. That also covers the ids of both directories.
-type Witness struct {
+type Auditor struct {
 	identity *Identity
 	path     string
 
@@ -35,14 +35,14 @@ type Witness struct {
 
 // A record holds the id of a host, Extent.Run and Extent.Synced (8 bytes each, little-endian), and a checksum in 8
 // bytes. No record crosses a sector.
-const witnessRecord = 32
+const auditorRecord = 32
 
-// WitnessTicks is the least time between two writes of the file.
-const WitnessTicks = engine.ElectionTicks
+// AuditorTicks is the least time between two writes of the file.
+const AuditorTicks = engine.ElectionTicks
 
-// openWitness reads what a host has heard in earlier runs.
-func openWitness(me *Identity) (*Witness, error) {
-	w := &Witness{identity: me, path: filepath.Join(filepath.Dir(me.path), "replica.witness"), heard: map[uint64]wire.Extent{}}
+// openAuditor reads what a host has heard in earlier runs.
+func openAuditor(me *Identity) (*Auditor, error) {
+	w := &Auditor{identity: me, path: filepath.Join(filepath.Dir(me.path), "replica.witness"), heard: map[uint64]wire.Extent{}}
 	data, err := disk.ReadFile(me.fs, w.path)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, fmt.Errorf("replica: %w", err)
@@ -51,19 +51,19 @@ func openWitness(me *Identity) (*Witness, error) {
 	return w, nil
 }
 
-func (w *Witness) decode(data []byte) {
-	for ; len(data) >= witnessRecord; data = data[witnessRecord:] {
+func (w *Auditor) decode(data []byte) {
+	for ; len(data) >= auditorRecord; data = data[auditorRecord:] {
 		number := func(i int) uint64 { return binary.LittleEndian.Uint64(data[8*i:]) }
 		host := number(0)
 		extent := wire.Extent{Run: number(1), Synced: number(2)}
-		if slices.Equal(w.appendRecord(nil, host, extent), data[:witnessRecord]) {
+		if slices.Equal(w.appendRecord(nil, host, extent), data[:auditorRecord]) {
 			w.Note(host, extent)
 		}
 	}
 	w.changed = false
 }
 
-func (w *Witness) appendRecord(b []byte, host uint64, e wire.Extent) []byte {
+func (w *Auditor) appendRecord(b []byte, host uint64, e wire.Extent) []byte {
 	start := len(b)
 	for _, n := range []uint64{host, e.Run, e.Synced} {
 		b = binary.LittleEndian.AppendUint64(b, n)
@@ -73,7 +73,7 @@ func (w *Witness) appendRecord(b []byte, host uint64, e wire.Extent) []byte {
 }
 
 // Note remembers an extent of a host, unless it has heard of more.
-func (w *Witness) Note(host uint64, e wire.Extent) {
+func (w *Auditor) Note(host uint64, e wire.Extent) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if e.Synced > w.heard[host].Synced {
@@ -82,14 +82,14 @@ func (w *Witness) Note(host uint64, e wire.Extent) {
 }
 
 // HeardOf returns the most that was heard of a host, or zero.
-func (w *Witness) HeardOf(host uint64) wire.Extent {
+func (w *Auditor) HeardOf(host uint64) wire.Extent {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.heard[host]
 }
 
 // Extents returns what the greeter of a host with this log needs. Call it before the log is written.
-func (w *Witness) Extents(log *raftlog.Log, wentBack func(proof error)) *wire.Extents {
+func (w *Auditor) Extents(log *raftlog.Log, wentBack func(proof error)) *wire.Extents {
 	synced := func() uint64 { return log.Stats().Synced }
 	x := &wire.Extents{Synced: synced, AtStart: synced(), HeardOf: w.HeardOf, WentBack: wentBack}
 	if w.identity.Get().Older != "" {
@@ -99,7 +99,7 @@ func (w *Witness) Extents(log *raftlog.Log, wentBack func(proof error)) *wire.Ex
 }
 
 // Save makes all extents durable. Only one goroutine may call it.
-func (w *Witness) Save() error {
+func (w *Auditor) Save() error {
 	w.mu.Lock()
 	heard, changed := maps.Clone(w.heard), w.changed
 	w.changed = false
@@ -120,7 +120,7 @@ func (w *Witness) Save() error {
 	return err
 }
 
-func (w *Witness) write(data []byte) error {
+func (w *Auditor) write(data []byte) error {
 	f, err := w.identity.fs.Open(w.path, true)
 	if err != nil {
 		return err

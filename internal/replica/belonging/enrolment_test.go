@@ -39,7 +39,7 @@ func lineageOf(founders ...uint64) Lineage {
 }
 
 // In these cases, the new member has the id 1.
-func TestAdmissionOfNewMembers(t *testing.T) {
+func TestEnrolmentOfNewMembers(t *testing.T) {
 	type answers = map[uint64]welcome
 	three, five, others := lineageOf(1, 2, 3), lineageOf(1, 2, 3, 4, 5), lineageOf(2, 3, 4)
 	withoutID := Lineage{Founders: three.Founders}
@@ -81,7 +81,7 @@ func TestAdmissionOfNewMembers(t *testing.T) {
 		{name: "a voter without a log", members: listOf(1, 2), answers: answers{2: begun(others, []uint64{1, 2, 3, 4}, nil, 2, 3, 4)}, refusedBy: 2},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			a := &admission{self: 1, dirID: testDirOf(1), members: tt.members, join: tt.join, contact: noContact, answers: map[uint64]*answer{}}
+			a := &enrolment{self: 1, dirID: testDirOf(1), members: tt.members, join: tt.join, contact: noContact, answers: map[uint64]*answer{}}
 			for id, w := range tt.answers {
 				a.answers[id] = &answer{welcome: w, from: testRemote(id)}
 			}

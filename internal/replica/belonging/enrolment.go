@@ -16,8 +16,8 @@ import (
 //   - A cluster has added this member, and a majority of the other voters has stored its directory id.
 //   - A cluster counts on this member's votes, but not on this directory. The member is refused.
 
-// admission holds the answers that a new member has received to its introduction.
-type admission struct {
+// enrolment holds the answers that a new member has received to its introduction.
+type enrolment struct {
 	self, group uint64
 	dirID       string
 	members     map[uint64]string // as configured
@@ -77,7 +77,7 @@ func (v *verdict) phase(self uint64) Phase {
 }
 
 // describe completes the welcome of a new member.
-func (a *admission) describe(w *welcome) {
+func (a *enrolment) describe(w *welcome) {
 	newest := a.newest()
 	w.Cluster = a.proposal
 	w.Key = a.key
@@ -92,7 +92,7 @@ func (a *admission) describe(w *welcome) {
 	}
 }
 
-func (a *admission) evaluate() verdict {
+func (a *enrolment) evaluate() verdict {
 	newest := a.newest()
 	if newest == nil {
 		return a.found()
@@ -108,7 +108,7 @@ func (a *admission) evaluate() verdict {
 }
 
 // newest returns the answer that knows most of the running cluster that this member may enter, or nil.
-func (a *admission) newest() *answer {
+func (a *enrolment) newest() *answer {
 	if a.roster != nil {
 		return a.ownCluster()
 	}
@@ -119,14 +119,14 @@ func (a *admission) newest() *answer {
 }
 
 // compare orders answers by how much they know. One that names this member knows more than one that does not.
-func (a *admission) compare(v, w *answer) int {
+func (a *enrolment) compare(v, w *answer) int {
 	return cmp.Or(cmp.Compare(oneIf(v.Members[a.self] != ""), oneIf(w.Members[a.self] != "")), cmp.Compare(v.Applied, w.Applied))
 }
 
 // found decides whether this member founds a cluster (rule 1). Each founder first proposes the id that
 // follows from the directories that it has seen. So all agree on the id, even if a directory is
 // replaced meanwhile.
-func (a *admission) found() verdict {
+func (a *enrolment) found() verdict {
 	if a.roster != nil {
 		if why := a.whyNoFounding(); why != "" {
 			return verdict{why: why}
@@ -161,7 +161,7 @@ func (a *admission) found() verdict {
 
 // propose admits this founder if all others propose the same id and key. A member with Config.NonVoter has
 // answered that it is new, but is no founder: it asks to be added afterwards.
-func (a *admission) propose(dirs map[uint64]string) verdict {
+func (a *enrolment) propose(dirs map[uint64]string) verdict {
 	founders := maps.Clone(a.members)
 	for id, w := range a.answers {
 		if w.NonVoter {
@@ -202,7 +202,7 @@ func (w *welcome) agrees(founders map[uint64]string) bool {
 }
 
 // enter decides whether this member takes part in the running cluster that w describes (rule 4).
-func (a *admission) enter(w *answer) verdict {
+func (a *enrolment) enter(w *answer) verdict {
 	founder := w.Founders[a.self] != "" && w.Offered == 0 && !a.trace.tookPart()
 	switch {
 	case w.former:
@@ -243,7 +243,7 @@ func (a *admission) enter(w *answer) verdict {
 }
 
 // otherVoters returns the addresses of the voters that w names, except this member.
-func (a *admission) otherVoters(w *answer) map[uint64]string {
+func (a *enrolment) otherVoters(w *answer) map[uint64]string {
 	voters := maps.Clone(w.Members)
 	if len(voters) == 0 {
 		voters = maps.Clone(w.Founders) // the answering member has not applied the first entries yet
@@ -256,7 +256,7 @@ func (a *admission) otherVoters(w *answer) map[uint64]string {
 }
 
 // enterAsFounder admits this member if the cluster's id was made from its directory.
-func (a *admission) enterAsFounder(w *answer) verdict {
+func (a *enrolment) enterAsFounder(w *answer) verdict {
 	dirs := merged(w.Dirs, map[uint64]string{a.self: a.dirID})
 	switch foundedID(a.group, w.Founders, dirs) {
 	case w.Cluster:
@@ -269,7 +269,7 @@ func (a *admission) enterAsFounder(w *answer) verdict {
 
 // follow makes this member ask the given members of a running cluster, beside those in its Config.
 // The cluster's addresses count only if the cluster has added this member.
-func (a *admission) follow(members map[uint64]string) {
+func (a *enrolment) follow(members map[uint64]string) {
 	if members[a.self] != "" {
 		a.others = merged(a.members, members)
 	} else {
@@ -283,7 +283,7 @@ func (a *admission) follow(members map[uint64]string) {
 
 // needs reports whether the host at an address is one that this member relies on. A member that is
 // only being added does not count: it may belong to another cluster.
-func (a *admission) needs(id uint64, address string) bool {
+func (a *enrolment) needs(id uint64, address string) bool {
 	w, needed := a.newest(), a.members[id] != ""
 	if w != nil && len(w.Voters) > 0 {
 		needed = slices.Contains(w.Voters, id)
@@ -293,7 +293,7 @@ func (a *admission) needs(id uint64, address string) bool {
 
 // welcomes reports whether the answer of a host counts, although this member has not asked for it by
 // its address. The members that it knows may all have been replaced.
-func (a *admission) welcomes(w *welcome) bool {
+func (a *enrolment) welcomes(w *welcome) bool {
 	if a.running != nil {
 		return w.Begun && a.running.same(w.Lineage)
 	}

@@ -10,19 +10,19 @@ import (
 	"github.com/raft/raft/raftlog/memfs"
 )
 
-func witnessIn(t testing.TB, files *memfs.FS, own, other string) *Witness {
+func auditorIn(t testing.TB, files *memfs.FS, own, other string) *Auditor {
 	me := &Identity{fs: files, path: identityPath(".")}
 	me.record.Store(&IdentityRecord{ID: 1, DirID: own, DirIDs: map[uint64]string{2: other}})
-	w, err := openWitness(me)
+	w, err := openAuditor(me)
 	require.NoError(t, err)
 	return w
 }
 
 var heardOfTwo = wire.Extent{Run: 7, Synced: 100}
 
-func savedWitness(t testing.TB) *memfs.FS {
+func savedAuditor(t testing.TB) *memfs.FS {
 	files := memfs.New()
-	w := witnessIn(t, files, "one", "two")
+	w := auditorIn(t, files, "one", "two")
 	w.Note(2, heardOfTwo)
 	w.Note(2, wire.Extent{Run: 8, Synced: 99})
 	require.NoError(t, w.Save())
@@ -30,7 +30,7 @@ func savedWitness(t testing.TB) *memfs.FS {
 	return files
 }
 
-func TestWitnessRemembersOnlyForTheSameDirectories(t *testing.T) {
+func TestAuditorRemembersOnlyForTheSameDirectories(t *testing.T) {
 	for name, test := range map[string]struct {
 		own, other string
 		want       wire.Extent
@@ -40,13 +40,13 @@ func TestWitnessRemembersOnlyForTheSameDirectories(t *testing.T) {
 		"another host with that id":   {"one", "new", wire.Extent{}},
 		"a host that was never known": {"one", "", wire.Extent{}},
 	} {
-		require.Equal(t, test.want, witnessIn(t, savedWitness(t), test.own, test.other).HeardOf(2), name)
+		require.Equal(t, test.want, auditorIn(t, savedAuditor(t), test.own, test.other).HeardOf(2), name)
 	}
 }
 
 // A damaged file may make a host forget, but never remember more than it has heard.
-func FuzzWitnessFile(f *testing.F) {
-	saved, err := disk.ReadFile(savedWitness(f), "replica.witness")
+func FuzzAuditorFile(f *testing.F) {
+	saved, err := disk.ReadFile(savedAuditor(f), "replica.witness")
 	require.NoError(f, err)
 	f.Add(saved)
 	for bit := range 8 * len(saved) {
@@ -55,7 +55,7 @@ func FuzzWitnessFile(f *testing.F) {
 		f.Add(flipped)
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
-		w := witnessIn(t, memfs.New(), "one", "two")
+		w := auditorIn(t, memfs.New(), "one", "two")
 		w.decode(data)
 		require.Contains(t, []wire.Extent{{}, heardOfTwo}, w.HeardOf(2))
 	})
