@@ -19,42 +19,142 @@ import (
 
 // Options say what to simulate. All fields have defaults.
 //
-//   - Seed decides everything that is random. It also picks the cluster and the faults, unless you
-//     set them.
-//   - Members, Setup and NewStateMachine describe the cluster.
-//   - Duration and Faults say what happens to the cluster. Workload says what clients do.
-//   - Marks and Pulse let you observe a run.
+// The fields are:
 //
-// For details, run go doc rafttest/internal/sim.Options.
+//	// Seed decides everything that is not set here.
+//	Seed uint64
+//	// Members is the initial number of members, 1 to 9; 0 means a random number.
+//	Members int
+//	// Duration is the virtual time with faults; 0 means 6 seconds. It is divided into rounds. At
+//	// the end of each round, the faults stop for a while, and the cluster must recover.
+//	Duration time.Duration
+//	// Faults are the rates of faults; nil means random rates, each of which is 0 for some seeds.
+//	Faults *Faults
+//	// Setup configures the cluster; nil means a random one. Options.Seed replaces Setup.Seed.
+//	// Options.Members replaces Setup.Members, unless Options.Members is 0.
+//	Setup *Setup
+//
+//	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
+//	NewStateMachine func() StateMachine
+//	// Workload says what clients do, and which answers are right; nil means that clients write and
+//	// read a few keys. If Workload is nil and NewStateMachine is set, answers are not checked.
+//	Workload *Workload
+//
+//	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
+//	Marks *Marks
+//	// Pulse, if set, shows other goroutines the progress of the run.
+//	Pulse *Pulse
 type Options = sim.Options
 
 // Setup configures a cluster. A run depends only on its Setup and its actions.
 //
-//   - Members is the initial number of members. NewStateMachine creates their state machines.
-//   - Seed decides the election timeouts, unless FixedTimeouts is set.
-//   - Advance and LateAcks say how members acknowledge work.
-//   - TornBootstrap makes members crash at their first start.
-//   - DropEpoch selects the messages that arrive without their epoch.
-//   - DisableForwarding sets raft.Config.DisableProposalForwarding.
-//   - These fields mean the same as in raft.Config: ElectionTick, HeartbeatTick, MaxInflightMsgs,
-//     MaxSizePerMsg, MaxInflightBytes, MaxCommittedSizePerReady, MaxUncommittedSize,
-//     MaxPendingReads, LeaseReads, LeaseDriftTicks, FollowerCommit, DisablePreVote and DisableCheckQuorum.
+// The fields are:
 //
-// For details, run go doc rafttest/internal/cluster.Setup.
+//	// Members is the initial number of members, 1 to 9.
+//	Members int
+//	// Seed decides the election timeouts.
+//	Seed uint64
+//	// FixedTimeouts: all election timeouts have the maximum length, 2*ElectionTick-1 ticks.
+//	FixedTimeouts bool
+//
+//	// These fields mean the same as in raft.Config; 0 means the default.
+//	ElectionTick, HeartbeatTick                                       int
+//	MaxInflightMsgs                                                   int
+//	MaxSizePerMsg, MaxInflightBytes                                   uint64
+//	MaxCommittedSizePerReady, MaxUncommittedSize                      uint64
+//	MaxPendingReads                                                   int
+//	LeaseReads, DisablePreVote, DisableCheckQuorum, DisableForwarding bool
+//	LeaseDriftTicks                                                   int
+//
+//	// FollowerCommit means the same as in raft.Config.
+//	FollowerCommit bool
+//
+//	// Advance: a member that has no pending work left calls RawNode.Advance instead of AckAppend or
+//	// AckApply.
+//	Advance bool
+//	// LateAcks: members acknowledge applied entries to the library only from time to time. So a
+//	// member may compact an entry that it has applied but not yet acknowledged.
+//	LateAcks bool
+//
+//	// TornBootstrap, if not 0, makes each member crash during its first write. This write has n
+//	// parts: the entries and the hard state. On the member with the id i, the first
+//	// (TornBootstrap+i-2) % (n+1) parts survive the crash. A member that lacks parts is
+//	// bootstrapped again or, in some clusters, gets the missing entries from the leader.
+//	TornBootstrap int
+//
+//	// DropEpoch makes the transport deliver messages without their Epoch, also after the faults
+//	// have ended. It is a sum that selects the messages: 1 appends, 2 snapshots, 4 heartbeats, 8 all
+//	// others. If 16 is added, about half of the selected messages keep their Epoch.
+//	DropEpoch int
+//
+//	// NewStateMachine creates a state machine; nil means a map from keys to values.
+//	NewStateMachine func() StateMachine
 type Setup = cluster.Setup
 
-// Faults say how often each kind of fault happens. Most fields are rates per second of virtual time
-// in the whole cluster, at most 1000. Most of the others are probabilities or durations. Validate
-// checks the ranges.
+// Faults are the rates of faults. Drop, Duplicate, Reorder and Late are probabilities for each
+// message. Other rates are faults per second of virtual time in the whole cluster, at most 1000,
+// unless their comments say otherwise.
 //
-//	network    Drop Duplicate Reorder Late Delay Uneven SnapshotLoss Partition Flap
-//	processes  Crash CrashLoop CrashAll CrashMidway Pause OtherOptions
-//	disks      SlowDisk SlowApply WriteError LoseDisk CorruptDisk
-//	clocks     Drift Burst Starve TickPairs
-//	operators  Change Transfer Compact Poke
-//	transport  DropEpoch
+// Validate checks the ranges.
 //
-// For details, run go doc rafttest/internal/sim.Faults.
+// The fields are:
+//
+//	// Drop loses a message. Duplicate delivers a message twice. Reorder lets later messages
+//	// overtake a message. Late delays a message for seconds, so that it may arrive after changes of
+//	// term or restarts.
+//	Drop, Duplicate, Reorder, Late float64
+//	// Delay is the mean delay of a message.
+//	Delay time.Duration
+//	// Uneven gives each link and each type of message its own rates of Drop, Duplicate, Reorder and
+//	// Late. It also makes some disks faster and some slower.
+//	Uneven bool
+//	// SnapshotLoss is the probability that a snapshot is lost, in [0, 1].
+//	SnapshotLoss float64
+//	// Partition cuts links in one of these patterns:
+//	//
+//	//   - two separate sides, or two sides with one common member
+//	//   - one direction only
+//	//   - a ring of overlapping majorities, a chain, or a star
+//	//   - a single link
+//	//
+//	// Flap cuts and heals one link again and again.
+//	Partition, Flap float64
+//
+//	// Crash stops a member, and restarts it after a while. CrashLoop does so several times in a
+//	// row. CrashAll stops all members at once. CrashMidway is the probability, for each write, that
+//	// the member crashes before the write is complete.
+//	Crash, CrashLoop, CrashAll, CrashMidway float64
+//	// Pause suspends a member for a while.
+//	Pause float64
+//	// OtherOptions is the share of restarts after which the member uses the opposite PreVote
+//	// setting.
+//	OtherOptions float64
+//
+//	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
+//	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
+//	SlowDisk, SlowApply time.Duration
+//	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
+//	// damages one entry on a disk.
+//	WriteError, LoseDisk, CorruptDisk float64
+//
+//	// Drift is the largest difference between the speeds of two clocks, in [0, 1): with 0.2, a tick
+//	// takes from 0.9 to 1.1 times its exact length. With LeaseReads, Drift is limited to what the
+//	// leases allow.
+//	//
+//	// Burst gives a member many ticks at once. Starve gives a member no ticks for a while.
+//	Drift         float64
+//	Burst, Starve float64
+//	// TickPairs is the probability, at each start of a member, that the member gets its ticks two
+//	// at a time from then on, as if its caller were late.
+//	TickPairs float64
+//
+//	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke
+//	// makes members campaign or forget their leader.
+//	Change, Transfer, Compact, Poke float64
+//
+//	// DropEpoch makes the transport drop Message.Epoch during the whole run. The seed decides from
+//	// which messages, unless Setup.DropEpoch does. Random faults never include it.
+//	DropEpoch bool
 type Faults = sim.Faults
 
 // DrawFaults returns the default faults of a run with this seed. Change them to vary the run.
@@ -71,10 +171,19 @@ type OptionError = cluster.OptionError
 //	Restore(snapshot []byte) error          replaces the state with that of a snapshot
 type StateMachine = cluster.StateMachine
 
-// Workload describes the clients. Command and Question are functions that generate the clients'
-// random requests. Model decides which answers are right.
+// Workload describes the clients. Its package rand is math/rand/v2.
 //
-// For details, run go doc rafttest/internal/cluster.Workload.
+// The fields are:
+//
+//	// Command returns a random command for StateMachine.Apply, and Question a random argument for
+//	// Query. Each operation of a run gets a different number. By default, commands are "key=number",
+//	// such as "ka0=7", and questions are keys.
+//	Command  func(r *rand.Rand, number uint64) []byte
+//	Question func(r *rand.Rand, number uint64) []byte
+//	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
+//	// []byte, or nil if the outcome of the operation is unknown. If Step is nil, the history is not
+//	// checked. RegisterModel is the model of a map from keys to values.
+//	Model porcupine.Model
 type Workload = cluster.Workload
 
 // Operation is an input of a Workload's Model. If Read is set, Data is a question for
@@ -272,25 +381,95 @@ const (
 // Many, as a limit of a Budget, allows any number of events.
 const Many = explore.Many
 
-// Model describes a search by Explore: a cluster, and how often each event may happen to it.
+// Model describes a search by Explore: a cluster, and how often each event may happen to it. A
+// state consists of the members, their disks, the network, and what the checks remember.
 //
-//   - Name and About describe the model.
-//   - Setup is the cluster. If Leader is set, member 1 leads at the beginning.
-//   - Joiners is the number of members that may be added.
-//   - Changes are the configuration changes that may be proposed.
-//   - Budget limits the events.
-//   - ReadAnywhere, SlowWrites, SlowApply, Ticks and Drift enable further kinds of events.
-//   - Workers, MostStates and Progress control the search.
+// The search makes these simplifications:
 //
-// For details and simplifications, run go doc rafttest/internal/explore.Model.
+//   - Without Ticks, time does not exist: a member that does not lead may time out whenever the budget
+//     allows it. Setup.DisableCheckQuorum must then be set, so that nothing else depends on time.
+//   - A link leads from one member to another. Messages on the same link arrive in order, except
+//     for Reorders. Messages on different links have no order.
+//   - A message is lost at the moment when a later message on its link arrives. If no later message
+//     arrives, the loss needs no budget.
+//   - A member crashes right before its next action, and restarts at once. Downtime is not needed:
+//     to the others, a member that is down looks like one that receives its messages late.
+//   - A write is durable at once, unless the member crashes right after the write or its disk
+//     stalls. In these two cases, the write stays pending until the crash.
+//   - Slow disks are simulated only with SlowWrites, which lets a write complete at any time. Slow
+//     links have almost the same effect, except that a slow disk delays only some of a member's
+//     messages.
+//   - Committed entries are applied at once. With SlowApply, configuration changes are applied at
+//     any time.
+//   - Answers that are too late to have any effect are delivered at once.
+//   - A request for a pre-vote, or its answer, is not sent again while the same message is on its
+//     way, unless the sender's state has changed.
+//   - States that differ only in the names of members count as one.
+//
+// The fields are:
+//
+//	// Name is a short name, and About describes the model in one line.
+//	Name, About string
+//	// Setup is the cluster at the beginning. All its timeouts are fixed.
+//	Setup Setup
+//	// Joiners is the number of additional members, with empty disks and in no configuration.
+//	Joiners int
+//	// Leader: member 1 leads at the beginning, and all others follow it.
+//	Leader bool
+//	// Budget limits the events.
+//	Budget Budget
+//	// Changes are the configuration changes that may be proposed.
+//	Changes []*raftpb.ConfChangeV2
+//	// ReadAnywhere: followers also get reads.
+//	ReadAnywhere bool
+//	// With SlowWrites, other events may happen before a write is durable. With SlowApply, other
+//	// events may happen before a committed configuration change is applied.
+//	SlowWrites, SlowApply bool
+//	// If Ticks is not 0, each state includes the members' clocks. They advance tick by tick, and
+//	// stop at Ticks. A clock may be at most Drift ticks ahead of the slowest one.
+//	Ticks, Drift int
+//
+//	// Workers is the number of cores to use; 0 means all.
+//	Workers int
+//	// MostStates limits the number of states; 0 means no limit. The search may exceed the limit,
+//	// because it stops only at the end of a level. A level is the set of states at the same
+//	// distance from the first state.
+//	MostStates uint64
+//	// Progress, if set, is called once a second with the progress of the search.
+//	Progress func(Exploration)
+//
+//	// opening is played before the search begins, and spends no budget.
+//	opening []scene
 type Model = explore.Model
 
-// Budget limits how often each kind of event may happen on the way to a state. The limits are
-// Timeouts, Heartbeats, Proposals, Reads, Changes, Transfers, Compactions, Crashes, Stalls, Drops,
-// Duplicates and Reorders. A limit of 0 forbids the event, and the constant Many allows any number.
-// The field Terms is the highest term that a member may reach.
+// Budget limits how often each kind of event may happen on the way to a state; 0 means never.
 //
-// For details, run go doc rafttest/internal/explore.Budget.
+// The fields are:
+//
+//	// Terms is the highest term allowed: a member that has reached it starts no campaign. A cluster
+//	// begins in term 1, or in term 2 if Model.Leader is set.
+//	Terms int
+//	// Timeouts limits how often members campaign because they hear from no leader.
+//	Timeouts int
+//	// Heartbeats limits the ticks of leaders. A leader ticks only if a heartbeat can help another
+//	// member, for example one that lacks entries. Before such a tick, all messages in flight from
+//	// or to the leader are lost, because any of them might make the heartbeat unnecessary.
+//	Heartbeats int
+//	// These limit the number of requests of each kind:
+//	//
+//	//   - Proposals, Reads and Changes go to leaders. With Model.ReadAnywhere, followers also get
+//	//     reads. With Setup.FollowerCommit, they also get proposals.
+//	//   - Transfers move leadership from a leader to any other member.
+//	//   - Compactions remove all applied entries from a member's log.
+//	Proposals, Reads, Changes, Transfers, Compactions int
+//	// Crashes limits the number of crashes. Any prefix of a member's pending writes may survive its
+//	// crash. A write is pending if the member's last action caused it, or if a stall delays it.
+//	//
+//	// Stalls limits how often a disk stops completing writes. A stall lasts until the member crashes.
+//	Crashes, Stalls int
+//	// Drops limits lost messages, Duplicates messages that arrive twice, and Reorders messages that
+//	// overtake earlier ones. The copy of a duplicated message joins the end of its link's queue.
+//	Drops, Duplicates, Reorders int
 type Budget = explore.Budget
 
 // Exploration is the progress or result of a Model's search. String formats it in one line.

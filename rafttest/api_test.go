@@ -5,7 +5,9 @@ import (
 	"go/parser"
 	"go/token"
 	"go/types"
+	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -41,6 +43,28 @@ func TestAliasesNameFieldsAndMethods(t *testing.T) {
 				assert.Regexp(t, `\b`+name+`\b`, group.Doc.Text(), "the comment of %s", alias.Sel.Name)
 			}
 		}
+	}
+}
+
+// A user needs these types to write a simulation, so their comments quote the fields with their meanings.
+func TestAliasesQuoteTheirFields(t *testing.T) {
+	read := func(pattern string) (source string) {
+		names, err := filepath.Glob(pattern)
+		require.NoError(t, err)
+		for _, name := range names {
+			text, err := os.ReadFile(name)
+			require.NoError(t, err)
+			source += string(text)
+		}
+		return source
+	}
+	qualifier := regexp.MustCompile(`\b(?:cluster|marks)\.([A-Z])`)
+	for typ, pkg := range map[string]string{"Options": "sim", "Faults": "sim", "Setup": "cluster", "Workload": "cluster", "Model": "explore", "Budget": "explore"} {
+		_, fields, found := strings.Cut(read(filepath.Join("internal", pkg, "*.go")), "type "+typ+" struct {")
+		require.True(t, found, typ)
+		fields, _, _ = strings.Cut(fields, "\n}")
+		quote := strings.ReplaceAll(qualifier.ReplaceAllString(fields, "$1"), "\n", "\n//")
+		assert.True(t, strings.Contains(read("api.go"), quote+"\ntype "+typ+" ="), "the comment of %s in api.go must end with:%s", typ, quote)
 	}
 }
 
