@@ -74,3 +74,21 @@ func TestAcceptedConnectionGivesUsualErrors(t *testing.T) {
 		require.Zero(t, n)
 	}
 }
+
+// A program's Dial may set an option by way of File.Fd, which leaves the socket in blocking mode.
+func TestFullSocketInBlockingModeStopsNoWorker(t *testing.T) {
+	conn, receiver := connectedPair(t, false)
+	file, err := conn.(*net.TCPConn).File()
+	require.NoError(t, err)
+	file.Fd()
+	require.NoError(t, file.Close())
+
+	rescue := time.AfterFunc(time.Minute, func() { _ = receiver.Close() })
+	s := socketOf(conn)
+	frames := make([]byte, maxDirect)
+	for full := false; !full; {
+		rest := s.send(frames)
+		full = len(rest) == len(frames)
+	}
+	require.True(t, rescue.Stop(), "a write has waited for the receiver")
+}
