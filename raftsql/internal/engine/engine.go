@@ -125,7 +125,7 @@ func (e *Engine) Run() {
 				s.patient.Store(false)
 			}
 			e.checkStore()
-			e.following.tick(e.Outline().Commits, e.machine.changes.feed.HasReaders())
+			e.following.tick(e.Outline().Commits, e.hasLongCall())
 		}
 	}
 	<-e.closeWriter()

@@ -60,6 +60,9 @@ func (f *following) tick(commits uint64, watched bool) {
 	}
 }
 
+// hasLongCall reports whether a call of Changes or Alone runs. These may wait while others write for a long time.
+func (e *Engine) hasLongCall() bool { return e.machine.changes.feed.HasReaders() || len(e.alone) > 0 }
+
 // follow works until ctx ends. A member follows closely while any call waits for a change of its state.
 func (e *Engine) follow(ctx context.Context) {
 	f := &e.following

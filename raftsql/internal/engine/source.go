@@ -172,6 +172,7 @@ func (e *Engine) Alone(ctx context.Context, wait driver.MaxWait, f func(context.
 	if outer, is := ctx.Value(aloneKey{e}).(context.Context); is && outer.Err() == nil {
 		return f(ctx)
 	}
+	e.following.noteUse()
 	waiting, stop := wait.Limit(ctx)
 	defer stop()
 	select {
