@@ -1,0 +1,73 @@
+package moving
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raft/raft/replica"
+)
+
+var (
+	errUsed  = errors.New("the new cluster has a state, which a move would erase")
+	errStale = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader")
+)
+
+// move copies the newest snapshot of the old leader to an unused cluster. scratch is a new FSM.
+// end has that leader's LastIndex and CurrentTerm after the last write. If your program adds to Log.Term, add the same here.
+//
+// The check and the copy are two steps, so no client or other move may write meanwhile.
+func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.Position, scratch raft.FSM) error {
+	var used bool
+	if err := m.Read(ctx, func(w *machine) { used = w.changed || w.progress.begun() }); err != nil {
+		return err
+	}
+	if used {
+		return errUsed
+	}
+	newestFirst, err := from.List()
+	if err != nil {
+		return err
+	}
+	if len(newestFirst) == 0 || newestFirst[0].Index < end.Index {
+		return fmt.Errorf("moving up to index %d: %w", end.Index, errStale)
+	}
+	meta, state, err := from.Open(newestFirst[0].ID)
+	if err != nil {
+		return err
+	}
+	defer state.Close()
+	last := replica.Position{Index: meta.Index, Term: max(meta.Term, end.Term)}
+	var header bytes.Buffer
+	if err := writeProgress(&header, progressAfter(last)); err != nil {
+		return err
+	}
+	return m.Restore(ctx, io.MultiReader(&header, state), &machine{fsm: scratch})
+}
+
+// moveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
+// Raft.Restore, which goes on above the snapshot's Index, but not above its Term.
+func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string, err error) {
+	var last replica.Position
+	var snapshot raft.FSMSnapshot
+	readErr := m.Read(ctx, func(w *machine) {
+		last = w.progress.orDefault().Last
+		snapshot, err = w.capture()
+	})
+	if err := errors.Join(readErr, err); err != nil {
+		return "", err
+	}
+	defer snapshot.Release()
+	file, err := to.Create(raft.SnapshotVersionMax, last.Index, last.Term, raft.Configuration{}, 0, nil)
+	if err != nil {
+		return "", err
+	}
+	if err := snapshot.Persist(sink{file}); err != nil {
+		return "", errors.Join(err, file.Cancel())
+	}
+	return file.ID(), file.Close()
+}
