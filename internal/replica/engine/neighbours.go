@@ -69,7 +69,8 @@ func (l *Load) Measured(writes uint64, took time.Duration) bool {
 	}
 	average := took.Microseconds() / int64(writes)
 	if few {
-		average = max(average, l.write.Load()) // they may include fast writes from before the trouble
+		// They may include fast writes from before the trouble. But none has taken longer than all together.
+		average = max(average, min(l.write.Load(), took.Microseconds()))
 	}
 	l.write.Store(average)
 	return true

@@ -127,3 +127,12 @@ func isSlower(own, other health.Load) bool {
 	own.Leads = 1
 	return (&health.Host{Load: own}).Surplus(&health.Host{Load: other}, 0) > 0
 }
+
+// Otherwise a disk that once hung would count as the slowest when all disks become slow.
+func TestSlowWritesOutdateAFormerHang(t *testing.T) {
+	var l Load
+	l.Waits(17 * time.Second)
+	l.Measured(1, 17*time.Second)
+	l.Measured(2, 640*time.Millisecond)
+	assert.EqualValues(t, 640_000, l.get().Write)
+}
