@@ -609,3 +609,11 @@ func (m *drainingTotal) Snapshot() (func(io.Writer) error, error) {
 }
 
 func (m *drainingTotal) Close() error { m.writers.Wait(); return nil }
+
+// The link breaks soon after the member has connected, at an address that only the other host had named.
+func TestMachineStaysReadyBesideAnEarlyBreak(t *testing.T) {
+	m := testmachine.OnDisk
+	m.Schedule = `seed 17985951660357, 3 members, snapshots after 1195 bytes, idle groups rest, with lasting faults
+0 apart 2 50 1000000`
+	m.Run(t)
+}

@@ -65,6 +65,8 @@ type Leader struct {
 
 // Contact is what a host knows of its connections to another host.
 type Contact struct {
+	// Connected: the other host has accepted a connection, which is still open.
+	Connected bool
 	// Trouble says why no connection works, and what to do. It is empty if no reason is known. For the
 	// host itself, it may say where the host listens.
 	Trouble string

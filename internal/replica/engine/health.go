@@ -117,8 +117,9 @@ func (g *Group) noteReady() {
 	dialTicks := uint64(2 * wire.SilenceTimeout / max(1, e.tickLength)) // a dial that hangs has failed by then
 	for i := range v.Members {
 		if m := &v.Members[i]; m.ID != e.self {
-			m.Down = e.remotes.contacts(m.ID).Trouble != ""
-			m.Undialed = g.isUndialed(m, max(dialTicks, silentAfter))
+			contact := e.remotes.contacts(m.ID)
+			m.Down = contact.Trouble != ""
+			m.Undialed = !contact.Connected && g.isUndialed(m, max(dialTicks, silentAfter))
 		}
 	}
 	g.health.NoteReady(v)

@@ -220,7 +220,7 @@ func (c *contact) describe() belonging.Contact {
 	o := &c.outage
 	switch {
 	case c.answer != nil:
-		known := belonging.Contact{KnownAs: c.answer.KnownAs}
+		known := belonging.Contact{Connected: true, KnownAs: c.answer.KnownAs}
 		if c.unlisted != "" && c.address == c.unlisted && !slices.Contains(c.addresses.list, c.address) {
 			known.AnswersAt = c.address
 		}

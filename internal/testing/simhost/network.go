@@ -153,10 +153,11 @@ func (n *network) openLink(id uint64) (connected bool) {
 
 // contact reports a host that answers nothing. As on a real network, that takes a while to show.
 func (n *network) contact(id uint64) belonging.Contact {
-	if p := n.peers[id]; p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
+	p := n.peers[id]
+	if p != nil && p.failing && n.clock.ticks >= p.failingSince+2*engine.ElectionTicks {
 		return belonging.Contact{Trouble: "nothing answers there"}
 	}
-	return belonging.Contact{}
+	return belonging.Contact{Connected: p != nil && p.link != nil}
 }
 
 func (n *network) connect(id uint64, address string, claimed bool) *link {
