@@ -12,7 +12,7 @@ import (
 
 // Branches returns the histories in a line, each with the objects that it shares with the others. Usually that is just the line.
 func (l Line) Branches(ctx context.Context, s Store) []Line {
-	t := tracer{store: s}
+	t := tracer{store: s, unproved: map[Place]Object{}}
 	if strangers := t.strangers(ctx, l); len(strangers) == 0 {
 		return []Line{l}
 	}
@@ -39,6 +39,8 @@ type tracer struct {
 	// withBases costs a request for most bases, because they lie inside pieces.
 	withBases bool
 	failures  int
+	// unproved has the places inside pieces that could not be read, each with that piece.
+	unproved map[Place]Object
 }
 
 // strangers returns the objects that contradict the history of the last one.
@@ -68,17 +70,35 @@ func (t *tracer) contradicts(ctx context.Context, o Object, p Place) bool {
 	case p.Index == o.From.Index || p.Index == o.To.Index || o.Kind != Piece:
 		return true
 	case t.failures == mostFailures:
+		t.unproved[p] = o
 		return false
 	}
 	records, err := o.Records(ctx, t.store)
 	if err != nil {
 		t.failures++
+		t.unproved[p] = o
 		return false
 	}
 	return !slices.ContainsFunc(records, func(r Record) bool {
 		_, after := pages.Versions(r.Part)
 		return after == p.Version
 	})
+}
+
+// hidesBranch returns a flawed piece if a moment lies in another one that may be of a clone: that ends inside the flawed
+// one, and no piece leads from there to the rest of the line.
+func (l Line) hidesBranch(ctx context.Context, s Store, at int64) (flawed Object, found bool) {
+	t := tracer{store: s, unproved: map[Place]Object{}}
+	t.strangers(ctx, l)
+	for _, o := range slices.Backward(l) {
+		flawed, unproved := t.unproved[o.To]
+		if !unproved {
+			delete(t.unproved, o.From)
+		} else if min(o.First, flawed.First) <= at && at <= max(o.Last, o.Until) {
+			return flawed, true
+		}
+	}
+	return Object{}, false
 }
 
 // partingOf returns the time of the first change that is not in all branches.

@@ -102,6 +102,12 @@ func (a *Archive) lineAt(ctx context.Context, at int64) (Line, error) {
 		return nil, a.errUnknownName()
 	case len(branches) > 1 && partingOf(branches) <= at:
 		return nil, Ambiguity(candidates)
+	case a.Chosen != "" || at == newest:
+		return branches[0], nil
+	}
+	if flawed, found := branches[0].hidesBranch(ctx, a.store, at); found {
+		return nil, fmt.Errorf("%s cannot be read, and the other piece with this moment may be from a cloned server. "+
+			"If there was no clone, give --chain %v, or use archive.ExtractChain", flawed.Name(), l.chain())
 	}
 	return branches[0], nil
 }
