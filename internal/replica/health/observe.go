@@ -187,8 +187,10 @@ func (s *State) judge(v *View, m *Member, r *record) Signs {
 		// A short silence does not clear a follower that stores nothing.
 		return (Silent | r.seen.valid(v.Now)&NotStoring.when(v.Now < m.HeardAt+stallTicks)).when(!m.Host.silent)
 	}
-	// A new leader keeps the verdict of the former one. Its first answer only shows what the follower has had all along.
-	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || r.stored.index == 0)
+	// A new leader keeps the verdict of the former one. Its first answer only shows what the follower has had all along,
+	// unless that is the snapshot which it has fetched.
+	hadAllAlong := r.stored.index == 0 && (m.NeedsSnapshot || r.seen.valid(v.Now).Has(NotStoring))
+	unchanged := r.seen.valid(v.Now).Has(Fetching|NotStoring) && m.Match < v.Commit && (m.Match == r.stored.index || hadAllAlong)
 	r.stored.observe(m.Match, v.Last, v.Now)
 	// Unfit means worse than the others. They may have slow disks or links, too, or this leader may be the cause.
 	o := &s.notes.office
