@@ -104,7 +104,8 @@ func (r *Round) mayFillLog(c Command) bool {
 		return false
 	}
 	competes := 5*r.gate.recentOwn < 4*r.gate.recentEntries
-	return c.Timeout <= usualTimeout || competes && b.Now >= h.unknownUntil
+	cannotWait := r.crowd > c.Left*3/4
+	return c.Timeout <= usualTimeout || (competes || cannotWait) && b.Now >= h.unknownUntil
 }
 
 // outrunsOthers reports whether a burst with time to spare should wait, although the own machine seems to have room.
