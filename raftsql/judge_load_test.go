@@ -38,6 +38,13 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 	}
 }
 
+func TestRareSlowCommitsFailNoTransactions(t *testing.T) {
+	tier.LongWithRace(t)
+	s, l := drawSite(17985951660052)
+	got := workload.With(t, s.run(l))
+	assert.EqualValues(t, 100, got.Served(), "%v", got)
+}
+
 func TestJudgeAdmissionHarmsNoTransactions(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(1, 60), func(seed uint64) workload.Trial {
