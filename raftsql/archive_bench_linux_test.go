@@ -26,14 +26,14 @@ import (
 )
 
 // keepArchive begins an archive in a directory. Without one, the store hangs after a second.
-func keepArchive(db *raftsql.DB, dir string) error {
+func keepArchive(db *raftsql.DB, dir string, o archive.Options) error {
 	store := archive.Dir(dir)
 	if dir == "" {
 		s := newFaultyStore()
 		time.AfterFunc(time.Second, func() { s.set(hangs) })
 		store = s
 	}
-	go func() { log.Print(archive.Run(context.Background(), db, store, archive.Options{})) }()
+	go func() { log.Print(archive.Run(context.Background(), db, store, o)) }()
 	return nil
 }
 

@@ -15,6 +15,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/pprof"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -62,7 +63,13 @@ func serve(address string, cfg replica.Config) error {
 			token, _ := strconv.ParseInt(argument, 10, 64)
 			return json.NewEncoder(w).Encode(transact(ctx, db.SQL(), token))
 		case "/archive":
-			return keepArchive(db, argument)
+			return keepArchive(db, argument, archive.Options{})
+		case "/brief-archive":
+			return keepArchive(db, argument, archive.Options{Keep: 3 * time.Minute})
+		case "/usage":
+			return writeOwnUsage(w)
+		case "/profile": // for whoever looks for a leak
+			return pprof.Lookup(argument).WriteTo(w, 0)
 		case "/load":
 			return runLoad(ctx, db, argument)
 		case "/backup", "/restore":
