@@ -5,7 +5,9 @@ import (
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
@@ -39,6 +41,33 @@ func TestLeaderAtRestHandsOver(t *testing.T) {
 	for range ElectionTicks - 1 {
 		tick()
 		require.EqualValues(t, 2, m.g.rn.BasicStatus().LeadTransferee)
+	}
+}
+
+// The message that commits an entry may also ask the member to rest. A removed member needs ticks in order to end.
+func TestRemovedMemberDoesNotRest(t *testing.T) {
+	removal, err := proto.Marshal(belonging.Change(raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{}))
+	require.NoError(t, err)
+	for name, tt := range map[string]struct {
+		entry *raftpb.Entry
+		rests bool
+	}{
+		"an empty entry": {&raftpb.Entry{Term: 5, Index: 4}, true},
+		"its removal":    {&raftpb.Entry{Term: 5, Index: 4, Type: raftpb.EntryConfChangeV2, Data: removal}, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m := newEngineMember(t)
+			m.engine.rests = true
+			m.append(3)
+			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 5, Commit: 3, Entries: []*raftpb.Entry{tt.entry}})
+			m.settle()
+			m.g.health.LeaderReached(3, m.engine.now)
+			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 4, LogTerm: 5, Commit: 4, NoAck: true})
+			m.in.Frames[0].Kind = wire.FrameRest
+			m.settle()
+			require.EqualValues(t, 4, m.g.applying.index)
+			require.Equal(t, tt.rests, m.g.rest.resting)
+		})
 	}
 }
 

@@ -28,6 +28,15 @@ func TestHostAddressFromGreetingCountsLeast(t *testing.T) {
 	require.Equal(t, Addresses{list: []string{"member:1"}}, a)
 }
 
+func TestHostAddressFromEarlierGreetingIsKept(t *testing.T) {
+	var a Addresses
+	a.Claim("member:1")
+	a.Claim("stranger:1")
+	a.Failed("stranger:1")
+	next, _ := a.Next()
+	require.Equal(t, "member:1", next)
+}
+
 func TestHostAddressThatWasAnnouncedTakesTurns(t *testing.T) {
 	for name, tt := range map[string]struct {
 		change func(*Addresses)
