@@ -1,0 +1,193 @@
+package schedules
+
+import "github.com/raft/raft/internal/testing/mutants"
+
+// ofLibrary has the runs that show a bug of the library. Each name says what must hold.
+var ofLibrary = []saved{
+	{
+		name: "a replaced member waits until a voter knows of the commit",
+		undo: replace("internal/replica/belonging/removal.go",
+			`s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self())`, `s.hasLeft(f.From) && m != nil`),
+		breaks: mutants.Recovery,
+		schedule: `seed 5, 1 members, snapshots after 1839 bytes
+173 kill 1 1 5
+329 replace 1 2 1
+361 replace 1 3 1
+390 kill 2 2 140
+480 remove 1 3 202`,
+	},
+	{
+		name:   "a removed member believes a voter that it knows only as a learner",
+		undo:   replace("internal/replica/belonging/removal.go", ` && !(s.isOurs(f.From, f.Cluster) && s.isMember(f.From))`, ``),
+		breaks: mutants.Recovery,
+		schedule: `seed 5, 2 members, snapshots after 667 bytes, without an id
+106 remove 3 3 312
+125 replace 2 4 1
+146 remove 2 2 23
+201 do 5 21 1000000`,
+	},
+	{
+		name:   "later voters notice the lost disk of a new member",
+		undo:   replace("internal/replica/belonging/trust.go", `if w.Dirs[id] != "" && s.mayVouchFor(id) {`, `if false {`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 2, 1 members, snapshots after 2864 bytes
+153 restore 1 10016 13
+603 replace 1 2 1
+605 add 1 3 1
+656 wipe 3 1 147
+700 cut 1 3 1`,
+	},
+	{
+		name:   "a member stores no first directory id while the members may change",
+		undo:   replace("internal/replica/belonging/trust.go", ` && !s.world.MembersMayChange()`, ``),
+		breaks: mutants.OneHistory,
+		schedule: `seed 389, 1 members, snapshots after 2000 bytes
+603 replace 1 2 1
+605 add 1 3 1
+633 wipe 3 1 3`,
+	},
+	{
+		name:   "a stranger does not displace the address of a founder",
+		undo:   replace("internal/replica/transport/addresses.go", `others[:min(len(others), maxAddresses-1)]`, `others[:0]`),
+		breaks: mutants.Recovery,
+		schedule: `seed 319345, 2 members, snapshots after 3119 bytes
+40 stranger 2 1 398`,
+	},
+	{
+		name:   "a new member is found after a move, although no log names it",
+		undo:   replace("internal/replica/belonging/peers.go", `isNew && named != address`, `isNew && named != "" && named != address`),
+		breaks: mutants.Convergence,
+		schedule: `seed 84, 3 members, snapshots after 1173 bytes, with Peers
+562 add 1 0 7
+973 add 1 0 160
+1913 wipe 3 4 63
+1930 wipe 2 2 34
+2071 shift 4 3 274`,
+	},
+	{
+		name:   "a new member does not follow the cluster of a foreign learner",
+		undo:   replace("internal/replica/belonging/joining.go", `if runsUnlisted && `, `if false && runsUnlisted && `),
+		breaks: mutants.Recovery,
+		schedule: `seed 216, 1 members, snapshots after 201 bytes, beside another cluster
+173 foreign 1 2 74
+769 replace 1 3 1
+1321 power 3 9 490
+1425 replace 3 4 3
+1613 slow 1 4 2`,
+	},
+	{
+		name:   "a new host ignores the address of a foreign learner",
+		undo:   replace("internal/replica/belonging/enrolment.go", `if v.members[a.self] == "" && len(newest.Voters) > 0 {`, `if false {`),
+		breaks: mutants.Recovery,
+		schedule: `seed 9002313, 5 members, snapshots after 692 bytes, 3 groups, beside another cluster
+183 foreign 3 6 479 group 2
+863 joiners 1 4 2 group 2
+916 joiners 1 5 3 group 1
+1065 wipe 6 7 19
+1179 joiners 3 5 3 group 3
+1356 renew 3 4 90 group 3`,
+	},
+	{
+		name: "an older copy waits for an auditor whose directory id it lacks",
+		undo: replace("internal/replica/engine/extents.go",
+			`return foundAtAddress && !e.remotes.storing.Has(id)`, `return foundAtAddress || there != nil && !there.IsNot(e.dirOf(id))`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 3003131, 1 members, snapshots after 1978 bytes
+111 observer 1 2 0
+119 image 1 0 2
+187 revert 1 1 12`,
+	},
+	{
+		name:   "a snapshot waits until the log has reached the state on disk",
+		undo:   replace("internal/replica/engine/snapshots.go", `if g.applying.index < s.stateAt {`, `if false {`),
+		breaks: mutants.SingleCopy,
+		onDisk: true,
+		schedule: `seed 33, 2 members, snapshots after 200 bytes
+100 do 1 1 1000000
+110 submit 1 10824 1000000
+150 submit 1 10832 1000000
+200 snapshot 1 1 1000000
+300 add 1 3 1
+316 submit 1 10848 1000000
+342 kill 1 1 2`,
+	},
+	{
+		name: "two leaders whose entries are lost do not take turns",
+		undo: replace("internal/replica/health/observe.go",
+			`return at != 0 && now < min(at+isolatedTicks, leaderSince+SilentTicks)`, `return false`),
+		breaks: mutants.Progress,
+		schedule: `seed 11, 5 members, snapshots after 2000 bytes, with lasting faults
+0 large-out 2 34 1000000
+1 large 0 78 1000000`,
+	},
+	{
+		name:   "a handover waits for a slow disk",
+		undo:   replace("internal/replica/engine/leader.go", `g.engine.hostOf(to).TakeoverTicks(g.engine.tickLength)+`, ``),
+		breaks: mutants.Progress,
+		schedule: `seed 5, 3 members, snapshots after 2000 bytes, with lasting faults
+0 slow-disks 3 69 1000000
+1 stuck-machine 0 94 1000000`,
+	},
+	{
+		name:   "a leader that gets no commands hands over even to a doubtful follower",
+		undo:   replace("internal/replica/health/leader.go", `return min(own, rankImpaired)`, `return min(own, rankDoubtful)`),
+		breaks: mutants.Progress,
+		schedule: `seed 9003152, 5 members, snapshots after 2692 bytes, idle groups rest, with lasting faults
+0 flap 0 86 1000000
+1 slow-disks 4 54 1000000
+3 mend 5 88 1000000
+4 apart 1 29 1000000
+5 large-in 0 78 1000000`,
+	},
+	{
+		name: "a leader keeps its vote if the others cannot reach each other",
+		undo: replace("internal/replica/health/majority.go",
+			`return v.hasLinkedMajority(voters, chosen)`, `return v.marginOf(voters, chosen) >= 0`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 8010452, 3 members, snapshots after 1953 bytes, with lasting faults
+1 try-add 1 9 1000000
+2 mend 3 57 1000000
+3 hidden 1 12 1000000
+4 try-remove 0 11 1000000`,
+	},
+	{
+		name:   "one lost packet does not prevent a removal",
+		undo:   replace("internal/replica/health/majority.go", `return works(m) || `, `return works(m) || false && `),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 5009162, 3 members, snapshots after 666 bytes, with lasting faults
+0 apart 1 47 1000000
+2 mend 1 22 1000000
+3 far 3 12 1000000
+4 try-remove 0 48 1000000`,
+	},
+	{
+		name:   "all members name one that only the leader misses",
+		undo:   replace("internal/replica/health/state.go", `v.leaderMisses(m)`, `false`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 20, 5 members, snapshots after 5240 bytes, idle groups rest, with lasting faults
+0 large 0 68 1000000
+1 hidden 3 49 1000000`,
+	},
+	{
+		name:   "a short silence does not clear a follower that stores nothing",
+		undo:   replace("internal/replica/health/observe.go", `NotStoring.when(v.Now < m.HeardAt+stallTicks)`, `0`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 12, 5 members, snapshots after 2000 bytes, with lasting faults
+0 far 0 13 1000000
+1 large-in 5 71 1000000`,
+	},
+	{
+		name:   "a machine that stalls during a rest is named in time",
+		undo:   replace("internal/replica/health/observe.go", `at = s.machine.movedAt`, `at = v.Now`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 9012382, 4 members, snapshots after 2844 bytes, idle groups rest, with lasting faults
+0 stuck-machine 1 36 1000000`,
+	},
+	{
+		name:   "a member stays ready if a link breaks soon after its start",
+		undo:   replace("internal/replica/engine/health.go", `!contact.Connected && `, ``),
+		breaks: mutants.NoFalseAlarm,
+		schedule: `seed 17985951660357, 3 members, snapshots after 1195 bytes, idle groups rest, with lasting faults
+0 apart 2 50 1000000`,
+	},
+}

@@ -1,0 +1,139 @@
+package schedules
+
+import "github.com/raft/raft/internal/testing/mutants"
+
+// ofSimulator has the runs in which the simulator must raise no alarm. Each name says what happens.
+var ofSimulator = []saved{
+	{
+		name:   "a member starts from a restored file, and never applies the last piece",
+		undo:   replace("internal/testing/simhost/member.go", `a := t.Assemble; a != nil`, `a := t.Assemble; false`),
+		breaks: mutants.AppliedOnce,
+		schedule: `seed 62, 1 members, snapshots after 2000 bytes
+7 restore 1 10000 1000000
+51 kill 1 1 50`,
+	},
+	{
+		name:   "the majority is lost after a removal that no running member knows",
+		undo:   replace("rafttest/internal/machine/losses.go", `return !overtaken && lacks(g.left.Voters)`, `return false`),
+		breaks: mutants.Recovery,
+		schedule: `seed 411864, 3 members, snapshots after 1984 bytes
+1093 power 3 5 424
+1126 remove 2 2 113
+1242 kill 1 4 225
+1535 wipe 1 5 5`,
+	},
+	{
+		name:   "the majority is lost after a replacement that no running member knows",
+		undo:   replace("rafttest/internal/machine/losses.go", `return !overtaken && lacks(g.left.Voters)`, `return false`),
+		breaks: mutants.Recovery,
+		schedule: `seed 1, 1 members, snapshots after 882 bytes
+185 replace 1 2 1
+252 replace 2 3 2
+287 kill 1 2 15
+404 damage 3 1 5
+498 read 1 3 8`,
+	},
+	{
+		name:   "a removed member knows only a former address",
+		undo:   replace("rafttest/internal/machine/group.go", `portOf(address) >= r.host(id).port`, `portOf(address) >= 0*r.host(id).port`),
+		breaks: mutants.Recovery,
+		schedule: `seed 1, 3 members, snapshots after 2000 bytes
+100 kill 2 1 1500
+300 move 3 1 62
+500 remove 3 2 54
+700 remove 1 3 85`,
+	},
+	{
+		name:   "a removed member knows only a non-voter",
+		undo:   replace("rafttest/internal/machine/group.go", `slices.Contains(now.Voters, id)`, `now.Members[id] != ""`),
+		breaks: mutants.Recovery,
+		schedule: `seed 1005592, 3 members, snapshots after 2686 bytes
+100 kill 3 2 1675
+200 remove 1 3 200
+400 replace 2 4 1
+800 demote 4 2 200`,
+	},
+	{
+		name:   "an auditor hears of a write just before its power fails",
+		undo:   replace("rafttest/internal/machine/images.go", `w.linkFrom(h).backlog(r.now) + `, ``),
+		breaks: mutants.OneHistory,
+		schedule: `seed 5015907, 2 members, snapshots after 1068 bytes, beside another cluster
+145 move 2 1 91
+155 power 1 6 57
+183 do 2 16 1000000
+184 do 1 17 1000000
+414 lag 2 1 212
+440 image 2 0 8
+455 revert 2 1 12`,
+	},
+	{
+		name:   "an older copy has no auditor after a Move to a wrong address",
+		undo:   replace("rafttest/internal/machine/images.go", `== r.address(h.id, h.port)`, `!= ""`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 17985277890409, 3 members, snapshots after 2569 bytes, idle groups rest
+148 move 1 3 8
+152 joiners 2 4 3
+290 move 1 2 446
+296 stall 3 1 353
+306 power 2 6 1
+843 power 1 6 420
+850 do 1 24 1000000
+863 move 3 1 1
+865 stall 1 6 7
+873 move 2 3 315
+1319 move 2 3 477
+2196 image 3 0 4
+2208 revert 3 1 5`,
+	},
+	{
+		name:   "a sole founder loses its disk after its return",
+		undo:   replace("rafttest/internal/machine/member.go", `m.returned && !m.alone()`, `m.returned`),
+		breaks: mutants.Recovery,
+		schedule: `seed 28123131, 3 members, snapshots after 1408 bytes, 3 groups, idle groups rest
+47 replace 2 3 2 group 3
+1188 add 3 2 3 group 3
+1403 wipe 2 1 102`,
+	},
+	{
+		name:   "a new member knows only a founder that has lost its disk",
+		undo:   replace("rafttest/internal/machine/member.go", `eventWipe, eventDamage, eventRevert`, `eventWipe, eventDamage`),
+		breaks: mutants.OneHistory,
+		schedule: `seed 7003181, 1 members, snapshots after 1866 bytes, idle groups rest, beside another cluster
+881 add 1 3 2
+1620 joiners 3 7 1
+1648 image 1 0 4
+1842 revert 1 0 13
+1859 kill 3 1 1610
+1869 kill 7 1 5
+2012 read 2 4 33`,
+	},
+	{
+		name:   "a member that advises a restart is busy once a round",
+		undo:   replace("rafttest/internal/machine/peers_heal.go", `advicePeriod = 101`, `advicePeriod = 100`),
+		breaks: mutants.Convergence,
+		schedule: `seed 8017550, 5 members, snapshots after 1119 bytes, with Peers
+155 add 4 0 273
+331 wipe 3 1 215
+345 add 6 2 137
+404 wipe 1 0 5
+437 wipe 6 0 8
+1120 wipe 2 0 126
+1129 do 1 62 1000000`,
+	},
+	{
+		name:   "commands wait while a restore passes a distant leader",
+		undo:   replace("rafttest/internal/machine/trials.go", `f.kind == faultFar && r.restoring`, `false`),
+		breaks: mutants.Progress,
+		schedule: `seed 5010647, 2 members, snapshots after 5248 bytes, with lasting faults
+3 far 0 13 1000000
+4 try-restore 5 84 1000000`,
+	},
+	{
+		name:   "a member without snapshots also loses its link to the leader",
+		undo:   replace("rafttest/internal/machine/trials_status.go", `return link.other == m.host`, `return false`),
+		breaks: mutants.TrueStatus,
+		schedule: `seed 7005377, 5 members, snapshots after 2851 bytes, with lasting faults
+0 no-snapshots 3 35 1000000
+1 hidden 1 33 1000000`,
+	},
+}
