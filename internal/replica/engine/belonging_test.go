@@ -72,6 +72,22 @@ func TestEnrolmentIgnoresLateAnswers(t *testing.T) {
 	assert.True(t, m.g.belonging.TakesPart())
 }
 
+// Member 2 has not applied its log, and so names no voters. Member 3 may be a learner from another cluster.
+func TestEnrolmentEndsOnlyIfANeededMemberRejectsIt(t *testing.T) {
+	for by, ends := range map[uint64]bool{2: true, 3: false} {
+		m := startEngineMember(t, listOf(1, 2), nil)
+		m.step()
+		running := welcome{Begun: true, Lineage: *founded(listOf(2)), Members: listOf(2, 3), DirID: testDirOf(1)}
+		m.in.Frames = []wire.Frame{welcomeFrame(t, 2, running)}
+		m.step()
+		m.event(func(*Engine) {
+			m.g.belong(belonging.Rejected{By: by, Address: running.Members[by], Why: assert.AnError})
+		})
+		m.step()
+		assert.Equal(t, ends, m.g.err != nil, "rejected by member %d", by)
+	}
+}
+
 // Member 1 of {1, 2} follows member 2. In each case, it then gets a heartbeat of a later term, and the
 // news of its removal.
 func TestMemberBelievesOnlyItsCluster(t *testing.T) {
