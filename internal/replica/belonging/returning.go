@@ -86,7 +86,7 @@ func (s *State) hasLeft(id uint64) bool {
 // MayBeFormer reports whether a member is being added again, and its host may still run the former one (S2).
 func (s *State) MayBeFormer(id uint64) bool {
 	m := s.world.Members()
-	return len(m.Stays) > 0 && m.isJoiner(id) && s.stayOf(id) < m.Stays[id]
+	return m.isJoiner(id) && s.stayOf(id) < m.Stays[id]
 }
 
 // noteStay takes the stay from the welcome of a member of this cluster. It tells a former member that it was removed.

@@ -71,10 +71,11 @@ func (a *enrolment) identified(address string, now Identity) (changed bool) {
 			delete(r.found, other) // it has moved
 		}
 	}
-	if before.ID != 0 && a.hasProposed {
-		r.former.Add(before.ID)
-	}
-	if before.ID != 0 { // what the other new members have proposed may rest on that host
+	if before.ID != 0 {
+		if a.hasProposed {
+			r.former.Add(before.ID)
+		}
+		// The proposals of the other new members may rest on that host.
 		maps.DeleteFunc(a.answers, func(id uint64, w *answer) bool { return id == before.ID || !w.Begun })
 	}
 	a.members = map[uint64]string{a.self: r.own}

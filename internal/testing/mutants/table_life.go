@@ -14,7 +14,7 @@ var tableLife = []Mutant{
 		Number: "501", Name: "former-member-gets-the-log", File: "internal/replica/belonging/returning.go",
 		Change:   "The leader takes a former member that still runs for the one that it has added again.",
 		Expected: rules(Recovery, OneHistory),
-		Old:      `len(m.Stays) > 0 &&`,
+		Old:      `m.isJoiner(id) &&`,
 		New:      `false &&`,
 	},
 	{
