@@ -49,7 +49,7 @@ func (s *State) Choose(v *View, wish Wish) uint64 {
 
 func (s *State) isBraked(v *View, self *Member) bool {
 	b := &s.known().brake
-	if self.Outvoted || v.Own.Failed.Has(Damaged) || !b.lasts(v.Now) {
+	if self.Outvoted || !b.lasts(v.Now) {
 		return false
 	}
 	return b.holds(v.Self, causeOf(s.Signs(v, self)).when(s.ownRank(v, self) < rankFit), v.Now)

@@ -142,7 +142,7 @@ func (h *Host) DetourTicks(to uint64) uint64 { return min(2*h.tripTo(to).Lasting
 
 // linkSign returns SlowLink or Saturated if a voter needs a slow link for a majority, and another has a much faster majority.
 func (v *View) linkSign(m *Member) Signs {
-	if m == nil || m.Host.slowLinks == 0 || !v.votes(m.ID) {
+	if m.Host.slowLinks == 0 || !v.votes(m.ID) {
 		return 0
 	}
 	for other := range v.all {
