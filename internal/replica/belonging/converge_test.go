@@ -133,3 +133,18 @@ func TestLeaderWaitsWhileItHearsTwoMembersWithOneAddress(t *testing.T) {
 	w.run(2*ElectionTicks, hosts{"a:2": 4, "a:3": 2}, false)
 	assert.Equal(t, "1@a:1 2@a:3 4@a:2", w.roster())
 }
+
+func TestLeaderLimitsOnlyNewRequestsOfStrangers(t *testing.T) {
+	w := worldIn(t, Member)
+	takes := func(id uint64) bool {
+		request := w.frame(id, wire.FrameAddMe, w.Cluster())
+		request.Frame.Remote.Address = fmt.Sprint("b:", id)
+		return strings.Contains(kinds(w.Handle(request)), "Wake")
+	}
+	for i := range uint64(mostRequests) {
+		assert.True(t, takes(100+i))
+	}
+	assert.False(t, takes(99), "one more stranger")
+	assert.True(t, takes(100), "a repetition")
+	assert.True(t, takes(2), "a member that has moved")
+}

@@ -42,3 +42,21 @@ func TestReturningMemberNeedsANewStay(t *testing.T) {
 	trace = trace.After(nil, &Record{Lineage: Lineage{Cluster: 2}, Stay: 8})
 	assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}), "the former cluster may still answer")
 }
+
+func TestTraceForgetsNoStay(t *testing.T) {
+	for name, tt := range map[string]struct {
+		had     []Stay
+		offered Stay
+	}{
+		"a later stay in another cluster": {[]Stay{{1, 10}, {2, 12}}, Stay{1, 10}},
+		"a lower number follows":          {[]Stay{{1, 10}, {1, 8}}, Stay{1, 10}},
+		"the cluster had no id then":      {[]Stay{{0, 10}}, Stay{1, 10}},
+		"the answer lacks the id":         {[]Stay{{1, 10}}, Stay{0, 10}},
+	} {
+		var trace Trace
+		for _, stay := range tt.had {
+			trace = trace.After(nil, &Record{Lineage: Lineage{Cluster: stay.Cluster}, Stay: stay.Number})
+		}
+		assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: tt.offered.Cluster}, Offered: tt.offered.Number}), name)
+	}
+}

@@ -34,23 +34,25 @@ func newTestWorld(t *testing.T) *testWorld {
 	return w
 }
 
-func (w *testWorld) Self() *wire.Remote                 { return testRemote(1) }
-func (w *testWorld) Group() uint64                      { return 0 }
-func (w *testWorld) Now() uint64                        { return w.now }
-func (w *testWorld) Ticks(int) uint64                   { return 0 }
-func (w *testWorld) Members() *Membership               { return w.members }
-func (w *testWorld) MembersMayChange() bool             { return w.changing }
-func (w *testWorld) Record() *Record                    { return w.record }
-func (w *testWorld) Progress() Progress                 { return w.progress }
-func (w *testWorld) Leader() Leader                     { return w.leader }
-func (w *testWorld) LastHeard(id uint64) (uint64, bool) { return w.now, w.heard.Has(id) }
-func (w *testWorld) Hears(id uint64) bool               { return w.heard.Has(id) }
-func (w *testWorld) DirOf(id uint64) string             { return w.dirs[id] }
-func (w *testWorld) Dialed(id uint64) *wire.Remote      { return testRemote(id) }
-func (w *testWorld) HasConnected(uint64) bool           { return true }
-func (w *testWorld) Contact(uint64) Contact             { return Contact{} }
-func (w *testWorld) Dialable(address string) bool       { return !strings.HasPrefix(address, ":") }
-func (w *testWorld) Claim() Claim                       { return w.claim }
+func (w *testWorld) Self() *wire.Remote     { return testRemote(1) }
+func (w *testWorld) Group() uint64          { return 0 }
+func (w *testWorld) Now() uint64            { return w.now }
+func (w *testWorld) Ticks(int) uint64       { return 0 }
+func (w *testWorld) Members() *Membership   { return w.members }
+func (w *testWorld) MembersMayChange() bool { return w.changing }
+func (w *testWorld) Record() *Record        { return w.record }
+func (w *testWorld) Progress() Progress     { return w.progress }
+func (w *testWorld) Leader() Leader         { return w.leader }
+func (w *testWorld) LastHeard(id uint64) (uint64, bool) {
+	return w.now * oneIf(w.Hears(id)), w.Hears(id)
+}
+func (w *testWorld) Hears(id uint64) bool          { return w.heard.Has(id) }
+func (w *testWorld) DirOf(id uint64) string        { return w.dirs[id] }
+func (w *testWorld) Dialed(id uint64) *wire.Remote { return testRemote(id) }
+func (w *testWorld) HasConnected(uint64) bool      { return true }
+func (w *testWorld) Contact(uint64) Contact        { return Contact{} }
+func (w *testWorld) Dialable(address string) bool  { return !strings.HasPrefix(address, ":") }
+func (w *testWorld) Claim() Claim                  { return w.claim }
 
 // frame returns the event for a frame from the host with this id, at the address a:id.
 func (w *testWorld) frame(from uint64, kind wire.Kind, cluster wire.ClusterID) Received {

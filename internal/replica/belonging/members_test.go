@@ -1,0 +1,67 @@
+package belonging
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/raftpb"
+)
+
+func TestMembershipsDifferByEachField(t *testing.T) {
+	for _, m := range []Membership{
+		{Conf: &raftpb.ConfState{Voters: []uint64{1}}},
+		{Addresses: listOf(1)},
+		{Removed: listOf(1)},
+		{Stays: map[uint64]uint64{1: 10}},
+		{Candidates: map[uint64]uint64{1: 0}},
+		{Voteless: map[uint64]bool{1: true}},
+	} {
+		assert.True(t, m.Equal(new(m)), "%+v", m)
+		assert.False(t, m.Equal(&Membership{}), "%+v", m)
+	}
+}
+
+func TestOnlyASuccessorMayTakeTheAddressOfAMember(t *testing.T) {
+	m := &Membership{Addresses: listOf(1, 2)}
+	for name, tt := range map[string]struct {
+		address            string
+		former             uint64
+		nonVoter, occupied bool
+	}{
+		"a free address":             {address: "a:3"},
+		"that of a member":           {address: "a:2", occupied: true},
+		"it replaces that member":    {address: "a:2", former: 2},
+		"it does so without a vote":  {address: "a:2", former: 2, nonVoter: true},
+		"it replaces another member": {address: "a:2", former: 1, occupied: true},
+	} {
+		_, details := m.Addition(3, tt.address, tt.former, tt.nonVoter)
+		assert.Equal(t, tt.occupied, m.Occupied(3, &details), name)
+	}
+}
+
+func TestMemberCountsAsReplacedIfAnotherHasItsAddress(t *testing.T) {
+	m := &Membership{Addresses: listOf(1, 2), Candidates: map[uint64]uint64{2: 0}}
+	for name, tt := range map[string]struct {
+		later Membership
+		want  []uint64
+	}{
+		"it is replaced":           {Membership{Addresses: map[uint64]string{3: "a:1"}, Removed: listOf(1, 2)}, []uint64{1}},
+		"it is only removed":       {Membership{Addresses: listOf(2), Removed: listOf(1)}, nil},
+		"it was only a candidate":  {Membership{Addresses: map[uint64]string{1: "a:1", 3: "a:2"}, Removed: listOf(2)}, nil},
+		"it stays with no address": {Membership{Addresses: map[uint64]string{1: "", 2: "a:2"}}, nil},
+	} {
+		assert.ElementsMatch(t, tt.want, m.ReplacedIn(&tt.later), name)
+	}
+}
+
+func TestIllegalChangeIsRefused(t *testing.T) {
+	m := &Membership{Conf: &raftpb.ConfState{Voters: []uint64{1}}, Addresses: listOf(1)}
+	_, err := m.Try(Change(raftpb.ConfChangeRemoveNode, 1, ChangeDetails{}), 1)
+	assert.Error(t, err, "it removes the last voter")
+
+	cut := Change(raftpb.ConfChangeAddLearnerNode, 2, Candidate(2, "a:2", 0))
+	cut.Context = cut.Context[:len(cut.Context)-1]
+	_, err = m.Try(cut, 1)
+	assert.ErrorContains(t, err, "decoding")
+}
