@@ -51,3 +51,9 @@ func TestBrakeHoldsOnlyATroubleThatFollowsTheLeader(t *testing.T) {
 		assert.Zero(t, b.doublings, name)
 	}
 }
+
+func TestUnusedBrakeNeedsNoMemoryJustAfterTheStart(t *testing.T) {
+	s := State{notes: &notes{}}
+	s.ReleaseMemory(1)
+	assert.True(t, s.Calm())
+}

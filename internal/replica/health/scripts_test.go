@@ -51,11 +51,7 @@ func TestHealthScripts(t *testing.T) {
 					continue
 				}
 				s := newScript(t, d.CmdArgs)
-				for step := range strings.SplitSeq(common+";"+steps, ";") {
-					if words := strings.Fields(step); len(words) > 0 {
-						s.perform(words)
-					}
-				}
+				s.run(common + ";" + steps)
 				s.look()
 				fmt.Fprintf(&out, "%s: %s\n", name, strings.Join(s.seen, ", "))
 			}
@@ -101,6 +97,14 @@ func (s *script) addMembers(last uint64) {
 	for id := uint64(len(s.v.Members)) + 1; id <= last; id++ {
 		host := &Host{met: id != s.v.Self, heardAt: s.v.Now, Measures: true}
 		s.v.Members, s.v.Voters = append(s.v.Members, Member{ID: id, Host: host, Heard: host.met, HeardAt: s.v.Now, Match: 10}), append(s.v.Voters, id)
+	}
+}
+
+func (s *script) run(steps string) {
+	for step := range strings.SplitSeq(steps, ";") {
+		if words := strings.Fields(step); len(words) > 0 {
+			s.perform(words)
+		}
 	}
 }
 

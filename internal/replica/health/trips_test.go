@@ -3,6 +3,7 @@ package health
 import (
 	"slices"
 	"strconv"
+	"testing"
 
 	"github.com/stretchr/testify/require"
 )
@@ -48,5 +49,14 @@ func (s *script) tickLinks() {
 	}
 	for m := range s.v.all {
 		m.Host.AgeTrips(now)
+	}
+}
+
+func TestMeterIgnoresStrayEchoes(t *testing.T) {
+	for name, sentAt := range map[string]uint64{"it was overtaken": 50, "it is for an earlier process": 500} {
+		var m Meter
+		m.Echoed(100, 102)
+		m.Echoed(sentAt, 103)
+		require.Equal(t, Trip{Latest: 2}, m.Trip(110), name)
 	}
 }
