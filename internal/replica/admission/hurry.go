@@ -100,11 +100,15 @@ func (r *Round) hurried(c Command) time.Duration {
 // mayFillLog reports whether no other caller is likely to suffer if the log grows as long as the timeout of a command.
 func (r *Round) mayFillLog(c Command) bool {
 	b, h := &r.backlog, &r.gate.hurry
-	if c.isPatient() || c.Timeout > h.all.at(b.Now)*9/8 {
+	if c.isPatient() {
 		return false
 	}
+	if c.Timeout > h.all.at(b.Now)*9/8 {
+		othersHaveFilledIt := (b.own+b.proposed)*b.members < b.entriesWith(0)
+		return othersHaveFilledIt && r.hurried(c) == 0
+	}
 	competes := 5*r.gate.recentOwn < 4*r.gate.recentEntries
-	cannotWait := r.crowd > c.Left*3/4
+	cannotWait := r.crowd+b.waited > c.Left*3/4
 	return c.Timeout <= usualTimeout || (competes || cannotWait) && b.Now >= h.unknownUntil
 }
 

@@ -62,3 +62,23 @@ func TestWorkBelowCapacityIsServed(t *testing.T) {
 		})
 	}
 }
+
+// The callers of member 1 keep the log nearly as long as their timeout. Those of member 3 have twice the time.
+func TestHurriedCallersLeaveAShareOfTheLog(t *testing.T) {
+	got := workload.With(t, drawUsual(7735).play)[1].Tally
+	assert.GreaterOrEqual(t, got.Served(), 97.0, "%v", got)
+}
+
+// Rare long commits make the estimates too low. Only the real waits show that the bursts have no time to spare.
+func TestLongWaitsEndTheHolding(t *testing.T) {
+	got := workload.With(t, drawUsual(17985951660180).run)
+	assert.GreaterOrEqual(t, got.Served(), 95.0, "%v", got)
+}
+
+func TestOverloadOfAllMembersMakesFewBatchesLate(t *testing.T) {
+	tier.LongWithRace(t)
+	s := drawOverload(17985951660080)
+	s.classes[0].Lasts *= 3
+	got := workload.With(t, s.run)
+	assert.Less(t, got.Failed, got.Answered/25, "%v", got)
+}
