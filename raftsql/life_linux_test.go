@@ -189,7 +189,7 @@ func BenchmarkLongLife(b *testing.B) {
 		l.disturb(round)
 		time.Sleep(pause)
 		rounds = append(rounds, l.measure())
-		fmt.Printf("round %d of %d: %.5v\n", round+1, 4*quarter, rounds[round])
+		fmt.Printf("round %d of %d: %v\n", round+1, 4*quarter, rounds[round])
 	}
 	stop()
 	l.insist(0, "verify", "")
