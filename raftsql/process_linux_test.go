@@ -309,6 +309,24 @@ func (p *processes) largeFile(gib int64) (path string) {
 	return path
 }
 
+// timePlainCopy reads a file, and writes and syncs one copy for each founder.
+func (p *processes) timePlainCopy(path string) time.Duration {
+	from, err := os.Open(path)
+	require.NoError(p.t, err)
+	defer from.Close()
+	var copies [3]*os.File
+	for i := range copies {
+		copies[i], err = os.CreateTemp(p.dir, "copy")
+		require.NoError(p.t, err)
+		defer os.Remove(copies[i].Name())
+		defer copies[i].Close()
+	}
+	began := time.Now()
+	_, err = io.Copy(io.MultiWriter(copies[0], copies[1], copies[2]), from)
+	require.NoError(p.t, errors.Join(err, copies[0].Sync(), copies[1].Sync(), copies[2].Sync()))
+	return time.Since(began)
+}
+
 // A file of $LARGE_GIB GiB (default 1) is restored and indexed. A member falls behind and returns. Then the database is
 // vacuumed, backed up, and sent to a fourth member. That needs about seven times the size on disk.
 func BenchmarkLargeDatabase(b *testing.B) {
@@ -317,6 +335,7 @@ func BenchmarkLargeDatabase(b *testing.B) {
 	p := newProcesses(b)
 	p.start(0, 1, 2)
 	path := p.largeFile(size)
+	fmt.Printf("three plain copies: %.1f s\n", p.timePlainCopy(path).Seconds())
 	takePeak := p.watchDisks()
 	measure := func(name string, i int, order, argument string) {
 		seconds := p.order(i, order, argument).Seconds()

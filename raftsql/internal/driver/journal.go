@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"io"
-	"sort"
 
 	"github.com/raft/raft/raftsql/internal/pages"
 )
@@ -18,24 +17,17 @@ type journal struct {
 	base *pages.View
 	// rest is the file without the omitted pages. Those are in ascending order, and all have the size of the buffer.
 	rest    tempFile
-	omitted []omittedPage
+	omitted omittedPages
 	buffer  []byte
 	// number is the value of the last write of four bytes.
 	number uint32
 }
 
-type omittedPage struct{ inJournal, inBase int64 }
-
 var errJournal = errors.New("raftsql: SQLite overwrites a page in its journal")
 
 func (j *journal) bytesOf(pages int) int64 { return int64(pages) * int64(len(j.buffer)) }
 
-func (j *journal) size() int64 { return j.rest.size + j.bytesOf(len(j.omitted)) }
-
-// before returns the number of omitted pages that end at or before an offset.
-func (j *journal) before(at int64) int {
-	return sort.Search(len(j.omitted), func(i int) bool { return j.omitted[i].inJournal+j.bytesOf(1) > at })
-}
+func (j *journal) size() int64 { return j.rest.size + j.bytesOf(j.omitted.count) }
 
 func (j *journal) WriteAt(b []byte, at int64) (int, error) {
 	if len(b) == 4 {
@@ -43,8 +35,8 @@ func (j *journal) WriteAt(b []byte, at int64) (int, error) {
 	} else if omitted := j.omit(b, at); omitted {
 		return len(b), nil
 	}
-	i := j.before(at)
-	if i < len(j.omitted) && at+int64(len(b)) > j.omitted[i].inJournal {
+	i := j.omitted.before(at)
+	if i < j.omitted.count && at+int64(len(b)) > j.omitted.at(i).inJournal {
 		return 0, j.rest.files.note(errJournal)
 	}
 	return j.rest.WriteAt(b, at-j.bytesOf(i))
@@ -55,14 +47,15 @@ func (j *journal) omit(page []byte, at int64) (omitted bool) {
 	if j.base == nil || j.number == 0 || len(page) < smallestPage || at != j.size() {
 		return false
 	}
-	if len(j.omitted) == 0 {
+	if j.omitted.count == 0 {
 		j.buffer = make([]byte, len(page))
+		j.omitted.pageSize = len(page)
 	}
 	inBase := j.bytesOf(int(j.number - 1))
 	if _, err := j.base.ReadAt(j.buffer, inBase); err != nil || !bytes.Equal(j.buffer, page) {
 		return false
 	}
-	j.omitted = append(j.omitted, omittedPage{inJournal: at, inBase: inBase})
+	j.omitted.add(omittedPage{inJournal: at, inBase: inBase})
 	return true
 }
 
@@ -79,9 +72,9 @@ func (j *journal) ReadAt(b []byte, at int64) (n int, _ error) {
 
 // pieceAt returns the bytes from an offset on that lie in one place.
 func (j *journal) pieceAt(at int64) io.Reader {
-	i, end := j.before(at), max(at, j.size())
-	if i < len(j.omitted) {
-		p := j.omitted[i]
+	i, end := j.omitted.before(at), max(at, j.size())
+	if i < j.omitted.count {
+		p := j.omitted.at(i)
 		if skip := at - p.inJournal; skip >= 0 {
 			return io.NewSectionReader(j.base, p.inBase+skip, j.bytesOf(1)-skip)
 		}
@@ -93,11 +86,11 @@ func (j *journal) pieceAt(at int64) io.Reader {
 func (j *journal) Size() (int64, error) { return j.size(), nil }
 
 func (j *journal) Truncate(size int64) error {
-	i := j.before(size)
-	if i < len(j.omitted) && size > j.omitted[i].inJournal {
+	i := j.omitted.before(size)
+	if i < j.omitted.count && size > j.omitted.at(i).inJournal {
 		return j.rest.files.note(errJournal)
 	}
-	j.omitted = j.omitted[:i]
+	j.omitted.truncate(i)
 	return j.rest.Truncate(size - j.bytesOf(i))
 }
 

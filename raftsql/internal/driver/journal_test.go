@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"io"
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"testing/iotest"
 
@@ -32,7 +33,9 @@ func TestJournalReadsAsItWasWritten(t *testing.T) {
 		_, _ = plain.WriteAt(b, int64(at))
 	}
 	write(make([]byte, 512), 0)
-	for i, n := range r.Perm(count) {
+	order := r.Perm(count)
+	slices.Sort(order[count/5:]) // most of these are neighbours
+	for i, n := range order {
 		page := bytes.Clone(database[n*pageSize:][:pageSize])
 		if i%10 == 9 {
 			page[7]++
@@ -42,8 +45,19 @@ func TestJournalReadsAsItWasWritten(t *testing.T) {
 		write([]byte("csum"), len(plain))
 		write([]byte{byte(i)}, 8)
 	}
-	assert.Len(t, j.omitted, count*9/10)
+	assert.Equal(t, count*9/10, j.omitted.count)
+	assert.Less(t, len(j.omitted.runs), count/2)
 	assert.NoError(t, iotest.TestReader(io.NewSectionReader(j, 0, j.size()), plain))
 	_, err = j.ReadAt(make([]byte, 8), j.size()+100)
 	assert.Equal(t, io.EOF, err)
+
+	for kept := count - 1; kept >= 0; kept -= 7 {
+		plain = plain[:512+kept*(pageSize+8)]
+		require.NoError(t, j.Truncate(int64(len(plain))))
+		write([]byte{0, 0, 0, 1}, len(plain))
+		write(database[:pageSize], len(plain))
+		got, err := io.ReadAll(io.NewSectionReader(j, 0, j.size()))
+		require.NoError(t, err)
+		require.True(t, bytes.Equal(plain, got), "after %d pages", kept)
+	}
 }
