@@ -77,6 +77,9 @@ func (g *Group) restIfIdle() {
 	if s.RaftState != raft.StateLeader {
 		return // this leader has stepped down during this step, and g.leader.isSelf is not updated yet
 	}
+	if s.LeadTransferee != raft.None {
+		return // a handover needs ticks to time out
+	}
 	complete, last := true, s.LastIndex
 	var absent belonging.IDs
 	g.rn.WithProgress(func(p raft.PeerStatus) {

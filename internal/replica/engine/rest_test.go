@@ -44,6 +44,21 @@ func TestLeaderAtRestHandsOver(t *testing.T) {
 	}
 }
 
+// A handover needs ticks to time out. Otherwise the next command would have to wait for that.
+func TestLeaderDoesNotRestDuringAHandover(t *testing.T) {
+	m, tick := newLeaderAtRest(t)
+	m.event(func(e *Engine) { e.Transfer(m.g, 2) })
+	for range 4 * ElectionTicks {
+		if !m.g.rest.resting {
+			answer := &raftpb.Message{Type: raftpb.MsgHeartbeatResp, From: 2, To: 1, Term: 6}
+			m.in.Frames = append(m.in.Frames, wire.Frame{From: 2, Kind: wire.FrameMessage, Message: answer})
+		}
+		tick()
+	}
+	require.Zero(t, m.g.rn.BasicStatus().LeadTransferee)
+	require.True(t, m.g.rest.resting)
+}
+
 // The message that commits an entry may also ask the member to rest. A removed member needs ticks in order to end.
 func TestRemovedMemberDoesNotRest(t *testing.T) {
 	removal, err := proto.Marshal(belonging.Change(raftpb.ConfChangeRemoveNode, 1, belonging.ChangeDetails{}))
