@@ -174,7 +174,8 @@ func (g *Group) allowsReturn(replaced uint64) bool {
 // cases, this leader accepts the change itself.
 func (g *Group) resignFirst(voters []uint64) bool {
 	e := g.engine
-	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+2*ElectionTicks
+	const memory = 20 * ElectionTicks // a preferred leader may be back before a distant caller has asked the next one
+	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+memory
 	if tried || slices.Contains(voters, e.self) || !e.Resign(g) {
 		return false
 	}

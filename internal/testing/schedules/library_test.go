@@ -5,6 +5,14 @@ import "github.com/raft/raft/internal/testing/mutants"
 // ofLibrary has the runs that show a bug of the library. Each name says what must hold.
 var ofLibrary = []saved{
 	{
+		name:   "a distant member can demote a preferred leader",
+		undo:   replace("internal/replica/engine/leader_changes.go", `g.leader.resignedAt+memory`, `g.leader.resignedAt+2*ElectionTicks`),
+		breaks: mutants.Progress,
+		schedule: `seed 100, 3 members, snapshots after 2000 bytes, with lasting faults
+0 far 3 13 1000000
+1 try-remove 0 1 1000000`,
+	},
+	{
 		name: "a replaced member waits until a voter knows of the commit",
 		undo: replace("internal/replica/belonging/removal.go",
 			`s.hasLeft(f.From) && slices.Contains(m.Conf.GetVoters(), s.self())`, `s.hasLeft(f.From) && m != nil`),
