@@ -35,7 +35,7 @@ func (m *formerMachine) Snapshot() (func(io.Writer) error, error) {
 	}
 	return func(w io.Writer) error {
 		defer snapshot.Release()
-		return snapshot.Persist(sink{w})
+		return snapshot.Persist(&sink{Writer: w})
 	}, nil
 }
 

@@ -66,7 +66,7 @@ func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string,
 	if err != nil {
 		return "", err
 	}
-	if err := snapshot.Persist(sink{file}); err != nil {
+	if err := persist(snapshot, file); err != nil {
 		return "", errors.Join(err, file.Cancel())
 	}
 	return file.ID(), file.Close()

@@ -2,7 +2,6 @@ package moving
 
 import (
 	"encoding/json"
-	"errors"
 	"io"
 	"maps"
 	"strings"
@@ -74,8 +73,9 @@ func (s *store) Restore(r io.ReadCloser) error {
 }
 
 func (c contents) Persist(sink raft.SnapshotSink) error {
+	defer sink.Cancel()
 	if err := json.NewEncoder(sink).Encode(c); err != nil {
-		return errors.Join(err, sink.Cancel())
+		return err
 	}
 	return sink.Close()
 }

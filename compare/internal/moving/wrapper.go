@@ -164,7 +164,7 @@ func (m *machine) Snapshot() (func(io.Writer) error, error) {
 		if err := writeProgress(w, p); err != nil {
 			return err
 		}
-		return snapshot.Persist(sink{w})
+		return persist(snapshot, w)
 	}, nil
 }
 
@@ -174,9 +174,34 @@ func (m *machine) capture() (raft.FSMSnapshot, error) {
 	return m.fsm.Snapshot()
 }
 
-// sink needs no Cancel: the error of Persist discards the snapshot.
-type sink struct{ io.Writer }
+var errCancelled = errors.New("the FSM has cancelled its snapshot")
 
-func (sink) ID() string    { return "" }
-func (sink) Cancel() error { return nil }
-func (sink) Close() error  { return nil }
+// persist also fails if Persist reports its failure only by Cancel.
+func persist(snapshot raft.FSMSnapshot, w io.Writer) error {
+	s := &sink{Writer: w}
+	if err := snapshot.Persist(s); err != nil {
+		return err
+	}
+	return s.err
+}
+
+// sink obeys the first of Close and Cancel, because Persist may defer the other.
+type sink struct {
+	io.Writer
+	closed bool
+	err    error
+}
+
+func (*sink) ID() string { return "" }
+
+func (s *sink) Close() error {
+	s.closed = true
+	return nil
+}
+
+func (s *sink) Cancel() error {
+	if !s.closed {
+		s.err = errCancelled
+	}
+	return nil
+}
