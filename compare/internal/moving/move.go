@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -55,7 +56,7 @@ func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string,
 	var last replica.Position
 	var snapshot raft.FSMSnapshot
 	readErr := m.Read(ctx, func(w *machine) {
-		last = w.progress.orDefault().Last
+		last = w.progress.orDefault(time.Now()).Last
 		snapshot, err = w.capture()
 	})
 	if err := errors.Join(readErr, err); err != nil {

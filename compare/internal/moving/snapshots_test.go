@@ -1,9 +1,11 @@
 package moving
 
 import (
+	"bytes"
 	"io"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/hashicorp/raft"
 	"github.com/stretchr/testify/assert"
@@ -43,5 +45,31 @@ func TestCancelledSnapshotIsDiscarded(t *testing.T) {
 		value, err := get(t.Context(), restarted, s, "key")
 		require.NoError(t, err)
 		require.Equal(t, "new", value)
+	})
+}
+
+// A program's own backups lack the wrapper's header, and so does the file of moveBack.
+func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startReplica(t)
+		c.checkService(t, "first")
+		for _, step := range []string{"rebuilt", "rebuilt again"} {
+			var bare bytes.Buffer
+			require.NoError(t, persist(c.state(t), &bare))
+			time.Sleep(time.Second)
+			c = startReplica(t)
+			require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
+
+			files := newSnapshots(t)
+			_, err := moveBack(t.Context(), c.Member(1), files)
+			require.NoError(t, err)
+			written, err := files.List()
+			require.NoError(t, err)
+			assert.GreaterOrEqual(t, written[0].Index, c.state(t).Index)
+			assert.GreaterOrEqual(t, written[0].Term, c.state(t).Term)
+
+			c.checkService(t, step)
+			c.checkRestart(t)
+		}
 	})
 }

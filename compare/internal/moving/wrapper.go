@@ -67,11 +67,17 @@ type progress struct {
 func (p progress) begun() bool { return p != progress{} }
 
 // orDefault replaces a zero progress by one above all positions that the former wrapper can have passed.
-func (p progress) orDefault() progress {
+//
+// The state may also come from a snapshot without a header, and have positions that began at an earlier default.
+// So the default grows with the clock, faster than a log does.
+func (p progress) orDefault(now time.Time) progress {
 	if p.begun() {
 		return p
 	}
-	return progressAfter(replica.Position{Index: 2 * formerOffset, Term: formerOffset})
+	return progressAfter(replica.Position{
+		Index: 2*formerOffset + uint64(max(0, now.UnixMicro())),
+		Term:  formerOffset + uint64(max(0, now.UnixMilli())),
+	})
 }
 
 func progressAfter(last replica.Position) progress { return progress{Offset: last, Last: last} }
@@ -133,7 +139,7 @@ func (m *machine) Apply(c command) any {
 	if c.Former && !m.progress.begun() {
 		return m.fsm.Apply(&raft.Log{Index: formerOffset + m.at.Index, Term: m.at.Term, Data: c.Data})
 	}
-	m.progress = m.progress.orDefault().next(m.at, c)
+	m.progress = m.progress.orDefault(time.Unix(0, c.Time)).next(m.at, c)
 	return m.fsm.Apply(&raft.Log{
 		Index:      m.progress.Last.Index,
 		Term:       m.progress.Last.Term,
