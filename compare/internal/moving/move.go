@@ -3,6 +3,7 @@ package moving
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -14,8 +15,10 @@ import (
 )
 
 var (
-	errUsed  = errors.New("the new cluster has a state, which a move would erase")
-	errStale = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader")
+	errUsed     = errors.New("the new cluster has a state, which a move would erase")
+	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader")
+	errWrongEnd = errors.New("the snapshot is past the given end: stop the writes, and note LastIndex and CurrentTerm again")
+	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
 )
 
 // move copies the newest snapshot of the old leader to an unused cluster. scratch is a new FSM.
@@ -23,12 +26,8 @@ var (
 //
 // The check and the copy are two steps, so no client or other move may write meanwhile.
 func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.Position, scratch raft.FSM) error {
-	var used bool
-	if err := m.Read(ctx, func(w *machine) { used = w.changed || w.progress.begun() }); err != nil {
+	if err := requireUnused(ctx, m, scratch); err != nil {
 		return err
-	}
-	if used {
-		return errUsed
 	}
 	newestFirst, err := from.List()
 	if err != nil {
@@ -36,6 +35,9 @@ func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.P
 	}
 	if len(newestFirst) == 0 || newestFirst[0].Index < end.Index {
 		return fmt.Errorf("moving up to index %d: %w", end.Index, errStale)
+	}
+	if newestFirst[0].Index > end.Index {
+		return fmt.Errorf("moving up to index %d, with a snapshot at %d: %w", end.Index, newestFirst[0].Index, errWrongEnd)
 	}
 	meta, state, err := from.Open(newestFirst[0].ID)
 	if err != nil {
@@ -50,9 +52,53 @@ func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.P
 	return m.Restore(ctx, io.MultiReader(&header, state), &machine{fsm: scratch})
 }
 
+// requireUnused returns errUsed if the cluster has a state. fresh is a new FSM.
+func requireUnused(ctx context.Context, m *member, fresh raft.FSM) (err error) {
+	readErr := m.Read(ctx, func(w *machine) {
+		if w.progress.begun() {
+			err = errUsed
+		} else if w.changed { // by the former wrapper, or only by a snapshot of the empty state
+			err = requireEmpty(w, fresh)
+		}
+	})
+	return errors.Join(readErr, err)
+}
+
+func requireEmpty(w *machine, fresh raft.FSM) error {
+	empty, err := checksum(&machine{fsm: fresh})
+	if err != nil {
+		return err
+	}
+	present, err := checksum(w)
+	if err != nil {
+		return err
+	}
+	if !bytes.Equal(present, empty) {
+		return errUsed
+	}
+	return nil
+}
+
+func checksum(w *machine) ([]byte, error) {
+	write, err := w.Snapshot()
+	if err != nil {
+		return nil, err
+	}
+	sum := sha256.New()
+	err = write(sum)
+	return sum.Sum(nil), err
+}
+
 // moveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
 // Raft.Restore, which goes on above the snapshot's Index, but not above its Term.
 func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string, err error) {
+	existing, err := to.List()
+	if err != nil {
+		return "", err
+	}
+	if len(existing) > 0 {
+		return "", errNotEmpty
+	}
 	var last replica.Position
 	var snapshot raft.FSMSnapshot
 	readErr := m.Read(ctx, func(w *machine) {

@@ -162,6 +162,7 @@ func (p persistent) Applied() (uint64, error) {
 	if p.db.index > 0 {
 		p.fsm.(*store).contents = p.db.contents
 		p.progress = p.db.progress
+		p.changed = true
 	}
 	return p.db.index, nil
 }

@@ -124,7 +124,7 @@ func readProgress(r *bufio.Reader) (p progress, err error) {
 // machine runs an unchanged raft.FSM. Start it with replica.Open(ctx, cfg, &machine{fsm: fsm}).
 type machine struct {
 	fsm raft.FSM
-	// If you add the methods of replica.Persistent, Commit must store progress, and Applied must load it.
+	// If you add the methods of replica.Persistent, Commit must store progress, and Applied must load it and set changed.
 	progress progress
 
 	at        replica.Position
