@@ -16,7 +16,7 @@ import (
 
 var (
 	errUsed     = errors.New("the new cluster has a state, which a move would erase")
-	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader")
+	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and open the parent of its directory snapshots")
 	errWrongEnd = errors.New("the snapshot is past the given end: stop the writes, and note LastIndex and CurrentTerm again")
 	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
 )
