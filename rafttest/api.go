@@ -181,7 +181,7 @@ type StateMachine = cluster.StateMachine
 //	Command  func(r *rand.Rand, number uint64) []byte
 //	Question func(r *rand.Rand, number uint64) []byte
 //	// Model decides which answers are right. Its inputs are Operations. Its outputs are answers as
-//	// []byte, or nil if the outcome of the operation is unknown. If Step is nil, the history is not
+//	// []byte, which is []byte(nil) if the outcome of the operation is unknown. If Step is nil, the history is not
 //	// checked. RegisterModel is the model of a map from keys to values.
 //	Model porcupine.Model
 type Workload = cluster.Workload
@@ -437,9 +437,6 @@ const Many = explore.Many
 //	MostStates uint64
 //	// Progress, if set, is called once a second with the progress of the search.
 //	Progress func(Exploration)
-//
-//	// opening is played before the search begins, and spends no budget.
-//	opening []scene
 type Model = explore.Model
 
 // Budget limits how often each kind of event may happen on the way to a state; 0 means never.
@@ -447,7 +444,7 @@ type Model = explore.Model
 // The fields are:
 //
 //	// Terms is the highest term allowed: a member that has reached it starts no campaign. A cluster
-//	// begins in term 1, or in term 2 if Model.Leader is set.
+//	// begins in term 1, or in term 2 if Model.Leader is set. So Timeouts need a higher Terms.
 //	Terms int
 //	// Timeouts limits how often members campaign because they hear from no leader.
 //	Timeouts int
@@ -493,5 +490,5 @@ func Explore(ctx context.Context, m Model) (Exploration, error) { return explore
 func Models() []Model { return explore.Models() }
 
 // LargeModels returns the general ones of these models with larger budgets.
-// They take many minutes on several cores.
+// Together, they take about ten minutes on two cores.
 func LargeModels() []Model { return explore.LargeModels() }

@@ -59,10 +59,12 @@ func TestAliasesQuoteTheirFields(t *testing.T) {
 		return source
 	}
 	qualifier := regexp.MustCompile(`\b(?:cluster|marks)\.([A-Z])`)
+	unexported := regexp.MustCompile(`\n\n\t// [a-z]`) // the comment of the first such field
 	for typ, pkg := range map[string]string{"Options": "sim", "Faults": "sim", "Setup": "cluster", "Workload": "cluster", "Model": "explore", "Budget": "explore"} {
 		_, fields, found := strings.Cut(read(filepath.Join("internal", pkg, "*.go")), "type "+typ+" struct {")
 		require.True(t, found, typ)
 		fields, _, _ = strings.Cut(fields, "\n}")
+		fields = unexported.Split(fields, 2)[0]
 		quote := strings.ReplaceAll(qualifier.ReplaceAllString(fields, "$1"), "\n", "\n//")
 		assert.True(t, strings.Contains(read("api.go"), quote+"\ntype "+typ+" ="), "the comment of %s in api.go must end with:%s", typ, quote)
 	}

@@ -7,7 +7,7 @@ const withoutEpochs = "drop-epoch,change=20,late=0.05,delay=3ms,compact=2,crash=
 // tableEpochs are mutants with faults in the rules for messages without an epoch.
 var tableEpochs = []Mutant{
 	{
-		Number: "9b", Name: "old-acks-without-epoch-count", File: "replication.go", Faults: withoutEpochs,
+		Number: "9b", Name: "old-acks-without-epoch-count", File: "replication.go", Faults: withoutEpochs, Model: "replica-no-epochs",
 		Change: "An acknowledgement without an epoch counts although it may precede the removal of its sender. The leader counts " +
 			"entries that were lost with the member's disk.",
 		Expected: rules(MatchTruth, NoFalseAlarm),

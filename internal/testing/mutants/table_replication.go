@@ -71,7 +71,7 @@ var tableReplication = []Mutant{
 		New:      `case m.Term < r.term && m.Type != raftpb.MsgAppResp:`,
 	},
 	{
-		Number: "9", Name: "acks-of-an-earlier-life-count", File: "replication.go",
+		Number: "9", Name: "acks-of-an-earlier-life-count", File: "replication.go", Model: "replica-epochs",
 		Change: "An answer counts although the member was removed and added again since. The leader counts entries that were lost " +
 			"with the member's disk.",
 		Expected: rules(MatchTruth),

@@ -69,6 +69,14 @@ const (
 	// ActSnapshotDone and ActSnapshotFailed tell Member the outcome of its snapshot for Target.
 	ActSnapshotDone
 	ActSnapshotFailed
+	// These call the hooks of package corehooks with their names. ActPermitAll is for the follower Target.
+	ActStepDown
+	ActWithdraw
+	ActPermitAll
+	ActExcuseDisk
+	ActProlongTransfer
+	// ActRemember calls corehooks.Resume: a Member that has just restarted empty gets its term and vote back.
+	ActRemember
 )
 
 // Action is an event of a cluster. A run depends only on the cluster's Setup and the actions.

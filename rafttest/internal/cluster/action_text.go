@@ -16,6 +16,8 @@ var actionNames = [...]string{
 	ActCorrupt: "corrupt", ActPropose: "propose", ActRead: "read", ActChange: "change", ActTransfer: "transfer",
 	ActCampaign: "campaign", ActForget: "forget", ActCompact: "compact", ActUnreachable: "unreachable",
 	ActSnapshotDone: "snapshot-done", ActSnapshotFailed: "snapshot-failed",
+	ActStepDown: "step-down", ActWithdraw: "withdraw", ActPermitAll: "permit-all", ActExcuseDisk: "excuse-disk",
+	ActProlongTransfer: "prolong-transfer", ActRemember: "remember",
 }
 
 // String returns the name of the kind in the text of a schedule.

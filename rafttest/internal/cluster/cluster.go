@@ -237,7 +237,7 @@ func (c *Cluster) ask(m *Member, a *Action) bool {
 		m.timing.reportedAt = m.ticks
 		m.Node.ReportSnapshot(a.Target, raft.SnapshotFailure)
 	default:
-		return false
+		return c.callHook(m, a)
 	}
 	return true
 }

@@ -62,10 +62,10 @@ func TestLinearizabilityFailureNamesTheFirstWrongAnswer(t *testing.T) {
 			"The first answer that does not fit:", "  read x of client 7: 1",
 		}},
 		{"a model that requires answers", "x=1, ?x=2, x: 1", strict, []string{
-			"But the Model refuses a command whose outcome is unknown: its Step must accept nil as the output",
+			"But the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
 		}},
 		{"the same at the end", "x=1, ?x=2", strict, []string{
-			"But the Model refuses a command whose outcome is unknown: its Step must accept nil as the output",
+			"But the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output",
 		}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -118,6 +118,7 @@ func (c *Cluster) empty(m *Member) {
 			o.Lost = true
 		}
 	}
+	m.erased = m.Disk.hard
 	m.Disk = &disk{}
 	m.answered = false
 	m.timing = timing{}
@@ -179,7 +180,7 @@ func (c *Cluster) stoppedByOldMessage(m *Member, err error) bool {
 	if msg == nil || msg.Type != raftpb.MsgHeartbeat || !errors.Is(err, raft.ErrDataLoss) {
 		return false
 	}
-	sentBeforeErasure := c.arrived <= m.emptiedAt
+	sentBeforeErasure := m.emptiedAt > 0 && c.arrived <= m.emptiedAt
 	knowsNewEpoch := m.leaderEpoch.term == msg.Term && m.leaderEpoch.epoch > max(msg.Epoch, 1)
 	return sentBeforeErasure && !knowsNewEpoch
 }

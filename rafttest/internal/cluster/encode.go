@@ -146,7 +146,7 @@ func (w *Encoder) disk(d *disk) {
 func (w *Encoder) Memory(id uint64, g *Memory) {
 	w.id(id)
 	w.id(g.To)
-	w.flags(g.IsVote)
+	w.flags(g.IsVote, g.forgotten)
 	w.numbers(g.Term, g.epoch, g.index)
 }
 
@@ -206,6 +206,7 @@ func (m *Member) Clone() *Member {
 	c.Reads = slices.Clone(m.Reads)
 	c.acks = slices.Clone(m.acks)
 	c.bound = slices.Clone(m.bound)
+	c.keys = maps.Clone(m.keys)
 	c.votes = slices.Clone(m.votes)
 	c.unanswered = slices.Clone(m.unanswered)
 	c.seen.matches = slices.Clone(m.seen.matches)

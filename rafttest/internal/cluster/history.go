@@ -249,7 +249,7 @@ func explain(model porcupine.Model, ops []porcupine.Operation, limit time.Durati
 	case e.undecided:
 		return ""
 	case wrong == nil || !fits:
-		return "\nBut the Model refuses a command whose outcome is unknown: its Step must accept nil as the output"
+		return "\nBut the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output"
 	}
 	text := ""
 	for _, op := range order[max(0, len(order)-shownAnswers):] {

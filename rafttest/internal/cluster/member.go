@@ -37,6 +37,8 @@ type Member struct {
 	emptiedAt uint64
 	// emptiedAfter is the value that RemovedAt had at that time.
 	emptiedAfter uint64
+	// erased is the hard state that the disk had before.
+	erased *raftpb.HardState
 	// keys are the keys of the read requests that the member has sent since its first start.
 	keys map[string]struct{}
 	// leaderEpoch is the term and the epoch in the last message from a leader. A restart resets it.

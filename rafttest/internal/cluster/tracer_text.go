@@ -17,7 +17,8 @@ var traceKinds = [...]trace.Kind{
 	ActStop: trace.Stop, ActLose: trace.Disk, ActCorrupt: trace.Disk, ActPropose: trace.Propose, ActRead: trace.Read,
 	ActChange: trace.Change, ActTransfer: trace.Transfer, ActCampaign: trace.Campaign, ActForget: trace.Campaign,
 	ActCompact: trace.Compact, ActUnreachable: trace.Report, ActSnapshotDone: trace.Report,
-	ActSnapshotFailed: trace.Report,
+	ActSnapshotFailed: trace.Report, ActStepDown: trace.Campaign, ActWithdraw: trace.Campaign, ActPermitAll: trace.Report,
+	ActExcuseDisk: trace.Report, ActProlongTransfer: trace.Transfer, ActRemember: trace.Disk,
 }
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
@@ -77,6 +78,10 @@ func (t *tracer) describe(a *Action) string {
 		return "the snapshot for " + decimal(a.Target) + " arrived"
 	case ActSnapshotFailed:
 		return "the snapshot for " + decimal(a.Target) + " failed"
+	case ActPermitAll:
+		return "permit the whole log to " + decimal(a.Target)
+	case ActStepDown, ActWithdraw, ActExcuseDisk, ActProlongTransfer, ActRemember:
+		return a.Kind.String()
 	}
 	return ""
 }

@@ -2,7 +2,7 @@
 // each of them.
 //
 // moves.go lists the possible actions, apply.go and step.go perform one, and search.go visits the
-// states, breadth first. models.go and models_proofs.go have the models.
+// states, breadth first. The files models*.go have the models.
 package explore
 
 import (
@@ -22,7 +22,7 @@ const Many = -1
 // Budget limits how often each kind of event may happen on the way to a state; 0 means never.
 type Budget struct {
 	// Terms is the highest term allowed: a member that has reached it starts no campaign. A cluster
-	// begins in term 1, or in term 2 if Model.Leader is set.
+	// begins in term 1, or in term 2 if Model.Leader is set. So Timeouts need a higher Terms.
 	Terms int
 	// Timeouts limits how often members campaign because they hear from no leader.
 	Timeouts int
@@ -104,6 +104,14 @@ type Model struct {
 
 	// opening is played before the search begins, and spends no budget.
 	opening []scene
+	// large, unless it is zero, is the Budget in LargeModels.
+	large Budget
+	// Members may call these hooks, hookCalls times in all.
+	hooks     []cluster.ActionKind
+	hookCalls int
+	// forgetful allows check-quorum without Ticks. A follower that is asked for a vote may first forget its leader,
+	// as it would after a silence.
+	forgetful bool
 }
 
 // Exploration is the result of a search, or its result so far.
@@ -156,7 +164,7 @@ func (m *Model) check() error {
 	switch {
 	case size < 1 || size > maxExplored:
 		problem = fmt.Sprintf("%d members are not in [1, %d]", size, maxExplored)
-	case m.Ticks == 0 && !m.Setup.DisableCheckQuorum:
+	case m.Ticks == 0 && !m.Setup.DisableCheckQuorum && !m.forgetful:
 		problem = "without Ticks, Setup.DisableCheckQuorum must be set"
 	case m.Ticks > 0 && (m.Drift < 1 || m.Drift > maxDrift):
 		problem = fmt.Sprintf("Drift: with Ticks, %d is not in [1, %d]", m.Drift, maxDrift)
@@ -184,5 +192,6 @@ func (m *Model) budget() [expenses]int {
 		spendTimeout: b.Timeouts, spendTick: b.Heartbeats, spendProposal: b.Proposals, spendRead: b.Reads,
 		spendChange: b.Changes, spendTransfer: b.Transfers, spendCompaction: b.Compactions, spendCrash: b.Crashes,
 		spendStall: b.Stalls, spendDrop: b.Drops, spendDuplicate: b.Duplicates, spendReorder: b.Reorders,
+		spendHook: m.hookCalls,
 	}
 }

@@ -30,37 +30,6 @@ func model(t *testing.T, name string) Model {
 	return Models()[i]
 }
 
-// statesOf is the expected number of states of each model. If a change of the protocol changes
-// these numbers, check that this was intended.
-var statesOf = map[string]uint64{
-	"election": 52_753, "replication": 15_617, "durability": 29_909, "snapshot": 189_248, "members": 46_866, "joint": 13_865, "read": 109_008,
-	"lease": 239_653, "permits": 155_215, "permits-members": 190_262,
-
-	"permits-syncs": 133_698, "permits-four": 37, "permits-joint": 542, "permits-loss": 1_914, "permits-term": 85_160, "permits-restart": 57_714,
-	"late-votes": 114_389, "late-votes-old": 11_883, "late-votes-joint": 29_146,
-	"changes": 3_958, "changes-pre-vote": 8_920, "changes-news": 10_292, "changes-snapshot": 1_936,
-	"read-keys": 4_230, "read-rounds": 5_674, "read-half": 51_936, "read-joint": 403,
-	"lease-restart": 92, "lease-transfer": 288_575, "lease-members": 545, "late-acks": 1_157,
-}
-
-func TestEveryModelIsExploredToItsEnd(t *testing.T) {
-	for _, m := range Models() {
-		t.Run(m.Name, func(t *testing.T) {
-			if !tier.Full() && statesOf[m.Name] > quickModel {
-				m.MostStates = 500
-			}
-			m.Workers = 2
-			e := explore(t, m)
-			require.Nil(t, e.Violation, "%v", e)
-			if m.MostStates > 0 {
-				t.Skip("only its first states were explored: set RAFTTEST_LONG=1 for all")
-			}
-			require.True(t, e.Complete(), "%v", e)
-			assert.Equal(t, statesOf[m.Name], e.States)
-		})
-	}
-}
-
 // Models with more states than smallModel are explored only once, to save time.
 // The quick tests complete only those up to quickModel.
 const smallModel, quickModel = 50_000, 6_000

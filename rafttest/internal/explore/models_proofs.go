@@ -110,7 +110,7 @@ func changeModels() []Model {
 			Setup:     plain(3),
 			Leader:    true,
 			SlowApply: true,
-			opening:   []scene{changes(1, single(raftpb.ConfChangeRemoveNode, 2)).without(3), does(1, cluster.ActApply).without(3), does(1, cluster.ActCompact)},
+			opening:   []scene{changes(1, remove(2)).without(3), does(1, cluster.ActApply).without(3), does(1, cluster.ActCompact)},
 			Budget:    Budget{Terms: 3, Timeouts: 1, Heartbeats: 1, Crashes: 1},
 		},
 	}
@@ -178,7 +178,7 @@ func leaseModels() []Model {
 			Ticks:   1,
 			Drift:   1,
 			opening: []scene{ticks(1, 2).without(3)},
-			Changes: []*raftpb.ConfChangeV2{single(raftpb.ConfChangeRemoveNode, 2)},
+			Changes: []*raftpb.ConfChangeV2{remove(2)},
 			Budget:  Budget{Terms: 2, Changes: 1},
 		},
 	}

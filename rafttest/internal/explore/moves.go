@@ -52,6 +52,7 @@ func (x *explorer) moves(n *node, to []move) []move {
 		to = x.diskMoves(n, id, m, to)
 		to = x.timeMoves(n, id, m, to)
 		to = x.requests(n, id, m, to)
+		to = x.hookMoves(n, id, to)
 	}
 	to = x.addCrashesBefore(n, to, from)
 	if x.model.SlowWrites {

@@ -22,6 +22,7 @@ const (
 	spendDuplicate
 	spendReorder
 	spendStall
+	spendHook
 	// expenses is the length of node.used. It is a multiple of 8, because worker.fingerprint reads
 	// that array 8 bytes at a time.
 	expenses = 16

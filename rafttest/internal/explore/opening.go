@@ -11,20 +11,24 @@ import (
 // messages that follow from it. Scenes let a small search begin in a state that only a huge one would reach.
 type scene struct {
 	action cluster.Action
-	// loses, if set, selects the messages that are lost.
-	loses func(*raftpb.Message) bool
+	// loses, if set, selects the messages that are lost, and delays those that stay on their way until the search begins.
+	loses, delays func(*raftpb.Message) bool
 }
 
 func (x *explorer) play(c *cluster.Cluster, scenes ...scene) {
+	delayed := map[uint64]bool{}
 	for _, s := range scenes {
 		x.do(c, s.action)
-		for len(c.InFlight) > 0 && c.Violation == nil {
-			p := slices.MinFunc(c.InFlight, cluster.ByNumber)
-			kind := cluster.ActDeliver
-			if s.loses != nil && s.loses(p.Message) {
-				kind = cluster.ActDrop
+		for len(c.InFlight) > len(delayed) && c.Violation == nil {
+			due := slices.DeleteFunc(slices.Clone(c.InFlight), func(p *cluster.Packet) bool { return delayed[p.Number] })
+			switch p := slices.MinFunc(due, cluster.ByNumber); {
+			case s.delays != nil && s.delays(p.Message):
+				delayed[p.Number] = true
+			case s.loses != nil && s.loses(p.Message):
+				x.do(c, *p.Action(cluster.ActDrop))
+			default:
+				x.do(c, *p.Action(cluster.ActDeliver))
 			}
-			x.do(c, *p.Action(kind))
 		}
 	}
 }
@@ -65,5 +69,15 @@ func (s scene) without(ids ...uint64) scene {
 // hidingCommit loses the messages that would tell these members that an index is committed.
 func (s scene) hidingCommit(index uint64, ids ...uint64) scene {
 	s.loses = func(m *raftpb.Message) bool { return m.Commit >= index && slices.Contains(ids, m.To) }
+	return s
+}
+
+func (s scene) delayingFrom(id uint64) scene {
+	s.delays = func(m *raftpb.Message) bool { return m.From == id }
+	return s
+}
+
+func (s scene) delayingTo(id uint64) scene {
+	s.delays = func(m *raftpb.Message) bool { return m.To == id }
 	return s
 }

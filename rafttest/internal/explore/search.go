@@ -21,7 +21,9 @@ type explorer struct {
 	table    table
 	// start is the cluster in the first state.
 	start *cluster.Cluster
-	first chunk
+	// skipped are the actions on the way there that were impossible. Our own models have none.
+	skipped []string
+	first   chunk
 	// levels holds the nodes, grouped by their distance from the first state. Each node stores the
 	// key of the move that leads to it. When a rule is broken, the search follows these keys back
 	// to the first state.

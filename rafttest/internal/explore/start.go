@@ -34,6 +34,7 @@ func newExplorer(m Model) (*explorer, error) {
 		return nil, err
 	}
 	x.start = c
+	x.keepLateMessages = x.setup.DropEpoch != 0 && len(c.InFlight) > 0 // an old answer may become a hint
 	x.enter(c)
 	return x, nil
 }
@@ -84,7 +85,9 @@ func (x *explorer) begin() (*cluster.Cluster, error) {
 
 // do performs an action and its immediate effects. It is used to set up the first state.
 func (x *explorer) do(c *cluster.Cluster, a cluster.Action) {
-	c.Do(&a)
+	if !c.Do(&a) {
+		x.skipped = append(x.skipped, a.String())
+	}
 	if m := c.Member(a.Member); m != nil {
 		x.settle(c, m, true)
 	}
@@ -97,6 +100,10 @@ func (x *explorer) enter(c *cluster.Cluster) {
 	var n node
 	for i, m := range c.Members {
 		n.members[i] = w.keepMember(m.Clone(), c.Members)
+	}
+	for _, p := range slices.SortedFunc(slices.Values(c.InFlight), cluster.ByNumber) {
+		link := linkNumber(p.Sender, p.Message.To)
+		n.links[link] = append(n.links[link], w.keepMessage(p))
 	}
 	t := c.Truth.Clone()
 	n.truth = w.keepTruth(&t)

@@ -176,7 +176,7 @@ func (x *explorer) happen(c *cluster.Cluster, n *node, m *move, p *cluster.Packe
 // settle completes the move of the last action: writes become durable (if atomic is set), committed
 // entries are applied, and a crashed member restarts.
 func (x *explorer) settle(c *cluster.Cluster, m *cluster.Member, atomic bool) {
-	for !m.Lost && c.Violation == nil {
+	for !m.Lost && !m.Removed && c.Violation == nil {
 		a := cluster.Action{Member: m.ID}
 		switch {
 		case !m.Up():

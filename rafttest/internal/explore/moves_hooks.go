@@ -1,0 +1,40 @@
+package explore
+
+import (
+	"slices"
+
+	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/cluster"
+)
+
+// hookMoves lets a member call the hooks of the model at any moment. A call without an effect leads to no new state.
+func (x *explorer) hookMoves(n *node, id uint8, to []move) []move {
+	for _, kind := range x.model.hooks {
+		call := move{kind: kind, spends: spendHook, member: id}
+		if kind != cluster.ActPermitAll {
+			to = x.addIfAllowed(n, to, call)
+			continue
+		}
+		for i := range x.size {
+			call.target = uint8(i + 1)
+			to = x.addIfAllowed(n, to, call)
+		}
+	}
+	if x.model.forgetful && x.isAskedToVote(n, id) {
+		to = append(to, move{kind: cluster.ActForget, member: id})
+	}
+	return to
+}
+
+func (x *explorer) isAskedToVote(n *node, id uint8) bool {
+	asks := func(message uint32) bool {
+		t := x.messages.at(message).Type
+		return t == raftpb.MsgPreVote || t == raftpb.MsgVote
+	}
+	for i := range x.size {
+		if slices.ContainsFunc(n.links[linkNumber(uint64(i+1), uint64(id))], asks) {
+			return true
+		}
+	}
+	return false
+}
