@@ -79,15 +79,24 @@ func TestFormerHolderConfirmsNoOutdatedState(t *testing.T) {
 	})
 }
 
+// If another call waits, the member keeps the turn. It then confirms the transaction by a read, and not through the log.
 func TestFormerHolderCommitsNoOutdatedRead(t *testing.T) {
-	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
-		tx := begin(t, c.DB(1))
-		cutOff(t, c, 1)
-		run(t, c.DB(2).SQL(), "INSERT INTO notes (id) VALUES (7)")
-		require.Empty(t, query(t, tx, "SELECT id FROM notes"))
-		time.AfterFunc(time.Second, c.Heal)
-		assert.ErrorIs(t, tx.Commit(), replica.ErrNoEffect)
-	})
+	for _, anotherWaits := range []bool{false, true} {
+		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+			tx := begin(t, c.DB(1))
+			cutOff(t, c, 1)
+			run(t, c.DB(2).SQL(), "INSERT INTO notes (id) VALUES (7)")
+			require.Empty(t, query(t, tx, "SELECT id FROM notes"))
+			var other sync.WaitGroup
+			defer other.Wait()
+			if anotherWaits {
+				other.Go(func() { _ = try(soon(t), c.DB(1).SQL(), "INSERT INTO notes (id) VALUES (8)") })
+				synctest.Wait()
+			}
+			time.AfterFunc(time.Second, c.Heal)
+			assert.ErrorIs(t, tx.Commit(), replica.ErrNoEffect)
+		})
+	}
 }
 
 func TestFormerHolderBeginsNothingAfterFiveSeconds(t *testing.T) {
