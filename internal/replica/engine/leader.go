@@ -18,7 +18,8 @@ type leader struct {
 	// campaignAt is the tick at which this member will campaign, or 0.
 	campaignAt uint64
 	// resignedAt is the tick at which this leader last handed over in order to be removed, or 0.
-	resignedAt uint64
+	// resignedIn is the ConfigVersion of that time.
+	resignedAt, resignedIn uint64
 	// elects is the election that the last succession has agreed on. It outlasts the return of the leader.
 	elects     election
 	succession *succession // nil unless a leader seems to be gone

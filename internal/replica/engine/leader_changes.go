@@ -175,11 +175,13 @@ func (g *Group) allowsReturn(replaced uint64) bool {
 func (g *Group) resignFirst(voters []uint64) bool {
 	e := g.engine
 	const memory = 20 * ElectionTicks // a preferred leader may be back before a distant caller has asked the next one
-	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+memory
+	config := g.rn.BasicStatus().ConfigVersion
+	tried := g.leader.resignedAt > 0 && e.now < g.leader.resignedAt+memory && g.leader.resignedIn == config
 	if tried || slices.Contains(voters, e.self) || !e.Resign(g) {
 		return false
 	}
 	g.leader.resignedAt = e.now
+	g.leader.resignedIn = config
 	return true
 }
 
