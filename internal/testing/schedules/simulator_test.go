@@ -44,6 +44,13 @@ var ofSimulator = []saved{
 700 remove 1 3 85`,
 	},
 	{
+		name:   "a member is added after a move that was lost",
+		undo:   replace("rafttest/internal/machine/settled.go", `portOf(logged) < h.port`, `false`),
+		breaks: mutants.Recovery,
+		schedule: `seed 17986208510233, 1 members, snapshots after 2976 bytes, verified every 24 ticks
+1157 move 1 1 457`,
+	},
+	{
 		name:   "a removed member knows only a non-voter",
 		undo:   replace("rafttest/internal/machine/group.go", `slices.Contains(now.Voters, id)`, `now.Members[id] != ""`),
 		breaks: mutants.Recovery,

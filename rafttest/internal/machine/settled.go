@@ -11,6 +11,9 @@ import (
 // and the hosts without a vote stay down. The others must know of the change, and elect a leader if they are a majority.
 func (r *machineRun) checkSettled(g *machineGroup) {
 	e := r.drawChange(g)
+	if isNew := e.what == eventAdd || e.what == eventReplace; isNew {
+		r.repeatLostMove(g)
+	}
 	for _, h := range r.hosts {
 		if h.id != e.member && h.id != g.newest().Lead {
 			h.leastWrite = 2 * stepsPerTick // so it hears of a commit well before it has stored that
@@ -41,6 +44,16 @@ func (r *machineRun) checkSettled(g *machineGroup) {
 	}
 	if 2*len(left) > len(v.Voters) {
 		r.waitUntil(func() bool { return g.newest().Lead != 0 }, "replace a leader that is lost just after a change of the members")
+	}
+}
+
+// repeatLostMove follows the advice of a member that runs at another address than the log names. A new member could not reach it.
+func (r *machineRun) repeatLostMove(g *machineGroup) {
+	for _, h := range r.hosts {
+		v := g.newest()
+		if logged := v.Members[h.id]; logged != "" && portOf(logged) < h.port {
+			r.changeAndSettle(g.member(h.id), machineEvent{what: eventMove, member: h.id, other: h.id})
+		}
 	}
 }
 
