@@ -337,6 +337,19 @@ func TestMendIsNeedlessWithoutSnapshotFiles(t *testing.T) {
 	})
 }
 
+// After a restore, the lost file may have been the only durable copy of the state.
+func TestMachineIsSyncedBeforeItStandsInForSnapshotFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 1)
+		m := c.machines[1]
+		c.restart(1, func() {
+			spoilSnapshots(t, c.Network, 1, 0)
+			m.with(func() { m.synced = 0 })
+		})
+		m.with(func() { assert.NotZero(t, m.synced) })
+	})
+}
+
 // Only the log of member 2 reaches back to that of the healthy member.
 func TestMendingLeaderGivesWayIfItCannotHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

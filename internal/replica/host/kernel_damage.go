@@ -33,7 +33,7 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 		}
 	}
 	if damaged == nil && mending == nil {
-		cfg.Snapshots, err = r.beginDespite(ctx, err, usable, cfg.Log)
+		cfg.Snapshots, err = r.beginDespite(ctx, err, usable, cfg)
 	} else if failed := r.askApplied(); failed != nil {
 		return failed
 	} else if damaged != nil {
@@ -50,7 +50,8 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 }
 
 // beginDespite is like begin. lost is the error if no snapshot file is usable. A machine on disk may need none.
-func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engine.SnapshotInfo, error) {
+func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.SnapshotInfo, cfg *engine.GroupConfig) ([]*engine.SnapshotInfo, error) {
+	log := cfg.Log
 	if lost == nil {
 		return r.begin(ctx, usable, log)
 	}
@@ -70,7 +71,13 @@ func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.
 	}
 	r.disk.committed = applied
 	r.index.Store(applied)
-	_, _ = r.files.SaveAtOnce(members, func(io.Writer) error { return nil }) // only a log of version 0.6 needs it, for Recover
+	// Only a log of version 0.6 needs this file, for Recover. It claims that the machine's state is durable, but the lost
+	// file may have been the only durable copy.
+	if err := call("Sync", r.disk.Sync); err != nil {
+		cfg.Logger.Error("syncing the state machine failed", "err", err)
+	} else {
+		_, _ = r.files.SaveAtOnce(members, func(io.Writer) error { return nil })
+	}
 	return []*engine.SnapshotInfo{members}, nil
 }
 
@@ -86,7 +93,7 @@ func isAlone(cfg *engine.GroupConfig, usable []*engine.SnapshotInfo) (bool, erro
 
 // resumeAlone checks the mark of a resumer that has no member to ask.
 func (r *Runner) resumeAlone(ctx context.Context, cfg *engine.GroupConfig, usable []*engine.SnapshotInfo, lost error, d *damage) (err error) {
-	cfg.Snapshots, err = r.beginDespite(ctx, lost, usable, cfg.Log)
+	cfg.Snapshots, err = r.beginDespite(ctx, lost, usable, cfg)
 	if errors.Is(err, raft.ErrDataLoss) {
 		d.Cause = err
 		return d.Alone()
