@@ -2,6 +2,7 @@ package clusterfaults
 
 import (
 	"context"
+	"encoding/binary"
 	"math/rand/v2"
 	"net"
 	"slices"
@@ -61,7 +62,7 @@ func (w *wires) dialer(dial dialFunc) dialFunc {
 			silence(c.Conn)
 		}
 		if w.random.IntN(3) > 0 {
-			c.fault, c.left = w.transfers[c.Server()], greetingBytes+w.random.IntN(pick(w.random, 500, w.padding+500))
+			c.fault, c.left = w.transfers[c.Server()], sizeBytes+1+w.random.IntN(pick(w.random, 500, w.padding+500))
 		}
 		return c, nil
 	}
@@ -131,19 +132,20 @@ func (w *wires) repair() {
 }
 
 const (
-	// greetingBytes is more than the size of the answer to a greeting. Only the receiver of a
-	// snapshot reads much more than that from a connection that it has dialed.
-	greetingBytes = 300
+	// sizeBytes precede the answer to a greeting, and give its size. Only the receiver of a
+	// snapshot reads much more than that answer from a connection that it has dialed.
+	sizeBytes = 4
 	// readPiece limits one Read, so that a large snapshot is stored in several writes.
 	readPiece = 20 << 10
 	forever   = 24 * time.Hour
 )
 
-// faultyConn has a fault after it has read `left` more bytes.
+// faultyConn has a fault after it has read `left` more bytes. The answer to the greeting does not count.
 type faultyConn struct {
 	*memnet.Conn
 	fault transferFault
 	left  int
+	size  []byte
 }
 
 func (c *faultyConn) Read(b []byte) (int, error) {
@@ -152,6 +154,12 @@ func (c *faultyConn) Read(b []byte) (int, error) {
 		return c.Conn.Read(b)
 	}
 	n, err := c.Conn.Read(b[:min(len(b), c.left)])
+	if missing := sizeBytes - len(c.size); missing > 0 {
+		c.size = append(c.size, b[:min(n, missing)]...)
+		if len(c.size) == sizeBytes {
+			c.left += int(binary.LittleEndian.Uint32(c.size))
+		}
+	}
 	if c.left -= n; c.left > 0 {
 		return n, err
 	}
