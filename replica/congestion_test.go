@@ -168,7 +168,7 @@ func TestDistanceAndPausesAreNoCongestion(t *testing.T) {
 	tier.Long(t)
 	distant := func(time.Duration) time.Duration { return 280 * time.Millisecond }
 	pauses := func(since time.Duration) time.Duration {
-		return max(0, 400*time.Millisecond-since%(450*time.Millisecond))
+		return max(0, 350*time.Millisecond-since%(400*time.Millisecond)) // one more tick can cause an election
 	}
 	for name, tt := range map[string]struct {
 		delay             func(time.Duration) time.Duration
