@@ -38,9 +38,9 @@ func withStandby(t *testing.T, test func(standby)) {
 	})
 }
 
-// writeFor ends just after a heartbeat, so the next one is far.
+// writeFor ends when a heartbeat and its answers are over, and the next one is far.
 func (s standby) writeFor(d time.Duration) {
-	end := (time.Since(s.started) + d).Truncate(standbyTick) + standbyTick + standbyTrip
+	end := (time.Since(s.started) + d).Truncate(standbyTick) + standbyTick + 3*standbyTrip
 	for time.Since(s.started) < end {
 		run(s.T, s.leader.SQL(), insertNote)
 	}
