@@ -350,6 +350,17 @@ func TestMachineIsSyncedBeforeItStandsInForSnapshotFiles(t *testing.T) {
 	})
 }
 
+func TestMendBeginsIfTheSyncAtTheStartFindsDamage(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newRotCluster(t, 3)
+		c.restart(2, func() {
+			spoilSnapshots(t, c.Network, 2, 0)
+			c.machines[2].rot("Sync")
+		})
+		c.requireMended()
+	})
+}
+
 // Only the log of member 2 reaches back to that of the healthy member.
 func TestMendingLeaderGivesWayIfItCannotHelp(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

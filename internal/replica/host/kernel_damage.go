@@ -69,15 +69,17 @@ func (r *Runner) beginDespite(ctx context.Context, lost error, usable []*engine.
 	if err := checkDropped(r.files, log, applied); err != nil {
 		return nil, err
 	}
-	r.disk.committed = applied
-	r.index.Store(applied)
 	// Only a log of version 0.6 needs this file, for Recover. It claims that the machine's state is durable, but the lost
 	// file may have been the only durable copy.
-	if err := call("Sync", r.disk.Sync); err != nil {
+	if err := call("Sync", r.disk.Sync); errors.Is(err, raft.ErrDataLoss) {
+		return nil, err
+	} else if err != nil {
 		cfg.Logger.Error("syncing the state machine failed", "err", err)
 	} else {
 		_, _ = r.files.SaveAtOnce(members, func(io.Writer) error { return nil })
 	}
+	r.disk.committed = applied
+	r.index.Store(applied)
 	return []*engine.SnapshotInfo{members}, nil
 }
 
