@@ -232,7 +232,7 @@ func (m *Machine) Pin() (io.ReaderAt, int64, func()) {
 		return nil, 0, nil
 	}
 	r := m.hold()
-	return r.File.Snapshot(asJSON(r.shared)), r.File.Current.Size + r.File.Staged(), r.File.Release
+	return r.File.Snapshot(asJSON(r.shared)), r.File.Weight(), r.File.Release
 }
 
 // Digest implements replica.Digester. It reads each block, and so also finds damage.

@@ -236,10 +236,8 @@ func (s *Store) Save(f *File, note []byte) error {
 
 func (s *Store) markSaved(f *File) {
 	for _, v := range f.views() {
-		for n := range v.blocks() {
-			if b := v.block(n); b != nil {
-				s.slots.mark(b.slot(), byCheckpoint)
-			}
+		for run := range v.runs {
+			s.slots.markStored(run, byCheckpoint)
 		}
 	}
 }
@@ -324,9 +322,8 @@ func (f *File) checkpoint(note []byte) iter.Seq[[]byte] {
 		data := f.appendHead([]byte(checkpointMagic), note)
 		sum := uint32(0)
 		for _, v := range f.views() {
-			for n := range v.blocks() {
-				b := cmp.Or(v.block(n), &block{})
-				data = le.AppendUint32(le.AppendUint32(data, uint32(b.slot())), b.sum)
+			for run := range v.runs {
+				data = appendRows(data, run)
 				if len(data) < chunkSize {
 					continue
 				}
@@ -339,6 +336,17 @@ func (f *File) checkpoint(note []byte) iter.Seq[[]byte] {
 		}
 		yield(le.AppendUint32(data, crc32.Update(sum, castagnoli, data)))
 	}
+}
+
+func appendRows(data []byte, run []*block) []byte {
+	var rows [fanOut * rowSize]byte
+	for i, b := range run {
+		if b != nil {
+			le.PutUint32(rows[i*rowSize:], uint32(b.slot()))
+			le.PutUint32(rows[i*rowSize+slotSize:], b.sum)
+		}
+	}
+	return append(data, rows[:len(run)*rowSize]...)
 }
 
 // noise yields bytes that a file system cannot compress.

@@ -38,6 +38,10 @@ func (f *File) Unstage() {
 // Staged returns about how many bytes of an incomplete change have arrived.
 func (f *File) Staged() int64 { return int64(f.parts) * PartSize }
 
+// Weight returns about the size of a snapshot, but at least that of the file after an incomplete change. A checkpoint
+// lists all blocks of that file from the first part on.
+func (f *File) Weight() int64 { return max(f.Current.Size+f.Staged(), f.Track().Next.Size) }
+
 func (f *File) views() []*View {
 	if f.staged == nil {
 		return []*View{f.Current}

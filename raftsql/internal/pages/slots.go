@@ -166,7 +166,15 @@ func (s *slots) files(yield func(int, *segment) bool) {
 	}
 }
 
-func (s *slots) mark(at slot, u use) { s.segments[at.segment()].used[at.position()] |= u }
+// markStored marks the slots of those blocks that are on disk.
+func (s *slots) markStored(blocks []*block, u use) {
+	for _, b := range blocks {
+		if b != nil && b.data.Load() == nil {
+			at := b.slot()
+			s.segments[at.segment()].used[at.position()] |= u
+		}
+	}
+}
 
 func (s *slots) markFree(u use) {
 	for _, g := range s.files {

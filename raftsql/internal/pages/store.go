@@ -218,7 +218,7 @@ func (s *Store) sweep() {
 		return
 	}
 	s.slots.unmarkAll(byView)
-	s.eachStored(func(b *block) { s.slots.mark(b.slot(), byView) })
+	s.walk(func(l *leaf) { s.slots.markStored(l.children[:], byView) })
 	s.slots.recount()
 	if s.accepted && !s.saving { // Save may be syncing their files
 		s.slots.removeEmpty()

@@ -8,6 +8,7 @@
 package pages
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -158,6 +159,17 @@ func (v *View) branch(n int64) *branch {
 
 func (v *View) leaf(n int64) *leaf   { return v.branch(n).child(n / fanOut) }
 func (v *View) block(n int64) *block { return v.leaf(n).child(n) }
+
+// runs yields all blocks in their order, a leaf at a time. That is several times as fast as a call of block for each.
+func (v *View) runs(yield func([]*block) bool) {
+	var absent leaf
+	for n := int64(0); n < v.blocks(); n += fanOut {
+		l := cmp.Or(v.leaf(n), &absent)
+		if !yield(l.children[:min(fanOut, v.blocks()-n)]) {
+			return
+		}
+	}
+}
 
 // set needs the mutex of the store.
 func (v *View) set(n int64, b *block) {
