@@ -185,9 +185,10 @@ func BenchmarkLongLife(b *testing.B) {
 	stop := l.keepCalling()
 	defer stop()
 	var rounds []usage
+	due := time.Tick(pause)
 	for round := range 4 * quarter {
 		l.disturb(round)
-		time.Sleep(pause)
+		<-due
 		rounds = append(rounds, l.measure())
 		fmt.Printf("round %d of %d: %v\n", round+1, 4*quarter, rounds[round])
 	}
