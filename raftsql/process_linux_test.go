@@ -286,10 +286,10 @@ func testUpgradeExchangesSnapshots(t *testing.T, release released.Release) {
 }
 
 // watchDisks returns a function that returns the most that one directory has held since the last call.
-func (p *processes) watchDisks() (takePeak func() int64) {
+func (p *processes) watchDisks(pause time.Duration) (takePeak func() int64) {
 	var peak atomic.Int64
 	go func() {
-		for ; p.t.Context().Err() == nil; time.Sleep(50 * time.Millisecond) {
+		for ; p.t.Context().Err() == nil; time.Sleep(pause) {
 			for i := range p.running {
 				used := sizeBelow(p.files(i))
 				peak.Store(max(peak.Load(), used))
@@ -336,7 +336,7 @@ func BenchmarkLargeDatabase(b *testing.B) {
 	p.start(0, 1, 2)
 	path := p.largeFile(size)
 	fmt.Printf("three plain copies: %.1f s\n", p.timePlainCopy(path).Seconds())
-	takePeak := p.watchDisks()
+	takePeak := p.watchDisks(time.Duration(size) * 50 * time.Millisecond) // a look takes longer with more files
 	measure := func(name string, i int, order, argument string) {
 		seconds := p.order(i, order, argument).Seconds()
 		for i := range 3 {
