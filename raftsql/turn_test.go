@@ -211,6 +211,7 @@ func TestHolderWithASlowDiskKeepsTheTurn(t *testing.T) {
 	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		require.NoError(t, c.DB(1).Member().Lead(soon(t), 3))
 		tx := begin(t, c.DB(1))
+		synctest.Wait() // a member sends nothing until its new term is durable
 		c.SlowDisk(1, time.Second)
 		defer c.SlowDisk(1, 0)
 		assert.ErrorIs(t, try(within(t, 8*time.Second), c.DB(3).SQL(), insertNote), replica.ErrNoEffect)
