@@ -211,7 +211,9 @@ func NewMarks() *Marks { return marks.NewMarks() }
 type Pulse = sim.Pulse
 
 // Sim is one simulated run, with virtual time, one queue of events and one source of random
-// numbers. Equal Options give equal runs. Its method Run performs the whole run.
+// numbers. Equal Options give equal runs. Its only method is:
+//
+//	Run() Result  performs the whole run
 type Sim = sim.Sim
 
 // New prepares a run.
@@ -219,10 +221,18 @@ func New(o Options) (*Sim, error) { return sim.New(o) }
 
 // Result is the result of a run.
 //
-//   - Seed is the seed of the run. Violation is the first broken rule, or nil.
-//   - Stopped is set if Pulse.Stop ended the run.
-//   - Undecided is set if checking the clients' answers took longer than ten seconds.
-//   - Events, Messages, Commits, Operations and VirtualTime say how much has happened.
+// The fields are:
+//
+//	Seed uint64
+//	// Violation is the first broken rule, or nil.
+//	Violation *Violation
+//	// Stopped is set if Pulse.Stop ended the run.
+//	Stopped bool
+//	// Undecided is set if checking the clients' answers took longer than ten seconds.
+//	Undecided bool
+//	// These say how much has happened.
+//	Events, Messages, Commits, Operations uint64
+//	VirtualTime                           time.Duration
 type Result = sim.Result
 
 // Capture performs a run, and returns its result and a schedule that repeats it.
@@ -241,13 +251,18 @@ func Trace(o Options) (Result, *trace.Trace, error) { return sim.Trace(o) }
 // Schedule is a cluster and a list of actions. The fields Setup, Actions, Fair, Impaired and
 // Workload say what happens. Rule is the rule that the schedule breaks. The methods are:
 //
-//   - Replay repeats the schedule. Trace repeats it and records what happens.
-//   - Shrink searches for a shorter schedule.
-//   - WriteTo and String give the text that ParseSchedule reads.
-//   - WriteGoTest writes a test that repeats the schedule.
-//   - WriteFiles writes the text, the trace and the test into a directory.
-//
-// For details, run go doc -all rafttest/internal/schedule.
+//	// Replay repeats the schedule. Trace also records what happens.
+//	Replay() (Outcome, error)
+//	Trace() (Outcome, *trace.Trace, error)
+//	// Shrink searches for a shorter schedule. progress may be nil.
+//	Shrink(ctx context.Context, progress func(actions, tried int)) *Schedule
+//	// WriteTo and String give the text that ParseSchedule reads.
+//	WriteTo(w io.Writer) (int64, error)
+//	String() string
+//	// WriteGoTest writes a test that repeats the schedule.
+//	WriteGoTest(w io.Writer, t GoTest) error
+//	// WriteFiles writes the text, the trace and the test into a directory, and returns their paths.
+//	WriteFiles(dir string, t GoTest) ([]string, error)
 type Schedule = schedule.Schedule
 
 // ParseSchedule parses the text of a schedule. The text contains no state machine and no workload.
