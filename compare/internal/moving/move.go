@@ -16,7 +16,9 @@ import (
 
 var (
 	errUsed     = errors.New("the new cluster has a state, which a move would erase")
-	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and open the parent of its directory snapshots")
+	errNotNew   = errors.New("the new cluster may have a state, because its snapshot differs from that of a new FSM: start it with empty directories")
+	errNoFiles  = errors.New("the store has no snapshots: open the parent of the directory snapshots")
+	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and copy its snapshots again")
 	errWrongEnd = errors.New("the snapshot is past the given end: stop the writes, and note LastIndex and CurrentTerm again")
 	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
 )
@@ -33,7 +35,10 @@ func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.P
 	if err != nil {
 		return err
 	}
-	if len(newestFirst) == 0 || newestFirst[0].Index < end.Index {
+	if len(newestFirst) == 0 {
+		return errNoFiles
+	}
+	if newestFirst[0].Index < end.Index {
 		return fmt.Errorf("moving up to index %d: %w", end.Index, errStale)
 	}
 	if newestFirst[0].Index > end.Index {
@@ -52,7 +57,7 @@ func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.P
 	return m.Restore(ctx, io.MultiReader(&header, state), &machine{fsm: scratch})
 }
 
-// requireUnused returns errUsed if the cluster has a state. fresh is a new FSM.
+// requireUnused returns an error if the cluster may have a state. fresh is a new FSM.
 func requireUnused(ctx context.Context, m *member, fresh raft.FSM) (err error) {
 	readErr := m.Read(ctx, func(w *machine) {
 		if w.progress.begun() {
@@ -74,7 +79,7 @@ func requireEmpty(w *machine, fresh raft.FSM) error {
 		return err
 	}
 	if !bytes.Equal(present, empty) {
-		return errUsed
+		return errNotNew
 	}
 	return nil
 }
@@ -102,7 +107,7 @@ func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string,
 	var last replica.Position
 	var snapshot raft.FSMSnapshot
 	readErr := m.Read(ctx, func(w *machine) {
-		last = w.progress.orDefault(time.Now()).Last
+		last = w.progress.orDefault(time.Now(), w.at.Index).Last
 		snapshot, err = w.capture()
 	})
 	if err := errors.Join(readErr, err); err != nil {

@@ -122,13 +122,13 @@ func TestMoveIsRefused(t *testing.T) {
 			moved(t, c).set(t, "key", "new")
 			c.checkRestart(t)
 		}, errUsed},
-		{"log of the former wrapper", func(t *testing.T, _ *oldMember, c cluster) { setAsFormer(t, c.Member(1), "key") }, errUsed},
+		{"log of the former wrapper", func(t *testing.T, _ *oldMember, c cluster) { setAsFormer(t, c.Member(1), "key") }, errNotNew},
 		{"snapshot of the former wrapper", func(t *testing.T, _ *oldMember, c cluster) {
 			setAsFormer(t, c.Member(1), "key")
 			c.checkRestart(t)
-		}, errUsed},
+		}, errNotNew},
 		{"writes after the snapshot", func(t *testing.T, old *oldMember, _ cluster) { old.write(t, "late") }, errStale},
-		{"no snapshot", func(t *testing.T, old *oldMember, _ cluster) { old.snapshots = newSnapshots(t) }, errStale},
+		{"no snapshot", func(t *testing.T, old *oldMember, _ cluster) { old.snapshots = newSnapshots(t) }, errNoFiles},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

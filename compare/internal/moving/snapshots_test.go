@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/rafttest"
+	"github.com/raft/raft/replica"
 )
 
 // cancelling is an FSM whose Persist fails, and reports that only to the sink.
@@ -71,5 +72,20 @@ func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
 			c.checkService(t, step)
 			c.checkRestart(t)
 		}
+	})
+}
+
+func TestServiceGoesOnFromTheBareSnapshotOfALongLog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore()
+		m := &machine{fsm: s}
+		m.At(replica.Position{Index: 1e9, Term: 1})
+		m.Apply(newCommand([]byte("key=value")))
+		var bare bytes.Buffer
+		require.NoError(t, persist(s.clone(), &bare))
+		time.Sleep(time.Second)
+		c := startReplica(t)
+		require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
+		c.checkService(t, "rebuilt")
 	})
 }

@@ -69,15 +69,17 @@ func (p progress) begun() bool { return p != progress{} }
 // orDefault replaces a zero progress by one above all positions that the former wrapper can have passed.
 //
 // The state may also come from a snapshot without a header, and have positions that began at an earlier default.
-// So the default grows with the clock, faster than a log does.
-func (p progress) orDefault(now time.Time) progress {
+// So the default grows with the clock, faster than a log does. logged is the length of the log so far.
+func (p progress) orDefault(now time.Time, logged uint64) progress {
 	if p.begun() {
 		return p
 	}
-	return progressAfter(replica.Position{
+	p = progressAfter(replica.Position{
 		Index: 2*formerOffset + uint64(max(0, now.UnixMicro())),
 		Term:  formerOffset + uint64(max(0, now.UnixMilli())),
 	})
+	p.Offset.Index -= logged // otherwise the indexes would run ahead of the clock
+	return p
 }
 
 func progressAfter(last replica.Position) progress { return progress{Offset: last, Last: last} }
@@ -139,7 +141,7 @@ func (m *machine) Apply(c command) any {
 	if c.Former && !m.progress.begun() {
 		return m.fsm.Apply(&raft.Log{Index: formerOffset + m.at.Index, Term: m.at.Term, Data: c.Data})
 	}
-	m.progress = m.progress.orDefault(time.Unix(0, c.Time)).next(m.at, c)
+	m.progress = m.progress.orDefault(time.Unix(0, c.Time), m.at.Index).next(m.at, c)
 	return m.fsm.Apply(&raft.Log{
 		Index:      m.progress.Last.Index,
 		Term:       m.progress.Last.Term,
