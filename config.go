@@ -243,6 +243,7 @@ func init() {
 			r.becomeFollower(r.term, None)
 		}
 	}
+	corehooks.CommitKnown = func(node any, index uint64) { node.(*RawNode).raft.commitKnown(index) }
 	corehooks.Withdraw = func(node any) { node.(*RawNode).raft.withdraw() }
 	corehooks.ExcuseDisk = func(node any) {
 		if r := node.(*RawNode).raft; r.state == StateLeader {

@@ -114,6 +114,18 @@ func (r *raft) maybeCommit() (advanced bool) {
 	if index <= r.log.committed || index < r.leader.termStart {
 		return false
 	}
+	r.commitAsLeader(index)
+	return true
+}
+
+// commitKnown implements corehooks.CommitKnown. A leader has all entries that earlier ones have committed (§5.4.3).
+func (r *raft) commitKnown(index uint64) {
+	if r.state == StateLeader && r.failed == nil && r.log.committed < index && index < r.leader.termStart {
+		r.commitAsLeader(index)
+	}
+}
+
+func (r *raft) commitAsLeader(index uint64) {
 	from := r.log.committed + 1
 	r.log.commitTo(index)
 	r.leader.replicate = true
@@ -123,7 +135,6 @@ func (r *raft) maybeCommit() (advanced bool) {
 	if err != nil {
 		_ = r.fail(err) // every later call returns the error
 	}
-	return true
 }
 
 // committedInTerm reports whether an entry of this term is committed. From then on, the commit

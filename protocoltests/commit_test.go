@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/progress"
 	"github.com/raft/raft/raftpb"
 )
@@ -48,6 +49,27 @@ func TestReplicationCommitRule(t *testing.T) {
 			}
 			assert.Equal(t, tt.want, l.Status().Commit)
 			assert.Len(t, l.applied, int(tt.want))
+		})
+	}
+}
+
+func TestReplicationCommitsWhatIsKnownOfEarlierTerms(t *testing.T) {
+	for _, tt := range []struct {
+		name        string
+		role        raft.StateType
+		known, want uint64
+	}{
+		{"an entry of an earlier term", raft.StateLeader, 3, 3},
+		{"an entry that is committed", raft.StateLeader, 1, 2},
+		{"the leader's own entry", raft.StateLeader, 4, 2},
+		{"a follower may have other entries", raft.StateFollower, 3, 2},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			m := startMember(t, stored{log: []uint64{1, 2, 2}, term: 3, commit: 2}).become(tt.role)
+			corehooks.CommitKnown(m.RawNode, tt.known)
+			m.handle()
+			assert.Equal(t, tt.want, m.Status().Commit)
+			assert.Len(t, m.applied, int(tt.want))
 		})
 	}
 }

@@ -1,6 +1,7 @@
 package replica_test
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"io"
@@ -137,6 +138,31 @@ func writeEvery[M replica.Machine[[]byte, uint64]](t *testing.T, m *replica.Memb
 			check()
 		}
 	}
+}
+
+// After a crash, the state on disk is ahead of the stored commit index. The only other member can acknowledge nothing
+// until it has that state.
+func TestRestartedLeaderSendsItsStateWithoutANewCommit(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		stored := map[string]*paddedOnDisk{}
+		c := rafttest.NewCluster(t, 3, func(dir string) *paddedOnDisk {
+			stored[dir] = cmp.Or(stored[dir], &paddedOnDisk{})
+			return stored[dir]
+		}, func(cfg *replica.Config) { cfg.SnapshotBytes = 4 * kib })
+		require.NoError(t, c.Member(1).Lead(t.Context(), 1))
+		require.NoError(t, c.Stop(2))
+		time.Sleep(time.Minute) // the leader keeps no more log for it
+		writeEvery(t, c.Member(1), time.Second/16, 30, kib, nil)
+		writeEvery(t, c.Member(1), time.Second/16, 1, 1, nil)
+		c.Crash(1)
+		c.Crash(3)
+		c.Start(1)
+		late := c.Start(2)
+		count, err := late.Do(within(t, 10*time.Second), nil)
+		require.NoError(t, err)
+		assert.EqualValues(t, 32, count)
+		assert.EqualValues(t, 1, late.Metrics().SnapshotsReceived)
+	})
 }
 
 // The writes take three quarters of the member's link. So one snapshot and the log after it are enough.

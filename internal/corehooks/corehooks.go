@@ -13,6 +13,9 @@ var StepDown func(node any)
 // Withdraw makes a pre-candidate a follower, unless it may still get late votes. Its election timer runs on.
 var Withdraw func(node any)
 
+// CommitKnown raises the commit index of a leader to an index that was committed before its election.
+var CommitKnown func(node any, index uint64)
+
 // ExcuseDisk lets a leader pass its next quorum check, however slow its disk is.
 var ExcuseDisk func(node any)
 

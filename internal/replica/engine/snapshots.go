@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
@@ -158,6 +159,16 @@ func (g *Group) saveWanted() {
 	if claimed := s.claimTurn(&g.node, g.health.MachineLags(g.engine.now)); claimed {
 		s.wanted, s.savesForOther = false, g.applying.index
 		g.addSaveTask(g.present())
+	}
+}
+
+// commitState lets a leader commit what its state on disk includes, so that saveWanted can go on. Its majority may need
+// the member that waits for that snapshot.
+//
+// A follower must not do so. If the state is newer than its log, as after an operator's copy, it may have other entries.
+func (s *snapshots) commitState(n *node) {
+	if s.wanted && !n.mending.busy() {
+		corehooks.CommitKnown(n.rn, s.stateAt)
 	}
 }
 

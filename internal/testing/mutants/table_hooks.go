@@ -23,4 +23,11 @@ var tableHooks = []Mutant{
 		Old:      "r.noteAwaited(id, r.log.last())\n",
 		New:      "r.noteAwaited(id, r.log.last())\nr.sendPermit(pr)\npr.Awaited, pr.Permitted = 0, 0\n",
 	},
+	{
+		Number: "418", Name: "known-commit-covers-the-log", File: "replication.go", Model: "replica-commit-known",
+		Change:   "A leader that learns of an earlier commit also commits all later entries.",
+		Expected: rules(CommittedIsDurable),
+		Old:      "\t\tr.commitAsLeader(index)\n",
+		New:      "\t\tr.commitAsLeader(r.log.last())\n",
+	},
 }

@@ -77,6 +77,8 @@ const (
 	ActProlongTransfer
 	// ActRemember calls corehooks.Resume: a Member that has just restarted empty gets its term and vote back.
 	ActRemember
+	// ActCommitKnown calls corehooks.CommitKnown with the last index that was committed before the term of Member.
+	ActCommitKnown
 )
 
 // Action is an event of a cluster. A run depends only on the cluster's Setup and the actions.

@@ -17,7 +17,7 @@ var actionNames = [...]string{
 	ActCampaign: "campaign", ActForget: "forget", ActCompact: "compact", ActUnreachable: "unreachable",
 	ActSnapshotDone: "snapshot-done", ActSnapshotFailed: "snapshot-failed",
 	ActStepDown: "step-down", ActWithdraw: "withdraw", ActPermitAll: "permit-all", ActExcuseDisk: "excuse-disk",
-	ActProlongTransfer: "prolong-transfer", ActRemember: "remember",
+	ActProlongTransfer: "prolong-transfer", ActRemember: "remember", ActCommitKnown: "commit-known",
 }
 
 // String returns the name of the kind in the text of a schedule.

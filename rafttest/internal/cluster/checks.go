@@ -153,13 +153,14 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		c.checkFollowerCommit(m, s, known)
 	}
 	if s.RaftState == raft.StateLeader {
-		// A new leader may have learned its commit index from the answers to its vote requests. Then
+		// A new leader may have learned its commit index from the answers to its vote requests, or from a hook. Then
 		// an earlier leader has committed the entries, perhaps with a quorum of another
 		// configuration. checkDurable knows only m's configuration, so skip it in that case.
-		if m.seen.status.RaftState == raft.StateLeader || s.Commit >= known {
+		learned := m.seen.status.RaftState != raft.StateLeader || c.doing == ActCommitKnown && s.Commit <= t.completeTo(s.Term)
+		if !learned || s.Commit >= known {
 			c.checkDurable(m, s.Commit)
 		}
-		if term, err := m.Node.Term(s.Commit); err == nil && term != s.Term && m.seen.status.RaftState == raft.StateLeader {
+		if term, err := m.Node.Term(s.Commit); err == nil && term != s.Term && !learned {
 			c.broken(LeaderCompleteness, m, "it leads term %d and commits up to entry %d of term %d, which a later leader "+
 				"may lack (§5.4.2)", s.Term, s.Commit, term).at(m, s.Commit)
 		}

@@ -18,6 +18,8 @@ func (c *Cluster) callHook(m *Member, a *Action) bool {
 		corehooks.ExcuseDisk(m.Node)
 	case ActProlongTransfer:
 		corehooks.ProlongTransfer(m.Node, 1)
+	case ActCommitKnown:
+		corehooks.CommitKnown(m.Node, c.Truth.completeTo(m.seen.status.Term))
 	case ActRemember:
 		return c.remember(m)
 	default:

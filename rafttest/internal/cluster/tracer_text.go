@@ -18,7 +18,7 @@ var traceKinds = [...]trace.Kind{
 	ActChange: trace.Change, ActTransfer: trace.Transfer, ActCampaign: trace.Campaign, ActForget: trace.Campaign,
 	ActCompact: trace.Compact, ActUnreachable: trace.Report, ActSnapshotDone: trace.Report,
 	ActSnapshotFailed: trace.Report, ActStepDown: trace.Campaign, ActWithdraw: trace.Campaign, ActPermitAll: trace.Report,
-	ActExcuseDisk: trace.Report, ActProlongTransfer: trace.Transfer, ActRemember: trace.Disk,
+	ActExcuseDisk: trace.Report, ActProlongTransfer: trace.Transfer, ActRemember: trace.Disk, ActCommitKnown: trace.Report,
 }
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
@@ -80,7 +80,7 @@ func (t *tracer) describe(a *Action) string {
 		return "the snapshot for " + decimal(a.Target) + " failed"
 	case ActPermitAll:
 		return "permit the whole log to " + decimal(a.Target)
-	case ActStepDown, ActWithdraw, ActExcuseDisk, ActProlongTransfer, ActRemember:
+	case ActStepDown, ActWithdraw, ActExcuseDisk, ActProlongTransfer, ActRemember, ActCommitKnown:
 		return a.Kind.String()
 	}
 	return ""

@@ -58,6 +58,12 @@ func replicaModels() []Model {
 			large:  Budget{Terms: 3, Timeouts: 1, Proposals: 1, Drops: 1},
 		},
 		{
+			Name: "replica-commit-known", About: "a new leader learns what was committed before its election",
+			hooks: []cluster.ActionKind{cluster.ActCommitKnown}, hookCalls: 1,
+			Budget: Budget{Terms: 3, Timeouts: 1, Proposals: 1},
+			large:  Budget{Terms: 3, Timeouts: 1, Proposals: 1, Crashes: 1},
+		},
+		{
 			Name: "replica-clocks", About: "a leader checks its quorum or prolongs a transfer, and followers time out",
 			Ticks: 1, Drift: 1, opening: []scene{ticks(1, 2).without(2, 3), ticks(2, 2), ticks(3, 1)},
 			hooks: []cluster.ActionKind{cluster.ActExcuseDisk, cluster.ActProlongTransfer}, hookCalls: 1,

@@ -35,7 +35,7 @@ var statesOf = map[string]uint64{
 
 	"replica-election": 11_010, "replica-proposals": 62_590, "replica-crash": 9_194, "replica-transfer": 5_388, "replica-snapshot": 18_949,
 	"replica-remove": 8_727, "replica-replace": 33_719, "replica-permit-all": 4_246, "replica-hooks": 131_457, "replica-clocks": 16_459,
-	"replica-epochs": 615, "replica-no-epochs": 1_488,
+	"replica-commit-known": 17_199, "replica-epochs": 615, "replica-no-epochs": 1_488,
 }
 
 func TestEveryModelIsExploredToItsEnd(t *testing.T) {
@@ -63,7 +63,7 @@ var statesOfLarge = map[string]uint64{
 
 	"replica-election": 380_614, "replica-proposals": 662_056, "replica-crash": 115_552, "replica-transfer": 150_842,
 	"replica-snapshot": 2_326_654, "replica-remove": 3_916_468, "replica-permit-all": 410_996, "replica-hooks": 289_697,
-	"replica-clocks": 4_486_208, "replica-epochs": 96_691,
+	"replica-commit-known": 198_897, "replica-clocks": 4_486_208, "replica-epochs": 96_691,
 }
 
 func TestLargeModelsAreExploredToTheirEnd(t *testing.T) {
