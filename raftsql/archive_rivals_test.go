@@ -104,6 +104,7 @@ func (a *archived) requireUpToDate() {
 
 func TestArchiveOffersAllClustersThatFit(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	rehearse := func(skew time.Duration) func(*archived) *archived {
 		return func(a *archived) *archived {
 			b := a.second()

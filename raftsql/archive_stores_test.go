@@ -84,6 +84,7 @@ func newMetered(t *testing.T, s *meteredStore, o archive.Options) *archived {
 // The manual states these prices.
 func TestArchiveCost(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		every, pause time.Duration
 		rebuilt      bool

@@ -42,6 +42,7 @@ func edited(t *testing.T, content []byte, script string) *os.File {
 const oneNote = notes + "; INSERT INTO notes (body) VALUES ('own');"
 
 func TestRestoreTakesAnExistingDatabase(t *testing.T) {
+	t.Parallel()
 	const stars = "ALTER TABLE notes ADD stars DEFAULT 3;"
 	p := newProgram(notes, stars)
 	p.onBothFormats(t, func(t *testing.T, c cluster) {

@@ -41,6 +41,7 @@ var spoilRow = spoil("blocks-1", "RIGHT", "WRONG")
 
 // No call finds the damage. After the repair, the only good copy goes away.
 func TestDamageIsMendedUnasked(t *testing.T) {
+	t.Parallel()
 	remove := func(file string) func(string) error {
 		return func(dir string) error { return os.RemoveAll(filepath.Join(dir, "sqlite", file)) }
 	}
@@ -180,6 +181,7 @@ func TestRefusedDatabaseStaysAsItIs(t *testing.T) {
 
 func TestReadErrorIsDamageOnlyIfItLasts(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for name, tt := range map[string]struct {
 		lasts          time.Duration
 		writes, mended bool

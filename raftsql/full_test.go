@@ -56,6 +56,7 @@ func TestWritesFailWithErrFull(t *testing.T) {
 
 func TestQueriesGoOnWhileMostDisksAreFull(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	for _, full := range [][]int{{1, 2}, {2, 3}, {1, 2, 3}} {
 		t.Run(fmt.Sprint(full), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -26,7 +26,10 @@ type archiveJudge struct {
 	unnoticed bool
 }
 
-func TestJudgeArchive(t *testing.T) { forSeeds(t, tier.Size(1, 20), judgeArchive) }
+func TestJudgeArchive(t *testing.T) {
+	t.Parallel()
+	forSeeds(t, tier.Size(1, 20), judgeArchive)
+}
 
 func judgeArchive(t *testing.T, seed uint64) {
 	s := newStory(t, seed)

@@ -37,6 +37,7 @@ func newBadLife(t *testing.T, seed uint64, configure ...func(*replica.Config)) b
 
 func TestJudgeDisksWithDamage(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	forSeeds(t, tier.Size(1, 30), func(t *testing.T, seed uint64) {
 		rests := func(cfg *replica.Config) { cfg.Quiesce = seed%3 == 0 }
 		l := newBadLife(t, seed, rests)

@@ -47,6 +47,7 @@ type life struct {
 
 func TestJudgeDisks(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	forSeeds(t, tier.Size(1, 8), func(t *testing.T, seed uint64) {
 		var configure []func(*replica.Config)
 		if seed%2 == 0 {

@@ -32,6 +32,7 @@ import (
 //
 // It also demands that the others can write while member 1 fails, and that member 1 can write afterwards.
 func TestJudgeCallsTellTheTruth(t *testing.T) {
+	t.Parallel()
 	forSeeds(t, tier.Size(4, 100), func(t *testing.T, seed uint64) {
 		j := &trial{story: newStory(t, seed), pragmas: map[int]int{}}
 		app := raftsql.New(marks).OnConnect(func(c *sqlite3.Conn) error {

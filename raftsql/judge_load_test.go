@@ -56,6 +56,7 @@ func TestJudgeAdmissionHarmsNoTransactions(t *testing.T) {
 // The capacity is what callers get who wait for their answers.
 func TestOverloadOfTransactions(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	const s, ms = time.Second, time.Millisecond
 	for name, site := range map[string]site{
 		"one member":  {Called: 1},

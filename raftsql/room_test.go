@@ -21,6 +21,7 @@ import (
 
 func TestDeletingIsAWayOut(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newSizedCluster(t, [3]int64{80 * mib, 80 * mib, 80 * mib})
 		db, fit := c.members[0], 0

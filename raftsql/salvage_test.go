@@ -21,6 +21,7 @@ import (
 
 func TestSalvage(t *testing.T) {
 	tier.LongWithRace(t)
+	t.Parallel()
 	members := []string{t.TempDir(), t.TempDir()}
 	synctest.Test(t, func(t *testing.T) {
 		c := newRuin(t)

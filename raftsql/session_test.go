@@ -29,6 +29,7 @@ func outage(t *testing.T, c *sqltest.Cluster) {
 // A step that begins with "!" must fail. Member 1 loses its turn at "outage". From "busy" to "free", the connection
 // that the pool would choose is in use, so the statements stray.
 func TestTransactionsByStatementsOnAPool(t *testing.T) {
+	t.Parallel()
 	const a, b = "INSERT INTO notes (body) VALUES ('a');", "INSERT INTO notes (body) VALUES ('b');"
 	for name, test := range map[string]struct {
 		steps []string

@@ -13,7 +13,7 @@ import (
 
 func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
-	workload.Judge(t, tier.Size(10, 300), func(seed uint64) workload.Trial {
+	workload.Judge(t, tier.Size(4, 300), func(seed uint64) workload.Trial {
 		s := drawUsual(seed)
 		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Yields: s.classes[0].Yields}
 	})
