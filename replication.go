@@ -120,7 +120,8 @@ func (r *raft) maybeCommit() (advanced bool) {
 
 // commitKnown implements corehooks.CommitKnown. A leader has all entries that earlier ones have committed (§5.4.3).
 func (r *raft) commitKnown(index uint64) {
-	if r.state == StateLeader && r.failed == nil && r.log.committed < index && index < r.leader.termStart {
+	leads := r.state == StateLeader && r.failed == nil
+	if leads && index < r.leader.termStart && index > r.log.committed {
 		r.commitAsLeader(index)
 	}
 }
