@@ -199,6 +199,7 @@ func TestPeersLoseTwoDisksAtOnce(t *testing.T) {
 		runInBubble(t, "of three", func(t *testing.T) {
 			c := newPeers(t, 3)
 			require.NoError(t, c.Member(1).Lead(within(t, time.Minute), c.id(1)))
+			require.NoError(t, c.Member(survivor).Read(within(t, time.Minute), func(Counters) {})) // now it has each answered write
 			lost := slices.DeleteFunc(servers(3), func(server uint64) bool { return server == survivor })
 			c.loseDisks(lost...)
 			advice := []string{"no majority", "call Recover", "even if they were answered"}
