@@ -46,7 +46,7 @@ type life struct {
 }
 
 func TestJudgeDisks(t *testing.T) {
-	tier.LongWithRace(t)
+	tier.Long(t)
 	t.Parallel()
 	forSeeds(t, tier.Size(1, 8), func(t *testing.T, seed uint64) {
 		var configure []func(*replica.Config)
