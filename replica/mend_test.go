@@ -309,8 +309,10 @@ func TestMendEndsALoneMember(t *testing.T) {
 func TestMendFollowsARefusedRecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newRotCluster(t, 3)
+		c.CutOff(3) // or it might be mended before it stops
 		c.report(3)
 		c.restart(3, func() {
+			c.Heal()
 			_, err := replica.Recover(c.Dir(3))
 			require.ErrorIs(t, err, raft.ErrDataLoss)
 			require.ErrorIs(t, replica.RecoverBefore(c.Dir(3), 1), raft.ErrDataLoss)
