@@ -151,7 +151,7 @@ func (l *longLife) measure() (u usage) {
 }
 
 func (l *longLife) requireWholeArchive() {
-	const describe = "SELECT max(n), count(*), sum(token % 1000) FROM chain"
+	const describe = "SELECT concat_ws(' ', max(n), count(*), sum(token % 1000)) FROM chain"
 	require.EventuallyWithT(l.t, func(c *assert.CollectT) {
 		want, err := l.try(0, "query", describe)
 		require.NoError(c, err)
