@@ -47,7 +47,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"an early turn is confirmed", "internal/turn/early.go", "s.File.Current.ID == w.early.base", "true", "./internal/turn", "Serializable"},
 	{"an idle member gives up the turn", "internal/turn/idle.go", "return w.Lone ||", "return true ||", "./internal/turn", "Serializable"},
 	{"a guess writes no temporary table", "internal/driver/statement.go", "t != nil && t.IsGuess()", "t != nil && false", ".", "WrongGuess"},
-	{"a slow member gets its turn", "internal/turn/writer.go", "c.ticket != 0 && c.slow", "false", ".", "NoWriterStarves"},
+	{"a slow member gets its turn", "internal/turn/writer.go", "c.ticket != 0 && c.slow", "false", ".", "KeepsItsPlace"},
 	{"a wrong clock passes", "internal/turn/state.go", "ahead <= mostSkew", "true", "./internal/turn", "WrongClock"},
 
 	{"Changes names the old key", "internal/driver/collector.go", "row.Op != sqlite3.AUTH_INSERT", "row.Op == sqlite3.AUTH_DELETE", ".", "ChangesName"},

@@ -219,6 +219,26 @@ func TestHolderWithASlowDiskKeepsTheTurn(t *testing.T) {
 	})
 }
 
+// Member 3 learns of its turn only after the time in which member 2 would evict a silent holder.
+func TestWaiterWithASlowDiskKeepsItsPlace(t *testing.T) {
+	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
+		require.NoError(t, c.DB(1).Member().Lead(soon(t), 1))
+		tx := begin(t, c.DB(1))
+		synctest.Wait()
+		c.SlowDisk(3, 650*time.Millisecond)
+		defer c.SlowDisk(3, 0)
+		const transaction = "BEGIN; INSERT INTO notes (body) VALUES (?); COMMIT" // a single statement could begin early
+		var writers sync.WaitGroup
+		for _, id := range []uint64{3, 2} {
+			writers.Go(func() { assert.NoError(t, try(soon(t), c.DB(id).SQL(), transaction, id)) })
+			time.Sleep(3 * time.Second)
+		}
+		require.NoError(t, tx.Commit())
+		writers.Wait()
+		assert.Equal(t, "3 2", query(t, c.DB(1).SQL(), "SELECT body FROM notes ORDER BY rowid"))
+	})
+}
+
 func TestLongTransactionCommitsIfNoCallerWaits(t *testing.T) {
 	for name, then := range map[string]func(*sqltest.Cluster){
 		"the waiter dies": func(c *sqltest.Cluster) { c.Kill(2) },
