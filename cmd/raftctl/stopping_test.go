@@ -32,6 +32,7 @@ func TestOKToStop(t *testing.T) {
 	for _, url := range []string{earlier, n[1].url} { // the second one reserves the stop, which leaves no spare voter
 		u.expect(0, "ok-to-stop --wait 50s --url "+url, "^ok")
 	}
+	u.expect(cli.ExitWarning, "ok-to-stop --url "+n[2].url, "do not stop it")
 	require.NoError(t, n[3].Close())
 	u.expect(cli.ExitWarning, "ok-to-stop --wait 300ms --url "+n[1].url, "do not stop it", n[3].address)
 	u.expect(cli.ExitWarning, "ok-to-stop --url "+earlier, "do not stop it", "earlier version")
