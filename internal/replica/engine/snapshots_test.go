@@ -178,6 +178,23 @@ func TestSnapshotWaitsUntilLogReachesStateOnDisk(t *testing.T) {
 	require.EqualValues(t, 5, m.slow[0].Index)
 }
 
+// The leader may ask this member to rest before its next tick.
+func TestFailedSnapshotKeepsTheGroupAwake(t *testing.T) {
+	m := newEngineMember(t)
+	m.append(3)
+	for range 2 {
+		m.in.Ticked = true
+		m.settle()
+	}
+	require.False(t, m.g.health.Busy(m.engine.now))
+	m.g.snapshots.wanted = true
+	m.saveErr = errors.New("the disk is broken")
+	m.append(4)
+	m.runSlow()
+	require.Equal(t, 1, m.attempts)
+	require.True(t, m.g.health.Busy(m.engine.now))
+}
+
 func TestSnapshotThatIsSavedLate(t *testing.T) {
 	for name, tt := range map[string]struct {
 		newest, want SnapshotInfo
