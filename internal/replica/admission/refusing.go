@@ -9,11 +9,18 @@ func (r *Round) mayRefuse(c Command) bool {
 	return c.held()+r.backlog.waited >= c.plenty()/2 && r.crowd-r.backlog.trip >= c.Timeout/4
 }
 
-// isLate reports whether a command would miss its deadline. If others wait for its place, a risk of that is enough.
+// riskIsEnough reports whether a command that might be late must give its place to others. A Kept one takes all commands
+// with earlier deadlines along. So it gives way only if the queue is too long anyway, or if other members need a short log.
+func (r *Round) riskIsEnough(c Command) bool {
+	isShared := r.backlog.sharers > 1.1
+	return r.isTight(c) && (!c.Kept || r.crowd > c.Timeout || isShared)
+}
+
+// isLate reports whether a command would miss its deadline.
 func (r *Round) isLate(c Command) bool {
 	b := &r.backlog
 	needs := b.timeFor(1)
-	if r.isTight(c) {
+	if r.riskIsEnough(c) {
 		needs = b.timeOfNext(r.window(c)) * 5 / 4
 	}
 	if c.Left >= needs {

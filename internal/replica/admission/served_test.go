@@ -76,6 +76,12 @@ func TestLongWaitsEndTheHolding(t *testing.T) {
 	assert.GreaterOrEqual(t, got.Served(), 95.0, "%v", got)
 }
 
+// The calls need most of their time, and rare long commits make a few of them late.
+func TestLateSubmitsTakeFewOthersWithThem(t *testing.T) {
+	got := workload.With(t, drawPeak(17986503150092).run)
+	assert.GreaterOrEqual(t, got.Served(), 95.0, "%v", got)
+}
+
 func TestOverloadOfAllMembersMakesFewBatchesLate(t *testing.T) {
 	tier.LongWithRace(t)
 	s := drawOverload(17985951660080)
