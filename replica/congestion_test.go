@@ -86,13 +86,15 @@ func (c *congestedConn) Read(b []byte) (int, error) {
 func (c *congestedConn) send(packet []byte, delay time.Duration) {
 	before, done := c.last, make(chan struct{})
 	c.last = done
-	time.AfterFunc(delay, func() {
+	// In a bubble, concurrent calls of time.AfterFunc without a delay can crash the race detector of Go 1.26.
+	go func() {
 		defer close(done)
+		time.Sleep(delay)
 		if before != nil {
 			<-before
 		}
 		_, _ = c.Conn.Write(packet)
-	})
+	}()
 }
 
 func linksOfFirst(from, to uint64) bool { return from == 1 || to == 1 }
