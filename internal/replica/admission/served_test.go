@@ -52,6 +52,7 @@ func TestWorkBelowCapacityIsServed(t *testing.T) {
 			load{Cost: times{Mean: 10 * ms}, Rate: 300, Deadline: 10 * s, Cancel: 2 * s, Lasts: 3 * s}),
 		"bursts that need most of their time": drawUsual(17985951660157).run,
 		"after a peak of missed deadlines":    drawPeak(17985951660062).run,
+		"bursts of Submit from far away":      drawPeak(17986274900009).run,
 		"after one very slow command": servers{RoundTrip: 20 * ms}.run(
 			load{Cost: quick, Rate: 500, Skip: 1500 * ms, Lasts: 5 * s},
 			load{Cost: times{Mean: 3 * s}, Rate: 1, Burst: 1, Lasts: ms}),
@@ -73,12 +74,6 @@ func TestHurriedCallersLeaveAShareOfTheLog(t *testing.T) {
 func TestLongWaitsEndTheHolding(t *testing.T) {
 	got := workload.With(t, drawUsual(17985951660180).run)
 	assert.GreaterOrEqual(t, got.Served(), 95.0, "%v", got)
-}
-
-// The calls need nearly all of their time. So the order of the goroutines decides whether a few are late.
-func TestBurstsOfSubmitFromFarAwayAreServed(t *testing.T) {
-	got := workload.With(t, drawPeak(17986274900009).run)
-	assert.GreaterOrEqual(t, got.Served(), 98.0, "%v", got)
 }
 
 // The calls need most of their time, and rare long commits make a few of them late.
