@@ -169,6 +169,7 @@ func TestChangesReturnIfAllDisksAreFull(t *testing.T) {
 		var err error
 		for err == nil {
 			_, err = c.Member(1).Do(within(t, 100*tick), largeAdd(0))
+			synctest.Wait() // all logs fail to prepare their next files at the same command, so no member falls behind
 		}
 		_, err = c.Member(1).Do(ctx, largeAdd(0))
 		require.ErrorIs(t, err, replica.ErrFull)
