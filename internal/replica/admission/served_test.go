@@ -89,3 +89,12 @@ func TestOverloadOfAllMembersMakesFewBatchesLate(t *testing.T) {
 	got := workload.With(t, s.run)
 	assert.Less(t, got.Failed, got.Answered/25, "%v", got)
 }
+
+// The bursts arrive between two ticks, and the last commands of the first one are held. They must not pass for hurried callers.
+func TestHeldCommandsKeepTheirTimeouts(t *testing.T) {
+	s := drawPeak(17986274900009)
+	users := s.classes[0]
+	users.After, users.Skip, users.Lasts = 10*ms, 2*time.Second, 8*time.Second
+	got := workload.With(t, scene{s.servers, []callers{users}}.run)
+	assert.EqualValues(t, 100, got.Served(), "%v", got)
+}
