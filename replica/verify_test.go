@@ -105,6 +105,7 @@ func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
 		for range 200 {
 			_, err := c.Member(id).Do(c.t.Context(), Add{"other", 1})
 			require.NoError(c.t, err)
+			synctest.Wait() // the snapshots keep up, so that the log is compacted
 		}
 	}
 	runInBubble(t, "while all restart in turn", func(t *testing.T) {
