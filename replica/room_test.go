@@ -117,6 +117,7 @@ func TestDiskFullOnOneHost(t *testing.T) {
 		var err error
 		for i := 0; err == nil; i++ {
 			_, err = c.Member(1).Do(ctx, largeAdd(i))
+			synctest.Wait() // the log notices the full disk before its last file fills up
 		}
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.ErrorIs(t, err, replica.ErrFull)
