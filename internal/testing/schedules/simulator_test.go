@@ -143,4 +143,13 @@ var ofSimulator = []saved{
 0 no-snapshots 3 35 1000000
 1 hidden 1 33 1000000`,
 	},
+	{
+		name:   "a host of an earlier version is added to a group that has returned",
+		undo:   replace("rafttest/internal/machine/settled.go", `hasReturned && newcomer`, `false && hasReturned && newcomer`),
+		breaks: mutants.Recovery,
+		schedule: `seed 17986731970158, 3 members, snapshots after 2180 bytes, 2 groups, from an earlier version
+779 upgrade 2 2 38
+784 remove 1 1 0 group 1
+906 add 2 1 0 group 1`,
+	},
 }

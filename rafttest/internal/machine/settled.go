@@ -4,6 +4,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/replica"
 )
 
@@ -11,13 +12,17 @@ import (
 // and the hosts without a vote stay down. The others must know of the change, and elect a leader if they are a majority.
 func (r *machineRun) checkSettled(g *machineGroup) {
 	e := r.drawChange(g)
-	if isNew := e.what == eventAdd || e.what == eventReplace; isNew {
+	isNew := e.what == eventAdd || e.what == eventReplace
+	if isNew {
 		r.repeatLostMove(g)
 	}
 	for _, h := range r.hosts {
 		if h.id != e.member && h.id != g.newest().Lead {
 			h.leastWrite = 2 * stepsPerTick // so it hears of a commit well before it has stored that
 		}
+	}
+	if isNew {
+		r.upgradeAfterReturn(g, r.addHost(e.other))
 	}
 	index, returned := r.changeAndSettle(g.member(e.member), e)
 	if !returned || r.failure != nil {
@@ -54,6 +59,14 @@ func (r *machineRun) repeatLostMove(g *machineGroup) {
 		if logged := v.Members[h.id]; logged != "" && portOf(logged) < h.port {
 			r.changeAndSettle(g.member(h.id), machineEvent{what: eventMove, member: h.id, other: h.id})
 		}
+	}
+}
+
+// upgradeAfterReturn follows the advice of a leader whose group has returned to a host. It promotes no member of an earlier version.
+func (r *machineRun) upgradeAfterReturn(g *machineGroup, newcomer *machineHost) {
+	hasReturned := slices.ContainsFunc(g.members, func(m *machineMember) bool { return m.returns })
+	if hasReturned && newcomer.version == simhost.Earlier {
+		r.upgrade(newcomer, 0)
 	}
 }
 
