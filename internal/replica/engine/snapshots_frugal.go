@@ -11,7 +11,7 @@ import (
 // The member of a replica.Pinner gets by with twice its state, and a constant for the log:
 //   - It sends a pinned state, and no file.
 //   - It sheds the state of a snapshot that has no user: it releases the pin, or makes the file stateless.
-//   - It has one received file at a time.
+//   - It has one received file at a time. Its runner sheds that between the restore and the next entry.
 //   - With little room, its log makes way for the machine.
 
 const (
@@ -80,8 +80,9 @@ func (s *snapshots) hasWhole() bool {
 	return s.frugal != nil && slices.ContainsFunc(s.kept, func(info *SnapshotInfo) bool { return !info.Stateless })
 }
 
+// isShedding reports whether a file may lose its state at any moment.
 func (s *snapshots) isShedding(info *SnapshotInfo) bool {
-	return s.frugal != nil && s.frugal.shedding == info
+	return s.frugal != nil && (s.frugal.shedding == info || slices.Contains(s.restoring, info))
 }
 
 // shed frees the states that neither the machine nor a follower needs.
@@ -109,8 +110,22 @@ func (s *snapshots) unpin(n *node, i int) {
 	info := s.kept[i]
 	s.kept[i] = &SnapshotInfo{Index: info.Index, Term: info.Term, Members: info.Members, Stateless: true, State: info.State, at: info.at}
 	n.engine.out.Effects = append(n.engine.out.Effects, Unpin{Group: n.group, Info: info})
+	s.abortTransfersOf(n, info.Index)
+}
+
+// Shed is called when the runner has made the file of a restored snapshot stateless.
+func (e *Engine) Shed(g *Group, whole, stateless *SnapshotInfo) {
+	s := &g.snapshots
+	if i := slices.Index(s.kept, whole); g.err == nil && i >= 0 {
+		s.kept[i] = stateless
+		s.abortTransfersOf(&g.node, whole.Index)
+		e.touch(g)
+	}
+}
+
+func (s *snapshots) abortTransfersOf(n *node, index uint64) {
 	for _, f := range slices.Clone(s.sending) {
-		if f.index == info.Index {
+		if f.index == index {
 			s.abortTransfer(n, f.to)
 		}
 	}

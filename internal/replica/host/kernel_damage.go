@@ -43,6 +43,9 @@ func (r *Runner) open(ctx context.Context, cfg *engine.GroupConfig) error {
 	} else if mending != nil {
 		return r.openDamaged(cfg, usable, mending, markMending)
 	}
+	if err == nil {
+		cfg.Snapshots, err = r.shedAtStart(cfg.Snapshots)
+	}
 	if errors.Is(err, raft.ErrDataLoss) && cfg.Log.Err() == nil {
 		return r.openDamaged(cfg, usable, err, "")
 	}

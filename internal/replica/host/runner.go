@@ -323,6 +323,7 @@ func (r *Runner) try(t *engine.Task) error {
 			return err
 		}
 		r.report(engine.Applied{Group: t.Group, Index: t.Restore.Index, Urgent: true})
+		r.shedRestored(t.Group, t.Restore)
 	}
 	if len(t.Entries) > 0 {
 		if err := r.applyInBatches(t); err != nil {

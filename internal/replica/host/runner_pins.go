@@ -2,8 +2,11 @@ package host
 
 import (
 	"cmp"
+	"errors"
 	"io"
+	"slices"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -52,4 +55,46 @@ func (r *Runner) saveStateless(info engine.SnapshotInfo) (*engine.SnapshotInfo, 
 	}
 	info.Stateless = true
 	return r.files.Save(&info, func(io.Writer) error { return nil })
+}
+
+// shed makes the file of a state that a replica.Pinner has stateless. It must come before the next entry: the entries may
+// need the room of the file, and the file cannot go until a Sync has stored them. No job may run.
+//
+// It returns `info` unless it has succeeded. The engine tries again later.
+func (r *Runner) shed(info *engine.SnapshotInfo) (*engine.SnapshotInfo, error) {
+	if info.Stateless || CapabilitiesOf(r.machine).Pinner() == nil {
+		return info, nil
+	}
+	if err := call("Sync", r.disk.Sync); err != nil {
+		return info, err
+	}
+	stateless := *info
+	stateless.Stateless = true
+	stateless.State = info.Size
+	saved, err := r.files.SaveAtOnce(&stateless, func(io.Writer) error { return nil })
+	return cmp.Or(saved, info), err
+}
+
+func (r *Runner) shedRestored(g *engine.Group, info *engine.SnapshotInfo) {
+	if r.Damage() != nil {
+		return
+	}
+	if saved, err := r.shed(info); err != nil {
+		g.Logger().Debug("freeing the room of a snapshot has failed", "index", info.Index, "err", r.noteLoss(err))
+	} else if saved != info {
+		r.event(func(e *engine.Engine) { e.Shed(g, info, saved) })
+	}
+}
+
+// shedAtStart fails only if the state is damaged.
+func (r *Runner) shedAtStart(files []*engine.SnapshotInfo) ([]*engine.SnapshotInfo, error) {
+	files = slices.Clone(files)
+	for i, info := range files {
+		saved, err := r.shed(info)
+		if errors.Is(err, raft.ErrDataLoss) {
+			return nil, err
+		}
+		files[i] = saved
+	}
+	return files, nil
 }
