@@ -190,6 +190,29 @@ func TestArchiveNeedsNoChoiceAfterARebuild(t *testing.T) {
 	}
 }
 
+// The start after a hole must not pass for the beginning of its chain.
+func TestArchiveGivesNoEarlierChainForAnExpiredMoment(t *testing.T) {
+	tier.LongWithRace(t)
+	withArchive(t, archive.Options{Keep: 20 * time.Second}, func(t *testing.T, a *archived) {
+		before := a.writeSlowly(1, 100)
+		a.shutDown()
+		a.found(t)
+		require.NoError(t, a.restore(time.Time{}))
+		expired := a.writeSlowly(2, 100)
+		opening := a.store.names(".start")[1]
+		a.onAll(a.stopArchive)
+		a.writeSlowly(10, 300<<10)
+		a.onAll(a.archive)
+		time.Sleep(3 * time.Second)
+		a.store.spoil(opening, lose)
+		time.Sleep(time.Minute)
+		require.Len(t, a.store.names(".start"), 2)
+		_, err := extract(t, a.store, expired.at)
+		require.ErrorContains(t, err, "does not reach back")
+		a.requireBack(before, a.newest())
+	})
+}
+
 func TestArchiveHasAHoleBeforeARecovery(t *testing.T) {
 	withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
 		before := a.writeSlowly(1, 100)

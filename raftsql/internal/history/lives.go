@@ -26,21 +26,23 @@ func (l *life) chain() Chain { return l.Line[0].Chain }
 
 // lives reads nothing if there is only one chain.
 func (a *Archive) lives(ctx context.Context) (all []*life, err error) {
-	var latest Object // of the earlier chains
-	for i, line := range a.Lines {
-		l := &life{Line: line, begin: math.MinInt64}
-		if i > 0 {
-			l.begin = line.beginningAfter(latest)
-		}
-		if line.last().Last >= latest.Last {
-			latest = line.last()
-		}
-		all = append(all, l)
+	for _, line := range a.Lines {
+		all = append(all, &life{Line: line, begin: math.MinInt64})
 	}
 	if len(all) == 1 {
 		return all, nil
 	}
-	return all, concurrently(len(all), func(i int) error { return all[i].readEvidence(ctx, a.store) })
+	err = concurrently(len(all), func(i int) error { return all[i].readEvidence(ctx, a.store) })
+	var latest Object // of the earlier chains
+	for i, l := range all {
+		if i > 0 {
+			l.begin = l.beginningAfter(latest)
+		}
+		if l.last().Last >= latest.Last {
+			latest = l.last()
+		}
+	}
+	return all, err
 }
 
 func (l *life) readEvidence(ctx context.Context, s Store) (err error) {
@@ -74,10 +76,11 @@ func firstHeader(ctx context.Context, s Store, objects Line) (Header, error) {
 func (l Line) isOpening(o Object) bool { return o.Kind == Start && o.To == l[0].To }
 
 // beginningAfter returns the time from which a chain counts, given the last object of the earlier ones.
-func (l Line) beginningAfter(end Object) int64 {
-	first := l[0]
+func (l *life) beginningAfter(end Object) int64 {
+	first := l.Line[0]
+	_, endsHole := l.opening.LastSigns[l.chain().String()] // that start has seen its own chain
 	switch {
-	case !slices.ContainsFunc(l, l.isOpening):
+	case endsHole || !slices.ContainsFunc(l.Line, l.isOpening):
 		return min(first.First, end.Until+1) // its beginning is lost
 	case first.Last <= end.Last: // a recovery has gone back to this state, and the later ones stay
 		return first.First
