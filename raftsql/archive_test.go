@@ -285,6 +285,18 @@ func TestArchiveAsksAfterAWrongClock(t *testing.T) {
 	})
 }
 
+func TestArchiveAsksBeforeItGivesABackdatedState(t *testing.T) {
+	tier.LongWithRace(t)
+	began := time.Date(2000, 1, 1, 0, 0, 0, 0, time.UTC) // in synctest
+	withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
+		engine.ForArchive(a.db(1)).SetSkew(-1000 * time.Hour)
+		backdated := a.writeSlowly(6, 100)
+		engine.ForArchive(a.db(1)).SetSkew(0)
+		a.writeSlowly(1, 100)
+		a.requireAdvice(began.Add(-time.Hour), backdated)
+	})
+}
+
 func TestArchiveDirectory(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "new", "archive")
 	s, ctx, names := archive.Dir(path), t.Context(), []string{"1/1/a", "1/1/b", "1/2/a", "2/1/a"}

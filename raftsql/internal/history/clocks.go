@@ -73,12 +73,21 @@ func (t times) doubt(at int64) error {
 	if chosen+1 < len(t) && t[chosen+1]-t[chosen] <= tolerance {
 		return nil
 	}
+	if t.isBackdated(chosen, at) {
+		return fmt.Errorf("the clock of a member was wrong, and this moment may lie before the archive's beginning. "+
+			"The state that fits has the exact time %s", stamp(time.Unix(0, t[chosen])))
+	}
 	other := t.rival(chosen, at)
 	if other < 0 {
 		return nil
 	}
 	return fmt.Errorf("the clock of a member was wrong, so two states fit this moment. Choose one by its exact time: %s or %s",
 		stamp(time.Unix(0, t[other])), stamp(time.Unix(0, t[chosen])))
+}
+
+// isBackdated reports whether a change fits a moment only by its own time: the first and the next one agree that it came later.
+func (t times) isBackdated(chosen int, at int64) bool {
+	return chosen+1 < len(t) && at < t[0] && t[0] <= t[chosen+1] && t[0]-t[chosen] > tolerance
 }
 
 // rival returns the index of a change that may fit a moment as well as the chosen one, or -1.

@@ -28,6 +28,8 @@ func TestMomentsBesideWrongTimesAreInDoubt(t *testing.T) {
 		"behind: the change before":   {behind, 102, 2},
 		"behind: the wrong time":      {behind, 2, 4},
 		"behind: later":               {behind, 109, 5},
+		"behind: before the first":    {[]int64{100, 1, 2, 3, 108}, 50, 0},
+		"only the first is ahead":     {[]int64{900, 1, 2, 3, 108}, 50, 4},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var all times
