@@ -141,7 +141,7 @@ func TestSnapshotFailureDelaysNextOne(t *testing.T) {
 
 		// When the peer connects, the next transfer begins at once.
 		b.stop()
-		wait(time.Second)
+		wait(DefaultBackoffMax / 4) // the pause lasts at least twice as long
 		a.Send([]*raftpb.Message{snapshotOf(3)})
 		again := n.member(t, 2)
 		require.NoError(t, again.AddPeer(1, a.url))
