@@ -50,6 +50,7 @@ func (s standby) writeLong() { s.writeFor(25 * standbyTick) }
 
 // awaitNotice reports whether the follower hears of the last commit without a heartbeat.
 func (s standby) awaitNotice() (heard bool) {
+	synctest.Wait() // a write may return before the status shows it
 	last := s.leader.Member().Status().Applied
 	time.Sleep(standbyTrip)
 	return s.follower.Member().Status().Applied >= last
