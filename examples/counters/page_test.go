@@ -89,8 +89,12 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 
 	use(p, "lead-"+idOf(4))
 	shows("summary", "Member "+address(4)+" leads")
+	release := holdRefreshes(p)
 	use(p, "verify")
 	shows("said", "The states of the members are equal.")
+	p.TabTo("pause")
+	release()
+	require.Equal(t, "true", p.See(`document.activeElement.getBoundingClientRect().bottom > 0`), "a late refresh must not scroll the focus away")
 	downloads := p.Downloads()
 	use(p, "backup")
 	shows("said", "The backup is sent")
@@ -109,4 +113,18 @@ func testPage(t *testing.T, name string, window browser.Window, use func(*browse
 	p.Screenshot(name + "-lost")
 	c.Kill(1)
 	shows("summary", "does not answer:")
+}
+
+// holdRefreshes lets the page wait for each status. release fails these requests, and returns when the page has seen that.
+func holdRefreshes(p *browser.Page) (release func()) {
+	var done bool
+	p.Run(`const real = fetch, held = Promise.withResolvers();
+		held.promise.catch(() => {});
+		window.fetch = (url, options) => options?.method === 'POST' ? real(url, options) : held.promise;
+		window.release = () => { window.fetch = real; held.reject(new Error('held')); };
+		return true`, &done)
+	return func() {
+		p.Run(`release(); await new Promise((next) => setTimeout(next)); return true`, &done)
+		p.Until(`!document.body.classList.contains('stale')`)
+	}
 }

@@ -17,6 +17,9 @@ export function showTools(shown) {
   $('tools').hidden = Boolean(status.totals) || !mayAct(status);
 }
 
+let keysPressed = 0;
+addEventListener('keydown', () => keysPressed++);
+
 // run shows that an action is under way, and then its outcome.
 async function run(what, action) {
   const where = chosenGroup() === null ? '' : `Group ${chosenGroup()}: `;
@@ -27,8 +30,9 @@ async function run(what, action) {
     const unknown = e.cause?.unknown_outcome || !e.cause;
     say('said', `${where}${what} ${unknown ? 'has no known outcome' : 'has failed'}: ${e.message}`, true);
   }
+  const before = keysPressed;
   await refresh();
-  $('said').scrollIntoView({block: 'nearest'});
+  if (keysPressed === before) $('said').scrollIntoView({block: 'nearest'}); // otherwise the operator has moved on
 }
 
 const post = (what, route, body) => run(what, async () => (await call('POST', route, {body})).message);
