@@ -157,16 +157,10 @@ func TestReleasedArchiveGoesOn(t *testing.T) {
 func testReleasedArchive(t *testing.T, r released.Release) {
 	dir := unpack(t, r.Commit+".zip")
 	store := archive.Dir(filepath.Join(dir, "archive"))
-	bodiesAt := func(at time.Time) string {
-		file := filepath.Join(t.TempDir(), "moment.db")
-		_, err := archive.Extract(t.Context(), store, at, file)
-		require.NoError(t, err)
-		return queryExport(t, file, allBodies)
-	}
 	moments := released.Expected[releasedNotes](t, r).Moments
 	require.NotEmpty(t, moments)
 	for want, at := range moments {
-		require.Equal(t, want, bodiesAt(at))
+		require.Equal(t, want, bodiesAt(t, store, at))
 	}
 
 	app, add := releasedProgram()
@@ -179,13 +173,29 @@ func testReleasedArchive(t *testing.T, r released.Release) {
 	t.Cleanup(archiver.Wait)
 	_, err := add.Do(ctx, db, starredNote{"five", 5})
 	require.NoError(t, err)
-	for bodiesAt(time.Time{}) != "one two three four five" {
+	for bodiesAt(t, store, time.Time{}) != "one two three four five" {
 		require.NoError(t, ctx.Err())
 		time.Sleep(50 * time.Millisecond)
 	}
 	starts, err := filepath.Glob(filepath.Join(dir, "archive/*/*/*/*.start"))
 	require.NoError(t, err)
 	require.Len(t, starts, 1, "the archive has a hole, or a second chain")
+}
+
+// A lone member has written a note, was recovered, and has changed its schema before it began its second chain.
+func TestReleasedRecoveryContinuesItsChain(t *testing.T) {
+	t.Parallel()
+	released.Each(t, "0.7", func(t *testing.T, r released.Release) {
+		store := archive.Dir(filepath.Join(unpack(t, r.Commit+".zip"), "recovered", "archive"))
+		require.Equal(t, "one two", bodiesAt(t, store, time.Time{}))
+	})
+}
+
+func bodiesAt(t *testing.T, store archive.Store, at time.Time) string {
+	file := filepath.Join(t.TempDir(), "moment.db")
+	_, err := archive.Extract(t.Context(), store, at, file)
+	require.NoError(t, err)
+	return queryExport(t, file, allBodies)
 }
 
 // storedConfigs configures some of the members a, b and c, in the directories of these names below dir.

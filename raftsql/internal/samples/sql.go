@@ -11,6 +11,7 @@ import (
 
 	"github.com/raft/raft/raftsql"
 	"github.com/raft/raft/raftsql/archive"
+	"github.com/raft/raft/replica"
 )
 
 type note struct {
@@ -61,7 +62,27 @@ func writeSQL(ctx context.Context, dir string) expected {
 	check(a.Close())
 	check(os.CopyFS(filepath.Join(dir, "b"), os.DirFS(all[1].Dir))) // as after a crash, because Close writes a checkpoint
 	check(b.Close())
+	writeRecovered(ctx, filepath.Join(dir, "recovered"))
 	return expected{"Rows": rows, "Moments": moments}
+}
+
+// writeRecovered leaves an archive with two chains. Their schemas differ, so only the evidence of the recovery links them.
+func writeRecovered(ctx context.Context, dir string) {
+	member, store := filepath.Join(dir, "a"), archive.Dir(filepath.Join(dir, "archive"))
+	run := func(notes int, script string) {
+		db := must(raftsql.New().Open(ctx, replica.Config{Dir: member, ID: 1, Members: map[uint64]string{1: "127.0.0.1:0"}}))
+		must(db.SQL().ExecContext(ctx, script))
+		archiving, stopArchive := context.WithCancel(ctx)
+		var archiver sync.WaitGroup
+		archiver.Go(func() { _ = archive.Run(archiving, db, store, archive.Options{}) }) // awaitArchived notices a failure
+		awaitArchived(ctx, store, notes)
+		stopArchive()
+		archiver.Wait()
+		check(db.Close())
+	}
+	run(1, "CREATE TABLE notes (id INTEGER PRIMARY KEY, body TEXT); INSERT INTO notes (body) VALUES ('one')")
+	must(replica.Recover(member))
+	run(2, "CREATE INDEX by_body ON notes (body); INSERT INTO notes (body) VALUES ('two')")
 }
 
 // awaitArchived waits until the archive has a number of notes, and returns the time of that state.
