@@ -36,7 +36,7 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		want  string
 	}{
 		"commit":                         {[]string{"BEGIN", a, "!" + a, b, "COMMIT"}, "a b"},
-		"ruin lasts":                     {[]string{"BEGIN", a, "outage", "!" + b, "!" + b, "!SELECT 1", "!BEGIN;" + b + "COMMIT", "!COMMIT", "ROLLBACK"}, ""},
+		"ruin lasts":                     {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "40 s", "!" + b, "!COMMIT", "ROLLBACK"}, ""},
 		"repeat without rollback":        {[]string{"BEGIN", a, "outage", "!" + b, "BEGIN", a, b, "COMMIT"}, "a b"},
 		"BEGIN of another caller":        {[]string{"BEGIN", a, "outage", "!SELECT 1", "!BEGIN", "!BEGIN", "!" + b, "!COMMIT"}, ""},
 		"BEGIN on another connection":    {[]string{"BEGIN", a, "outage", "!SELECT 1", "busy", "!BEGIN", "!ROLLBACK", "free", "!" + b, "!COMMIT"}, ""},
@@ -46,17 +46,15 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 		"failed whole transaction":       {[]string{"!BEGIN;" + a + a + "COMMIT", b}, "b"},
 		"stray":                          {[]string{"BEGIN", a, "busy", "!" + b, "!ROLLBACK", "!COMMIT", "!ROLLBACK", "free", "COMMIT"}, "a"},
 		"stray after a lost turn":        {[]string{"BEGIN", a, "outage", "busy", "!" + b, "free", "!COMMIT"}, ""},
-		"a ruin lapses":                  {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "!" + b, "40 s", b, "!COMMIT"}, "b"},
-		"a ruin waits for a write":       {[]string{"BEGIN", a, "outage", "!SELECT 1", "40 s", "40 s", "SELECT 1", "!WITH t AS (SELECT 1)" + a, b}, "b"},
-		"queries pass a ruin":            {[]string{"BEGIN", a, "outage", "!" + b, "40 s", "SELECT 1", "!" + b, "!COMMIT"}, ""},
+		"a write may look like a query":  {[]string{"BEGIN", a, "outage", "!SELECT 1", "SELECT 1", "!WITH t AS (SELECT 1)" + a, "!" + b}, ""},
+		"queries pass a ruin":            {[]string{"BEGIN", a, "outage", "!" + b, "SELECT 1", "!" + b, "!COMMIT"}, ""},
 		"BeginTx passes a ruin":          {[]string{"BEGIN", a, "outage", "BeginTx", "!" + b, "!COMMIT"}, ""},
 		"slow, but in no one's way":      {[]string{"BEGIN", a, "40 s", "40 s", b, "COMMIT"}, "a b"},
-		"a guard waits for a write":      {[]string{"BEGIN", a, "outage", "BeginTx", "40 s", "40 s", "busy", "!" + b, b, "free", a}, "a b"},
-		"a whole transaction passes":     {[]string{"BEGIN", "outage", "!" + a, "40 s", "BEGIN;" + b + "COMMIT", "PRAGMA table_info(notes)", "!" + a}, "b"},
+		"a guard lasts":                  {[]string{"BEGIN", a, "outage", "BeginTx", "40 s", "40 s", "busy", "!" + b, "40 s", "40 s", "!" + b, "free", "!" + a}, ""},
+		"a whole transaction passes":     {[]string{"BEGIN", "outage", "!" + a, "BEGIN;" + b + "COMMIT", "PRAGMA table_info(notes)", "!" + a}, "b"},
 		"a stray write learns of a ruin": {[]string{"BEGIN", "outage", "BeginTx", "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
-		"overdue":                        {[]string{"BEGIN", a, "busy", "!" + b, "free", "40 s", "!" + b, "!" + b, "!COMMIT"}, ""},
-		"a guard lapses":                 {[]string{"BEGIN", a, "busy", "!" + b, "40 s", "40 s", b, "free", "!" + a, "!COMMIT"}, "b"},
-		"only BEGIN follows":             {[]string{"BEGIN", a, "40 s", "!BEGIN", "40 s", "!BEGIN", "40 s", "BEGIN", b, "COMMIT"}, "b"},
+		"slow, and in another's way":     {[]string{"BEGIN", a, "busy", "!" + b, "free", "40 s", "40 s", b, "COMMIT"}, "a b"},
+		"only BEGIN follows":             {[]string{"BEGIN", a, "40 s", "!BEGIN", "40 s", "!BEGIN", "40 s", "!BEGIN", b, "COMMIT"}, "a b"},
 		"stray rollback of a ruin":       {[]string{"BEGIN", "outage", "!" + a, "busy", "!" + a, "ROLLBACK", a, "free", b}, "a b"},
 	} {
 		newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
@@ -83,28 +81,12 @@ func TestTransactionsByStatementsOnAPool(t *testing.T) {
 	}
 }
 
-func TestConnForEachStatementCommitsNoHalf(t *testing.T) {
-	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
-		send := func(text string) error {
-			conn := connOf(t, c.DB(1).SQL())
-			defer conn.Close()
-			return try(soon(t), conn, text)
-		}
-		require.NoError(t, send("BEGIN"))
-		assert.ErrorContains(t, send(insertNote), "keep one Conn")
-		time.Sleep(time.Second)
-		assert.NoError(t, send(insertNote))
-		assert.Equal(t, "1", read(t, c.DB(2), countNotes))
-	})
-}
-
 func TestStatusSaysWhileAPoolRefuses(t *testing.T) {
 	newProgram(notes).onThree(t, func(t *testing.T, c *sqltest.Cluster) {
 		warnings := func() string { return fmt.Sprint(c.DB(1).Member().Status().Warnings) }
 		for _, end := range []func(*sql.DB){
 			func(pool *sql.DB) { run(t, pool, "ROLLBACK") },
 			func(pool *sql.DB) { require.NoError(t, pool.Close()) },
-			func(*sql.DB) { time.Sleep(time.Minute) },
 		} {
 			pool := sql.OpenDB(c.DB(1).Connector())
 			defer pool.Close()
@@ -112,7 +94,7 @@ func TestStatusSaysWhileAPoolRefuses(t *testing.T) {
 			assert.Equal(t, "[]", warnings())
 			outage(t, c)
 			require.Error(t, try(soon(t), pool, insertNote))
-			time.Sleep(time.Second)
+			time.Sleep(2 * time.Minute)
 			run(t, pool, "SELECT 1")
 			assert.Contains(t, warnings(), "refuses statements")
 			end(pool)
@@ -229,6 +211,12 @@ func TestArgumentsAreCheckedBeforeAnythingCommits(t *testing.T) {
 			{values: "", args: []any{1}},
 			{values: "$2", args: []any{1, 2}, want: "2"},
 			{values: "? ?", args: []any{1, 2, 3}, why: "3 arguments for 2"},
+			{values: "?||$1", args: []any{1, 2}, why: "argument 2 of 2"},
+			{values: "?||$1", args: []any{1, 1}, want: "11"},
+			{values: "$2||?", args: []any{1, 2}, why: "argument 1 of 2"},
+			{values: "?1||$1", args: []any{1, 2}, why: "argument 2 of 2"},
+			{values: ":a||$1", args: []any{1, 2}, why: "argument 2 of 2"},
+			{values: "?2||?", args: []any{1, 2, 3}, want: "23"},
 			{values: "? ?", args: []any{1}, why: "no argument"},
 			{values: ":a", args: []any{sql.Named("a", 1), sql.Named("b", 2)}, want: "1"},
 		} {

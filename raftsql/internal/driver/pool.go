@@ -28,6 +28,9 @@ type AnyAge struct{}
 // MayGuess is a key in a context. With it, Source.Write may return a Turn that is lost even in a healthy cluster.
 type MayGuess struct{}
 
+// InPool is a key in a context. Its value tells Source.Write which writers belong to one sql.DB.
+type InPool struct{}
+
 // Source gives out versions of the database. Its errors, and those of a Turn, match ErrNoEffect or ErrUnknownOutcome.
 type Source interface {
 	// Read returns the current version, which the caller releases, and the time for the transaction.
@@ -50,6 +53,8 @@ type Turn interface {
 	Err() error
 	// SetLong is like turn.Tx.SetLong.
 	SetLong(bool)
+	// LockOutPool is like turn.Tx.LockOutPool.
+	LockOutPool(refusal error)
 	// WithinLimit reports whether the transaction has the turn, and may still keep others waiting. Any goroutine may call it.
 	WithinLimit() bool
 	// Confirm waits until that base is known to be committed.

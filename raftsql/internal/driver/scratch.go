@@ -61,6 +61,7 @@ func (*scratchTurn) IsGuess() bool                 { return false }
 func (*scratchTurn) Err() error                    { return nil }
 func (*scratchTurn) WithinLimit() bool             { return true }
 func (*scratchTurn) SetLong(bool)                  {}
+func (*scratchTurn) LockOutPool(error)             {}
 func (*scratchTurn) Confirm(context.Context) error { return nil }
 func (t *scratchTurn) Abort()                      { t.draft.Release() }
 

@@ -36,6 +36,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 	e.update(func() {
 		t.Tx = e.writer.Begin()
 		t.CalledAt, t.Deadline = began, deadline
+		t.Pool = ctx.Value(driver.InPool{})
 		if ctx.Value(driver.MayGuess{}) != nil {
 			t.GuessAt = e.Logged()
 		}
