@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/assert"
@@ -12,6 +14,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/internal/testing/workload"
 	"github.com/raft/raft/raftsql"
+	"github.com/raft/raft/raftsql/sqltest"
 )
 
 // run returns a function that starts the cluster, and counts the calls of the last load. The others run before it.
@@ -84,4 +87,26 @@ func TestOverloadOfTransactions(t *testing.T) {
 			assert.False(t, *site.warns)
 		})
 	}
+}
+
+// Callers that leave while they wait cost nothing. If they counted, newer calls would pass the users until those leave, too.
+func TestUsersAreServedAgainAfterASlowTransaction(t *testing.T) {
+	tier.LongWithRace(t)
+	const s, ms = time.Second, time.Millisecond
+	synctest.Test(t, func(t *testing.T) {
+		call := site{Called: 1, Bytes: 10}.call(sqltest.NewCluster(t, 3, raftsql.New(siteSchema), quiet).DB)
+		cost := workload.Times{Mean: 25 * ms}
+		var others sync.WaitGroup
+		defer others.Wait()
+		for _, l := range []workload.Load{
+			{Cost: cost, Rate: 10000, Callers: 32, Deadline: workload.NoDeadline, Lasts: 25 * s},
+			{Cost: cost, Rate: 2, Burst: 1, Deadline: workload.NoDeadline, Cancel: 300 * ms, Lasts: 25 * s},
+			{Cost: workload.Times{Mean: 3 * s}, Rate: 1, Burst: 1, Deadline: workload.NoDeadline, Lasts: ms},
+		} {
+			others.Go(func() { l.Offer(call).Wait() })
+		}
+		users := workload.Load{Cost: cost, Rate: 10, Deadline: workload.NoDeadline, Cancel: 2 * s, Skip: 10 * s, Lasts: 25 * s}
+		got := users.Offer(call).Wait()
+		assert.EqualValues(t, 100, got.Served(), "%v", got)
+	})
 }
