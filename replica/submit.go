@@ -35,8 +35,8 @@ func (f *Future[R]) Result() (result R, err error) {
 // applied in its place, or left out. But the end of a context leaves no gap: if it keeps a command from being
 // applied, then all later ones with that context or one derived from it, too. That includes a Do.
 //
-// If many callers cancel under overload, a command may fail with [ErrOverloaded], unless another waiting command has the
-// same context. Later commands go on then. A context that cannot be cancelled prevents this.
+// If so many callers cancel that most work is in vain, a command may fail with [ErrOverloaded], unless another waiting
+// command has the same context. Later commands go on then. A context that cannot be cancelled prevents this.
 func (m *Member[M, C, R]) Submit(ctx context.Context, command C) *Future[R] {
 	f := &Future[R]{}
 	f.submission.Prepare((*counter[M, C, R])(m), time.Since(m.opened))

@@ -1,0 +1,52 @@
+package admission_test
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/internal/testing/workload"
+)
+
+// These are the programs of the row "hurry" in docs/develop/settled-cases.md.
+func TestTwinsBesideAHurriedCaller(t *testing.T) {
+	tier.LongWithRace(t)
+	const s, commit = time.Second, 10 * ms
+	site, cost := servers{Commit: times{Mean: commit}, Called: allHosts}, times{Mean: 10 * ms}
+	readers := func(deadline time.Duration) callers {
+		return callers{Load: load{Rate: 1, Burst: 1, Deadline: deadline, Lasts: 30 * s}, Read: true, Hosts: []uint64{2}}
+	}
+	t.Run("steady writes without a hurry", func(t *testing.T) {
+		writers := callers{Load: load{Cost: cost, Rate: 85, Deadline: time.Minute, Lasts: 30 * s}}
+		got := workload.With(t, scene{site, []callers{writers, readers(10 * commit)}}.run)
+		assert.EqualValues(t, 100, got.Served(), "%v", got)
+		assert.Less(t, got.Longest, 2*s)
+	})
+	t.Run("an import", func(t *testing.T) {
+		job := callers{Load: load{Cost: cost, Rate: 1, Burst: 2000, Deadline: workload.NoDeadline, Lasts: ms}, After: 2 * s, Hosts: []uint64{1}}
+		for _, got := range workload.With(t, scene{site, []callers{readers(30 * commit), job}}.play) {
+			assert.EqualValues(t, 100, got.Tally.Served(), "%+v: %v", got.Load, got.Tally)
+		}
+	})
+}
+
+// Two of five clients leave early in each burst, but the machine works mostly for those who stay.
+// TestOverloadOfClientsThatHangUp has the twin, in which most work would be in vain.
+func TestSubmitServesThoseWhoStay(t *testing.T) {
+	const s = time.Second
+	cost := times{Mean: 5 * ms}
+	var classes []callers
+	for i := range 3 {
+		after := time.Duration(i) * 10 * s
+		classes = append(classes,
+			callers{Class: "stay", After: after, Load: load{Seed: uint64(i), Cost: cost, Rate: 240, Deadline: workload.NoDeadline, Cancel: time.Hour, Lasts: s}},
+			callers{After: after, Load: load{Seed: uint64(i), Cost: cost, Rate: 160, Deadline: workload.NoDeadline, Cancel: 300 * ms, Lasts: s}})
+	}
+	for _, got := range workload.With(t, scene{servers{Submit: true}, classes}.play) {
+		if got.Class == "stay" {
+			assert.EqualValues(t, 100, got.Tally.Served(), "%v", got.Tally)
+		}
+	}
+}
