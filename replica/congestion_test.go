@@ -120,10 +120,10 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 		"at rest":           {hits: linksOfFirst, members: 3, handovers: 1},
 		"a follower":        {hits: func(from, to uint64) bool { return from == 3 || to == 3 }, members: 3, caller: 2},
 		"all":               {hits: all, members: 3, caller: 2, staysSlow: true},
-		"narrow, outwards":  {hits: out, members: 3, rate: 12e3, caller: 2, handovers: 1},
-		"narrow, both ways": {hits: linksOfFirst, members: 3, rate: 12e3, caller: 2, handovers: 1},
-		"very narrow":       {hits: out, members: 5, rate: 6e3, caller: 1, handovers: 1},
-		"all are narrow":    {hits: all, members: 3, rate: 16e3, caller: 1, handovers: 1, staysSlow: true},
+		"narrow, outwards":  {hits: out, members: 3, rate: 12e3, caller: 2, staysSlow: true},
+		"narrow, both ways": {hits: linksOfFirst, members: 3, rate: 12e3, caller: 2, staysSlow: true},
+		"very narrow":       {hits: out, members: 5, rate: 6e3, caller: 1, staysSlow: true},
+		"all are narrow":    {hits: all, members: 3, rate: 16e3, caller: 1, staysSlow: true},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
 			links := &congestion{hits: tt.hits, rate: tt.rate}
@@ -147,9 +147,7 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 			}
 			s := c.Member(2).Status()
 			assert.Equal(t, tt.handovers == 0, s.Leader == 1)
-			if tt.rate == 0 || tt.staysSlow { // otherwise the first candidate may lack entries
-				assert.Equal(t, tt.handovers, s.Term-term)
-			}
+			assert.Equal(t, tt.handovers, s.Term-term)
 			for _, m := range s.Members {
 				assert.NotContains(t, m.Trouble, "links are much slower", m.ID)
 			}
