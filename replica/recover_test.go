@@ -61,6 +61,8 @@ func TestRecoverChoosesByTermAndTakesNewAddress(t *testing.T) {
 		c.add(4, 3)
 		assert.Equal(t, moved, c.Member(4).Status().Members[0].Address)
 		assert.NotEqual(t, former, c.requireOneID())
+		assert.Equal(t, []string{former}, c.Member(2).Status().Formers)
+		assert.Equal(t, []string{former}, c.Member(4).Status().Formers)
 
 		// Only the address from before the recovery is corrected, not a later one.
 		require.NoError(t, c.Member(2).Remove(ctx, 4))

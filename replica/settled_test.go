@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/rafttest"
@@ -52,6 +53,10 @@ func TestChangeSurvivesTheLossOfTheLeader(t *testing.T) {
 			interrupt(c, demote)
 			return demote(ctx, c)
 		}},
+		"demotion, repeated on a follower": {4, 1, func(ctx context.Context, c *cluster) error {
+			interrupt(c, demote)
+			return c.Member(2).Add(ctx, 4, c.Address(4), replica.NonVoter)
+		}},
 		"repeated Remove": {4, 1, func(ctx context.Context, c *cluster) error {
 			interrupt(c, removeOn(1))
 			require.ErrorIs(c.t, removeOn(1)(ctx, c), replica.ErrNoEffect)
@@ -87,6 +92,45 @@ func TestChangeSurvivesTheLossOfTheLeader(t *testing.T) {
 			c.add(2, 2)
 		})
 	}
+}
+
+func TestRepeatedAddOfASettledMemberWritesNothing(t *testing.T) {
+	for name, before := range map[string]func(*testing.T) *cluster{
+		"after the founding": func(t *testing.T) *cluster {
+			c := newCluster(t, 3)
+			c.add(1, 1)
+			return c
+		},
+		"after its addition": func(t *testing.T) *cluster {
+			c := newCluster(t, 2)
+			require.NoError(t, c.Member(1).Add(t.Context(), 3, c.join(3)))
+			return c
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := before(t)
+			time.Sleep(10 * tick)
+			last := c.Member(1).Status().LastIndex
+			for id := range c.running {
+				require.NoError(t, c.Member(id).Add(within(t, tick), 3, c.Address(3)))
+			}
+			require.Equal(t, last, c.Member(1).Status().LastIndex)
+		})
+	}
+}
+
+func TestRepeatedAddWaitsForNoRestore(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := (&links{rate: 400e3}).begin(t)
+		restored := make(chan error)
+		go func() { restored <- c.Member(1).Restore(t.Context(), stateOfKiB(7, 2<<10), Counters{}) }()
+		time.Sleep(2 * time.Second)
+		for id := range c.running {
+			assert.NoError(t, c.Member(id).Add(within(t, 2*time.Second), 3, c.Address(3)))
+		}
+		assert.NotZero(t, c.Member(1).Status().Restoring)
+		require.NoError(t, <-restored)
+	})
 }
 
 func TestChangeOutlastsItsLeadership(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -41,6 +42,20 @@ func TestReturningMemberNeedsANewStay(t *testing.T) {
 	assert.False(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 2}, Offered: 8}), "after a recovery")
 	trace = trace.After(nil, &Record{Lineage: Lineage{Cluster: 2}, Stay: 8})
 	assert.True(t, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}), "the former cluster may still answer")
+}
+
+func TestTraceHasOnlyTheFormerClustersOfARecoveredMember(t *testing.T) {
+	for _, recovered := range []bool{false, true} {
+		trace := Trace{}.After(nil, &Record{Lineage: Lineage{Cluster: 2, Formers: []wire.ClusterID{1}}, Stay: 10, Recovered: recovered})
+		assert.Equal(t, recovered, trace.forbids(&welcome{Lineage: Lineage{Cluster: 1}, Offered: 10}))
+	}
+}
+
+func TestFormersComeFromTheRecord(t *testing.T) {
+	w := newTestWorld(t)
+	assert.Empty(t, w.Formers())
+	w.record = &Record{Lineage: Lineage{Formers: []wire.ClusterID{0, 1}}}
+	assert.Equal(t, []string{wire.ClusterID(1).String()}, w.Formers())
 }
 
 func TestTraceForgetsNoStay(t *testing.T) {

@@ -16,7 +16,7 @@ type recovery struct {
 	own      bool
 	address  string
 	former   wire.ClusterID
-	formers  []wire.ClusterID // Record.Formers
+	formers  []wire.ClusterID // Lineage.Formers
 	expelled IDs              // the members that Recover has removed
 	// met holds the tick of the last contact with each host of the other side.
 	met map[uint64]uint64

@@ -26,6 +26,8 @@ type applying struct {
 	// durable, or for the file of a restore.
 	deferred []deferred
 	replayed replay
+	// settled says that the last change of the members has had no effect, and so has settled the earlier ones.
+	settled bool
 }
 
 func (a *applying) busy() bool { return len(a.deferred) > 0 }
@@ -226,6 +228,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 		return nil, err
 	}
 	g.noteReplacements(step.to, e.Index)
+	g.applying.settled = step.to.Equal(g.members)
 	g.setMembers(step.to)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true, Named: step.named})
@@ -241,6 +244,7 @@ func (g *Group) install(info *SnapshotInfo) {
 	g.calls.replaced(info.Term)
 	g.restores.drop(&g.node)
 	g.noteReplacements(info.Members, info.Index)
+	g.applying.settled = false
 	g.setMembers(info.Members)
 	g.viewChanged()
 	g.belong(belonging.Applied{Changed: true})

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/raftpb"
 )
@@ -15,6 +16,12 @@ import (
 // Unlike a command, it passes full disks and admission, with leaders of all versions.
 func NewSettlement(self uint64) *Call {
 	return NewChange(belonging.Change(raftpb.ConfChangeUpdateNode, self, belonging.ChangeDetails{Force: true}))
+}
+
+// areSettled returns Status.AppliedSettled. A leader of an earlier term may lack the last change.
+func (g *Group) areSettled(own raft.BasicStatus, answers map[uint64]Status) bool {
+	leader := answers[own.Lead]
+	return g.applying.settled || own.ConfigSettled || leader.Settled && leader.Term == own.Term
 }
 
 // MustSettleAgain reports whether a settlement has only met a snapshot, or the joint configuration of another change.

@@ -18,17 +18,19 @@ type Survey struct {
 	Complete chan struct{}
 	// Departure may be nil.
 	Departure *Departure
-	group     *Group
-	awaited   belonging.IDs
-	answers   map[uint64]Status
-	first     map[uint64]*health.Answer // the first answer of each member
-	last      uint64                    // the end of this member's log when the survey began
+	// OfLeader asks no other member, and needs no proof.
+	OfLeader bool
+	group    *Group
+	awaited  belonging.IDs
+	answers  map[uint64]Status
+	first    map[uint64]*health.Answer // the first answer of each member
+	last     uint64                    // the end of this member's log when the survey began
 }
 
 // needsProof reports whether a voter has answered, but has yet to show that it stores entries.
 func (g *Group) needsProof(s *Survey, id uint64) bool {
 	status := s.answers[id]
-	if status.Answer == nil || g.err != nil || !g.members.IsVoter(id) {
+	if status.Answer == nil || s.OfLeader || g.err != nil || !g.members.IsVoter(id) {
 		return false
 	}
 	goal := s.last // a follower learns the commit index late
@@ -66,7 +68,7 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 	e.noteDeparture(s.Departure)
 	e.surveys = append(e.surveys, s)
 	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
-		if id == e.self || g.err != nil {
+		if id == e.self || g.err != nil || s.OfLeader && id != g.leader.id {
 			continue
 		}
 		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
