@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"context"
+	"runtime"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -121,5 +122,42 @@ func TestReadLocalNeedsNoMajority(t *testing.T) {
 		visits := 0
 		require.NoError(t, c.Start(1).ReadLocal(t.Context(), func(c Counters) { visits = c["visits"] }))
 		assert.Equal(t, 1, visits)
+	})
+}
+
+// On one processor, the runner goes on with the next batch before the caller of a finished read runs.
+func TestFinishedReadGoesBeforeTheNextBatch(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	synctest.Test(t, func(t *testing.T) {
+		m := rafttest.NewCluster(t, 1, func(string) slowCounters { return slowCounters{Counters{}} }).Member(1)
+		for round := range 20 {
+			m.Submit(t.Context(), Add{"visits", 1})
+			synctest.Wait()
+			seen := make(chan int)
+			go func() {
+				var visits int
+				assert.NoError(t, m.Read(t.Context(), func(s slowCounters) { visits = s.Counters["visits"] }))
+				seen <- visits
+			}()
+			synctest.Wait()
+			next := m.Submit(t.Context(), Add{"visits", 1})
+			require.Equal(t, 2*round+1, <-seen)
+			_, err := next.Result()
+			require.NoError(t, err)
+		}
+	})
+}
+
+// The runner takes the lock for the caller of a read, which may be leaving at that moment.
+func TestReadThatGivesUpKeepsNoLock(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		m := rafttest.NewCluster(t, 1, func(string) slowCounters { return slowCounters{Counters{}} }).Member(1)
+		for i := range 300 {
+			write := m.Submit(within(t, time.Minute), Add{"visits", 1})
+			synctest.Wait()
+			_ = m.Read(within(t, time.Duration(9+i%3)*time.Millisecond), func(slowCounters) {})
+			_, err := write.Result()
+			require.NoError(t, err)
+		}
 	})
 }

@@ -128,16 +128,14 @@ func (m *Member[M, C, R]) Read(ctx context.Context, f func(M)) (err error) {
 	defer func() { m.counted(engine.CallRead, asked.Steady, err) }()
 	p := m.pending.Get().(*pending[R])
 	p.call.Kind = engine.CallRead
-	if err := m.member.Do(ctx, &p.call); err != nil {
-		return err
+	err = m.member.Read(ctx, &p.call, func() {
+		m.fresh.Note(asked)
+		f(m.typed.Machine)
+	})
+	if err == nil {
+		m.recycle(p)
 	}
-	err = p.call.Err
-	m.recycle(p)
-	if err != nil {
-		return err
-	}
-	m.fresh.Note(asked)
-	return m.see(ctx, f)
+	return err
 }
 
 // ReadStale is like Read, but the state may be older, by up to maxAge: it includes every command
@@ -165,7 +163,7 @@ func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 		return m.member.Err()
 	default:
 	}
-	return m.see(ctx, f)
+	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }
 
 // Wait is like Read, but calls `until` again whenever the state has changed, until it returns true.
@@ -174,10 +172,6 @@ func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
 func (m *Member[M, C, R]) Wait(ctx context.Context, until func(M) bool) error {
 	read := func(f func()) error { return m.Read(ctx, func(M) { f() }) }
 	return m.member.Wait(ctx, read, func() bool { return until(m.typed.Machine) })
-}
-
-func (m *Member[M, C, R]) see(ctx context.Context, f func(M)) error {
-	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }
 
 // Close ends this member, and waits until it has ended. A leader first hands over to another

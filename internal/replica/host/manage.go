@@ -172,6 +172,8 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 			continue
 		case known && !v.Members.Adding(id) && v.Members.Addresses[former] != "":
 			return m.Remove(ctx, former, how.Force)
+		case known && !v.Members.Adding(id) && m.isSettled(ctx):
+			return nil
 		case known && !v.Members.Adding(id):
 			return m.settle(ctx, how.Force)
 		}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -30,6 +31,11 @@ func (m *Member) settle(ctx context.Context, forced bool) error {
 		return nil
 	}
 	return engine.Unsettled(err)
+}
+
+// isSettled asks the leader, and writes nothing. So a repeated call need not wait for a restore.
+func (m *Member) isSettled(ctx context.Context) bool {
+	return slices.ContainsFunc(m.survey(ctx, &engine.Survey{OfLeader: true}), func(s engine.Status) bool { return s.AppliedSettled })
 }
 
 // settleUnderAnyLeader goes on after a context of Leading has ended, because only the change is bound to that leadership.

@@ -164,12 +164,38 @@ func (m *Member) whyNoRoom(ctx context.Context, others string) error {
 	return m.err
 }
 
+// Read is Do for a read, followed by See. After an error, the engine may still be using the call.
+func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
+	c.WantsLock.Store(true)
+	err := m.Do(ctx, c)
+	if err == nil {
+		err = c.Err
+	}
+	switch locked := !c.WantsLock.Swap(false); {
+	case locked && err != nil:
+		m.runner.gate.rUnlock()
+		return err
+	case err != nil:
+		return err
+	case locked:
+		err = m.runner.seeLocked(f)
+		if _, damaged := err.(*engine.Damage); !damaged {
+			return err
+		}
+	}
+	return m.See(ctx, f)
+}
+
 // seeUndamaged is like See, but does not wait for a repair.
 func (m *Member) seeUndamaged(ctx context.Context, f func()) error {
-	r := m.runner
 	if err := m.lockState(ctx); err != nil {
 		return err
 	}
+	return m.runner.seeLocked(f)
+}
+
+// seeLocked releases the read lock, which the caller has.
+func (r *Runner) seeLocked(f func()) error {
 	defer r.gate.rUnlock()
 	if err := r.Damage(); err != nil {
 		return err
@@ -229,8 +255,10 @@ func (m *Member) Status() (engine.Status, engine.Counts) {
 }
 
 // Survey implements replica.Member.Survey.
-func (m *Member) Survey(ctx context.Context) []engine.Status {
-	s := &engine.Survey{ID: rand.Uint64(), Complete: make(chan struct{}, 1)}
+func (m *Member) Survey(ctx context.Context) []engine.Status { return m.survey(ctx, &engine.Survey{}) }
+
+func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
+	s.ID, s.Complete = rand.Uint64(), make(chan struct{}, 1)
 	answers := make(chan []engine.Status, 1)
 	s.Departure, _ = ctx.Value(engine.DepartureKey{}).(*engine.Departure)
 	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })

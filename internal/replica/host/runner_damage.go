@@ -171,7 +171,7 @@ func (r *Runner) discard(t *engine.Task) error {
 			c.Fail(why)
 		}
 	}
-	finishAll(t.Reads) // Member.See waits for the good state, which is no older
+	r.finishReads(t.Reads) // Member.See waits for the good state, which is no older
 	if len(t.Entries) > 0 {
 		r.reportApplied(t)
 	} else if t.Restore != nil {

@@ -23,10 +23,9 @@ const writerBit = 1 << 40
 // rLockBefore takes the lock for reading. It returns false if ctx ends, or the next pulse comes, before that. p may be nil.
 func (l *stateLock) rLockBefore(ctx context.Context, p *pulse) bool {
 	for {
-		if l.state.Add(1) < writerBit {
+		if locked := l.tryRLock(); locked {
 			return true
 		}
-		l.rUnlock()
 		if admitted := l.queue(); admitted != nil {
 			select {
 			case <-admitted:
@@ -37,6 +36,14 @@ func (l *stateLock) rLockBefore(ctx context.Context, p *pulse) bool {
 			return !l.leaveQueue(admitted)
 		}
 	}
+}
+
+func (l *stateLock) tryRLock() (locked bool) {
+	if l.state.Add(1) < writerBit {
+		return true
+	}
+	l.rUnlock()
+	return false
 }
 
 // queue registers a reader that waits. It returns nil if the writer has left meanwhile.
