@@ -17,7 +17,6 @@ import (
 	"github.com/raft/raft/raftsql/archive"
 	"github.com/raft/raft/raftsql/internal/engine"
 	"github.com/raft/raft/rafttest"
-	"github.com/raft/raft/replica"
 )
 
 const upToDate = "The archive is up to date"
@@ -86,7 +85,7 @@ func (a *archived) offered(name string, at time.Time) (states []string) {
 
 // removeRivals follows the advice of the status, which all members must give.
 func (a *archived) removeRivals() {
-	a.onAll(func(id uint64) { require.Regexp(a.t, "behind.*another cluster or a clone", a.notice(id)) })
+	a.onAll(func(id uint64) { require.Regexp(a.t, "lacks no change, but another cluster or a clone", a.notice(id)) })
 	names := chainName.FindAllString(a.notice(1), -1)
 	for _, name := range a.store.names("") {
 		chain, _, _ := strings.Cut(name, "/")
@@ -213,20 +212,25 @@ func TestArchiveGivesNoEarlierChainForAnExpiredMoment(t *testing.T) {
 	})
 }
 
-func TestArchiveHasAHoleBeforeARecovery(t *testing.T) {
-	withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
-		before := a.writeSlowly(1, 100)
-		a.store.set(fails)
-		run(t, a.db(1).SQL(), "CREATE TABLE later (v)")
-		inside, after := a.writeSlowly(1, 100), a.writeSlowly(1, 100)
-		a.shutDown()
-		a.store.set(works)
-		_, err := replica.Recover(a.Dir(1))
-		require.NoError(t, err)
-		a.start(1)
-		a.archive(1)
-		time.Sleep(3 * time.Second)
-		a.requireAdvice(inside.at, before, after)
-		a.requireBack(a.newest())
-	})
+// The schema changes before the new chain begins, so only the recorded recovery links the chains.
+func TestArchiveNeedsNoChoiceAfterARecovery(t *testing.T) {
+	for name, cold := range map[string]bool{"all can be read": false, "the former chain is in cold storage": true} {
+		t.Run(name, func(t *testing.T) {
+			withArchive(t, archive.Options{}, func(t *testing.T, a *archived) {
+				a.writeSlowly(1, 100)
+				a.shutDown()
+				for _, name := range a.store.names("") {
+					if cold {
+						a.store.unreadable.Store(name, nil)
+					}
+				}
+				a.recoverFirst()
+				run(t, a.db(1).SQL(), "CREATE TABLE later (v)")
+				a.archive(1)
+				a.writeSlowly(2, 100)
+				require.Equal(t, upToDate, a.notice(1))
+				a.requireBack(a.newest())
+			})
+		})
+	}
 }

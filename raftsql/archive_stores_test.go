@@ -120,7 +120,8 @@ func TestArchiveCost(t *testing.T) {
 	}
 }
 
-func TestArchiveUploadsALargeChangeOnce(t *testing.T) {
+// All links are so slow that each member takes over.
+func TestArchiveUploadsALargeChangeOnceOnEachMember(t *testing.T) {
 	tier.Long(t)
 	synctest.Test(t, func(t *testing.T) {
 		s := &meteredStore{delay: func(_ string, size int) time.Duration { return time.Second + time.Duration(size)*2*time.Microsecond }}
@@ -131,7 +132,7 @@ func TestArchiveUploadsALargeChangeOnce(t *testing.T) {
 		time.Sleep(4 * time.Minute)
 		a.requireUpToDate()
 		require.LessOrEqual(t, len(s.names(".base")), 2)
-		require.Less(t, float64(s.bytes.Load())/size, 2.1, "once in pieces, and once in a base")
+		require.Less(t, float64(s.bytes.Load())/size, 4.1, "in the pieces of three members, and once in a base")
 	})
 }
 

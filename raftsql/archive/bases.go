@@ -274,7 +274,7 @@ func (k *baseKeeper) put(ctx context.Context, base *frozen) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	if othersWait := k.broken.Load(); othersWait {
-		go k.peers.keepAnnouncing(ctx, sendingBase)
+		go k.peers.announceBase(ctx)
 	}
 	snapshot := io.NewSectionReader(base.file.Snapshot(nil), 0, math.MaxInt64)
 	progress := k.db.NewProgress("uploading the database to the archive")

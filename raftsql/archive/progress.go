@@ -15,7 +15,7 @@ type position struct {
 	active bool
 	// work sums up all pieces. staged is what the last own one holds of an incomplete change.
 	work, staged int64
-	// Another member was last seen to work on a piece at pieceAt, and on a base at baseAt.
+	// Another member has last stored a piece at pieceAt, and was last seen to work on a base at baseAt.
 	pieceAt, baseAt time.Time
 	// suspect is the name of an object in which another member has found a flaw.
 	suspect string

@@ -89,8 +89,9 @@ func (e *Engine) WritePrometheus(w io.Writer) error {
 	series("database_bytes", "gauge", "Size of the database.", r.File.Current.Size)
 	series("disk_bytes", "gauge", "Size of its files, with the versions that readers and restarts need.", e.machine.store.Usage().Disk)
 	series("disk_missing_bytes", "gauge", "What the disk lacks of the advised size.", e.missing())
-	if s, exists := e.archives.oldest(); exists {
+	if s, exists := e.archives.worst(); exists {
 		series("archive_age_seconds", "gauge", "Age of the oldest change that the archive is not known to have.", s.Age.Seconds())
+		series("archive_rival_chains", "gauge", "Other chains in the store that fit the newest moment, so that an extraction must name one.", s.Rivals.Chains)
 	}
 	series("staged_bytes", "gauge", "What has arrived of a large change.", r.File.Staged())
 	series("change_bytes_total", "counter", "Changes that this member has sent to the log.", e.counts.sent.Load())

@@ -61,6 +61,11 @@ groups:
         for: 1m
         labels: {severity: warn}
         annotations: {summary: "The archive is {{ $value | humanizeDuration }} behind, as {{ $labels.instance }} sees it: its status says why"}
+      - alert: ReplicaArchiveHasRival
+        expr: raftsql_archive_rival_chains > 0
+        for: 5m
+        labels: {severity: warn}
+        annotations: {summary: "Another cluster or a clone has written to the archive of {{ $labels.instance }}, so an extraction must name a chain: its status says what to do"}
       - alert: ReplicaArchiveStopped
         expr: count by (job) (last_over_time(raftsql_archive_age_seconds[1w])) and on (job) up == 1 unless on (job) raftsql_archive_age_seconds
         for: 5m

@@ -53,6 +53,7 @@ var ofReplica = []incident{
 	{"DiskFull", series{"up": stays(1), "log_full": turns(0, 1)}},
 	{"DiskTooSmall", series{"raftsql_disk_missing_bytes": turns(0, 1e6)}},
 	{"ArchiveBehind", series{"up": stays(1), "raftsql_archive_age_seconds": grows(60)}},
+	{"ArchiveHasRival", series{"raftsql_archive_rival_chains": turns(0, 1)}},
 	{"ArchiveStopped", series{"up": stays(1), "raftsql_archive_age_seconds": vanishes(0)}},
 	{"PeerSilent", series{`peer_up peer="2"`: turns(1, 0), `peer_unfit peer="2"`: turns(0, 1), `peer_lag_entries peer="2"`: grows(1000)}},
 	{"PeerUnfit", series{`peer_up peer="2"`: stays(1), `peer_unfit peer="2"`: turns(0, 1)}},
