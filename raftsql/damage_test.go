@@ -137,6 +137,46 @@ func TestDamageWithoutADonorFailsOnlyItsReaders(t *testing.T) {
 	}
 }
 
+// The backup with small pages ends inside the bad block.
+func TestRestoreOverwritesABadBlock(t *testing.T) {
+	for name, tt := range map[string]struct {
+		members      uint64
+		bad, earlier string
+	}{
+		"a row":        {members: 1, bad: "RIGHT"},
+		"the schema":   {members: 1, bad: "CREATE"},
+		"all members":  {members: 3, bad: "RIGHT"},
+		"a short file": {members: 1, bad: "CREATE", earlier: "PRAGMA page_size = 512; VACUUM"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				good := sqltest.NewCluster(t, 1, raftsql.New(twoTables)).DB(1)
+				run(t, good.SQL(), tt.earlier)
+				saved := backup(t, good)
+				bad := sqltest.NewCluster(t, int(tt.members), raftsql.New(twoTables))
+				for id := uint64(1); id <= tt.members; id++ {
+					require.NoError(t, bad.Stop(id))
+					require.NoError(t, spoil("blocks-1", tt.bad, strings.ToLower(tt.bad))(bad.Dir(id)))
+				}
+				for id := uint64(1); id <= tt.members; id++ {
+					bad.Start(id)
+				}
+				time.Sleep(5 * time.Second)
+				require.NoError(t, bad.DB(1).Restore(soon(t), saved))
+				requireWhole := func(db *raftsql.DB) {
+					require.Equal(t, "RIGHT", query(t, db.SQL(), "SELECT a FROM t"))
+					time.Sleep(5 * time.Second)
+					require.Empty(t, db.Member().Status().Warnings)
+					require.NoError(t, db.Member().Backup(soon(t), io.Discard))
+				}
+				requireWhole(bad.DB(tt.members))
+				bad.Crash(1)
+				requireWhole(bad.Start(1))
+			})
+		})
+	}
+}
+
 func storedWarnings(t *testing.T, dir string) string {
 	groups, err := replica.Inspect(dir)
 	require.NoError(t, err)

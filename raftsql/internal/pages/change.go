@@ -50,10 +50,10 @@ func decodePart(b []byte) (part, error) {
 }
 
 // Diff calls emit with each part of the change from one version to another. Each begins with a copy of the prefix, and
-// is valid during that call.
+// is valid during that call. A block that cannot be read in the first version is sent whole.
 func Diff(from, to *View, prefix []byte, partSize int, emit func(part []byte, last bool) error) error {
 	b := append(make([]byte, 0, 1024), prefix...)
-	for d := (differ{from: from, to: to}); !d.done; {
+	for d := (differ{from: from, to: to, overwrites: true}); !d.done; {
 		var err error
 		if b, err = d.appendPart(b[:len(prefix)], partSize); err != nil {
 			return err
@@ -71,6 +71,8 @@ type differ struct {
 	block    int64
 	number   uint32
 	done     bool
+	// overwrites says that a flaw in `from` is no error. The parts then depend on whether it lasts.
+	overwrites bool
 }
 
 func (d *differ) appendPart(b []byte, partSize int) ([]byte, error) {
@@ -82,7 +84,14 @@ func (d *differ) appendPart(b []byte, partSize int) ([]byte, error) {
 	headEnd := len(b)
 	var before, after content
 	for n := nextChanged(from, to, d.block); n < to.blocks(); n = nextChanged(from, to, n+1) {
-		if err := errors.Join(from.read(n, &before), to.read(n, &after)); err != nil {
+		if err := to.read(n, &after); err != nil {
+			return nil, err
+		}
+		if err := from.read(n, &before); d.overwrites && IsFlaw(err) {
+			for i := range before {
+				before[i] = ^after[i]
+			}
+		} else if err != nil {
 			return nil, err
 		}
 		if before == after {
@@ -186,7 +195,7 @@ func applyRuns(data *content, b []byte) (rest []byte, _ error) {
 
 // patch applies the blocks of a part. It gives each new block to put.
 func (v *View) patch(p part, put func(int64, *block) error) (err error) {
-	if err := v.resize(p.Size, v.readBase); err != nil {
+	if err := v.resize(p.Size, v.readBase); err != nil && !IsFlaw(err) { // the change itself clears the end of the last block
 		return err
 	}
 	v.Version = p.Version
@@ -215,7 +224,10 @@ func cutBlockHead(b []byte) (n int64, sum uint32, runs []byte, ok bool) {
 
 func (v *View) patchBlock(n int64, sum uint32, runs []byte, put func(int64, *block) error) (rest []byte, err error) {
 	data := new(content)
-	if err = v.readBase(n, data); err == nil {
+	if isWhole := len(runs) >= 2 && le.Uint16(runs) == BlockSize; !isWhole {
+		err = v.readBase(n, data)
+	}
+	if err == nil {
 		rest, err = applyRuns(data, runs)
 	}
 	if err != nil {
