@@ -24,8 +24,6 @@ type field struct {
 	anchor bool
 	// simple is set for a scalar that is not embedded, and needs no special treatment for its tag. Most fields are.
 	simple bool
-	// block numbers the simple fields of the kind string, in all structs of a command. It is 0 for other fields.
-	block int
 	// oddName is set if mayHideZeros may take the name for a value.
 	oddName bool
 	// head is the label and the colon of a field that is used.

@@ -54,8 +54,6 @@ type layouts struct {
 	// limited is set if a part can lack room for data of another version: a struct, an array, or
 	// a type with its own encoding.
 	limited bool
-	// blocks is the highest value of field.block.
-	blocks int
 }
 
 func (s *layouts) of(t reflect.Type) *layout {
@@ -113,10 +111,6 @@ func (s *layouts) of(t reflect.Type) *layout {
 			f := &l.fields[i]
 			f.layout = s.of(f.typ)
 			f.simple = f.layout.form == formScalar && len(f.index) == 1 && !f.quoted && !f.oddName && f.ownZero == nil
-			if f.simple && f.typ.Kind() == reflect.String {
-				s.blocks++
-				f.block = s.blocks
-			}
 			l.byName[f.name] = f.layout
 		}
 	}

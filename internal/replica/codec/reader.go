@@ -20,7 +20,6 @@ type reader struct {
 	depth int
 	// unescaped is the buffer for strings with escapes.
 	unescaped []byte
-	blocks    blocks
 }
 
 // alwaysUnusual reports whether even the zero value is written with a part at which the reader gives up.
@@ -116,10 +115,6 @@ func (r *reader) fields(s reflect.Value, l *layout) bool {
 			ok = r.field(f.reach(s), f)
 		case !f.simple || !r.takeText(f.head):
 			continue
-		case f.block > 0:
-			var text []byte
-			text, ok = r.string()
-			s.Field(f.index[0]).SetString(r.blocks.string(f.block, text))
 		default:
 			ok = r.scalar(s.Field(f.index[0]))
 		}

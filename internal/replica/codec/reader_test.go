@@ -82,3 +82,13 @@ func TestCommandsShareNoMemory(t *testing.T) {
 	require.Error(t, err)
 	require.Zero(t, must(decode[Put]([]byte(`{}`))))
 }
+
+// A state that keeps one string must not keep the memory of others.
+func TestStringsShareNoMemory(t *testing.T) {
+	data := must(encode(Put{Key: "a short key", Value: "a short value"}))
+	var r reader
+	var c Put
+	v := reflect.ValueOf(&c).Elem()
+	l := layoutOf(v.Type())
+	require.EqualValues(t, 2, testing.AllocsPerRun(100, func() { r.command(data, v, l) }))
+}
