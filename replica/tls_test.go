@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/replica"
 )
 
@@ -142,4 +143,23 @@ func TestTLSTiesCertificatesToMembers(t *testing.T) {
 		c.Start(2)
 		c.add(1, 1)
 	})
+}
+
+// A program may set options of the socket in its callbacks.
+func TestTLSCallbacksGetTheAcceptedConnection(t *testing.T) {
+	secret, conns := newTLS(t), make(chan net.Conn, 100)
+	secret.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		if hello.Conn != nil {
+			conns <- hello.Conn
+		}
+		return nil, nil
+	}
+	address := ports.Reserve(t)
+	m, err := replica.Open(t.Context(), replica.Config{Dir: t.TempDir(), ID: 1, Members: map[uint64]string{1: address}, TLS: secret}, Counters{})
+	require.NoError(t, err)
+	defer m.Close()
+	conn, err := tls.Dial("tcp", address, secret)
+	require.NoError(t, err)
+	defer conn.Close()
+	require.IsType(t, &net.TCPConn{}, <-conns)
 }

@@ -4,8 +4,6 @@ import (
 	"io"
 	"log/slog"
 	"net"
-	"os"
-	"syscall"
 	"testing"
 	"time"
 
@@ -40,38 +38,6 @@ func TestSmallFramesNeedNoOtherGoroutine(t *testing.T) {
 		received, err := io.ReadAll(io.LimitReader(receiver, 5))
 		require.NoError(t, err)
 		require.Equal(t, "frame", string(received))
-	}
-}
-
-func TestAcceptedConnectionGivesUsualErrors(t *testing.T) {
-	l := port{ports.Listen(t)}
-	defer l.Close()
-	for want, cause := range map[error]func(near net.Conn, far *net.TCPConn) error{
-		io.EOF:                 func(_ net.Conn, far *net.TCPConn) error { return far.Close() },
-		net.ErrClosed:          func(near net.Conn, _ *net.TCPConn) error { return near.Close() },
-		os.ErrDeadlineExceeded: func(near net.Conn, _ *net.TCPConn) error { return near.SetDeadline(time.Now().Add(time.Millisecond)) },
-		syscall.ECONNRESET: func(_ net.Conn, far *net.TCPConn) error {
-			defer far.Close()
-			return far.SetLinger(0)
-		},
-	} {
-		far, err := net.DialTCP("tcp", nil, l.Addr().(*net.TCPAddr))
-		require.NoError(t, err)
-		defer far.Close()
-		near, err := l.Accept()
-		require.NoError(t, err)
-		defer near.Close()
-		_, err = far.Write([]byte("x"))
-		require.NoError(t, err)
-		buf := make([]byte, 8)
-		n, err := near.Read(buf)
-		require.NoError(t, err)
-		require.Equal(t, "x", string(buf[:n]))
-
-		require.NoError(t, cause(near, far))
-		n, err = near.Read(buf)
-		require.ErrorIs(t, err, want)
-		require.Zero(t, n)
 	}
 }
 
