@@ -131,7 +131,7 @@ func TestMembersAndStatus(t *testing.T) {
 	u.expect(0, "verify", "equal")
 	require.NoError(t, n[4].Read(t.Context(), func(s *sum) { s.N++ })) // a program's mistake
 	u.expect(cli.ExitCritical, "verify", n[4].address)
-	u.expect(cli.ExitWarning, "status", "other bytes on member "+n[4].address, "Digester")
+	u.expect(0, "status", "other bytes on member "+n[4].address, "Digester")
 }
 
 func TestMembersNeedNoID(t *testing.T) {

@@ -85,13 +85,14 @@ const (
 	troubled
 	warned
 	lagging
+	// Other bytes prove no other state, so the group counts as healthy.
 	differing
 	none
 )
 
 func (t trouble) level() Level {
 	switch {
-	case t == none:
+	case t >= differing:
 		return OK
 	case t < waiting:
 		return Critical
@@ -212,9 +213,10 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	}
 	all := Groups{Status: Status{Asked: ID(self), Level: OK, Members: hostMembers(self, statuses)}}
 	critical := slices.Concat(by[:waiting]...)
-	warning := slices.Concat(by[waiting:none]...)
-	all.Totals = &Totals{Groups: len(statuses), OK: len(by[none]), Warning: len(warning), Critical: len(critical)}
-	all.Groups = append([]Group{}, slices.Concat(critical, warning, by[none])...)
+	warning := slices.Concat(by[waiting:differing]...)
+	healthy := slices.Concat(by[differing:]...)
+	all.Totals = &Totals{Groups: len(statuses), OK: len(healthy), Warning: len(warning), Critical: len(critical)}
+	all.Groups = append([]Group{}, slices.Concat(critical, warning, healthy)...)
 	if len(all.Groups) > 0 {
 		all.Level = all.Groups[0].Level
 	}
@@ -245,7 +247,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		}
 		all.Advice = append(all.Advice, "This host: "+warning)
 	}
-	all.addNotices(by[none], statuses)
+	all.addNotices(healthy, statuses)
 	return all
 }
 

@@ -134,9 +134,6 @@ func (v *view) describe() Status {
 		}
 	}
 	s.Advice = append(s.Advice, v.adviceOnMembers(s.Members, undecided)...)
-	if len(differing) > 0 {
-		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
-	}
 	s.noteVersions(v.versionOf)
 	lacksLeader := s.Leader == 0 && !majority.Electing
 	if lacksLeader || s.Spare < 0 {
@@ -144,7 +141,11 @@ func (v *view) describe() Status {
 	} else if s.Level == OK && len(s.Advice) > 0 {
 		s.Level = Warning
 	}
-	if v.own.Notice != "" { // the level stays, so that a rolling upgrade goes on
+	// The rest leaves the level as it is, so that a rolling upgrade goes on. Other bytes prove no other state.
+	if len(differing) > 0 {
+		s.Advice = append(s.Advice, fmt.Sprintf("At the last comparison, the snapshot had other bytes on %s. %s", advice.Named("member", differing), bothCauses))
+	}
+	if v.own.Notice != "" {
 		s.Advice = append(s.Advice, v.own.Notice+".")
 	}
 	return s
@@ -156,7 +157,7 @@ func (v *view) majority(members []Member) advice.Cluster {
 	for _, m := range members {
 		known, _ := v.members.byID(uint64(m.ID))
 		const undecided = false // so a diverged member always counts
-		needsAttention := adviceOn(m, undecided) != "" || len(m.Warnings) > 0 || m.Differs
+		needsAttention := adviceOn(m, undecided) != "" || len(m.Warnings) > 0
 		if needsAttention {
 			c.Troubled = append(c.Troubled, v.members.name(known.ID))
 		}

@@ -73,7 +73,7 @@ func TestDifferentBytesAloneAreNoEmergency(t *testing.T) {
 				}
 				require.Equal(t, "ok\n", get("ready").Body.String())
 				s := decode[admin.Status](t, get("status"), http.StatusOK)
-				require.Equal(t, admin.Warning, s.Level)
+				require.Equal(t, admin.OK, s.Level, "a rolling upgrade must go on")
 				require.True(t, memberAt(t, s, c.Address(3)).Differs)
 				require.Len(t, s.Advice, 1)
 				require.Contains(t, s.Advice[0], "replica.Digester")
@@ -81,6 +81,29 @@ func TestDifferentBytesAloneAreNoEmergency(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestDifferentBytesLeaveAHostOK(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := rafttest.NewNetwork(t, 3)
+		var host *replica.Host
+		var m *replica.Member[plain, int, int]
+		for id := uint64(1); id <= 3; id++ {
+			machine := newSum("")
+			machine.Total = int(id)
+			host = network.StartHost(id)
+			var err error
+			m, err = replica.Start(t.Context(), host, replica.Group{ID: 1}, plain{machine})
+			require.NoError(t, err)
+		}
+		time.Sleep(5 * time.Second)
+		require.ErrorIs(t, m.Verify(t.Context()), replica.ErrDiverged)
+		time.Sleep(3 * time.Second)
+		s := client{t, admin.Handler(host, withToken)}.status()
+		require.Equal(t, admin.OK, s.Level, s.Summary)
+		require.Equal(t, admin.Totals{Groups: 1, OK: 1}, *s.Totals)
+		require.Contains(t, strings.Join(s.Advice, " "), "replica.Digester")
+	})
 }
 
 // fill fills the disk of a member.

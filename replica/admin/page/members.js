@@ -9,7 +9,7 @@ const phone = matchMedia('(max-width: 760px)');
 
 function levelOf(m) {
   if (['unfit', 'diverged', 'silent'].includes(m.state)) return 'critical';
-  return m.state !== 'up' || m.differs || m.warnings ? 'warning' : 'ok';
+  return m.state !== 'up' || m.warnings ? 'warning' : 'ok';
 }
 
 const rank = (m) => ['critical', 'warning', 'ok'].indexOf(levelOf(m));
