@@ -2,12 +2,15 @@ package replica_test
 
 import (
 	"bufio"
+	"debug/buildinfo"
 	"encoding/json"
 	"fmt"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -33,10 +36,10 @@ func buildMemberAt(t *testing.T, version string) (program string) {
 	return buildMember(t, filepath.Join(dir, "member"))
 }
 
-func buildMember(t *testing.T, source string) (program string) {
+func buildMember(t *testing.T, source string, settings ...string) (program string) {
 	program = filepath.Join(t.TempDir(), "member.exe")
 	build := exec.Command("go", "build", "-buildvcs=false", "-trimpath", "-o", program, ".")
-	build.Dir, build.Env = source, append(os.Environ(), "GOWORK=off")
+	build.Dir, build.Env = source, slices.Concat(os.Environ(), []string{"GOWORK=off"}, settings)
 	output, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	return program
@@ -320,6 +323,30 @@ func testRollingUpgrade(t *testing.T, r released.Release) {
 		c.add(2, 6, current)
 		c.remove(6, 6)
 	})
+}
+
+func TestMembersOfTwoGoVersionsAgree(t *testing.T) {
+	next := os.Getenv("NEXT_GO")
+	if next == "" {
+		t.Skip("run .ci/long next-go")
+	}
+	source := filepath.Join("testdata", "member")
+	present, later := buildMember(t, source), buildMember(t, source, "GOTOOLCHAIN="+next)
+	built, err := buildinfo.ReadFile(later)
+	require.NoError(t, err)
+	require.Equal(t, next, built.GoVersion)
+	require.NotEqual(t, next, runtime.Version())
+	c := newProcesses(t, present, later, later)
+	for leader := uint64(1); leader <= 2; leader++ {
+		c.lead(leader)
+		c.write(1)
+		c.write(3)
+		c.rewind(leader, 3-leader)
+		require.Equal(t, "ok", c.ask(leader, "verify"))
+	}
+	c.swap(1, later)
+	c.swap(2, present)
+	require.Equal(t, "ok", c.ask(1, "verify"))
 }
 
 // Members of 0.3 take different bytes for different states, and turn unready.

@@ -1,12 +1,14 @@
 package certs
 
 import (
+	"context"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"net/http"
 	"path/filepath"
 	"slices"
 	"time"
@@ -102,9 +104,9 @@ func (s *Source) forClient(outer *tls.Config, minVersion uint16, check func(tls.
 			SessionTicketsDisabled: true,
 			VerifyConnection:       check,
 		}
-		// Read only if needed: net/http sets the field when it starts, and a member may run by then.
+		// Read only if needed: with Go 1.26, net/http sets the field when it starts, and a member may run by then.
 		if hello != nil && len(hello.SupportedProtos) > 0 {
-			cfg.NextProtos = outer.NextProtos
+			cfg.NextProtos = protocolsOf(hello.Context(), outer)
 		}
 		if now.pool != nil {
 			cfg.ClientCAs = now.pool
@@ -112,6 +114,23 @@ func (s *Source) forClient(outer *tls.Config, minVersion uint16, check func(tls.
 		}
 		return cfg, nil
 	}
+}
+
+// protocolsOf returns the NextProtos of a configuration. If an http.Server has it as TLSConfig, that server's protocols
+// follow. Since Go 1.27, net/http adds them only to a clone, which GetConfigForClient cannot see.
+func protocolsOf(handshake context.Context, config *tls.Config) []string {
+	protocols := slices.Clip(config.NextProtos)
+	if handshake == nil {
+		return protocols
+	}
+	server, _ := handshake.Value(http.ServerContextKey).(*http.Server)
+	if server == nil || server.TLSConfig != config || server.TLSNextProto["h2"] == nil {
+		return protocols
+	}
+	if server.Protocols == nil || server.Protocols.HTTP2() {
+		protocols = append(protocols, "h2")
+	}
+	return append(protocols, "http/1.1")
 }
 
 // Client returns the configuration of a client. The server needs a certificate of a current

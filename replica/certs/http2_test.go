@@ -29,3 +29,27 @@ func TestServersSpeakHTTP2(t *testing.T) {
 		}
 	}
 }
+
+// A client that is offered HTTP/2 speaks it, so these servers must not offer it.
+func TestServersWithoutHTTP2OfferNone(t *testing.T) {
+	dir := issue(t, must(authorityIn(t.TempDir())), t.TempDir(), time.Hour)
+	var onlyHTTP1 http.Protocols
+	onlyHTTP1.SetHTTP1(true)
+	for name, server := range map[string]*http.Server{
+		"Protocols":    {TLSConfig: must(certs.Load(dir)), Protocols: &onlyHTTP1},
+		"TLSNextProto": {TLSConfig: must(certs.Load(dir)), TLSNextProto: map[string]func(*http.Server, *tls.Conn, http.Handler){}},
+		"own listener": {},
+	} {
+		l := must(net.Listen("tcp", "127.0.0.1:0"))
+		if server.TLSConfig == nil {
+			go server.Serve(tls.NewListener(l, must(certs.Load(dir))))
+		} else {
+			go server.ServeTLS(l, "", "")
+		}
+		defer server.Close()
+		client := http.Client{Transport: &http.Transport{TLSClientConfig: must(certs.Load(dir)), ForceAttemptHTTP2: true}}
+		response := must(client.Get("https://" + l.Addr().String()))
+		assert.NoError(t, response.Body.Close())
+		assert.Equal(t, 1, response.ProtoMajor, name)
+	}
+}

@@ -214,12 +214,14 @@ func answerLetters(t *testing.T, path string) {
 func askOtherBuild(t *testing.T, questions map[uint64]letter) (answers map[uint64]letter) {
 	path := filepath.Join(t.TempDir(), "letters")
 	saveLetters(t, path, questions)
-	experiment := "jsonv2"
+	setting := "GOEXPERIMENT=jsonv2"
 	if jsonV2 {
-		experiment = "nojsonv2"
+		setting = "GOEXPERIMENT=nojsonv2"
+	} else if next := os.Getenv("NEXT_GO"); next != "" {
+		setting = "GOTOOLCHAIN=" + next
 	}
 	other := exec.CommandContext(t.Context(), "go", "test", "-count=1", "-run=^"+t.Name()+"$")
-	other.Env = append(os.Environ(), "GOEXPERIMENT="+experiment, lettersVariable+"="+path)
+	other.Env = append(os.Environ(), setting, lettersVariable+"="+path)
 	output, err := other.CombinedOutput()
 	require.NoError(t, err, "%s", output)
 	return loadLetters(t, path)
