@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-var kindsOfReasons = []string{"wrong result", "wording", "moved internal"}
+var kindsOfReasons = []string{"wrong result", "settled case", "wording", "moved internal"}
 
 // exception is a line of exceptions.txt.
 type exception struct {
