@@ -144,14 +144,14 @@ func (w *writer) scalar(v reflect.Value) *fault {
 		if !plainDecimal {
 			return w.delegate(v) // needs an exponent, or is not finite
 		}
-		w.out = appendFloat(w.out, v)
+		w.out = strconv.AppendFloat(w.out, v.Float(), 'f', -1, v.Type().Bits())
 	}
 	return nil
 }
 
 func (w *writer) time(v reflect.Value) *fault {
 	t, _ := reflect.TypeAssert[time.Time](v)
-	out, err := appendTime(append(w.out, '"'), t)
+	out, err := t.AppendText(append(w.out, '"'))
 	if err != nil {
 		return faultf("cannot be encoded: %w", err)
 	}
