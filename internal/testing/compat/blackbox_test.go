@@ -23,6 +23,8 @@ func TestReleaseTests(t *testing.T) {
 	for _, dir := range judged {
 		next.takeTests(t, old, dir)
 	}
+	const releases = "internal/testing/released" // the old tests have no samples of their own version
+	next.add(t, releases, glob(t, old.path(releases, "releases.txt"))...)
 	for _, dir := range judged {
 		t.Run(dir, func(t *testing.T) {
 			if _, err := os.Stat(old.path(dir)); os.IsNotExist(err) {
