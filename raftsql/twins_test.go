@@ -105,15 +105,29 @@ func TestTwinsOnAPool(t *testing.T) {
 		run(p.T, p.pool, visit)
 		require.Equal(p, "[]", p.warnings())
 	})
-	runTwin(t, "the strangers never get its connection", func(p twin) {
+	for name, ruin := range map[string]func(twin){
+		"has lost its turn":   func(p twin) { run(p.T, p.pool, "BEGIN;"+imported); p.writeElsewhere() },
+		"has closed its Conn": func(p twin) { require.NoError(p, p.onOwnConn("BEGIN")) },
+	} {
+		// The pool hands out the connection that has come back last.
+		runTwin(t, "ROLLBACK reaches another connection than the one that "+name, func(p twin) {
+			other := connOf(p.T, p.pool)
+			ruin(p)
+			require.NoError(p, other.Close())
+			require.Contains(p, p.warnings(), "ROLLBACK")
+			run(p.T, p.pool, "ROLLBACK")
+			require.Equal(p, "[]", p.warnings())
+			run(p.T, p.pool, visit)
+			p.requireImported(0)
+		})
+	}
+	runTwin(t, "a stranger on a Conn sends ROLLBACK before the import has got an error", func(p twin) {
 		other := connOf(p.T, p.pool)
 		run(p.T, p.pool, "BEGIN;"+imported)
-		require.NoError(p, other.Close())
 		p.writeElsewhere()
-		require.ErrorIs(p, p.try(p.pool, visit), sqlite3.BUSY)
-		run(p.T, p.pool, "ROLLBACK")
-		run(p.T, p.pool, visit)
-		require.Equal(p, "[]", p.warnings())
+		require.ErrorIs(p, p.try(other, visit), sqlite3.BUSY)
+		require.Error(p, p.try(other, "ROLLBACK"))
+		require.Error(p, p.try(p.pool, imported))
 		p.requireImported(0)
 	})
 }
@@ -177,7 +191,7 @@ func TestTwinsWithAClosedConn(t *testing.T) {
 				} else {
 					require.NoError(p, p.onOwnConn(imported))
 				}
-				require.Error(p, p.onOwnConn(mistake))
+				require.Error(p, p.onOwnConn(map[bool]string{true: "SAVEPOINT s;"}[elsewhere]+mistake))
 				require.Error(p, p.onOwnConn(end), "one write has committed alone")
 				p.requireImported(1)
 			})
