@@ -36,7 +36,7 @@ func (f *flaw) explain() string {
 		return fmt.Sprintf("a part of its state cannot be read (%v), so calls that need it fail: check its disk", f.cause)
 	}
 	return fmt.Sprintf("a part of its state is damaged (%v), so calls that need it fail until another member can give a good state: "+
-		"check its disk, and start the other members; if none is whole, then %s", f.cause, salvage)
+		"check its disk, and start the other members; if none is whole, restore a backup; to keep the later writes, %s", f.cause, salvage)
 }
 
 // refusal returns the error of a call that does not wait for the repair.
