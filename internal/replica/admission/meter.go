@@ -1,6 +1,7 @@
 package admission
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 )
@@ -49,7 +50,8 @@ type Meter struct {
 // Note takes a batch that has ended.
 func (m *Meter) Note(b Batch) {
 	if b.Commands <= 1 || b.Commit < m.fixedCommit {
-		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
+		credible := cmp.Or(mostDoubt*m.fixedCommit, b.Commit) // one slow Commit may be due to its command
+		m.fixedCommit = max(min(b.Commit, credible), m.fixedCommit*7/8)
 	}
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.fixedCommit))
