@@ -31,7 +31,7 @@ func TestReleaseTests(t *testing.T) {
 				t.Skipf("%s has no such package", old.version)
 			}
 			t.Parallel()
-			list := slices.DeleteFunc(listed(t), func(e exception) bool { return e.version != old.version || e.dir != dir })
+			list := slices.DeleteFunc(listed(t), func(e exception) bool { return e.version != old.version || e.dir != dir || e.isWorkload() })
 			got := next.testWith(t, dir, list)
 			skipped := got.with("skip")
 			t.Logf("%d tests of %s pass on %s, with %d exceptions. %d skip themselves at the quick size: %s",

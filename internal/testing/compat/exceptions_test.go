@@ -27,6 +27,9 @@ type exception struct {
 
 func (e exception) isFile() bool { return strings.HasSuffix(e.test, "_test.go") }
 
+// isWorkload reports whether it names a seed or a kind of workloads. Those vary by chance, so the line never counts as stale.
+func (e exception) isWorkload() bool { return strings.HasPrefix(e.test, "TestReport/") }
+
 func listed(t *testing.T) (list []exception) {
 	for line := range strings.SplitSeq(read(t, "exceptions.txt"), "\n") {
 		if line != "" && !strings.HasPrefix(line, "#") {
@@ -49,8 +52,8 @@ func parseException(line string) (exception, error) {
 		return exception{}, errors.New("a line must begin with a version, a directory and a test")
 	case !slices.ContainsFunc(released.All(), func(r released.Release) bool { return r.Version == names[0] }):
 		return exception{}, fmt.Errorf("%s is no release", names[0])
-	case !slices.Contains(judged, names[1]):
-		return exception{}, fmt.Errorf("the directory must be one of %q", judged)
+	case !slices.Contains(judged, names[1]) && reporters[names[1]] == nil:
+		return exception{}, fmt.Errorf("the directory must be one of %q, or name some workloads", judged)
 	case !slices.Contains(kindsOfReasons, kind) || why == "":
 		return exception{}, fmt.Errorf("the reason must be one of %q, with a colon and an explanation", kindsOfReasons)
 	case changes && (!hasArrow || from == ""):

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"maps"
 	"os"
+	"path"
 	"slices"
 	"testing"
 
@@ -49,6 +50,12 @@ func TestReleaseWorkloads(t *testing.T) {
 func compareWorkloads(t *testing.T, dir string, old, next tree, got report) {
 	found := compare(old.report(t, dir, *workloadsFlag), got)
 	t.Logf("old is %s, new is %s\n%s", old.version, next.version, found.summary)
+	for _, e := range listed(t) {
+		if e.version == old.version && e.dir == path.Dir(dir) && e.isWorkload() {
+			t.Logf("%s may be served worse: %s", e.test, e.reason)
+			maps.DeleteFunc(found.losses, func(c class, _ string) bool { return c.test == e.test })
+		}
+	}
 	for i := 1; i < runsPerLoss && len(found.losses) > 0; i++ {
 		var suspects []string
 		for c := range found.losses {
