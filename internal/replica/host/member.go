@@ -171,19 +171,19 @@ func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	if err == nil {
 		err = c.Err
 	}
-	switch locked := !c.WantsLock.Swap(false); {
-	case locked && err != nil:
-		m.runner.gate.rUnlock()
-		return err
-	case err != nil:
-		return err
-	case locked:
+	locked := !c.WantsLock.Swap(false)
+	switch {
+	case locked && err == nil:
 		err = m.runner.seeLocked(f)
-		if _, damaged := err.(*engine.Damage); !damaged {
-			return err
+		if _, damaged := err.(*engine.Damage); damaged {
+			err = m.See(ctx, f)
 		}
+	case locked:
+		m.runner.gate.rUnlock()
+	case err == nil:
+		err = m.See(ctx, f)
 	}
-	return m.See(ctx, f)
+	return err
 }
 
 // seeUndamaged is like See, but does not wait for a repair.
