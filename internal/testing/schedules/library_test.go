@@ -8,7 +8,7 @@ var ofLibrary = []saved{
 		name:   "a distant member can demote a preferred leader",
 		undo:   replace("internal/replica/engine/leader_changes.go", `g.leader.resignedAt+memory`, `g.leader.resignedAt+2*ElectionTicks`),
 		breaks: mutants.Progress,
-		schedule: `seed 100, 3 members, snapshots after 2000 bytes, with lasting faults
+		schedule: `seed 232, 3 members, snapshots after 2000 bytes, with lasting faults
 0 far 3 13 1000000
 1 try-remove 0 1 1000000`,
 	},
@@ -124,7 +124,7 @@ var ofLibrary = []saved{
 		undo: replace("internal/replica/health/observe.go",
 			`return at != 0 && now < min(at+isolatedTicks, leaderSince+SilentTicks)`, `return false`),
 		breaks: mutants.Progress,
-		schedule: `seed 11, 5 members, snapshots after 2000 bytes, with lasting faults
+		schedule: `seed 5, 5 members, snapshots after 2000 bytes, with lasting faults
 0 large-out 2 34 1000000
 1 large 0 78 1000000`,
 	},
