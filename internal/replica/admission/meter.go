@@ -19,8 +19,9 @@ type Cost struct {
 	Mean, Low time.Duration
 	// Recent charges the last few commands with all their time in Apply and Commit, and Last those of the last batch.
 	Recent, Last time.Duration
-	// Pause is the time of a batch that fewer commands would not shorten.
-	Pause time.Duration
+	// Pause is the time of a batch that fewer commands would not shorten. UsualPause rises only in steps: one slow
+	// Commit may be due to its command.
+	Pause, UsualPause time.Duration
 	// Batch is about the most commands of a recent batch.
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
@@ -41,20 +42,21 @@ const (
 type Meter struct {
 	work sample
 	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
-	fixedCommit, reads time.Duration
+	fixedCommit, usualCommit, reads time.Duration
 
-	mean, low, last, pause, batch, measured atomic.Int64
-	recent                                  atomic.Int64 // less unknownCost
+	mean, low, last, pause, usualPause, batch, measured atomic.Int64
+	recent                                              atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
 func (m *Meter) Note(b Batch) {
 	if b.Commands <= 1 || b.Commit < m.fixedCommit {
-		credible := cmp.Or(mostDoubt*m.fixedCommit, b.Commit) // one slow Commit may be due to its command
-		m.fixedCommit = max(min(b.Commit, credible), m.fixedCommit*7/8)
+		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
+		m.usualCommit = max(min(b.Commit, cmp.Or(mostDoubt*m.usualCommit, b.Commit)), m.usualCommit*7/8)
 	}
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.fixedCommit))
+	m.usualPause.Store(int64(m.reads + m.usualCommit))
 	if b.Commands == 0 {
 		return
 	}
@@ -75,6 +77,7 @@ func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
-		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
+		Pause: time.Duration(m.pause.Load()), UsualPause: time.Duration(m.usualPause.Load()),
+		Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

@@ -23,7 +23,6 @@ func TestMeterEstimates(t *testing.T) {
 		"long reads":       {repeat(50, Batch{Commands: 10, Reads: 500 * ms, Apply: 10 * ms}), ms, ms, 500 * ms},
 		"slow commits":     {repeat(9, Batch{Commands: 1, Commit: 100 * ms}, Batch{Commands: 50, Commit: 100 * ms}), 0, 0, 100 * ms},
 		"work in Commit":   {repeat(9, Batch{Commands: 1, Commit: 21 * ms}, Batch{Commands: 50, Commit: 70 * ms}), ms, ms, 21 * ms},
-		"one slow Commit":  {append(repeat(99, Batch{Commands: 1, Commit: ms}), Batch{Commands: 1, Commit: 108 * ms}), ms, 0, 8 * ms},
 		"dearer commands":  {slices.Concat(steady, repeat(30, Batch{Commands: 10, Apply: 100 * ms})), 10 * ms, 10 * ms, 0},
 	} {
 		var m Meter
@@ -34,6 +33,15 @@ func TestMeterEstimates(t *testing.T) {
 		assert.InDelta(t, test.mean, got.Mean, tolerance, name)
 		assert.InDelta(t, test.low, got.Low, tolerance, name)
 		assert.InDelta(t, test.pause, got.Pause, float64(ms), name)
+	}
+}
+
+func TestUsualPauseNeedsMoreThanOneSlowCommit(t *testing.T) {
+	var m Meter
+	for _, step := range []struct{ commit, usual time.Duration }{{ms, ms}, {60 * ms, 8 * ms}, {60 * ms, 60 * ms}} {
+		m.Note(Batch{Commands: 1, Commit: step.commit})
+		assert.Equal(t, step.commit, m.Cost().Pause)
+		assert.Equal(t, step.usual, m.Cost().UsualPause)
 	}
 }
 
