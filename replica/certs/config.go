@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -120,10 +121,7 @@ func (s *Source) forClient(outer *tls.Config, minVersion uint16, check func(tls.
 // follow. Since Go 1.27, net/http adds them only to a clone, which GetConfigForClient cannot see.
 func protocolsOf(handshake context.Context, config *tls.Config) []string {
 	protocols := slices.Clip(config.NextProtos)
-	if handshake == nil {
-		return protocols
-	}
-	server, _ := handshake.Value(http.ServerContextKey).(*http.Server)
+	server, _ := cmp.Or(handshake, context.Background()).Value(http.ServerContextKey).(*http.Server)
 	if server == nil || server.TLSConfig != config || server.TLSNextProto["h2"] == nil {
 		return protocols
 	}
