@@ -1,7 +1,6 @@
 package admission
 
 import (
-	"cmp"
 	"sync/atomic"
 	"time"
 )
@@ -19,9 +18,8 @@ type Cost struct {
 	Mean, Low time.Duration
 	// Recent charges the last few commands with all their time in Apply and Commit, and Last those of the last batch.
 	Recent, Last time.Duration
-	// Pause is the time of a batch that fewer commands would not shorten. UsualPause rises only in steps: one slow
-	// Commit may be due to its command.
-	Pause, UsualPause time.Duration
+	// Pause is the time of a batch that fewer commands would not shorten.
+	Pause time.Duration
 	// Batch is about the most commands of a recent batch.
 	Batch int
 	// Measured counts the commands so far, up to manyCommands.
@@ -42,21 +40,19 @@ const (
 type Meter struct {
 	work sample
 	// fixedCommit is the time of a Commit with at most one command, and reads the usual wait for read functions.
-	fixedCommit, usualCommit, reads time.Duration
+	fixedCommit, reads time.Duration
 
-	mean, low, last, pause, usualPause, batch, measured atomic.Int64
-	recent                                              atomic.Int64 // less unknownCost
+	mean, low, last, pause, batch, measured atomic.Int64
+	recent                                  atomic.Int64 // less unknownCost
 }
 
 // Note takes a batch that has ended.
 func (m *Meter) Note(b Batch) {
 	if b.Commands <= 1 || b.Commit < m.fixedCommit {
 		m.fixedCommit = max(b.Commit, m.fixedCommit*7/8)
-		m.usualCommit = max(min(b.Commit, cmp.Or(mostDoubt*m.usualCommit, b.Commit)), m.usualCommit*7/8)
 	}
 	m.reads += (b.Reads - m.reads) / 4
 	m.pause.Store(int64(m.reads + m.fixedCommit))
-	m.usualPause.Store(int64(m.reads + m.usualCommit))
 	if b.Commands == 0 {
 		return
 	}
@@ -77,7 +73,6 @@ func (m *Meter) Cost() Cost {
 	return Cost{
 		Mean: time.Duration(m.mean.Load()), Low: time.Duration(m.low.Load()),
 		Recent: unknownCost + time.Duration(m.recent.Load()), Last: time.Duration(m.last.Load()),
-		Pause: time.Duration(m.pause.Load()), UsualPause: time.Duration(m.usualPause.Load()),
-		Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
+		Pause: time.Duration(m.pause.Load()), Batch: int(m.batch.Load()), Measured: int(m.measured.Load()),
 	}
 }

@@ -36,15 +36,6 @@ func TestMeterEstimates(t *testing.T) {
 	}
 }
 
-func TestUsualPauseNeedsMoreThanOneSlowCommit(t *testing.T) {
-	var m Meter
-	for _, step := range []struct{ commit, usual time.Duration }{{ms, ms}, {60 * ms, 8 * ms}, {60 * ms, 60 * ms}} {
-		m.Note(Batch{Commands: 1, Commit: step.commit})
-		assert.Equal(t, step.commit, m.Cost().Pause)
-		assert.Equal(t, step.usual, m.Cost().UsualPause)
-	}
-}
-
 func TestBatchEndsBeforeADeadline(t *testing.T) {
 	for name, test := range map[string]struct {
 		pause time.Duration

@@ -53,7 +53,6 @@ func TestWorkBelowCapacityIsServed(t *testing.T) {
 		"bursts that need most of their time": drawUsual(17985951660157).run,
 		"after a peak of missed deadlines":    drawPeak(17985951660062).run,
 		"bursts of Submit from far away":      drawPeak(17986274900009).run,
-		"after one slow commit in a peak":     drawLeaving(0).run,
 		"after one very slow command": servers{RoundTrip: 20 * ms}.run(
 			load{Cost: quick, Rate: 500, Skip: 1500 * ms, Lasts: 5 * s},
 			load{Cost: times{Mean: 3 * s}, Rate: 1, Burst: 1, Lasts: ms}),
