@@ -4,7 +4,7 @@ go 1.26.0
 
 require (
 	github.com/ncruces/go-sqlite3 v0.38.0
-	github.com/raft/raft v0.0.0-20261231103354-ddf0dbb32a89
+	github.com/raft/raft v0.0.0-20261231105725-76b429a0935a
 	github.com/stretchr/testify v1.12.1
 )
 
