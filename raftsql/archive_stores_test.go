@@ -132,7 +132,7 @@ func TestArchiveUploadsALargeChangeOnceOnEachMember(t *testing.T) {
 		time.Sleep(4 * time.Minute)
 		a.requireUpToDate()
 		require.LessOrEqual(t, len(s.names(".base")), 2)
-		require.Less(t, float64(s.bytes.Load())/size, 4.1, "in the pieces of three members, and once in a base")
+		require.Less(t, float64(s.bytes.Load())/size, 3.5, "in the pieces of several members, and once in a base")
 	})
 }
 
