@@ -46,6 +46,7 @@ type HostMetrics struct {
 	LogSize, SnapshotSize           int64
 	CommandTime, ReadTime, SyncTime Histogram
 	CertificateEnd                  time.Time `json:",omitzero"`
+	ChecksumErrors                  uint64
 
 	peers *[]PeerMetrics // a pointer, so that programs can compare this type
 }
@@ -106,6 +107,7 @@ func (h *Host) Metrics() HostMetrics {
 		LogSize:           log.Size,
 		SnapshotSize:      t.Backlog.SnapshotSize,
 		CertificateEnd:    h.host.CertificateEnd(),
+		ChecksumErrors:    h.host.WrongSums(),
 		CommandTime:       commands,
 		ReadTime:          reads,
 		SyncTime:          histogramOf(h.host.Syncs),

@@ -40,6 +40,8 @@ type Metrics struct {
 	CommandTime, ReadTime, SyncTime Histogram
 	// CertificateEnd is when the certificate in Config.TLS expires, or its authority if that is earlier. It is zero if that is not known.
 	CertificateEnd time.Time `json:",omitzero"`
+	// ChecksumErrors counts the connections that the Host has closed, because bytes from another member were changed on their way.
+	ChecksumErrors uint64
 }
 
 // Histogram counts durations.
@@ -99,6 +101,7 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 		LogSize:           log.Size,
 		SnapshotSize:      status.SnapshotSize,
 		CertificateEnd:    certificateEnd,
+		ChecksumErrors:    m.host.WrongSums(),
 		CommandTime:       histogramOf(&m.host.Commands),
 		ReadTime:          histogramOf(&m.host.reads),
 		SyncTime:          histogramOf(m.host.Syncs),

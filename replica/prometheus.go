@@ -47,6 +47,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		ReadTime:          m.ReadTime,
 		SyncTime:          m.SyncTime,
 		CertificateEnd:    m.CertificateEnd,
+		ChecksumErrors:    m.ChecksumErrors,
 	}, m.Backlog)
 	p.gauge("groups_running", "Groups that run on this host.", m.Running)
 	p.gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
@@ -86,6 +87,7 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.counter("log_writes_total", "Writes and syncs of the log.", m.LogWrites)
 	p.counter("log_written_bytes_total", "Bytes written to the log.", m.LogBytes)
 	p.counter("log_write_seconds_total", "Time spent in writes and syncs of the log.", m.LogTime.Seconds())
+	p.counter("checksum_errors_total", "Connections that were closed, because bytes were changed on their way.", m.ChecksumErrors)
 	p.gauge("log_full", "1 if the disk has no room for the log.", oneIf(m.LogFull))
 	p.gauge("log_size_bytes", "The size of the files of the log.", m.LogSize)
 	p.gauge("snapshot_size_bytes", "The size of the newest snapshot of each group.", m.SnapshotSize)

@@ -83,3 +83,6 @@ func (h *Host) forgetHosts() {
 		h.event(func(e *engine.Engine) { e.KeepHosts(h.transport.Knows) })
 	}
 }
+
+// WrongSums returns replica.Metrics.ChecksumErrors.
+func (h *Host) WrongSums() uint64 { return h.transport.WrongSums() }

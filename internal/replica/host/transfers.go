@@ -86,7 +86,7 @@ type fetching struct {
 
 // serve answers a host that has connected to receive a snapshot. The transfer stops when the group's
 // member ends.
-func (h *Host) serve(conn net.Conn, g *wire.Greeting) error {
+func (h *Host) serve(conn net.Conn, g *wire.Greeting, checks bool) error {
 	h.mu.Lock()
 	m := h.groups[g.Snapshot.Group]
 	if m != nil {
@@ -106,7 +106,7 @@ func (h *Host) serve(conn net.Conn, g *wire.Greeting) error {
 		case <-served:
 		}
 	})
-	return m.runner.files.Serve(conn, g.Snapshot)
+	return m.runner.files.Serve(conn, g.Snapshot, checks)
 }
 
 // mayFetch asks the engine whether a host may receive a snapshot of this group.

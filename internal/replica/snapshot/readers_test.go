@@ -46,7 +46,7 @@ func TestSnapshotChangesWhileItIsServedOnWindows(t *testing.T) {
 			served := make(chan error)
 			for range 2 {
 				client, server := net.Pipe()
-				go func() { served <- d.Serve(server, &wire.SnapshotRequest{Index: 5, Term: 1}) }()
+				go func() { served <- d.Serve(server, &wire.SnapshotRequest{Index: 5, Term: 1}, false) }()
 				require.NoError(t, wire.ReadGreeting(client, &wire.Answer{}))
 				conns = append(conns, client)
 			}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
@@ -32,8 +33,9 @@ const (
 	copyPiece    = 256 << 10
 )
 
-// Serve sends a snapshot file on conn, except for the part that the receiver already has.
-func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
+// Serve sends a snapshot file on conn, except for the part that the receiver already has. checks is
+// wire.Answer.Checked. The file has checksums too, but a wrong one there counts as damage to this member's disk.
+func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest, checks bool) error {
 	f, err := d.openToServe(req.Index, req.Term)
 	if err != nil {
 		return refuse(conn, req, err)
@@ -52,8 +54,12 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
 	if _, err := f.ReadAt(buf, offer.Offset); err != nil && err != io.EOF {
 		return refuse(conn, req, err)
 	}
-	if err := wire.WriteGreeting(conn, wire.Answer{Snapshot: offer}); err != nil {
+	if err := wire.WriteGreeting(conn, wire.Answer{Snapshot: offer, Checked: checks}); err != nil {
 		return err
+	}
+	var to io.Writer = conn
+	if checks {
+		to = &checked.Writer{To: conn}
 	}
 	if _, err := f.Seek(offer.Offset, io.SeekStart); err != nil {
 		return err
@@ -71,7 +77,7 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest) error {
 		if err := conn.SetDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
 			return err
 		}
-		if _, err := conn.Write(buf[:n]); err != nil {
+		if _, err := to.Write(buf[:n]); err != nil {
 			return err
 		}
 	}

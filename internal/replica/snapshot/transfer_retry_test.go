@@ -79,7 +79,7 @@ func TestSnapshotOfferBeginsWithinTheFile(t *testing.T) {
 			client, server := net.Pipe()
 			served := make(chan error)
 			go func() {
-				served <- d.Serve(server, &wire.SnapshotRequest{Index: 9, Term: 3, Source: r.header.Source, Offset: asked})
+				served <- d.Serve(server, &wire.SnapshotRequest{Index: 9, Term: 3, Source: r.header.Source, Offset: asked}, false)
 			}()
 			var answer wire.Answer
 			require.NoError(t, wire.ReadGreeting(client, &answer))

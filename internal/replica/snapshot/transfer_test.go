@@ -49,7 +49,7 @@ func serveSnapshots(t *testing.T, files *Dir, limit int) (dial Dial, sent *atomi
 		client, server := net.Pipe()
 		running.Go(func() {
 			defer server.Close()
-			_ = files.Serve(&brittleConn{server, limit, sent}, req) // the client notices a failure
+			_ = files.Serve(&brittleConn{server, limit, sent}, req, false) // the client notices a failure
 		})
 		answer := &wire.Answer{}
 		err := wire.ReadGreeting(client, answer)

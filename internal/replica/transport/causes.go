@@ -9,6 +9,7 @@ import (
 	"strings"
 	"syscall"
 
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -75,6 +76,7 @@ const (
 	remedySilent    = "check that its machine runs, its address, name servers, and firewalls"
 	remedyClosed    = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
 	remedySuccessor = "with Peers, a leader replaces it, but only while a majority of the voters works"
+	remedyGarbled   = "if this repeats, check the network between the two servers, its proxies, and their memory"
 	remedyMixedTLS  = "set TLS on all members, or on none"
 )
 
@@ -104,6 +106,8 @@ func remedyOfGreeting(err error) string {
 	switch {
 	case err == nil, errors.Is(err, wire.ErrRefused), errors.Is(err, wire.ErrTooOld):
 		return ""
+	case errors.Is(err, checked.ErrGarbled):
+		return remedyGarbled
 	case errors.Is(err, wire.ErrTLS):
 		return remedyMixedTLS
 	case errors.As(err, &plain):

@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -44,7 +45,9 @@ type listener struct {
 	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
 	refused func(g *wire.Greeting, a *wire.Answer, mistaken error)
 	// serve answers a connection that is not for frames.
-	serve func(conn net.Conn, g *wire.Greeting) error
+	serve func(conn net.Conn, g *wire.Greeting, checks bool) error
+	// garbled is Transport.garbled.
+	garbled func(host uint64, address string)
 
 	mu sync.Mutex
 	// incoming holds the connection that delivers the frames of each source.
@@ -156,8 +159,10 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		l.refused(&g, &answer, mistaken)
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
 	}
+	_, secured := conn.(*tls.Conn)
+	answer.Checked = g.CanCheck && (!secured || !g.TLS) // a sidecar may end the TLS of one side
 	if g.Purpose != wire.PurposeFrames {
-		return l.serve(newClosable(conn, conn), &g)
+		return l.serve(newClosable(conn, conn), &g, answer.Checked)
 	}
 	defer l.takeOver(&g, conn)()
 	if err := wire.WriteGreeting(conn, answer); err != nil {
@@ -176,18 +181,24 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	if c := l.contact(g.From); c != nil && g.Lane == wire.LaneBulk {
 		counted.large = &c.received
 	}
-	pings.Go(func() { counted.sendPings(ctx) })
+	var stream net.Conn = counted
+	if answer.Checked {
+		stream = checked.NewConn(counted, receiveBuffer, func() { l.garbled(g.From, g.Address) })
+	}
+	pings.Go(func() { counted.sendPings(ctx, stream) })
 	defer pings.Wait()
 	defer cancel()
-	return l.receive(counted, l.greeter.Sender(&g))
+	return l.receive(stream, l.greeter.Sender(&g))
 }
 
-// notGreeted names the cause if a connection has failed because of TLS. It says nothing about other
+// notGreeted names the cause if a connection has failed because of TLS or a checksum. It says nothing about other
 // connections without a greeting, such as health checks.
 func (l *listener) notGreeted(conn net.Conn, err error) error {
 	var plain tls.RecordHeaderError
 	var certificate *tls.CertificateVerificationError
 	switch {
+	case errors.Is(err, checked.ErrGarbled):
+		l.garbled(0, hostOf(fmt.Sprint(conn.RemoteAddr())))
 	case errors.As(err, &certificate):
 		l.rejected(conn.RemoteAddr(), err)
 	case errors.As(err, &plain) && plain.Conn != nil && wire.BeginsGreeting(plain.RecordHeader):

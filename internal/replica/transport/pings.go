@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"net"
 	"sync/atomic"
 	"time"
@@ -46,7 +47,7 @@ func (a *arrivals) Read(b []byte) (int, error) {
 }
 
 // sendPings shows the other host that the connection works, until ctx ends.
-func (a *arrivals) sendPings(ctx context.Context) {
+func (a *arrivals) sendPings(ctx context.Context, to io.Writer) {
 	ticker := time.NewTicker(wire.PingInterval)
 	defer ticker.Stop()
 	buf := make([]byte, 0, binary.MaxVarintLen64)
@@ -58,7 +59,7 @@ func (a *arrivals) sendPings(ctx context.Context) {
 			if err := a.SetWriteDeadline(time.Now().Add(wire.SilenceTimeout)); err != nil {
 				return
 			}
-			if _, err := a.Write(binary.AppendUvarint(buf, a.ping.Load())); err != nil {
+			if _, err := to.Write(binary.AppendUvarint(buf, a.ping.Load())); err != nil {
 				hangUp(a.Conn)
 				return
 			}

@@ -30,7 +30,7 @@ func TestOnlyAStuckConnectionIsEnded(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				here, there := net.Pipe()
 				in, began := &arrivals{Conn: there}, time.Now()
-				go in.sendPings(t.Context())
+				go in.sendPings(t.Context(), in)
 				if tt.reads {
 					go func() { _, _ = io.Copy(io.Discard, in) }()
 				}

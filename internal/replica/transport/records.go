@@ -2,16 +2,21 @@ package transport
 
 import (
 	"crypto/tls"
+	"io"
 	"net"
 	"sync"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 // records lies between TLS and a bare TCP connection for frames. After the greeting, Write only collects the records of
 // TLS. So TLS never waits for the network, a worker can encrypt its own frames, and many records share a system call.
+// Without TLS, it makes and collects the blocks of package checked in the same way.
 type records struct {
 	net.Conn
 	socket *socket
-	above  *tls.Conn
+	above  io.Writer        // takes the frames
+	blocks *checked.Encoder // nil below TLS
 
 	mu         sync.Mutex
 	collecting bool
@@ -27,8 +32,18 @@ func belowTLS(conn net.Conn) net.Conn {
 	return conn
 }
 
-// collectRecords returns nil unless conn is TLS on records. Otherwise, each later write to conn needs a flush.
+// collectRecords returns nil unless conn is TLS on records, or checked TCP. Otherwise, each later write must go to
+// records.above, and needs a flush.
 func collectRecords(conn net.Conn) *records {
+	if c, ok := conn.(*checked.Conn); ok {
+		s := socketOf(c.Conn)
+		if s == nil {
+			return nil
+		}
+		r := &records{Conn: c.Conn, socket: s, blocks: &checked.Encoder{}, collecting: true}
+		r.above = r
+		return r
+	}
 	secured, ok := conn.(*tls.Conn)
 	if !ok {
 		return nil
@@ -51,11 +66,15 @@ func (r *records) Write(b []byte) (int, error) {
 		return r.Conn.Write(b)
 	}
 	defer r.mu.Unlock()
-	r.pending = append(r.pending, b...)
+	if r.blocks != nil {
+		r.pending = r.blocks.Append(r.pending, b)
+	} else {
+		r.pending = append(r.pending, b...)
+	}
 	return len(b), nil
 }
 
-// send encrypts frames, and sends as much as it can without waiting. It returns the frames that TLS has not taken.
+// send encodes frames, and sends as much as it can without waiting. It returns the frames that TLS has not taken.
 func (r *records) send(frames []byte) (rest []byte, needsFlush bool) {
 	n, _ := r.above.Write(frames) // the peer's goroutine gets the rest, and meets the same error
 	r.mu.Lock()

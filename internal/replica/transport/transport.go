@@ -59,19 +59,20 @@ type Events struct {
 	Lost func(host uint64)
 	// Gone: the process of a host seems to have ended.
 	Gone func(host uint64)
-	// Serve answers a host that has connected to receive a snapshot.
-	Serve func(conn net.Conn, g *wire.Greeting) error
+	// Serve answers a host that has connected to receive a snapshot. checks is its wire.Answer.Checked.
+	Serve func(conn net.Conn, g *wire.Greeting, checks bool) error
 	// Failed: the listener accepts no more connections.
 	Failed func(why error)
 }
 
 // Transport holds the connections of a host, in both directions.
 type Transport struct {
-	cfg      Config
-	ctx      context.Context
-	listener *listener
-	dialer   *dialer
-	crew     crew // all goroutines
+	cfg       Config
+	ctx       context.Context
+	listener  *listener
+	dialer    *dialer
+	crew      crew // all goroutines
+	wrongSums atomic.Uint64
 
 	mu     sync.Mutex // guards hosts, closed, warned, identifying, and changes of peers
 	peers  atomic.Pointer[map[wire.Route]*peer]
@@ -85,7 +86,7 @@ type Transport struct {
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
 	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
-	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, isNamed: t.isNamed}
+	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, isNamed: t.isNamed, garbled: t.garbled}
 	l := cfg.Listener
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
@@ -95,7 +96,7 @@ func New(ctx context.Context, cfg Config) *Transport {
 	t.peers.Store(&map[wire.Route]*peer{})
 	t.listener = &listener{
 		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew,
-		contact: t.contact, amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected,
+		contact: t.contact, amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected, garbled: t.garbled,
 		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
 	}
 	return t
@@ -213,6 +214,15 @@ func (t *Transport) rejected(remote net.Addr, err error) {
 	remedy := remedyOfCertificate(err)
 	t.warnOnce(remedy, "refusing a connection because of its certificate", "remote", fmt.Sprint(remote), "err", err, "remedy", remedy)
 }
+
+// garbled is called when a wrong checksum ends a connection. The host is 0 if no intact greeting has named it.
+func (t *Transport) garbled(host uint64, address string) {
+	t.wrongSums.Add(1)
+	t.Warn("closing a connection because of a wrong checksum", "peer", host, "address", address, "remedy", remedyGarbled)
+}
+
+// WrongSums counts the connections that this host has closed because of a wrong checksum.
+func (t *Transport) WrongSums() uint64 { return t.wrongSums.Load() }
 
 // refused is called when this host refuses a connection.
 func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {

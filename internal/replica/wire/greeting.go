@@ -1,17 +1,13 @@
 package wire
 
 import (
-	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"time"
 )
 
 // Each connection begins with a greeting from the host that connects, and an answer from the other
-// host. Both are sent as a length (4 bytes, little-endian), followed by JSON. The bytes after that
-// depend on the purpose of the connection.
+// host. The bytes after that depend on the purpose of the connection.
 
 // The version and the limits of the protocol.
 const (
@@ -68,6 +64,8 @@ type Greeting struct {
 	Lane     lane             `json:",omitempty"`
 	Snapshot *SnapshotRequest `json:",omitempty"`
 	Cluster  ClusterID        `json:",omitempty"`
+	// CanCheck: the sender obeys Answer.Checked. Version 0.7 does not. TLS: the sender has Config.TLS.
+	CanCheck, TLS bool `json:",omitempty"`
 }
 
 // Answer is the answer to a greeting. A host that refuses a connection answers, and then
@@ -83,6 +81,8 @@ type Answer struct {
 	KnownAs string `json:",omitempty"`
 	// Heard is the most that the answering host has heard of the directory in the greeting (extent.go).
 	Heard Extent `json:",omitzero"`
+	// Checked: all later bytes of the connection, in both directions, are blocks of package checked.
+	Checked bool `json:",omitempty"`
 
 	Refused string `json:",omitempty"`
 	// OtherDir: the connection is refused, because the answering host has stored a different
@@ -101,54 +101,6 @@ type Answer struct {
 
 // ErrRefused: the other host has answered a greeting with a refusal.
 var ErrRefused = errors.New("replica: connection refused by member")
-
-// Errors of ReadGreeting, for bytes that are no greeting.
-var (
-	ErrTLS        = errors.New("replica: the other end speaks TLS")
-	ErrNoGreeting = errors.New("replica: the other end does not speak the protocol of the members")
-)
-
-// BeginsGreeting reports whether these first bytes of a connection look like a greeting.
-func BeginsGreeting(first [5]byte) bool {
-	return binary.LittleEndian.Uint32(first[:]) <= maxGreeting && first[4] == '{'
-}
-
-// WriteGreeting writes a Greeting or an Answer.
-func WriteGreeting(w io.Writer, v any) error {
-	data, err := json.Marshal(v)
-	if err != nil {
-		return fmt.Errorf("replica: encoding a greeting: %w", err)
-	}
-	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(data))), data...))
-	return err
-}
-
-// ReadGreeting reads a Greeting or an Answer into v.
-func ReadGreeting(r io.Reader, v any) error {
-	var head [4]byte
-	if _, err := io.ReadFull(r, head[:]); err != nil {
-		return err
-	}
-	size := binary.LittleEndian.Uint32(head[:])
-	if size > maxGreeting {
-		const alert, handshake, major = 21, 22, 3 // the first two bytes of a TLS record
-		if (head[0] == alert || head[0] == handshake) && head[1] == major {
-			return ErrTLS
-		}
-		return fmt.Errorf("%w: a greeting has %d bytes, more than %d", ErrNoGreeting, size, maxGreeting)
-	}
-	data, err := io.ReadAll(io.LimitReader(r, int64(size)))
-	switch {
-	case err != nil:
-		return err
-	case len(data) < int(size):
-		return io.ErrUnexpectedEOF
-	}
-	if err := json.Unmarshal(data, v); err != nil {
-		return fmt.Errorf("replica: decoding a greeting: %w", err)
-	}
-	return nil
-}
 
 // Greeter makes the greetings of a host, and judges those of others.
 type Greeter struct {

@@ -2,12 +2,17 @@ package wire
 
 import (
 	"bytes"
+	"crypto/subtle"
 	"io"
+	"os"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 func TestGreetingIsChecked(t *testing.T) {
@@ -85,4 +90,44 @@ func TestGreetingSharesOnlyCommonFeatures(t *testing.T) {
 		assert.Equal(t, own&FeatureReport, h.Sender(&Greeting{Features: names}).Features)
 		assert.Equal(t, own&FeatureReport, h.Answerer(2, &Answer{Features: names}).Features)
 	}
+}
+
+func TestGreetingWithAFlippedBitIsRefusedWithoutWaiting(t *testing.T) {
+	for _, sent := range []any{Greeting{From: 1, CanCheck: true}, Answer{}, Answer{Snapshot: &SnapshotOffer{Size: 9}, Checked: true}} {
+		var b bytes.Buffer
+		require.NoError(t, WriteGreeting(&b, sent))
+		for bit := range 8 * b.Len() {
+			changed := bytes.Clone(b.Bytes())
+			changed[bit/8] ^= 1 << (bit % 8)
+			open := io.MultiReader(bytes.NewReader(changed), iotest.ErrReader(os.ErrDeadlineExceeded))
+			require.ErrorIs(t, ReadGreeting(open, new(any)), checked.ErrGarbled, "%q", changed)
+		}
+	}
+}
+
+func TestGreetingWithoutASumIsNotGarbled(t *testing.T) {
+	for sent, want := range map[string]error{
+		"\x0a\x00\x00\x00" + `{"From":1}`: nil, // as from 0.7
+		"GET / HTTP/1.1\r\n":              ErrNoGreeting,
+		"\x00\x00\x00\x00\x00\x00":        ErrNoGreeting,
+		"\x16\x03\x01\x02{\x01":           ErrTLS,
+		"":                                io.EOF,
+	} {
+		assert.ErrorIs(t, ReadGreeting(strings.NewReader(sent), &Greeting{}), want, "%q", sent)
+	}
+}
+
+func FuzzGreetingWithABurst(f *testing.F) {
+	f.Add(uint8(5), []byte{1, 2, 3})
+	f.Fuzz(func(t *testing.T, at uint8, burst []byte) {
+		sent := Greeting{From: 1, To: 2, CanCheck: true}
+		var b bytes.Buffer
+		require.NoError(t, WriteGreeting(&b, sent))
+		hit := b.Bytes()[int(at)%b.Len():]
+		subtle.XORBytes(hit, hit, burst[:min(len(burst), 64)])
+		var got Greeting
+		if err := ReadGreeting(&b, &got); err == nil {
+			require.Equal(t, sent, got)
+		}
+	})
 }

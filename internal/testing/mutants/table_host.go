@@ -140,4 +140,26 @@ var tableHost = []Mutant{
 		Old:    "		err = i.write(data)",
 		New:    "		_ = i.write(data)",
 	},
+	{
+		Number: "F23", Name: "checksum-of-data-ignored", File: "internal/checked/checked.go",
+		Change: "The data of a block are not checked. A flipped bit changes a command.",
+		Old:    "Sum(block[headSize:]) != binary.LittleEndian.Uint32(block[4:])",
+		New:    "false",
+	},
+	{
+		Number: "F24", Name: "checksum-of-heads-ignored", File: "internal/checked/checked.go",
+		Change: "The place of a block is not checked. A repeated proposal is applied twice.",
+		Old:    "r.heads != binary.LittleEndian.Uint32(head[8:])",
+		New:    "false",
+	},
+	{
+		Number: "F25", Name: "checksum-of-greeting-ignored", File: "internal/replica/wire/greeting_bytes.go",
+		Change: "A greeting is not checked. A flipped bit makes a sound member look like another one, or turns the checks off.",
+		Old:    " || hasWrongSum(data)",
+	},
+	{
+		Number: "F26", Name: "checksums-not-offered", File: "internal/replica/transport/dialer.go",
+		Change: "A host connects like version 0.7, without checksums.",
+		Old:    "	g.CanCheck = true\n",
+	},
 }

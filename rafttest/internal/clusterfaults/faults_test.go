@@ -2,8 +2,11 @@ package clusterfaults
 
 import (
 	"context"
+	"maps"
+	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/raftlog/memfs"
 )
 
@@ -13,6 +16,7 @@ type fault func(*run, *server)
 // faults are equally likely.
 var faults = []fault{
 	(*run).cutOff, (*run).breakConnections, (*run).halfOpen, (*run).blackHole, (*run).deliverLate, (*run).delay, (*run).oneWay,
+	(*run).garble, (*run).garble,
 	(*run).pause, (*run).lull, (*run).handOver,
 	(*run).crash, (*run).crashAll, (*run).restart,
 	(*run).cutPower, (*run).failDisk, (*run).failSnapshots,
@@ -77,6 +81,12 @@ func (r *run) oneWay(s *server) {
 		r.notef("no bytes from member %d to %d arrive for %v", s.id, to, d)
 	}
 	r.wires.update(slowLink{from: s.id, to: to, until: time.Now().Add(d)})
+}
+
+func (r *run) garble(s *server) {
+	name := pick(r.random, slices.Sorted(maps.Keys(garble.Faults))...)
+	r.notef("a tenth of the writes of member %d will have this fault: %s", s.id, name)
+	r.wires.garble(s.id, garble.Faults[name])
 }
 
 // pause freezes the connections of a member, and its worker at its next change of role.

@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/rafttest"
 )
@@ -108,6 +109,7 @@ func newRun(t *testing.T, seed uint64) *run {
 	r.shortages = rand.New(rand.NewPCG(seed, 1))
 	r.settings = drawSettings(seed, r.random)
 	r.wires = &wires{latency: r.Latency, padding: r.Padding, random: r.newRandom(), transfers: map[uint64]transferFault{}}
+	r.wires.garbling = map[uint64]garble.Fault{}
 	r.ctx, r.cancel = context.WithCancel(t.Context())
 	for range max(1, r.Groups) {
 		r.histories = append(r.histories, &history{})

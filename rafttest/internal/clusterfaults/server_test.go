@@ -13,6 +13,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/replica"
 )
@@ -89,6 +90,7 @@ func (s *server) configure(cfg *replica.Config) {
 	r := s.run
 	cfg.Quiesce, cfg.SnapshotBytes = r.Quiesce, int64(10*r.CommandBytes)
 	cfg.Dial = r.wires.dialer(cfg.Dial)
+	cfg.Listener = &garble.Listener{Listener: cfg.Listener, Change: r.wires.garbler(s.id)}
 	cfg.Logger = slog.New(stallingHandler{Handler: damageHandler{Handler: cfg.Logger.Handler(), server: s}, server: s})
 	s.locked(func() { cfg.Join = cfg.Join || s.join })
 }

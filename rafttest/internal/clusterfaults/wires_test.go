@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/rafttest/internal/memnet"
 )
 
@@ -27,6 +28,8 @@ type wires struct {
 	swallowUntil time.Time
 	// transfers holds the fault of the snapshot transfers to each member.
 	transfers map[uint64]transferFault
+	// garbling holds the fault of some writes of each server.
+	garbling map[uint64]garble.Fault
 }
 
 // slowLink slows all bytes from one server to another, until a time. The id 0 stands for all servers.
@@ -64,7 +67,7 @@ func (w *wires) dialer(dial dialFunc) dialFunc {
 		if w.random.IntN(3) > 0 {
 			c.fault, c.left = w.transfers[c.Server()], sizeBytes+1+w.random.IntN(pick(w.random, 500, w.padding+500))
 		}
-		return c, nil
+		return &garble.Conn{Conn: c, Change: w.garbler(c.Server())}, nil
 	}
 }
 
@@ -124,11 +127,29 @@ func (w *wires) spoilTransfers(to uint64, fault transferFault) {
 	w.transfers[to] = fault
 }
 
+func (w *wires) garble(from uint64, fault garble.Fault) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.garbling[from] = fault
+}
+
+func (w *wires) garbler(from uint64) func([]byte) []byte {
+	return func(b []byte) []byte {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if fault := w.garbling[from]; fault != nil && w.random.IntN(10) == 0 {
+			return fault(w.random, b)
+		}
+		return b
+	}
+}
+
 // repair lets new connections work. Half-open ones stay as they are: the members must notice them.
 func (w *wires) repair() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	clear(w.transfers)
+	clear(w.garbling)
 }
 
 const (

@@ -146,6 +146,10 @@ groups:
         for: 5m
         labels: {severity: warn}
         annotations: {summary: "On {{ $labels.instance }}, {{ $value | humanize }} calls per second fail"}
+      - alert: ReplicaChecksumErrors
+        expr: increase(replica_checksum_errors_total[1h]) > 0
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} has refused bytes that were changed on their way: its log names the peer; check the network between them"}
       - alert: ReplicaCertificateExpires
         # For certificates that last less than a month, choose a shorter time.
         expr: replica_certificate_expiry_timestamp_seconds - time() < 14 * 86400

@@ -69,6 +69,7 @@ var ofReplica = []incident{
 	{"SlowDisk", slows("log_sync_duration_seconds_bucket")},
 	{"Overloaded", series{"shed_commands_total": grows(120)}},
 	{"WorksInVain", series{"abandoned_commands_total": grows(120), "commands_total": grows(60)}},
+	{"ChecksumErrors", series{"checksum_errors_total": grows(1)}},
 	{"CallsFail", series{"failed_calls_total": grows(120)}},
 	{"CertificateExpires", series{"certificate_expiry_timestamp_seconds": stays(14*86400 + 200*60)}},
 }
@@ -81,6 +82,7 @@ var ofStore = []incident{
 	{"LeaderUnstable", series{"leader_changes_seen_total": grows(1)}},
 	{"SlowDisk", slows("disk_fsync_duration_seconds_bucket")},
 	{"PeerLags", series{"proposals_committed_total": grows(1000), `peer_match_index peer="2"`: stays(0), `peer_active peer="2"`: stays(1)}},
+	{"ChecksumErrors", series{`transport_refused_total reason="garbage"`: grows(1)}},
 	{"DiskFillsUp", series{"disk_free_bytes": turns(2e9, 1e9)}},
 	{"DiskFillsUp", series{"disk_free_bytes": stays(15e8), "disk_usage_bytes": turns(1e9, 2e9)}},
 	{"PeerSilent", series{`peer_active peer="2"`: turns(1, 0)}},

@@ -1,0 +1,89 @@
+package wire
+
+import (
+	"bytes"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/raft/raft/internal/checked"
+)
+
+// A greeting or an answer is sent as a length (4 bytes, little-endian), followed by JSON. The first field announces a
+// checksum, and the last one holds the CRC-32C of the JSON before it. Version 0.7 ignores both, and sends neither.
+// One of the two is enough to demand a right sum, so a flipped bit cannot turn the check off.
+const (
+	firstField = `{"Summed":true`
+	lastField  = `,"Sum":"`
+	sumSize    = len(lastField + `01234567"}`)
+)
+
+// Errors of ReadGreeting, for bytes that are no greeting.
+var (
+	ErrTLS        = errors.New("replica: the other end speaks TLS")
+	ErrNoGreeting = errors.New("replica: the other end does not speak the protocol of the members")
+)
+
+// BeginsGreeting reports whether these first bytes of a connection look like a greeting.
+func BeginsGreeting(first [5]byte) bool {
+	return binary.LittleEndian.Uint32(first[:]) <= maxGreeting && first[4] == '{'
+}
+
+// WriteGreeting writes a Greeting or an Answer.
+func WriteGreeting(w io.Writer, v any) error {
+	object, err := json.Marshal(v)
+	if err != nil {
+		return fmt.Errorf("replica: encoding a greeting: %w", err)
+	}
+	data := []byte(firstField)
+	if fields := object[1 : len(object)-1]; len(fields) > 0 {
+		data = slices.Concat(data, []byte(","), fields)
+	}
+	data = append(data, endAfter(data)...)
+	_, err = w.Write(append(binary.LittleEndian.AppendUint32(nil, uint32(len(data))), data...))
+	return err
+}
+
+func endAfter(fields []byte) string { return fmt.Sprintf(`%s%08x"}`, lastField, checked.Sum(fields)) }
+
+func hasWrongSum(data []byte) bool {
+	end := max(0, len(data)-sumSize)
+	summed := bytes.HasPrefix(data, []byte(firstField)) || bytes.HasPrefix(data[end:], []byte(lastField))
+	return summed && string(data[end:]) != endAfter(data[:end])
+}
+
+// ReadGreeting reads a Greeting or an Answer into v. It returns checked.ErrGarbled if that was changed on its way.
+func ReadGreeting(r io.Reader, v any) error {
+	var head [6]byte // the length, and the least JSON
+	if _, err := io.ReadFull(r, head[:]); err != nil {
+		return err
+	}
+	size, begin := binary.LittleEndian.Uint32(head[:]), string(head[4:])
+	const alert, handshake, major = 21, 22, 3 // the first two bytes of a TLS record
+	switch {
+	case size > maxGreeting && begin == `{"`:
+		return fmt.Errorf("%w: a greeting has %d bytes, more than %d", checked.ErrGarbled, size, maxGreeting)
+	case size > maxGreeting && (head[0] == alert || head[0] == handshake) && head[1] == major:
+		return ErrTLS
+	case size > maxGreeting, begin[0] != '{' && begin[1] != '"':
+		return fmt.Errorf("%w: it begins with %q", ErrNoGreeting, head)
+	}
+	// The decoder stops at the end of the object, so a wrong length does not make it wait.
+	rest := &io.LimitedReader{R: io.MultiReader(strings.NewReader(begin), r), N: int64(size)}
+	var data json.RawMessage
+	err := json.NewDecoder(rest).Decode(&data)
+	if _, malformed := errors.AsType[*json.SyntaxError](err); err != nil && !malformed && rest.N > 0 {
+		return err
+	}
+	if err != nil || len(data) != int(size) || hasWrongSum(data) {
+		return checked.ErrGarbled
+	}
+	if err := json.Unmarshal(data, v); err != nil {
+		return fmt.Errorf("replica: decoding a greeting: %w", err)
+	}
+	return nil
+}
