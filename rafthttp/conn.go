@@ -9,6 +9,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 const (
@@ -28,7 +30,8 @@ var ping = []byte{0}
 // sends pings and at most one verdict, which says why the receiver ends the connection.
 type conn struct {
 	net.Conn
-	in *frameReader
+	in  *frameReader
+	out io.Writer
 	// writeTimeout limits the time of each write. 0 means no limit.
 	writeTimeout time.Duration
 	// maxFrame is the largest frame that both sides accept. Only the sending side sets it.
@@ -42,7 +45,13 @@ func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.
 		// Ignore the error: if the connection is closed, the next read fails, too.
 		_ = c.SetReadDeadline(time.Now().Add(readTimeout))
 	}
-	return &conn{Conn: c, in: newFrameReader(r, limit, resetDeadline), writeTimeout: writeTimeout}
+	return &conn{Conn: c, out: c, in: newFrameReader(r, limit, resetDeadline), writeTimeout: writeTimeout}
+}
+
+// beginChecks adds checksums in both directions. r is the reader of newConn, from which no frame was read yet.
+func (c *conn) beginChecks(r io.Reader, garbled func()) {
+	c.in = newFrameReader(checked.NewReader(r, c.in.br.Size(), garbled), c.in.max, c.in.resetDeadline)
+	c.out = &checked.Writer{To: c.Conn}
 }
 
 // abort closes the connection at once. A normal close of a TLS connection first sends an alert,
@@ -61,7 +70,7 @@ func (c *conn) Write(b []byte) (int, error) {
 		if err := c.SetWriteDeadline(c.writeDeadline()); err != nil {
 			return written, err
 		}
-		n, err := c.Conn.Write(b[written:min(len(b), written+writePiece)])
+		n, err := c.out.Write(b[written:min(len(b), written+writePiece)])
 		written += n
 		if err != nil {
 			return written, err

@@ -11,6 +11,8 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 var errDialTimeout = errors.New("rafthttp: no connection within the time for dialling")
@@ -18,6 +20,7 @@ var errDialTimeout = errors.New("rafthttp: no connection within the time for dia
 // dialAt opens a stream to p at the URL base, within DialTimeout.
 func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello) (*conn, error) {
 	h.cluster, h.from, h.to, h.url = t.cfg.ClusterID, t.cfg.ID, p.id, t.cfg.AdvertiseURL
+	h.checks = true
 	ctx, cancel := context.WithTimeoutCause(ctx, t.cfg.DialTimeout, errDialTimeout)
 	defer cancel()
 	raw, err := t.cfg.DialContext(ctx, "tcp", dialAddress(base))
@@ -61,7 +64,11 @@ func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, 
 	}
 	in := &io.LimitedReader{R: c, N: maxAnswerBytes}
 	br := bufio.NewReaderSize(in, 4<<10)
-	maxFrame, err := h.exchange(c, br, base)
+	garbled := func() { _ = t.refuse(refuseGarbled(checked.ErrGarbled, ReasonGarbage), h.to, base.Host) } // counts and logs
+	maxFrame, checks, err := h.exchange(c, br, base)
+	if errors.Is(err, checked.ErrGarbled) {
+		garbled()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -70,6 +77,9 @@ func (t *Transport) handshake(ctx context.Context, raw net.Conn, base *url.URL, 
 	}
 	in.N = math.MaxInt64
 	out := newConn(c, br, maxVerdict, t.cfg.IdleTimeout, t.cfg.WriteTimeout)
+	if checks {
+		out.beginChecks(br, garbled)
+	}
 	out.maxFrame = min(maxFrame, t.cfg.MaxFrameSize)
 	return out, nil
 }
@@ -98,7 +108,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, to uint64, host st
 }
 
 // exchange sends the handshake and checks the answer. maxFrame is the frame limit of the peer.
-func (h hello) exchange(w io.Writer, r *bufio.Reader, base *url.URL) (maxFrame int, err error) {
+func (h hello) exchange(w io.Writer, r *bufio.Reader, base *url.URL) (maxFrame int, checks bool, err error) {
 	target := *base
 	if target.Path == "" {
 		target.Path = "/" // otherwise JoinPath would return a relative path
@@ -106,15 +116,16 @@ func (h hello) exchange(w io.Writer, r *bufio.Reader, base *url.URL) (maxFrame i
 	req := &http.Request{Method: http.MethodGet, URL: target.JoinPath(Path), Host: base.Host, Header: h.header()}
 	out := bufio.NewWriter(w)
 	if err := req.Write(out); err != nil {
-		return 0, fmt.Errorf("writing the handshake: %w", err)
+		return 0, false, fmt.Errorf("writing the handshake: %w", err)
 	}
 	if err := out.Flush(); err != nil {
-		return 0, fmt.Errorf("writing the handshake: %w", err)
+		return 0, false, fmt.Errorf("writing the handshake: %w", err)
 	}
 	resp, err := http.ReadResponse(r, req)
 	if err != nil {
-		return 0, fmt.Errorf("reading the answer to the handshake: %w", err)
+		return 0, false, fmt.Errorf("reading the answer to the handshake: %w", err)
 	}
 	defer resp.Body.Close()
-	return h.checkAnswer(resp)
+	maxFrame, err = h.checkAnswer(resp)
+	return maxFrame, hasChecks(resp.Header), err
 }

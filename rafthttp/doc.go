@@ -84,6 +84,8 @@
 //	Raft-To: 2
 //	Raft-Stream: control   or bulk, snapshot
 //	Raft-Url: ...          the sender's Config.AdvertiseURL, if it is set
+//	Raft-Checks: crc32c    see Checksums
+//	Raft-Sum: 0123abcd
 //
 // The answer is 101, with Upgrade and the same Raft-Version and Raft-Cluster. In the answer,
 // Raft-From is the member that answers, and Raft-To the one that asked. Raft-Max-Frame is the
@@ -91,7 +93,7 @@
 // sender checks all these headers. Any other answer is a refusal: its header Raft-Refused holds the
 // Reason, its body a sentence.
 //
-// A receiver checks the version before all other headers, because a later version may give them
+// A receiver checks Raft-Sum, and then the version, because a later version may give other headers
 // another meaning. A sender asks for the lowest version that supports the stream. With TLS, both
 // sides check certificates and call Config.VerifyPeer. A sender opens a second connection for a
 // stream only after it has lost the first. So the receiver then ends the first connection, too.
@@ -113,6 +115,14 @@
 // The receiver reads a frame in pieces of 64 KiB, and allocates memory only as they arrive. Each
 // piece must arrive within Config.IdleTimeout. A message that would take more than four times
 // Config.MaxFrameSize in memory is refused before it is decoded.
+//
+// # Checksums
+//
+// Raft-Sum is a CRC-32C of the other Raft- headers, so a proxy must pass all of them unchanged. If the
+// request has it, so does the answer. All later bytes then travel in blocks with checksums, which package
+// internal/checked describes. Changed, repeated or missing bytes end the connection before Raft sees them.
+// The Transport logs that, and counts it in Stats.Refused, as ReasonGarbage or ReasonSnapshotCorrupt.
+// Connections with version 0.7 or earlier work, but have no checksums.
 //
 // # Snapshots
 //

@@ -54,7 +54,7 @@ const (
 	// ReasonFrameTooLarge: a message is over MaxFrameSize, or would take more than four times
 	// MaxFrameSize in memory. The connection ends.
 	ReasonFrameTooLarge Reason = "frame-too-large"
-	// ReasonGarbage: the bytes are not an encoded message. The connection ends.
+	// ReasonGarbage: the bytes are not an encoded message, or have a wrong checksum. The connection ends.
 	ReasonGarbage Reason = "garbage"
 	// ReasonForged: the From of a message is not the member that opened the connection.
 	ReasonForged Reason = "forged-sender"

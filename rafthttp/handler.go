@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 var errReplaced = errors.New("rafthttp: the sender made a newer connection")
@@ -94,9 +96,12 @@ func (t *Transport) answerRefusal(w http.ResponseWriter, rc *http.ResponseContro
 	http.Error(w, refused.Message, status)
 }
 
-// accept checks a handshake, and registers the connection. It checks the version, then TLS, and
+// accept checks a handshake, and registers the connection. It checks the sum, the version, then TLS, and
 // only then the rest. So a sender without a verified certificate learns only the protocol version.
 func (t *Transport) accept(r *http.Request) (*inbound, error) {
+	if hasWrongSum(r.Header) {
+		return nil, refuseGarbled(checked.ErrGarbled, ReasonGarbage)
+	}
 	if _, err := parseVersion(r.Header); err != nil {
 		return nil, err
 	}
@@ -232,6 +237,9 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	c := newConn(raw, raw, t.cfg.MaxFrameSize, idle, t.cfg.WriteTimeout)
 	if _, err := c.Write(in.accepted(t.cfg.MaxFrameSize)); err != nil {
 		return nil, fmt.Errorf("answering the handshake: %w", err)
+	}
+	if in.checks {
+		c.beginChecks(raw, func() {}) // the error of the read becomes a refusal
 	}
 	return c, nil
 }

@@ -1,6 +1,8 @@
 package rafthttp
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"io"
 	"math"
@@ -9,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/raft/raft/internal/checked"
 )
 
 // Versions of the protocol. A sender asks for the lowest version that the stream
@@ -33,6 +37,8 @@ const (
 	headerAdvertise = "Raft-Url"
 	headerMaxFrame  = "Raft-Max-Frame"
 	headerRefused   = "Raft-Refused"
+	headerChecks    = "Raft-Checks"
+	headerSum       = "Raft-Sum"
 )
 
 // maxURLBytes limits the URL that a sender announces.
@@ -66,6 +72,8 @@ type hello struct {
 	bodyIsData bool
 	// url is the AdvertiseURL of the sender, or "".
 	url string
+	// checks: the sender offers checksums. Version 0.7 does not.
+	checks bool
 }
 
 // version returns the lowest version of the protocol that supports this stream.
@@ -89,7 +97,41 @@ func (h hello) header() http.Header {
 	if h.url != "" {
 		out.Set(headerAdvertise, h.url)
 	}
+	if h.checks {
+		addSum(out)
+	}
 	return out
+}
+
+// sumOf returns the checksum of a handshake or its answer. It leaves out the headers that a proxy may change.
+func sumOf(header http.Header) string {
+	var values []byte
+	for _, name := range []string{headerChecks, headerVersion, headerCluster, headerFrom, headerTo, headerStream, headerAdvertise, headerMaxFrame} {
+		values = fmt.Appendln(values, textproto.TrimString(header.Get(name)))
+	}
+	return fmt.Sprintf("%08x", checked.Sum(values))
+}
+
+func addSum(header http.Header) {
+	header.Set(headerChecks, "crc32c")
+	header.Set(headerSum, sumOf(header))
+}
+
+// hasChecks needs only one of two headers, so that a flipped bit cannot turn the checks off.
+func hasChecks(header http.Header) bool {
+	return header.Get(headerChecks) != "" || header.Get(headerSum) != ""
+}
+
+func hasWrongSum(header http.Header) bool {
+	return hasChecks(header) && header.Get(headerSum) != sumOf(header)
+}
+
+// refuseGarbled turns checked.ErrGarbled into a refusal, and returns other errors unchanged.
+func refuseGarbled(err error, reason Reason) error {
+	if errors.Is(err, checked.ErrGarbled) {
+		return refusal(reason, "%v: if this repeats, check the network and its proxies", err)
+	}
+	return err
 }
 
 func formatID(id uint64) string { return strconv.FormatUint(id, 10) }
@@ -124,7 +166,7 @@ func parseHello(r *http.Request) (hello, error) {
 	if r.ContentLength != 0 {
 		return hello{}, refusal(ReasonBadRequest, "the request has a body")
 	}
-	h := hello{bodyIsData: version >= dataVersion, url: r.Header.Get(headerAdvertise)}
+	h := hello{bodyIsData: version >= dataVersion, url: r.Header.Get(headerAdvertise), checks: hasChecks(r.Header)}
 	if len(h.url) > maxURLBytes {
 		return hello{}, refusal(ReasonBadRequest, "header %s has more than %d bytes", headerAdvertise, maxURLBytes)
 	}
@@ -162,9 +204,20 @@ func hasToken(header http.Header, name, token string) bool {
 // accepted returns the encoded answer that accepts a handshake. maxFrame is the largest frame that
 // this member accepts.
 func (h hello) accepted(maxFrame int) []byte {
-	return fmt.Appendf(nil, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n"+
-		"%s: %d\r\n%s: %d\r\n%s: %d\r\n%s: %d\r\n%s: %d\r\n\r\n", upgradeToken,
-		headerVersion, h.version(), headerCluster, h.cluster, headerFrom, h.to, headerTo, h.from, headerMaxFrame, maxFrame)
+	header := http.Header{}
+	header.Set("Connection", "Upgrade")
+	header.Set("Upgrade", upgradeToken)
+	header.Set(headerVersion, strconv.Itoa(h.version()))
+	header.Set(headerCluster, formatID(h.cluster))
+	header.Set(headerFrom, formatID(h.to))
+	header.Set(headerTo, formatID(h.from))
+	header.Set(headerMaxFrame, strconv.Itoa(maxFrame))
+	if h.checks {
+		addSum(header)
+	}
+	answer := bytes.NewBufferString("HTTP/1.1 101 Switching Protocols\r\n")
+	_ = header.Write(answer) // a buffer cannot fail
+	return append(answer.Bytes(), "\r\n"...)
 }
 
 // checkAnswer returns nil if the peer has accepted h, otherwise the reason. maxFrame is the largest
@@ -172,6 +225,9 @@ func (h hello) accepted(maxFrame int) []byte {
 func (h hello) checkAnswer(resp *http.Response) (maxFrame int, err error) {
 	if resp.StatusCode != http.StatusSwitchingProtocols {
 		return 0, h.refusedBy(resp)
+	}
+	if hasWrongSum(resp.Header) {
+		return 0, checked.ErrGarbled
 	}
 	wrong := func(header, want string) error {
 		return fmt.Errorf("the answer to a handshake has %s %.20q, not %s", header, resp.Header.Get(header), want)

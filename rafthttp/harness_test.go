@@ -321,7 +321,7 @@ func dialHello(t *testing.T, m *member, h hello) *rawStream {
 	base, err := url.Parse(m.url)
 	require.NoError(t, err)
 	br := bufio.NewReader(c)
-	_, err = h.exchange(c, br, base)
+	_, _, err = h.exchange(c, br, base)
 	require.NoError(t, err)
 	return &rawStream{Conn: c, t: t, in: newFrameReader(br, maxVerdict, func() {})}
 }

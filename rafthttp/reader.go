@@ -10,7 +10,7 @@ import (
 
 func (t *Transport) receiveStream(in *inbound, c *conn) {
 	stopPings := startPings(in, c, t)
-	err := t.receiveMessages(in, c)
+	err := refuseGarbled(t.receiveMessages(in, c), ReasonGarbage)
 	stopPings()
 	if errors.Is(err, ErrRefused) && in.ctx.Err() == nil {
 		t.sendVerdict(in, c, t.refuse(err, in.from, c.RemoteAddr().String()))

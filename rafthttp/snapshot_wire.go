@@ -157,6 +157,7 @@ func (b *snapshotBody) finish() error {
 // snapshotCut returns err if it is a refusal. Otherwise, the connection has ended within the
 // snapshot, and snapshotCut returns a refusal that says so.
 func snapshotCut(after int64, err error) error {
+	err = refuseGarbled(err, ReasonSnapshotCorrupt)
 	if errors.Is(err, ErrRefused) {
 		return err
 	}

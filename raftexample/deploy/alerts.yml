@@ -64,6 +64,11 @@ groups:
         expr: increase(raftexample_peer_snapshots_total{result="failed"}[15m]) > 3
         labels: {severity: warn}
         annotations: {summary: "Snapshots between {{ $labels.instance }} and member {{ $labels.peer }} fail"}
+      - alert: RaftChecksumErrors
+        # The series begins with the first refusal, so the second one fires the alert.
+        expr: increase(raftexample_transport_refused_total{reason=~"garbage|snapshot-corrupt"}[1h]) > 0
+        labels: {severity: warn}
+        annotations: {summary: "{{ $labels.instance }} has refused bytes that were changed on their way: its log names the peer; check the network between them"}
       - alert: RaftCertificateExpires
         expr: raftexample_certificate_expiry_timestamp_seconds - time() < 7 * 86400
         labels: {severity: warn}

@@ -1,0 +1,83 @@
+package rafthttp
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"iter"
+	"net"
+	"net/http"
+	"net/url"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/garble"
+	"github.com/raft/raft/raftpb"
+)
+
+func TestChecksumsKeepMessagesIntact(t *testing.T) {
+	for name, fault := range garble.Faults {
+		t.Run(name, func(t *testing.T) {
+			change := garble.Once(fault, "payload")
+			a, b := newCluster(t, false).pair(func(cfg *Config, _ *fakeRaft) {
+				cfg.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+					conn, err := new(net.Dialer).DialContext(ctx, network, address)
+					return &garble.Conn{Conn: conn, Change: change}, err
+				}
+			})
+			var sent, last uint64
+			eventually(t, "messages after the fault", func() bool {
+				sent++
+				m := appendOf(sent, 1)
+				m.Entries[0].Data = []byte("payload")
+				a.Send([]*raftpb.Message{m})
+				return len(b.raft.got(raftpb.MsgApp)) >= 10
+			})
+			b.awaitRefused(ReasonGarbage, 1)
+			for _, m := range b.raft.got(raftpb.MsgApp) {
+				require.Equal(t, "payload", string(m.Entries[0].Data))
+				require.Greater(t, m.Index, last)
+				last = m.Index
+			}
+		})
+	}
+}
+
+// eachFlip yields a text with each of its bits flipped.
+func eachFlip(text []byte) iter.Seq[*bufio.Reader] {
+	return func(yield func(*bufio.Reader) bool) {
+		for bit := range 8 * len(text) {
+			changed := bytes.Clone(text)
+			changed[bit/8] ^= 1 << (bit % 8)
+			if !yield(bufio.NewReader(bytes.NewReader(changed))) {
+				return
+			}
+		}
+	}
+}
+
+func TestFlippedBitChangesNoHandshake(t *testing.T) {
+	h := hello{cluster: testCluster, from: 1, to: 2, kind: kindBulk, url: "http://one", checks: true}
+	var request bytes.Buffer
+	for answer := range eachFlip(h.accepted(1000)) {
+		request.Reset()
+		if limit, checks, err := h.exchange(&request, answer, &url.URL{Host: "two"}); err == nil {
+			require.Equal(t, 1000, limit)
+			require.True(t, checks)
+		}
+	}
+	m, accepted := receiver(t), 0
+	for changed := range eachFlip(request.Bytes()) {
+		r, err := http.ReadRequest(changed)
+		if err != nil {
+			continue
+		}
+		if in, err := m.accept(r); err == nil {
+			m.release(in)
+			require.Equal(t, h, in.hello)
+			accepted++
+		}
+	}
+	require.NotZero(t, accepted, "a proxy may change the host, and the case of a name")
+}
