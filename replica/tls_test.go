@@ -10,6 +10,8 @@ import (
 	"log/slog"
 	"math/big"
 	"net"
+	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -162,4 +164,46 @@ func TestTLSCallbacksGetTheAcceptedConnection(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	require.IsType(t, &net.TCPConn{}, <-conns)
+}
+
+// Open connections outlast their certificates. So the connections decide whether a member may stop, and no date does.
+func TestStopWithExpiredCertificates(t *testing.T) {
+	for name, tt := range map[string]struct {
+		age             time.Duration
+		breaks, mayStop bool
+	}{
+		"all connections last":        {age: 61 * time.Minute, mayStop: true},
+		"an idle one breaks":          {age: 61 * time.Minute, breaks: true},
+		"it breaks before the expiry": {age: time.Minute, breaks: true, mayStop: true},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			secure := newTLS(t)
+			time.Sleep(tt.age - min(tt.age, 2*time.Minute))
+			var bulk atomic.Value // the last connection from member 2 to member 3
+			c := newCluster(t, 3, func(cfg *replica.Config) {
+				cfg.TLS, cfg.Plaintext = secure, false
+				wrapsDialed(func(conn net.Conn) net.Conn {
+					if cfg.ID == 2 && strings.HasPrefix(conn.RemoteAddr().String(), "member-3") {
+						bulk.Store(conn)
+					}
+					return conn
+				})(cfg)
+			})
+			require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
+			time.Sleep(2 * time.Minute)
+			if tt.breaks {
+				require.NoError(t, bulk.Load().(net.Conn).Close())
+				time.Sleep(time.Second)
+			}
+			all := c.Member(1).Survey(within(t, time.Minute))
+			require.Equal(t, tt.mayStop, all[0].MustStay == "", all[0].MustStay)
+			if !tt.mayStop {
+				require.Regexp(t, "connection for commands to member 3.*certificate", all[1].Warnings)
+				return
+			}
+			c.stop(1)
+			c.add(2, 1)
+			c.add(3, 2)
+		})
+	}
 }

@@ -70,6 +70,8 @@ type Contact struct {
 	// Trouble says why no connection works, and what to do. It is empty if no reason is known. For the
 	// host itself, it may say where the host listens.
 	Trouble string
+	// NoBulk says why the bulk lane does not connect, although the control lane is Connected.
+	NoBulk string
 	// TooOld: the trouble is that the version of the other host is refused.
 	TooOld bool
 	// KnownAs is the address that the other host had for this one when it accepted the connection, or "".

@@ -39,7 +39,7 @@ type Member struct {
 
 	// The remaining fields are set only to answer people, because equal inputs of an engine may give other values.
 
-	// Down: this host cannot connect to the member. Undialed: nor has it done so since its start.
+	// Down: this host cannot connect to the member. Undialed: nor has it done so since its start, or one lane fails.
 	Down, Undialed bool
 	Answer         *Answer
 }

@@ -39,6 +39,7 @@ type contact struct {
 	address  string
 	answer   *wire.Answer
 	outage   outage
+	noBulk   string // belonging.Contact.NoBulk
 	unlisted string // the last address at which the host has answered, while the known one failed
 	// calls counts the open connections from the other host. greeted is set if one has begun since
 	// the last connection to it ended: an older one may be dead.
@@ -150,6 +151,12 @@ func (c *contact) connected(address string, answer *wire.Answer) {
 	}
 }
 
+func (c *contact) noteBulk(trouble string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.noBulk = trouble
+}
+
 // disconnected is called when the connection has ended. If the other host has closed it, only the
 // next attempt shows whether something is wrong.
 func (c *contact) disconnected(err error) {
@@ -220,7 +227,7 @@ func (c *contact) describe() belonging.Contact {
 	o := &c.outage
 	switch {
 	case c.answer != nil:
-		known := belonging.Contact{Connected: true, KnownAs: c.answer.KnownAs}
+		known := belonging.Contact{Connected: true, KnownAs: c.answer.KnownAs, NoBulk: c.noBulk}
 		if c.unlisted != "" && c.address == c.unlisted && !slices.Contains(c.addresses.list, c.address) {
 			known.AnswersAt = c.address
 		}

@@ -64,8 +64,11 @@ func (t *Transport) startPeers(to wire.Route) *peer {
 		p.contact = h.contact
 		p.isLight = t.cfg.IsLight
 		peers[p.route] = p
-		t.crew.start(jobConnection, func() { p.run(ctx) })
 	}
+	control := peers[wire.Route{Host: to.Host, Lane: wire.LaneControl}]
+	control.bulk = peers[wire.Route{Host: to.Host, Lane: wire.LaneBulk}]
+	t.crew.start(jobConnection, func() { control.run(ctx) })
+	t.crew.start(jobConnection, func() { control.bulk.run(ctx) })
 	t.peers.Store(&peers)
 	return peers[to]
 }
