@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"path/filepath"
 	"strings"
@@ -325,6 +326,36 @@ func TestRestartWaitsForASilentMemberAtMostAnElectionTimeout(t *testing.T) {
 			c.add(1, 2)
 			assert.GreaterOrEqual(t, time.Since(began), test.least)
 			assert.LessOrEqual(t, time.Since(began), test.most)
+		})
+	}
+}
+
+// Only the logs go back, so each member is the auditor of the other. The next test is the twin.
+func TestTwoOlderLogsBothEnd(t *testing.T) {
+	for _, gap := range []time.Duration{0, 3 * time.Second} {
+		runInBubble(t, fmt.Sprint("started ", gap, " apart"), func(t *testing.T) {
+			c := newCluster(t, 3)
+			c.add(3, 1)
+			time.Sleep(time.Second)
+			reverts := map[uint64]func(){1: imageOf(t, c.Network, 1), 2: imageOf(t, c.Network, 2)}
+			c.add(1, 2)
+			time.Sleep(2 * time.Second)
+			c.stop(3)
+			for id, revert := range reverts {
+				path := filepath.Join(c.Dir(id), "replica.witness")
+				heard, err := disk.ReadFile(c.Disk(id), path)
+				require.NoError(t, err)
+				revert()
+				f, err := c.Disk(id).Open(path, true)
+				require.NoError(t, err)
+				_, err = f.WriteAt(heard, 0)
+				require.NoError(t, errors.Join(err, f.Close()))
+			}
+			c.Start(1)
+			time.Sleep(gap)
+			c.Start(2)
+			require.ErrorIs(t, c.ended(1), raft.ErrDataLoss)
+			require.ErrorIs(t, c.ended(2), raft.ErrDataLoss)
 		})
 	}
 }

@@ -75,3 +75,19 @@ func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging
 	hangUp(conn) // the other end has said all, so the last message of TLS is not needed
 	return IdentityOf(answer, err)
 }
+
+// askBack asks at the address of a host whose greeting waits for its answer. After a failure, the result is empty.
+func (d *dialer) askBack(ctx context.Context, address string) *wire.Answer {
+	ctx, cancel := context.WithTimeout(ctx, wire.GreetTimeout/2)
+	defer cancel()
+	conn, err := d.connect(ctx, address)
+	if err != nil {
+		return &wire.Answer{}
+	}
+	defer hangUp(conn)
+	_, answer, err := d.greet(ctx, conn, 0, address, wire.Greeting{Purpose: wire.PurposeIdentify})
+	if err != nil {
+		return &wire.Answer{}
+	}
+	return answer
+}

@@ -28,6 +28,7 @@ const maxReceived = 4096
 type listener struct {
 	net.Listener
 	greeter *wire.Greeter
+	dialer  *dialer
 	verify  verifyMember
 	logger  *slog.Logger
 	crew    *crew
@@ -154,6 +155,10 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		return wire.WriteGreeting(conn, answer)
 	} else {
 		l.amend(&g, &answer)
+		if l.greeter.MustAskBack(&g) {
+			reply := l.dialer.askBack(ctx, g.Address)
+			defer func() { _ = l.greeter.CheckAnswer(g.From, reply, true) }() // the greeter tells the host, which then ends
+		}
 	}
 	if answer.Refused != "" {
 		l.refused(&g, &answer, mistaken)

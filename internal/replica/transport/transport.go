@@ -86,7 +86,8 @@ type Transport struct {
 // New returns a Transport that works until ctx ends. The caller must call Run.
 func New(ctx context.Context, cfg Config) *Transport {
 	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
-	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, isNamed: t.isNamed, garbled: t.garbled}
+	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, garbled: t.garbled}
+	cfg.Greeter.IsNamed = t.isNamed
 	l := cfg.Listener
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
@@ -95,7 +96,7 @@ func New(ctx context.Context, cfg Config) *Transport {
 	}
 	t.peers.Store(&map[wire.Route]*peer{})
 	t.listener = &listener{
-		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew,
+		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew, dialer: t.dialer,
 		contact: t.contact, amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected, garbled: t.garbled,
 		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
 	}

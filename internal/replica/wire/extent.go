@@ -49,6 +49,28 @@ func (h *Greeter) heardOf(host uint64) Extent {
 // refuses the connection, but proves nothing: the sender may belong to a copy of the whole cluster.
 func (h *Greeter) CheckGreeting(g *Greeting) error { return h.compare(g.From, g.DirID, g.Heard, false) }
 
+// Two hosts that have both gone back refuse each other's greetings. Each must still get its proof, and before the other
+// one ends. So a host that refuses such a greeting first asks at the sender's address, then tells what it has heard, and
+// only then acts on the reply. A copy of the cluster runs at other addresses, and learns nothing.
+
+// isFromMember reports whether a greeting has the stored directory id, and an address from a Config or a log.
+func (h *Greeter) isFromMember(g *Greeting) bool {
+	return g.DirID != "" && h.DirOf(g.From) == g.DirID && h.IsNamed != nil && h.IsNamed(g.From, g.Address)
+}
+
+// audit adds what this host has heard of a member to an answer that opens no connection.
+func (h *Greeter) audit(g *Greeting, a *Answer) {
+	if h.isFromMember(g) {
+		a.DirID = h.Self.DirID
+		a.Heard = h.heardOf(g.From)
+	}
+}
+
+// MustAskBack reports whether this host should get a proof at the address in a greeting, with PurposeIdentify.
+func (h *Greeter) MustAskBack(g *Greeting) bool {
+	return g.ToDirID == h.Self.DirID && h.CheckGreeting(g) != nil && h.isFromMember(g)
+}
+
 // CheckAdmitted repeats CheckGreeting for an open connection. It can fail only if the directory id was stored since. The
 // sender was not known before, so it is no copy.
 func (h *Greeter) CheckAdmitted(g *Greeting) error { return h.compare(g.From, g.DirID, g.Heard, true) }

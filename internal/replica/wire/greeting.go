@@ -116,6 +116,8 @@ type Greeter struct {
 	Nameless bool
 	// Extents is nil if the host neither notices older copies of directories, nor helps others to.
 	Extents *Extents
+	// IsNamed reports whether a Config or a log has named this address for a host. It may be nil.
+	IsNamed func(host uint64, address string) bool
 }
 
 // ForPredecessor reports whether a greeting seems to be meant for a member that had this address before.
@@ -182,6 +184,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		return a, nil
 	case g.Purpose == PurposeIdentify:
 		a.ID, a.Address = h.Self.ID, h.Self.Address
+		h.audit(g, &a)
 		return a, nil
 	}
 	if g.ToDirID != "" && g.ToDirID != h.Self.DirID {
@@ -204,6 +207,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 	}
 	if err := h.CheckGreeting(g); err != nil {
 		a.Refused = err.Error()
+		h.audit(g, &a)
 		return a, nil
 	}
 	a.DirID = h.Self.DirID

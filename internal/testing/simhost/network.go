@@ -3,6 +3,7 @@ package simhost
 import (
 	"bufio"
 	"bytes"
+	"cmp"
 	"errors"
 	"io"
 	"maps"
@@ -45,7 +46,11 @@ func newNetwork(cfg transport.Config, clock *clock, o Options) *network {
 	if o.Version == Earlier {
 		cfg.Greeter.Self.Features, cfg.Greeter.Extents = 0, nil
 	}
-	return &network{cfg: cfg, clock: clock, version: o.Version, hostAt: o.Dial, peers: map[uint64]*peer{}, received: map[uint64]uint64{}, reader: bufio.NewReader(nil)}
+	n := &network{cfg: cfg, clock: clock, version: o.Version, hostAt: o.Dial, peers: map[uint64]*peer{}, received: map[uint64]uint64{}, reader: bufio.NewReader(nil)}
+	cfg.Greeter.IsNamed = func(id uint64, address string) bool {
+		return n.peers[id] != nil && n.peers[id].addresses.IsNamed(address)
+	}
+	return n
 }
 
 func (n *network) Received(from uint64) uint64 { return n.received[from] }
@@ -171,9 +176,7 @@ func (n *network) connect(id uint64, address string, claimed bool) *link {
 	}
 	answer, named := to.accept(g), n.peers[id].addresses.IsNamed(address)
 	refusal, err := transport.Refusal(id, address, &answer)
-	if err == nil {
-		err = n.cfg.Greeter.CheckAnswer(id, &answer, named)
-	}
+	err = cmp.Or(err, n.cfg.Greeter.CheckAnswer(id, &answer, named))
 	if err != nil {
 		_ = n.cfg.Events.DialFailed(id, address, refusal, err) // contact shows no causes
 		return nil
@@ -203,6 +206,11 @@ func (n *network) Verify() {
 
 func (n *network) accept(g *wire.Greeting) wire.Answer {
 	answer, mistaken := n.cfg.Greeter.Answer(g)
+	if n.cfg.Greeter.MustAskBack(g) {
+		if reply := n.ask(g.Address); reply != nil {
+			_ = n.cfg.Greeter.CheckAnswer(g.From, reply, true) // the greeter tells the host
+		}
+	}
 	if answer.Refused != "" {
 		n.cfg.Events.Refusing(g, &answer, mistaken)
 	} else {
@@ -244,9 +252,18 @@ func (n *network) receive(link *link, b []byte) error {
 // Identify asks at once. The result arrives with the next tick, and may be out of date by then.
 func (n *network) Identify(address string) {
 	there := belonging.Identity{Trouble: "nothing answers there"}
-	if to := n.dial(address); to != nil {
-		answer, _ := to.cfg.Greeter.Answer(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
-		there = transport.IdentityOf(&answer, nil)
+	if answer := n.ask(address); answer != nil {
+		there = transport.IdentityOf(answer, nil)
 	}
 	n.clock.later(func() { n.cfg.Events.Identified(address, there) })
+}
+
+// ask returns the answer to a greeting with wire.PurposeIdentify, or nil.
+func (n *network) ask(address string) *wire.Answer {
+	to := n.dial(address)
+	if to == nil {
+		return nil
+	}
+	answer, _ := to.cfg.Greeter.Answer(n.cfg.Greeter.Greet(0, wire.Greeting{Purpose: wire.PurposeIdentify}))
+	return &answer
 }
