@@ -93,11 +93,12 @@ func (m *mock) serve(w http.ResponseWriter, r *http.Request) {
 			m.objects[key] = append(m.objects[key], m.uploads[key][fmt.Sprint(i+1)]...)
 		}
 		delete(m.uploads, key)
-		fmt.Fprint(w, "<R></R>")
+		fmt.Fprint(w, "<R><ETag>x</ETag></R>")
 	case query.Has("uploadId"):
 		delete(m.uploads, key)
 	case r.Method == "PUT":
 		m.objects[key] = body
+		w.Header().Set("ETag", "x")
 	case !exists:
 		refuse(w, 404, noSuchKey)
 	case r.Method == "DELETE":

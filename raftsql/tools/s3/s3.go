@@ -25,6 +25,7 @@ import (
 
 	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
+	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
 	"github.com/raft/raft/raftsql/archive"
 	"github.com/raft/raft/raftsql/internal/history"
@@ -120,7 +121,7 @@ func (s *store) List(ctx context.Context, after string) iter.Seq2[string, error]
 // list fails rather than end early, because a part of a listing looks like an older archive. It reports a wrong order
 // after the last name, so that an extraction can sort them.
 func (s *store) list(ctx context.Context, after string, yield func(string, error) bool) error {
-	request := &sdk.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.prefix}
+	request := &sdk.ListObjectsV2Input{Bucket: &s.bucket, Prefix: &s.prefix, EncodingType: types.EncodingTypeUrl}
 	if after != "" {
 		request.StartAfter = s.key(after)
 	}
@@ -133,7 +134,7 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 		}
 		history.NoteProgress(ctx) // delete markers can leave many pages empty
 		for _, object := range page.Contents {
-			name, ours := strings.CutPrefix(aws.ToString(object.Key), s.prefix)
+			name, ours := strings.CutPrefix(s.decodeKey(aws.ToString(object.Key), page.EncodingType), s.prefix)
 			repeated := name <= after || name == last
 			isFolder := strings.HasSuffix(name, "/")
 			if !ours || repeated || isFolder { // consoles make objects for folders
@@ -158,6 +159,21 @@ func (s *store) list(ctx context.Context, after string, yield func(string, error
 		tokens[*page.NextContinuationToken] = true
 		request.StartAfter, request.ContinuationToken = nil, page.NextContinuationToken
 	}
+}
+
+// decodeKey decodes a key of a listing, which XML alone could not always carry. Some services ignore the request to
+// encode, or do not say that they obey it. The prefix shows that, because each key must have it.
+func (s *store) decodeKey(key string, encoding types.EncodingType) string {
+	hidesSlashes := strings.Contains(key, "%2F") && !strings.Contains(key, "/")
+	if encoding != types.EncodingTypeUrl && strings.HasPrefix(key, s.prefix) && !hidesSlashes {
+		return key
+	}
+	for _, decode := range []func(string) (string, error){url.QueryUnescape, url.PathUnescape} {
+		if decoded, err := decode(key); err == nil && strings.HasPrefix(decoded, s.prefix) {
+			return decoded
+		}
+	}
+	return key
 }
 
 func (s *store) Delete(ctx context.Context, name string) error {

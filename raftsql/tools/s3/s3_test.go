@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"slices"
@@ -156,7 +157,9 @@ func (l slowLink) Do(r *http.Request) (*http.Response, error) {
 		_, err = io.CopyN(io.Discard, r.Body, 32<<10)
 		engine.Pause(r.Context(), time.Duration(l))
 	}
-	return httptest.NewRecorder().Result(), r.Context().Err()
+	answer := httptest.NewRecorder()
+	answer.Header().Set("ETag", "x")
+	return answer.Result(), r.Context().Err()
 }
 
 func TestWatchdogTellsSlowFromStuck(t *testing.T) {
@@ -332,4 +335,45 @@ func TestOpen(t *testing.T) {
 	s3test.Use(t, address)
 	_, err := Open(t.Context(), "s3://b")
 	assert.ErrorContains(t, err, "https://host:port")
+}
+
+func TestUploadWithoutAnETag(t *testing.T) {
+	for _, size := range []int{10, 250} {
+		for _, tt := range []struct{ stores, hasOther bool }{{}, {hasOther: true}, {stores: true}} {
+			s, m := newMock(t, func(m *mock, _ int64, w http.ResponseWriter, r *http.Request) {
+				inParts := r.URL.Query().Has("uploadId")
+				if last := r.Method == "POST" && inParts || r.Method == "PUT" && !inParts; !last {
+					m.serve(w, r)
+					return
+				}
+				if tt.stores {
+					m.serve(httptest.NewRecorder(), r)
+				}
+				fmt.Fprint(w, "<R></R>")
+			})
+			if tt.hasOther {
+				m.objects["p/a"] = []byte("other")
+			}
+			err := s.Put(t.Context(), "a", bytes.NewReader(make([]byte, size)))
+			assert.Equal(t, tt.stores, err == nil, "%d bytes, %+v: %v", size, tt, err)
+		}
+	}
+}
+
+func TestListingDecodesKeys(t *testing.T) {
+	for _, tt := range []struct{ prefix, encoding, key, want string }{
+		{"a b+/", "url", "a+b%2B/c+%1B", "c \x1b"},
+		{"a b+/", "url", "a%20b+/c", "c"},
+		{"a b+/", "", "a b+/c+%41", "c+%41"},
+		{"a b+/", "", "a+b%2B/c", "c"},
+		{"100%/", "url", "100%/c", "c"},
+		{"", "", "c%2Fd", "c/d"},
+	} {
+		s, _ := newMock(t, func(_ *mock, _ int64, w http.ResponseWriter, r *http.Request) {
+			assert.Equal(t, "url", r.URL.Query().Get("encoding-type"))
+			fmt.Fprint(w, strings.Replace(page(false, "", tt.key), "<R>", "<R><EncodingType>"+tt.encoding+"</EncodingType>", 1))
+		})
+		s.prefix = tt.prefix
+		assert.Equal(t, map[string]error{tt.want: nil}, maps.Collect(s.List(t.Context(), "")), "%+v", tt)
+	}
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"crypto/md5"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"time"
 
+	"github.com/aws/aws-sdk-go-v2/aws"
 	sdk "github.com/aws/aws-sdk-go-v2/service/s3"
 	"github.com/aws/aws-sdk-go-v2/service/s3/types"
 
@@ -30,8 +32,23 @@ func (s *store) Put(ctx context.Context, name string, content io.Reader) error {
 	if len(first.data) == s.partSize {
 		return s.explain(ctx, s.putParts(ctx, s.key(name), first, content))
 	}
-	_, err = s.client.PutObject(ctx, &sdk.PutObjectInput{Bucket: &s.bucket, Key: s.key(name), Body: first.body(), ContentMD5: first.sum()})
+	stored, err := s.client.PutObject(ctx, &sdk.PutObjectInput{Bucket: &s.bucket, Key: s.key(name), Body: first.body(), ContentMD5: first.sum()})
+	if err == nil && aws.ToString(stored.ETag) == "" {
+		err = s.confirm(ctx, s.key(name), int64(len(first.data)))
+	}
 	return s.explain(ctx, err)
+}
+
+var errNoETag = errors.New("the service has not confirmed the upload with an ETag: try again, and " + checkEndpoint)
+
+// confirm asks for an object whose upload has brought no ETag. Status 200 alone proves nothing: S3 sends it before it
+// joins the parts, and a proxy may answer anything so.
+func (s *store) confirm(ctx context.Context, key *string, size int64) error {
+	object, err := s.client.HeadObject(ctx, &sdk.HeadObjectInput{Bucket: &s.bucket, Key: key})
+	if err != nil || aws.ToString(object.ETag) == "" || aws.ToInt64(object.ContentLength) != size {
+		return errNoETag
+	}
+	return nil
 }
 
 func (s *store) putParts(ctx context.Context, key *string, first *part, rest io.Reader) error {
@@ -55,6 +72,7 @@ type upload struct {
 	*store
 	key, id *string
 	sent    types.CompletedMultipartUpload
+	size    int64
 }
 
 func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
@@ -76,6 +94,7 @@ func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
 			return err
 		}
 		u.sent.Parts = append(u.sent.Parts, types.CompletedPart{PartNumber: number, ETag: stored.ETag})
+		u.size += int64(len(p.data))
 		p, err = u.readPart(ctx, rest)
 		if err != nil {
 			return err
@@ -86,14 +105,10 @@ func (u *upload) send(ctx context.Context, p *part, rest io.Reader) error {
 
 func (u *upload) complete(ctx context.Context) error {
 	history.AllowSilence(ctx, completionTime)
-	_, err := u.client.CompleteMultipartUpload(ctx, &sdk.CompleteMultipartUploadInput{Bucket: &u.bucket, Key: u.key, UploadId: u.id, MultipartUpload: &u.sent})
-	if codeOf(err) != "NoSuchUpload" {
-		return err
-	}
-	// An attempt whose answer was lost may have completed it.
-	_, errHead := u.client.HeadObject(ctx, &sdk.HeadObjectInput{Bucket: &u.bucket, Key: u.key})
-	if errHead == nil {
-		return nil
+	stored, err := u.client.CompleteMultipartUpload(ctx, &sdk.CompleteMultipartUploadInput{Bucket: &u.bucket, Key: u.key, UploadId: u.id, MultipartUpload: &u.sent})
+	unconfirmed := err == nil && aws.ToString(stored.ETag) == ""
+	if unconfirmed || codeOf(err) == "NoSuchUpload" { // an attempt whose answer was lost may have completed it
+		return u.confirm(ctx, u.key, u.size)
 	}
 	return err
 }
