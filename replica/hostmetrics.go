@@ -47,6 +47,7 @@ type HostMetrics struct {
 	CommandTime, ReadTime, SyncTime Histogram
 	CertificateEnd                  time.Time `json:",omitzero"`
 	ChecksumErrors                  uint64
+	UncomparedSince                 time.Time `json:",omitzero"` // the earliest of the running groups
 
 	peers *[]PeerMetrics // a pointer, so that programs can compare this type
 }
@@ -108,6 +109,7 @@ func (h *Host) Metrics() HostMetrics {
 		SnapshotSize:      t.Backlog.SnapshotSize,
 		CertificateEnd:    h.host.CertificateEnd(),
 		ChecksumErrors:    h.host.WrongSums(),
+		UncomparedSince:   timeOf(t.UncomparedSince),
 		CommandTime:       commands,
 		ReadTime:          reads,
 		SyncTime:          histogramOf(h.host.Syncs),

@@ -42,6 +42,9 @@ type Metrics struct {
 	CertificateEnd time.Time `json:",omitzero"`
 	// ChecksumErrors counts the connections that the Host has closed, because bytes from another member were changed on their way.
 	ChecksumErrors uint64
+	// UncomparedSince is when this member last saw a comparison of the states, also before a restart. Until the first
+	// one, it is when the member first ran with Config.VerifyEvery, or zero.
+	UncomparedSince time.Time `json:",omitzero"`
 }
 
 // Histogram counts durations.
@@ -58,6 +61,13 @@ func (Histogram) Bounds() [16]time.Duration { return host.Bounds }
 func histogramOf(d *host.Durations) (h Histogram) {
 	h.AtMost, h.Count, h.Sum = d.Get()
 	return h
+}
+
+func timeOf(unixNano int64) time.Time {
+	if unixNano == 0 {
+		return time.Time{}
+	}
+	return time.Unix(0, unixNano)
 }
 
 type callCounts struct{ commands, reads, failed atomic.Uint64 }
@@ -102,6 +112,7 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 		SnapshotSize:      status.SnapshotSize,
 		CertificateEnd:    certificateEnd,
 		ChecksumErrors:    m.host.WrongSums(),
+		UncomparedSince:   timeOf(status.UncomparedSince),
 		CommandTime:       histogramOf(&m.host.Commands),
 		ReadTime:          histogramOf(&m.host.reads),
 		SyncTime:          histogramOf(m.host.Syncs),

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"io"
+	"time"
 )
 
 // WritePrometheus writes the metrics in the text format of Prometheus. Each series has the label member, and
@@ -48,6 +49,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		SyncTime:          m.SyncTime,
 		CertificateEnd:    m.CertificateEnd,
 		ChecksumErrors:    m.ChecksumErrors,
+		UncomparedSince:   m.UncomparedSince,
 	}, m.Backlog)
 	p.gauge("groups_running", "Groups that run on this host.", m.Running)
 	p.gauge("groups_stopped", "Groups that have data on this host, but do not run.", m.Stopped)
@@ -95,6 +97,9 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.histogram("command_duration_seconds", "How long answered commands took on this host.", m.CommandTime)
 	p.histogram("read_duration_seconds", "How long answered reads took on this host.", m.ReadTime)
 	p.histogram("log_sync_duration_seconds", "How long writes of the log took, with their syncs.", m.SyncTime)
+	if !m.UncomparedSince.IsZero() {
+		p.gauge("comparison_age_seconds", "For how long the states have not been compared. For a host, in its worst group.", max(0, time.Since(m.UncomparedSince).Seconds()))
+	}
 	if !m.CertificateEnd.IsZero() {
 		p.gauge("certificate_expiry_timestamp_seconds", "When the certificate of this member expires, or its authority if that is earlier.", m.CertificateEnd.Unix())
 	}

@@ -2,6 +2,7 @@ package replica_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
@@ -261,6 +262,49 @@ func TestVerifyEveryNoticesAndForgets(t *testing.T) {
 			assert.GreaterOrEqual(t, m.Resting, 4)
 		}
 	})
+}
+
+func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
+	const every = time.Minute
+	for name, disturb := range map[string]func(c *cluster, round uint64){
+		"undisturbed": func(*cluster, uint64) {},
+		"new leaders": func(c *cluster, round uint64) { require.NoError(c.t, c.Member(1).Lead(within(c.t, every), 1+round%3)) },
+		"restarts in turn": func(c *cluster, _ uint64) {
+			for _, id := range servers(3) {
+				c.stop(id)
+				c.Start(id)
+				time.Sleep(time.Second)
+			}
+		},
+		"no power when it is due": func(c *cluster, _ uint64) {
+			for _, id := range servers(3) {
+				c.Crash(id)
+			}
+			time.Sleep(every - 15*time.Second)
+			for _, id := range servers(3) { // the last one must not be left out
+				c.Start(id)
+				time.Sleep(3 * time.Second)
+			}
+		},
+	} {
+		runInBubble(t, name, func(t *testing.T) {
+			time.Sleep(20 * time.Second)
+			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.VerifyEvery = every })
+			seen := map[time.Time]time.Time{} // the comparison of each period
+			for round := uint64(0); len(seen) < 3; round++ {
+				time.Sleep(3 * time.Second)
+				disturb(c, round)
+				time.Sleep(3 * time.Second)
+				m := c.Member(3).Metrics()
+				age := time.Since(m.UncomparedSince)
+				require.Less(t, age, every+10*time.Second)
+				require.Equal(t, fmt.Sprint(age.Seconds()), series(t, m.WritePrometheus)[`replica_comparison_age_seconds{member="3"}`])
+				period := m.UncomparedSince.Truncate(every)
+				seen[period] = cmp.Or(seen[period], m.UncomparedSince)
+				require.Equal(t, seen[period], m.UncomparedSince, "one comparison is enough")
+			}
+		})
+	}
 }
 
 func TestVerifyUnderCommandsAndRestarts(t *testing.T) {

@@ -56,6 +56,8 @@ type Result struct {
 	// Again: too few members have tried, and a later round may do better.
 	Again   bool
 	LeftOut []uint64
+	// Compared: there were enough sums, whether or not they are equal.
+	Compared bool
 }
 
 // Finding returns what is known about a member.
@@ -131,7 +133,8 @@ func (c *Comparison) judge(v View, r *round) Result {
 			skipped = skipped || report.Outcome == Skipped
 		}
 	}
-	if len(summed) < min(2, len(v.Members)) && len(problems) == 0 {
+	result.Compared = len(summed) >= min(2, len(v.Members))
+	if !result.Compared && len(problems) == 0 {
 		result.Again = skipped
 		problems = append(problems, fmt.Errorf("replica: no states were compared, because members %v are down, lag or are too slow", result.LeftOut))
 	}

@@ -14,7 +14,7 @@ import (
 	"github.com/raft/raft/raftlog"
 )
 
-// Engine decides what the groups of one worker do. It uses no clock, socket or goroutine, and
+// Engine decides what the groups of one worker do. It has no clock, socket or goroutine, and
 // writes nothing to disk. The method step takes what has happened, and returns what the worker must
 // do. Equal inputs in equal order give equal outputs.
 type Engine struct {
@@ -74,6 +74,7 @@ type Engine struct {
 	// tickLength and warnings are Config.Tick and Config.Warnings.
 	tickLength time.Duration
 	warnings   func() []string
+	clock      func() int64         // Config.Clock
 	free       func() (int64, bool) // Config.Free
 	usage      func() *wire.Usage   // Config.Usage
 	// electing counts the recent ticks of groups that wait for their first leader. Each call of balance lowers it.
@@ -106,6 +107,8 @@ type Config struct {
 	LeastRetained int64
 	// VerifyTicks is the time between two comparisons of a group's states, or 0 for none.
 	VerifyTicks uint64
+	// Clock returns the wall time, in Unix nanoseconds. Only comparisons use it.
+	Clock func() int64
 	// Tick is the length of a tick. Warnings says what is wrong with the host, and may be nil.
 	Tick     time.Duration
 	Warnings func() []string
@@ -129,6 +132,7 @@ func New(cfg Config) *Engine {
 		leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
 		snapshots:     snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
 		verifyTicks:   cfg.VerifyTicks,
+		clock:         cfg.Clock,
 		tickLength:    cfg.Tick,
 		warnings:      cfg.Warnings,
 		groups:        map[uint64]*Group{},

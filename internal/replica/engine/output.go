@@ -136,6 +136,11 @@ type (
 		Host   uint64
 		Extent wire.Extent
 	}
+	// StoreCompared: remember GroupConfig.Compared.
+	StoreCompared struct {
+		Group    uint64
+		UnixNano int64
+	}
 	// StoreLoss: store that a group must not run again, then call Engine.LossStored. Without a Group, no group may.
 	StoreLoss struct {
 		Group *Group
@@ -172,6 +177,7 @@ func (HostsNamed) isEffect()    {}
 func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
 func (ExtentHeard) isEffect()   {}
+func (StoreCompared) isEffect() {}
 func (StoreLoss) isEffect()     {}
 func (FetchSnapshot) isEffect() {}
 func (DropSnapshots) isEffect() {}

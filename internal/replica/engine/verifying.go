@@ -22,6 +22,9 @@ type verifying struct {
 	work               *verifyWork // nil for most groups
 	restored, received uint64      // see comparison.View
 	digester           bool        // GroupConfig.Digester
+	// since is Summary.UncomparedSince, and triedAt the time of this member's last regular marker. Both are in Unix nanoseconds, or 0.
+	since, triedAt int64
+	dueAt          uint64 // the tick since which a regular comparison waits for absent members, or 0
 }
 
 type verifyWork struct {
@@ -144,37 +147,20 @@ func (v *verifying) askForRound(n *node, restoring bool) {
 }
 
 // mark appends a marker if this member leads, and no round is under way.
-func (v *verifying) mark(n *node, m wire.Marker, restoring bool) {
+func (v *verifying) mark(n *node, m wire.Marker, restoring bool) (marked bool) {
 	v.begin()
 	s, w := n.rn.BasicStatus(), v.work
 	markerPending := w.markedIn == s.Term && w.marked > n.applying.index
 	if s.RaftState != raft.StateLeader || w.InRound() || markerPending || restoring {
-		return
+		return false
 	}
-	if err := n.rn.ProposeIn(s.Term, []byte{byte(m)}); err == nil {
-		w.marked = s.LastIndex + 1
-		w.markedIn = s.Term
-		n.notices.noteUrgent(w.marked)
+	if err := n.rn.ProposeIn(s.Term, []byte{byte(m)}); err != nil {
+		return false
 	}
-}
-
-// verifyInTurn lets each group that this engine leads compare its states once in Config.VerifyTicks. It spreads the
-// groups over that time.
-func (e *Engine) verifyInTurn() {
-	if e.verifyTicks == 0 {
-		return
-	}
-	n := uint64(len(e.order))
-	turn := (e.now - 1) % e.verifyTicks
-	first := n * turn / e.verifyTicks
-	end := n * (turn + 1) / e.verifyTicks
-	for _, g := range e.order[first:end] {
-		if g.leader.isSelf && e.full == nil {
-			g.wake()
-			g.verifying.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node))
-			e.touch(g)
-		}
-	}
+	w.marked = s.LastIndex + 1
+	w.markedIn = s.Term
+	n.notices.noteUrgent(w.marked)
+	return true
 }
 
 // vetAndPromote promotes a new member. If that has applied the whole log, and a Digester can tell, a round comes first.
@@ -312,6 +298,9 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 		n.logger.Warn("a comparison could not show that the states are equal", "err", r.Err)
 	case len(r.LeftOut) > 0:
 		n.logger.Info("the states are equal, but some members were left out", "index", r.Index, "absent", r.LeftOut)
+	}
+	if r.Compared {
+		v.noteTime(n)
 	}
 	v.answer(r.Index, r.Err)
 }

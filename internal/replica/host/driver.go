@@ -75,15 +75,15 @@ func (h *Host) watchRoom() {
 	}
 }
 
-// watchAuditor stores new extents, until the host has ended.
+// watchAuditor calls SaveNotes when there is news, until the host has ended.
 func (h *Host) watchAuditor() {
 	for ended := false; !ended; {
 		select {
 		case <-h.ctx.Done():
 			ended = true
-		case <-h.extentHeard:
+		case <-h.noted:
 		}
-		h.SaveAuditor()
+		h.SaveNotes()
 		select {
 		case <-h.ctx.Done():
 		case <-time.After(AuditorTicks * h.cfg.Tick):

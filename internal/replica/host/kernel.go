@@ -22,6 +22,7 @@ type Kernel struct {
 	log       *raftlog.Log
 	identity  *Identity
 	auditor   *Auditor
+	compared  *comparedTimes
 	placement *Placement
 	greeter   *wire.Greeter
 
@@ -36,8 +37,8 @@ type Kernel struct {
 
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it
-	// maybeFull and extentHeard receive a signal when CheckRoom and SaveAuditor have work.
-	maybeFull, extentHeard chan struct{}
+	// maybeFull and noted receive a signal when CheckRoom and SaveNotes have work.
+	maybeFull, noted chan struct{}
 }
 
 // Driver performs the slow work of a Kernel, and follows its members. No method may wait for that work.
@@ -104,7 +105,7 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	if err := checkLog(o.Log.FS, cfg.Dir); err != nil {
 		return nil, err
 	}
-	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), extentHeard: make(chan struct{}, 1)}
+	k := &Kernel{cfg: cfg, many: o.Many, maybeFull: make(chan struct{}, 1), noted: make(chan struct{}, 1)}
 	o.Log.Logger = cfg.Logger
 	o.Log.OnDamage = func(g *raftlog.Group) { k.worker(g.ID()).Event(func(e *engine.Engine) { e.Damaged(g) }) }
 	// Open the log first: its file lock also keeps other processes away from the identity file.
@@ -137,6 +138,7 @@ func (k *Kernel) openRecords(o KernelOptions) (err error) {
 	if err = cmp.Or(k.identity.Get().CheckHost(), err); err != nil {
 		return err
 	}
+	k.compared = openComparedTimes(files, cfg.Dir)
 	k.placement, err = openPlacement(k.log, files, cfg.Dir)
 	return err
 }
@@ -191,10 +193,10 @@ func (k *Kernel) MeasureLoad(now raftlog.Stats) {
 	k.load.Waits(now.Waiting)
 }
 
-// SaveAuditor stores new extents. A failure is no reason to stop: the log reports a disk that is full or broken, and
+// SaveNotes stores new extents and times of comparisons. A failure is no reason to stop: the log reports a disk that is full or broken, and
 // the next extent causes another attempt.
-func (k *Kernel) SaveAuditor() {
-	if err := k.auditor.Save(); err != nil {
-		k.logger.Debug("storing how far the other members were has failed", "err", err)
+func (k *Kernel) SaveNotes() {
+	if err := errors.Join(k.auditor.Save(), k.compared.save()); err != nil {
+		k.logger.Debug("storing how far the other members were, or the time of a comparison, has failed", "err", err)
 	}
 }

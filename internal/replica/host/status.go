@@ -123,6 +123,7 @@ type Totals struct {
 	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged, Differing, Split int
 	Unready, Troubled, Spare                                                             int
 	hasSpare                                                                             bool
+	UncomparedSince                                                                      int64
 	// Unfit holds the hosts that have an unfit member.
 	Unfit map[uint64]bool
 	// Counts include the groups that have ended.
@@ -173,6 +174,9 @@ func (t *Totals) addRunning(g *engine.Summary, self uint64) {
 		t.Spare, t.hasSpare = g.Spare, true
 	}
 	t.Running++
+	if since := g.UncomparedSince; since != 0 {
+		t.UncomparedSince = min(since, cmp.Or(t.UncomparedSince, since))
+	}
 	for _, id := range g.Unfit {
 		t.Unfit[id] = true
 	}

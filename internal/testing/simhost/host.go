@@ -86,6 +86,9 @@ type clock struct {
 	due   []func()
 }
 
+// now is a wall clock that jumps back at each start.
+func (c *clock) now() int64 { return 1e18 + int64(c.ticks)*int64(tick) }
+
 func (c *clock) later(f func()) { c.due = append(c.due, f) }
 
 func (c *clock) tick() {
@@ -110,7 +113,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 	}
 	h.network = newNetwork(k.TransportConfig(), &h.clock, o)
 	h.workers = k.Attach(driver{h}, h.network, &h.writer, engine.Config{
-		Workers: uint64(max(o.Workers, 1)), Contact: h.network.contact,
+		Workers: uint64(max(o.Workers, 1)), Contact: h.network.contact, Clock: h.clock.now,
 		MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 		LeastRetained: 1, // so that the few simulated commands reach the limit
 	})
@@ -197,7 +200,7 @@ func (h *Host) Tick() {
 	h.kernel.MeasureLoad(h.writer.statsAt(h.clock.ticks))
 	h.kernel.CheckRoom(h.clock.ticks)
 	if h.clock.ticks%host.AuditorTicks == 0 {
-		h.kernel.SaveAuditor()
+		h.kernel.SaveNotes()
 	}
 }
 

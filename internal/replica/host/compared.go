@@ -1,0 +1,65 @@
+package host
+
+import (
+	"encoding/json"
+	"io"
+	"maps"
+	"path/filepath"
+	"sync"
+
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/raftlog"
+)
+
+// comparedTimes stores when the states of each group were last compared. A lost or wrong time only moves one comparison.
+// So the file has no checksum, and one that cannot be read counts as empty.
+type comparedTimes struct {
+	files raftlog.FS
+	path  string
+
+	mu      sync.Mutex
+	byGroup map[uint64]int64 // in Unix nanoseconds; the file holds this as JSON
+	changed bool
+}
+
+func openComparedTimes(files raftlog.FS, dir string) *comparedTimes {
+	c := &comparedTimes{files: files, path: filepath.Join(dir, "replica.compared")}
+	data, _ := disk.ReadFile(files, c.path)
+	if err := json.Unmarshal(data, &c.byGroup); err != nil || c.byGroup == nil {
+		c.byGroup = map[uint64]int64{}
+	}
+	return c
+}
+
+func (c *comparedTimes) get(group uint64) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.byGroup[group]
+}
+
+// set stores a time. 0 forgets the group.
+func (c *comparedTimes) set(group uint64, unixNano int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.changed = c.changed || c.byGroup[group] != unixNano
+	c.byGroup[group] = unixNano
+	if unixNano == 0 {
+		delete(c.byGroup, group)
+	}
+}
+
+// save makes the times durable. Only one goroutine may call it.
+func (c *comparedTimes) save() error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.changed {
+		return nil
+	}
+	times := maps.Clone(c.byGroup)
+	c.changed = false
+	c.mu.Unlock() // a worker must not wait for the disk
+	err := writeFile(c.files, c.path, func(w io.Writer) error { return json.NewEncoder(w).Encode(times) })
+	c.mu.Lock()
+	c.changed = c.changed || err != nil
+	return err
+}
