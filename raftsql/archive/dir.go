@@ -46,7 +46,7 @@ func (d *dir) Put(ctx context.Context, name string, content io.Reader) error {
 func (d *dir) put(name string, content io.Reader) error {
 	path := d.path(name)
 	if _, err := os.Stat(path); err == nil {
-		return raftlog.OS().SyncDir(filepath.Dir(path))
+		return d.syncName(name)
 	}
 	if err := makeDir(d.path(unfinishedDir)); err != nil {
 		return err
@@ -57,10 +57,18 @@ func (d *dir) put(name string, content io.Reader) error {
 		return err
 	}
 	defer os.Remove(f.Name())
-	if err := cmp.Or(copySteadily(f, content), f.Close(), makeDir(filepath.Dir(path))); err != nil {
+	if err := cmp.Or(copySteadily(f, content), f.Close(), raftlog.OS().MkdirAll(filepath.Dir(path))); err != nil {
 		return err
 	}
-	return cmp.Or(os.Rename(f.Name(), path), raftlog.OS().SyncDir(filepath.Dir(path)))
+	return cmp.Or(os.Rename(f.Name(), path), d.syncName(name))
+}
+
+// syncName syncs each directory from an object up to the root. The Put that has made one may have failed, or may still run.
+func (d *dir) syncName(name string) (err error) {
+	for ; err == nil && name != path.Dir(name); name = path.Dir(name) {
+		err = raftlog.OS().SyncDir(d.path(path.Dir(name)))
+	}
+	return err
 }
 
 // copySteadily syncs a file piece by piece, because one large sync would hold up a log on the same disk.
@@ -84,7 +92,14 @@ func makeDir(path string) error {
 	if err := makeDir(filepath.Dir(path)); err != nil {
 		return err
 	}
-	return cmp.Or(raftlog.OS().MkdirAll(path), raftlog.OS().SyncDir(filepath.Dir(path)))
+	if err := raftlog.OS().MkdirAll(path); err != nil {
+		return err
+	}
+	err := raftlog.OS().SyncDir(filepath.Dir(path))
+	if err != nil {
+		_ = os.Remove(path) // the next call would take it for durable
+	}
+	return err
 }
 
 // removeAbandoned ignores errors, because the next Put tries again.
