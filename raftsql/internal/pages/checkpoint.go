@@ -162,7 +162,7 @@ func (s *Store) load(f *File) (note []byte, _ error) {
 		return nil, err
 	}
 	end := len(data) - crc32.Size
-	if end < 0 || crc32.Checksum(data[:end], castagnoli) != le.Uint32(data[end:]) {
+	if end <= 0 || crc32.Checksum(data[:end], castagnoli) != le.Uint32(data[end:]) {
 		return nil, s.damage("its checkpoint has a wrong checksum")
 	}
 	r := bytes.NewBuffer(data[:end])
