@@ -83,3 +83,18 @@ func TestSnapshotTransferOutlivesTheOneItReplaces(t *testing.T) {
 	m.settle()
 	require.EqualValues(t, 200, m.g.Handed())
 }
+
+// Otherwise a crash could leave the machine's database with the new state, beside the old log.
+func TestSnapshotIsInstalledOnlyAfterTheLogIsSynced(t *testing.T) {
+	m := newEngineMember(t)
+	m.append(3)
+	wanted := m.announce(5, 100)
+	m.event(func(e *Engine) { e.Fetched(m.g, wanted, &SnapshotInfo{Index: 100, Term: 5, Members: m.g.members}, nil) })
+	for range 3 {
+		m.step()
+		m.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat})
+	}
+	require.EqualValues(t, 3, m.g.Handed())
+	m.settle()
+	require.EqualValues(t, 100, m.g.Handed())
+}

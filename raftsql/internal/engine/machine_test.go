@@ -65,3 +65,25 @@ func TestPinnedSizeCoversTheCheckpointOfAnIncompleteChange(t *testing.T) {
 	require.Greater(t, written, int64(mib))
 	require.LessOrEqual(t, written, size/256)
 }
+
+func TestShortageOfRoomFreesTheBlocksOfTheLastCheckpoint(t *testing.T) {
+	m := openMachine(t)
+	file := m.working.File
+	fill := func(with byte) {
+		draft := file.Current.Draft(uint64(with))
+		defer draft.Release()
+		_, err := draft.WriteAt(bytes.Repeat([]byte{with}, 2*mib), 0)
+		require.NoError(t, err)
+		require.NoError(t, pages.Diff(file.Current, draft, nil, pages.PartSize, func(part []byte, _ bool) error {
+			_, err := file.Apply(part)
+			return err
+		}))
+	}
+	fill(1)
+	require.NoError(t, m.Commit(1))
+	require.NoError(t, m.Sync())
+	fill(2)
+	m.At(replica.Position{Index: 3})
+	m.makeRoom(m.store.Room())
+	require.Zero(t, m.store.Sweep().Stale)
+}

@@ -1,0 +1,191 @@
+package host
+
+import (
+	"errors"
+	"io"
+	"log/slog"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/replica/belonging"
+	"github.com/raft/raft/internal/replica/disk"
+	"github.com/raft/raft/internal/replica/engine"
+	"github.com/raft/raft/internal/replica/snapshot"
+	"github.com/raft/raft/internal/testing/syncs"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/raftpb"
+)
+
+// syncedSum is a resumer whose Sync shows as that of the directory "machine".
+type syncedSum struct {
+	diskSum
+	files *memfs.FS
+}
+
+func (s *syncedSum) Sync() error { return s.files.SyncDir("machine") }
+
+func (s *syncedSum) ResumeDamaged() (uint64, error) { return s.index, nil }
+
+// syncedHost has one group, whose log and machine are at index 1. Its log is on another disk.
+type syncedHost struct {
+	*Runner
+	t    *testing.T
+	fs   *memfs.FS
+	log  *raftlog.Log
+	info *engine.SnapshotInfo
+}
+
+func newSyncedHost(t *testing.T, files *memfs.FS) *syncedHost {
+	log, err := raftlog.Open("log", raftlog.Options{FS: memfs.New(), Synchronous: true})
+	require.NoError(t, err)
+	var b raftlog.Batch
+	meta := &raftpb.SnapshotMetadata{Index: 1, Term: 1, ConfState: &raftpb.ConfState{Voters: []uint64{1}}}
+	require.NoError(t, b.Save(log.Group(0), &raftpb.Snapshot{Metadata: meta, Data: []byte("{}")}, nil, nil))
+	require.NoError(t, log.Write(&b))
+	machine := &Typed[*syncedSum, []byte, uint64]{
+		Machine: &syncedSum{diskSum: diskSum{index: 1}, files: files},
+		extras:  &Extras{Pin: func() (io.ReaderAt, int64, func()) { return nil, 0, nil }},
+	}
+	r := newRunner(machine, snapshot.DirAt(files, "s", 0))
+	r.connect(runnerHooks{
+		Event: func(func(*engine.Engine)) {}, Report: func(engine.Applied) {},
+		Jobs: &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }},
+	})
+	r.marks.me = &Identity{fs: files, path: identityPath(".")}
+	r.marks.me.record.Store(&IdentityRecord{ID: 1, DirID: "one", LogID: log.ID()})
+	require.NoError(t, r.marks.me.Note(nil))
+	return &syncedHost{Runner: r, t: t, fs: files, log: log, info: saveAt(t, r.files, 1, false)}
+}
+
+func writeOne(w io.Writer) error {
+	_, err := io.WriteString(w, "1")
+	return err
+}
+
+// failedUnless stands for the error of an operation that shows its failure only by its effect.
+func failedUnless(succeeded bool) error {
+	if succeeded {
+		return nil
+	}
+	return syscall.EIO
+}
+
+func (h *syncedHost) hasSnapshot(index uint64) bool {
+	_, err := disk.ReadFile(h.fs, h.files.Name(index, 1))
+	return err == nil
+}
+
+func TestSyncs(t *testing.T) {
+	const saved = "write s/*.snap.tmp, sync s/*.snap.tmp, rename s/*.snap.tmp, sync directory s"
+	cause := errors.New("a bad block")
+	cases := map[string]syncs.Case{}
+	for name, tt := range map[string]struct {
+		has   string // a file
+		do    func(*syncedHost) error
+		steps string
+	}{
+		"a changed identity": {
+			do:    func(h *syncedHost) error { return h.marks.me.Note(map[uint64]string{2: "two"}) },
+			steps: "write identity.json.tmp, sync identity.json.tmp, rename identity.json.tmp, write identity.json.tmp, sync directory .",
+		},
+		"the identity of a killed process": {
+			do: func(h *syncedHost) error {
+				_, err := OpenIdentity(h.fs, ".", IdentityRecord{ID: 1}, h.log)
+				return err
+			},
+			steps: "sync directory .",
+		},
+		"the extents of other hosts": {
+			do: func(h *syncedHost) error {
+				w := auditorIn(h.t, h.fs, "one", "two")
+				w.Note(2, heardOfTwo)
+				return w.Save()
+			},
+			steps: "write replica.witness, sync replica.witness, sync directory .",
+		},
+		"a mark counts even without its text": {
+			do:    func(h *syncedHost) error { return h.marks.write(markDamaged, cause) },
+			steps: "write replica.damaged-0, sync replica.damaged-0?, sync directory .",
+		},
+		"a cleared mark": {
+			has:   "replica.flawed-0",
+			do:    func(h *syncedHost) error { return h.marks.clear(markFlawed) },
+			steps: "remove replica.flawed-0, sync directory .",
+		},
+		"a repair drops older snapshots before the mark of damage": {
+			has: "replica.damaged-0",
+			do: func(h *syncedHost) error {
+				return h.beginRepair(h.newDamage(cause), &engine.SnapshotInfo{Index: 2, Term: 1})
+			},
+			steps: "remove s/*.snap, sync directory s?, rename replica.damaged-0, write replica.mending-0, sync replica.mending-0?, sync directory .",
+		},
+		"a repair ends after the machine is durable": {
+			has:   "replica.mending-0",
+			do:    (*syncedHost).endRepair,
+			steps: "sync directory machine, remove replica.mending-0, sync directory ., sync directory .",
+		},
+		"a machine resumes after it is durable": {
+			has: "replica.damaged-0",
+			do: func(h *syncedHost) error {
+				h.ReportDamage(cause)
+				h.resume(h.damage.Load(), &engine.Resumption{Log: h.log.Group(0), Last: 1})
+				return failedUnless(h.Damage() == nil)
+			},
+			steps: "sync directory machine, rename replica.damaged-0, write replica.flawed-0, sync replica.flawed-0?, sync directory .",
+		},
+		"the record of a recovery": {
+			do:    func(h *syncedHost) error { return writeFile(h.fs, "s/dropped", writeOne) },
+			steps: "write s/dropped.tmp, sync s/dropped.tmp, rename s/dropped.tmp, sync directory s",
+		},
+		"the end of a recovery": {
+			has:   "s/dropped",
+			do:    func(h *syncedHost) error { return forgetDropped(h.files) },
+			steps: "remove s/dropped, sync directory s",
+		},
+		"a group returns without its former snapshots": {
+			has: "snapshots/7/old",
+			do: func(h *syncedHost) error {
+				removed := &removedGroups{all: ranges{{7, 7}}, traces: map[uint64]belonging.Trace{7: {Removals: 1}}}
+				_, err := (&Placement{log: h.log, fs: h.fs, dir: ".", removed: removed}).Admit(7, true)
+				return err
+			},
+			steps: "remove snapshots/7/old, sync directory snapshots",
+		},
+		"a stateless snapshot follows the machine": {
+			do: func(h *syncedHost) error {
+				_, err := h.saveStateless(*h.info)
+				return err
+			},
+			steps: "sync directory machine, " + saved,
+		},
+		"a snapshot sheds its state after the machine has it": {
+			do: func(h *syncedHost) error {
+				_, err := h.shed(h.info)
+				return err
+			},
+			steps: "sync directory machine, " + saved,
+		},
+		"the substitute for a lost snapshot follows the machine": {
+			do: func(h *syncedHost) error {
+				require.NoError(h.t, h.fs.Remove(h.files.Name(1, 1)))
+				_, err := h.beginDespite(h.t.Context(), cause, nil, &engine.GroupConfig{Log: h.log.Group(0), Logger: slog.New(slog.DiscardHandler)})
+				require.NoError(h.t, err)
+				return failedUnless(h.hasSnapshot(1))
+			},
+			steps: "remove s/*.snap, sync directory machine, " + saved + "?",
+		},
+	} {
+		cases[name] = syncs.Case{Steps: tt.steps, Prepare: func(t *testing.T, files *memfs.FS) func() error {
+			h := newSyncedHost(t, files)
+			if tt.has != "" {
+				require.NoError(t, writeFile(files, tt.has, writeOne))
+			}
+			return func() error { return tt.do(h) }
+		}}
+	}
+	syncs.Check(t, cases)
+}
