@@ -3,6 +3,8 @@ package sqlitefile
 import (
 	"bytes"
 	"io"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -54,4 +56,34 @@ func FuzzCopy(f *testing.F) {
 		_, _ = Copy(&got, bytes.NewReader(data))
 		require.True(t, bytes.HasPrefix(data, got.Bytes()))
 	})
+}
+
+func TestMalformedDatabaseIsRefused(t *testing.T) {
+	pages, backup := twoPages(t)
+	for want, input := range map[string][]byte{
+		"is empty":               nil,
+		"not a database of":      slices.Concat([]byte("x"), pages[1:]),
+		"ends after 1000":        pages[:1000],
+		"its end is overwritten": slices.Concat(pages, make([]byte, len(backup)-len(pages))),
+		"header of the database": slices.Concat(pages[:atPageSize], []byte{1}, pages[atPageSize+1:]),
+	} {
+		_, err := Copy(io.Discard, bytes.NewReader(input))
+		assert.ErrorContains(t, err, want)
+	}
+	assert.ErrorIs(t, Seal(io.Discard, func(io.Writer) error { return nil }), errNoDatabase)
+}
+
+func TestDatabaseWithAJournalIsRefused(t *testing.T) {
+	for name, tt := range map[string]struct {
+		add     func(path string) error
+		refused bool
+	}{
+		"in use":     {func(path string) error { return os.WriteFile(path+"-wal", []byte{1}, 0o600) }, true},
+		"not in use": {func(path string) error { return os.WriteFile(path+"-journal", []byte{0}, 0o600) }, false},
+		"unreadable": {func(path string) error { return os.Mkdir(path+"-journal", 0o700) }, true},
+	} {
+		path := filepath.Join(t.TempDir(), "db")
+		require.NoError(t, tt.add(path))
+		assert.Equal(t, tt.refused, requireAlone(path) != nil, name)
+	}
 }

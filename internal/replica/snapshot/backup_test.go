@@ -3,6 +3,7 @@ package snapshot
 import (
 	"bytes"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -42,4 +43,25 @@ func TestSpoolNoticesDamage(t *testing.T) {
 	require.NoError(t, err)
 	_, err = io.ReadAll(s.Open())
 	require.ErrorContains(t, err, "damaged")
+}
+
+func TestMalformedBackupIsRefused(t *testing.T) {
+	var stateless bytes.Buffer
+	w, err := newSnapshotWriter(&stateless, snapshotMagic, &snapshotHeader{Stateless: true})
+	require.NoError(t, err)
+	require.NoError(t, w.finish())
+	for want, input := range map[string]string{
+		"it is empty":       "",
+		"it ends too early": backupMagic[:3],
+		"a later version":   "rbackup2, in another format",
+		"holds no state":    stateless.String(),
+		"further bytes":     string(backupOf(t, []byte("state"))) + "x",
+	} {
+		_, err := ReadBackup(io.Discard, strings.NewReader(input))
+		require.ErrorContains(t, err, want)
+	}
+}
+
+func TestBackupWithAnUnreadableHeaderIsNotWritten(t *testing.T) {
+	require.ErrorContains(t, WriteBackup(io.Discard, Backup{Cluster: strings.Repeat("x", maxHeader)}, writeBody(nil)), "header")
 }

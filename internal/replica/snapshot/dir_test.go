@@ -163,6 +163,10 @@ func TestSnapshotsThatFitTheLog(t *testing.T) {
 			usable = append(usable, info.Index)
 		}
 		assert.Equal(t, tt.usable, usable, name)
+		d.RemoveUninstalled(log.Group(7))
+		left, err := d.List(Suffix)
+		require.NoError(t, err)
+		assert.Len(t, left, len(usable), name)
 		require.NoError(t, log.Close())
 	}
 }

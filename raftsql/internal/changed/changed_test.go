@@ -55,3 +55,12 @@ func TestSlowReaderGetsCoarserItems(t *testing.T) {
 		require.LessOrEqual(t, f.bytes, mostKept)
 	}
 }
+
+func TestMalformedSetStandsForAnything(t *testing.T) {
+	whole := encoded(row("notes", 1))
+	for size := range whole {
+		var s Set
+		s.AddEncoded(whole[:size:size])
+		require.Equal(t, []Item{{}}, s.items, "%d bytes", size)
+	}
+}

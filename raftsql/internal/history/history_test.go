@@ -11,6 +11,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -110,4 +111,46 @@ func FuzzExtract(f *testing.F) {
 		require.NoError(t, a.Events(ctx, time.Unix(1, 0), time.Now(), func(Event) {}))
 		require.NoError(t, a.Check(ctx, func(*Flaw) {}))
 	})
+}
+
+// The pieces have right checksums.
+func TestMalformedPieceIsAFlaw(t *testing.T) {
+	for name, tt := range map[string]struct {
+		body func(first Record) []byte
+		want string
+	}{
+		"a cut head":   {func(r Record) []byte { return r.AppendTo(nil)[:recordHead-1] }, "unexpected EOF"},
+		"a cut record": {func(r Record) []byte { return r.AppendTo(nil)[:r.Size()-1] }, "unexpected EOF"},
+		"a change of another version": {func(r Record) []byte {
+			r.Part[0]++
+			return r.AppendTo(nil)
+		}, errUnrelated.Error()},
+	} {
+		t.Run(name, func(t *testing.T) {
+			m, a := sample(t)
+			line := a.Lines[0]
+			o := line[slices.IndexFunc(line, func(o Object) bool { return o.Kind == Piece && o.From.Version != o.To.Version })]
+			records, err := o.Records(t.Context(), m)
+			require.NoError(t, err)
+			require.NoError(t, o.Put(t.Context(), m, engine.Cursor{}, io.NopCloser(bytes.NewReader(tt.body(records[0])))))
+			require.ErrorContains(t, o.Verify(t.Context(), m), tt.want)
+			_, err = a.Extract(t.Context(), time.Unix(0, o.Last), filepath.Join(t.TempDir(), "moment.db"))
+			require.ErrorContains(t, err, tt.want)
+		})
+	}
+}
+
+func TestPieceMustLeadToTheVersionInItsName(t *testing.T) {
+	m, o := memory{}, Object{Kind: Piece, From: Place{Index: 1, Version: 1}, To: Place{Index: 2, Version: 2}}
+	require.NoError(t, o.Put(t.Context(), m, engine.Cursor{}, io.NopCloser(bytes.NewReader(nil))))
+	require.ErrorContains(t, o.Verify(t.Context(), m), "does not lead to")
+}
+
+func TestOnlyExactNamesAreObjects(t *testing.T) {
+	_, a := sample(t)
+	right := a.Lines[0][0].Name()
+	for _, name := range []string{right, "x" + right, right + ".tmp", strings.Replace(right, "/", "/0", 1)} {
+		_, ours := Parse(name)
+		require.Equal(t, name == right, ours, name)
+	}
 }
