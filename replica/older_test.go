@@ -385,3 +385,50 @@ func TestCopyOfAClusterEndsNoOriginal(t *testing.T) {
 		c.whole(1, 2, 3)
 	})
 }
+
+// A cluster has moved to new servers. Its former servers then run a copy of it.
+func TestCopyAtFormerAddressesEndsNoOriginal(t *testing.T) {
+	tier.LongWithRace(t)
+	for name, busier := range map[string]uint64{"the original is ahead": 4, "the copy is ahead": 1} {
+		runInBubble(t, name, func(t *testing.T) {
+			c := newPeers(t, 3)
+			moved := lists(c.Address(4), c.Address(5), c.Address(6))
+			for _, id := range servers(3) {
+				require.NoError(t, c.Stop(id))
+				imageFor(t, c.Network, id, id+3)()
+			}
+			for _, id := range servers(3) {
+				c.Start(id+3, moved)
+			}
+			c.whole(4, 5, 6)
+			time.Sleep(5 * time.Second)
+			c.CutOff(1, 2, 3)
+			for _, id := range servers(3) {
+				require.NoError(t, c.Stop(id+3))
+				c.Wipe(id)
+				imageFor(t, c.Network, id+3, id)()
+			}
+			for _, id := range servers(3) {
+				c.Start(id+3, moved)
+				c.Start(id)
+			}
+			time.Sleep(20 * time.Second)
+			c.whole(4, 5, 6)
+			for range 30 {
+				_, err := c.Member(busier).Do(within(t, time.Minute), Add{"other", 1})
+				require.NoError(t, err)
+			}
+			time.Sleep(2 * time.Second)
+			c.Heal()
+			time.Sleep(5 * time.Second)
+			c.Kill(1)
+			time.Sleep(3 * time.Second)
+			_, _ = c.Open(1, newCounters) // the copy may end
+			time.Sleep(5 * time.Second)
+			for _, id := range servers(3) {
+				c.Kill(id)
+				require.NoError(t, c.Member(id+3).Err())
+			}
+		})
+	}
+}

@@ -67,6 +67,14 @@ func (a *Addresses) IsNamed(address string) bool {
 	return !a.claimed && slices.Contains(a.list, address)
 }
 
+// Named returns all such addresses.
+func (a *Addresses) Named() []string {
+	if a.claimed {
+		return nil
+	}
+	return slices.Clone(a.list)
+}
+
 // retract forgets an announced address.
 func (a *Addresses) retract(address string) {
 	if address == a.announced {

@@ -104,11 +104,11 @@ func (t *Transport) Tidy(named map[uint64]bool) {
 // Knows reports whether an address of a host is known.
 func (t *Transport) Knows(id uint64) bool { return t.contact(id) != nil }
 
-func (t *Transport) isNamed(id uint64, address string) (is bool) {
+func (t *Transport) named(id uint64) (all []string) {
 	if c := t.contact(id); c != nil {
-		c.change(func(a *Addresses) { is = a.IsNamed(address) })
+		c.change(func(a *Addresses) { all = a.Named() })
 	}
-	return is
+	return all
 }
 
 // Reach stores addresses from a Config or a log: see Addresses.Name.

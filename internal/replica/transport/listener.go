@@ -157,7 +157,7 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		l.amend(&g, &answer)
 		if l.greeter.MustAskBack(&g) {
 			reply := l.dialer.askBack(ctx, g.Address)
-			defer func() { _ = l.greeter.CheckAnswer(g.From, reply, true) }() // the greeter tells the host, which then ends
+			defer func() { _ = l.greeter.CheckAnswer(g.From, reply, g.Address) }() // the greeter tells the host, which then ends
 		}
 	}
 	if answer.Refused != "" {

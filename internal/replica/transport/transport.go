@@ -87,7 +87,7 @@ type Transport struct {
 func New(ctx context.Context, cfg Config) *Transport {
 	t := &Transport{cfg: cfg, ctx: ctx, hosts: map[uint64]*otherHost{}, warned: map[string]time.Time{}, identifying: map[string]bool{}}
 	t.dialer = &dialer{Greeter: cfg.Greeter, tls: cfg.TLS, verify: cfg.VerifyMember, own: cfg.Dial, crew: &t.crew, garbled: t.garbled}
-	cfg.Greeter.IsNamed = t.isNamed
+	cfg.Greeter.Named = t.named
 	l := cfg.Listener
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {

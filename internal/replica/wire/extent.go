@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
+	"slices"
 )
 
 // A directory can go back in time, as with a restored image of a virtual machine. Its member has then forgotten
@@ -51,11 +52,16 @@ func (h *Greeter) CheckGreeting(g *Greeting) error { return h.compare(g.From, g.
 
 // Two hosts that have both gone back refuse each other's greetings. Each must still get its proof, and before the other
 // one ends. So a host that refuses such a greeting first asks at the sender's address, then tells what it has heard, and
-// only then acts on the reply. A copy of the cluster runs at other addresses, and learns nothing.
+// only then acts on the reply. A copy of the cluster runs at other addresses, perhaps at former ones. So hosts that have
+// moved take no part in this.
 
-// isFromMember reports whether a greeting has the stored directory id, and an address from a Config or a log.
+// isFromMember reports whether a greeting has the stored directory id, and the only address that was named for its sender.
 func (h *Greeter) isFromMember(g *Greeting) bool {
-	return g.DirID != "" && h.DirOf(g.From) == g.DirID && h.IsNamed != nil && h.IsNamed(g.From, g.Address)
+	return g.DirID != "" && h.DirOf(g.From) == g.DirID && h.isOnlyAt(g.From, g.Address)
+}
+
+func (h *Greeter) isOnlyAt(host uint64, address string) bool {
+	return h.Named != nil && slices.Equal(h.Named(host), []string{address})
 }
 
 // audit adds what this host has heard of a member to an answer that opens no connection.
@@ -76,7 +82,11 @@ func (h *Greeter) MustAskBack(g *Greeting) bool {
 func (h *Greeter) CheckAdmitted(g *Greeting) error { return h.compare(g.From, g.DirID, g.Heard, true) }
 
 // CheckAnswer is like CheckGreeting, for the answer of a host. That is a proof if a Config or a log has named its address.
-func (h *Greeter) CheckAnswer(from uint64, a *Answer, named bool) error {
+func (h *Greeter) CheckAnswer(from uint64, a *Answer, address string) error {
+	named := h.Named != nil && slices.Contains(h.Named(from), address)
+	if a.Refused != "" {
+		named = h.isOnlyAt(from, address)
+	}
 	return h.compare(from, a.DirID, a.Heard, named)
 }
 

@@ -116,8 +116,8 @@ type Greeter struct {
 	Nameless bool
 	// Extents is nil if the host neither notices older copies of directories, nor helps others to.
 	Extents *Extents
-	// IsNamed reports whether a Config or a log has named this address for a host. It may be nil.
-	IsNamed func(host uint64, address string) bool
+	// Named returns the addresses that a Config or a log has named for a host, also former ones. It may be nil.
+	Named func(host uint64) []string
 }
 
 // ForPredecessor reports whether a greeting seems to be meant for a member that had this address before.

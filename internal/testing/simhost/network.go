@@ -47,9 +47,7 @@ func newNetwork(cfg transport.Config, clock *clock, o Options) *network {
 		cfg.Greeter.Self.Features, cfg.Greeter.Extents = 0, nil
 	}
 	n := &network{cfg: cfg, clock: clock, version: o.Version, hostAt: o.Dial, peers: map[uint64]*peer{}, received: map[uint64]uint64{}, reader: bufio.NewReader(nil)}
-	cfg.Greeter.IsNamed = func(id uint64, address string) bool {
-		return n.peers[id] != nil && n.peers[id].addresses.IsNamed(address)
-	}
+	cfg.Greeter.Named = func(id uint64) []string { return cmp.Or(n.peers[id], &peer{}).addresses.Named() }
 	return n
 }
 
@@ -176,7 +174,7 @@ func (n *network) connect(id uint64, address string, claimed bool) *link {
 	}
 	answer, named := to.accept(g), n.peers[id].addresses.IsNamed(address)
 	refusal, err := transport.Refusal(id, address, &answer)
-	err = cmp.Or(err, n.cfg.Greeter.CheckAnswer(id, &answer, named))
+	err = cmp.Or(err, n.cfg.Greeter.CheckAnswer(id, &answer, address))
 	if err != nil {
 		_ = n.cfg.Events.DialFailed(id, address, refusal, err) // contact shows no causes
 		return nil
@@ -208,7 +206,7 @@ func (n *network) accept(g *wire.Greeting) wire.Answer {
 	answer, mistaken := n.cfg.Greeter.Answer(g)
 	if n.cfg.Greeter.MustAskBack(g) {
 		if reply := n.ask(g.Address); reply != nil {
-			_ = n.cfg.Greeter.CheckAnswer(g.From, reply, true) // the greeter tells the host
+			_ = n.cfg.Greeter.CheckAnswer(g.From, reply, g.Address) // the greeter tells the host
 		}
 	}
 	if answer.Refused != "" {
