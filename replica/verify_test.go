@@ -11,6 +11,7 @@ import (
 	"io"
 	"maps"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -472,4 +473,48 @@ func TestStateFromBeforeOpenIsLoud(t *testing.T) {
 		require.NoError(t, c.Member(2).Replace(t.Context(), 1, 4, c.Address(4)))
 		assert.True(t, log.has(loud), "the only copy of the data is gone")
 	})
+}
+
+type notingDigests struct {
+	Counters
+	note func()
+}
+
+func (n notingDigests) Digest() (func(replica.DigestWriter) error, error) {
+	return func(w replica.DigestWriter) error { n.note(); _, err := io.WriteString(w, "x"); return err }, nil
+}
+
+func TestVerifyEverySpreadsTheGroups(t *testing.T) {
+	tier.LongWithRace(t)
+	for _, tt := range []struct {
+		shift int
+		stop  time.Duration
+	}{{0, 0}, {32, 0}, {0, 3 * time.Minute}} {
+		runInBubble(t, fmt.Sprintf("ids<<%d, stop of %v", tt.shift, tt.stop), func(t *testing.T) {
+			h := newHosts(t, 1, func(cfg *replica.Config) { cfg.VerifyEvery = 2 * time.Minute })
+			var mu sync.Mutex
+			now, most := 0, 0
+			count := func(by int) { mu.Lock(); defer mu.Unlock(); now += by; most = max(most, now) }
+			start := func() {
+				for _, id := range servers(60) {
+					_, err := replica.Start(t.Context(), h.hosts[1], replica.Group{ID: id << tt.shift, Members: map[uint64]string{1: h.Address(1)}},
+						notingDigests{Counters{}, func() { count(1); time.Sleep(time.Second); count(-1) }})
+					require.NoError(t, err)
+				}
+			}
+			start()
+			if tt.stop > 0 {
+				time.Sleep(5 * time.Second)
+				h.close(1)
+				time.Sleep(tt.stop)
+				h.open(1)
+				start()
+			}
+			time.Sleep(130 * time.Second)
+			h.close(1)
+			time.Sleep(2 * time.Second)
+			assert.Positive(t, most)
+			assert.Less(t, most, 10)
+		})
+	}
 }

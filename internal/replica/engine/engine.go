@@ -59,6 +59,7 @@ type Engine struct {
 	snapshots, stalledSnapshots snapshotTurns
 	proposed                    int    // the sum of calls.bytes over all groups
 	verifyTicks                 uint64 // Config.VerifyTicks
+	verifyAt                    uint64 // no regular comparison begins before this tick
 	leastRetained               int64  // Config.LeastRetained
 	full                        error  // why the log cannot grow, or nil
 	fullAt                      uint64 // the tick at which that has last changed

@@ -15,7 +15,7 @@ import (
 // mostAbsence limits the ticks for which a regular comparison waits for members that are down, as during a deployment.
 const mostAbsence = 120 * ElectionTicks
 
-// verifyInTurn visits each group at least four times in a period. So they do not all compare at once after a long stop.
+// verifyInTurn visits each group at least four times in a period.
 func (e *Engine) verifyInTurn() {
 	if e.verifyTicks == 0 {
 		return
@@ -40,21 +40,22 @@ func (g *Group) verifyIfDue() {
 	}
 	v.dueAt = cmp.Or(v.dueAt, e.now)
 	absent := slices.ContainsFunc(v.view(&g.node).Members, func(m comparison.Member) bool { return m.Down })
-	if absent && e.now < v.dueAt+min(mostAbsence, e.verifyTicks/4) {
+	if e.now < e.verifyAt || absent && e.now < v.dueAt+min(mostAbsence, e.verifyTicks/4) {
 		return
 	}
 	g.wake()
 	if marked := v.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node)); marked {
 		v.triedAt = now
+		e.verifyAt = e.now + e.verifyTicks/uint64(4*len(e.order)) // after a long stop, all groups are due at once
 	}
 	e.touch(g)
 }
 
 // periodOf returns the number of the period at a time. The periods of different groups begin at different times.
 func (n *node) periodOf(unixNano int64) uint64 {
-	const parts, stride = 1 << 16, 40503 // the golden ratio, whose multiples spread evenly
+	const goldenRatio = 0x9e3779b97f4a7c15 // its multiples spread evenly
 	length := n.engine.verifyTicks * uint64(n.engine.tickLength)
-	shift := length / parts * (n.id * stride % parts)
+	shift := (length >> 16) * (n.id * goldenRatio >> 48)
 	return (uint64(unixNano) + shift) / length
 }
 

@@ -19,7 +19,7 @@ type comparedTimes struct {
 
 	mu      sync.Mutex
 	byGroup map[uint64]int64 // in Unix nanoseconds; the file holds this as JSON
-	changed bool
+	changes int              // since the last save
 }
 
 func openComparedTimes(files raftlog.FS, dir string) *comparedTimes {
@@ -41,25 +41,29 @@ func (c *comparedTimes) get(group uint64) int64 {
 func (c *comparedTimes) set(group uint64, unixNano int64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.changed = c.changed || c.byGroup[group] != unixNano
+	if c.byGroup[group] != unixNano {
+		c.changes++
+	}
 	c.byGroup[group] = unixNano
 	if unixNano == 0 {
 		delete(c.byGroup, group)
 	}
 }
 
-// save makes the times durable. Only one goroutine may call it.
-func (c *comparedTimes) save() error {
+// save makes the times durable. Unless it is the last call, it waits until a sixteenth of them has changed, because it
+// writes them all. Only one goroutine may call it.
+func (c *comparedTimes) save(last bool) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !c.changed {
+	if c.changes == 0 || !last && c.changes < len(c.byGroup)/16 {
 		return nil
 	}
-	times := maps.Clone(c.byGroup)
-	c.changed = false
+	times, changes := maps.Clone(c.byGroup), c.changes
 	c.mu.Unlock() // a worker must not wait for the disk
 	err := writeFile(c.files, c.path, func(w io.Writer) error { return json.NewEncoder(w).Encode(times) })
 	c.mu.Lock()
-	c.changed = c.changed || err != nil
+	if err == nil {
+		c.changes -= changes
+	}
 	return err
 }

@@ -83,7 +83,7 @@ func (h *Host) watchAuditor() {
 			ended = true
 		case <-h.noted:
 		}
-		h.SaveNotes()
+		h.SaveNotes(ended)
 		select {
 		case <-h.ctx.Done():
 		case <-time.After(AuditorTicks * h.cfg.Tick):

@@ -195,8 +195,8 @@ func (k *Kernel) MeasureLoad(now raftlog.Stats) {
 
 // SaveNotes stores new extents and times of comparisons. A failure is no reason to stop: the log reports a disk that is full or broken, and
 // the next extent causes another attempt.
-func (k *Kernel) SaveNotes() {
-	if err := errors.Join(k.auditor.Save(), k.compared.save()); err != nil {
+func (k *Kernel) SaveNotes(last bool) {
+	if err := errors.Join(k.auditor.Save(), k.compared.save(last)); err != nil {
 		k.logger.Debug("storing how far the other members were, or the time of a comparison, has failed", "err", err)
 	}
 }

@@ -200,7 +200,7 @@ func (h *Host) Tick() {
 	h.kernel.MeasureLoad(h.writer.statsAt(h.clock.ticks))
 	h.kernel.CheckRoom(h.clock.ticks)
 	if h.clock.ticks%host.AuditorTicks == 0 {
-		h.kernel.SaveNotes()
+		h.kernel.SaveNotes(false)
 	}
 }
 
