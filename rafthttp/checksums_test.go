@@ -8,10 +8,15 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"os"
+	"slices"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/internal/testing/garble"
 	"github.com/raft/raft/raftpb"
 )
@@ -80,4 +85,24 @@ func TestFlippedBitChangesNoHandshake(t *testing.T) {
 		}
 	}
 	require.NotZero(t, accepted, "a proxy may change the host, and the case of a name")
+}
+
+func TestChecksumsTellASlowLinkFromASilentOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		sender, receiver := net.Pipe()
+		c := newConn(receiver, receiver, 1000, time.Second, 0)
+		c.beginChecks(receiver, nil)
+		go func() {
+			for piece := range slices.Chunk(new(checked.Encoder).Append(nil, bytes.Repeat(ping, 100)), 10) {
+				time.Sleep(time.Second / 2)
+				_, _ = sender.Write(piece)
+			}
+		}()
+		for range 100 {
+			_, err := c.in.next()
+			require.NoError(t, err)
+		}
+		_, err := c.in.next()
+		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
+	})
 }

@@ -183,11 +183,11 @@ type Config struct {
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.
 	PingInterval time.Duration
 
-	// IdleTimeout is how long a connection stays open if no byte arrives. While a large message
-	// arrives, each 64 KiB must also arrive within that time. At least 2*PingInterval. Default 5 s.
+	// IdleTimeout is how long a connection stays open if no byte arrives. From version 0.7 or earlier,
+	// each 64 KiB of a message must also arrive within that time. At least 2*PingInterval. Default 5 s.
 	IdleTimeout time.Duration
 
-	// SnapshotTimeout is how long a receiver waits for the next 64 KiB of a snapshot. Default 1
+	// SnapshotTimeout is how long a receiver waits for the next bytes of a snapshot. Default 1
 	// min. A sender has no such limit while it waits for the receiver to store the snapshot. It
 	// only requires a ping from the receiver within each IdleTimeout.
 	SnapshotTimeout time.Duration

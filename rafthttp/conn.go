@@ -50,8 +50,20 @@ func newConn(c net.Conn, r io.Reader, limit int, readTimeout, writeTimeout time.
 
 // beginChecks adds checksums in both directions. r is the reader of newConn, from which no frame was read yet.
 func (c *conn) beginChecks(r io.Reader, garbled func()) {
+	r = patientReader{Reader: r, resetDeadline: c.in.resetDeadline}
 	c.in = newFrameReader(checked.NewReader(r, c.in.br.Size(), garbled), c.in.max, c.in.resetDeadline)
 	c.out = &checked.Writer{To: c.Conn}
+}
+
+// patientReader restarts the timeout for each read. On a slow link, a block with many small frames may take long.
+type patientReader struct {
+	io.Reader
+	resetDeadline func()
+}
+
+func (p patientReader) Read(b []byte) (int, error) {
+	p.resetDeadline()
+	return p.Reader.Read(b)
 }
 
 // abort closes the connection at once. A normal close of a TLS connection first sends an alert,

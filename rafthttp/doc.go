@@ -112,8 +112,8 @@
 // message, ends the connection. A message whose From or To differs from the handshake is refused,
 // but the stream goes on. Only MsgTransferLeader may have another From: the target of the transfer.
 //
-// The receiver reads a frame in pieces of 64 KiB, and allocates memory only as they arrive. Each
-// piece must arrive within Config.IdleTimeout. A message that would take more than four times
+// The receiver reads a frame in pieces of 64 KiB, and allocates memory only as they arrive. Without
+// checksums, each piece must arrive within Config.IdleTimeout. A message that would take more than four times
 // Config.MaxFrameSize in memory is refused before it is decoded.
 //
 // # Checksums

@@ -129,7 +129,7 @@ func hasWrongSum(header http.Header) bool {
 // refuseGarbled turns checked.ErrGarbled into a refusal, and returns other errors unchanged.
 func refuseGarbled(err error, reason Reason) error {
 	if errors.Is(err, checked.ErrGarbled) {
-		return refusal(reason, "%v: if this repeats, check the network and its proxies", err)
+		return refusal(reason, "%v: if this repeats, check the network, and that its proxies pass all Raft- headers in both directions", err)
 	}
 	return err
 }
