@@ -45,6 +45,9 @@ var errNoETag = errors.New("the service has not confirmed the upload with an ETa
 // joins the parts, and a proxy may answer anything so.
 func (s *store) confirm(ctx context.Context, key *string, size int64) error {
 	object, err := s.client.HeadObject(ctx, &sdk.HeadObjectInput{Bucket: &s.bucket, Key: key})
+	if err != nil && codeOf(err) != "NotFound" {
+		return err
+	}
 	if err != nil || aws.ToString(object.ETag) == "" || aws.ToInt64(object.ContentLength) != size {
 		return errNoETag
 	}
