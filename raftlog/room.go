@@ -32,10 +32,6 @@ type spare struct {
 	err  error
 }
 
-// maxSpares is the largest number of spare files that the log keeps. It is more than one, because a
-// compaction may free several files at once, and the log soon needs them again.
-const maxSpares = 6
-
 // need classifies a write by how much of the last file it may fill while there is no spare file.
 type need int
 
@@ -162,7 +158,7 @@ func (l *Log) release() error {
 }
 
 // Shrink deletes the files that no group needs, except for two spare ones. Otherwise the log frees files only with its
-// next write, and keeps up to six.
+// next write, and keeps six, or about as many as it uses if the disk has much room.
 func (l *Log) Shrink() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -183,10 +179,7 @@ func (l *Log) Shrink() error {
 			return err
 		}
 	}
-	kept := min(2, len(l.spares.names))
-	l.spares.leftovers = append(l.spares.leftovers, l.spares.names[kept:]...)
-	l.spares.names = l.spares.names[:kept]
-	l.removeLeftovers()
+	l.keepSpares(2)
 	return nil
 }
 
@@ -312,6 +305,7 @@ func (l *Log) nextFile() error {
 	if err := l.retire(); err != nil {
 		return l.fail(err)
 	}
+	l.dropExtraSpares()
 	if !l.stall.room {
 		_ = l.reserve.take() // Open may have found no room for it
 	}
@@ -400,6 +394,7 @@ func (l *Log) openFile(h fileHeader, name string) (*file, error) {
 // retire takes old files out of the log if a restart does not need them. It keeps some of them as
 // spare files and deletes the others.
 func (l *Log) retire() error {
+	before := len(l.files.list)
 	removed := false
 	for old := l.files.retire(); old != nil; old = l.files.retire() {
 		l.stats.size.Add(-old.size)
@@ -407,7 +402,7 @@ func (l *Log) retire() error {
 		if err := old.file.Close(); err != nil {
 			return err
 		}
-		if len(l.spares.names) < maxSpares && old.size >= l.files.current().size && old.size <= l.opts.FileSize {
+		if len(l.spares.names) < l.mostSpares() && old.size >= l.files.current().size && old.size <= l.opts.FileSize {
 			l.spares.names = append(l.spares.names, old.name)
 			continue
 		}
@@ -419,6 +414,9 @@ func (l *Log) retire() error {
 		default:
 			return err
 		}
+	}
+	if len(l.files.list) < before {
+		l.dropExtraSpares()
 	}
 	if !removed {
 		return nil

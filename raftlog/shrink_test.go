@@ -2,11 +2,14 @@ package raftlog_test
 
 import (
 	"log/slog"
+	"slices"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/loghooks"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -38,4 +41,69 @@ func TestShrinkDeletesWhatACompactionHasFreed(t *testing.T) {
 	defer l.Close()
 	_, err = l.Group(1).Entries(100, 101, 1<<20)
 	assert.NoError(t, err)
+}
+
+// measuredFS reports a number of free bytes, and counts the files that the log fills with zeros.
+type measuredFS struct {
+	*memfs.FS
+	free int64
+	made int
+}
+
+func (m *measuredFS) Space(string) (free, size int64) { return m.free, 1 << 40 }
+
+func (m *measuredFS) Rename(from, to string) error {
+	if strings.HasSuffix(to, ".spare") {
+		m.made++
+	}
+	return m.FS.Rename(from, to)
+}
+
+func TestLongLogReusesItsFilesWhileThereIsRoom(t *testing.T) {
+	const fileSize, interval = 64 << 10, 200 // about 40 files
+	for _, event := range []string{"none", "the log shrinks", "the disk fills", "a host trims it"} {
+		t.Run(event, func(t *testing.T) {
+			files := &measuredFS{FS: memfs.New(), free: 1 << 40}
+			l, err := raftlog.Open("/log", raftlog.Options{FS: files, FileSize: fileSize, Synchronous: true, Logger: slog.New(slog.DiscardHandler)})
+			require.NoError(t, err)
+			defer l.Close()
+			var last uint64
+			write := func(entries int) {
+				for range entries {
+					last++
+					var b raftlog.Batch
+					require.NoError(t, b.Save(l.Group(1), nil, []*raftpb.Entry{{Index: last, Term: 1, Data: make([]byte, 10<<10)}}, &raftpb.HardState{Term: 1, Commit: last}))
+					require.NoError(t, l.Write(&b))
+				}
+			}
+			keep := func(entries uint64) {
+				var b raftlog.Batch
+				require.NoError(t, b.Compact(l.Group(1), last-entries))
+				require.NoError(t, l.Write(&b))
+				write(1)
+			}
+			write(interval)
+			for range 3 {
+				files.made = 0
+				write(interval)
+				keep(interval)
+			}
+			require.LessOrEqual(t, files.made, 1)
+
+			switch event {
+			case "the log shrinks":
+				keep(1)
+			case "the disk fills":
+				files.free = 1 << 20
+				write(10)
+			case "a host trims it":
+				loghooks.TrimSpares(l)
+			}
+			names, err := files.List("/log")
+			require.NoError(t, err)
+			names = slices.DeleteFunc(names, func(name string) bool { return name[0] != '0' })
+			spares := len(names) - int(l.Stats().Size/fileSize)
+			assert.Equal(t, event == "none", spares > 6, spares)
+		})
+	}
 }

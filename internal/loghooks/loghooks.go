@@ -1,5 +1,11 @@
-// Package loghooks lets this library read a log that raftlog.Open refuses. Package raftlog sets the variable.
+// Package loghooks lets this library read a log that raftlog.Open refuses, and free its room. Package raftlog sets the variables.
 package loghooks
+
+// LittleRoom is the number of free bytes on a disk below which a log should keep few spare files.
+const LittleRoom = 1 << 30
+
+// TrimSpares deletes all but six spare files of a *raftlog.Log. Unlike Shrink, it copies no records.
+var TrimSpares func(log any)
 
 // Doubts says what the lost writes of a log may have done to group 0.
 type Doubts struct {

@@ -50,7 +50,11 @@ func (h *Host) start(ctx context.Context, group Group, machine AnyMachine, start
 	}()
 	ended := make(chan struct{})
 	g, err := launch.Open(ctx, machine, LaunchOptions{
-		SnapshotBytes: h.cfg.SnapshotBytes, Prepare: func(files *snapshot.Dir) { files.Pace(h.writing, h.sending, ended) },
+		SnapshotBytes: h.cfg.SnapshotBytes,
+		Prepare: func(files *snapshot.Dir) {
+			files.Pace(h.writing, h.sending, ended)
+			files.MakeRoom = h.trimLog
+		},
 		Random: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), // a PCG needs little memory, which matters with thousands of groups
 	})
 	if err != nil {

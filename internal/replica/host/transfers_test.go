@@ -31,7 +31,7 @@ func TestSnapshotTransferWaitsForTheOneItReplaces(t *testing.T) {
 		stopped := false
 		former := fetching{cancel: func() { stopped = true }, done: make(chan struct{})}
 		r.fetch = &former
-		h := &Host{Kernel: &Kernel{logger: quiet}, ctx: t.Context(), receiving: make(chan struct{}, 1)}
+		h := &Host{Kernel: &Kernel{logger: quiet, log: log}, ctx: t.Context(), receiving: make(chan struct{}, 1)}
 		h.fetch(&Worker{closed: true}, engine.FetchSnapshot{Group: g, From: 2, Info: &engine.SnapshotInfo{Index: 9, Term: 3}})
 		synctest.Wait()
 		assert.True(t, stopped)

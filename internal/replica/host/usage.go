@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/loghooks"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -28,6 +29,9 @@ func (h *Host) watchSpace() {
 		free, size := files.Space(h.cfg.Dir)
 		h.space.free.Store(free)
 		h.space.size.Store(size)
+		if free < loghooks.LittleRoom {
+			h.trimLog()
+		}
 		select {
 		case <-h.ctx.Done():
 			return
@@ -38,12 +42,16 @@ func (h *Host) watchSpace() {
 	}
 }
 
-// shrinkLog gives room back, if the host has started a replica.Pinner. The next write reports a failure.
+// shrinkLog gives room back, and more of it if the host has started a replica.Pinner. The next write reports a failure.
 func (h *Host) shrinkLog() {
 	if h.frugal.Load() {
 		_ = h.log.Shrink()
+	} else {
+		h.trimLog()
 	}
 }
+
+func (h *Host) trimLog() { loghooks.TrimSpares(h.log) }
 
 // usage implements engine.Config.Usage.
 func (h *Host) usage() *wire.Usage {

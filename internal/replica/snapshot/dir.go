@@ -13,12 +13,16 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/notify"
+	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
 
 // Dir holds a group's snapshot files. Only complete, durable files have their final names.
 type Dir struct {
+	// MakeRoom is called if a snapshot does not fit on the disk. It may be nil.
+	MakeRoom func()
+
 	fs    raftlog.FS
 	path  string
 	group uint64
@@ -170,7 +174,7 @@ func (d *Dir) save(info *engine.SnapshotInfo, pacer *Pacer, write func(io.Writer
 	if err != nil {
 		return nil, err
 	}
-	size, err := d.fill(f, header, pacer, write)
+	size, err := d.fill(insisting{File: f, makeRoom: d.MakeRoom}, header, pacer, write)
 	// Close before publish: Windows cannot rename an open file.
 	if failed := f.Close(); failed != nil {
 		err = errors.Join(err, fmt.Errorf("replica: %w", failed))
@@ -233,6 +237,21 @@ func (d *Dir) publish(from, to string) error {
 		return fmt.Errorf("replica: %w", err)
 	}
 	return nil
+}
+
+// insisting repeats a write that has found no room, after it has asked for some.
+type insisting struct {
+	raftlog.File
+	makeRoom func()
+}
+
+func (f insisting) WriteAt(b []byte, offset int64) (int, error) {
+	n, err := f.File.WriteAt(b, offset)
+	if !oserr.NoRoom(err) || f.makeRoom == nil {
+		return n, err
+	}
+	f.makeRoom()
+	return f.File.WriteAt(b, offset)
 }
 
 // steadyWriter syncs a file piece by piece: one large sync would delay the log on the same disk.

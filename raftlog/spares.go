@@ -1,0 +1,48 @@
+package raftlog
+
+import "github.com/raft/raft/internal/loghooks"
+
+// fewSpares is the number of spare files that the log may always keep. It is more than one, because a
+// compaction may free several files at once, and the log soon needs them again.
+const fewSpares = 6
+
+// mostSpares returns how many spare files the log keeps. A compaction usually frees about half of the files, and new
+// ones would double what the log writes. But on a disk with little room, a snapshot may need that room meanwhile.
+func (l *Log) mostSpares() int {
+	if len(l.files.list) <= minFiles {
+		return fewSpares
+	}
+	if disk, ok := l.opts.FS.(interface {
+		Space(string) (free, size int64)
+	}); ok {
+		if free, _ := disk.Space(l.dir); free < loghooks.LittleRoom+4*l.stats.size.Load() {
+			return fewSpares
+		}
+	}
+	return max(fewSpares, len(l.files.list)*5/4)
+}
+
+// keepSpares deletes all spare files but n.
+func (l *Log) keepSpares(n int) {
+	n = min(n, len(l.spares.names))
+	l.spares.leftovers = append(l.spares.leftovers, l.spares.names[n:]...)
+	l.spares.names = l.spares.names[:n]
+	l.removeLeftovers()
+}
+
+// dropExtraSpares gives room back after the log has shrunk, or the disk has filled.
+func (l *Log) dropExtraSpares() {
+	if most := l.mostSpares(); len(l.spares.names) > most {
+		l.keepSpares(most)
+	}
+}
+
+func init() { loghooks.TrimSpares = func(log any) { log.(*Log).trimSpares() } }
+
+func (l *Log) trimSpares() {
+	l.writing.Lock()
+	defer l.writing.Unlock()
+	if l.Err() == nil && len(l.spares.names) > fewSpares {
+		l.keepSpares(fewSpares)
+	}
+}
