@@ -32,8 +32,6 @@ type Kernel struct {
 	workers []*Worker
 	load    engine.Load
 	frugal  atomic.Bool // a machine is a replica.Pinner
-	// quickSteps is set if the machine that was started last cannot hold up a step.
-	quickSteps atomic.Bool
 
 	measured raftlog.Stats // at the last update of the load; only MeasureLoad uses it
 	full     bool          // the engines know that the log is full; only CheckRoom uses it

@@ -98,7 +98,6 @@ func (l *Launch) Open(ctx context.Context, machine AnyMachine, o LaunchOptions) 
 	if CapabilitiesOf(machine).Pinner() != nil {
 		k.frugal.Store(true)
 	}
-	k.quickSteps.Store(!CapabilitiesOf(machine).PreviewMayWait())
 	RunnerOf(l.group).connect(runnerHooks{Event: func(f func(*engine.Engine)) { w.Event(f) }, Report: w.applied, Jobs: o.Jobs})
 	k.network.Reach(members, false) // use the configured addresses until the log provides addresses
 	return l.group, nil

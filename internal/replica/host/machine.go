@@ -89,8 +89,6 @@ type Capable interface {
 	Pinner() Pin
 	// Previewer returns nil unless the machine is a replica.Previewer.
 	Previewer() func([]*raftpb.Entry)
-	// PreviewMayWait is true for each Previewer but that of package raftsql.
-	PreviewMayWait() bool
 }
 
 // CapabilitiesOf returns those methods. A wrapper of a machine embeds the result.
@@ -104,7 +102,6 @@ func CapabilitiesOf(m AnyMachine) Capable {
 type incapable struct{}
 
 func (incapable) Pinner() Pin                      { return nil }
-func (incapable) PreviewMayWait() bool             { return false }
 func (incapable) Previewer() func([]*raftpb.Entry) { return nil }
 
 // Typed turns a Machine into an AnyMachine.
@@ -149,12 +146,6 @@ func (t *Typed[M, C, R]) Pinner() Pin {
 		return nil
 	}
 	return t.extras.Pin
-}
-
-// PreviewMayWait implements Capable.
-func (t *Typed[M, C, R]) PreviewMayWait() bool {
-	_, quick := any(t.Machine).(interface{ PreviewNeverWaits() })
-	return !quick && t.Previewer() != nil
 }
 
 // Previewer implements Capable.

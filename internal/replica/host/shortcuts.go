@@ -7,12 +7,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Each hand-off between goroutines wakes a thread, and a lone call waits for that. So a host with a single group takes two
-// shortcuts while its load is light:
-//   - The goroutine that has received frames, or has written a batch, steps an idle worker itself.
-//   - That step encrypts and sends its frames itself.
-//
-// Under more load they would do harm, because the hand-offs let calls share packets and syncs.
+// Each hand-off between goroutines wakes a thread, and a lone call waits for that. So while the load of a host with a
+// single group is light, its worker encrypts and sends its frames itself. Under more load that would do harm, because the
+// hand-off lets calls share packets.
 
 const (
 	// A light step has at most fewCalls, with fewBytes. One transaction of raftsql makes two commands.
@@ -54,16 +51,3 @@ func hasFewCalls(in *engine.Input) bool {
 
 // takesShortcuts may be called by any goroutine, once the loops exist.
 func (h *Host) takesShortcuts() bool { return !h.many && h.loops[0].load.isLight() }
-
-// tryStep steps the worker on the caller's goroutine, if that is a shortcut. Calls are left to loop.gather.
-func (l *loop) tryStep() (stepped bool) {
-	if !l.host.takesShortcuts() || !l.host.quickSteps.Load() || l.waitingCalls() > 0 {
-		return false
-	}
-	if idle := l.stepping.TryLock(); !idle {
-		return false
-	}
-	defer l.stepping.Unlock()
-	l.step()
-	return true
-}

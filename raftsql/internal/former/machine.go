@@ -80,9 +80,6 @@ func (m *machine) At(p replica.Position) {
 
 func (m *machine) Preview(index uint64, entry []byte) { m.pages.Preview(index, entry) }
 
-// PreviewNeverWaits lets package replica call Preview on the goroutines that receive.
-func (m *machine) PreviewNeverWaits() {}
-
 func (m *machine) Pin() (io.ReaderAt, int64, func()) { return m.pages.Pin() }
 
 func (m *machine) Apply(data []byte) engine.Result {
