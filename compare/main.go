@@ -194,6 +194,7 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 			if len(c.Headlines) == 0 {
 				continue
 			}
+			c.Extra = max(0, c.ManualRounds-1) / max(1, o.rounds)
 			c.Sides = slices.DeleteFunc(c.Sides, func(s measure.Side) bool { return s.Variant })
 		}
 		if o.alone {

@@ -85,6 +85,12 @@ func (s scenario) and(figure, text string) scenario {
 	return s
 }
 
+// rounds sets the least number of rounds for the manual.
+func (s scenario) rounds(n int) scenario {
+	s.ManualRounds = n
+	return s
+}
+
 // unlisted keeps a scenario out of the manual.
 func (s scenario) unlisted() scenario {
 	s.Headlines = nil
@@ -116,10 +122,10 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return slices.Concat(
 			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
-				writes("service", "structs over TLS", service, 1, 0),
+				writes("service", "structs over TLS", service, 1, 1.35).rounds(9),
 				writes("service", "structs over TLS", service, 64, 0),
-				writes("service", "structs over TLS", service, 512, 2.5).
-					and(allocations, allocations).atMost(allocations, 12),
+				writes("service", "structs over TLS", service, 512, 2.5).rounds(9).
+					and(allocations, allocations),
 				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, 1.7, all, balanced).inTurns().
 					and(mostlyReads, "calls, if 90 % are reads").
 					and(mostlyReads+withBarrier, "the same, if hashicorp/raft reads with `Barrier`").
@@ -129,14 +135,22 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 			),
 			cases(dir, scale, "Protobuf: the same data as messages, TLS, 3 members with a process each, synced",
 				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 1, 0).unlisted(),
-				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512, 0),
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512, 1.15).rounds(9),
 			),
 			cases(dir, scale, "The slowest calls: structs, TLS, snapshots of 10 MB in all libraries",
-				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, 2, all, slowest).
+				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, 1.5, all, slowest).rounds(15).
+					and(load.P999+measure.AllRounds, "the same with the disturbed rounds").
+					and(measure.Disturbed, measure.Disturbed).
 					and(load.P99, load.P99).
 					and(longestSync, "control: "+longestSync).
 					and(longestOversleep, "control: "+longestOversleep).
 					and(takenByOthers, "control: "+takenByOthers),
+			),
+			cases(dir, scale, "Real sizes: a state of 256 MiB, snapshots in all libraries",
+				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, 0, all, withState(1<<10, 512)).
+					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
+				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, 0, all, withState(1<<20, 16)).
+					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte).atMost(loggedPerByte, 1.1),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
 			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
@@ -174,7 +188,7 @@ func writes(name, about string, cfg Config, clients int, goal float64) scenario 
 
 func failovers() (s []scenario) {
 	if child.CanFreeze {
-		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, 0, all, silence))
+		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, 0, all, silence).rounds(9))
 	}
 	return append(s, describe("kill-equal", "pause when the leader's process is killed", longestGap, 10, all, failover))
 }

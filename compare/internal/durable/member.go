@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -26,9 +27,11 @@ type Config struct {
 	Commands  commands
 	// With TLS, the members use the certificate in their working directory.
 	TLS bool
-	// SnapshotAfter is the number of commands of valueSize after which a snapshot is due. With 0,
+	// SnapshotAfter is the number of commands after which a snapshot is due. With 0,
 	// package replica keeps its default, and the others take no snapshots.
 	SnapshotAfter int
+	// CommandBytes is the size of those commands. Default valueSize.
+	CommandBytes int
 	// StateBytes is the size of the filling in a snapshot.
 	StateBytes int
 	// If CommitTime is not 0, the machine syncs a file for each commit, and then waits that long.
@@ -41,7 +44,7 @@ type Config struct {
 
 // keptEntries is the log that the others keep before a snapshot. Like that of package replica, it reaches back to
 // the previous one, so a follower that lags a little needs no snapshot.
-func (c Config) keptEntries() uint64 { return uint64(max(1024, c.SnapshotAfter)) }
+func (c Config) keptEntries() uint64 { return uint64(cmp.Or(c.SnapshotAfter, 1024)) }
 
 // node is a library's member of all groups. Groups are numbered from 1.
 type node interface {
@@ -119,8 +122,8 @@ type Status struct {
 	// Applied counts the commands of all groups, and Led the groups that the member leads.
 	Applied, Led uint64
 	// The other fields describe group 1. See state.
-	Leader, Disorder, Commits, Snapshots uint64
-	LongestGap                           time.Duration
+	Leader, Disorder, Commits, Snapshots, Saved uint64
+	LongestGap                                  time.Duration
 }
 
 // Status describes a member.
@@ -137,6 +140,7 @@ func (m *Member) Status(id uint64, s *Status) error {
 	s.Disorder = first.disorder.Load()
 	s.Commits = first.commits.Load()
 	s.Snapshots = first.snapshots.Load()
+	s.Saved = first.saved.Load()
 	s.LongestGap = time.Duration(first.longestGap.Load())
 	return nil
 }

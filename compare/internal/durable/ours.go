@@ -1,6 +1,7 @@
 package durable
 
 import (
+	"cmp"
 	"context"
 	"io"
 	"log/slog"
@@ -42,7 +43,7 @@ func (n *ourNode[C]) open(cfg Config) (err error) {
 	n.members = make([]*replica.Member[ourMachine[C], C, struct{}], cfg.Groups+1)
 	n.cfg = replica.Config{
 		ID: cfg.ID, Dir: cfg.Dir, Members: cfg.Members, Listen: cfg.Listen, Logger: slog.New(slog.DiscardHandler),
-		Quiesce: cfg.Groups > 1, SnapshotBytes: int64(cfg.SnapshotAfter) * (valueSize + 16),
+		Quiesce: cfg.Groups > 1, SnapshotBytes: int64(cfg.SnapshotAfter) * int64(cmp.Or(cfg.CommandBytes, valueSize)+16),
 	}
 	if cfg.TLS {
 		if n.cfg.TLS, err = tlsFiles.Load(nil); err != nil {

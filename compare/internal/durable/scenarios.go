@@ -16,6 +16,7 @@ const (
 	processorTime  = "processor time of a write, all members"
 	allocations    = "allocations of a write, all members"
 	writtenPerByte = "written to disk per byte"
+	loggedPerByte  = "written per byte, without the snapshots"
 	atRate         = "at 5,000 a second, "
 	longestGap     = "longest gap"
 	caughtUp       = "until it has caught up"
@@ -83,6 +84,27 @@ func large(size, clients int) func(*cluster) {
 			c.report("peak memory of the leader", "MB", after.Peak/1e6)
 			c.report(writtenPerByte, "", (after.Written-before.Written)/float64(o.Done)/float64(size))
 		})
+	}
+}
+
+// withState measures commands of a size, while a snapshot of 256 MiB is due after as many bytes of commands. It measures
+// two such intervals, once the logs have been compacted.
+func withState(size, clients int) func(*cluster) {
+	return func(c *cluster) {
+		state := c.scale.Of(256 << 20)
+		interval := max(1, state/size)
+		c.start(setup{Config: Config{StateBytes: state, SnapshotAfter: interval, CommandBytes: size}})
+		c.load(c.leader, Load{Clients: clients, Size: size, Count: 3 * interval})
+		before, used := c.status(c.leader), c.used(c.leader)
+		o := c.load(c.leader, Load{Clients: clients, Size: size, Count: 2 * interval})
+		saved := float64(c.status(c.leader).Saved - before.Saved)
+		written := c.used(c.leader).Written - used.Written
+		bytes := float64(o.Done) * float64(size)
+		c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
+		c.reportLatency("", o)
+		c.report(writtenPerByte, "", written/bytes)
+		c.report(loggedPerByte, "", (written-saved)/bytes)
+		c.figures = append(c.figures, control("snapshots of the leader", "", saved/float64(state), 0))
 	}
 }
 

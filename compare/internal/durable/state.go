@@ -3,10 +3,11 @@ package durable
 import (
 	"encoding/binary"
 	"io"
-	"math/rand/v2"
 	"os"
 	"sync/atomic"
 	"time"
+
+	"github.com/raft/raft/compare/internal/measure"
 )
 
 // state is the state machine of all libraries. It counts commands. The first eight bytes of a command
@@ -20,6 +21,7 @@ type state struct {
 
 	// disorder counts the ordered commands that did not follow their predecessor.
 	applied, disorder, commits, snapshots atomic.Uint64
+	saved                                 atomic.Uint64 // the bytes of all snapshots
 	longestGap                            atomic.Int64
 }
 
@@ -103,10 +105,19 @@ func (s *state) snapshot() func(io.Writer) error {
 		if err := binary.Write(w, binary.BigEndian, saved); err != nil || s.cfg.StateBytes == 0 {
 			return err
 		}
-		_, err := io.CopyN(w, rand.NewChaCha8([32]byte{}), int64(s.cfg.StateBytes))
-		return err
+		for left := s.cfg.StateBytes; left > 0; left -= len(filling) {
+			n, err := w.Write(filling[:min(left, len(filling))])
+			if err != nil {
+				return err
+			}
+			s.saved.Add(uint64(n))
+		}
+		return nil
 	}
 }
+
+// filling is repeated in a snapshot. No library compresses it.
+var filling = measure.Payloads(1, 32<<10)[0]
 
 func (s *state) restore(r io.Reader) error {
 	var saved [2]uint64

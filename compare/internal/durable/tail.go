@@ -26,20 +26,20 @@ func slowest(c *cluster) {
 	c.load(c.leader, Load{Clients: 512, Count: c.scale.Of(35_000)})
 	before := c.snapshots()
 	var o Outcome
-	s := c.stallsDuring(func() { o = c.load(c.leader, Load{Rate: 15_000, For: c.scaled(6 * time.Second)}) })
+	s := c.stallsDuring(func() { o = c.load(c.leader, Load{Rate: 15_000, For: c.scaled(7 * time.Second)}) })
 	c.reportTime(load.P50, o.P50)
 	c.figures = append(c.figures,
 		measure.Figure{Name: load.P99, Unit: "ms", Value: milliseconds(o.P99), EachRound: true},
 		measure.Figure{Name: load.P999, Unit: "ms", Value: milliseconds(o.P999), EachRound: true},
-		control(longestSync, "ms", milliseconds(s.sync)),
-		control(longestOversleep, "ms", milliseconds(s.oversleep)),
-		control(takenByOthers, "", s.taken),
-		control("snapshots, all members", "", float64(c.snapshots()-before)),
+		control(longestSync, "ms", milliseconds(s.sync), 10),
+		control(longestOversleep, "ms", milliseconds(s.oversleep), 10),
+		control(takenByOthers, "", s.taken, 0.2),
+		control("snapshots, all members", "", float64(c.snapshots()-before), 0),
 	)
 }
 
-func control(name, unit string, value float64) measure.Figure {
-	return measure.Figure{Name: name, Unit: unit, Value: value, EachRound: true, Control: true}
+func control(name, unit string, value, harmless float64) measure.Figure {
+	return measure.Figure{Name: name, Unit: unit, Value: value, EachRound: true, Control: true, Harmless: harmless}
 }
 
 func (c *cluster) snapshots() uint64 {

@@ -21,6 +21,8 @@ type Case struct {
 	Goals []Goal
 	// Headlines are the rows of the case in the summary. Most cases have none.
 	Headlines []Headline
+	// ManualRounds is the least number of rounds for the manual. Run repeats the case Extra times in each round.
+	ManualRounds, Extra int
 }
 
 // Title identifies the case.
@@ -87,10 +89,12 @@ type Figure struct {
 	Value      float64
 	// More is set if a higher value is better.
 	More bool
-	// With EachRound, tables list all values instead of their range.
+	// With EachRound, tables list up to five values instead of their range.
 	EachRound bool
 	// A Control describes the circumstances of a run. It has no ratio.
 	Control bool
+	// If Harmless is set, a control above it can spoil its round: see Result.dropDisturbed.
+	Harmless float64
 }
 
 // Find returns the figure with this name. There must be one.

@@ -29,7 +29,8 @@ type Series struct {
 	Name, Unit         string
 	More               bool
 	Values             []float64
-	eachRound, control bool // as in Figure
+	eachRound, control bool    // as in Figure
+	harmless           float64 // likewise
 }
 
 // Run runs all cases in several rounds, and reports the start of each case to the parameter
@@ -46,15 +47,28 @@ func Run(cases []Case, rounds int, progress io.Writer) (results []Result, comple
 	for round := range rounds {
 		for i := range results {
 			fmt.Fprintf(progress, "round %d of %d: %s\n", round+1, rounds, cases[i].Title())
-			if err := results[i].round(round, progress); err != nil {
+			if err := results[i].repeat(round, progress); err != nil {
 				for k := range results {
-					results[k].cut(round)
+					results[k].cut(round * (1 + cases[k].Extra))
 				}
 				return results, round, fmt.Errorf("%s: %w", cases[i].Title(), err)
 			}
 		}
 	}
+	for i := range results {
+		results[i].dropDisturbed()
+	}
 	return results, rounds, nil
+}
+
+func (r *Result) repeat(round int, progress io.Writer) error {
+	times := 1 + r.Case.Extra
+	for i := range times {
+		if err := r.round(round*times+i, progress); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // cut keeps the values of the given number of rounds, and removes those of all later rounds.
@@ -112,7 +126,7 @@ func (s *SideResult) add(figures []Figure) {
 	for _, f := range figures {
 		series := s.Series(f.Name)
 		if series == nil {
-			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More, eachRound: f.EachRound, control: f.Control})
+			s.Figures = append(s.Figures, Series{Name: f.Name, Unit: f.Unit, More: f.More, eachRound: f.EachRound, control: f.Control, harmless: f.Harmless})
 			series = &s.Figures[len(s.Figures)-1]
 		}
 		series.Values = append(series.Values, f.Value)

@@ -112,7 +112,7 @@ func spread(s *Series) string {
 	if len(s.Values) < 2 || number(s.Min()) == number(s.Max()) {
 		return ""
 	}
-	if s.eachRound {
+	if s.eachRound && len(s.Values) <= 5 {
 		var all []string
 		for _, v := range s.Values {
 			all = append(all, number(v))
