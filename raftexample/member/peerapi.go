@@ -2,6 +2,7 @@ package member
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -17,6 +18,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/checked"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -48,7 +50,7 @@ func (m *Member) peerHandler() http.Handler {
 		}
 		local.ServeHTTP(w, r)
 	})))
-	return m.fromCluster(mux)
+	return m.fromCluster(withSums(mux))
 }
 
 // fromCluster refuses requests that come from a browser or from a member of another cluster.
@@ -128,12 +130,16 @@ func (c *peerClient) do(ctx context.Context, method, target, body string) (int, 
 		return 0, nil, err
 	}
 	r.Header.Set(clusterHeader, strconv.FormatUint(c.clusterID, 16))
+	r.Header.Set(sumHeader, requestSum(r, []byte(body)))
 	resp, err := c.client.Do(r)
 	if err != nil {
 		return 0, nil, err
 	}
 	defer resp.Body.Close() //nolint:errcheck // the body was only read
 	data, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswerBytes))
+	if sum := resp.Header.Get(sumHeader); sum != "" && sum != answerSum(resp.StatusCode, data) {
+		return 0, nil, cmp.Or(err, checked.ErrGarbled)
+	}
 	return resp.StatusCode, data, err
 }
 
