@@ -114,7 +114,7 @@ var client = &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 100}}
 
 // Request sends a request to a member and returns the answer.
 func (c *Cluster) Request(ctx context.Context, method string, id int, path string) (status int, body string, err error) {
-	return c.send(ctx, method, id, path, "")
+	return c.Send(ctx, method, id, path, "")
 }
 
 // Change asks a member for a change by package admin, which must succeed.
@@ -122,12 +122,13 @@ func (c *Cluster) Change(ctx context.Context, id int, route string, change admin
 	c.t.Helper()
 	content, err := json.Marshal(change)
 	require.NoError(c.t, err)
-	status, body, err := c.send(ctx, http.MethodPost, id, "raft/"+route, string(content))
+	status, body, err := c.Send(ctx, http.MethodPost, id, "raft/"+route, string(content))
 	require.NoError(c.t, err)
 	require.Equal(c.t, http.StatusOK, status, body)
 }
 
-func (c *Cluster) send(ctx context.Context, method string, id int, path, content string) (status int, body string, err error) {
+// Send is like Request, with a body.
+func (c *Cluster) Send(ctx context.Context, method string, id int, path, content string) (status int, body string, err error) {
 	url := fmt.Sprintf("http://127.0.0.1:%d/%s", c.port+1000+id, path)
 	req, err := http.NewRequestWithContext(ctx, method, url, strings.NewReader(content))
 	if err != nil {
