@@ -60,7 +60,7 @@ func main() {
 // load reads the released modules in a directory.
 func load(dir string) (api, error) {
 	patterns := []string{"./..."}
-	for _, module := range []string{"raftexample", "raftsql", "raftsql/tools"} {
+	for _, module := range []string{"raftexample", "raftfsm", "raftsql", "raftsql/tools"} {
 		if _, err := os.Stat(filepath.Join(dir, module)); err == nil {
 			patterns = append(patterns, "./"+module+"/...")
 		}

@@ -1,3 +1,3 @@
-// Package moving has the code of docs/move/moving.md, with which a program moves from hashicorp/raft to
-// package replica. Users copy wrapper.go and move.go. The page shows everything below the imports of page_test.go.
+// Package moving has the wrapper with which a program moves from dragonboat to package replica. Users copy
+// dragonboat.go, as docs/move/moving.md describes.
 package moving

@@ -1,95 +1,136 @@
 package moving
 
 import (
+	"bytes"
+	"context"
 	"encoding/json"
+	"fmt"
 	"io"
-	"strings"
+	"log/slog"
 	"testing"
 	"testing/synctest"
+	"time"
 
+	"github.com/lni/dragonboat/v4"
+	"github.com/lni/dragonboat/v4/config"
+	"github.com/lni/dragonboat/v4/plugin/tan"
+	sm "github.com/lni/dragonboat/v4/statemachine"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
 )
 
-// tally is the state of a machine for dragonboat. It counts commands, and skips an index that it has seen.
-type tally struct{ Count, Last uint64 }
+func quiet(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) }
 
-func (s *tally) update(index uint64) {
-	if index > s.Last {
-		s.Last = index
-		s.Count++
+func backup(t *testing.T, m interface {
+	Backup(context.Context, io.Writer) error
+}) io.Reader {
+	var b bytes.Buffer
+	require.NoError(t, m.Backup(t.Context(), &b))
+	return &b
+}
+
+// counter is a plain machine. It has the export and the load command of the manual.
+type counter struct{ tally }
+
+func (c *counter) Update(e sm.Entry) (_ sm.Result, err error) {
+	if state, loads := bytes.CutPrefix(e.Cmd, []byte("load")); loads {
+		err = c.RecoverFromSnapshot(bytes.NewReader(state), nil, nil)
+		c.Last = e.Index
+	}
+	c.update(e.Index)
+	return sm.Result{Value: c.Count}, err
+}
+
+func (c *counter) Lookup(any) (any, error) { return json.Marshal(c.tally) }
+
+func (c *counter) SaveSnapshot(w io.Writer, _ sm.ISnapshotFileCollection, _ <-chan struct{}) error {
+	return json.NewEncoder(w).Encode(c.tally)
+}
+
+func (c *counter) RecoverFromSnapshot(r io.Reader, _ []sm.SnapshotFile, _ <-chan struct{}) error {
+	return json.NewDecoder(r).Decode(&c.tally)
+}
+
+func (*counter) Close() error { return nil }
+
+type concurrentCounter struct{ counter }
+
+func (c *concurrentCounter) Update(entries []sm.Entry) ([]sm.Entry, error) {
+	return plain{&c.counter}.Update(entries)
+}
+
+func (c *concurrentCounter) PrepareSnapshot() (any, error) { return c.tally, nil }
+
+func (*concurrentCounter) SaveSnapshot(state any, w io.Writer, _ sm.ISnapshotFileCollection, _ <-chan struct{}) error {
+	return json.NewEncoder(w).Encode(state)
+}
+
+var wrappers = map[string]func(string) *machine{
+	"plain":      func(string) *machine { return wrapPlain(&counter{}) },
+	"concurrent": func(string) *machine { return wrapConcurrent(&concurrentCounter{}) },
+}
+
+func TestSnapshotHasNoLaterCommand(t *testing.T) {
+	for name, create := range wrappers {
+		m, restarted := create(""), create("")
+		m.Apply(nil)
+		write, err := m.Snapshot()
+		require.NoError(t, err)
+		m.Apply(nil)
+		m.Apply(nil)
+		var file bytes.Buffer
+		require.NoError(t, write(&file))
+		require.NoError(t, restarted.Restore(&file))
+		require.EqualValues(t, 2, restarted.Apply(nil).Value, name)
 	}
 }
 
-type tallyDisk struct {
-	state     tally
-	committed uint64 // the index of Commit, which is not state.Last
-}
-
-// ported follows the manual's recipe for dragonboat.
-type ported struct {
-	state tally
-	at    replica.Position
-	disk  *tallyDisk
-}
-
-func (p *ported) At(at replica.Position) { p.at = at }
-
-func (p *ported) Apply([]byte) uint64 {
-	p.state.update(max(p.state.Last+1, p.at.Index))
-	return p.state.Count
-}
-
-func (p *ported) Snapshot() (func(io.Writer) error, error) {
-	state := p.state
-	return func(w io.Writer) error { return json.NewEncoder(w).Encode(state) }, nil
-}
-
-func (p *ported) Restore(r io.Reader) error { return json.NewDecoder(r).Decode(&p.state) }
-
-func (p *ported) Applied() (uint64, error) {
-	p.state = p.disk.state
-	return p.disk.committed, nil
-}
-
-func (p *ported) Commit(index uint64) error {
-	*p.disk = tallyDisk{state: p.state, committed: index}
-	return nil
-}
-
-func (*ported) Sync() error { return nil }
-
-func TestRecipeForDragonboatAppliesEachCommandOnce(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		var state io.Reader = strings.NewReader(`{"Count": 700, "Last": 1000}`)
-		want := uint64(700)
-		for _, step := range []string{"moved", "rebuilt"} {
-			disk := &tallyDisk{}
-			c := rafttest.NewCluster(t, 1, func(string) *ported { return &ported{disk: disk} }, quiet)
-			count := func() {
-				got, err := c.Member(1).Do(t.Context(), []byte("count"))
+func TestMoveAndWayBackApplyEachCommandOnce(t *testing.T) {
+	for name, create := range wrappers {
+		var state any
+		synctest.Test(t, func(t *testing.T) {
+			c := rafttest.NewCluster(t, 3, create, quiet, func(cfg *replica.Config) { cfg.SnapshotBytes = 200 })
+			require.NoError(t, c.Member(1).Restore(t.Context(), exported(1000, []byte(`{"Count": 700, "Last": 1000}`)), create("")))
+			for i := range 100 {
+				result, err := c.Member(2).Do(t.Context(), []byte("count"))
 				require.NoError(t, err)
-				want++
-				require.Equal(t, want, got, step)
+				require.EqualValues(t, 701+i, result.Value, name)
+				if i%10 == 0 {
+					c.Crash(2)
+					c.Start(2)
+				}
+				state, err = lookup(t.Context(), c.Member(2), nil)
+				require.NoError(t, err)
 			}
-			require.NoError(t, c.Member(1).Restore(t.Context(), state, &ported{disk: &tallyDisk{}}))
-			count()
-			synctest.Wait()
-			durable := *disk
-			count()
-			c.Crash(1)
-			*disk = durable // the crash undoes the last commit
-			c.Start(1)
-			count()
+		})
+		propose := startDragonboat(t)
+		propose(fmt.Appendf(nil, "load%s", state))
+		require.EqualValues(t, 801, propose([]byte("count")), name)
+	}
+}
 
-			c.Crash(1)
-			_, err := replica.Recover(c.Dir(1))
-			require.NoError(t, err)
-			c.Start(1)
-			count()
-			state = backup(t, c.Member(1))
-		}
+func startDragonboat(t *testing.T) (propose func([]byte) uint64) {
+	var reserved ports.Set
+	t.Cleanup(reserved.Close)
+	port, err := reserved.Base(0)
+	require.NoError(t, err)
+	address := fmt.Sprint("127.0.0.1:", port)
+	host, err := dragonboat.NewNodeHost(config.NodeHostConfig{
+		NodeHostDir: t.TempDir(), RTTMillisecond: 10, RaftAddress: address, Expert: config.ExpertConfig{LogDBFactory: tan.Factory},
 	})
+	require.NoError(t, err)
+	t.Cleanup(host.Close)
+	require.NoError(t, host.StartReplica(map[uint64]string{1: address}, false, func(uint64, uint64) sm.IStateMachine { return &counter{} },
+		config.Config{ReplicaID: 1, ShardID: 1, ElectionRTT: 10, HeartbeatRTT: 1}))
+	require.Eventually(t, func() bool { _, _, known, _ := host.GetLeaderID(1); return known }, time.Minute, time.Millisecond)
+	return func(command []byte) uint64 {
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		result, err := host.SyncPropose(ctx, host.GetNoOPSession(1), command)
+		require.NoError(t, err)
+		return result.Value
+	}
 }

@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"context"
@@ -21,7 +21,7 @@ func TestEmptyReadIsABarrier(t *testing.T) {
 		stores, leader := c.stores(t), c.Leader()
 		lagging := 1 + leader%3
 		c.CutOff(lagging)
-		_, err := c.Member(leader).Do(t.Context(), newCommand([]byte("key=new")))
+		_, err := c.Member(leader).Do(t.Context(), NewCommand([]byte("key=new")))
 		require.NoError(t, err)
 		require.Empty(t, stores[lagging].get("key"))
 		time.AfterFunc(time.Second, c.Heal)
@@ -61,7 +61,7 @@ func TestCallsOnAMemberThatIsCutOff(t *testing.T) {
 		c := startReplica(t)
 		leader := c.Leader()
 		follower := c.Member(1 + leader%3)
-		require.NoError(t, follower.Read(t.Context(), func(*machine) {}))
+		require.NoError(t, follower.Read(t.Context(), func(*Machine) {}))
 		time.Sleep(time.Minute)
 		require.True(t, follower.Status().Members[leader-1].Active)
 		c.CutOff(1 + leader%3)
@@ -70,9 +70,9 @@ func TestCallsOnAMemberThatIsCutOff(t *testing.T) {
 			call func(context.Context) error
 			want error
 		}{
-			{"ReadStale", func(ctx context.Context) error { return follower.ReadStale(ctx, 30*time.Second, func(*machine) {}) }, context.DeadlineExceeded},
+			{"ReadStale", func(ctx context.Context) error { return follower.ReadStale(ctx, 30*time.Second, func(*Machine) {}) }, context.DeadlineExceeded},
 			{"Snapshot", follower.Snapshot, context.DeadlineExceeded},
-			{"ReadLocal", func(ctx context.Context) error { return follower.ReadLocal(ctx, func(*machine) {}) }, nil},
+			{"ReadLocal", func(ctx context.Context) error { return follower.ReadLocal(ctx, func(*Machine) {}) }, nil},
 		} {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 			assert.ErrorIs(t, tc.call(ctx), tc.want, tc.name)
@@ -83,11 +83,11 @@ func TestCallsOnAMemberThatIsCutOff(t *testing.T) {
 }
 
 func TestPageShowsTheTestedCode(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/move/moving.md")
+	page, err := os.ReadFile("../docs/move/moving.md")
 	require.NoError(t, err)
 	var blocks []string
 	for _, block := range regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(page), -1) {
-		blocks = append(blocks, block[1])
+		blocks = append(blocks, strings.ReplaceAll(block[1], "raftfsm.", ""))
 	}
 	file, err := os.ReadFile("page_test.go")
 	require.NoError(t, err)

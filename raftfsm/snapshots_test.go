@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"bytes"
@@ -31,14 +31,14 @@ func (cancelling) Persist(sink raft.SnapshotSink) error {
 func TestCancelledSnapshotIsDiscarded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var s *store
-		c := cluster{rafttest.NewCluster(t, 1, func(string) *machine {
+		c := cluster{rafttest.NewCluster(t, 1, func(string) *Machine {
 			s = newStore()
-			return &machine{fsm: cancelling{s}}
+			return New(cancelling{s})
 		}, quiet)}
 		c.set(t, "key", "new")
 		assert.ErrorIs(t, c.Member(1).Snapshot(t.Context()), errCancelled)
 		assert.ErrorIs(t, c.Member(1).Backup(t.Context(), io.Discard), errCancelled)
-		_, err := moveBack(t.Context(), c.Member(1), newSnapshots(t))
+		_, err := MoveBack(t.Context(), c.Member(1), newSnapshots(t))
 		assert.ErrorIs(t, err, errCancelled)
 
 		c.Crash(1)
@@ -62,7 +62,7 @@ func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
 			require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
 
 			files := newSnapshots(t)
-			_, err := moveBack(t.Context(), c.Member(1), files)
+			_, err := MoveBack(t.Context(), c.Member(1), files)
 			require.NoError(t, err)
 			written, err := files.List()
 			require.NoError(t, err)
@@ -78,9 +78,9 @@ func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
 func TestServiceGoesOnFromTheBareSnapshotOfALongLog(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStore()
-		m := &machine{fsm: s}
+		m := New(s)
 		m.At(replica.Position{Index: 1e9, Term: 1})
-		m.Apply(newCommand([]byte("key=value")))
+		m.Apply(NewCommand([]byte("key=value")))
 		var bare bytes.Buffer
 		require.NoError(t, persist(s.clone(), &bare))
 		time.Sleep(time.Second)

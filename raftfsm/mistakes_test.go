@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"testing"
@@ -23,7 +23,7 @@ func TestMoveRefusesWrongEnd(t *testing.T) {
 			"noted while writes go on": early,
 		} {
 			c := startReplica(t)
-			assert.ErrorIs(t, move(t.Context(), c.Member(1), old.snapshots, end, newStore()), errWrongEnd, name)
+			assert.ErrorIs(t, Move(t.Context(), c.Member(1), old.snapshots, end, newMachine("")), errWrongEnd, name)
 			assert.Zero(t, len(c.state(t).Values), name)
 		}
 	})
@@ -44,7 +44,7 @@ func TestMoveBackKeepsSnapshotsOfOldMember(t *testing.T) {
 		old.finish(t)
 		before, err := old.snapshots.List()
 		require.NoError(t, err)
-		_, err = moveBack(t.Context(), startReplica(t).Member(1), old.snapshots)
+		_, err = MoveBack(t.Context(), startReplica(t).Member(1), old.snapshots)
 		require.ErrorIs(t, err, errNotEmpty)
 		after, err := old.snapshots.List()
 		require.NoError(t, err)

@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"bytes"
@@ -14,8 +14,17 @@ import (
 	"github.com/raft/raft/replica"
 )
 
+type wrapping interface {
+	replica.Machine[Command, any]
+	wrapper() *Machine
+}
+
+func (m *Machine) wrapper() *Machine { return m }
+
+// ErrUsed is the error of Move for a cluster that has had a command or a move.
+var ErrUsed = errors.New("the new cluster has a state, which a move would erase")
+
 var (
-	errUsed     = errors.New("the new cluster has a state, which a move would erase")
 	errNotNew   = errors.New("the new cluster may have a state, because its snapshot differs from that of a new FSM: start it with empty directories")
 	errNoFiles  = errors.New("the store has no snapshots: open the parent of the directory snapshots")
 	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and copy its snapshots again")
@@ -23,12 +32,13 @@ var (
 	errNotEmpty = errors.New("the store has snapshots, which a new one would displace")
 )
 
-// move copies the newest snapshot of the old leader to an unused cluster. scratch is a new FSM.
+// Move copies the newest snapshot of the old leader to an unused cluster. scratch wraps a new FSM.
+// M is *Machine, or a type that embeds one.
 // end has that leader's LastIndex and CurrentTerm after the last write. If your program adds to Log.Term, add the same here.
 //
 // The check and the copy are two steps, so no client or other move may write meanwhile.
-func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.Position, scratch raft.FSM) error {
-	if err := requireUnused(ctx, m, scratch); err != nil {
+func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], from raft.SnapshotStore, end replica.Position, scratch M) error {
+	if err := requireUnused(ctx, m, scratch.wrapper().fsm); err != nil {
 		return err
 	}
 	newestFirst, err := from.List()
@@ -54,14 +64,15 @@ func move(ctx context.Context, m *member, from raft.SnapshotStore, end replica.P
 	if err := writeProgress(&header, progressAfter(last)); err != nil {
 		return err
 	}
-	return m.Restore(ctx, io.MultiReader(&header, state), &machine{fsm: scratch})
+	return m.Restore(ctx, io.MultiReader(&header, state), scratch)
 }
 
 // requireUnused returns an error if the cluster may have a state. fresh is a new FSM.
-func requireUnused(ctx context.Context, m *member, fresh raft.FSM) (err error) {
-	readErr := m.Read(ctx, func(w *machine) {
+func requireUnused[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], fresh raft.FSM) (err error) {
+	readErr := m.Read(ctx, func(outer M) {
+		w := outer.wrapper()
 		if w.progress.begun() {
-			err = errUsed
+			err = ErrUsed
 		} else if w.changed { // by the former wrapper, or only by a snapshot of the empty state
 			err = requireEmpty(w, fresh)
 		}
@@ -69,8 +80,8 @@ func requireUnused(ctx context.Context, m *member, fresh raft.FSM) (err error) {
 	return errors.Join(readErr, err)
 }
 
-func requireEmpty(w *machine, fresh raft.FSM) error {
-	empty, err := checksum(&machine{fsm: fresh})
+func requireEmpty(w *Machine, fresh raft.FSM) error {
+	empty, err := checksum(&Machine{fsm: fresh})
 	if err != nil {
 		return err
 	}
@@ -84,7 +95,7 @@ func requireEmpty(w *machine, fresh raft.FSM) error {
 	return nil
 }
 
-func checksum(w *machine) ([]byte, error) {
+func checksum(w *Machine) ([]byte, error) {
 	write, err := w.Snapshot()
 	if err != nil {
 		return nil, err
@@ -94,9 +105,9 @@ func checksum(w *machine) ([]byte, error) {
 	return sum.Sum(nil), err
 }
 
-// moveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
+// MoveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
 // Raft.Restore, which goes on above the snapshot's Index, but not above its Term.
-func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string, err error) {
+func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], to raft.SnapshotStore) (id string, err error) {
 	existing, err := to.List()
 	if err != nil {
 		return "", err
@@ -106,7 +117,8 @@ func moveBack(ctx context.Context, m *member, to raft.SnapshotStore) (id string,
 	}
 	var last replica.Position
 	var snapshot raft.FSMSnapshot
-	readErr := m.Read(ctx, func(w *machine) {
+	readErr := m.Read(ctx, func(outer M) {
+		w := outer.wrapper()
 		last = w.progress.orDefault(time.Now(), w.at.Index).Last
 		snapshot, err = w.capture()
 	})

@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"fmt"
@@ -60,7 +60,7 @@ func (c formerCluster) write(t *testing.T, prefix string, n int) (keys int) {
 }
 
 // upgrade restarts a member with the present wrapper.
-func (c formerCluster) upgrade(t *testing.T, id uint64, s *store) (m *member) {
+func (c formerCluster) upgrade(t *testing.T, id uint64, s *store) (m *Member) {
 	require.NoError(t, c.Stop(id))
 	require.NoError(t, c.Run(id, func(cfg replica.Config) (_ io.Closer, err error) {
 		m, err = open(t.Context(), cfg, s)
@@ -69,8 +69,8 @@ func (c formerCluster) upgrade(t *testing.T, id uint64, s *store) (m *member) {
 	return m
 }
 
-func setAsFormer(t *testing.T, m *member, key string) {
-	_, err := m.Do(t.Context(), command{Data: []byte(key + "=former"), Former: true})
+func setAsFormer(t *testing.T, m *Member, key string) {
+	_, err := m.Do(t.Context(), Command{Data: []byte(key + "=former"), Former: true})
 	require.NoError(t, err)
 }
 
@@ -112,5 +112,30 @@ func TestWrappersRunSideBySide(t *testing.T) {
 		require.Len(t, s.clone().Values, 2*batch+6)
 		require.WithinDuration(t, time.Now(), s.clone().LockedAt, time.Minute)
 		require.NoError(t, m.Verify(t.Context()))
+	})
+}
+
+func TestCopiedWrapperRunsBesideThisOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := rafttest.NewCluster(t, 3, func(string) *machine { return &machine{fsm: newStore()} }, quiet)
+		write := func(key string) {
+			_, err := c.Member(3).Do(t.Context(), newCommand([]byte(key+"=copied")))
+			require.NoError(t, err)
+		}
+		write("in a snapshot")
+		require.NoError(t, c.Member(1).Snapshot(t.Context()))
+		write("in the log")
+		require.NoError(t, c.Stop(1))
+		var m *Member
+		s := newStore()
+		require.NoError(t, c.Run(1, func(cfg replica.Config) (_ io.Closer, err error) {
+			m, err = open(t.Context(), cfg, s)
+			return m, err
+		}))
+		write("beside")
+		_, err := set(t.Context(), m, "lock", "imported")
+		require.NoError(t, err)
+		require.Len(t, s.clone().Values, 4)
+		require.NoError(t, m.Verify(t.Context()), "both wrappers write the same snapshots")
 	})
 }

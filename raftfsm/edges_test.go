@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"testing"
@@ -22,7 +22,7 @@ func TestInterruptedMoveCanBeRepeated(t *testing.T) {
 			}
 			m := c.Member(c.follower())
 			result := make(chan error, 1)
-			go func() { result <- move(t.Context(), m, old.snapshots, old.end(), newStore()) }()
+			go func() { result <- Move(t.Context(), m, old.snapshots, old.end(), newMachine("")) }()
 			time.Sleep(delay)
 			for id := range ids {
 				c.Crash(id)
@@ -32,8 +32,8 @@ func TestInterruptedMoveCanBeRepeated(t *testing.T) {
 				c.Start(id)
 			}
 
-			if err := move(t.Context(), c.Member(1), old.snapshots, old.end(), newStore()); err != nil {
-				require.ErrorIs(t, err, errUsed, "crash after %v", delay)
+			if err := Move(t.Context(), c.Member(1), old.snapshots, old.end(), newMachine("")); err != nil {
+				require.ErrorIs(t, err, ErrUsed, "crash after %v", delay)
 			}
 			require.Equal(t, old.store.clone(), c.state(t), "crash after %v", delay)
 			c.set(t, "key", "new")

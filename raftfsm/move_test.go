@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"testing"
@@ -22,7 +22,7 @@ func moved(t *testing.T, c cluster) cluster {
 	leader.finish(t) // an older snapshot, which move must pass over
 	leader.write(t, "key")
 	leader.finish(t)
-	require.NoError(t, move(t.Context(), c.Member(2), leader.snapshots, leader.end(), newStore()))
+	require.NoError(t, Move(t.Context(), c.Member(2), leader.snapshots, leader.end(), newMachine("")))
 	require.Equal(t, leader.store.clone(), c.state(t))
 	require.NoError(t, c.Member(1).Verify(t.Context()))
 	return c
@@ -30,13 +30,13 @@ func moved(t *testing.T, c cluster) cluster {
 
 func TestMovedServiceSurvivesDisasters(t *testing.T) {
 	kept := map[string]*store{}
-	for name, create := range map[string]func(dir string) *machine{
+	for name, create := range map[string]func(dir string) *Machine{
 		"FSM in memory": newMachine,
-		"FSM that outlasts its process": func(dir string) *machine {
+		"FSM that outlasts its process": func(dir string) *Machine {
 			if kept[dir] == nil {
 				kept[dir] = newStore()
 			}
-			return &machine{fsm: kept[dir]}
+			return New(kept[dir])
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -85,7 +85,7 @@ func TestServiceMovesBackAndForth(t *testing.T) {
 		c := moved(t, startReplica(t))
 		c.checkService(t, "moved")
 		files := newSnapshots(t)
-		id, err := moveBack(t.Context(), c.Member(2), files)
+		id, err := MoveBack(t.Context(), c.Member(2), files)
 		require.NoError(t, err)
 		meta, state, err := files.Open(id)
 		require.NoError(t, err)
@@ -106,7 +106,7 @@ func TestServiceMovesBackAndForth(t *testing.T) {
 		end := leader.end()
 		end.Term += meta.Term
 		c = startReplica(t)
-		require.NoError(t, move(t.Context(), c.Member(1), leader.snapshots, end, newStore()))
+		require.NoError(t, Move(t.Context(), c.Member(1), leader.snapshots, end, newMachine("")))
 		c.checkService(t, "moved again")
 	})
 }
@@ -117,11 +117,11 @@ func TestMoveIsRefused(t *testing.T) {
 		prepare func(*testing.T, *oldMember, cluster)
 		want    error
 	}{
-		{"second move", func(t *testing.T, _ *oldMember, c cluster) { moved(t, c) }, errUsed},
+		{"second move", func(t *testing.T, _ *oldMember, c cluster) { moved(t, c) }, ErrUsed},
 		{"second move after writes and a restart", func(t *testing.T, _ *oldMember, c cluster) {
 			moved(t, c).set(t, "key", "new")
 			c.checkRestart(t)
-		}, errUsed},
+		}, ErrUsed},
 		{"log of the former wrapper", func(t *testing.T, _ *oldMember, c cluster) { setAsFormer(t, c.Member(1), "key") }, errNotNew},
 		{"snapshot of the former wrapper", func(t *testing.T, _ *oldMember, c cluster) {
 			setAsFormer(t, c.Member(1), "key")
@@ -138,7 +138,7 @@ func TestMoveIsRefused(t *testing.T) {
 				c := startReplica(t)
 				tc.prepare(t, &old, c)
 				before := c.state(t)
-				require.ErrorIs(t, move(t.Context(), c.Member(1), old.snapshots, old.end(), newStore()), tc.want)
+				require.ErrorIs(t, Move(t.Context(), c.Member(1), old.snapshots, old.end(), newMachine("")), tc.want)
 				require.Equal(t, before, c.state(t))
 			})
 		})
@@ -148,27 +148,26 @@ func TestMoveIsRefused(t *testing.T) {
 // database stands for the disk of a Persistent machine.
 type database struct {
 	contents contents
-	progress progress
+	progress Progress
 	index    uint64
 }
 
 // persistent extends the wrapper as the manual advises.
 type persistent struct {
-	*machine
+	*Machine
 	db *database
 }
 
 func (p persistent) Applied() (uint64, error) {
 	if p.db.index > 0 {
 		p.fsm.(*store).contents = p.db.contents
-		p.progress = p.db.progress
-		p.changed = true
+		p.Resume(p.db.progress)
 	}
 	return p.db.index, nil
 }
 
 func (p persistent) Commit(index uint64) error {
-	*p.db = database{contents: p.fsm.(*store).clone(), progress: p.progress, index: index}
+	*p.db = database{contents: p.fsm.(*store).clone(), progress: p.Progress(), index: index}
 	return nil
 }
 
@@ -183,7 +182,7 @@ func TestPersistentWrapperGoesOnAfterRestart(t *testing.T) {
 		require.NoError(t, c.Member(1).Restore(t.Context(), backup(t, first.Member(1)), persistent{newMachine(""), &database{}}))
 		for _, value := range []string{"a", "b"} {
 			require.NoError(t, c.Stop(1))
-			_, err := c.Start(1).Do(t.Context(), newCommand([]byte("key="+value)))
+			_, err := c.Start(1).Do(t.Context(), NewCommand([]byte("key="+value)))
 			require.NoError(t, err)
 			synctest.Wait()
 			require.Equal(t, value, db.contents.Values["key"])

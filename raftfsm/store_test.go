@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"encoding/json"

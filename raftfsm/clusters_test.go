@@ -1,4 +1,4 @@
-package moving
+package raftfsm
 
 import (
 	"bytes"
@@ -100,12 +100,12 @@ func (m oldMember) finish(t *testing.T) {
 }
 
 type cluster struct {
-	*rafttest.Cluster[*machine, command, any]
+	*rafttest.Cluster[*Machine, Command, any]
 }
 
 func quiet(cfg *replica.Config) { cfg.Logger = slog.New(slog.DiscardHandler) }
 
-func newMachine(string) *machine { return &machine{fsm: newStore()} }
+func newMachine(string) *Machine { return New(newStore()) }
 
 func startReplica(t *testing.T) cluster { return cluster{rafttest.NewCluster(t, 3, newMachine, quiet)} }
 
@@ -113,7 +113,7 @@ func startReplica(t *testing.T) cluster { return cluster{rafttest.NewCluster(t, 
 func (c cluster) stores(t *testing.T) map[uint64]*store {
 	all := map[uint64]*store{}
 	for _, s := range c.Member(1).Status().Members {
-		require.NoError(t, c.Member(s.ID).Read(t.Context(), func(m *machine) { all[s.ID] = m.fsm.(*store) }))
+		require.NoError(t, c.Member(s.ID).Read(t.Context(), func(m *Machine) { all[s.ID] = m.fsm.(*store) }))
 	}
 	return all
 }

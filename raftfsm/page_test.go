@@ -1,0 +1,32 @@
+package raftfsm
+
+import (
+	"context"
+	"strconv"
+
+	"github.com/raft/raft/replica"
+)
+
+func open(ctx context.Context, cfg replica.Config, s *store) (*Member, error) {
+	return replica.Open(ctx, cfg, New(s))
+}
+
+func set(ctx context.Context, m *Member, key, value string) (any, error) {
+	return m.Do(ctx, NewCommand([]byte(key+"="+value)))
+}
+
+// get is a linearizable read, on any member, of a store that has its own lock.
+func get(ctx context.Context, m *Member, s *store, key string) (string, error) {
+	if err := m.Read(ctx, func(*Machine) {}); err != nil {
+		return "", err
+	}
+	return s.get(key), nil
+}
+
+// nextNumber hands out a number that no other call gets. lead is a context of Member.Leading, and
+// only one goroutine uses it. After an error, call Leading again.
+func nextNumber(lead context.Context, m *Member, s *store) (int, error) {
+	n, _ := strconv.Atoi(s.get("number")) // Leading has applied all earlier commands
+	_, err := m.Do(lead, NewCommand([]byte("number="+strconv.Itoa(n+1))))
+	return n + 1, err
+}

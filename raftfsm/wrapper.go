@@ -1,0 +1,241 @@
+// Package raftfsm runs an unchanged FSM of hashicorp/raft on package replica:
+//
+//	member, err := replica.Open(ctx, cfg, raftfsm.New(fsm))
+//	...
+//	result, err := member.Do(ctx, raftfsm.NewCommand(data))
+//
+// It reads all that the wrappers from the manuals of 0.6 and 0.7 have stored. docs/move/moving.md describes a move.
+package raftfsm
+
+import (
+	"bufio"
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"io"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/raft"
+
+	"github.com/raft/raft/replica"
+)
+
+// mark begins the commands and snapshots of this wrapper. Those of the FSM must not begin with it.
+const mark = "\xff\x00wrapped FSM 1\n"
+
+// formerOffset is the constant that the former wrapper, from the manual of 0.6, added to each index.
+const formerOffset = 1 << 40
+
+// Member is the result of replica.Open for a Machine.
+type Member = replica.Member[*Machine, Command, any]
+
+// Command carries Log.Data and Log.AppendedAt. Make one with NewCommand.
+type Command struct {
+	Data []byte
+	Time int64 // in Unix nanoseconds
+	// Former selects the format of the wrapper of 0.6, which has no Time. Set it only while a member runs that wrapper.
+	Former bool
+}
+
+// NewCommand returns a command with the present time.
+func NewCommand(data []byte) Command { return Command{Data: data, Time: time.Now().UnixNano()} }
+
+// MarshalBinary implements encoding.BinaryMarshaler.
+func (c Command) MarshalBinary() ([]byte, error) {
+	if c.Former {
+		return bytes.Clone(c.Data), nil
+	}
+	header := binary.BigEndian.AppendUint64([]byte(mark), uint64(c.Time))
+	return append(header, c.Data...), nil
+}
+
+// UnmarshalBinary implements encoding.BinaryUnmarshaler.
+func (c *Command) UnmarshalBinary(encoded []byte) error {
+	rest, marked := bytes.CutPrefix(bytes.Clone(encoded), []byte(mark))
+	if !marked {
+		*c = Command{Data: rest, Former: true}
+		return nil
+	}
+	if len(rest) < 8 {
+		return io.ErrUnexpectedEOF
+	}
+	*c = Command{Data: rest[8:], Time: int64(binary.BigEndian.Uint64(rest))}
+	return nil
+}
+
+// Progress turns positions of the log, which start over in each new cluster, into positions that go on.
+// It is replicated state, so all members and all replays give a command the same position.
+//
+// It is zero until a move, or the first command that is not Former. Until then, the wrapper acts exactly as the former one.
+type Progress struct {
+	Offset  replica.Position // added to the positions of the log
+	Last    replica.Position // the FSM has seen nothing higher
+	LogTerm uint64           // the last command's term in the log
+	Time    int64            // the last command's Time
+}
+
+func (p Progress) begun() bool { return p != Progress{} }
+
+// orDefault replaces a zero progress by one above all positions that the former wrapper can have passed.
+//
+// The state may also come from a snapshot without a header, and have positions that began at an earlier default.
+// So the default grows with the clock, faster than a log does. logged is the length of the log so far.
+func (p Progress) orDefault(now time.Time, logged uint64) Progress {
+	if p.begun() {
+		return p
+	}
+	p = progressAfter(replica.Position{
+		Index: 2*formerOffset + uint64(max(0, now.UnixMicro())),
+		Term:  formerOffset + uint64(max(0, now.UnixMilli())),
+	})
+	p.Offset.Index -= logged // otherwise the indexes would run ahead of the clock
+	return p
+}
+
+func progressAfter(last replica.Position) Progress { return Progress{Offset: last, Last: last} }
+
+// next returns the progress after a command.
+func (p Progress) next(at replica.Position, c Command) Progress {
+	p.Last.Index = max(p.Last.Index+1, p.Offset.Index+at.Index)
+	if at.Term != p.LogTerm {
+		p.Last.Term = max(p.Last.Term+1, p.Offset.Term+at.Term)
+		p.LogTerm = at.Term
+	}
+	if !c.Former {
+		p.Time = c.Time
+	}
+	return p
+}
+
+// writeProgress writes the header of a snapshot. A zero progress has none, so the former wrapper can read the snapshot.
+func writeProgress(w io.Writer, p Progress) error {
+	if !p.begun() {
+		return nil
+	}
+	if _, err := io.WriteString(w, mark); err != nil {
+		return err
+	}
+	return binary.Write(w, binary.BigEndian, p)
+}
+
+func readProgress(r *bufio.Reader) (p Progress, err error) {
+	start, err := r.Peek(len(mark))
+	if err != nil && !errors.Is(err, io.EOF) {
+		return p, err
+	}
+	if string(start) != mark {
+		return p, nil
+	}
+	if _, err := r.Discard(len(mark)); err != nil {
+		return p, err
+	}
+	err = binary.Read(r, binary.BigEndian, &p)
+	return p, err
+}
+
+// Machine runs an unchanged raft.FSM. To add methods, such as those of replica.Persistent, embed a *Machine.
+type Machine struct {
+	fsm      raft.FSM
+	progress Progress
+
+	at        replica.Position
+	changed   bool       // Apply or Restore has run
+	capturing sync.Mutex // an FSM expects one call of Snapshot at a time
+}
+
+// New wraps an FSM.
+func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm} }
+
+// Progress returns what the Commit of a replica.Persistent must store with the state.
+func (m *Machine) Progress() Progress { return m.progress }
+
+// Resume takes the stored Progress. Call it in Applied, unless that returns 0.
+func (m *Machine) Resume(p Progress) {
+	m.progress = p
+	m.changed = true
+}
+
+// At implements replica.Positioned.
+func (m *Machine) At(p replica.Position) { m.at = p }
+
+// Apply implements replica.Machine.
+func (m *Machine) Apply(c Command) any {
+	m.changed = true
+	if c.Former && !m.progress.begun() {
+		return m.fsm.Apply(&raft.Log{Index: formerOffset + m.at.Index, Term: m.at.Term, Data: c.Data})
+	}
+	m.progress = m.progress.orDefault(time.Unix(0, c.Time), m.at.Index).next(m.at, c)
+	return m.fsm.Apply(&raft.Log{
+		Index:      m.progress.Last.Index,
+		Term:       m.progress.Last.Term,
+		AppendedAt: time.Unix(0, m.progress.Time).UTC(),
+		Data:       c.Data,
+	})
+}
+
+// Restore implements replica.Machine.
+func (m *Machine) Restore(r io.Reader) error {
+	buffered := bufio.NewReader(r)
+	p, err := readProgress(buffered)
+	if err != nil {
+		return err
+	}
+	m.changed = true
+	m.progress = p
+	return m.fsm.Restore(io.NopCloser(buffered))
+}
+
+// Snapshot implements replica.Machine.
+func (m *Machine) Snapshot() (func(io.Writer) error, error) {
+	p := m.progress
+	snapshot, err := m.capture()
+	if err != nil {
+		return nil, err
+	}
+	return func(w io.Writer) error {
+		defer snapshot.Release()
+		if err := writeProgress(w, p); err != nil {
+			return err
+		}
+		return persist(snapshot, w)
+	}, nil
+}
+
+func (m *Machine) capture() (raft.FSMSnapshot, error) {
+	m.capturing.Lock()
+	defer m.capturing.Unlock()
+	return m.fsm.Snapshot()
+}
+
+var errCancelled = errors.New("the FSM has cancelled its snapshot")
+
+// persist also fails if Persist reports its failure only by Cancel.
+func persist(snapshot raft.FSMSnapshot, w io.Writer) error {
+	s := &sink{Writer: w}
+	if err := snapshot.Persist(s); err != nil {
+		return err
+	}
+	return s.err
+}
+
+// sink obeys the first of Close and Cancel, because Persist may defer the other.
+type sink struct {
+	io.Writer
+	closed bool
+	err    error
+}
+
+func (*sink) ID() string { return "" }
+
+func (s *sink) Close() error {
+	s.closed = true
+	return nil
+}
+
+func (s *sink) Cancel() error {
+	if !s.closed {
+		s.err = errCancelled
+	}
+	return nil
+}
