@@ -373,8 +373,11 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		blocks, _ := fences(documents(t)[document])
 		blocks = slices.DeleteFunc(blocks, func(b fence) bool { return b.language != "go" })
 		if document == "README.md" {
-			require.Len(t, blocks, 4, ".ci/install runs these blocks by their numbers")
-			blocks = blocks[:1]
+			require.Len(t, blocks, 5, ".ci/install runs these blocks by their numbers")
+			cases, err := os.ReadFile(filepath.Join("protocoltests", "election_test.go"))
+			require.NoError(t, err)
+			assert.Contains(t, string(cases), blocks[2].lines[0])
+			blocks = blocks[3:4]
 		}
 		assert.Equal(t, want, blocks, document)
 	}
@@ -505,7 +508,7 @@ func TestDocsDependencies(t *testing.T) {
 	_, list, found := strings.Cut(documents(t)[page], "\n## Dependencies\n")
 	require.True(t, found)
 	list, _, _ = strings.Cut(list, "\n## ")
-	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftsql/go.mod", "raftsql/tools/go.mod", "compare/go.mod", "tools/go.mod"} {
+	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftfsm/go.mod", "raftsql/go.mod", "raftsql/tools/go.mod", "compare/go.mod", "tools/go.mod"} {
 		_, section, found := strings.Cut(list, "]("+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
