@@ -61,10 +61,14 @@ func (m *measuredFS) Rename(from, to string) error {
 
 func TestLongLogReusesItsFilesWhileThereIsRoom(t *testing.T) {
 	const fileSize, interval = 64 << 10, 200 // about 40 files
-	for _, event := range []string{"none", "the log shrinks", "the disk fills", "a host trims it"} {
+	for _, event := range []string{"none", "the log shrinks", "the disk fills", "a host trims it", "the room is unknown"} {
 		t.Run(event, func(t *testing.T) {
 			files := &measuredFS{FS: memfs.New(), free: 1 << 40}
-			l, err := raftlog.Open("/log", raftlog.Options{FS: files, FileSize: fileSize, Synchronous: true, Logger: slog.New(slog.DiscardHandler)})
+			var disk raftlog.FS = files
+			if event == "the room is unknown" {
+				disk = files.FS
+			}
+			l, err := raftlog.Open("/log", raftlog.Options{FS: disk, FileSize: fileSize, Synchronous: true, Logger: slog.New(slog.DiscardHandler)})
 			require.NoError(t, err)
 			defer l.Close()
 			var last uint64

@@ -9,15 +9,14 @@ const fewSpares = 6
 // mostSpares returns how many spare files the log keeps. A compaction usually frees about half of the files, and new
 // ones would double what the log writes. But on a disk with little room, a snapshot may need that room meanwhile.
 func (l *Log) mostSpares() int {
-	if len(l.files.list) <= minFiles {
+	disk, measurable := l.opts.FS.(interface {
+		Space(string) (free, size int64)
+	})
+	if !measurable || len(l.files.list) <= minFiles {
 		return fewSpares
 	}
-	if disk, ok := l.opts.FS.(interface {
-		Space(string) (free, size int64)
-	}); ok {
-		if free, _ := disk.Space(l.dir); free < loghooks.LittleRoom+4*l.stats.size.Load() {
-			return fewSpares
-		}
+	if free, _ := disk.Space(l.dir); free < loghooks.LittleRoom+4*l.stats.size.Load() {
+		return fewSpares
 	}
 	return max(fewSpares, len(l.files.list)*5/4)
 }
