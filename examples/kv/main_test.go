@@ -191,3 +191,14 @@ func TestHistoryIsLinearizableThroughKills(t *testing.T) {
 	}
 	t.Log(h.answered.Load(), "answered calls")
 }
+
+func TestRemovalKeepsAMajority(t *testing.T) {
+	tier.Long(t)
+	c := newCluster(t)
+	c.Start(1, 2)
+	c.insist("PUT", 1, "keys/a", "")
+	status, _, err := c.Request(t.Context(), "DELETE", 1, "members/2")
+	require.NoError(t, err)
+	require.Equal(t, http.StatusServiceUnavailable, status)
+	c.insist("DELETE", 1, "members/3", "")
+}

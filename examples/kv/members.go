@@ -24,10 +24,15 @@ func (n *node) add(ctx context.Context, id uint64, address string) error {
 	})
 }
 
-// remove returns nil when the member may be stopped.
+// remove returns nil when the member may be stopped. It waits while the other voters would have no majority.
 func (n *node) remove(ctx context.Context, id uint64) error {
-	return n.change(ctx, func(s raft.Status) (*raftpb.ConfChange, bool) {
-		return &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeId: id}, !isMember(s.Config, id)
+	return n.change(ctx, func(s raft.Status) (next *raftpb.ConfChange, done bool) {
+		left := slices.DeleteFunc(s.Progress, func(p raft.PeerStatus) bool { return p.Learner || p.ID == id })
+		down := slices.DeleteFunc(slices.Clone(left), func(p raft.PeerStatus) bool { return p.ID == n.id || p.RecentActive && p.Match > 0 })
+		if 2*len(down) < len(left) {
+			next = &raftpb.ConfChange{Type: raftpb.ConfChangeRemoveNode, NodeId: id}
+		}
+		return next, !isMember(s.Config, id)
 	})
 }
 
