@@ -65,7 +65,6 @@ groups:
         labels: {severity: warn}
         annotations: {summary: "Snapshots between {{ $labels.instance }} and member {{ $labels.peer }} fail"}
       - alert: RaftChecksumErrors
-        # The series begins with the first refusal, so the second one fires the alert.
         expr: increase(raftexample_transport_refused_total{reason=~"garbage|snapshot-corrupt"}[1h]) > 0
         labels: {severity: warn}
         annotations: {summary: "{{ $labels.instance }} has refused bytes that were changed on their way: its log names the peer; check the network between them"}

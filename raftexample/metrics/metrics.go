@@ -4,6 +4,7 @@ package metrics
 
 import (
 	"errors"
+	"maps"
 	"slices"
 	"strconv"
 	"time"
@@ -163,7 +164,10 @@ func (c *collector) Collect(out chan<- prometheus.Metric) {
 	for _, p := range transport.Peers {
 		s.peer(p)
 	}
-	for reason, n := range transport.Refused {
+	// An alert can see the first wrong checksum only if its series begins at 0.
+	refused := map[rafthttp.Reason]uint64{rafthttp.ReasonGarbage: 0, rafthttp.ReasonSnapshotCorrupt: 0}
+	maps.Copy(refused, transport.Refused)
+	for reason, n := range refused {
 		s.counter("transport_refused_total", "Connections and messages of peers that were refused.",
 			n, "reason", string(reason))
 	}
