@@ -61,7 +61,7 @@ func TestChecksumErrorMarksNoMember(t *testing.T) {
 			c.stop(3)
 			time.Sleep(time.Minute) // the log is no longer kept for it
 			for i := range 100 {
-				c.add(1, i+2)
+				c.addAndSettle(1, i+2)
 			}
 			c.Start(3)
 			require.NoError(t, c.Member(3).Read(within(t, time.Minute), func(Counters) {}))

@@ -289,7 +289,7 @@ func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			time.Sleep(20 * time.Second)
+			time.Sleep(20200 * time.Millisecond) // A member that stops during a comparison would rightly repeat it.
 			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.VerifyEvery = every })
 			seen := map[time.Time]time.Time{} // the comparison of each period
 			for round := uint64(0); len(seen) < 3; round++ {
