@@ -5,9 +5,6 @@ import (
 	"log/slog"
 	"math"
 	"sync/atomic"
-
-	"github.com/raft/raft/internal/corehooks"
-	"github.com/raft/raft/raftpb"
 )
 
 // None is not the id of any member. It stands for "no member".
@@ -164,8 +161,7 @@ type options struct {
 	LeaseReads, DisablePreVote, DisableCheckQuorum              bool
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
 	FollowerCommit                                              bool
-	// formerRules is set only to replay an old recording: see corehooks.UseFormerRules.
-	formerRules bool
+	former                                                      formerRules
 }
 
 // ownOptions are the parts of Config that usually differ between members. Like options, they never
@@ -229,46 +225,6 @@ func (c *Config) options() *options {
 	}
 	lastOptions.Store(&o)
 	return &o
-}
-
-func init() {
-	corehooks.UseFormerRules = func(node any) {
-		r := node.(*RawNode).raft
-		r.cfg = copyOf(r.cfg)
-		r.cfg.formerRules = true
-	}
-	corehooks.PermitAll = func(node any, follower uint64) { node.(*RawNode).raft.permitAll(follower) }
-	corehooks.StepDown = func(node any) {
-		if r := node.(*RawNode).raft; r.state == StateLeader && r.failed == nil {
-			r.becomeFollower(r.term, None)
-		}
-	}
-	corehooks.CommitKnown = func(node any, index uint64) { node.(*RawNode).raft.commitKnown(index) }
-	corehooks.Withdraw = func(node any) { node.(*RawNode).raft.withdraw() }
-	corehooks.ExcuseDisk = func(node any) {
-		if r := node.(*RawNode).raft; r.state == StateLeader {
-			r.leader.lastAtQuorumCheck = 0
-		}
-	}
-	corehooks.Resume = func(node any, hs *raftpb.HardState) {
-		r := node.(*RawNode).raft
-		r.term, r.vote, r.incarnation, r.catchUp, r.hasHardState = hs.Term, hs.Vote, hs.Incarnation, hs.CatchUp, true
-	}
-	corehooks.ProlongTransfer = func(node any, ticks uint64) {
-		if t := node.(*RawNode).raft.transfer; t.to() != None {
-			t.grace = ticks
-		}
-	}
-	corehooks.MayChangeAfter = func(node any, index uint64) bool { return node.(*RawNode).raft.mayChangeAfter(index) }
-	corehooks.SetApplyLimit = func(node any, bytes uint64) {
-		r := node.(*RawNode).raft
-		o := *r.cfg
-		o.MaxCommittedSizePerReady = bytes
-		r.cfg = &o
-		if last := lastOptions.Load(); *last == o {
-			r.cfg = last
-		}
-	}
 }
 
 // silent is the logger for members without a Logger.

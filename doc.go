@@ -124,6 +124,7 @@
 //	log*.go                   the log as one view over storage and memory
 //	arena.go                  allocates messages and entries in slabs, which are never reused
 //	validate.go               refuses messages of peers that break the protocol
+//	hooks.go                  what other packages of this library may do beyond the API
 //	invariants.go             checks of the state, which tests run after every step
 //	clone.go, encode*.go      copy and encode a member, so that a search can branch and compare states
 //	protocoltests/            tests of the protocol, through the exported API

@@ -283,7 +283,7 @@ func (r *raft) unappliedConfChange() (index uint64, err error) {
 func (r *raft) becomePreCandidate() {
 	var ofTerm []ballot
 	switch {
-	case r.cfg.formerRules:
+	case r.cfg.former.ignoreSlowDisks:
 	case r.state == StateCandidate:
 		ofTerm = r.tally.votes
 	case r.state == StatePreCandidate:
@@ -295,16 +295,6 @@ func (r *raft) becomePreCandidate() {
 	r.logger().Info("became pre-candidate", "term", r.term)
 	r.requestVotes(raftpb.MsgPreVote, r.term+1, nil)
 	r.countVote(r.id, true)
-}
-
-// withdraw implements corehooks.Withdraw. It is as safe as a lost pre-vote.
-func (r *raft) withdraw() {
-	if r.state != StatePreCandidate || len(r.tally.ofTerm) > 0 || r.failed != nil {
-		return
-	}
-	elapsed := r.clock.election
-	r.becomeFollower(r.term, None)
-	r.clock.election = elapsed
 }
 
 // becomeCandidate starts an election in a new term (§5.2). This member's own vote counts only when

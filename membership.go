@@ -122,14 +122,3 @@ func (r *raft) leaveJointIfDue() {
 	r.appendOwn([]*raftpb.Entry{{Type: raftpb.EntryConfChangeV2}})
 	r.logger().Info("leaving the joint configuration", "term", r.term, "index", r.leader.pendingConf)
 }
-
-// mayChangeAfter reports whether an entry after an index is a configuration change, or cannot be read.
-func (r *raft) mayChangeAfter(index uint64) (found bool) {
-	if index+1 < r.log.firstIndex() {
-		return true
-	}
-	err := r.log.scan(index+1, r.log.last()+1, r.cfg.MaxSizePerMsg, func(ents []*raftpb.Entry) {
-		found = found || lastConfChange(ents) != 0
-	})
-	return found || err != nil
-}

@@ -28,16 +28,6 @@ func (r *raft) noteAwaited(id, index uint64) {
 	}
 }
 
-// permitAll implements corehooks.PermitAll.
-func (r *raft) permitAll(id uint64) {
-	if r.state != StateLeader || r.failed != nil {
-		return
-	}
-	if pr := r.leader.table.Get(id); pr != nil && max(pr.Awaited, r.log.committed) < r.log.last() {
-		r.noteAwaited(id, r.log.last())
-	}
-}
-
 // awaitsPermit reports whether a follower waits for entries that it may commit by itself. If pendingConf is
 // applied, all uncommitted entries are commands of this term.
 func (r *raft) awaitsPermit(pr *progress.Progress) bool {

@@ -118,14 +118,6 @@ func (r *raft) maybeCommit() (advanced bool) {
 	return true
 }
 
-// commitKnown implements corehooks.CommitKnown. A leader has all entries that earlier ones have committed (§5.4.3).
-func (r *raft) commitKnown(index uint64) {
-	leads := r.state == StateLeader && r.failed == nil
-	if leads && index < r.leader.termStart && index > r.log.committed {
-		r.commitAsLeader(index)
-	}
-}
-
 func (r *raft) commitAsLeader(index uint64) {
 	from := r.log.committed + 1
 	r.log.commitTo(index)
@@ -355,7 +347,7 @@ func (r *raft) heartbeatAcked(m *raftpb.Message) error {
 		// An append to this follower may have been lost. Send another one, perhaps without entries:
 		// the answer shows where the follower's log ends. Heartbeats may overtake appends, so entries are
 		// sent again only after such an answer. Otherwise their copies would pile up on a slow link.
-		pr.ProbeSent, pr.Due = pr.LargeProbe && !r.cfg.formerRules, true
+		pr.ProbeSent, pr.Due = pr.LargeProbe && !r.cfg.former.resendProbes, true
 		pr.RepeatAt = r.clock.now + uint64(r.cfg.HeartbeatTick)
 		r.leader.replicate = true
 	}

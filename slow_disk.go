@@ -42,7 +42,7 @@ func addTicks(a, b int32) int32 { return a + min(b, maxTicks-a) }
 // timeWrites counts ticks for the writes that are not durable yet.
 func (r *raft) timeWrites(ticks int32) {
 	switch {
-	case r.cfg.formerRules:
+	case r.cfg.former.ignoreSlowDisks:
 	case r.leader != nil:
 		r.timeCommits(ticks)
 	case r.out.durableVersion < r.out.version:
@@ -72,7 +72,7 @@ func (r *raft) campaignOnTimeout() error {
 // A held vote counts at once, because a caller that waits for its disk may pass no ticks meanwhile.
 func (r *raft) withholdsPreVote() bool {
 	isVote := func(m heldMessage) bool { return m.Type == raftpb.MsgVoteResp && !m.Reject }
-	return !r.cfg.formerRules && (r.voteIsSlow() || slices.ContainsFunc(r.out.waitingOrEmpty().held, isVote))
+	return !r.cfg.former.ignoreSlowDisks && (r.voteIsSlow() || slices.ContainsFunc(r.out.waitingOrEmpty().held, isVote))
 }
 
 // voteStored is called when a term or vote has become durable. If that was slow, the other members
@@ -154,7 +154,7 @@ func (r *raft) checkDisk() (stalled bool) {
 		}
 		return false
 	}
-	if r.cfg.formerRules {
+	if r.cfg.former.ignoreSlowDisks {
 		return true
 	}
 	p.stalledChecks++

@@ -66,7 +66,7 @@ func TestReplicationCommitsWhatIsKnownOfEarlierTerms(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			m := startMember(t, stored{log: []uint64{1, 2, 2}, term: 3, commit: 2}).become(tt.role)
-			corehooks.CommitKnown(m.RawNode, tt.known)
+			corehooks.Of(m.RawNode).CommitKnown(tt.known)
 			m.handle()
 			assert.Equal(t, tt.want, m.Status().Commit)
 			assert.Len(t, m.applied, int(tt.want))

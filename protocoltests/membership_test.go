@@ -90,7 +90,7 @@ func TestMembershipUncommittedChangeIsFound(t *testing.T) {
 	require.NoError(t, l.ProposeConfChange(changeOf(single(addVoter, 4))))
 	require.NoError(t, l.Propose([]byte("x")))
 	for index, want := range []bool{true, true, false, false} {
-		assert.Equal(t, want, corehooks.MayChangeAfter(l.RawNode, uint64(index)), "after entry %d", index)
+		assert.Equal(t, want, corehooks.Of(l.RawNode).MayChangeAfter(uint64(index)), "after entry %d", index)
 	}
 }
 

@@ -243,7 +243,7 @@ func (p *player) start(s settings) {
 	p.rn = nil
 	p.rn, p.step.Err = raft.NewRawNode(&cfg)
 	if p.rn != nil && s.formerRules {
-		corehooks.UseFormerRules(p.rn)
+		corehooks.Of(p.rn).UseFormerRules()
 	}
 }
 

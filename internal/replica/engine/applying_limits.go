@@ -41,7 +41,7 @@ func (g *Group) borrowLimit() {
 		e.borrowers[i].returnLimit()
 	}
 	e.borrowers = append(e.borrowers, g)
-	corehooks.SetApplyLimit(g.rn, mostApplying)
+	corehooks.Of(g.rn).SetApplyLimit(mostApplying)
 }
 
 // returnLimit undoes borrowLimit, if the group has the high limit.
@@ -49,7 +49,7 @@ func (g *Group) returnLimit() {
 	e := g.engine
 	if i := slices.Index(e.borrowers, g); i >= 0 {
 		e.borrowers = slices.Delete(e.borrowers, i, i+1)
-		corehooks.SetApplyLimit(g.rn, MostApplyingOfMany)
+		corehooks.Of(g.rn).SetApplyLimit(MostApplyingOfMany)
 	}
 }
 

@@ -95,7 +95,7 @@ func (g *Group) perform(a belonging.Action) error {
 		b := e.batch()
 		b.Urgent = true
 		if a.Resumed != nil {
-			corehooks.Resume(g.rn, a.Resumed)
+			corehooks.Of(g.rn).Resume(a.Resumed)
 			if err := b.Save(g.log, nil, nil, a.Resumed); err != nil {
 				return err
 			}

@@ -24,7 +24,7 @@ func (w *world) Contact(id uint64) belonging.Contact { return w.engine.remotes.c
 func (w *world) Dialable(address string) bool        { return w.engine.dialable(address) }
 func (w *world) Claim() belonging.Claim              { return w.engine.remotes.claim }
 
-func (w *world) MembersMayChange() bool { return corehooks.MayChangeAfter(w.rn, w.applying.index) }
+func (w *world) MembersMayChange() bool { return corehooks.Of(w.rn).MayChangeAfter(w.applying.index) }
 
 func (w *world) Ticks(seconds int) uint64 {
 	if w.engine.tickLength == 0 {

@@ -153,7 +153,7 @@ func (g *Group) observe() {
 	}
 	g.tellOthers(v, &a)
 	if a.Stay {
-		corehooks.ExcuseDisk(g.rn)
+		corehooks.Of(g.rn).ExcuseDisk()
 	}
 	for _, r := range a.Log {
 		cause, remedy := r.Signs.Describe()
@@ -170,7 +170,7 @@ func (g *Group) observe() {
 	switch {
 	case a.StepDown:
 		g.logger.Warn("this leader steps down", "cause", a.Because, "remedy", health.Remedy(a.Because))
-		corehooks.StepDown(g.rn)
+		corehooks.Of(g.rn).StepDown()
 		if a.HandTo != raft.None {
 			// Until a new term begins, the appends that are still on their way keep the others from an election.
 			m := &raftpb.Message{Type: raftpb.MsgTimeoutNow, From: e.self, To: a.HandTo, Term: v.Term}

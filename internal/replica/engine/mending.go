@@ -177,7 +177,7 @@ func (g *Group) tickMending() {
 	case g.isAlone() && m.work.triedStoring:
 		e.end(g, m.work.damage.Alone())
 	case g.leader.isSelf && !m.mayLead(&g.node):
-		corehooks.StepDown(g.rn)
+		corehooks.Of(g.rn).StepDown()
 	case m.work.mayResume(&g.node, &g.snapshots):
 		m.work.resume(&g.node)
 	default:
@@ -187,7 +187,7 @@ func (g *Group) tickMending() {
 
 func (n *node) isAlone() bool {
 	all := n.members.Addresses
-	return len(all) == 1 && all[n.engine.self] != "" && !corehooks.MayChangeAfter(n.rn, n.applying.index)
+	return len(all) == 1 && all[n.engine.self] != "" && !corehooks.Of(n.rn).MayChangeAfter(n.applying.index)
 }
 
 // noteOutOfReach finds the followers that need a snapshot, which a damaged leader cannot give.
@@ -211,7 +211,7 @@ func (m *mending) mayLead(n *node) bool {
 	}
 	return len(n.members.Conf.GetVoters()) == 1 ||
 		slices.ContainsFunc(n.others(), mayHelp) ||
-		corehooks.MayChangeAfter(n.rn, n.applying.index)
+		corehooks.Of(n.rn).MayChangeAfter(n.applying.index)
 }
 
 // admit decides whether a damaged member takes a message, and counts its entries.

@@ -48,7 +48,7 @@ func (c *notices) permitWatchers(n *node) {
 	c.watchers = unlessEmpty(slices.DeleteFunc(c.watchers, func(w watcher) bool { return e.now >= w.awaitsUntil }))
 	for _, w := range c.watchers {
 		if e.now < w.proposesUntil {
-			corehooks.PermitAll(n.rn, w.id)
+			corehooks.Of(n.rn).PermitAll(w.id)
 		}
 	}
 }

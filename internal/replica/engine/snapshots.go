@@ -168,7 +168,7 @@ func (g *Group) saveWanted() {
 // A follower must not do so. If the state is newer than its log, as after an operator's copy, it may have other entries.
 func (s *snapshots) commitState(n *node) {
 	if s.wanted && !n.mending.busy() {
-		corehooks.CommitKnown(n.rn, s.stateAt)
+		corehooks.Of(n.rn).CommitKnown(s.stateAt)
 	}
 }
 

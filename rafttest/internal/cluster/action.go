@@ -75,9 +75,9 @@ const (
 	ActPermitAll
 	ActExcuseDisk
 	ActProlongTransfer
-	// ActRemember calls corehooks.Resume: a Member that has just restarted empty gets its term and vote back.
+	// ActRemember calls the hook Resume: a Member that has just restarted empty gets its term and vote back.
 	ActRemember
-	// ActCommitKnown calls corehooks.CommitKnown with the last index that was committed before the term of Member.
+	// ActCommitKnown calls the hook CommitKnown with the last index that was committed before the term of Member.
 	ActCommitKnown
 )
 

@@ -9,17 +9,17 @@ import (
 func (c *Cluster) callHook(m *Member, a *Action) bool {
 	switch a.Kind {
 	case ActStepDown:
-		corehooks.StepDown(m.Node)
+		corehooks.Of(m.Node).StepDown()
 	case ActWithdraw:
-		corehooks.Withdraw(m.Node)
+		corehooks.Of(m.Node).Withdraw()
 	case ActPermitAll:
-		corehooks.PermitAll(m.Node, a.Target)
+		corehooks.Of(m.Node).PermitAll(a.Target)
 	case ActExcuseDisk:
-		corehooks.ExcuseDisk(m.Node)
+		corehooks.Of(m.Node).ExcuseDisk()
 	case ActProlongTransfer:
-		corehooks.ProlongTransfer(m.Node, 1)
+		corehooks.Of(m.Node).ProlongTransfer(1)
 	case ActCommitKnown:
-		corehooks.CommitKnown(m.Node, c.Truth.completeTo(m.seen.status.Term))
+		corehooks.Of(m.Node).CommitKnown(c.Truth.completeTo(m.seen.status.Term))
 	case ActRemember:
 		return c.remember(m)
 	default:
@@ -33,7 +33,7 @@ func (c *Cluster) remember(m *Member) bool {
 		return false
 	}
 	hs := &raftpb.HardState{Term: m.erased.Term, Vote: m.erased.Vote, Incarnation: m.erased.Incarnation, CatchUp: uint64(len(c.Truth.committed))}
-	corehooks.Resume(m.Node, hs)
+	corehooks.Of(m.Node).Resume(hs)
 	m.Disk.hard = hs // the caller of the hook stores it
 	m.Disk.Sync()
 	return true

@@ -1,0 +1,97 @@
+package raft
+
+import (
+	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/raftpb"
+)
+
+// hooks implements corehooks.Hooks, which has the contracts. It is the only way into the core besides its API.
+type hooks struct{ *raft }
+
+func init() {
+	corehooks.Of = func(node any) corehooks.Hooks { return hooks{node.(*RawNode).raft} }
+}
+
+func (r hooks) leads() bool { return r.state == StateLeader && r.failed == nil }
+
+func (r hooks) SetApplyLimit(bytes uint64) {
+	r.cfg = copyOf(r.cfg)
+	r.cfg.MaxCommittedSizePerReady = bytes
+	if last := lastOptions.Load(); *last == *r.cfg {
+		r.cfg = last
+	}
+}
+
+func (r hooks) StepDown() {
+	if r.leads() {
+		r.becomeFollower(r.term, None)
+	}
+}
+
+// Withdraw is as safe as a lost pre-vote.
+func (r hooks) Withdraw() {
+	if r.state != StatePreCandidate || len(r.tally.ofTerm) > 0 || r.failed != nil {
+		return
+	}
+	elapsed := r.clock.election
+	r.becomeFollower(r.term, None)
+	r.clock.election = elapsed
+}
+
+// CommitKnown is safe because a leader has all entries that earlier ones have committed (§5.4.3).
+func (r hooks) CommitKnown(index uint64) {
+	if r.leads() && index < r.leader.termStart && index > r.log.committed {
+		r.commitAsLeader(index)
+	}
+}
+
+func (r hooks) ExcuseDisk() {
+	if r.state == StateLeader {
+		r.leader.lastAtQuorumCheck = 0
+	}
+}
+
+func (r hooks) Resume(hs *raftpb.HardState) {
+	r.term, r.vote, r.incarnation, r.catchUp, r.hasHardState = hs.Term, hs.Vote, hs.Incarnation, hs.CatchUp, true
+}
+
+func (r hooks) ProlongTransfer(ticks uint64) {
+	if r.transfer.to() != None {
+		r.transfer.grace = ticks
+	}
+}
+
+// MayChangeAfter also reports true if an entry cannot be read.
+func (r hooks) MayChangeAfter(index uint64) (found bool) {
+	if index+1 < r.log.firstIndex() {
+		return true
+	}
+	err := r.log.scan(index+1, r.log.last()+1, r.cfg.MaxSizePerMsg, func(ents []*raftpb.Entry) {
+		found = found || lastConfChange(ents) != 0
+	})
+	return found || err != nil
+}
+
+func (r hooks) PermitAll(id uint64) {
+	if !r.leads() {
+		return
+	}
+	if pr := r.leader.table.Get(id); pr != nil && max(pr.Awaited, r.log.committed) < r.log.last() {
+		r.noteAwaited(id, r.log.last())
+	}
+}
+
+// formerRules lists how earlier versions behaved differently. They apply only to the replay of an old recording.
+type formerRules struct {
+	// ignoreSlowDisks turns the rules of slow_disk.go off. A leader's disk counts as stalled after one quorum check.
+	ignoreSlowDisks bool
+	// resendProbes repeats even a large probe with its entries. A follower's answer to an empty one omits pending writes.
+	resendProbes bool
+	// awaitIncarnation makes answers to heartbeats wait for the write of a new incarnation.
+	awaitIncarnation bool
+}
+
+func (r hooks) UseFormerRules() {
+	r.cfg = copyOf(r.cfg)
+	r.cfg.former = formerRules{ignoreSlowDisks: true, resendProbes: true, awaitIncarnation: true}
+}
