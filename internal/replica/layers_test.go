@@ -186,7 +186,7 @@ func TestPartsOfAGroupOwnTheirFields(t *testing.T) {
 
 // Other types and plain functions may pass a Group on as a handle, but use none of its fields and methods.
 func TestPartsDoNotSeeTheirGroup(t *testing.T) {
-	allowed := []string{"*Group", "*Engine", "*world", "*groupStorage", "*snapshotTurns.next", "*node.target", ".NewGroup", ".mustBeStored"}
+	allowed := []string{"*Group", "*Engine", "*world", "*groupStorage", "*snapshotTurns.next", "*node.target", "*node.may", ".NewGroup", ".mustBeStored"}
 	set, files := parse(t, "internal/replica/engine")
 	info := &types.Info{Types: map[ast.Expr]types.TypeAndValue{}, Uses: map[*ast.Ident]types.Object{}}
 	_, _ = (&types.Config{Error: func(error) {}}).Check("engine", set, files, info) // imported types do not matter here

@@ -47,7 +47,7 @@ func (g *Group) acknowledgeApplied() error {
 		return nil
 	}
 	g.applying.applied = 0
-	if !g.mending.busy() { // otherwise the runner has only discarded the entries
+	if g.may(useState) { // otherwise the runner has only discarded the entries
 		g.snapshots.restored(index)
 	}
 	return g.rn.AckApply(index)
@@ -113,7 +113,7 @@ func (g *Group) commitDeferred() error {
 
 // commit gives committed entries to the state machine. It defers those that must wait for the file of a restore, or for a good state.
 func (g *Group) commit(entries []*raftpb.Entry) error {
-	for len(entries) > 0 && g.err == nil {
+	for len(entries) > 0 && !g.in(modeEnded) {
 		if g.restores.needsAssembly(entries[0]) {
 			g.restores.beginAssembly(&g.node, entries[0], g.retention.total)
 			g.applying.deferred = slices.Insert(g.applying.deferred, 0, deferred{entries: entries})
@@ -259,7 +259,7 @@ func (a *applying) askedFor(index uint64) { a.owesApplied = cmp.Or(a.owesApplied
 
 // reportApplied answers the leader's FrameAskApplied, once the state machine has got that far.
 func (g *Group) reportApplied() {
-	if g.applying.owesApplied == 0 || g.leader.id == 0 || g.mending.busy() {
+	if g.applying.owesApplied == 0 || g.leader.id == 0 || !g.may(useState) {
 		return
 	}
 	s := &g.snapshots

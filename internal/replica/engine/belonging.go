@@ -29,7 +29,7 @@ func (e *Engine) Admit(g *Group, how belonging.Entrance) {
 	default:
 		g.belong(belonging.Started{How: how})
 	}
-	if g.mending.busy() {
+	if g.in(modeMending) {
 		e.StateDamaged(g, g.mending.work.damage)
 	}
 }
@@ -41,7 +41,7 @@ func (g *Group) believes(f *wire.Frame) bool {
 	}
 	counts := g.belonging.Counts(f)
 	g.belong(belonging.Received{Frame: f})
-	return counts && g.err == nil
+	return counts && !g.in(modeEnded)
 }
 
 // MayFetch reports whether a host may receive a snapshot of this group.
@@ -51,9 +51,6 @@ func (g *Group) MayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
 
 // IsForeign reports whether a member that is being added is known to belong to another cluster.
 func (g *Group) IsForeign(id uint64) bool { return g.belonging.IsForeign(id) }
-
-// isRemoved reports whether this member has applied its own removal, or learned of it from another member.
-func (g *Group) isRemoved() bool { return g.belonging.Phase() == belonging.Leaving }
 
 // votes reports whether this member is a voter.
 func (n *node) votes() bool { return slices.Contains(n.members.Conf.GetVoters(), n.engine.self) }
@@ -67,7 +64,7 @@ func (e *Engine) tellAll(event belonging.Event) {
 
 // belong passes an event to package belonging, and performs the actions until the member ends.
 func (g *Group) belong(event belonging.Event) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	for _, a := range g.belonging.Handle(event) {

@@ -139,7 +139,7 @@ func TestMemberBelievesOnlyItsCluster(t *testing.T) {
 				known(wire.Frame{From: tt.from, Kind: wire.FrameRemoved}, tt.cluster))
 			m.step()
 			assert.Equal(t, tt.follows, m.g.rn.BasicStatus().Term == 9)
-			assert.Equal(t, tt.removed, m.g.isRemoved())
+			assert.Equal(t, tt.removed, m.g.in(modeLeaving))
 		})
 	}
 }

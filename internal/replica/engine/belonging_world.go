@@ -42,7 +42,7 @@ func (w *world) Progress() belonging.Progress {
 	s := w.rn.BasicStatus()
 	return belonging.Progress{
 		Term: s.Term, Applied: w.applying.index, AppliedTerm: w.applying.term, Settled: s.ConfigSettled,
-		Changing: w.applying.index < s.PendingConfIndex || len(w.members.Conf.GetVotersOutgoing()) > 0 || w.restores.holdsProposals(&w.node),
+		Changing: w.applying.index < s.PendingConfIndex || len(w.members.Conf.GetVotersOutgoing()) > 0 || (*Group)(w).in(modeRestoring),
 	}
 }
 

@@ -64,7 +64,9 @@ func (e *Engine) toldDeparture(n *neighbour, departs bool) {
 }
 
 // KnowsDeparture reports whether a member has reserved a stop.
-func (g *Group) KnowsDeparture() bool { return g.err == nil && g.describeDepartures(g.facts()) != "" }
+func (g *Group) KnowsDeparture() bool {
+	return !g.in(modeEnded) && g.describeDepartures(g.facts()) != ""
+}
 
 // describeDepartures returns a part of Status.Notice.
 func (g *Group) describeDepartures(v *health.View) string {

@@ -278,7 +278,7 @@ func (e *Engine) deliver(frames []wire.Frame) {
 		forHost := f.Kind == wire.FrameAlive || f.Kind == wire.FrameMissing
 		if f.Kind == wire.FrameExtent {
 			e.toldExtent(f)
-		} else if g != nil && !forHost && e.losses.of(g) == nil {
+		} else if g != nil && !forHost && g.may(takeFrames) {
 			g.received(f)
 			e.touch(g)
 		}

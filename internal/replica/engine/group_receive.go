@@ -9,11 +9,11 @@ import (
 )
 
 func (g *Group) received(f *wire.Frame) {
-	if g.rest.absent.Has(f.From) && g.err == nil && !g.belonging.OfOtherCluster(f) {
+	if g.rest.absent.Has(f.From) && !g.belonging.OfOtherCluster(f) {
 		g.wake()
 	}
 	switch {
-	case g.err != nil || !g.believes(f):
+	case !g.believes(f):
 		return
 	case f.Kind == wire.FrameAskStatus:
 		g.askedForStatus(f)
@@ -60,7 +60,7 @@ func (g *Group) handle(f *wire.Frame) {
 		id := f.Numbers.One()
 		g.restores.keepHolding(&g.node, id)
 	case wire.FrameVerify:
-		g.verifying.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node))
+		g.verifying.mark(&g.node, wire.MarkDigests)
 	case wire.FrameFence:
 		term, fence := f.Numbers.Two()
 		if s := g.rn.BasicStatus(); s.RaftState == raft.StateLeader && s.Term == term {
@@ -121,7 +121,7 @@ func (g *Group) handle(f *wire.Frame) {
 // entries. It holds a snapshot back until the snapshot's file has arrived.
 func (g *Group) step(f *wire.Frame) {
 	m := f.Message
-	if g.mending.busy() {
+	if g.in(modeMending) {
 		if admitted := g.mending.admit(&g.node, &g.snapshots, m); !admitted {
 			return
 		}

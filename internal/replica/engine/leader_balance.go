@@ -40,7 +40,7 @@ func (e *Engine) handOver(to *neighbour, most uint64) (handed uint64) {
 			break
 		}
 		// The next leader would lack the log that is held.
-		free := g.leader.isSelf && !g.retention.busy() && !g.restores.holdsProposals(&g.node) && g.rn.BasicStatus().LeadTransferee == raft.None
+		free := g.leader.isSelf && !g.retention.busy() && g.may(balanceLeaders) && g.rn.BasicStatus().LeadTransferee == raft.None
 		if free && g.members.IsVoter(to.id) && g.health.Choose(g.facts(), health.Wish{Relief: to.id}) == to.id {
 			if e.own.Load.Slower(to.Load) {
 				g.giveUpForDisk(g.facts())
@@ -57,7 +57,7 @@ func (e *Engine) handOver(to *neighbour, most uint64) (handed uint64) {
 // entries that it lacks. resign returns false if this member does not lead, or if no other voter is
 // running.
 func (e *Engine) Resign(g *Group) bool {
-	if g.err != nil || !g.leader.isSelf {
+	if g.in(modeEnded) || !g.leader.isSelf {
 		return false
 	}
 	best := g.health.Choose(g.facts(), health.Wish{Leaving: true})

@@ -199,7 +199,7 @@ func (g *Group) judgeForwarded(m *raftpb.Message) error {
 		if e.Type == raftpb.EntryNormal {
 			if g.majorityFull() {
 				return refusedFull
-			} else if g.engine.full != nil || g.mending.busy() {
+			} else if g.engine.full != nil || !g.may(proposeForOthers) {
 				return tryAgain // this leader hands over soon
 			}
 			continue

@@ -34,7 +34,7 @@ func mustBeStored(g *Group, err error) bool {
 }
 
 func (e *Engine) halt(g *Group, why error) {
-	if e.losses.of(g) == nil {
+	if !g.in(modeHalted) {
 		e.losses.groups[g] = why
 		e.out.Effects = append(e.out.Effects, StoreLoss{Group: g, Why: why})
 	}
@@ -59,7 +59,7 @@ func (e *Engine) LossStored(loss StoreLoss, err error) {
 		ending = slices.Clone(e.order)
 	}
 	for _, g := range ending {
-		if g.err == nil {
+		if !g.in(modeEnded) {
 			e.end(g, why)
 		}
 	}

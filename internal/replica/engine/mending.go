@@ -81,9 +81,6 @@ func newMendWork(d *Damage) *mendWork {
 	return &mendWork{damage: d, outOfReach: map[uint64]uint64{}, search: search{upTo: never, answers: map[uint64]prospect{}}}
 }
 
-// busy reports whether the state is damaged.
-func (m *mending) busy() bool { return m.work != nil }
-
 // discards reports whether the runner will discard the next entries.
 func (m *mending) discards() bool { return m.work != nil && !m.work.restoring }
 
@@ -107,7 +104,7 @@ func (m *mending) passable(entries []*raftpb.Entry) []*raftpb.Entry {
 
 // StateDamaged is called when the runner has begun to discard its tasks, or has failed to restore a good state.
 func (e *Engine) StateDamaged(g *Group, d *Damage) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	g.logger.Error("the state of this member is damaged, so it serves nothing until it has that of another member: check the disk", "err", d.Cause)
@@ -137,7 +134,7 @@ func (g *Group) announceHealth() {
 	g.viewChanged()
 	g.wakeAll()
 	g.engine.touch(g)
-	if g.belonging.TakesPart() {
+	if !g.in(modeEnrolling) {
 		g.observe()
 	}
 }
@@ -152,7 +149,7 @@ func (m *mending) store(n *node) {
 // DamageStored handles the end of an effect StoreDamage.
 func (e *Engine) DamageStored(g *Group, err error) {
 	w := g.mending.work
-	if g.err != nil || w == nil {
+	if g.in(modeEnded) || w == nil {
 		return
 	}
 	if err != nil {
@@ -278,7 +275,7 @@ func (m *mending) restore(n *node, info *SnapshotInfo) {
 
 // Mended is called when the machine has the good state at an index durably.
 func (e *Engine) Mended(g *Group, index uint64) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	g.logger.Info("this member has a good state again", "index", index)

@@ -28,7 +28,7 @@ func (BeginRepair) isEffect() {}
 func (e *Engine) StateFlawed(g *Group, cause error) {
 	m := &g.mending
 	switch {
-	case g.err != nil || m.busy():
+	case g.in(modeMending | modeEnded):
 	case cause != nil && m.flaw != nil:
 		m.flaw.cause = cause
 	case cause != nil:

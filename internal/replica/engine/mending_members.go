@@ -57,7 +57,7 @@ func LoggedMembers(log *raftlog.Group) *SnapshotInfo {
 
 // logMembers stores the members of the newest snapshot, if the log was cut beyond the stored ones.
 func (g *Group) logMembers() error {
-	if g.retention.begin.index <= g.mending.membersAt || g.err != nil {
+	if g.retention.begin.index <= g.mending.membersAt || g.in(modeEnded) {
 		return nil
 	}
 	if stored := LoggedMembers(g.log); stored != nil && stored.Index >= g.retention.begin.index {

@@ -36,7 +36,7 @@ func (w *mendWork) resume(n *node) {
 
 // Resumed is called when the machine's own state durably includes an index.
 func (e *Engine) Resumed(g *Group, index uint64) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	g.logger.Warn("no member can give a good state, so this one goes on with its own", "index", index)
@@ -49,7 +49,7 @@ func (e *Engine) Resumed(g *Group, index uint64) {
 // NotResumed is called when a Resumption has failed.
 func (e *Engine) NotResumed(g *Group, err error) {
 	w := g.mending.work
-	if g.err != nil || w == nil {
+	if g.in(modeEnded) || w == nil {
 		return
 	}
 	g.logger.Debug("this member cannot go on with its own state", "err", err)

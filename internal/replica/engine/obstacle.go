@@ -28,7 +28,7 @@ type Obstacle struct {
 // Obstacle describes this member.
 func (g *Group) Obstacle() (o Obstacle) {
 	e, s := g.engine, &g.snapshots
-	if g.err != nil || !g.belonging.TakesPart() {
+	if g.in(modeEnrolling | modeEnded) {
 		return Obstacle{Full: e.full, Starting: true}
 	}
 	v := g.facts()
@@ -55,7 +55,7 @@ func (g *Group) Obstacle() (o Obstacle) {
 
 // ObstacleOf returns why a member cannot catch up, or nil. mayBeDown excuses one that may not have been started yet.
 func (g *Group) ObstacleOf(id uint64, mayBeDown bool) error {
-	if g.err != nil || !g.belonging.TakesPart() {
+	if g.in(modeEnrolling | modeEnded) {
 		return nil
 	}
 	v := g.facts()

@@ -63,7 +63,7 @@ func (e *Engine) silenced(host uint64) {
 // restIfIdle lets the group rest if this member leads it and no member has anything to do.
 func (g *Group) restIfIdle() {
 	e := g.engine
-	if !e.rests || !g.leader.isSelf || g.err != nil {
+	if !e.rests || !g.leader.isSelf || g.in(modeEnded) {
 		return
 	}
 	recentlyBusy := e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter
@@ -148,7 +148,7 @@ func (g *Group) waitsForNothing() bool {
 		!g.reads.busy() &&
 		!g.applying.busy() &&
 		!g.snapshots.busy() &&
-		!g.mending.busy() &&
+		g.may(beginToRest) &&
 		g.mending.flaw == nil
 }
 
@@ -187,8 +187,8 @@ func (g *Group) beginRest() {
 // machines or snapshots have stalled.
 func (e *Engine) releaseMemory() {
 	e.used = slices.DeleteFunc(e.used, func(g *Group) bool {
-		if g.err != nil || !g.rest.resting {
-			return g.err != nil
+		if g.in(modeEnded) || !g.rest.resting {
+			return g.in(modeEnded)
 		}
 		if g.snapshots.saving {
 			g.observe()
@@ -223,7 +223,7 @@ func (e *Engine) releaseMemory() {
 // its silence.
 func (g *Group) announceEnd() {
 	e := g.engine
-	if !g.belonging.TakesPart() || g.isRemoved() || e.load.closing.Load() {
+	if g.in(modeEnrolling|modeLeaving) || e.load.closing.Load() {
 		return
 	}
 	for id := range g.members.Addresses {

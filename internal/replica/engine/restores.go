@@ -103,7 +103,7 @@ func (r *restores) adjustReserve(n *node) {
 // attempt has succeeded, or until it gets a later snapshot.
 func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 	w := g.restores.work
-	if g.err != nil || w == nil || w.assembler.File() != wanted {
+	if g.in(modeEnded) || w == nil || w.assembler.File() != wanted {
 		return
 	}
 	e.touch(g)

@@ -43,7 +43,7 @@ func (g *Group) addPiece(c *Call) {
 
 // CancelRestore lets commands go on at once, after a caller has given up a restore.
 func (e *Engine) CancelRestore(g *Group, id uint64) {
-	if g.err == nil && g.belonging.TakesPart() {
+	if g.may(sendRequests) {
 		g.restores.sendPiece(&g.node, wire.Piece{ID: id, Number: wire.CancelPiece}.Encode(), g.anyFull())
 		e.touch(g)
 	}
@@ -136,7 +136,7 @@ func (g *Group) receivedPieces(f *wire.Frame) {
 		return
 	}
 	isOnePiece := len(m.Entries) == 1 && wire.IsPiece(m.Entries[0])
-	if isOnePiece && !spent && !g.mending.busy() {
+	if isOnePiece && !spent && g.may(proposeForOthers) {
 		g.restores.appendPiece(&g.node, f.From, m.Entries[0].Data, g.anyFull())
 	}
 }

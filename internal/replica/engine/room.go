@@ -42,7 +42,7 @@ func (e *Engine) SetFull(why error) {
 // freeLog deletes older snapshots and entries. It also begins a new snapshot, so that more of the
 // log can be deleted.
 func (g *Group) freeLog() {
-	if !g.belonging.TakesPart() {
+	if g.in(modeEnrolling) {
 		return
 	}
 	g.compact()

@@ -167,7 +167,7 @@ func (g *Group) saveWanted() {
 //
 // A follower must not do so. If the state is newer than its log, as after an operator's copy, it may have other entries.
 func (s *snapshots) commitState(n *node) {
-	if s.wanted && !n.mending.busy() {
+	if s.wanted && n.may(useState) {
 		corehooks.Of(n.rn).CommitKnown(s.stateAt)
 	}
 }
@@ -250,7 +250,7 @@ func (g *Group) keepRestored(info *SnapshotInfo) {
 // Saved handles the end of an attempt to save a snapshot. After a success, it removes the part of
 // the log that is no longer needed. After a failure, the log stays.
 func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	g.snapshots.endSaving(&g.node)
@@ -308,7 +308,7 @@ func (g *Group) compact() {
 	s := &g.snapshots
 	oldest := s.restartsFrom(g.isShortOfRoom())
 	g.retention.cutLog(&g.node, s, oldest, g.retention.needsBefore(&g.node, oldest, &g.heard, g.hears))
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	s.kept = slices.DeleteFunc(slices.Clone(s.kept), func(info *SnapshotInfo) bool {

@@ -66,7 +66,7 @@ func (s *snapshots) frugalInterval(e *Engine, interval int64) int64 {
 
 // fetchNeedsRoom reports whether a file arrives that will replace the log anyway.
 func (g *Group) fetchNeedsRoom() bool {
-	return g.snapshots.frugal != nil && g.snapshots.fetching != nil && !g.mending.busy()
+	return g.snapshots.frugal != nil && g.snapshots.fetching != nil && !g.in(modeMending)
 }
 
 func (g *Group) makeRoomForFetch() {
@@ -116,7 +116,7 @@ func (s *snapshots) unpin(n *node, i int) {
 // Shed is called when the runner has made the file of a restored snapshot stateless.
 func (e *Engine) Shed(g *Group, whole, stateless *SnapshotInfo) {
 	s := &g.snapshots
-	if i := slices.Index(s.kept, whole); g.err == nil && i >= 0 {
+	if i := slices.Index(s.kept, whole); !g.in(modeEnded) && i >= 0 {
 		s.kept[i] = stateless
 		s.abortTransfersOf(&g.node, whole.Index)
 		e.touch(g)

@@ -34,7 +34,7 @@ func (g *Group) prospectFor(least uint64) prospect {
 	s, now := &g.snapshots, g.engine.now
 	signs := g.health.Answer(g.facts()).Signs
 	switch {
-	case g.mending.busy():
+	case !g.may(useState):
 		return alsoDamaged
 	case g.mending.flaw != nil, g.verifying.finding(g.engine.self).Mark == comparison.Diverged:
 		return unable
@@ -60,7 +60,7 @@ func (s *snapshots) wholeFrom(least uint64) *SnapshotInfo {
 func (s *snapshots) offerStates(n *node) (offers uint64) {
 	for i := range s.sending {
 		f := &s.sending[i]
-		if !f.awaitsOffer || n.mending.busy() {
+		if !f.awaitsOffer || !n.may(useState) {
 			continue
 		}
 		f.index = s.savesForOther

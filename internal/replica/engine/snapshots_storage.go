@@ -33,7 +33,7 @@ func (s *groupStorage) InitialState() (*raftpb.HardState, *raftpb.ConfState, err
 
 // Snapshot implements raft.Storage. It only describes the snapshot: the receiver fetches the file.
 func (s *groupStorage) Snapshot() (*raftpb.Snapshot, error) {
-	if s.group.withholdsSnapshots() || s.group.mending.busy() {
+	if s.group.withholdsSnapshots() || !s.group.may(useState) {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
 	}
 	newest := s.group.snapshots.newestWhole()

@@ -118,7 +118,7 @@ func (s *snapshots) find(meta *raftpb.SnapshotMetadata) *SnapshotInfo {
 // Fetched handles the end of a transfer. If the wanted file has arrived, package raft gets the
 // message that offered the snapshot. Otherwise the sender learns that the transfer has failed.
 func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
-	if g.err != nil || g.snapshots.fetching != wanted {
+	if g.in(modeEnded) || g.snapshots.fetching != wanted {
 		return // the group has ended, or now fetches another snapshot
 	}
 	f := g.snapshots.announced

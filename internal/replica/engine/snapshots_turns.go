@@ -53,7 +53,7 @@ func (e *Engine) turns(stalled bool) *snapshotTurns {
 // queues this group instead.
 func (s *snapshots) claimTurn(n *node, stalled bool) (claimed bool) {
 	switch t := n.engine.turns(stalled); {
-	case s.saving, n.mending.busy():
+	case s.saving, !n.may(useState):
 	case t.free():
 		s.saving, s.savesStalled = true, stalled
 		t.saving = t.saving + 1
@@ -114,7 +114,7 @@ func (e *Engine) skipStuck() {
 // takeTurn begins the snapshot for which the group was queued, if it is still needed.
 func (g *Group) takeTurn() {
 	switch {
-	case g.err != nil:
+	case g.in(modeEnded):
 		return
 	case g.engine.full != nil:
 		g.freeLog()

@@ -30,7 +30,7 @@ type Survey struct {
 // needsProof reports whether a voter has answered, but has yet to show that it stores entries.
 func (g *Group) needsProof(s *Survey, id uint64) bool {
 	status := s.answers[id]
-	if status.Answer == nil || s.OfLeader || g.err != nil || !g.members.IsVoter(id) {
+	if status.Answer == nil || s.OfLeader || g.in(modeEnded) || !g.members.IsVoter(id) {
 		return false
 	}
 	goal := s.last // a follower learns the commit index late
@@ -43,7 +43,7 @@ func (g *Group) needsProof(s *Survey, id uint64) bool {
 // askAgain is called at each tick. In a busy group it does not wait for a first answer: the second one of a distant
 // member would come too late.
 func (g *Group) askAgain(s *Survey) {
-	busy := g.err == nil && g.engine.now%2 == 0 && g.rn.BasicStatus().LastIndex > s.last
+	busy := !g.in(modeEnded) && g.engine.now%2 == 0 && g.rn.BasicStatus().LastIndex > s.last
 	for _, id := range s.awaited {
 		if busy || g.needsProof(s, id) {
 			g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
@@ -62,13 +62,13 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 	s.group = g
 	s.answers = map[uint64]Status{}
 	s.first = map[uint64]*health.Answer{}
-	if g.err == nil {
+	if !g.in(modeEnded) {
 		s.last = g.rn.BasicStatus().LastIndex
 	}
 	e.noteDeparture(s.Departure)
 	e.surveys = append(e.surveys, s)
 	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
-		if id == e.self || g.err != nil || s.OfLeader && id != g.leader.id {
+		if id == e.self || g.in(modeEnded) || s.OfLeader && id != g.leader.id {
 			continue
 		}
 		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})

@@ -124,7 +124,7 @@ func (v *verifying) add(n *node, c *Call) {
 }
 
 // askForRound asks the leader for a marker, if calls or new members wait for one.
-func (v *verifying) askForRound(n *node, restoring bool) {
+func (v *verifying) askForRound(n *node) {
 	w := v.work
 	if w == nil || !w.needsRound() {
 		return
@@ -140,18 +140,18 @@ func (v *verifying) askForRound(n *node, restoring bool) {
 			n.sendNumbers(n.leader.id, wire.FrameVerify, wire.Numbers{})
 		}
 	case len(w.unvetted) > 0:
-		v.mark(n, wire.MarkAddition, restoring)
+		v.mark(n, wire.MarkAddition)
 	default:
-		v.mark(n, wire.MarkDigests, restoring)
+		v.mark(n, wire.MarkDigests)
 	}
 }
 
 // mark appends a marker if this member leads, and no round is under way.
-func (v *verifying) mark(n *node, m wire.Marker, restoring bool) (marked bool) {
+func (v *verifying) mark(n *node, m wire.Marker) (marked bool) {
 	v.begin()
 	s, w := n.rn.BasicStatus(), v.work
 	markerPending := w.markedIn == s.Term && w.marked > n.applying.index
-	if s.RaftState != raft.StateLeader || w.InRound() || markerPending || restoring {
+	if s.RaftState != raft.StateLeader || w.InRound() || markerPending || !n.may(proposeMarkers) {
 		return false
 	}
 	if err := n.rn.ProposeIn(s.Term, []byte{byte(m)}); err != nil {
@@ -196,7 +196,7 @@ func (v *verifying) beginDigest(n *node, e *raftpb.Entry, promote func(id uint64
 // Digested gives the result of a Digest to the comparison. sum is the hash of the state, and is never 0.
 // It is ignored if err is set.
 func (e *Engine) Digested(g *Group, d *Digest, sum uint64, err error) {
-	if g.err != nil {
+	if g.in(modeEnded) {
 		return
 	}
 	v := &g.verifying
@@ -221,7 +221,7 @@ func (v *verifying) ownReport(d *Digest, sum uint64, err error) comparison.Repor
 // toldReport handles a FrameReport or a FrameDigest. It wakes the group only if there is work.
 func (g *Group) toldReport(f *wire.Frame) {
 	report, err := comparison.Decode(f)
-	if err != nil || !g.belonging.TakesPart() {
+	if err != nil || g.in(modeEnrolling) {
 		return
 	}
 	g.verifying.begin()

@@ -44,7 +44,7 @@ func (g *Group) verifyIfDue() {
 		return
 	}
 	g.wake()
-	if marked := v.mark(&g.node, wire.MarkDigests, g.restores.holdsProposals(&g.node)); marked {
+	if marked := v.mark(&g.node, wire.MarkDigests); marked {
 		v.triedAt = now
 		e.verifyAt = e.now + e.verifyTicks/uint64(4*len(e.order)) // after a long stop, all groups are due at once
 	}

@@ -205,8 +205,8 @@ var tableReplica = []Mutant{
 		Number: "60a", Name: "write-does-not-wake-its-group", File: "internal/replica/engine/group.go",
 		Change:   "A write wakes its group only if no other group of the host is awake.",
 		Expected: rules(Recovery),
-		Old:      "	g.wakeAll()\n	switch {\n	case g.isRemoved():",
-		New:      "	if len(g.engine.awake) == 0 {\n		g.wakeAll()\n	}\n	switch {\n	case g.isRemoved():",
+		Old:      "	g.wakeAll()\n	switch {\n	case !g.may(takeCalls):",
+		New:      "	if len(g.engine.awake) == 0 {\n		g.wakeAll()\n	}\n	switch {\n	case !g.may(takeCalls):",
 	},
 	{
 		Number: "60b", Name: "rest-of-one-group-stops-another", File: "internal/replica/engine/rest_ticks.go",
