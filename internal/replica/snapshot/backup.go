@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/fileread"
-	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftlog"
 )
 
@@ -64,11 +63,7 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	default:
 		return nil, copyBare(w, in)
 	}
-	b, err := copyState(w, in, magic)
-	if errors.Is(err, engine.ErrSnapshotDamaged) {
-		err = fmt.Errorf("%w%s", ErrBackupDamaged, strings.TrimPrefix(err.Error(), engine.ErrSnapshotDamaged.Error()))
-	}
-	return b, err
+	return copyState(w, in, magic)
 }
 
 // resembles reports whether the text differs from a magic in at most one byte.
@@ -83,7 +78,7 @@ func resembles(text, magic string) bool {
 }
 
 func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
-	s, err := newReader(in, magic)
+	s, err := newReader(in, magic, ErrBackupDamaged)
 	if err != nil {
 		return nil, err
 	}

@@ -155,6 +155,7 @@ func (s *snapshotWriter) finish() error {
 // has checked, and returns io.EOF only at the end of a complete file.
 type snapshotReader struct {
 	r      io.Reader
+	damage error // the errors for a damaged input match it
 	header snapshotHeader
 	data   []byte // the unread rest of the block
 	buf    []byte
@@ -162,36 +163,38 @@ type snapshotReader struct {
 	err    error
 }
 
-func newSnapshotReader(r io.Reader) (*snapshotReader, error) { return newReader(r, snapshotMagic) }
+func newSnapshotReader(r io.Reader) (*snapshotReader, error) {
+	return newReader(r, snapshotMagic, engine.ErrSnapshotDamaged)
+}
 
 // newReader reads the header of a snapshot file or of a backup.
-func newReader(r io.Reader, wantedMagic string) (*snapshotReader, error) {
-	s := &snapshotReader{r: r, buf: make([]byte, blockHeader+snapshotBlock)}
+func newReader(r io.Reader, wantedMagic string, damage error) (*snapshotReader, error) {
+	s := &snapshotReader{r: r, damage: damage, buf: make([]byte, blockHeader+snapshotBlock)}
 	magic := s.buf[:len(wantedMagic)]
 	if _, err := io.ReadFull(r, magic); err != nil {
-		return nil, damaged(err)
+		return nil, s.damaged(err)
 	}
 	if string(magic) != wantedMagic {
-		return nil, fmt.Errorf("%w: it does not begin with %q", engine.ErrSnapshotDamaged, wantedMagic)
+		return nil, fmt.Errorf("%w: it does not begin with %q", s.damage, wantedMagic)
 	}
 	var header []byte
 	for more := true; more; more = len(s.data) == snapshotBlock && len(header) < maxHeader && !json.Valid(header) {
 		if err := s.next(); err != nil {
-			return nil, damaged(err)
+			return nil, s.damaged(err)
 		}
 		header = append(header, s.data...)
 	}
 	if err := json.Unmarshal(header, &s.header); err != nil {
-		return nil, fmt.Errorf("%w: its header: %w", engine.ErrSnapshotDamaged, err)
+		return nil, fmt.Errorf("%w: its header: %w", s.damage, err)
 	}
 	s.data = nil
 	return s, nil
 }
 
-// damaged turns an end-of-file error into ErrSnapshotDamaged. It returns other errors unchanged.
-func damaged(err error) error {
+// damaged turns an end-of-file error into s.damage. It returns other errors unchanged.
+func (s *snapshotReader) damaged(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it ends too early", engine.ErrSnapshotDamaged)
+		return fmt.Errorf("%w: it ends too early", s.damage)
 	}
 	return err
 }
@@ -200,20 +203,20 @@ func damaged(err error) error {
 func (s *snapshotReader) next() error {
 	head := s.buf[:blockHeader]
 	if _, err := io.ReadFull(s.r, head); err != nil {
-		return damaged(err)
+		return s.damaged(err)
 	}
 	size := binary.LittleEndian.Uint32(head)
 	crc := binary.LittleEndian.Uint32(head[4:])
 	if size > snapshotBlock {
-		return fmt.Errorf("%w: a block of %d bytes", engine.ErrSnapshotDamaged, size)
+		return fmt.Errorf("%w: a block of %d bytes", s.damage, size)
 	}
 	data := s.buf[blockHeader : blockHeader+size]
 	if _, err := io.ReadFull(s.r, data); err != nil {
-		return damaged(err)
+		return s.damaged(err)
 	}
 	s.crc = crc32.Update(s.crc, castagnoli, data)
 	if s.crc != crc {
-		return fmt.Errorf("%w: a checksum is wrong", engine.ErrSnapshotDamaged)
+		return fmt.Errorf("%w: a checksum is wrong", s.damage)
 	}
 	if size == 0 {
 		return io.EOF
