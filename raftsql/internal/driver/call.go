@@ -139,3 +139,6 @@ func (c *conn) explain(err error) error {
 	}
 	return err
 }
+
+// isOutOfMemory reads the text of a panic, because package sqlite3 does not export its type.
+func isOutOfMemory(reason any) bool { return strings.Contains(fmt.Sprint(reason), "out of memory") }

@@ -44,7 +44,7 @@ func (r *confinement) explain(reason any, usual error) error {
 	switch {
 	case reason == errGuestRows:
 		return breakdown{errGuestRows}
-	case r != nil && strings.Contains(fmt.Sprint(reason), "out of memory"):
+	case r != nil && isOutOfMemory(reason):
 		return breakdown{errGuestMemory}
 	}
 	return usual

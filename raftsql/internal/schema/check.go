@@ -41,6 +41,11 @@ func isDamage(err error) bool {
 	return errors.Is(err, sqlite3.CORRUPT) || errors.Is(err, sqlite3.NOTADB)
 }
 
+// isMalformedSchema reads the text, because SQLite has one code for all damage.
+func isMalformedSchema(err error) bool {
+	return isDamage(err) && strings.Contains(err.Error(), "malformed database schema")
+}
+
 // checkStructure needs only SQLite's first finding: those on the trees of pages come first, and begin with stars.
 // The last of them are unused pages, which do no harm.
 func checkStructure(tx *sql.Tx) error {

@@ -89,7 +89,7 @@ func (m Migrations) Done(ctx context.Context, pool *driver.Pool) (n int, err err
 		n, err = m.done(tx)
 		return err
 	})
-	if isDamage(err) && strings.Contains(err.Error(), "malformed database schema") {
+	if isMalformedSchema(err) {
 		return len(m), nil
 	}
 	return n, err

@@ -316,6 +316,15 @@ func TestErrorsNameRemedy(t *testing.T) {
 	assert.Regexp(t, "refused.*the service is up", open(t, "s3://bucket").Delete(t.Context(), "a"))
 }
 
+// The SDK shows this cause only in its text.
+func TestMissingCredentialsAreNamed(t *testing.T) {
+	s3test.Use(t, "http://"+ports.Reserve(t)) // it also turns the metadata service off
+	t.Setenv("AWS_EC2_METADATA_SERVICE_ENDPOINT", "http://"+ports.Reserve(t))
+	t.Setenv("AWS_ACCESS_KEY_ID", "")
+	t.Setenv("AWS_SECRET_ACCESS_KEY", "")
+	assert.ErrorContains(t, open(t, "s3://bucket").Delete(t.Context(), "a"), "there are no credentials")
+}
+
 func TestOpen(t *testing.T) {
 	address := ports.Reserve(t)
 	s3test.Use(t, "http://"+address)
