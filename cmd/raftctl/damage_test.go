@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
@@ -19,11 +19,11 @@ func TestRecoverAvoidsADamagedState(t *testing.T) {
 		logs rivals
 		best int // 0 for a refusal
 	}{
-		"damaged":            {rivals{survivor(1, 9, host.DamagedWarning), survivor(2, 9)}, 2},
-		"flawed":             {rivals{survivor(1, 9, host.FlawedWarning), survivor(2, 9)}, 2},
-		"one of each":        {rivals{survivor(1, 9, host.DamagedWarning), survivor(2, 9, host.FlawedWarning)}, 2},
-		"flawed, but newer":  {rivals{survivor(1, 9, host.FlawedWarning), survivor(2, 8)}, 1},
-		"damaged, but newer": {rivals{survivor(1, 9, host.DamagedWarning), survivor(2, 8)}, 0},
+		"damaged":            {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 9)}, 2},
+		"flawed":             {rivals{survivor(1, 9, string(phrase.Flawed)), survivor(2, 9)}, 2},
+		"one of each":        {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 9, string(phrase.Flawed))}, 2},
+		"flawed, but newer":  {rivals{survivor(1, 9, string(phrase.Flawed)), survivor(2, 8)}, 1},
+		"damaged, but newer": {rivals{survivor(1, 9, string(phrase.Damaged)), survivor(2, 8)}, 0},
 	} {
 		require.False(t, tt.logs[0].Incomplete, name)
 		slices.SortFunc(tt.logs, compareLogs)

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/host"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/textfile"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/replica"
@@ -53,7 +53,7 @@ func (l *stored) place() string {
 }
 
 // lacksState reports whether the damage keeps the member from serving.
-func (l *stored) lacksState() bool { return strings.HasPrefix(l.Damage, host.DamagedWarning) }
+func (l *stored) lacksState() bool { return phrase.Damaged.Begins(l.Damage) }
 
 // readLogs returns what a directory holds, or what a file with the output of inspect --json says.
 func readLogs(path string) (logs []*stored, _ error) {
@@ -99,7 +99,7 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 		},
 	}
 	for _, warning := range g.Warnings {
-		if strings.HasPrefix(warning, host.DamagedWarning) || strings.HasPrefix(warning, host.FlawedWarning) {
+		if phrase.Damaged.Begins(warning) || phrase.Flawed.Begins(warning) {
 			l.Damage = warning
 		} else {
 			l.Incomplete = true
@@ -202,7 +202,7 @@ func (r rivals) best() (*stored, error) {
 	}
 	if r[0].lacksState() {
 		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start it, and follow its status. "+
-			"Or leave it out, and lose the commands that only it has", r[0].place(), host.DamagedWarning)
+			"Or leave it out, and lose the commands that only it has", r[0].place(), phrase.Damaged)
 	}
 	return r[0], nil
 }

@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
@@ -200,7 +200,7 @@ func add(ctx context.Context, m replica.AnyMember, c Change) (string, error) {
 	s := m.Status()
 	members := roster(s.Members)
 	there, _ := members.byID(members.at(c.Address, 0))
-	successorWaits := strings.Contains(there.LastError, wire.SuccessorText)
+	successorWaits := phrase.Successor.In(there.LastError)
 	if c.ID == 0 && !s.HasPeers && successorWaits {
 		return "", errorf(CodeInvalid, "member %d has the address %s, but a new member waits there: replace the one by the other", there.ID, c.Address)
 	}

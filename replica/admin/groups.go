@@ -9,14 +9,12 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/replica"
 )
 
 const defaultLimit = 100
-
-// notStarted is the GroupStatus.Stopped of a group that has data, and that the program has not started yet.
-const notStarted = "not started"
 
 func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 	if h.host == nil {
@@ -145,7 +143,10 @@ func (f findings) causes() string {
 	return strings.Join(all, "; ")
 }
 
-// assess describes a group from the status of its member on this host.
+// problemPrefixes begin a Group.Problem. The advice says the same in its own words.
+var problemPrefixes = [none + 1]string{stopped: "does not run on this host: ", waiting: "this host waits: "}
+
+// assess describes a group from the status of its member on this host. The Problem lacks its prefix.
 func assess(s replica.GroupStatus) (Group, trouble) {
 	f := findingsOf(&s.Status)
 	g := Group{
@@ -161,16 +162,13 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 	t := none
 	switch {
 	case s.Stopped != "":
-		t = stopped
-		g.Problem = "does not run on this host: " + s.Stopped
+		t, g.Problem = stopped, s.Stopped
 	case s.Removed:
-		t = stopped
-		g.Problem = "does not run on this host: " + replica.ErrRemoved.Error()
+		t, g.Problem = stopped, replica.ErrRemoved.Error()
 	case s.Split != "":
 		t, g.Problem = split, s.Split
 	case s.Waiting != "":
-		t = waiting
-		g.Problem = "this host waits: " + s.Waiting
+		t, g.Problem = waiting, s.Waiting
 	case s.Spare < 0 && len(f.troubled) > 0 && majorityAnswers:
 		t, g.Problem = tooFewFit, f.causes()
 	case s.Spare < 0 && len(f.silent) > 0:
@@ -199,11 +197,13 @@ func assess(s replica.GroupStatus) (Group, trouble) {
 
 // describeHost describes all groups of a host. It asks no other host, so thousands of groups cost no messages.
 func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
-	var by [none + 1][]Group
+	var by, unprefixed [none + 1][]Group
 	var spares []int
 	warnings := warningsOfHost(statuses)
 	for _, s := range statuses {
 		g, t := assess(s)
+		unprefixed[t] = append(unprefixed[t], g)
+		g.Problem = problemPrefixes[t] + g.Problem
 		by[t] = append(by[t], g)
 		if t == stopped || t == waiting {
 			spares = append(spares, 0) // the group lacks this host, and may need all others
@@ -229,7 +229,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 		in[m.State] = append(in[m.State], m.Address)
 		if m.State == StateSilent {
 			silent = append(silent, m.Address)
-			if endedOnOlderCopy(m.Problem) {
+			if phrase.OlderCopy.In(m.Problem) {
 				older = append(older, m.Address)
 			}
 		} else if m.ID == all.Asked {
@@ -240,7 +240,7 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	all.Summary = advice.Line(append(troubles, summarizeHost(*all.Totals, all.Spare)))
 	hosts := hostsOf(statuses)
 	all.noteVersions(hosts.versionOf)
-	all.Advice = adviceOnGroups(by, silent, older)
+	all.Advice = adviceOnGroups(unprefixed, silent, older)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		if hasRemedy(all.Advice, warning) {
 			warning, _ = health.CutRemedy(warning)
@@ -358,8 +358,7 @@ func adviceOnGroups(by [none + 1][]Group, silent, older []string) []string {
 		case trouble(t) == degraded && len(silent) > 0:
 			all = append(all, advice.Restart("host", silent, older, nil)+" If a disk is gone, start a host with a new id and the same groups, and replace the silent one by it.")
 		case len(groups) > 0 && format != "":
-			problem := strings.TrimPrefix(strings.TrimPrefix(groups[0].Problem, "does not run on this host: "), "this host waits: ")
-			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), problem)))
+			all = append(all, fmt.Sprintf(format, some(len(groups), uint64(groups[0].Group), groups[0].Problem)))
 		}
 	}
 	return all

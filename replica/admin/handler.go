@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/logqueue"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/webpage"
 	"github.com/raft/raft/replica"
 )
@@ -221,7 +222,7 @@ func (h *handler) memberOf(r *http.Request) (m replica.AnyMember, group uint64, 
 	}
 	for _, g := range h.host.Status() {
 		if g.Group == group {
-			return nil, 0, errorf(CodeUnavailable, "group %d does not run on this host: %s", group, cmp.Or(g.Stopped, notStarted))
+			return nil, 0, errorf(CodeUnavailable, "group %d does not run on this host: %s", group, cmp.Or(g.Stopped, phrase.NotStarted))
 		}
 	}
 	return nil, 0, errorf(CodeNotFound, "there is no group %d on this host", group)

@@ -6,12 +6,12 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
 func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
-	const absent, older = "nothing answers there", "member " + wire.OlderCopyText
+	const absent, older = "nothing answers there", "member " + string(phrase.OlderCopy)
 	report := func(id uint64, errorOfB, errorOfC string) replica.Status {
 		return replica.Status{ID: id, Leader: 1, Term: 2, Members: []replica.MemberStatus{
 			{ID: 1, Address: "a", Voter: true}, {ID: 2, Address: "b", Voter: true, LastError: errorOfB}, {ID: 3, Address: "c", Voter: true, LastError: errorOfC},
@@ -24,7 +24,7 @@ func TestAdviceDoesNotStartAnOlderCopy(t *testing.T) {
 		"only the leader knows": {[]replica.Status{report(2, "", absent), report(1, "", older)}, "has ended member c.*with a new id", "Start member"},
 		"all others are older":  {[]replica.Status{report(1, older, older)}, "has ended members b and c.*older copies.*raftctl recover", "Start member|nothing is lost"},
 		"one is only down":      {[]replica.Status{report(1, absent, older)}, "Start member b again.*has ended member c", "nothing is lost"},
-		"one was recovered":     {[]replica.Status{report(1, absent, "it "+wire.RecoveredText+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Recover nothing"},
+		"one was recovered":     {[]replica.Status{report(1, absent, "it "+string(phrase.Recovered)+"; keep it stopped")}, "Start member b again.*Keep member c stopped", "Recover nothing"},
 		"the cause is unknown":  {[]replica.Status{report(1, absent, absent)}, "if they keep running.*older copies.*raftctl recover", "has ended"},
 	} {
 		t.Run(name, func(t *testing.T) {

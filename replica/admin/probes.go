@@ -5,9 +5,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 
-	"github.com/raft/raft/internal/replica/health"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
@@ -62,9 +61,9 @@ func hostEnded(host *replica.Host) string {
 
 func hasFailed(g replica.GroupStatus) bool {
 	return g.Stopped != "" &&
-		g.Stopped != notStarted &&
-		g.Stopped != "closed" &&
-		!strings.Contains(g.Stopped, replica.ErrRemoved.Error())
+		g.Stopped != phrase.NotStarted &&
+		g.Stopped != phrase.Closed &&
+		!phrase.Removed.In(g.Stopped)
 }
 
 func (h *handler) getReady(w http.ResponseWriter, r *http.Request) error {
@@ -110,7 +109,7 @@ func unready(g replica.GroupStatus) string { return cmp.Or(g.Stopped, g.Unready)
 func awaited(g replica.GroupStatus) string {
 	_, t := assess(g)
 	serious := slices.Contains([]trouble{stopped, waiting, noMajority, tooFewFit, diverged}, t)
-	if g.Unready == health.LongWithoutLeader || (g.Stopped != notStarted && serious) {
+	if g.Unready == phrase.LongWithoutLeader || (g.Stopped != phrase.NotStarted && serious) {
 		return ""
 	}
 	return unready(g)

@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
-	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/replica"
 )
 
@@ -79,9 +79,6 @@ func (v *view) withSplit(s Status) Status {
 func whySilent(m replica.MemberStatus) string {
 	return cmp.Or(m.LastError, "no answer, although no connection has failed: its process may hang, may not run this group, or the network may drop packets")
 }
-
-// endedOnOlderCopy reports whether the last error for a member says that it cannot start with its directory.
-func endedOnOlderCopy(lastError string) bool { return strings.Contains(lastError, wire.OlderCopyText) }
 
 func (v *view) describe() Status {
 	s := Status{
@@ -171,9 +168,9 @@ func (v *view) majority(members []Member) advice.Cluster {
 		} else if v.judged(known.ID).Unfit {
 			c.Unfit = append(c.Unfit, name)
 		}
-		if m.State == StateSilent && endedOnOlderCopy(m.Problem) {
+		if m.State == StateSilent && phrase.OlderCopy.In(m.Problem) {
 			c.Older = append(c.Older, name)
-		} else if m.State == StateSilent && strings.Contains(m.Problem, wire.RecoveredText) {
+		} else if m.State == StateSilent && phrase.Recovered.In(m.Problem) {
 			c.Recovered = append(c.Recovered, name)
 		}
 	}
@@ -285,7 +282,7 @@ func (v *view) observations(id uint64) (seen replica.MemberStatus) {
 		seen.Diverged = seen.Diverged || by.Diverged
 		seen.Outdated = seen.Outdated || by.Outdated
 		seen.Differs = seen.Differs || by.Differs
-		if endedOnOlderCopy(by.LastError) {
+		if phrase.OlderCopy.In(by.LastError) {
 			seen.LastError = by.LastError // only an auditor of the later writes knows this cause
 		}
 	}
@@ -316,7 +313,7 @@ func roleOf(m replica.MemberStatus, leader uint64) Role {
 
 // refusesUs reports whether a member runs, and does not accept the asked one as a part of its cluster.
 func refusesUs(m replica.MemberStatus) bool {
-	return strings.HasSuffix(m.LastError, wire.OtherDirText) || strings.HasSuffix(m.LastError, wire.RecoveredText)
+	return phrase.OtherDir.Ends(m.LastError) || phrase.Recovered.Ends(m.LastError)
 }
 
 func (v *view) remedies() advice.Remedies {
@@ -346,7 +343,7 @@ func adviceOn(m Member, undecided bool) string {
 			"more than the state and the command, and then replace the member."
 	case m.State == StateWaiting:
 		return "does not take part yet: " + m.Problem
-	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && endedOnOlderCopy(m.Problem):
+	case m.State == StateSilent && (m.Role == RoleJoining || m.Role == RoleNonVoter) && phrase.OlderCopy.In(m.Problem):
 		return "has ended on an older copy of its directory. Put the newer directory back, or remove the member. No majority depends on it."
 	case m.State == StateSilent && m.Role == RoleJoining:
 		return fmt.Sprintf("is being added, but does not answer. Start it with the id %d and Config.Join, or remove it.", m.ID)

@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
-	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/replica"
 )
 
@@ -131,5 +131,5 @@ func neededBy(groups []replica.GroupStatus) string {
 // isLeftOver reports whether a group has long had no leader, although its hosts run. They have probably removed it.
 func isLeftOver(g replica.GroupStatus) bool {
 	unreachable := func(m replica.MemberStatus) bool { return m.ID != g.ID && !reachable(m) }
-	return g.Unready == health.LongWithoutLeader && !slices.ContainsFunc(g.Members, unreachable)
+	return g.Unready == phrase.LongWithoutLeader && !slices.ContainsFunc(g.Members, unreachable)
 }

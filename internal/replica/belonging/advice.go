@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft/internal/replica/wire"
+	"github.com/raft/raft/internal/phrase"
 )
 
 // This file has the texts for operators. It decides nothing.
@@ -172,7 +172,7 @@ func (s *State) LostMajority() string {
 // explainRejection returns the error of a new member whose id belongs to another directory.
 func explainRejection(why error) error {
 	err := fmt.Errorf("%w: %w", ErrIdentity, why)
-	if strings.Contains(err.Error(), wire.BothRunText) {
+	if phrase.BothRun.In(err.Error()) {
 		return fmt.Errorf("%w, and replace no member. %s", err, SecondProcessAdvice)
 	}
 	return err

@@ -3,6 +3,8 @@ package engine
 import (
 	"fmt"
 	"strings"
+
+	"github.com/raft/raft/internal/phrase"
 )
 
 var prospectTexts = map[prospect]string{
@@ -33,10 +35,10 @@ func (d *Damage) Alone() error {
 
 func (f *flaw) explain() string {
 	if !f.lasts() {
-		return fmt.Sprintf("a part of its state cannot be read (%v), so calls that need it fail: check its disk", f.cause)
+		return fmt.Sprintf("%s cannot be read (%v), so calls that need it fail: check its disk", phrase.Flawed, f.cause)
 	}
-	return fmt.Sprintf("a part of its state is damaged (%v), so calls that need it fail until another member can give a good state: "+
-		"check its disk, and start the other members; if none is whole, restore a backup; to keep the later writes, %s", f.cause, salvage)
+	return fmt.Sprintf("%s is damaged (%v), so calls that need it fail until another member can give a good state: "+
+		"check its disk, and start the other members; if none is whole, restore a backup; to keep the later writes, %s", phrase.Flawed, f.cause, salvage)
 }
 
 // refusal returns the error of a call that does not wait for the repair.

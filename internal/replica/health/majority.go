@@ -3,7 +3,8 @@ package health
 import (
 	"fmt"
 	"slices"
-	"strings"
+
+	"github.com/raft/raft/internal/phrase"
 )
 
 // Verdict is the answer of the guard for changes of the members.
@@ -267,7 +268,7 @@ func (s *State) obstacle(v *View, m *Member) string {
 	case m.Answer != nil && m.Answer.Unproven:
 		return "it has not stored the latest commands yet"
 	case m.Answer != nil:
-		return strings.Replace(m.Answer.Lags, "this member", "it", 1)
+		return phrase.OfOther(m.Answer.Lags)
 	case v.Surveyed:
 		return Silent.Cause()
 	case m.Host.Departs():

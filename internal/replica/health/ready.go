@@ -1,9 +1,10 @@
 package health
 
-import "fmt"
+import (
+	"fmt"
 
-// LongWithoutLeader is the result of Unready for a group that waiting does not help. The other hosts may have removed it.
-const LongWithoutLeader = "this member knows no leader, and has not for a long time"
+	"github.com/raft/raft/internal/phrase"
+)
 
 // arrival says whether this member has caught up since its start, or since it has last dropped out. Afterwards only a
 // sign can change that, and no delay of a single frame.
@@ -120,7 +121,7 @@ func (s *State) lags(v *View, excused Signs) string {
 	case signs.Has(unfit | SlowMachine | Behind):
 		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk.when(!signs.Has(NotStoring)))).Cause()
 	case v.Leader == 0 && v.Now >= v.LeaderSince+forgetTicks:
-		return LongWithoutLeader
+		return phrase.LongWithoutLeader
 	case v.Leader == 0 && (!s.arrival.arrived || v.Now >= v.LeaderSince+stallTicks || !v.mayElect()):
 		return "this member knows no leader"
 	case !v.reachesLeader() && !v.mayElect():

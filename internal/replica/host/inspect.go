@@ -6,15 +6,10 @@ import (
 	"path/filepath"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
-)
-
-// A warning of Inspect begins with one of these, if it is about the state, and not about the log.
-const (
-	DamagedWarning = "its state is damaged"
-	FlawedWarning  = "a part of its state is damaged"
 )
 
 // Inspect implements replica.Inspect.
@@ -43,7 +38,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 	if err := me.Get().of(log.ID()); err != nil {
 		s.Warnings = []string{err.Error()} // the log may still be the best one for Recover
 	}
-	for _, mark := range []struct{ kind, warning string }{{markDamaged, DamagedWarning}, {markFlawed, FlawedWarning}} {
+	for _, mark := range []struct{ kind, warning string }{{markDamaged, string(phrase.Damaged)}, {markFlawed, string(phrase.Flawed) + " is damaged"}} {
 		cause, err := marks{me: me, group: log.ID()}.read(mark.kind)
 		if err != nil {
 			return s, err

@@ -9,6 +9,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -48,9 +49,9 @@ func (h *Host) Status() []GroupStatus {
 func whyStopped(err error) string {
 	switch {
 	case err == nil:
-		return "not started"
+		return phrase.NotStarted
 	case errors.Is(err, engine.ErrClosed):
-		return "closed"
+		return phrase.Closed
 	default:
 		return err.Error()
 	}

@@ -10,6 +10,7 @@ import (
 	"syscall"
 
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -60,9 +61,9 @@ func (c cause) isFinal() bool { return remedyAfter(c.err) != "" }
 func remedyAfter(err error) string {
 	switch {
 	case !errors.Is(err, wire.ErrRefused):
-	case strings.Contains(err.Error(), wire.OlderCopyText):
+	case phrase.OlderCopy.In(err.Error()):
 		return remedyOlder
-	case strings.Contains(err.Error(), wire.RecoveredText):
+	case errors.Is(err, errRecovered):
 		return remedyRecovered
 	}
 	return ""

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -298,7 +299,7 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if a.OtherDir && c.answer != nil {
-		a.Refused += fmt.Sprintf(", which has just answered at %s: %s", c.address, wire.BothRunText)
+		a.Refused += fmt.Sprintf(", which has just answered at %s: %s", c.address, phrase.BothRun)
 	}
 	if a.Refused != "" {
 		return

@@ -9,6 +9,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -28,11 +29,11 @@ func TestContactRemembersWhyAMemberEnded(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := &contact{id: 3, logger: slog.New(slog.DiscardHandler), needed: func(uint64) bool { return true }, addresses: Addresses{list: []string{"a"}}}
-			c.failed(refusal("member 3 " + wire.OlderCopyText))
+			c.failed(refusal("member 3 " + string(phrase.OlderCopy)))
 			test.meanwhile(c)
 			c.failed(absent)
 			trouble := c.describe().Trouble
-			require.Equal(t, test.remembers, strings.Contains(trouble, wire.OlderCopyText), trouble)
+			require.Equal(t, test.remembers, phrase.OlderCopy.In(trouble), trouble)
 			require.Equal(t, !test.remembers, strings.Contains(trouble, remedyAbsent), trouble)
 		})
 	}
@@ -40,7 +41,9 @@ func TestContactRemembersWhyAMemberEnded(t *testing.T) {
 
 func TestContactDoesNotAdviseToStartARecoveredMember(t *testing.T) {
 	c := &contact{id: 3, logger: slog.New(slog.DiscardHandler), needed: func(uint64) bool { return true }, addresses: Addresses{list: []string{"a"}}}
-	c.failed(cause{address: "a", err: fmt.Errorf("%w 3 at a: it %s", wire.ErrRefused, wire.RecoveredText)})
+	_, err := Refusal(3, "a", &wire.Answer{Features: wire.AllFeatures.Names(), Recovered: true})
+	require.EqualError(t, err, "replica: connection refused by member 3 at a: it was recovered, and goes on without this member")
+	c.failed(cause{address: "a", err: err})
 	c.failed(cause{address: "a", err: syscall.ECONNREFUSED, remedy: remedyAbsent})
 	require.Contains(t, c.describe().Trouble, remedyRecovered)
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/wire"
 )
@@ -52,6 +53,8 @@ func (e *Events) Refusing(g *wire.Greeting, a *wire.Answer, mistaken error) {
 	}
 }
 
+var errRecovered = fmt.Errorf("it %s", phrase.Recovered)
+
 // Refusal returns an error if an answer allows no connection. It then returns the answer, too, unless its version is
 // too old to be understood.
 func Refusal(host uint64, address string, a *wire.Answer) (*wire.Answer, error) {
@@ -59,7 +62,7 @@ func Refusal(host uint64, address string, a *wire.Answer) (*wire.Answer, error) 
 	case a.IsTooOld():
 		return nil, wire.ErrTooOld
 	case a.Recovered:
-		return a, fmt.Errorf("%w %d at %s: it %s", wire.ErrRefused, host, address, wire.RecoveredText)
+		return a, fmt.Errorf("%w %d at %s: %w", wire.ErrRefused, host, address, errRecovered)
 	case a.Refused != "":
 		return a, fmt.Errorf("%w %d at %s: %s", wire.ErrRefused, host, address, a.Refused)
 	}

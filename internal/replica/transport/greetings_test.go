@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -21,5 +22,5 @@ func TestReconfirmNoticesOlderCopy(t *testing.T) {
 
 	stored = "dir-2"
 	require.False(t, Reconfirm(greeter, auditor))
-	require.ErrorContains(t, proof, wire.OlderCopyText)
+	require.ErrorContains(t, proof, string(phrase.OlderCopy))
 }

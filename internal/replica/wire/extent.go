@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+
+	"github.com/raft/raft/internal/phrase"
 )
 
 // A directory can go back in time, as with a restored image of a virtual machine. Its member has then forgotten
@@ -106,7 +108,7 @@ func (h *Greeter) compare(host uint64, dirID string, heard Extent, proves bool) 
 	if heard.Synced <= own {
 		return nil
 	}
-	proof := fmt.Errorf("member %d %s: member %d has heard of later writes", h.Self.ID, OlderCopyText, host)
+	proof := fmt.Errorf("member %d %s: member %d has heard of later writes", h.Self.ID, phrase.OlderCopy, host)
 	if proves {
 		h.Extents.WentBack(proof)
 	}

@@ -3,7 +3,8 @@ package wire
 import (
 	"errors"
 	"slices"
-	"strings"
+
+	"github.com/raft/raft/internal/phrase"
 )
 
 // A host runs together with hosts of version 0.3 (commit 127d18f5) and later, and refuses older ones.
@@ -28,7 +29,7 @@ func (a *Answer) IsTooOld() bool {
 		return !namesBase(a.Features)
 	}
 	// All versions leave the features out of some answers. These are the ones in which only commit 8806283 does.
-	return a.Refused == "" && a.Snapshot == nil || a.OtherDir || strings.HasPrefix(a.Refused, "it is for member ")
+	return a.Refused == "" && a.Snapshot == nil || a.OtherDir || phrase.OtherID.Begins(a.Refused)
 }
 
 // Features is a set of abilities that are newer than baseFeatures. A host uses a feature with another

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"fmt"
 	"time"
+
+	"github.com/raft/raft/internal/phrase"
 )
 
 // Each connection begins with a greeting from the host that connects, and an answer from the other
@@ -167,9 +169,6 @@ func (h *Greeter) Answerer(id uint64, a *Answer) *Remote {
 	return &Remote{ID: id, DirID: a.DirID, Features: h.Self.Features.shared(a.Features), Run: a.Run, heard: a.Heard}
 }
 
-// OtherDirText ends the refusal of a host whose id belongs to another directory, or was expelled by a recovery.
-const OtherDirText = "is known by the data of another directory"
-
 // ExpelledDirID is stored as the directory id of the members that Recover has removed. No directory has it.
 const ExpelledDirID = "refused since a recovery"
 
@@ -192,7 +191,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		a.Refused = "it is for another directory than the one at this address"
 	}
 	if stored := h.DirOf(g.From); stored != "" && stored != g.DirID {
-		a.Refused = fmt.Sprintf("member %d %s", g.From, OtherDirText)
+		a.Refused = fmt.Sprintf("member %d %s", g.From, phrase.OtherDir)
 		a.OtherDir = true
 		a.Recovered = stored == ExpelledDirID && g.ToDirID == h.Self.DirID // a new member with that id knows no directory
 		mistaken = nil                                                     // this host knows the real member with that id
@@ -230,13 +229,13 @@ func (h *Greeter) refuse(g *Greeting) string {
 	case g.Purpose == PurposeIdentify && g.To == 0:
 		return ""
 	case h.ForPredecessor(g):
-		return fmt.Sprintf("the address belongs to member %d now, so member %d %s", h.Self.ID, g.To, SuccessorText)
+		return fmt.Sprintf("the address belongs to member %d now, so member %d %s", h.Self.ID, g.To, phrase.Successor)
 	case g.To != h.Self.ID && h.Peers:
-		return fmt.Sprintf("it is for member %d, this is %d%s", g.To, h.Self.ID, h.strayText(g))
+		return fmt.Sprintf("%s %d, this is %d%s", phrase.OtherID, g.To, h.Self.ID, h.strayText(g))
 	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:
-		return fmt.Sprintf("it is for member %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", g.To, h.Self.ID)
+		return fmt.Sprintf("%s %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", phrase.OtherID, g.To, h.Self.ID)
 	case g.To != h.Self.ID:
-		return fmt.Sprintf("it is for member %d, this is %d: give each member its own ID, and check which address belongs to which id in Members", g.To, h.Self.ID)
+		return fmt.Sprintf("%s %d, this is %d: give each member its own ID, and check which address belongs to which id in Members", phrase.OtherID, g.To, h.Self.ID)
 	case g.From == h.Self.ID || g.From == 0:
 		return fmt.Sprintf("it is from member %d, this is %d", g.From, h.Self.ID)
 	case g.DirID == "":

@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/phrase"
 )
 
 func TestGreetingIsChecked(t *testing.T) {
@@ -65,7 +66,7 @@ func TestAnswerShowsHostThatIsTooOld(t *testing.T) {
 		"a feature is missing":            {answer: Answer{Features: baseFeatures[1:]}, tooOld: true},
 		"8806283 accepts":                 {tooOld: true},
 		"8806283 is asked for its id":     {answer: Answer{Refused: "it is for member 0, this is 3"}, tooOld: true},
-		"8806283 knows another directory": {answer: Answer{Refused: "member 2 " + OtherDirText, OtherDir: true}, tooOld: true},
+		"8806283 knows another directory": {answer: Answer{Refused: "member 2 " + string(phrase.OtherDir), OtherDir: true}, tooOld: true},
 	} {
 		assert.Equal(t, tt.tooOld, tt.answer.IsTooOld(), name)
 	}

@@ -7,9 +7,9 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
@@ -47,8 +47,7 @@ func (e *Engine) makeWayForRepair(ctx context.Context, blocks int64) {
 }
 
 func seemsWhole(s replica.Status) bool {
-	isFlaw := func(warning string) bool { return strings.HasPrefix(warning, "a part of its state") }
-	return s.Unready == "" && s.Leader != 0 && !slices.ContainsFunc(s.Warnings, isFlaw)
+	return s.Unready == "" && s.Leader != 0 && !slices.ContainsFunc(s.Warnings, phrase.Flawed.Begins)
 }
 
 // ResumeDamaged implements replica.Resumer.

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/testing/simhost"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
@@ -147,7 +148,7 @@ func (r *trialsRun) checkCalm(g *machineGroup) {
 	for _, m := range g.members {
 		s := m.sim.Status()
 		if m.host.suffers(faultAllSlow) != nil { // it is true that a write takes long
-			s.Warnings = slices.DeleteFunc(s.Warnings, func(warning string) bool { return strings.Contains(warning, "busy with a write") })
+			s.Warnings = slices.DeleteFunc(s.Warnings, phrase.BusyDisk.In)
 		}
 		if what := alarm(s); what != "" {
 			r.failIn(g, cluster.NoFalseAlarm, "%v says that %s, although all members work", m, what)

@@ -224,6 +224,7 @@ func (t *machineTruth) answered(c *machineClient, result any) {
 	case c.err != nil: // errors are checked later, by checkEnd
 	case c.what == eventRead:
 		t.checkRead(c.member, c.knownIndex, "a read")
+		t.highest = max(t.highest, c.member.sim.Applied())
 	case c.what == eventLeading:
 		t.leads(c)
 	case c.what == eventSnapshot:
@@ -258,9 +259,6 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 	if at < minIndex {
 		t.r.fail(cluster.Linearizability, "%s on %v sees the log up to %d, although a client already knew the effect of the entry at %d", what, m, at, minIndex)
 		return
-	}
-	if what == "a read" {
-		t.highest = max(t.highest, at)
 	}
 	if t.r.Read == nil {
 		return
