@@ -169,7 +169,7 @@ func (g *Group) observe() {
 	}
 	switch {
 	case a.StepDown:
-		g.logger.Warn("this leader steps down", "cause", a.Because, "remedy", health.Remedy(a.Because))
+		g.logger.Warn("this leader steps down", "cause", a.Because, "remedy", a.Remedy)
 		corehooks.Of(g.rn).StepDown()
 		if a.HandTo != raft.None {
 			// Until a new term begins, the appends that are still on their way keep the others from an election.

@@ -18,6 +18,7 @@ type Actions struct {
 	// HandTo is the member to hand the leadership to, or 0. Because says what is wrong with this one, if anything.
 	HandTo  uint64
 	Because string
+	Remedy  string // only with StepDown
 }
 
 // Observe compares the present state with the former ones. While the group has work, call it at least twice a round,
@@ -127,7 +128,7 @@ func (s *State) observeOffice(v *View, a *Actions) {
 
 func (s *State) stepDown(cause Signs, now uint64, a *Actions) {
 	a.StepDown = true
-	a.Because = cause.Cause()
+	a.Because, a.Remedy = cause.Describe()
 	s.notes.steppedDownAt = now
 }
 
