@@ -83,7 +83,7 @@ var pure = map[string][]string{
 	"io": nil, "maps": nil, "math": nil, "slices": nil, "strings": nil, "sync/atomic": nil, "unsafe": nil,
 	"fmt":          {"Appendln", "Errorf", "Sprintf"},
 	"log/slog":     {"Level", "LevelDebug", "LevelError", "LevelInfo", "LevelWarn", "Logger"},
-	"context":      {"Background", "Canceled"},
+	"context":      {"Background", "Canceled", "Context"},
 	"math/rand/v2": {"Rand"},
 	"sync":         {"Pool"},
 	"time":         {"Duration", "Millisecond", "Second"},

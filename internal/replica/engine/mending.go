@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -102,12 +103,16 @@ func (m *mending) passable(entries []*raftpb.Entry) []*raftpb.Entry {
 	return entries
 }
 
+// DamageContext marks the log record of StateDamaged, so that a handler can recognize it.
+type DamageContext struct{ context.Context }
+
 // StateDamaged is called when the runner has begun to discard its tasks, or has failed to restore a good state.
 func (e *Engine) StateDamaged(g *Group, d *Damage) {
 	if g.in(modeEnded) {
 		return
 	}
-	g.logger.Error("the state of this member is damaged, so it serves nothing until it has that of another member: check the disk", "err", d.Cause)
+	g.logger.ErrorContext(DamageContext{context.Background()},
+		"the state of this member is damaged, so it serves nothing until it has that of another member: check the disk", "err", d.Cause)
 	former := g.mending.work
 	g.mending.work = newMendWork(d)
 	g.mending.flaw = nil

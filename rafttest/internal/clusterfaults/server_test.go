@@ -91,7 +91,8 @@ func (s *server) configure(cfg *replica.Config) {
 	cfg.Quiesce, cfg.SnapshotBytes = r.Quiesce, int64(10*r.CommandBytes)
 	cfg.Dial = r.wires.dialer(cfg.Dial)
 	cfg.Listener = &garble.Listener{Listener: cfg.Listener, Change: r.wires.garbler(s.id)}
-	cfg.Logger = slog.New(stallingHandler{Handler: damageHandler{Handler: cfg.Logger.Handler(), server: s}, server: s})
+	fail := func(why string) { r.failf("member %d has failed by itself: %s", s.id, why) }
+	cfg.Logger = slog.New(stallingHandler{Handler: damageHandler{Handler: cfg.Logger.Handler(), fail: fail}, server: s})
 	s.locked(func() { cfg.Join = cfg.Join || s.join })
 }
 
@@ -275,22 +276,4 @@ func (h stallingHandler) Enabled(ctx context.Context, level slog.Level) bool {
 		time.Sleep(stall)
 	}
 	return h.Handler.Enabled(ctx, level)
-}
-
-// damageHandler fails the run if a member finds its state damaged. These disks keep all that was synced, so the
-// member has relied on something else. It would mend itself with the state of another member, and hide that.
-type damageHandler struct {
-	slog.Handler
-	server *server
-}
-
-func (h damageHandler) WithAttrs(attrs []slog.Attr) slog.Handler {
-	return damageHandler{Handler: h.Handler.WithAttrs(attrs), server: h.server}
-}
-
-func (h damageHandler) Handle(ctx context.Context, record slog.Record) error {
-	if strings.HasPrefix(record.Message, "the state of this member is damaged") {
-		h.server.run.failf("member %d has failed by itself: %s", h.server.id, record.Message)
-	}
-	return h.Handler.Handle(ctx, record)
 }
