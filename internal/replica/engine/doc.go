@@ -19,6 +19,7 @@
 //     finishes the call, so Do returns. Input.Applied later reports index 8.
 //
 // The table in mode.go says which of this a member may do while it is new, damaged or removed, for example.
+// invariants.go says what must hold after each step.
 //
 // # Parts
 //

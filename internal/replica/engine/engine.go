@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bufio"
 	"cmp"
 	"slices"
 	"sync"
@@ -80,6 +81,7 @@ type Engine struct {
 	usage      func() *wire.Usage   // Config.Usage
 	// electing counts the recent ticks of groups that wait for their first leader. Each call of balance lowers it.
 	electing uint64
+	checks   *checks // nil unless Config.Checked
 }
 
 // Config describes the host of an engine.
@@ -117,6 +119,8 @@ type Config struct {
 	Free func() (bytes int64, known bool)
 	// Usage returns the figures of the host for a survey. It may be nil.
 	Usage func() *wire.Usage
+	// Checked makes each step check the invariants, which is slow.
+	Checked bool
 }
 
 // New returns an engine without groups.
@@ -154,6 +158,9 @@ func New(cfg Config) *Engine {
 		},
 	}
 	e.stalledSnapshots = e.snapshots
+	if cfg.Checked || CheckAll.Load() {
+		e.checks = &checks{before: map[*Group]activity{}, reader: bufio.NewReader(nil)}
+	}
 	if e.dialable == nil {
 		e.dialable = func(string) bool { return true }
 	}
@@ -168,6 +175,9 @@ func New(cfg Config) *Engine {
 // Step takes what has happened since the last call, and returns what to do.
 func (e *Engine) Step(in *Input) *Output {
 	e.out.reset()
+	if e.checks != nil {
+		e.beginChecks(in)
+	}
 	for _, b := range in.Written {
 		e.written(b)
 	}
@@ -205,6 +215,9 @@ func (e *Engine) Step(in *Input) *Output {
 		e.sayAlive() // connects at once, because a restarted member waits for that
 	} else if e.extents.due(e.now) {
 		e.tellExtent()
+	}
+	if e.checks != nil {
+		e.checkInvariants()
 	}
 	return &e.out
 }

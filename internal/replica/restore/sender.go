@@ -60,6 +60,14 @@ const (
 // Busy reports whether a caller waits for a piece.
 func (s *Sender[C]) Busy() bool { return len(s.waiting) > 0 }
 
+// Calls returns the calls that wait.
+func (s *Sender[C]) Calls() (calls []C) {
+	for _, w := range s.waiting {
+		calls = append(calls, w.call)
+	}
+	return calls
+}
+
 // Due returns the tick from which Step has something to do.
 func (s *Sender[C]) Due(v View) uint64 {
 	due := uint64(Never)

@@ -80,6 +80,7 @@ const (
 	TrueStatus         = "true status"
 	Advice             = "advice"
 	HandoversEnd       = "handovers die down"
+	Invariants         = "invariants"
 	Recovery           = "recovery"
 )
 
@@ -92,8 +93,8 @@ var escapees = []string{"H41", "H85", "H97", "H102", "H140", "H172", "H173", "H1
 // EscapesSimulator reports whether the simulator is known to miss the mutant.
 func (m Mutant) EscapesSimulator() bool { return slices.Contains(escapees, m.Number) }
 
-// KnownSurvivor reports whether both the simulator and the explorer are known to miss the mutant.
-func (m Mutant) KnownSurvivor() bool { return m.EscapesSimulator() && m.Model == "" }
+// KnownSurvivor reports whether the simulator is known to miss the mutant, and it names no model or test.
+func (m Mutant) KnownSurvivor() bool { return m.EscapesSimulator() && m.Model == "" && m.Test == "" }
 
 // OfReplica reports whether the fault is in package replica or raftlog. Such a fault must be found
 // by the simulation that runs a state machine.
@@ -112,7 +113,7 @@ func (m Mutant) Replacements() []Replacement {
 // All returns all mutants: first those that were used to improve the checks, then the held-out ones.
 func All() []Mutant {
 	return slices.Concat(tableElections, tableReplication, tableMembership, tableReads, tablePermits, tableLateVotes, tableProofs, tableHooks,
-		tableReplica, tableIdentity, tableStalls, tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, tableLife, tableMending,
+		tableReplica, tableIdentity, tableStalls, tablePrograms, tablePeers, tableLosses, tableEpochs, tableSlowness, tableCalls, tableHealth, tableLife, tableMending, tableInvariants,
 		heldOutElections, heldOutReplication, heldOutLog, heldOutReady, heldOutReads, heldOutMembership, heldOutReplica)
 }
 

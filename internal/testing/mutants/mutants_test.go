@@ -31,7 +31,7 @@ var rules = []string{
 	mutants.PreVotePurity, mutants.Liveness, mutants.Limits, mutants.CommittedOnBoth, mutants.AdjacentQuorums,
 	mutants.NoConfigGap, mutants.JointExits, mutants.Linearizability, mutants.BoundProposals,
 	mutants.NoFalseAlarm, mutants.SingleCopy, mutants.AppliedOnce, mutants.Recovery, mutants.OneHistory, mutants.Roles,
-	mutants.TableOfCalls, mutants.Convergence, mutants.Progress, mutants.TrueStatus, mutants.Advice, mutants.HandoversEnd,
+	mutants.TableOfCalls, mutants.Convergence, mutants.Progress, mutants.TrueStatus, mutants.Advice, mutants.HandoversEnd, mutants.Invariants,
 }
 
 func TestMutantsAreDescribed(t *testing.T) {

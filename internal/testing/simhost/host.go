@@ -116,6 +116,7 @@ func Open(machines replicasim.Machines, o Options) (*Host, error) {
 		Workers: uint64(max(o.Workers, 1)), Contact: h.network.contact, Clock: h.clock.now,
 		MostSaving:    1, // one snapshot at a time, so that even the few simulated groups must queue
 		LeastRetained: 1, // so that the few simulated commands reach the limit
+		Checked:       true,
 	})
 	return h, nil
 }

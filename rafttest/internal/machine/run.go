@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/replica/engine"
+
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
 
@@ -77,7 +79,11 @@ func (r *machineRun) perform() *Broken {
 func (r *machineRun) guarded(run func()) (f *Broken) {
 	defer r.close()
 	defer func() {
-		if reason := recover(); reason != nil {
+		switch reason := recover().(type) {
+		case nil:
+		case engine.BrokenInvariant:
+			f = r.failed(&Broken{Rule: cluster.Invariants, Detail: string(reason)})
+		default:
 			f = r.failed(&Broken{Rule: Recovers, Detail: fmt.Sprintf("panic: %v\n%s", reason, debug.Stack())})
 		}
 	}()
