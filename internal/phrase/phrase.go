@@ -32,7 +32,7 @@ const (
 // In Status.Warnings.
 const (
 	Damaged  prefix = "its state is damaged" // only from Inspect
-	Flawed   prefix = "a part of its state"  // released versions of raftsql use this name
+	Flawed   prefix = "a part of its state"  // version 0.7 lacks Status.Flawed
 	BusyDisk part   = "has been busy with a write"
 )
 

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/internal/replica/wire"
@@ -121,6 +122,9 @@ func (g *Group) toldStatus(f *wire.Frame) {
 			m := &answer.Status.Members[i]
 			m.Differs, m.Diverged = m.Diverged, false
 		}
+	}
+	if slices.ContainsFunc(answer.Status.Warnings, phrase.Flawed.Begins) { // version 0.7 sends only the warning
+		answer.Status.Flawed = true
 	}
 	if answer.Status.Answer == nil {
 		answer.Status.guessHealth(g.rn.BasicStatus().Commit)

@@ -45,6 +45,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 		}
 		if cause != nil {
 			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): prefer another member for Recover", mark.warning, cause))
+			s.Flawed = mark.kind == markFlawed
 			break
 		}
 	}

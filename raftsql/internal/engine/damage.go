@@ -9,7 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
 
@@ -47,7 +46,7 @@ func (e *Engine) makeWayForRepair(ctx context.Context, blocks int64) {
 }
 
 func seemsWhole(s replica.Status) bool {
-	return s.Unready == "" && s.Leader != 0 && !slices.ContainsFunc(s.Warnings, phrase.Flawed.Begins)
+	return s.Unready == "" && s.Leader != 0 && !s.Flawed
 }
 
 // ResumeDamaged implements replica.Resumer.
