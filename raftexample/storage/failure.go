@@ -161,8 +161,6 @@ type pebbleLogger struct {
 	failure *failure
 }
 
-var _ pebble.Logger = (*pebbleLogger)(nil)
-
 func (l *pebbleLogger) Infof(format string, args ...any) {
 	if l.log.Enabled(context.Background(), slog.LevelDebug) {
 		l.log.Debug("pebble", "message", fmt.Sprintf(format, args...))

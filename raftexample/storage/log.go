@@ -184,8 +184,6 @@ func (s *Store) Snapshot() (*raftpb.Snapshot, error) {
 // logFS is the file system of the store, with the interface that the log needs.
 type logFS struct{ vfs.FS }
 
-var _ raftlog.FS = logFS{}
-
 func (l logFS) MkdirAll(dir string) error { return l.FS.MkdirAll(dir, privateDirectory) }
 
 func (l logFS) Open(name string, create bool) (raftlog.File, error) {

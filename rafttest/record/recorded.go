@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -131,8 +130,3 @@ func (r recorded) Snapshot() (*raftpb.Snapshot, error) {
 func (r recorded) IntN(n int) int {
 	return r.p.answer(&record{kind: recDraw, bound: n}).drawn
 }
-
-var (
-	_ raft.Storage = recorded{}
-	_ raft.Rand    = recorded{}
-)

@@ -1,10 +1,7 @@
 // Package measure runs the same work with several libraries, in rounds, and compares the costs.
 package measure
 
-import (
-	"encoding/binary"
-	"slices"
-)
+import "encoding/binary"
 
 // Case is some work that several libraries perform.
 type Case struct {
@@ -97,11 +94,6 @@ type Figure struct {
 	Harmless float64
 }
 
-// Find returns the figure with this name. There must be one.
-func Find(figures []Figure, name string) Figure {
-	return figures[slices.IndexFunc(figures, func(f Figure) bool { return f.Name == name })]
-}
-
 // Goal is an aim for a figure of this library: a limit, or a ratio to another library's figure.
 type Goal struct {
 	Figure string
@@ -109,8 +101,8 @@ type Goal struct {
 	Against string
 	// Ratio is how many times better this library should be than the other one.
 	Ratio float64
-	// AtMost is an upper limit, which may be 0. AtLeast is a lower limit. Set only one of them.
-	AtMost, AtLeast float64
+	// AtMost is an upper limit, which may be 0.
+	AtMost float64
 }
 
 // Best stands for the other library with the best median.

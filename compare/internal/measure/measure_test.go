@@ -90,13 +90,13 @@ func TestTableShowsFailedLibrary(t *testing.T) {
 	failing := Side{Library: "other", MayFail: true, Run: func() (Sample, error) { return Sample{}, errors.New("too | many") }}
 	results, complete, err := Run([]Case{{
 		Group: "Groups", Name: "many", Sides: []Side{fixed("ours", speed, 10, 20), failing},
-		Goals: []Goal{{Figure: Throughput, Against: "other", Ratio: 5}, {Figure: Throughput, AtLeast: 16}},
+		Goals: []Goal{{Figure: Throughput, Against: "other", Ratio: 5}},
 	}}, 2, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, 2, complete)
 	var b bytes.Buffer
 	require.NoError(t, WriteTables(&b, results))
-	assert.Contains(t, b.String(), "| many | throughput | 15 /s (10–20) | failed: too / many |  | 5× other; at least 16: **no** |\n")
+	assert.Contains(t, b.String(), "| many | throughput | 15 /s (10–20) | failed: too / many |  | 5× other |\n")
 	b.Reset()
 	require.NoError(t, WriteJSON(&b, Machine{}, 2, results))
 	assert.Contains(t, b.String(), `"error": "too | many"`)

@@ -60,9 +60,6 @@ func (r *Result) Reached(g Goal) (reached bool, value float64) {
 	ours := r.Sides[0].Series(g.Figure)
 	if g.Against == "" {
 		value = ours.Median()
-		if g.AtLeast > 0 {
-			return value >= g.AtLeast, value
-		}
 		return value <= g.AtMost, value
 	}
 	other := r.side(g.Against)

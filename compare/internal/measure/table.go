@@ -182,10 +182,7 @@ func goals(r *Result, figure string) string {
 			continue
 		}
 		text := fmt.Sprintf("%s× %s", number(g.Ratio), g.Against)
-		switch {
-		case g.AtLeast > 0:
-			text = "at least " + number(g.AtLeast)
-		case g.Against == "":
+		if g.Against == "" {
 			text = "at most " + number(g.AtMost)
 		}
 		switch reached, value := r.Reached(g); {

@@ -87,7 +87,7 @@ func TestMalformedSnapshotIsRefused(t *testing.T) {
 		"a huge part":        {le.AppendUint32(rawHead(snapshotMagic, head{}), 2*PartSize+1), "malformed"},
 	} {
 		w := newFlatTwin(t)
-		_, _, err := w.store.ReadSnapshot(bytes.NewReader(tt.data))
+		_, _, err := w.store.Empty().Rebuild(bytes.NewReader(tt.data))
 		require.ErrorContains(t, err, tt.want, name)
 		_, err = w.flat.ReadSnapshot(bytes.NewReader(tt.data))
 		require.ErrorContains(t, err, tt.want, name)

@@ -105,11 +105,6 @@ func (s *Snapshot) part(i int) ([]byte, error) {
 	return data, nil
 }
 
-// ReadSnapshot reads what File.WriteSnapshot has written.
-func (s *Store) ReadSnapshot(r io.Reader) (_ *File, note []byte, _ error) {
-	return s.Empty().Rebuild(r)
-}
-
 // Rebuild is like ReadSnapshot, but uses up this View. It takes over the blocks that are equal and intact, and frees the
 // others as it goes. So the two together need only the room of the larger one.
 func (v *View) Rebuild(r io.Reader) (_ *File, note []byte, _ error) {

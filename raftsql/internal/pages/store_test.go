@@ -140,7 +140,7 @@ func TestSnapshotHoldsAnIncompleteChange(t *testing.T) {
 	for i, part := range log {
 		var b bytes.Buffer
 		require.NoError(t, f.WriteSnapshot(&b, []byte("note")))
-		next, note, err := s.ReadSnapshot(&b)
+		next, note, err := s.Empty().Rebuild(&b)
 		require.NoError(t, err)
 		require.Equal(t, "note", string(note))
 		f.Release()
@@ -236,7 +236,7 @@ func FuzzStoredFile(f *testing.F) {
 		s, _, _ := open(t, memfs.New())
 		require.NoError(t, s.writeCheckpoint(slices.Values([][]byte{le.AppendUint32(bytes.Clone(data), crc32.Checksum(data, castagnoli))})))
 		_, _, _, asCheckpoint := Open(s.disk)
-		_, _, asSnapshot := s.ReadSnapshot(bytes.NewReader(data))
+		_, _, asSnapshot := s.Empty().Rebuild(bytes.NewReader(data))
 		require.Error(t, errors.Join(asCheckpoint, asSnapshot))
 	})
 }
@@ -245,7 +245,7 @@ func TestStoredSnapshotOpens(t *testing.T) {
 	data, err := os.ReadFile("testdata/snapshot1")
 	require.NoError(t, err)
 	s, _, _ := open(t, memfs.New())
-	f, note, err := s.ReadSnapshot(bytes.NewReader(data))
+	f, note, err := s.Empty().Rebuild(bytes.NewReader(data))
 	require.NoError(t, err)
 	assert.Equal(t, "note", string(note))
 	assert.Contains(t, contentOf(t, f.Current), "7000318481165591109")

@@ -150,7 +150,7 @@ func (t *Tester) kill(run func(*instance)) (dir string) {
 	}
 	run(c)
 	image := readFiles(c.dir)
-	if t.habits.background && !image.equal(readFiles(c.dir)) {
+	if t.habits.background && !maps.Equal(image, readFiles(c.dir)) {
 		image = nil // the files changed while they were read
 	}
 	c.flush()
@@ -214,8 +214,6 @@ func readFiles(dir string) files {
 	}
 	return all
 }
-
-func (all files) equal(other files) bool { return maps.Equal(all, other) }
 
 func (all files) writeTo(dir string) string {
 	for name, f := range all {

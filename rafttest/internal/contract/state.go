@@ -254,10 +254,8 @@ func (w *walker) standard(p place, v reflect.Value) bool {
 		}
 	default:
 		pkg := v.Type().PkgPath()
-		if pkg == "sync/atomic" && v.CanAddr() {
-			if i := v.NumField() - 1; i >= 0 {
-				w.walk(p, fieldOf(v, i)) // the last field holds the value
-			}
+		if i := v.NumField() - 1; pkg == "sync/atomic" && i >= 0 {
+			w.walk(p, fieldOf(v, i)) // the last field holds the value
 		}
 		return pkg == "sync/atomic" || pkg == "sync" || strings.HasSuffix(pkg, "protobuf/internal/impl") ||
 			strings.HasSuffix(pkg, "protobuf/runtime/protoimpl")

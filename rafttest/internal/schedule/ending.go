@@ -49,12 +49,11 @@ func (e *ending) run(last int) int {
 	return 1 + phase
 }
 
-func (e *ending) do(a cluster.Action) bool {
-	if e.c.Violation != nil {
-		return false
+func (e *ending) do(a cluster.Action) {
+	if e.c.Violation == nil {
+		e.c.Now += length(&a)
+		e.c.Do(&a)
 	}
-	e.c.Now += length(&a)
-	return e.c.Do(&a)
 }
 
 func (e *ending) Request(a cluster.Action) {

@@ -48,8 +48,8 @@ type Machine struct {
 	failure  error
 	unsynced atomic.Pointer[error] // see syncFailure
 
-	commits, revision atomic.Uint64
-	revised           bool // the batch changes the Catalog
+	revision atomic.Uint64
+	revised  bool // the batch changes the Catalog
 }
 
 type applied struct {
@@ -61,9 +61,6 @@ type applied struct {
 func New(p *Program, disk Disk) *Machine {
 	return &Machine{program: p, disk: disk, readers: make(chan struct{}, mostReaders)}
 }
-
-// Commits grows whenever the state changes.
-func (m *Machine) Commits() uint64 { return m.commits.Load() }
 
 // Revision grows whenever the Catalog changes.
 func (m *Machine) Revision() uint64 { return m.revision.Load() }
@@ -174,6 +171,5 @@ func (m *Machine) Commit(index uint64) error {
 	}
 	clear(m.batch)
 	m.batch, m.revised = m.batch[:0], false
-	m.commits.Add(1)
 	return nil
 }
