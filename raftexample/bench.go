@@ -13,6 +13,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/client"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
@@ -133,20 +134,14 @@ func (b *bench) request(ctx context.Context, c *client.Client, timeout time.Dura
 
 // report prints a line every second until ctx ends.
 func (b *bench) report(ctx context.Context, start time.Time, recent *latencies, s streams) {
-	ticker := time.NewTicker(time.Second)
-	defer ticker.Stop()
 	last := start
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case now := <-ticker.C:
-			l := recent.take()
-			_, _ = fmt.Fprintf(s.err, "%4.0fs of %v: %6.0f/s, median %v, 99 in 100 within %v, %d failed\n", now.Sub(start).Seconds(),
-				b.duration, float64(l.count)/now.Sub(last).Seconds(), l.quantile(0.5), l.quantile(0.99), l.failed)
-			last = now
-		}
-	}
+	notify.Every(ctx.Done(), time.Second, func() {
+		now := time.Now()
+		l := recent.take()
+		_, _ = fmt.Fprintf(s.err, "%4.0fs of %v: %6.0f/s, median %v, 99 in 100 within %v, %d failed\n", now.Sub(start).Seconds(),
+			b.duration, float64(l.count)/now.Sub(last).Seconds(), l.quantile(0.5), l.quantile(0.99), l.failed)
+		last = now
+	})
 }
 
 // latencies counts requests by their duration, rounded to three significant digits.

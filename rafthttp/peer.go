@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -89,9 +90,9 @@ func (p *peer) setURL(u *url.URL) {
 // endPauses ends all pauses before the next attempt to connect to the peer. It is called when the
 // peer itself connects, which shows that it is running.
 func (p *peer) endPauses() {
-	p.snapshots.retryNow.signal()
+	notify.Send(p.snapshots.retryNow)
 	for _, w := range p.writers {
-		w.retryNow.signal()
+		notify.Send(w.retryNow)
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -29,22 +30,13 @@ type wakeup chan struct{}
 
 func newWakeup() wakeup { return make(wakeup, 1) }
 
-func (w wakeup) signal() {
-	select {
-	case w <- struct{}{}:
-	default:
-	}
-}
-
 // await waits until the duration d has passed, ctx has ended, or w is signalled.
 func (w wakeup) await(ctx context.Context, d time.Duration) (woken bool) {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
 	select {
 	case <-w:
 		return true
 	case <-ctx.Done():
-	case <-timer.C:
+	case <-time.After(d):
 	}
 	return false
 }
@@ -86,7 +78,7 @@ func (q *queue) push(m *raftpb.Message) pushed {
 	}
 	q.msgs = append(q.msgs, m)
 	q.bytes += size
-	q.wake.signal()
+	notify.Send(q.wake)
 	return pushQueued
 }
 
@@ -139,7 +131,7 @@ func (q *queue) close() {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	q.state = queueClosed
-	q.wake.signal()
+	notify.Send(q.wake)
 }
 
 func (q *queue) is(state queueState) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 )
 
 // unreachableInterval is the shortest time between two reports that the same member is unreachable.
@@ -69,7 +70,7 @@ func (r *reporter) add(added report) {
 		return
 	}
 	r.waiting = append(r.waiting, added)
-	r.wake.signal()
+	notify.Send(r.wake)
 }
 
 // run makes the reports until ctx ends. After calling ReportUnreachable, it holds back new reports

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -149,7 +150,7 @@ func (w *streamWriter) reconnect() {
 	if w.attempt != nil {
 		w.attempt(errURLChanged)
 	}
-	w.retryNow.signal()
+	notify.Send(w.retryNow)
 }
 
 // retire ends the stream after the queued messages are written, or at once if there is no
@@ -161,7 +162,7 @@ func (w *streamWriter) retire() {
 	if !w.serving && w.attempt != nil {
 		w.attempt(errRetired)
 	}
-	w.retryNow.signal()
+	notify.Send(w.retryNow)
 }
 
 // write writes the queued messages, a batch at a time, until the connection ends.

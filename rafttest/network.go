@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/disk"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest/internal/memnet"
@@ -236,12 +237,8 @@ func (n *Network) Running(id uint64) bool {
 	if s == nil || s.process == nil {
 		return false
 	}
-	if member, ok := s.process.program.(interface{ Done() <-chan struct{} }); ok {
-		select {
-		case <-member.Done():
-			return false
-		default:
-		}
+	if member, ok := s.process.program.(interface{ Done() <-chan struct{} }); ok && notify.IsClosed(member.Done()) {
+		return false
 	}
 	return true
 }

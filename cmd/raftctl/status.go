@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cli"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/remote"
 	"github.com/raft/raft/replica/admin"
 )
@@ -72,9 +73,7 @@ func (s *session) repeat(ctx context.Context, try func() bool) {
 		if succeeded := try(); succeeded || !time.Now().Before(end) {
 			return
 		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
+		if notify.Sleep(ctx, 200*time.Millisecond) != nil {
 			return
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/cmdline"
+	"github.com/raft/raft/internal/notify"
 )
 
 // Progress counts the bytes that are written to it, and reports them on the standard error: in place on a
@@ -27,24 +28,18 @@ func (c *Console) StartProgress(describe func(bytes int64) string) *Progress {
 		every = 250 * time.Millisecond
 	}
 	p.running.Go(func() {
-		ticker := time.NewTicker(every)
-		defer ticker.Stop()
-		for width := 0; ; {
-			select {
-			case <-ticker.C:
-				line := fmt.Sprintf("%s (%v)", describe(p.bytes.Load()), time.Since(began).Round(time.Second))
-				if terminal {
-					width = max(width, len(line))
-					fmt.Fprintf(c.Err, "\r%-*s", width, line)
-				} else {
-					fmt.Fprintln(c.Err, line)
-				}
-			case <-p.stop:
-				if width > 0 {
-					fmt.Fprintf(c.Err, "\r%*s\r", width, "")
-				}
-				return
+		width := 0
+		notify.Every(p.stop, every, func() {
+			line := fmt.Sprintf("%s (%v)", describe(p.bytes.Load()), time.Since(began).Round(time.Second))
+			if terminal {
+				width = max(width, len(line))
+				fmt.Fprintf(c.Err, "\r%-*s", width, line)
+			} else {
+				fmt.Fprintln(c.Err, line)
 			}
+		})
+		if width > 0 {
+			fmt.Fprintf(c.Err, "\r%*s\r", width, "")
 		}
 	})
 	return p

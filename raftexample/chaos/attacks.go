@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"time"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // attack is a fault that the program causes. If run returns errSkipped, the attack was not
@@ -79,7 +81,7 @@ func (r *run) killSome(ctx context.Context, n int) error {
 		r.c.kill(n)
 		r.kills++
 	}
-	return pause(ctx, r.between(0, 2*time.Second))
+	return notify.Sleep(ctx, r.between(0, 2*time.Second))
 }
 
 // killAgainAndAgain kills and restarts random members in quick succession, so that some are killed
@@ -89,7 +91,7 @@ func (r *run) killAgainAndAgain(ctx context.Context) error {
 		n := r.some(1)[0]
 		r.c.kill(n)
 		r.kills++
-		if err := errors.Join(r.c.start(n), pause(ctx, r.between(0, 500*time.Millisecond))); err != nil {
+		if err := errors.Join(r.c.start(n), notify.Sleep(ctx, r.between(0, 500*time.Millisecond))); err != nil {
 			return err
 		}
 	}
@@ -102,7 +104,7 @@ func (r *run) pauseMember(ctx context.Context) error {
 	if err := freeze(p); err != nil {
 		return err
 	}
-	err := pause(ctx, r.between(500*time.Millisecond, 5*time.Second))
+	err := notify.Sleep(ctx, r.between(500*time.Millisecond, 5*time.Second))
 	return errors.Join(err, thaw(p))
 }
 
@@ -117,7 +119,7 @@ func disturb(f fault, sends, receives bool) func(*run, context.Context) error {
 		if receives {
 			r.c.net.set(f, in...)
 		}
-		return pause(ctx, r.between(time.Second, 7*time.Second))
+		return notify.Sleep(ctx, r.between(time.Second, 7*time.Second))
 	}
 }
 
@@ -158,7 +160,7 @@ func (r *run) untilSnapshot(ctx context.Context, n *node) error {
 	for deadline := time.Now().Add(30 * time.Second); time.Now().Before(deadline); {
 		leader := r.c.leader(ctx)
 		if leader == nil || leader == n {
-			if err := pause(ctx, 50*time.Millisecond); err != nil {
+			if err := notify.Sleep(ctx, 50*time.Millisecond); err != nil {
 				return err
 			}
 			continue
@@ -193,11 +195,11 @@ func (r *run) flap(ctx context.Context, n *node, times int, most time.Duration) 
 	out, in := r.c.links(n)
 	for range times {
 		r.c.net.set(fault{cut: true}, append(out, in...)...)
-		if err := pause(ctx, r.between(most/10, most)); err != nil {
+		if err := notify.Sleep(ctx, r.between(most/10, most)); err != nil {
 			return err
 		}
 		r.c.net.heal()
-		if err := pause(ctx, r.between(most/10, most)); err != nil {
+		if err := notify.Sleep(ctx, r.between(most/10, most)); err != nil {
 			return err
 		}
 	}
@@ -212,14 +214,14 @@ func (r *run) slowDown(ctx context.Context) error {
 		out, _ := r.c.links(n)
 		r.c.net.set(fault{delay: r.between(5*time.Millisecond, 40*time.Millisecond)}, out...)
 	}
-	return pause(ctx, r.between(2*time.Second, 5*time.Second))
+	return notify.Sleep(ctx, r.between(2*time.Second, 5*time.Second))
 }
 
 func (r *run) cutLink(ctx context.Context) error {
 	two := r.some(2)
 	a, b := two[0].spec.ID, two[1].spec.ID
 	r.c.net.set(fault{cut: true}, link{a, b}, link{b, a})
-	return pause(ctx, r.between(time.Second, 5*time.Second))
+	return notify.Sleep(ctx, r.between(time.Second, 5*time.Second))
 }
 
 // failDisk makes file operations of a member fail, and then writes data to the cluster. If the

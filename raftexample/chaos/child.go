@@ -141,15 +141,3 @@ func (d *diskFaults) MaybeError(op errorfs.Op) error {
 // take reports whether this operation must fail. It decrements n, the number of operations that are
 // still to fail.
 func take(n *atomic.Int64) bool { return n.Add(-1) >= 0 }
-
-// pause waits for d. If ctx ends first, it returns an error.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}

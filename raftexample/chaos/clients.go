@@ -16,6 +16,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/httpapi"
 )
 
@@ -83,7 +84,7 @@ func startClients(c *cluster, n int, pace time.Duration, seed uint64) *clients {
 			for i := 0; ctx.Err() == nil; i++ {
 				w.operate(id, i, rng)
 				// An error means that ctx has ended, which the loop also checks.
-				_ = pause(ctx, time.Duration(rng.Int64N(int64(2*pace)+1)))
+				_ = notify.Sleep(ctx, time.Duration(rng.Int64N(int64(2*pace)+1)))
 			}
 		})
 	}
@@ -293,7 +294,7 @@ func (w *clients) attempts(rq request, first int) (out answer, _ outcome) {
 		w.mu.Lock()
 		w.counts.retried++
 		w.mu.Unlock()
-		if pause(ctx, 20*time.Millisecond) != nil {
+		if notify.Sleep(ctx, 20*time.Millisecond) != nil {
 			return answer{}, last
 		}
 	}

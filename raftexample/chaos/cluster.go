@@ -20,6 +20,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -52,12 +53,7 @@ func (n *node) process() process {
 }
 
 func (n *node) running() bool {
-	select {
-	case <-n.process().exited:
-		return false
-	default:
-		return true
-	}
+	return !notify.IsClosed(n.process().exited)
 }
 
 // awaitExit waits until the process has ended, and returns its exit status. If the process still
@@ -202,7 +198,7 @@ func (c *cluster) startAll(ctx context.Context) error {
 			if err == nil {
 				break
 			}
-			if !n.running() || pause(ctx, 10*time.Millisecond) != nil {
+			if !n.running() || notify.Sleep(ctx, 10*time.Millisecond) != nil {
 				return fmt.Errorf("member %d has not started: %w: %s", n.spec.ID, err, n.lastWords())
 			}
 		}
@@ -329,7 +325,7 @@ func (c *cluster) insist(ctx context.Context, method, path, body string) error {
 			}
 			last = err
 		}
-		if pause(ctx, 50*time.Millisecond) != nil {
+		if notify.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("%s %s: %w", method, path, last)
 		}
 	}
@@ -370,7 +366,7 @@ func (c *cluster) awaitLeader(ctx context.Context, limit time.Duration) error {
 				return nil
 			}
 		}
-		if pause(ctx, 10*time.Millisecond) != nil {
+		if notify.Sleep(ctx, 10*time.Millisecond) != nil {
 			return fmt.Errorf("there is no leader after %v", limit)
 		}
 	}
@@ -398,7 +394,7 @@ func (c *cluster) awaitMember(ctx context.Context, n *node) error {
 		if err == nil && a.status == http.StatusNotFound {
 			return nil
 		}
-		if pause(ctx, 20*time.Millisecond) != nil {
+		if notify.Sleep(ctx, 20*time.Millisecond) != nil {
 			return fmt.Errorf("member %d does not serve: %d %s %v", n.spec.ID, a.status, a.body, err)
 		}
 	}

@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // checkLimit limits the time for checking the history of one key.
@@ -46,7 +48,7 @@ func (r *run) resultOf(name string) *result {
 func (r *run) tell(ctx context.Context) {
 	const every = 5 * time.Second
 	last := 0
-	for pause(ctx, every) == nil {
+	for notify.Sleep(ctx, every) == nil {
 		now := r.load.look()
 		total := now.reads + now.writes
 		r.mu.Lock()

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/raftnode"
 )
@@ -114,10 +115,7 @@ func (m *Member) awaitAdmission(ctx context.Context) error {
 			told = time.Now()
 			m.logWaiting(&in)
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(introductionPause):
-		}
+		_ = notify.Sleep(ctx, introductionPause)
 	}
 }
 
@@ -226,7 +224,7 @@ func (m *Member) checkMembership(ctx context.Context, joined bool) error {
 func (m *Member) greetOthers(ctx context.Context) {
 	knownTo := map[uint64]bool{}
 	m.greet(ctx, knownTo)
-	every(ctx, greetingPause, func() { m.greet(ctx, knownTo) })
+	notify.Every(ctx.Done(), greetingPause, func() { m.greet(ctx, knownTo) })
 }
 
 // greet introduces this member to all members that are not in knownTo yet. When a member answers,

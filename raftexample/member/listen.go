@@ -10,6 +10,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -79,10 +80,8 @@ func (m *Member) listenAt(ctx context.Context, addr, flag string) (net.Listener,
 			m.log.Warn("this machine cannot listen at its own address yet, and tries again: if others reach it by another one than its own, give "+flag,
 				"address", addr, "why", err)
 		}
-		select {
-		case <-ctx.Done():
+		if notify.Sleep(ctx, listenPause) != nil {
 			return nil, fmt.Errorf("%w: %w", err, ctx.Err())
-		case <-time.After(listenPause):
 		}
 	}
 }

@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftexample/metrics"
@@ -117,11 +118,11 @@ func Start(ctx context.Context, cfg Config) (_ *Member, err error) {
 	m.watchers.Go(func() { m.watchElections(watching) })
 	m.watchers.Go(func() { m.greetOthers(watching) })
 	m.watchers.Go(func() { m.checkURL(watching) })
-	m.watchers.Go(func() { every(watching, movedTicks*m.cfg.TickInterval, m.lookElsewhere) })
-	m.watchers.Go(func() { every(watching, roomPause, m.room.measure) })
-	m.watchers.Go(func() { every(watching, roomPause, func() { m.askForRoom(watching) }) })
-	m.watchers.Go(func() { every(watching, expiryPause, m.security.warnOfExpiry) })
-	m.watchers.Go(func() { every(watching, strangerPause, m.forgetStrangers) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), movedTicks*m.cfg.TickInterval, m.lookElsewhere) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), roomPause, m.room.measure) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), roomPause, func() { m.askForRoom(watching) }) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), expiryPause, m.security.warnOfExpiry) })
+	m.watchers.Go(func() { notify.Every(watching.Done(), strangerPause, m.forgetStrangers) })
 	go m.supervise()
 	return m, nil
 }
@@ -248,20 +249,6 @@ func (m *Member) serveOn(server *http.Server, listener net.Listener) {
 			m.failed <- fmt.Errorf("server at %s: %w", listener.Addr(), err)
 		}
 	})
-}
-
-// every calls f once per pause, until ctx ends. The first call comes after one pause.
-func every(ctx context.Context, pause time.Duration, f func()) {
-	tick := time.NewTicker(pause)
-	defer tick.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-			f()
-		}
-	}
 }
 
 // ClientAddr returns the address for clients.

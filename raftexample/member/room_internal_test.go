@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 func TestDiskFullIsNoticed(t *testing.T) {
@@ -23,7 +25,7 @@ func TestDiskFullIsNoticed(t *testing.T) {
 		}}
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
-		go every(ctx, roomPause, r.measure)
+		go notify.Every(ctx.Done(), roomPause, r.measure)
 		for _, step := range []struct {
 			free int64
 			low  bool

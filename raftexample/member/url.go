@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/raftnode"
 )
 
@@ -27,7 +28,7 @@ func (m *Member) checkURL(ctx context.Context) {
 	}
 	checked, done := context.WithCancel(ctx)
 	defer done()
-	every(checked, urlPause, func() {
+	notify.Every(checked.Done(), urlPause, func() {
 		if err := m.node.Barrier(checked); err != nil {
 			m.log.Debug("the URL of this member is not checked yet", "err", err)
 			return

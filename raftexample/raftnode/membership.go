@@ -326,10 +326,8 @@ func (n *Node) retire(ctx context.Context, target uint64) error {
 	if err := n.transfer(ctx, target); err != nil {
 		return err
 	}
-	timer := time.NewTimer(graceTicks * n.cfg.TickInterval)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(graceTicks * n.cfg.TickInterval):
 	case <-ctx.Done():
 	case <-n.running.Done():
 	}

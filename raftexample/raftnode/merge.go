@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -102,10 +103,7 @@ func (q *queue[T]) add(item T) {
 	q.mu.Lock()
 	q.items = append(q.items, item)
 	q.mu.Unlock()
-	select {
-	case q.ready <- struct{}{}:
-	default:
-	}
+	notify.Send(q.ready)
 }
 
 // take waits for items, and returns all of them in order. If ctx ends first, it returns none.

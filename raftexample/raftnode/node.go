@@ -10,6 +10,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftexample/kvstore"
 	"github.com/raft/raft/raftpb"
 )
@@ -186,12 +187,7 @@ func (n *Node) Stop() {
 }
 
 func (n *Node) isStarted() bool {
-	select {
-	case <-n.started:
-		return true
-	default:
-		return false
-	}
+	return notify.IsClosed(n.started)
 }
 
 // Done is closed after the member has stopped, because of Stop, a failure or its removal.

@@ -194,10 +194,8 @@ func isTemporary(reason raft.DropReason) bool {
 // pause waits for retryPause, or until the given channel is closed. It returns false if ctx has
 // ended or the member has stopped.
 func (n *Node) pause(ctx context.Context, changed <-chan struct{}) bool {
-	timer := time.NewTimer(retryPause)
-	defer timer.Stop()
 	select {
-	case <-timer.C:
+	case <-time.After(retryPause):
 		return true
 	case <-changed:
 		return true

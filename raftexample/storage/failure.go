@@ -9,6 +9,8 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // The type failure runs the database operations of a Store, and stores the first permanent error.
@@ -113,12 +115,7 @@ func (f *failure) end() { close(f.ended) }
 
 // isStuck reports whether the database must not be touched any more.
 func (f *failure) isStuck() bool {
-	select {
-	case <-f.stuck:
-		return true
-	default:
-		return false
-	}
+	return notify.IsClosed(f.stuck)
 }
 
 // stopHere blocks a goroutine of Pebble forever after an unrecoverable error.

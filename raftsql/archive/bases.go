@@ -74,7 +74,7 @@ func (k *baseKeeper) alert(suspect string) {
 		return
 	}
 	k.progress.update(func(p *position) { p.suspect = cmp.Or(suspect, p.suspect) })
-	signal(k.wake)
+	engine.Signal(k.wake)
 }
 
 // review is what the store says of the newest state.

@@ -88,7 +88,7 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		t.end = err
-		signal(t.grown)
+		engine.Signal(t.grown)
 	}()
 	f := engine.Follower{Cursor: from}
 	for entry, err := range db.Commands(ctx, from.Token) {
@@ -128,13 +128,6 @@ func (t *tail) read(ctx context.Context, db engine.Archived, from, known engine.
 
 func newSignal() chan struct{} { return make(chan struct{}, 1) }
 
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 func (t *tail) add(c change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -143,7 +136,7 @@ func (t *tail) add(c change) {
 	t.readTo = max(t.readTo, c.Index)
 	t.bytes += c.Size() + overhead
 	if len(t.changes) == 1 || t.bytes >= history.PieceSize {
-		signal(t.grown)
+		engine.Signal(t.grown)
 	}
 }
 

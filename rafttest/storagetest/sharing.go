@@ -11,6 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -85,12 +86,7 @@ func testConcurrent(t tester, s Store) {
 	for n := range readers {
 		wg.Go(func() {
 			rng := rand.New(rand.NewPCG(1, uint64(n)))
-			for {
-				select {
-				case <-done:
-					return
-				default:
-				}
+			for !notify.IsClosed(done) {
 				if err := readSome(s, rng); err != nil {
 					errs <- err
 					return

@@ -3,9 +3,9 @@ package host
 import (
 	"fmt"
 	"net"
-	"time"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/transport"
@@ -71,17 +71,10 @@ func (h *Host) named() map[uint64]bool {
 
 // forgetHosts regularly releases what this host keeps for others that it does not need, until it ends.
 func (h *Host) forgetHosts() {
-	ticker := time.NewTicker(transport.TidyEvery)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-h.ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	notify.Every(h.ctx.Done(), transport.TidyEvery, func() {
 		h.transport.Tidy(h.named())
 		h.event(func(e *engine.Engine) { e.KeepHosts(h.transport.Knows) })
-	}
+	})
 }
 
 // WrongSums returns replica.Metrics.ChecksumErrors.

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 	"github.com/raft/raft/raftlog"
@@ -167,9 +168,7 @@ func (l *loop) resign(ctx context.Context, tick time.Duration) {
 		case <-ctx.Done():
 			return
 		}
-		select {
-		case <-time.After(tick):
-		case <-ctx.Done():
+		if notify.Sleep(ctx, tick) != nil {
 			return
 		}
 		l.Event(func(*engine.Engine) {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -67,9 +68,7 @@ func (m *Member) commitSettlement(ctx context.Context) error {
 		if !engine.MustSettleAgain(c.Err) {
 			return c.Err
 		}
-		select {
-		case <-time.After(m.host.cfg.Tick):
-		case <-ctx.Done():
+		if notify.Sleep(ctx, m.host.cfg.Tick) != nil {
 			return m.whyEnded(ctx)
 		}
 	}

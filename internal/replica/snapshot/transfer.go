@@ -15,6 +15,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/oserr"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
@@ -156,10 +157,8 @@ func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 			return err
 		}
 		f.logger.Debug("receiving a snapshot again", "index", f.wanted.Index, "err", err)
-		select {
-		case <-ctx.Done():
+		if notify.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
-		case <-time.After(pause):
 		}
 		pause = min(2*pause, longestPause)
 	}

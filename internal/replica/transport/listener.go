@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/checked"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/wire"
 )
 
@@ -118,10 +119,7 @@ func (l *listener) accept(ctx context.Context, failed func(error)) {
 				warned = time.Now()
 				l.logger.Warn("accepting a connection failed", "err", err)
 			}
-			select {
-			case <-ctx.Done():
-			case <-time.After(pause):
-			}
+			_ = notify.Sleep(ctx, pause)
 			pause = min(2*pause, maxPause)
 		}
 	}

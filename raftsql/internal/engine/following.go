@@ -38,10 +38,7 @@ func (f *following) noteUse() {
 func (f *following) resume() {
 	if f.standsBy.Load() {
 		f.standsBy.Store(false)
-		select {
-		case f.resumed <- struct{}{}:
-		default:
-		}
+		Signal(f.resumed)
 	}
 }
 

@@ -43,10 +43,7 @@ func (p *previews) remove(first, end int) {
 
 func (p *previews) signal() {
 	if p.ticket != 0 && len(p.entries) > 0 {
-		select {
-		case p.due <- struct{}{}:
-		default:
-		}
+		Signal(p.due)
 	}
 }
 

@@ -191,10 +191,7 @@ func (e *Engine) requireRoom(ctx context.Context, base pages.Version, draft *pag
 	if d.added >= largeChange || (age > diskPause && mayLackRoom()) {
 		c = e.takeCensus(ctx)
 	} else if age > censusPause {
-		select {
-		case e.rooms.due <- struct{}{}:
-		default:
-		}
+		Signal(e.rooms.due)
 	}
 	return c.refusal(d)
 }

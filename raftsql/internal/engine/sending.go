@@ -31,10 +31,7 @@ func (e *Engine) post(m turn.Message) {
 		return
 	}
 	e.outbox = append(e.outbox, m)
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
+	Signal(e.wake)
 }
 
 func (e *Engine) answer(m turn.Message, err error) {

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/marks"
 )
@@ -117,16 +118,7 @@ func (x *explorer) tellProgress() (stop func()) {
 	done := make(chan struct{})
 	var wg sync.WaitGroup
 	wg.Go(func() {
-		ticker := time.NewTicker(time.Second)
-		defer ticker.Stop()
-		for {
-			select {
-			case <-done:
-				return
-			case <-ticker.C:
-				x.model.Progress(x.report())
-			}
-		}
+		notify.Every(done, time.Second, func() { x.model.Progress(x.report()) })
 	})
 	return sync.OnceFunc(func() {
 		close(done)
