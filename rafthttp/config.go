@@ -250,9 +250,7 @@ func setDefault[T int | int64 | time.Duration](name string, value *T, def T) err
 	if *value < 0 {
 		return fmt.Errorf("%w: %s is negative: %v", ErrConfig, name, *value)
 	}
-	if *value == 0 {
-		*value = def
-	}
+	*value = cmp.Or(*value, def)
 	return nil
 }
 

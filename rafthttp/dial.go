@@ -2,6 +2,7 @@ package rafthttp
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
@@ -92,9 +93,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, to uint64, host st
 	}
 	cfg := t.cfg.TLS.Clone()
 	cfg.NextProtos = []string{"http/1.1"}
-	if cfg.ServerName == "" {
-		cfg.ServerName = host
-	}
+	cfg.ServerName = cmp.Or(cfg.ServerName, host)
 	c := tls.Client(raw, cfg)
 	if err := c.HandshakeContext(ctx); err != nil {
 		return nil, err
@@ -110,9 +109,7 @@ func (t *Transport) secure(ctx context.Context, raw net.Conn, to uint64, host st
 // exchange sends the handshake and checks the answer. maxFrame is the frame limit of the peer.
 func (h hello) exchange(w io.Writer, r *bufio.Reader, base *url.URL) (maxFrame int, checks bool, err error) {
 	target := *base
-	if target.Path == "" {
-		target.Path = "/" // otherwise JoinPath would return a relative path
-	}
+	target.Path = cmp.Or(target.Path, "/") // otherwise JoinPath would return a relative path
 	req := &http.Request{Method: http.MethodGet, URL: target.JoinPath(Path), Host: base.Host, Header: h.header()}
 	out := bufio.NewWriter(w)
 	if err := req.Write(out); err != nil {

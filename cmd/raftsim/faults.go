@@ -80,8 +80,7 @@ func parseSwitch(word string) (faultSwitch, error) {
 		reflect.ValueOf(&faults).Elem().Field(field).Set(value)
 		err = faults.Validate()
 	}
-	var wrong *rafttest.OptionError
-	if errors.As(err, &wrong) {
+	if wrong, ok := errors.AsType[*rafttest.OptionError](err); ok {
 		return faultSwitch{}, fmt.Errorf("%s: %s", name, wrong.Reason)
 	}
 	if err != nil {

@@ -123,18 +123,13 @@ func parseMutants(args []string, std streams) (*mutantFlags, error) {
 }
 
 func chooseMutants(only string, others, all bool) ([]mutants.Mutant, error) {
-	var chosen []mutants.Mutant
 	if only == "" {
-		for _, m := range mutants.All() {
-			if all || m.HeldOut() == others {
-				chosen = append(chosen, m)
-			}
-		}
-		return chosen, nil
+		return slices.DeleteFunc(mutants.All(), func(m mutants.Mutant) bool { return !all && m.HeldOut() != others }), nil
 	}
 	if others || all {
 		return nil, errors.New("-only names the copies: leave out -others and -all")
 	}
+	var chosen []mutants.Mutant
 	for name := range strings.SplitSeq(only, ",") {
 		found := matching(strings.TrimSpace(name))
 		if len(found) == 0 {
@@ -166,13 +161,9 @@ func matching(name string) []mutants.Mutant {
 	if m, ok := mutants.ByName(name); ok {
 		return []mutants.Mutant{m}
 	}
-	var forms []mutants.Mutant
-	for _, m := range mutants.All() {
-		if name != "" && m.Number == name+strings.TrimLeft(m.Number, "0123456789") {
-			forms = append(forms, m)
-		}
-	}
-	return forms
+	return slices.DeleteFunc(mutants.All(), func(m mutants.Mutant) bool {
+		return name == "" || m.Number != name+strings.TrimLeft(m.Number, "0123456789")
+	})
 }
 
 const modulePath = "github.com/raft/raft"

@@ -115,8 +115,7 @@ func openFile(path string) (*source, error) {
 // recorded, that is not an error: the trace shows the difference.
 func traceRecording(content []byte) (*trace.Trace, error) {
 	t, err := record.Trace(bytes.NewReader(content))
-	var differs *record.DifferenceError
-	if errors.As(err, &differs) {
+	if _, ok := errors.AsType[*record.DifferenceError](err); ok {
 		return t, nil
 	}
 	return t, err

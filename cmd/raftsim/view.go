@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"strings"
 	"time"
@@ -61,9 +62,7 @@ func viewCommand(_ context.Context, args []string, std streams) (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	if out == "" {
-		out = src.name + ".html"
-	}
+	out = cmp.Or(out, src.name+".html")
 	if err := writeFile(out, t, trace.WriteHTML); err != nil {
 		return 0, err
 	}

@@ -30,6 +30,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"syscall"
 	"time"
 
@@ -89,11 +90,7 @@ func choose(pattern string) (chosen []databases.Scenario, _ error) {
 	if err != nil {
 		return nil, fmt.Errorf("-run: %w", err)
 	}
-	for _, s := range databases.Scenarios {
-		if wanted.MatchString(s.String()) {
-			chosen = append(chosen, s)
-		}
-	}
+	chosen = slices.DeleteFunc(slices.Clone(databases.Scenarios), func(s databases.Scenario) bool { return !wanted.MatchString(s.String()) })
 	if len(chosen) == 0 {
 		return nil, fmt.Errorf("-run: no scenario matches %q: see -list", pattern)
 	}

@@ -1,6 +1,7 @@
 package raftnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -67,9 +68,7 @@ func (n *Node) setMember(ctx context.Context, id uint64, peerURL string, learner
 	}
 	members := n.Members()
 	known, isKnown := find(members, id)
-	if peerURL == "" {
-		peerURL = known.URL
-	}
+	peerURL = cmp.Or(peerURL, known.URL)
 	if err := checkURL(members, id, peerURL); err != nil {
 		return err
 	}

@@ -51,9 +51,7 @@ func mergeWrites(writes []write) []write {
 // to the array of a.Entries.
 func mergeTwo(a, b write) write {
 	m := b
-	if m.HardState == nil {
-		m.HardState = a.HardState
-	}
+	m.HardState = cmp.Or(m.HardState, a.HardState)
 	m.Entries = replaceFrom(a.Entries, b.Entries)
 	m.MustSync = a.MustSync || b.MustSync
 	m.saved = append(a.saved, b.saved...)

@@ -46,8 +46,7 @@ func (s *Store) openLog() error {
 
 // logDamage turns a raftlog.DamageError into a CorruptError. It returns other errors unchanged.
 func logDamage(err error) error {
-	var damage *raftlog.DamageError
-	if errors.As(err, &damage) {
+	if damage, ok := errors.AsType[*raftlog.DamageError](err); ok {
 		return corrupt(damage.File, "the log is damaged", err)
 	}
 	return err

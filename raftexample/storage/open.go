@@ -137,8 +137,7 @@ func syncDirectory(f vfs.FS, path string) error {
 
 func lockError(err error) error {
 	// A PathError is about the lock file itself. Other errors mean that a Store holds the lock.
-	var path *fs.PathError
-	if errors.As(err, &path) {
+	if _, ok := errors.AsType[*fs.PathError](err); ok {
 		return err
 	}
 	return fmt.Errorf("%w: %w", ErrLocked, err)

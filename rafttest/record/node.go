@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"io"
 
 	"github.com/raft/raft"
@@ -236,11 +237,5 @@ func (n *Node) AppendState(b []byte, rename func(id uint64) uint64) []byte {
 
 // Clone returns a copy of the member; see RawNode.Clone. Calls on the copy are not recorded.
 func (n *Node) Clone(storage raft.Storage, rand raft.Rand) *raft.RawNode {
-	if storage == nil {
-		storage = n.storage
-	}
-	if rand == nil {
-		rand = n.rand
-	}
-	return n.rn.Clone(storage, rand)
+	return n.rn.Clone(cmp.Or(storage, n.storage), cmp.Or(rand, n.rand))
 }

@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -64,10 +65,7 @@ func sameVersion(a, b string) bool {
 }
 
 func describeVersion(v string) string {
-	if v == "" {
-		return "an unknown version"
-	}
-	return v
+	return cmp.Or(v, "an unknown version")
 }
 
 // tracer turns the steps of a replay into a trace.
@@ -234,8 +232,7 @@ func (t *tracer) look(rn *raft.RawNode) trace.State {
 
 // finish adds information about the whole recording.
 func (t *tracer) finish(res Result, err error) {
-	var diff *DifferenceError
-	errors.As(err, &diff)
+	diff, _ := errors.AsType[*DifferenceError](err)
 	t.trace.Title = "recording"
 	if t.id != raft.None {
 		t.trace.Title = fmt.Sprintf("recording of member %d", t.id)

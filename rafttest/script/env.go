@@ -1,6 +1,7 @@
 package script
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -221,9 +222,7 @@ func (m *member) start() error {
 	m.node = node
 	s := node.Status()
 	m.shown = role{state: s.RaftState, term: s.Term, lead: s.Lead}
-	if m.machine.conf == nil {
-		m.machine.conf = s.Config
-	}
+	m.machine.conf = cmp.Or(m.machine.conf, s.Config)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package trace
 
 import (
+	"cmp"
 	"embed"
 	"encoding/json"
 	"html"
@@ -30,10 +31,7 @@ func WriteHTML(w io.Writer, t *Trace) error {
 	if err != nil {
 		return err
 	}
-	title := html.EscapeString(oneLine(t.Title))
-	if title == "" {
-		title = "A run of a cluster"
-	}
+	title := cmp.Or(html.EscapeString(oneLine(t.Title)), "A run of a cluster")
 	var script strings.Builder
 	for _, name := range pageScripts {
 		script.WriteString(pagePart(name))

@@ -2,10 +2,12 @@ package trace
 
 import (
 	"bufio"
+	"cmp"
 	"fmt"
 	"io"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 )
 
@@ -54,7 +56,7 @@ func (w *textWriter) header() {
 		width = max(width, utf8.RuneCountInString(f.Name))
 	}
 	for _, f := range fields {
-		w.printf("  %s  %s\n", pad(f.Name, width), oneLine(f.Value))
+		w.printf("  %-*s  %s\n", width, f.Name, oneLine(f.Value))
 	}
 	w.printf("\n")
 }
@@ -102,7 +104,7 @@ func (w *textWriter) events() {
 func align(columns []string, widths []int) string {
 	text := fmt.Sprintf("%*s  %*s  %*s", widths[0], columns[0], widths[1], columns[1], widths[2], columns[2])
 	for i, column := range columns[3:] {
-		text += "  " + pad(column, widths[i+3])
+		text += fmt.Sprintf("  %-*s", widths[i+3], column)
 	}
 	return strings.TrimRight(text, " ")
 }
@@ -211,10 +213,7 @@ func describeEntries(s *State) string {
 			parts = append(parts, fmt.Sprintf("… %d more", len(s.Log)-i))
 			break
 		}
-		text := oneLine(e.Text)
-		if text == "" {
-			text = "empty"
-		}
+		text := cmp.Or(oneLine(e.Text), "empty")
 		parts = append(parts, fmt.Sprintf("%d/%d %s", e.Term, s.LogFrom+uint64(i), text))
 	}
 	return strings.Join(parts, ", ")
@@ -239,14 +238,7 @@ func oneLine(text string) string {
 }
 
 func isControl(r rune) bool {
-	const lineSeparator, paragraphSeparator = '\u2028', '\u2029'
-	isC0 := r < ' '
-	isDeleteOrC1 := r >= 0x7f && r < 0xa0
-	return isC0 || isDeleteOrC1 || r == lineSeparator || r == paragraphSeparator
-}
-
-func pad(text string, width int) string {
-	return text + strings.Repeat(" ", max(0, width-utf8.RuneCountInString(text)))
+	return unicode.In(r, unicode.Cc, unicode.Zl, unicode.Zp)
 }
 
 // join formats the items, and separates them by commas.

@@ -10,6 +10,7 @@
 package contract
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -257,10 +258,7 @@ func (e experiment) find(s script) (found *finding) {
 			found = &list[0]
 		}
 	})
-	if proof != nil {
-		return proof
-	}
-	return found
+	return cmp.Or(proof, found)
 }
 
 // diagnose returns the violation behind a finding of e. An earlier experiment may have passed by

@@ -1,6 +1,7 @@
 package schedule
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"go/format"
@@ -87,12 +88,8 @@ type GoTest struct {
 // If the run had its own state machine or workload, set t.StateMachine or t.Workload to a Go
 // expression for it. Otherwise the test fails until you add that expression to the written file.
 func (s *Schedule) WriteGoTest(w io.Writer, t GoTest) error {
-	if t.Package == "" {
-		t.Package = "raft_test"
-	}
-	if t.Name == "" {
-		t.Name = "Test" + camel(string(s.Rule)) + "InAScheduleOf" + strconv.Itoa(len(s.Actions)) + "Actions"
-	}
+	t.Package = cmp.Or(t.Package, "raft_test")
+	t.Name = cmp.Or(t.Name, "Test"+camel(string(s.Rule))+"InAScheduleOf"+strconv.Itoa(len(s.Actions))+"Actions")
 	text := s.String()
 	literal := "`" + text + "`"
 	if strings.Contains(text, "`") || strings.Contains(text, "\r") {

@@ -7,6 +7,7 @@
 package sim
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"strconv"
 	"time"
@@ -116,9 +117,7 @@ func newSimulation(o Options) (*simulation, error) {
 	if o.NewStateMachine != nil {
 		setup.NewStateMachine = o.NewStateMachine
 	}
-	if o.Duration == 0 {
-		o.Duration = defaultDuration
-	}
+	o.Duration = cmp.Or(o.Duration, defaultDuration)
 	cluster.SetDefaults(setup)
 	faults.bound(setup)
 	if faults.DropEpoch && setup.DropEpoch == 0 {
