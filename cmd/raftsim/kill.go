@@ -213,22 +213,17 @@ func (f *mutantFlags) remaining(m mutants.Mutant, first uint64, spent time.Durat
 // skips seeds in which the correct library breaks a rule, too.
 func (f *mutantFlags) search(ctx context.Context, s simulator, k *kill, m mutants.Mutant) error {
 	runs := spec{members: m.Members}
-	var flags []string
-	if m.Members != 0 {
-		flags = append(flags, "-members", strconv.Itoa(m.Members))
-	}
 	if m.Faults != "" {
 		if err := runs.faults.Set(m.Faults); err != nil {
 			return err
 		}
-		flags = append(flags, "-faults", m.Faults)
 	}
 	for first := uint64(1); ; {
 		args := f.remaining(m, first, time.Duration(k.Seconds*float64(time.Second)))
 		if args == nil {
 			return nil
 		}
-		args = append(args, flags...)
+		args = append(args, strings.Fields(runs.flags())...)
 		simulate := runs.simulate
 		if m.OfReplica() {
 			args = append(args, "-machine")

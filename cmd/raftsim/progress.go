@@ -6,6 +6,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"github.com/raft/raft/internal/cmdline"
 )
 
 // plainInterval is the time between two lines of progress if the output is not a terminal.
@@ -20,16 +22,7 @@ type progress struct {
 }
 
 func newProgress(w io.Writer) *progress {
-	return &progress{out: w, terminal: isTerminal(w)}
-}
-
-func isTerminal(w io.Writer) bool {
-	f, ok := w.(*os.File)
-	if !ok {
-		return false
-	}
-	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0 && os.Getenv("TERM") != "dumb"
+	return &progress{out: w, terminal: cmdline.IsTerminal(w) && os.Getenv("TERM") != "dumb"}
 }
 
 // show prints a line. If the output is not a terminal, it skips lines that follow too soon.

@@ -54,10 +54,7 @@ func ThisMachine(modules ...string) Machine {
 // lineOf finds the first line of the form "key : value" in a file, and returns its value. It
 // returns "unknown" if there is none.
 func lineOf(name, key string) string {
-	text, err := os.ReadFile(name)
-	if err != nil {
-		return "unknown"
-	}
+	text, _ := os.ReadFile(name) // only Linux has the file
 	for line := range strings.Lines(string(text)) {
 		if k, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(k) == key {
 			return strings.TrimSpace(v)

@@ -109,7 +109,7 @@ func (f *Flat) patchStaged() error {
 	// The staged parts of a snapshot end like a whole change.
 	spool := &io.LimitedReader{R: io.NewSectionReader(f.spool, 0, f.spooled), N: f.spooled}
 	for spool.N > 0 {
-		err := eachFlatPart(spool, f.patch)
+		err := readParts(spool, f.patch)
 		atEnd := err == io.EOF && spool.N <= 0
 		if err != nil && !atEnd {
 			return err
@@ -127,15 +127,15 @@ func (f *Flat) ReadSnapshot(r io.Reader) (note []byte, _ error) {
 	if err := f.Clear(); err != nil {
 		return nil, err
 	}
-	if err := eachFlatPart(r, f.patch); err != nil || h.Parts == 0 {
+	if err := readParts(r, f.patch); err != nil || h.Parts == 0 {
 		return note, err
 	}
 	f.staged, f.parts = h.Staged, h.Parts
-	return note, eachFlatPart(r, f.stage)
+	return note, readParts(r, f.stage)
 }
 
-// eachFlatPart reads parts that follow their lengths, up to the last one of a change.
-func eachFlatPart(r io.Reader, visit func([]byte) error) error {
+// readParts reads parts that follow their lengths, up to the last one of a change.
+func readParts(r io.Reader, visit func([]byte) error) error {
 	var data []byte
 	for {
 		var length uint32

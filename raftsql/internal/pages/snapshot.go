@@ -1,10 +1,8 @@
 package pages
 
 import (
-	"encoding/binary"
 	"io"
 	"math"
-	"slices"
 	"sort"
 	"sync"
 )
@@ -139,24 +137,8 @@ func (v *View) Rebuild(r io.Reader) (_ *File, note []byte, _ error) {
 }
 
 func (v *View) readChange(r io.Reader, put func(int64, *block) error) error {
-	var data []byte
-	for {
-		var length uint32
-		if err := binary.Read(r, le, &length); err != nil {
-			return err
-		} else if length > 2*PartSize {
-			return errMalformed
-		}
-		data = slices.Grow(data[:0], int(length))[:length]
-		if _, err := io.ReadFull(r, data); err != nil {
-			return err
-		}
-		p, err := decodePart(data)
-		if err == nil {
-			err = v.patch(p, put)
-		}
-		if err != nil || p.last {
-			return err
-		}
-	}
+	return readParts(r, func(data []byte) error {
+		p, _ := decodePart(data) // readParts has checked it
+		return v.patch(p, put)
+	})
 }
