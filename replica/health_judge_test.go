@@ -20,6 +20,7 @@ import (
 
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/internal/testing/workload"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/replica"
@@ -29,34 +30,35 @@ import (
 // A seed repeats the faults, but not the order of goroutines.
 func TestJudgeHandoversUnderSharedFaults(t *testing.T) {
 	tier.LongWithRace(t)
-	var worse []uint64
-	seeds := tier.Seeds(tier.Size(2, 200))
-	for _, seed := range seeds {
+	for _, seed := range tier.Seeds(tier.Size(2, 200)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
-			e := drawEpidemic(seed)
-			for range 3 { // an election may hit either run by chance
+			e, score := drawEpidemic(seed), 0.0
+			for i := 0; i < 3 && score < 100; i++ { // an election may hit either run by chance
 				with, without := e.run(t, true), e.run(t, false)
 				t.Logf("%v\nwith handovers: %v\nwithout: %v", e, with, without)
-				if !e.isWorse(with, without) {
-					return
-				}
+				score = max(score, e.score(with, without))
 			}
-			worse = append(worse, seed)
+			workload.Score(t, score, score < 100)
+			assert.False(t, score < 100 && e.isPromised(), "the callers are worse off with handovers")
 		})
 	}
-	// Two faults together can still cost a needless handover, as in seed 17985092070031.
-	assert.LessOrEqual(t, len(worse), len(seeds)/100, "the callers are worse off with handovers in the seeds %v", worse)
 }
 
-// isWorse compares the longest waits, and the shares of commands that meet a deadline.
-func (e epidemic) isWorse(with, without experience) bool {
+// isPromised reports whether docs/operate/health.md covers these faults: those of disks and state machines.
+// Slow links can cost a needless handover, as in seed 17985092070031.
+func (e epidemic) isPromised() bool {
+	return e.faults[slowPackets].most == 0 && e.faults[narrowLinks].most == 0 && e.faults[standstills].most == 0
+}
+
+// score compares the longest waits, and the shares of commands that meet a deadline. It is 100 if handovers do no harm.
+func (e epidemic) score(with, without experience) float64 {
 	// If Commit varies, only the leader may have stalled. The first entry of its successor then costs another Commit.
 	slack := time.Second + e.faults[slowCommits].most - e.faults[slowCommits].least
 	if without.terms > 0 {
 		slack += 4 * e.faults[slowSyncs].most // after an election, a handover may restore the priority or the balance
 	}
 	deadline := func(percent int) time.Duration { return without.percentile(percent)*5/4 + slack }
-	return with.percentile(100) > deadline(100) || with.shareWithin(deadline(90)) < 0.85
+	return 100 * min(1, deadline(100).Seconds()/with.percentile(100).Seconds(), with.shareWithin(deadline(90))/0.85)
 }
 
 // A command waits for the write that is under way, and then for its own.

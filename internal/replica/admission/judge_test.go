@@ -2,6 +2,8 @@ package admission_test
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -15,8 +17,13 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(4, 300), func(seed uint64) workload.Trial {
 		s := drawUsual(seed)
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Yields: s.classes[0].Yields}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Exempt: s.servers.callsSlowMember()}
 	})
+}
+
+// The manual lets a member refuse calls if it is over 12 % slower than the others.
+func (s servers) callsSlowMember() bool {
+	return slices.ContainsFunc(s.Called, func(host uint64) bool { return s.Slower[host-1] > 12 })
 }
 
 // The control has no peak.
@@ -29,6 +36,21 @@ func TestJudgePeakLeavesNoTrace(t *testing.T) {
 	})
 }
 
+// The writers are patient, so a loss of capacity takes minutes to fail a call.
+func TestJudgeHurriedCallersLeaveTheCapacity(t *testing.T) {
+	tier.Long(t)
+	workload.Judge(t, tier.Size(1, 10), func(seed uint64) workload.Trial {
+		r := rand.New(rand.NewPCG(seed, 5))
+		commit := workload.OneOf(r, 20*ms, 50*ms, 100*ms)
+		site := servers{Commit: times{Mean: commit}, Called: workload.OneOf(r, []uint64{1}, []uint64{2}, allHosts)}
+		writers := load{Seed: seed, Cost: times{Mean: 25 * ms}, Deadline: workload.OneOf[time.Duration](r, 10, 35, 40) * time.Second}
+		writers.Rate, writers.Lasts = site.capacity(writers)*workload.OneOf(r, 70, 80)/100, 5*writers.Deadline
+		probes := load{Rate: 1, Burst: 1, Deadline: commit * workload.OneOf[time.Duration](r, 3, 5, 10), Lasts: writers.Lasts}
+		s := scene{site, []callers{{Load: writers}, {Load: probes, Read: true, Hosts: []uint64{1 + r.Uint64N(3)}}}}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run}
+	})
+}
+
 func TestJudgeOverloadIsServedNearCapacity(t *testing.T) {
 	tier.LongWithRace(t)
 	for _, seed := range tier.Seeds(tier.Size(1, 100)) {
@@ -38,11 +60,8 @@ func TestJudgeOverloadIsServedNearCapacity(t *testing.T) {
 			got := workload.With(t, drawn.run)
 			share := float64(got.Answered) / float64(s.capacity(l)) / (l.Lasts - l.Skip).Seconds()
 			t.Logf("%+v %+v\n%.2f of the capacity: %v", s, l, share, got)
-			least := 0.9
-			if longCommit := s.Commit.Mean * time.Duration(max(1, s.Commit.Rare)); max(s.RoundTrip, longCommit) > l.Deadline/50 {
-				least = 0.8 // the manual names this limit
-			}
-			assert.GreaterOrEqual(t, share, least)
+			assert.GreaterOrEqual(t, share, 0.75, "the package promises that at most a quarter goes unused")
+			workload.Score(t, 100*share, share < 0.9)
 		})
 	}
 }

@@ -28,7 +28,10 @@ type exception struct {
 func (e exception) isFile() bool { return strings.HasSuffix(e.test, "_test.go") }
 
 // isWorkload reports whether it names a seed or a kind of workloads. Those vary by chance, so the line never counts as stale.
-func (e exception) isWorkload() bool { return strings.HasPrefix(e.test, "TestReport/") }
+func (e exception) isWorkload() bool {
+	top, _, below := strings.Cut(e.test, "/")
+	return below && (top == "TestReport" || slices.ContainsFunc(judges, func(j judge) bool { return j.test == top }))
+}
 
 func listed(t *testing.T) (list []exception) {
 	for line := range strings.SplitSeq(read(t, "exceptions.txt"), "\n") {

@@ -64,16 +64,19 @@ func compare(old, next report) verdict {
 // leastSeeds is the number of seeds below which a sum says too little.
 const leastSeeds = 5
 
-// owed returns the percentage of the calls that the new version must answer. Calls at the edge of their time fail by chance.
+// Chance may cost so many percent of the calls. More fail if they are at the edge of their time.
+const chanceWithEase, chanceAtTheEdge = 3, 10
+
+// owed returns the percentage of the calls that the new version must answer.
 func owed(old workload.Outcome) float64 {
 	patience := cmp.Or(old.Load.Cancel, old.Load.Deadline)
 	switch {
 	case old.Tally.Served() < 99:
 		return 0
 	case patience == workload.NoDeadline || old.Tally.Longest < patience*4/5:
-		return 97
+		return 100 - chanceWithEase
 	}
-	return 90
+	return 100 - chanceAtTheEdge
 }
 
 func describe(t workload.Tally) string {

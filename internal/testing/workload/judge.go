@@ -8,50 +8,41 @@ import (
 	"github.com/raft/raft/internal/testing/tier"
 )
 
-// Without is like With, but turns admission off in the whole process. So the test must not be parallel.
-func Without[T any](t *testing.T, run func(*testing.T) T) T {
-	engine.AdmitAll.Store(true)
-	defer engine.AdmitAll.Store(false)
-	return With(t, run)
-}
-
 // Trial is a drawn workload. Run counts its calls with admission, and Control without.
 type Trial struct {
 	Name         string
 	Run, Control func(*testing.T) Tally
-	// Yields is that of Outcome.
-	Yields bool
+	// Exempt marks a workload under a limit that the manual states.
+	Exempt bool
 }
 
-// Judge runs a trial for each of n seeds, and fails if admission does harm.
-//
-// Of the workloads that are served without admission, 2 % may be harmed, and none may fall below 90 %. Only a burst that
-// yields to other members may.
+// Judge runs a trial for each of n seeds. If the control answers all calls within two thirds of their
+// deadline, admission must fail none, as docs/program/calls.md promises. Any other harm is left to Score.
 func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
-	var served, harmed, answered, controlAnswered int
 	for _, seed := range tier.Seeds(n) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			trial := draw(seed)
-			with, without := With(t, trial.Run), Without(t, trial.Control)
-			t.Logf("%s\nwith admission: %v\nwithout: %v", trial.Name, with, without)
-			answered += min(with.Answered, without.Answered)
-			controlAnswered += without.Answered
-			if without.Served() < 99 {
+			with := With(t, trial.Run)
+			t.Logf("%s\nwith admission: %v", trial.Name, with)
+			if with.Served() == 100 {
+				Score(t, 100, false)
 				return
 			}
-			served++
-			if with.Served() < 99 {
-				harmed++
-				t.Log("harmed")
-			}
-			if with.Served() < 90 && !trial.Yields {
-				t.Error("admission fails a workload that is served without it")
+			engine.AdmitAll.Store(true) // in the whole process, so the test must not be parallel
+			defer engine.AdmitAll.Store(false)
+			without := With(t, trial.Control)
+			t.Logf("without: %v", without)
+			Score(t, with.Served(), with.Served() < without.Served())
+			hasTime := without.patience == NoDeadline || without.Longest <= without.patience*2/3
+			if without.Served() == 100 && hasTime && !trial.Exempt {
+				t.Error("admission fails calls that the manual promises to serve")
 			}
 		})
 	}
-	t.Logf("Of %d workloads that are served to 99 %% without admission, %d are so with it. It keeps %d of %d answers.",
-		served, served-harmed, answered, controlAnswered)
-	if harmed > max(1, served/50) || answered < controlAnswered*97/100 {
-		t.Error("admission does too much harm")
-	}
+}
+
+// Score attaches a percentage to the test of a seed. If callers were harmed, package compat compares it with that of the last release.
+func Score(t *testing.T, percent float64, harmed bool) {
+	t.Attr("score", fmt.Sprint(percent))
+	t.Attr("harmed", fmt.Sprint(harmed))
 }

@@ -19,6 +19,8 @@ type Tally struct {
 	// Longest is the time of the slowest answer.
 	Longest             time.Duration
 	answering, refusing time.Duration
+	// patience is the time after which a caller leaves, or NoDeadline.
+	patience time.Duration
 }
 
 func (t *Tally) note(took time.Duration, err error) {

@@ -98,7 +98,8 @@ type Call func(ctx context.Context, caller int, cost time.Duration) error
 
 // Offer makes the calls, and returns after the time Lasts. It does not wait for the last answers.
 func (l Load) Offer(call Call) *Calls {
-	calls, began := &Calls{}, time.Now()
+	l.Deadline = cmp.Or(l.Deadline, 2*time.Second)
+	calls, began := &Calls{tally: Tally{patience: cmp.Or(l.Cancel, l.Deadline)}}, time.Now()
 	goesOn := func(pause time.Duration) bool {
 		time.Sleep(min(pause, l.Lasts-time.Since(began)))
 		return time.Since(began) < l.Lasts
@@ -145,7 +146,7 @@ func (l Load) context() (context.Context, context.CancelFunc) {
 	if l.Deadline == NoDeadline {
 		return context.WithCancel(context.Background())
 	}
-	return context.WithTimeout(context.Background(), cmp.Or(l.Deadline, 2*time.Second))
+	return context.WithTimeout(context.Background(), l.Deadline)
 }
 
 // Calls are the calls of a Load.

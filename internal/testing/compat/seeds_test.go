@@ -1,0 +1,128 @@
+package compat
+
+import (
+	"cmp"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft/internal/testing/released"
+	"github.com/raft/raft/internal/testing/tier"
+)
+
+// judge is a test that fails if a promise of the manual is broken, and calls workload.Score for each seed.
+type judge struct {
+	dir, test string
+	// chance is the number of points that a score may lose without a cause.
+	chance float64
+}
+
+const admission = "internal/replica/admission"
+
+var judges = []judge{
+	{admission, "TestJudgeAdmissionDoesNoHarm", chanceAtTheEdge},
+	{admission, "TestJudgePeakLeavesNoTrace", chanceAtTheEdge},
+	{admission, "TestJudgeHurriedCallersLeaveTheCapacity", chanceAtTheEdge},
+	{admission, "TestJudgeOverloadIsServedNearCapacity", chanceWithEase},
+	{"raftsql", "TestJudgeAdmissionHarmsNoTransactions", chanceAtTheEdge},
+	{"replica", "TestJudgeHandoversUnderSharedFaults", chanceAtTheEdge},
+}
+
+// judgeFiles replace those of the last release, so that a seed draws the same there. They must compile with its other tests.
+var judgeFiles = map[string][]string{
+	"internal/testing/tier":     {"tier.go"},
+	"internal/testing/workload": {"*.go"},
+	admission:                   {"draw_test.go", "harness_test.go", "judge_test.go"},
+	"raftsql":                   {"judge_load_test.go", "site_test.go"},
+	"replica":                   {"health_judge_test.go"},
+}
+
+// If each version harms a seed in half of its runs, chance repeats a loss so often for one in 4,096 such seeds.
+const runsPerFreshLoss = 6
+
+// TestSeeds runs the judges. Only the seeds that are harmed outside the manual's promises run on the last release too.
+func TestSeeds(t *testing.T) {
+	if !*judging {
+		t.Skip("run .ci/long seeds")
+	}
+	old, next := releasedTree(t, cmp.Or(*oldFlag, released.Last().Version)), tree{version: workingTree, dir: root}
+	for dir, patterns := range judgeFiles {
+		for _, pattern := range patterns {
+			old.add(t, dir, glob(t, filepath.Join(root, dir, pattern))...)
+		}
+	}
+	for _, j := range judges {
+		t.Run(j.test, func(t *testing.T) {
+			t.Parallel()
+			got := j.run(t, next, j.test)
+			if !got.passed {
+				t.Errorf("a promise is broken:\n%s", got.failures())
+			}
+			seeds := got.passedLeaves()
+			require.NotEmpty(t, seeds)
+			harmed := slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return !got.harmed(seed) })
+			t.Logf("%d seeds pass, and %d of them are harmed outside the promises", len(seeds), len(harmed))
+			for _, seed := range j.losses(t, old, next, got, withoutExceptions(t, old, harmed)) {
+				t.Errorf("%s is served worse than by %s, in %d runs:\n%s", seed, old.version, runsPerFreshLoss, got.excerpt(seed))
+			}
+		})
+	}
+}
+
+func withoutExceptions(t *testing.T, old tree, seeds []string) []string {
+	for _, e := range listed(t) {
+		if i := slices.Index(seeds, e.test); i >= 0 && e.version == old.version {
+			t.Logf("%s may be served worse: %s", e.test, e.reason)
+			seeds = slices.Delete(seeds, i, i+1)
+		}
+	}
+	return seeds
+}
+
+// losses returns the seeds that the old version serves better in each run. The first run of the next version is given.
+func (j judge) losses(t *testing.T, old, next tree, got run, seeds []string) []string {
+	for i := 0; i < runsPerFreshLoss && len(seeds) > 0; i++ {
+		if i > 0 {
+			got = j.run(t, next, seeds...)
+			assert.True(t, got.passed, got.failures())
+		}
+		before := j.run(t, old, seeds...)
+		seeds = slices.DeleteFunc(seeds, func(seed string) bool {
+			was, is := before.score(t, seed), got.score(t, seed)
+			t.Logf("%s: old %.1f, new %.1f", seed, was, is)
+			return !got.harmed(seed) || is >= was-j.chance
+		})
+	}
+	return seeds
+}
+
+func (j judge) run(t *testing.T, tr tree, tests ...string) run {
+	got := tr.test(t, j.dir, full, "-timeout=1h", "-run="+exactly(tests...))
+	require.True(t, got.complete, "the judge does not run to its end on %s:\n%s", tr.version, got.failures())
+	return got
+}
+
+func (r run) harmed(seed string) bool { return r.attributes[seed]["harmed"] == "true" }
+
+func (r run) score(t *testing.T, seed string) float64 {
+	score, err := strconv.ParseFloat(r.attributes[seed]["score"], 64)
+	require.NoError(t, err, "%s has no score:\n%s", seed, r.excerpt(seed))
+	return score
+}
+
+func TestOnlyRepeatedLossesCount(t *testing.T) {
+	tier.Long(t)
+	scoring := func(scores string) tree {
+		return sample(t, `for seed, score := range map[string]string{`+scores+`} {
+			t.Run(seed, func(t *testing.T) { t.Attr("score", score); t.Attr("harmed", "true") }) }`)
+	}
+	j := judge{dir: "p", test: "TestA", chance: 10}
+	old := scoring(`"always": "80", "once": "100", "slight": "100", "old": "50"`)
+	first := j.run(t, scoring(`"always": "69", "once": "50", "slight": "90", "old": "50"`), j.test)
+	later := scoring(`"always": "69", "once": "99"`)
+	assert.Equal(t, []string{"TestA/always"}, j.losses(t, old, later, first, first.passedLeaves()))
+}
