@@ -82,7 +82,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		require.NoError(t, err)
 		good := backupOf(t, c.Member(1))
 		c.add(1, 1)
-		last := c.Member(1).Status().LastIndex
+		last := statusOf(c.Member(1)).LastIndex
 		refuses := func(r io.Reader, scratch Counters, why string) {
 			t.Helper()
 			err := c.Member(1).Restore(t.Context(), r, scratch)
@@ -106,7 +106,7 @@ func TestRestoreRefusesBadInput(t *testing.T) {
 		require.NoError(t, c.Member(1).Read(t.Context(), func(c Counters) { own = c }))
 		refuses(bytes.NewReader(good), own, "scratch is the machine of this member")
 
-		assert.Equal(t, last, c.Member(1).Status().LastIndex)
+		assert.Equal(t, last, statusOf(c.Member(1)).LastIndex)
 		left, _ := c.Disk(1).List(filepath.Join(c.Dir(1), "snapshots", "0"))
 		assert.Empty(t, left)
 	})
@@ -148,7 +148,7 @@ func TestRestoreIsWholeOrAbsent(t *testing.T) {
 				c.add(1, 1)
 				ctx, cancel := context.WithCancel(t.Context())
 				defer cancel()
-				first, result := c.Member(1).Status().LastIndex, make(chan error, 1)
+				first, result := statusOf(c.Member(1)).LastIndex, make(chan error, 1)
 				go func(m *counterMember) { result <- m.Restore(ctx, bytes.NewReader(bareState(100)), Counters{}) }(c.Member(2))
 				for c.Member(1).Status().LastIndex <= first+uint64(pieces) {
 					time.Sleep(100 * time.Microsecond)

@@ -51,7 +51,7 @@ func TestAddByAddress(t *testing.T) {
 				require.NoError(t, c.Member(server).Add(within(t, time.Minute), 0, c.Address(4)))
 			}
 			require.Equal(t, "voter", rolesByAddress(c.Member(1))[c.Address(4)])
-			before := c.Member(4).Status()
+			before := statusOf(c.Member(4))
 			require.False(t, before.HasPeers)
 			c.stop(4)
 			c.Start(4, configure)

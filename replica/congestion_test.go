@@ -133,7 +133,7 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 			})
 			time.Sleep(3 * time.Second)
 			require.EqualValues(t, 1, c.Leader())
-			term := c.Member(2).Status().Term
+			term := statusOf(c.Member(2)).Term
 			command := Add{strings.Repeat("k", min(tt.rate, 4<<10)), 1}
 			links.begin(t)
 			var calls sync.WaitGroup
@@ -145,7 +145,7 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 				}
 				time.Sleep(200 * time.Millisecond)
 			}
-			s := c.Member(2).Status()
+			s := statusOf(c.Member(2))
 			assert.Equal(t, tt.handovers == 0, s.Leader == 1)
 			assert.Equal(t, tt.handovers, s.Term-term)
 			for _, m := range s.Members {
@@ -157,8 +157,8 @@ func TestLeaderBehindCongestedLinksGivesWay(t *testing.T) {
 			if links.end(); tt.rate == 0 {
 				time.Sleep(10 * time.Second)
 				assert.EqualValues(t, 1, c.Leader())
-				assert.Equal(t, term+2*tt.handovers, c.Member(2).Status().Term)
-				assert.Empty(t, c.Member(1).Status().Warnings)
+				assert.Equal(t, term+2*tt.handovers, statusOf(c.Member(2)).Term)
+				assert.Empty(t, statusOf(c.Member(1)).Warnings)
 			}
 		})
 	}
@@ -195,7 +195,7 @@ func TestDistanceAndPausesAreNoCongestion(t *testing.T) {
 				_, err := c.Member(2).Do(within(t, 5*time.Second), Add{"k", 1})
 				require.NoError(t, err)
 				time.Sleep(time.Second)
-				s := c.Member(1).Status()
+				s := statusOf(c.Member(1))
 				require.Equal(t, max(tt.preferred, tt.chosen), s.Leader)
 				require.Empty(t, s.Warnings)
 				require.Empty(t, s.Unready+s.Members[0].Trouble)
@@ -242,15 +242,15 @@ func TestReadinessOutlastsABrokenLink(t *testing.T) {
 			cutLeavesAllReady := func() {
 				links.begin(t)
 				c.serve(t, 5*time.Second, time.Second)
-				assert.Empty(t, c.Member(2).Status().Unready+c.Member(3).Status().Unready)
-				assert.Zero(t, c.Member(1).Status().Spare)
+				assert.Empty(t, statusOf(c.Member(2)).Unready+statusOf(c.Member(3)).Unready)
+				assert.Zero(t, statusOf(c.Member(1)).Spare)
 				assert.NotEmpty(t, c.surveyed(t, 1).MustStay)
 			}
 			cutLeavesAllReady()
 			require.NoError(t, c.Stop(3))
 			c.Start(3)
 			time.Sleep(15 * time.Second)
-			assert.NotEmpty(t, c.Member(3).Status().Unready, "a rolling restart must wait")
+			assert.NotEmpty(t, statusOf(c.Member(3)).Unready, "a rolling restart must wait")
 			links.end()
 			time.Sleep(10 * time.Second)
 			cutLeavesAllReady()
@@ -267,7 +267,7 @@ func TestRestartBehindOneWayLinkIsNotReady(t *testing.T) {
 			links.begin(t)
 			c.Start(3)
 			time.Sleep(15 * time.Second)
-			assert.NotEmpty(t, c.Member(3).Status().Unready)
+			assert.NotEmpty(t, statusOf(c.Member(3)).Unready)
 		})
 	}
 }
@@ -284,13 +284,13 @@ func TestSnapshotOnNarrowLinksKeepsTheLeader(t *testing.T) {
 			require.NoError(t, err)
 			time.Sleep(200 * time.Millisecond)
 		}
-		term := c.Member(1).Status().Term
+		term := statusOf(c.Member(1)).Term
 		links.begin(t)
 		c.Start(3)
 		time.Sleep(10 * time.Second)
-		require.Contains(t, c.Member(1).Status().Members[2].Trouble, "snapshot")
+		require.Contains(t, statusOf(c.Member(1)).Members[2].Trouble, "snapshot")
 		time.Sleep(time.Minute)
-		assert.Empty(t, c.Member(3).Status().Unready)
-		assert.Equal(t, term, c.Member(1).Status().Term)
+		assert.Empty(t, statusOf(c.Member(3)).Unready)
+		assert.Equal(t, term, statusOf(c.Member(1)).Term)
 	})
 }

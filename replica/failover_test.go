@@ -84,15 +84,15 @@ func TestLeaderStaysIfOneMemberTakesItForGone(t *testing.T) {
 			})
 			require.NoError(t, c.Member(1).Lead(t.Context(), 1))
 			c.add(lonely, 1)
-			term := c.Member(1).Status().Term
+			term := statusOf(c.Member(1)).Term
 			link.setBroken(true)
 			time.Sleep(tick)
-			assert.Zero(t, c.Member(lonely).Status().Leader)
+			assert.Zero(t, statusOf(c.Member(lonely)).Leader)
 			time.Sleep(100 * tick)
 			c.add(1, 2)
 			link.setBroken(false)
 			c.add(lonely, 3)
-			assert.Equal(t, term, c.Member(lonely).Status().Term)
+			assert.Equal(t, term, statusOf(c.Member(lonely)).Term)
 		})
 	}
 }
@@ -153,9 +153,9 @@ func TestFailoverIsFastAfterAFalseAlarm(t *testing.T) {
 			time.Sleep(2 * time.Second)
 			c.add(lonely, 2)
 			time.Sleep(2 * time.Second)
-			term := c.Member(2).Status().Term
+			term := statusOf(c.Member(2)).Term
 			c.failsOverFast(2)
-			assert.Equal(t, term+1, c.Member(2).Status().Term)
+			assert.Equal(t, term+1, statusOf(c.Member(2)).Term)
 		})
 	}
 }

@@ -78,6 +78,13 @@ func ended(t *testing.T, m *counterMember) error {
 	return m.Err()
 }
 
+// statusOf returns a member's status once all goroutines of the bubble are blocked. A call may return before the
+// status shows its effect, above all on other members. Only one goroutine at a time may call it.
+func statusOf(m interface{ Status() replica.Status }) replica.Status {
+	synctest.Wait()
+	return m.Status()
+}
+
 // runInBubble runs a subtest on the clock of synctest.
 func runInBubble(t *testing.T, name string, test func(t *testing.T)) {
 	t.Run(name, func(t *testing.T) { synctest.Test(t, test) })
@@ -176,9 +183,9 @@ func (c *cluster) requireOneID() (id string) {
 		m := c.Member(member)
 		require.NoError(c.t, m.Read(within(c.t, 30*time.Second), func(Counters) {}))
 		if id == "" {
-			id = m.Status().Cluster
+			id = statusOf(m).Cluster
 		}
-		require.Equal(c.t, id, m.Status().Cluster)
+		require.Equal(c.t, id, statusOf(m).Cluster)
 	}
 	require.NotEmpty(c.t, id)
 	return id

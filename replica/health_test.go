@@ -162,10 +162,10 @@ func TestLeaderStaysIfAllLinksAreSlow(t *testing.T) {
 	for _, caller := range []uint64{1, 2} {
 		runInBubble(t, fmt.Sprint("called on ", caller), func(t *testing.T) {
 			c := newWard(t, 1, wrapsDialed(func(conn net.Conn) net.Conn { return trickle{conn} }))
-			term := c.Member(1).Status().Term
+			term := statusOf(c.Member(1)).Term
 			_, err := c.Member(caller).Do(within(t, time.Minute), Add{strings.Repeat("k", 1<<20), 1})
 			require.NoError(t, err)
-			assert.Equal(t, term, c.Member(1).Status().Term)
+			assert.Equal(t, term, statusOf(c.Member(1)).Term)
 			time.Sleep(time.Second)
 			c.requireHealthy(t)
 		})
@@ -191,14 +191,14 @@ func TestLeadershipAvoidsAPreferredMemberThatFlaps(t *testing.T) {
 	for _, away := range []time.Duration{1100 * time.Millisecond, 3 * time.Second} {
 		runInBubble(t, away.String(), func(t *testing.T) {
 			c := newWard(t, 1, func(cfg *replica.Config) { cfg.Quiesce, cfg.Priority = true, int(1/cfg.ID) })
-			term := c.Member(2).Status().Term
+			term := statusOf(c.Member(2)).Term
 			for range 20 {
 				c.CutOff(1)
 				c.serve(t, away, 5*time.Second)
 				c.Heal()
 				c.serve(t, 3*time.Second, 5*time.Second)
 			}
-			assert.LessOrEqual(t, c.Member(2).Status().Term, term+12)
+			assert.LessOrEqual(t, statusOf(c.Member(2)).Term, term+12)
 			time.Sleep(3 * time.Minute)
 			assert.EqualValues(t, 1, c.Leader(), "its probation ends, also without commands")
 		})
@@ -214,13 +214,13 @@ func TestReadinessOutlastsTheDeathOfAnotherMember(t *testing.T) {
 			staysReady := func() {
 				for range 200 {
 					time.Sleep(50 * time.Millisecond)
-					require.Empty(t, c.Member(2).Status().Unready+c.Member(3).Status().Unready)
+					require.Empty(t, statusOf(c.Member(2)).Unready+statusOf(c.Member(3)).Unready)
 				}
 			}
 			c.CutOff(1)
 			assert.Contains(t, c.surveyed(t, 3).MustStay, "member-1: it does not answer")
 			staysReady()
-			assert.NotEmpty(t, c.Member(1).Status().Unready)
+			assert.NotEmpty(t, statusOf(c.Member(1)).Unready)
 			c.Heal()
 			staysReady()
 			c.requireHealthy(t)
@@ -245,11 +245,11 @@ func TestRestartedMemberIsUnreadyUntilAllVotersReachIt(t *testing.T) {
 		c.Start(1)
 		for range 20 {
 			c.serve(t, 200*time.Millisecond, time.Second)
-			require.NotEmpty(t, c.Member(1).Status().Unready)
+			require.NotEmpty(t, statusOf(c.Member(1)).Unready)
 			require.NotEmpty(t, c.surveyed(t, 2).MustStay)
-			require.Empty(t, c.Member(3).Status().Unready)
+			require.Empty(t, statusOf(c.Member(3)).Unready)
 		}
-		assert.Zero(t, c.Member(2).Status().Spare)
+		assert.Zero(t, statusOf(c.Member(2)).Spare)
 		stale.Store(false)
 		time.Sleep(3 * time.Second)
 		c.requireHealthy(t)
@@ -262,7 +262,7 @@ func TestStatusNamesAForgottenMove(t *testing.T) {
 		require.NoError(t, c.Stop(1))
 		c.Start(1, at("elsewhere"))
 		time.Sleep(time.Minute)
-		assert.Contains(t, fmt.Sprint(c.Member(2).Status().Warnings), "call Move")
+		assert.Contains(t, fmt.Sprint(statusOf(c.Member(2)).Warnings), "call Move")
 		require.NoError(t, c.Member(2).Move(within(t, time.Second), 1, "elsewhere"))
 		c.serve(t, time.Second, time.Second)
 		c.requireHealthy(t)
@@ -304,7 +304,7 @@ func TestMembersTakeTheirSnapshotsAtDifferentMoments(t *testing.T) {
 		c, at := newWard(t, 1), map[uint64]bool{}
 		c.serve(t, 2*time.Second, time.Second)
 		for id := range uint64(3) {
-			at[c.Member(id+1).Status().Snapshot] = true
+			at[statusOf(c.Member(id+1)).Snapshot] = true
 		}
 		require.Len(t, at, 3)
 	})

@@ -28,7 +28,7 @@ func TestHostReplace(t *testing.T) {
 		h.close(2)
 		h.add(4, 1, 2)
 		h.add(4, 2, 2)
-		assert.Len(t, h.members[1][3].Status().Members, 2)
+		assert.Len(t, statusOf(h.members[1][3]).Members, 2)
 
 		err := h.hosts[1].Replace(within(t, time.Second), 2, 5, nowhere)
 		require.ErrorContains(t, err, "host 2 was not replaced in 3 of 3 groups: group ")

@@ -105,14 +105,14 @@ func TestHostCloseHandsOverRestingGroups(t *testing.T) {
 		h.add(1, 1, 1)
 		h.untilResting(1, 2, 3)
 		time.Sleep(20 * tick) // two election timeouts
-		before := h.members[1][1].Status()
-		for _, m := range h.members[before.Leader][1].Status().Members {
+		before := statusOf(h.members[1][1])
+		for _, m := range statusOf(h.members[before.Leader][1]).Members {
 			assert.True(t, m.Active, "member %d", m.ID)
 		}
 		h.close(before.Leader)
 		highest := uint64(0)
 		for id := range h.hosts {
-			highest = max(highest, h.members[id][1].Status().Term)
+			highest = max(highest, statusOf(h.members[id][1]).Term)
 		}
 		assert.Greater(t, highest, before.Term)
 	})

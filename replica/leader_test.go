@@ -83,14 +83,14 @@ func TestSlowCommandsCauseNoElection(t *testing.T) {
 		ctx := within(t, 30*time.Second)
 		_, err := c.Member(1).Do(ctx, nil)
 		require.NoError(t, err)
-		before := c.Member(1).Status()
+		before := statusOf(c.Member(1))
 		leader := c.Member(before.Leader)
 		require.NoError(t, leader.Read(ctx, func(m *sleeper) { m.pause.Store(int64(3 * time.Second)) }))
 		for range 2 {
 			_, err = leader.Do(ctx, nil)
 			require.NoError(t, err)
 		}
-		assert.Equal(t, before.Term, c.Member(1).Status().Term)
+		assert.Equal(t, before.Term, statusOf(c.Member(1)).Term)
 	})
 }
 
@@ -102,7 +102,7 @@ func TestLeadSoonAfterAnElection(t *testing.T) {
 		require.NoError(t, err)
 		for range 2 {
 			time.Sleep(11 * tick)
-			leader := c.Member(1).Status().Leader
+			leader := statusOf(c.Member(1)).Leader
 			require.NoError(t, c.Member(leader).Lead(t.Context(), leader%3+1))
 			start := time.Now()
 			require.NoError(t, c.Member(leader).Lead(t.Context(), (leader+1)%3+1))

@@ -84,7 +84,7 @@ func TestContextEndsWithLeadership(t *testing.T) {
 				require.NoError(t, c.Member(1).Lead(t.Context(), 1))
 				ctx, err := c.Member(1).Leading(t.Context())
 				require.NoError(t, err)
-				assert.Equal(t, c.Member(1).Status().Term, replica.Term(ctx))
+				assert.Equal(t, statusOf(c.Member(1)).Term, replica.Term(ctx))
 				return ctx
 			}
 			first := lead()

@@ -74,7 +74,7 @@ func TestDialTakesAnyAddress(t *testing.T) {
 					return
 				}
 				require.NoError(t, err)
-				for _, m := range c.Member(2).Status().Members {
+				for _, m := range statusOf(c.Member(2)).Members {
 					assert.Equal(t, tt.members[m.ID], m.Address)
 				}
 			})

@@ -84,7 +84,7 @@ func TestMembershipReplaceAndRemove(t *testing.T) {
 		err = c.Member(3).Add(ctx, 2, address)
 		require.ErrorIs(t, err, replica.ErrNoEffect)
 		require.ErrorContains(t, err, "never used again")
-		for _, m := range c.Member(3).Status().Members {
+		for _, m := range statusOf(c.Member(3)).Members {
 			assert.True(t, m.Voter)
 			assert.Contains(t, []uint64{3, 4, 5}, m.ID)
 		}
@@ -124,7 +124,7 @@ func TestMembershipReplaceByExistingMember(t *testing.T) {
 		require.NoError(t, c.Member(1).Add(ctx, 4, address))
 		require.NoError(t, c.Member(1).Replace(ctx, 3, 4, address))
 		require.ErrorIs(t, c.ended(3), replica.ErrRemoved)
-		require.Len(t, c.Member(1).Status().Members, 3)
+		require.Len(t, statusOf(c.Member(1)).Members, 3)
 	})
 }
 

@@ -151,7 +151,7 @@ func (c *rotCluster) requireMended() {
 	time.Sleep(time.Second)
 	for id := range c.machines {
 		c.write(id, 1)
-		require.Empty(c.t, c.Member(id).Status().Warnings)
+		require.Empty(c.t, statusOf(c.Member(id)).Warnings)
 	}
 }
 
@@ -222,7 +222,7 @@ func TestMendAfterEachKindOfDamage(t *testing.T) {
 			c.report(1)
 			<-lead.Done()
 			c.write(2, 1)
-			require.NotEqual(c.t, c.Member(1).Status().ID, c.Member(2).Status().Leader)
+			require.NotEqual(c.t, c.Member(1).Status().ID, statusOf(c.Member(2)).Leader)
 			bad.with(func() { bad.restoreErr = nil })
 		},
 		"the file of an interrupted restore": func(c *rotCluster) {
@@ -416,14 +416,14 @@ func TestMendThatFailsPausesAndLimitsTheLog(t *testing.T) {
 		c.report(3)
 		time.Sleep(8 * time.Second)
 		bad.with(func() { assert.Less(t, bad.restores, 8) })
-		require.Contains(t, c.Member(2).Status().MustStay, "damaged")
+		require.Contains(t, statusOf(c.Member(2)).MustStay, "damaged")
 		require.ErrorIs(t, c.Member(1).Remove(within(t, time.Second), 2), replica.ErrNoEffect)
 		c.restart(2, func() { c.write(1, 1) })
 		for range 20 {
 			c.write(1, 1<<20)
 		}
 		time.Sleep(time.Second)
-		require.Less(t, c.Member(3).Status().LastIndex, c.Member(1).Status().LastIndex)
+		require.Less(t, statusOf(c.Member(3)).LastIndex, statusOf(c.Member(1)).LastIndex)
 		bad.with(func() { bad.restoreErr = nil })
 		c.requireMended()
 	})

@@ -150,7 +150,7 @@ func TestSurveyNeedsNoMajorityAndWakesNoGroup(t *testing.T) {
 		h.CutOff(3, 4, 5)
 		time.Sleep(100 * tick)
 		assert.Equal(t, []uint64{1, 2}, answering())
-		members := h.members[2][1].Status().Members
+		members := statusOf(h.members[2][1]).Members
 		assert.Zero(t, members[0].Silent)
 		assert.InDelta(t, 100*tick, members[2].Silent, float64(15*tick))
 	})
@@ -168,6 +168,6 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 		assert.Equal(t, fmt.Sprint(leaf.NotAfter.Unix()), series(t, m.WritePrometheus)[`replica_certificate_expiry_timestamp_seconds{member="1"}`])
 		time.Sleep(time.Until(leaf.NotAfter) - time.Minute)
 		assert.True(t, log.has("needs a new certificate"))
-		assert.Contains(t, fmt.Sprint(c.Member(1).Status().Warnings), "its certificate expires on")
+		assert.Contains(t, fmt.Sprint(statusOf(c.Member(1)).Warnings), "its certificate expires on")
 	})
 }

@@ -16,7 +16,7 @@ func roles(t *testing.T, m *counterMember) [2][]uint64 {
 	t.Helper()
 	require.NoError(t, m.Read(within(t, 20*time.Second), func(Counters) {}))
 	var ids [2][]uint64
-	for _, member := range m.Status().Members {
+	for _, member := range statusOf(m).Members {
 		require.NotEqual(t, member.Voter, member.NonVoter, "member %d", member.ID)
 		if member.Voter {
 			ids[0] = append(ids[0], member.ID)
@@ -52,10 +52,10 @@ func TestNonVoterServesCallsAndCountsInNoMajority(t *testing.T) {
 		c.stop(1)
 		c.Start(2, joins)
 		c.Start(3, joins)
-		term := c.Member(4).Status().Term
+		term := statusOf(c.Member(4)).Term
 		time.Sleep(200 * tick)
 		for _, id := range []uint64{2, 3, 4} {
-			assert.LessOrEqual(t, c.Member(id).Status().Term, term, "no non-voter campaigns")
+			assert.LessOrEqual(t, statusOf(c.Member(id)).Term, term, "no non-voter campaigns")
 		}
 		c.Start(1)
 		c.add(2, 52)
@@ -138,11 +138,11 @@ func TestNonVoterStartsLate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 1, smallSnapshots)
 		require.ErrorIs(t, c.Member(1).Add(within(t, time.Second), 2, c.Address(2), replica.NonVoter), replica.ErrUnknownOutcome)
-		added := c.Member(1).Status().LastIndex
+		added := statusOf(c.Member(1)).LastIndex
 		for i := range 50 {
 			c.addAndSettle(1, i+1)
 		}
-		require.Greater(t, c.Member(1).Status().FirstIndex, added)
+		require.Greater(t, statusOf(c.Member(1)).FirstIndex, added)
 		c.stop(1)
 		c.Start(1)
 		c.Start(2, joins)
@@ -195,14 +195,14 @@ func TestNonVoterLetsItsGroupRestAndCompact(t *testing.T) {
 				}
 			}
 			h.untilResting(1, 2)
-			before := h.members[1][1].Status().LastIndex
+			before := statusOf(h.members[1][1]).LastIndex
 			for i := range 50 {
 				h.add(1, 1, i+1)
 				synctest.Wait()
 			}
 			h.untilResting(1, 2)
 			for _, voter := range []uint64{1, 2} {
-				assert.Greater(t, h.members[voter][1].Status().FirstIndex, before+1)
+				assert.Greater(t, statusOf(h.members[voter][1]).FirstIndex, before+1)
 			}
 
 			if h.hosts[id] == nil {

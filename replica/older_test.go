@@ -220,7 +220,7 @@ func TestOlderCopyIsReplacedOrRecovered(t *testing.T) {
 		time.Sleep(time.Minute)
 		require.NoError(t, c.Member(3).Err())
 		for _, id := range []uint64{3, 4} {
-			assert.Contains(t, c.Member(id).Status().Split, "two clusters exist", "member %d", id)
+			assert.Contains(t, statusOf(c.Member(id)).Split, "two clusters exist", "member %d", id)
 		}
 	})
 }
@@ -259,7 +259,8 @@ func TestLossThatTheLeaderShowsIsStored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, 3)
 		require.NoError(t, c.Member(1).Lead(within(t, time.Minute), 1))
-		time.Sleep(time.Second + tick/2)
+		time.Sleep(time.Second)
+		synctest.Wait() // for the work of this tick
 		c.stop(2)
 		c.add(1, 1)
 		synctest.Wait()

@@ -72,7 +72,7 @@ func (c *peers) whole(on ...uint64) {
 		}, 20*time.Second, tick)
 		c.count++
 		add(c.t, c.Member(server), c.count)
-		require.Equal(c.t, c.Member(on[0]).Status().Cluster, c.Member(server).Status().Cluster)
+		require.Equal(c.t, statusOf(c.Member(on[0])).Cluster, statusOf(c.Member(server)).Cluster)
 	}
 }
 
@@ -91,7 +91,7 @@ func (c *peers) waits(server uint64, reasons ...string) {
 	c.t.Helper()
 	_, err := c.Member(server).Do(within(c.t, 300*tick), Add{"visits", 1})
 	require.ErrorIs(c.t, err, replica.ErrNoEffect)
-	s := c.Member(server).Status()
+	s := statusOf(c.Member(server))
 	require.Empty(c.t, s.Cluster)
 	for _, reason := range reasons {
 		require.ErrorContains(c.t, err, reason)
@@ -112,7 +112,7 @@ func TestPeersLoseTheirDisksInTurn(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			var log logText
 			c := newPeers(t, 3, configure, log.collects)
-			cluster := c.Member(1).Status().Cluster
+			cluster := statusOf(c.Member(1)).Cluster
 			for _, server := range []uint64{1, 2, 3, 0, 0} {
 				if server == 0 {
 					server = c.Leader()
@@ -125,7 +125,7 @@ func TestPeersLoseTheirDisksInTurn(t *testing.T) {
 				require.NotEqual(t, former, c.id(server))
 				require.Less(t, c.id(server), uint64(1)<<53)
 			}
-			require.Equal(t, cluster, c.Member(1).Status().Cluster)
+			require.Equal(t, cluster, statusOf(c.Member(1)).Cluster)
 			for _, misleading := range []string{"own ID", "two clusters", "another cluster", "connection refused", "refusing a connection"} {
 				require.NotContains(t, log.String(), misleading)
 			}
@@ -162,7 +162,7 @@ func TestPeersFollowNewAddresses(t *testing.T) {
 			}
 			c.whole(1, 2, 3)
 			time.Sleep(50 * tick)
-			for _, m := range c.Member(1).Status().Members {
+			for _, m := range statusOf(c.Member(1)).Members {
 				assert.Equal(t, m.ID, c.id(uint64(slices.Index(addresses, m.Address)+1)))
 			}
 			c.Wipe(3)
@@ -264,7 +264,7 @@ func TestPeersKeepANonVoterWithoutAVote(t *testing.T) {
 		c.loseDisks(4)
 		time.Sleep(300 * tick)
 		add(t, c.Member(4), c.count+1)
-		members := c.Member(4).Status().Members
+		members := statusOf(c.Member(4)).Members
 		require.Len(t, members, 4)
 		for _, m := range members {
 			require.Equal(t, m.ID == c.id(4), m.NonVoter)
@@ -362,7 +362,7 @@ func TestPeersReplaceNoMemberThatAnswers(t *testing.T) {
 		c.count++
 		c.Start(4, func(cfg *replica.Config) { cfg.Address = "member-3" })
 		c.waits(4, "has the address member-3, and has just been heard", "Move")
-		require.Len(t, c.Member(1).Status().Members, 3)
+		require.Len(t, statusOf(c.Member(1)).Members, 3)
 
 		require.NoError(t, c.Member(1).Move(within(t, time.Minute), c.id(3), "elsewhere"))
 		c.whole(1, 2, 3, 4)

@@ -83,7 +83,7 @@ func TestMachineAheadOfTheLogIsRefused(t *testing.T) {
 		require.ErrorIs(t, open(1), replica.ErrConfig)
 		c.Start(1)
 		c.add(1, 1)
-		last := c.Member(1).Status().LastIndex
+		last := statusOf(c.Member(1)).LastIndex
 		c.stop(1)
 		require.ErrorContains(t, open(last+1), "they do not belong together")
 		require.NoError(t, open(last))

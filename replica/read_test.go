@@ -97,7 +97,7 @@ func TestReadOnFollowerNeedsNoHeartbeat(t *testing.T) {
 		c := newCluster(t, 3)
 		_, err := c.Member(1).Do(t.Context(), Add{"reads", 1})
 		require.NoError(t, err)
-		leader := c.Member(1).Status().Leader
+		leader := statusOf(c.Member(1)).Leader
 		for range 10 {
 			for id := range c.running {
 				want, err := c.Member(leader).Do(t.Context(), Add{"reads", 1})

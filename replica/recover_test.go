@@ -30,7 +30,7 @@ func TestRecoverChoosesByTermAndTakesNewAddress(t *testing.T) {
 			calls.Go(func() { _, _ = c.Member(1).Do(within(t, 300*time.Millisecond), Add{"never answered", 1}) })
 		}
 		calls.Wait()
-		running := c.Member(1).Status()
+		running := statusOf(c.Member(1))
 		_, err := replica.Inspect(c.Dir(1))
 		require.ErrorIs(t, err, raftlog.ErrLocked)
 		c.stop(1)
@@ -59,10 +59,10 @@ func TestRecoverChoosesByTermAndTakesNewAddress(t *testing.T) {
 		c.Start(2, onlyItself, at(moved))
 		require.NoError(t, c.Member(2).Add(ctx, 4, c.join(4, joins)))
 		c.add(4, 3)
-		assert.Equal(t, moved, c.Member(4).Status().Members[0].Address)
+		assert.Equal(t, moved, statusOf(c.Member(4)).Members[0].Address)
 		assert.NotEqual(t, former, c.requireOneID())
-		assert.Equal(t, []string{former}, c.Member(2).Status().Formers)
-		assert.Equal(t, []string{former}, c.Member(4).Status().Formers)
+		assert.Equal(t, []string{former}, statusOf(c.Member(2)).Formers)
+		assert.Equal(t, []string{former}, statusOf(c.Member(4)).Formers)
 
 		// Only the address from before the recovery is corrected, not a later one.
 		require.NoError(t, c.Member(2).Remove(ctx, 4))
@@ -72,7 +72,7 @@ func TestRecoverChoosesByTermAndTakesNewAddress(t *testing.T) {
 		c.Start(2, onlyItself, at(moved))
 		c.add(2, 4)
 		c.add(2, 5)
-		assert.Equal(t, public, c.Member(2).Status().Members[0].Address)
+		assert.Equal(t, public, statusOf(c.Member(2)).Members[0].Address)
 	})
 }
 
@@ -84,7 +84,7 @@ func TestRecoverWithOneMember(t *testing.T) {
 			for i := range 50 {
 				c.addAndSettle(uint64(i%3)+1, i+1)
 			}
-			last := c.Member(2).Status().LastIndex
+			last := statusOf(c.Member(2)).LastIndex
 			for id := range uint64(3) {
 				c.stop(id + 1)
 			}

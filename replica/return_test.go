@@ -82,7 +82,7 @@ func TestReturnNeedsARemovalFromTheGroup(t *testing.T) {
 			h.add(3, 1, i+1)
 			h.renew(3)
 			time.Sleep(time.Second)
-			require.Contains(t, h.members[3][1].Status().Waiting, "still lists the member")
+			require.Contains(t, statusOf(h.members[3][1]).Waiting, "still lists the member")
 			require.NoError(t, h.members[1][1].Remove(t.Context(), 3))
 			require.NoError(t, h.members[1][1].Add(within(t, time.Minute), 3, h.Address(3), options...))
 		}

@@ -128,7 +128,7 @@ func TestDiskFullOnOneHost(t *testing.T) {
 			_, err := c.Member(uint64(i%2)+2).Do(ctx, largeAdd(i))
 			require.NoError(t, err)
 		}
-		assert.NotEqual(t, uint64(1), c.Member(2).Status().Leader)
+		assert.NotEqual(t, uint64(1), statusOf(c.Member(2)).Leader)
 		resume(t, free, c.Member(1))
 	})
 }
@@ -184,7 +184,7 @@ func TestDiskFullOnOneFollowerAndDeathOfTheOtherLeaveReads(t *testing.T) {
 		c, _ := clusterOnFullDisk(t, 24, 3)
 		for behind := 0; behind < 5; time.Sleep(4 * tick) {
 			_, err := c.Member(1).Do(within(t, time.Minute), Add{strings.Repeat("x", 512<<10), 1})
-			if require.NoError(t, err); c.Member(2).Status().Members[2].Full {
+			if require.NoError(t, err); statusOf(c.Member(2)).Members[2].Full {
 				behind++
 			}
 		}

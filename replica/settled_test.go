@@ -110,11 +110,11 @@ func TestRepeatedAddOfASettledMemberWritesNothing(t *testing.T) {
 		runInBubble(t, name, func(t *testing.T) {
 			c := before(t)
 			time.Sleep(10 * tick)
-			last := c.Member(1).Status().LastIndex
+			last := statusOf(c.Member(1)).LastIndex
 			for id := range c.running {
 				require.NoError(t, c.Member(id).Add(within(t, tick), 3, c.Address(3)))
 			}
-			require.Equal(t, last, c.Member(1).Status().LastIndex)
+			require.Equal(t, last, statusOf(c.Member(1)).LastIndex)
 		})
 	}
 }
@@ -128,7 +128,7 @@ func TestRepeatedAddWaitsForNoRestore(t *testing.T) {
 		for id := range c.running {
 			assert.NoError(t, c.Member(id).Add(within(t, 2*time.Second), 3, c.Address(3)))
 		}
-		assert.NotZero(t, c.Member(1).Status().Restoring)
+		assert.NotZero(t, statusOf(c.Member(1)).Restoring)
 		require.NoError(t, <-restored)
 	})
 }

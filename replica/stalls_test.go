@@ -78,7 +78,7 @@ func TestMemberCatchesUpIfSnapshotIsSlow(t *testing.T) {
 		writeAtAnyLeader(t, c, 2*time.Minute, 4*kib)
 		assert.Less(t, log.count("handing leadership over"), 3, "handovers")
 		assert.Less(t, copies.Load(), int32(3), "calls of Snapshot")
-		assert.Less(t, c.Member(c.Leader()).Status().Committed-late.Status().Applied, uint64(10), "entries that member 3 lacks")
+		assert.Less(t, statusOf(c.Member(c.Leader())).Committed-late.Status().Applied, uint64(10), "entries that member 3 lacks")
 	})
 }
 

@@ -59,7 +59,7 @@ func TestPositionsAreTheSameOnAllMembers(t *testing.T) {
 			require.NoError(t, c.Member(id).Lead(t.Context(), id))
 			_, err := c.Member(id).Do(t.Context(), 0)
 			require.NoError(t, err)
-			s := c.Member(id).Status()
+			s := statusOf(c.Member(id))
 			assert.Equal(t, replica.Position{Index: s.LastIndex, Term: s.Term}, readJournal(t, c.Member(id)).Places[id-1])
 		}
 		c.Crash(1)

@@ -61,7 +61,7 @@ func TestReadAfterWaitsForTheReplay(t *testing.T) {
 			go c.Member(1).Do(t.Context(), Add{"lost", 1})
 		}
 		time.Sleep(100 * time.Millisecond)
-		s := c.Member(1).Status()
+		s := statusOf(c.Member(1))
 		require.Greater(t, s.LastIndex, s.Committed+1, "the log of the next leader is shorter")
 		c.Kill(1)
 		time.Sleep(5 * time.Second)

@@ -140,7 +140,7 @@ func TestCommandsOfASlowConsumerHoldNothingUp(t *testing.T) {
 		for i := range 200 {
 			c.addAndSettle(1, i+2)
 		}
-		assert.Greater(t, c.Member(1).Status().FirstIndex, uint64(100))
+		assert.Greater(t, statusOf(c.Member(1)).FirstIndex, uint64(100))
 		c.stop(1)
 		_, err, _ = next()
 		assert.ErrorIs(t, err, replica.ErrClosed)

@@ -116,7 +116,7 @@ func TestUnreachableMemberIsExplained(t *testing.T) {
 				c.stop(2)
 				c.Start(2)
 				require.NoError(t, c.Member(tt.on).Read(within(t, 3*time.Second), func(Counters) {}))
-				assert.Empty(t, lastError(c.Member(tt.on), other)+c.Member(tt.on).Status().Waiting)
+				assert.Empty(t, lastError(c.Member(tt.on), other)+statusOf(c.Member(tt.on)).Waiting)
 			})
 		}
 	}

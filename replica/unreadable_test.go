@@ -33,7 +33,7 @@ func storedAlone(t *testing.T, configure ...func(*replica.Config)) (c *plainClus
 		require.NoError(t, c.Member(1).Snapshot(t.Context()))
 	}
 	add(t, c.Member(1), 3)
-	require.Greater(t, c.Member(1).Status().FirstIndex, uint64(1))
+	require.Greater(t, statusOf(c.Member(1)).FirstIndex, uint64(1))
 	require.NoError(t, c.Stop(1))
 	snapshots = snapshotFiles(t, c)
 	require.Len(t, snapshots, 2)

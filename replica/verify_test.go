@@ -78,7 +78,7 @@ func TestVerifyNamesMembersWhoseBytesDiffer(t *testing.T) {
 			require.NoError(t, c.Member(1).Metrics().WritePrometheus(&text))
 			assert.Contains(t, text.String(), `replica_diverged{member="1"} 0`)
 			assert.Equal(t, tt.message != "", strings.Contains(text.String(), `replica_differs{member="1"} 1`))
-			diverged, differing := marked(c.Member(1).Status())
+			diverged, differing := marked(statusOf(c.Member(1)))
 			assert.Empty(t, diverged)
 			assert.Equal(t, tt.differing, differing)
 		})
@@ -117,10 +117,10 @@ func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
 			c.Start(id + 1)
 			time.Sleep(60 * tick)
 		}
-		before := c.Member(2).Status()
+		before := statusOf(c.Member(2))
 		time.Sleep(100 * tick)
 		assert.NotEqualValues(t, 1, c.Leader())
-		assert.Equal(t, before.Term, c.Member(2).Status().Term)
+		assert.Equal(t, before.Term, statusOf(c.Member(2)).Term)
 	})
 	runInBubble(t, "a member that lags gets the state of most", func(t *testing.T) {
 		c := begin(t)
@@ -162,7 +162,7 @@ func TestVerifyKeepsAMemberThatDiffersFromLeading(t *testing.T) {
 			time.Sleep(100 * tick)
 			assert.EqualValues(t, 1, c.Leader())
 			for id := range uint64(3) {
-				_, differing := marked(c.Member(id + 1).Status())
+				_, differing := marked(statusOf(c.Member(id + 1)))
 				assert.Empty(t, differing)
 			}
 		})
@@ -204,7 +204,7 @@ func TestVerifyFailsIfAMemberCannotReadItsState(t *testing.T) {
 			require.ErrorContains(t, err, "member 3 cannot read its state: a page is torn")
 			require.NotErrorIs(t, err, replica.ErrDiverged)
 		}
-		require.Contains(t, fmt.Sprint(c.Member(3).Status().Warnings), "a page is torn")
+		require.Contains(t, fmt.Sprint(statusOf(c.Member(3)).Warnings), "a page is torn")
 	})
 }
 
@@ -343,7 +343,7 @@ func TestVerifyUsesTheDigestOfAMachine(t *testing.T) {
 		require.NoError(t, c.Member(1).Verify(t.Context()))
 		require.NoError(t, c.Member(2).Read(t.Context(), func(s shuffled) { s.Counters["visits"]++ }))
 		require.ErrorIs(t, c.Member(1).Verify(t.Context()), replica.ErrDiverged)
-		diverged, differing := marked(c.Member(1).Status())
+		diverged, differing := marked(statusOf(c.Member(1)))
 		assert.Equal(t, [][]uint64{{2}, nil}, [][]uint64{diverged, differing})
 	})
 }
