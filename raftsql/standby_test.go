@@ -3,6 +3,7 @@ package raftsql_test
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,35 +26,48 @@ const (
 type standby struct {
 	*testing.T
 	leader, follower *raftsql.DB
-	started          time.Time
 }
 
 func withStandby(t *testing.T, test func(standby)) {
 	tier.LongWithRace(t)
 	synctest.Test(t, func(t *testing.T) {
-		started := time.Now()
 		c := sqltest.NewCluster(t, 3, raftsql.New(notes), quiet, workload.RoundTrip(standbyTrip))
 		require.NoError(t, c.DB(1).Member().Lead(soon(t), 1))
-		test(standby{T: t, leader: c.DB(1), follower: c.DB(3), started: started})
+		test(standby{T: t, leader: c.DB(1), follower: c.DB(3)})
 	})
 }
 
-// writeFor ends when a heartbeat and its answers are over, and the next one is far.
 func (s standby) writeFor(d time.Duration) {
-	end := (time.Since(s.started) + d).Truncate(standbyTick) + standbyTick + 3*standbyTrip
-	for time.Since(s.started) < end {
+	for began := time.Now(); time.Since(began) < d; {
 		run(s.T, s.leader.SQL(), insertNote)
 	}
 }
 
 func (s standby) writeLong() { s.writeFor(25 * standbyTick) }
 
-// awaitNotice reports whether the follower hears of the last commit without a heartbeat.
-func (s standby) awaitNotice() (heard bool) {
-	synctest.Wait() // a write may return before the status shows it
-	last := s.leader.Member().Status().Applied
-	time.Sleep(standbyTrip)
-	return s.follower.Member().Status().Applied >= last
+// countedWrites take less than a tick. They are too few to begin a standby.
+const countedWrites = 6
+
+// countNotices writes, and counts the commits of which the follower hears before the next entry arrives.
+// During a standby, only a heartbeat and the reply to its answer can tell it so early.
+func (s standby) countNotices() int {
+	const gap = standbyTrip / 50
+	var heard atomic.Int32
+	var checks sync.WaitGroup
+	for range countedWrites {
+		run(s.T, s.leader.SQL(), insertNote)
+		synctest.Wait() // a write may return before the status shows it
+		last := s.leader.Member().Status().Applied
+		checks.Go(func() {
+			time.Sleep(standbyTrip/2 + gap/2)
+			if s.follower.Member().Status().Applied >= last {
+				heard.Add(1)
+			}
+		})
+		time.Sleep(gap)
+	}
+	checks.Wait()
+	return int(heard.Load())
 }
 
 func TestStandbyEndsWithTheFirstCall(t *testing.T) {
@@ -81,12 +95,12 @@ func TestStandbyEndsWithTheFirstCall(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			withStandby(t, func(s standby) {
 				s.writeLong()
-				require.False(s, s.awaitNotice(), "it stands by")
+				require.LessOrEqual(s, s.countNotices(), 2, "it stands by")
 				began := time.Now()
 				test.call(s)
 				assert.LessOrEqual(s, time.Since(began), test.trips*standbyTrip)
 				s.writeFor(5 * standbyTick)
-				assert.True(s, s.awaitNotice(), "it follows closely again")
+				assert.Equal(s, countedWrites, s.countNotices(), "it follows closely again")
 			})
 		})
 	}
@@ -96,8 +110,7 @@ func TestStandbyEndsWhenWritesSlow(t *testing.T) {
 	withStandby(t, func(s standby) {
 		s.writeLong()
 		time.Sleep(3 * standbyTick)
-		run(s.T, s.leader.SQL(), insertNote)
-		assert.True(s, s.awaitNotice())
+		assert.Equal(s, countedWrites, s.countNotices())
 	})
 }
 
@@ -107,7 +120,7 @@ func TestNoStandbyDuringChanges(t *testing.T) {
 			s.writeLong()
 			break
 		}
-		assert.True(s, s.awaitNotice())
+		assert.Equal(s, countedWrites, s.countNotices())
 	})
 }
 
