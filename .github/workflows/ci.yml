@@ -1,5 +1,5 @@
 # Runs .ci/run on each change, and the parts of .ci/long each night or on demand.
-# Each night, also runs the quick tests with the newest Go and dependencies.
+# Repeats the new and changed tests of a pull request.
 # Checks the pins on main and at each release.
 name: CI
 
@@ -49,10 +49,10 @@ jobs:
           cache: false # this job ends first, and would save a cache without compiled packages
       - run: .ci/pin check
 
-  newest:
-    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+  repeat:
+    if: github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 360
     steps:
       - uses: actions/checkout@v5
         with:
@@ -60,14 +60,53 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
-          go-version: stable
-          check-latest: true
-          cache: false # its key would not cover the updates
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
       - name: Let tests mount disks and make networks in namespaces of their own
         run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
-      - run: .ci/update
-      - run: go test -timeout 40m work
-      - run: RAFTTEST_LONG=1 go test ./internal/replica/codec
+      - run: .ci/repeat "origin/$GITHUB_BASE_REF"
+
+  # The suite runs once, and the next two jobs report its failures. This job fails if it has no verdict for them.
+  race:
+    if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
+    runs-on: ubuntu-24.04
+    timeout-minutes: 180
+    outputs:
+      races: ${{ steps.suite.outputs.races }}
+      assertions: ${{ steps.suite.outputs.assertions }}
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the checks build released commits
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version: "1.26"
+          cache-dependency-path: "**/go.sum"
+      - name: Let tests mount disks and make networks in namespaces of their own
+        run: sudo sysctl -w kernel.apparmor_restrict_unprivileged_userns=0
+      - id: suite
+        run: .ci/long race || grep -v '=none$' "$GITHUB_OUTPUT"
+
+  data-races:
+    needs: race
+    runs-on: ubuntu-24.04
+    steps:
+      - env:
+          FOUND: ${{ needs.race.outputs.races }}
+        run: |
+          echo "Data races: $FOUND. The job race has the log."
+          test "$FOUND" = none
+
+  assertions-under-race:
+    needs: race
+    runs-on: ubuntu-24.04
+    steps:
+      - env:
+          FOUND: ${{ needs.race.outputs.assertions }}
+        run: |
+          echo "Other failures: $FOUND. The job race has the log."
+          test "$FOUND" = none
 
   parts:
     if: github.event_name == 'schedule' || github.event_name == 'workflow_dispatch'
@@ -77,7 +116,7 @@ jobs:
     steps:
       - uses: actions/checkout@v5
       - id: list
-        run: echo "names=$(.ci/long --list | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
+        run: echo "names=$(.ci/long --list | grep -vx race | jq -Rnc '[inputs]')" >>"$GITHUB_OUTPUT"
 
   long:
     needs: parts
