@@ -66,6 +66,9 @@ func TestSeeds(t *testing.T) {
 			require.NotEmpty(t, seeds)
 			harmed := slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return !got.harmed(seed) })
 			t.Logf("%d seeds pass, and %d of them are harmed outside the promises", len(seeds), len(harmed))
+			if len(harmed) == 0 {
+				j.run(t, old, "NoTest") // otherwise only a rare seed would show that it does not compile there
+			}
 			for _, seed := range j.losses(t, old, next, got, withoutExceptions(t, old, harmed)) {
 				t.Errorf("%s is served worse than by %s, in %d runs:\n%s", seed, old.version, runsPerFreshLoss, got.excerpt(seed))
 			}
