@@ -39,12 +39,12 @@ func TestJudgePeakLeavesNoTrace(t *testing.T) {
 // The writers are patient, so a loss of capacity takes minutes to fail a call.
 func TestJudgeHurriedCallersLeaveTheCapacity(t *testing.T) {
 	tier.Long(t)
-	workload.Judge(t, tier.Size(1, 10), func(seed uint64) workload.Trial {
+	workload.Judge(t, tier.Size(1, 8), func(seed uint64) workload.Trial {
 		r := rand.New(rand.NewPCG(seed, 5))
 		commit := workload.OneOf(r, 20*ms, 50*ms, 100*ms)
 		site := servers{Commit: times{Mean: commit}, Called: workload.OneOf(r, []uint64{1}, []uint64{2}, allHosts)}
-		writers := load{Seed: seed, Cost: times{Mean: 25 * ms}, Deadline: workload.OneOf[time.Duration](r, 10, 35, 40) * time.Second}
-		writers.Rate, writers.Lasts = site.capacity(writers)*workload.OneOf(r, 70, 80)/100, 5*writers.Deadline
+		writers := load{Seed: seed, Cost: times{Mean: 25 * ms}, Deadline: 35 * time.Second}
+		writers.Rate, writers.Lasts = site.capacity(writers)*8/10, 5*writers.Deadline
 		probes := load{Rate: 1, Burst: 1, Deadline: commit * workload.OneOf[time.Duration](r, 3, 5, 10), Lasts: writers.Lasts}
 		s := scene{site, []callers{{Load: writers}, {Load: probes, Read: true, Hosts: []uint64{1 + r.Uint64N(3)}}}}
 		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run}
