@@ -3,7 +3,6 @@ package admission_test
 import (
 	"fmt"
 	"math/rand/v2"
-	"slices"
 	"testing"
 	"time"
 
@@ -17,13 +16,8 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(4, 300), func(seed uint64) workload.Trial {
 		s := drawUsual(seed)
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Exempt: s.servers.callsSlowMember()}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run}
 	})
-}
-
-// The manual lets a member refuse calls if it is over 12 % slower than the others.
-func (s servers) callsSlowMember() bool {
-	return slices.ContainsFunc(s.Called, func(host uint64) bool { return s.Slower[host-1] > 12 })
 }
 
 // The control has no peak.

@@ -12,8 +12,6 @@ import (
 type Trial struct {
 	Name         string
 	Run, Control func(*testing.T) Tally
-	// Exempt marks a workload under a limit that the manual states.
-	Exempt bool
 }
 
 // Judge runs a trial for each of n seeds. If the control answers all calls within two thirds of their
@@ -34,7 +32,7 @@ func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
 			t.Logf("without: %v", without)
 			Score(t, with.Served(), with.Served() < without.Served())
 			hasTime := without.patience == NoDeadline || without.Longest <= without.patience*2/3
-			if without.Served() == 100 && hasTime && !trial.Exempt {
+			if without.Served() == 100 && hasTime {
 				t.Error("admission fails calls that the manual promises to serve")
 			}
 		})
