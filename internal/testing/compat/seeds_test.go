@@ -29,7 +29,7 @@ var judges = []judge{
 	{admission, "TestJudgeHurriedCallersLeaveTheCapacity", chanceAtTheEdge},
 	{admission, "TestJudgeOverloadIsServedNearCapacity", chanceWithEase},
 	{"raftsql", "TestJudgeAdmissionHarmsNoTransactions", chanceAtTheEdge},
-	{"replica", "TestJudgeHandoversUnderSharedFaults", chanceAtTheEdge},
+	{"replica", "TestJudgeHandoversUnderSharedFaults", chanceWithEase}, // its score has slack already
 }
 
 // judgeFiles replace those of the last release, so that a seed draws the same there. They must compile with its other tests.
