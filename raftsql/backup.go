@@ -111,16 +111,16 @@ func (db *DB) load(write func(io.Writer) error) (*driver.Scratch, error) {
 	return driver.NewScratch(file, db.config), nil
 }
 
-func (db *DB) backup(ctx context.Context, w io.Writer) error {
-	if err := db.engine.UnlessStuck(ctx, db.engine.Barrier); err != nil {
+func (m member) Backup(ctx context.Context, w io.Writer) error {
+	if err := m.db.engine.UnlessStuck(ctx, m.db.engine.Barrier); err != nil {
 		return err
 	}
-	return db.service.export(ctx, stoppable{ctx, w})
+	return m.db.service.export(ctx, stoppable{ctx, w})
 }
 
 // export writes the database file, with a seal.
 func (db paged) export(ctx context.Context, w io.Writer) error {
-	view, _, err := db.engine.Local() // backup has waited for the barrier
+	view, _, err := db.engine.Local() // Backup has waited for the barrier
 	if err != nil {
 		return err
 	}

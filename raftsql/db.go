@@ -29,7 +29,7 @@ type DB struct {
 	app     *App
 	config  driver.Config
 	engine  *engine.Engine
-	service service
+	service *upgradable
 	log     *slog.Logger
 	// The transactions of pool wait for the migrations, which use own.
 	pool, own *driver.Pool
@@ -39,6 +39,10 @@ type DB struct {
 	closed   chan struct{}
 	closeErr error
 }
+
+// paged does the work of a DB that depends on the format, for a cluster that replicates pages. upgradable wraps it.
+// Its methods stand beside their callers.
+type paged struct{ *DB }
 
 // Open starts a member, with its database in the directory sqlite below cfg.Dir. It does not wait for the other members.
 // Calls do, and they also wait for the migrations. If one of those fails, all calls return its error, and the
@@ -64,7 +68,7 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 		closed: make(chan struct{}),
 	}
 	db.config.Disk = disk
-	if db.engine, db.service, err = openUpgradable(ctx, cfg, paged{db}); err != nil {
+	if err := db.openEngine(ctx, cfg); err != nil {
 		return nil, err
 	}
 	if err := db.service.checkLocally(ctx); err != nil {

@@ -19,8 +19,6 @@ type member struct {
 	db *DB
 }
 
-func (m member) Backup(ctx context.Context, w io.Writer) error { return m.db.backup(ctx, w) }
-
 func (m member) Status() replica.Status { return m.amend(m.AnyMember.Status()) }
 
 func (m member) Survey(ctx context.Context) []replica.Status {

@@ -25,19 +25,19 @@ import (
 // upgradePatience is how long DB.SQL waits for other members to say that they are upgraded. They may be starting, too.
 const upgradePatience = 10 * time.Second
 
-// upgradable is a service that uses package former while the cluster has the format of version 0.4.
+// upgradable is like paged, but uses package former while the cluster has the format of version 0.4.
 type upgradable struct {
 	paged
 	former *former.Executor
 }
 
-func openUpgradable(ctx context.Context, cfg replica.Config, db paged) (_ *engine.Engine, _ service, err error) {
-	u := &upgradable{paged: db}
+func (db *DB) openEngine(ctx context.Context, cfg replica.Config) (err error) {
+	u := &upgradable{paged: paged{db}}
 	u.former, err = former.Open(ctx, cfg, former.Config{Program: &db.app.program, Disk: db.config.Disk, Log: db.log, Convert: u.convert})
-	if err != nil {
-		return nil, nil, err
+	if err == nil {
+		db.engine, db.service = u.former.Member, u
 	}
-	return u.former.Member, u, nil
+	return err
 }
 
 // convert implements former.Config.Convert.

@@ -120,12 +120,10 @@ func (s *session) checkDays() error {
 
 func (s *session) issue(_ context.Context, args []string) error {
 	hosts, err := parseHosts(args)
-	switch {
-	case err != nil:
+	if err := cmp.Or(err, s.checkDays()); err != nil {
 		return err
-	case s.checkDays() != nil:
-		return s.checkDays()
-	case !isPlainName(s.name):
+	}
+	if !isPlainName(s.name) {
 		return cli.Usagef("--name %q: this is no plain name for a directory", s.name)
 	}
 	dir := filepath.Join(s.dir, s.name)

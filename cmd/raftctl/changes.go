@@ -16,19 +16,11 @@ import (
 )
 
 func (s *session) add(ctx context.Context, args []string) error {
-	id, address, err := parseNewMember(args)
-	if err != nil {
-		return err
-	}
-	return s.change(ctx, "add", admin.Change{ID: id, Address: address})
+	return s.admit(ctx, "add", "", args)
 }
 
 func (s *session) replace(ctx context.Context, args []string) error {
-	id, address, err := parseNewMember(args[1:])
-	if err != nil {
-		return err
-	}
-	return s.change(ctx, "replace", admin.Change{Member: args[0], ID: id, Address: address})
+	return s.admit(ctx, "replace", args[0], args[1:])
 }
 
 func (s *session) remove(ctx context.Context, args []string) error {
@@ -72,24 +64,19 @@ func (s *session) snapshot(ctx context.Context, _ []string) error {
 	return s.change(ctx, "snapshot", admin.Change{})
 }
 
-// parseNewMember reads the arguments "[ID] ADDRESS". Without an ID, the id is 0.
-func parseNewMember(args []string) (id admin.ID, address string, err error) {
-	if len(args) == 2 {
-		id, err = parseID(args[0])
-		return id, args[1], err
+// admit takes the arguments "[ID] ADDRESS" of a new member. Without an ID, the id is 0. replaced may be empty.
+func (s *session) admit(ctx context.Context, route, replaced string, args []string) error {
+	c := admin.Change{Member: replaced, Address: args[len(args)-1]}
+	id, err := strconv.ParseUint(strings.TrimSpace(args[0]), 10, 64)
+	switch hasID := len(args) == 2; {
+	case hasID && (err != nil || id == 0):
+		return cli.Usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0, or leave it out", args[0])
+	case hasID:
+		c.ID = admin.ID(id)
+	case err == nil:
+		return cli.Usagef("ADDRESS is missing: say where the others reach member %s", args[0])
 	}
-	if _, err := strconv.ParseUint(strings.TrimSpace(args[0]), 10, 64); err == nil {
-		return 0, "", cli.Usagef("ADDRESS is missing: say where the others reach member %s", args[0])
-	}
-	return 0, args[0], nil
-}
-
-func parseID(text string) (admin.ID, error) {
-	id, err := strconv.ParseUint(strings.TrimSpace(text), 10, 64)
-	if err != nil || id == 0 {
-		return 0, cli.Usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0, or leave it out", text)
-	}
-	return admin.ID(id), nil
+	return s.change(ctx, route, c)
 }
 
 func (s *session) change(ctx context.Context, route string, c admin.Change) error {

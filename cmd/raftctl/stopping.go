@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net/url"
-	"slices"
 	"time"
 
 	"github.com/raft/raft/internal/cli"
@@ -93,7 +92,7 @@ func mustStayByStatus(ctx context.Context, e *remote.Endpoint) (string, error) {
 	if err := e.Call(ctx, "status", nil, nil, &a.Status); err != nil {
 		return "", err
 	}
-	votes := !slices.ContainsFunc(a.Members, func(m admin.Member) bool { return m.ID == a.Asked && m.Role == admin.RoleNonVoter })
+	votes := a.Own().Role != admin.RoleNonVoter
 	if settled(&a) && (a.Spare > 0 || !votes) {
 		return "", nil
 	}

@@ -58,9 +58,7 @@ func (a *Answer) rank() int {
 
 // Differs reports whether the member that has answered may have another state than the others.
 func (a *Answer) Differs() bool {
-	return slices.ContainsFunc(a.Members, func(m admin.Member) bool {
-		return m.ID == a.Asked && (m.State == admin.StateDiverged || m.Differs)
-	})
+	return a.Own().State == admin.StateDiverged || a.Own().Differs
 }
 
 // Choose asks all endpoints at once for their status, and returns the first of the most useful answers. So

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
 	"path"
@@ -29,9 +30,7 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 	u := e.URL.JoinPath(route)
 	query := e.URL.Query()
 	method := http.MethodGet
-	for name, values := range parameters {
-		query[name] = values
-	}
+	maps.Copy(query, parameters)
 	u.RawQuery = query.Encode()
 	if body != nil {
 		method = http.MethodPost

@@ -278,5 +278,5 @@ func (k *baseKeeper) put(ctx context.Context, base *frozen) error {
 	}
 	snapshot := io.NewSectionReader(base.file.Snapshot(nil), 0, math.MaxInt64)
 	progress := k.db.NewProgress("uploading the database to the archive")
-	return base.PutWith(ctx, k.store, k.header(base.cursor), releasing{Reader: io.TeeReader(snapshot, progress), file: base.file})
+	return base.Put(ctx, k.store, k.header(base.cursor), releasing{Reader: io.TeeReader(snapshot, progress), file: base.file})
 }

@@ -21,7 +21,7 @@ import (
 // storeEmpty stores an object of a chain that ends at a place.
 func storeEmpty(t *testing.T, s Store, to history.Place) history.Object {
 	o := history.Object{Chain: history.Chain{Number: 1, Cluster: "c"}, Kind: history.Base, To: to}
-	require.NoError(t, o.Put(t.Context(), s, engine.Cursor{}, io.NopCloser(strings.NewReader(""))))
+	require.NoError(t, o.Put(t.Context(), s, history.Header{}, io.NopCloser(strings.NewReader(""))))
 	return o
 }
 

@@ -100,16 +100,11 @@ type extension struct {
 // extensionsOf uses pragmas, because a table could hide their table-valued functions.
 func extensionsOf(c *sqlite3.Conn) (all []extension, _ error) {
 	for _, kind := range []string{"database", "module", "function"} {
-		s, _, err := c.Prepare("PRAGMA " + kind + "_list")
-		if err != nil {
-			return nil, err
-		}
-		for s.Step() {
-			if e, harmless := extensionIn(kind, s); !harmless {
+		err := eachRow(c, "PRAGMA "+kind+"_list", func(row *sqlite3.Stmt) {
+			if e, harmless := extensionIn(kind, row); !harmless {
 				all = append(all, e)
 			}
-		}
-		err = s.Close()
+		})
 		if err != nil {
 			return nil, err
 		}

@@ -179,7 +179,8 @@ const touchSchema = "SELECT 1 FROM sqlite_schema LIMIT 0"
 func (c *conn) readSchema() error {
 	c.collector.tables.known = nil
 	c.forgetStatements()
-	deferred, err := c.defersForeignKeys()
+	var deferred bool
+	err := eachRow(c.raw, "PRAGMA defer_foreign_keys", func(row *sqlite3.Stmt) { deferred = row.ColumnBool(0) })
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/raft/raft/replica"
 )
 
 const (
@@ -131,8 +133,11 @@ func (p *idleConns) close() {
 	p.sweep()
 }
 
-func (p *idleConns) isClosed() bool {
+func (p *idleConns) errClosed() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.closed
+	if p.closed {
+		return replica.ErrClosed
+	}
+	return nil
 }

@@ -64,7 +64,7 @@ func (p *Pool) runOnce(ctx context.Context, mode Mode, f func(*sql.Tx, time.Time
 	r := &request{mode: mode}
 	tx, err := p.managed.BeginTx(context.WithValue(ctx, requestKey{}, r), &sql.TxOptions{ReadOnly: mode == Read})
 	if err != nil {
-		return errors.Is(err, turn.ErrLost), turn.NoEffect(cmp.Or(p.errClosed(), err))
+		return errors.Is(err, turn.ErrLost), turn.NoEffect(cmp.Or(p.idle.errClosed(), err))
 	}
 	defer tx.Rollback() // f may panic
 	refusal := f(tx, r.now)

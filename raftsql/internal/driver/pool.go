@@ -19,7 +19,6 @@ import (
 
 	"github.com/raft/raft/raftsql/internal/changed"
 	"github.com/raft/raft/raftsql/internal/pages"
-	"github.com/raft/raft/replica"
 )
 
 // AnyAge is a key in a context. With it, Source.Read may return an outdated version.
@@ -136,11 +135,4 @@ func (p *Pool) report(asked time.Time, committed bool) {
 func (p *Pool) Close() {
 	p.idle.close()
 	_, _ = p.DB.Close(), p.managed.Close() // sessions close without an error
-}
-
-func (p *Pool) errClosed() error {
-	if p.idle.isClosed() {
-		return replica.ErrClosed
-	}
-	return nil
 }

@@ -61,12 +61,3 @@ func (c *conn) schemaIsWritable() bool {
 	writable, _ := c.raw.Config(sqlite3.DBCONFIG_WRITABLE_SCHEMA) // it fails only for an unknown option
 	return writable
 }
-
-func (c *conn) defersForeignKeys() (bool, error) {
-	s, _, err := c.raw.Prepare("PRAGMA defer_foreign_keys")
-	if err != nil {
-		return false, err
-	}
-	defers := s.Step() && s.ColumnBool(0)
-	return defers, s.Close()
-}

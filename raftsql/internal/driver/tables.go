@@ -95,7 +95,7 @@ func (ts *tables) find(name string) (*table, error) {
 
 func (ts *tables) readKind(name string, t *table) error {
 	query := "SELECT name, rootpage, sql FROM main.sqlite_schema WHERE type = 'table' AND (rootpage = 0 OR name = " + sqlite3.Quote(name) + ")"
-	return ts.each(query, func(row *sqlite3.Stmt) {
+	return eachRow(ts.raw, query, func(row *sqlite3.Stmt) {
 		if other := row.ColumnText(0); other == name {
 			t.opaque = t.opaque || row.ColumnInt64(1) == 0
 			t.counts = HasWord(row.ColumnText(2), "AUTOINCREMENT")
@@ -110,13 +110,13 @@ func (ts *tables) readKey(name string, t *table) error {
 	const origin = 3                                 // a column of index_list
 	const number, declaredType, placeInKey = 0, 2, 5 // columns of table_xinfo
 	indexed := false
-	err := ts.each("PRAGMA main.index_list("+sqlite3.Quote(name)+")", func(row *sqlite3.Stmt) {
+	err := eachRow(ts.raw, "PRAGMA main.index_list("+sqlite3.Quote(name)+")", func(row *sqlite3.Stmt) {
 		indexed = indexed || row.ColumnText(origin) == "pk"
 	})
 	if err != nil || !indexed {
 		return err
 	}
-	err = ts.each("PRAGMA main.table_xinfo("+sqlite3.Quote(name)+")", func(row *sqlite3.Stmt) {
+	err = eachRow(ts.raw, "PRAGMA main.table_xinfo("+sqlite3.Quote(name)+")", func(row *sqlite3.Stmt) {
 		if place := row.ColumnInt(placeInKey); place > 0 {
 			t.key = append(t.key, keyColumn{inTable: row.ColumnInt(number), inKey: place, real: isReal(row.ColumnText(declaredType))})
 		}
@@ -125,8 +125,8 @@ func (ts *tables) readKey(name string, t *table) error {
 	return err
 }
 
-func (ts *tables) each(query string, f func(row *sqlite3.Stmt)) error {
-	stmt, _, err := ts.raw.Prepare(query)
+func eachRow(raw *sqlite3.Conn, query string, f func(row *sqlite3.Stmt)) error {
+	stmt, _, err := raw.Prepare(query)
 	if err != nil {
 		return err
 	}

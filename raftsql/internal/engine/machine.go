@@ -117,7 +117,7 @@ func (m *Machine) Apply(data []byte) (r Result) {
 	case w.Format == Suspended:
 		r.Err = w.refusal
 	default:
-		m.makeRoom(turn.Touched(data))
+		m.makeRoom(pages.Touched(turn.PartIn(data)))
 		before := w.File.Current.ID
 		var accepted bool
 		accepted, m.failure = w.Apply(data)

@@ -2,7 +2,6 @@ package former
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"encoding/binary"
 	"fmt"
 	"strconv"
@@ -71,13 +70,9 @@ func (s Subject) Apply(r Request) Outcome {
 
 // Summary returns a text that is equal for equal rows.
 func (s Subject) Summary() string {
-	sum := sha256.New()
-	write, err := s.Digest()
-	if err == nil {
-		err = write(sum)
-	}
+	sum, err := s.SumOfRows()
 	if err != nil {
 		panic(err)
 	}
-	return fmt.Sprintf("rows with the hash %.8x", sum.Sum(nil))
+	return fmt.Sprintf("rows with the hash %.16s", sum)
 }

@@ -86,7 +86,7 @@ func (x *Executor) vouch(ctx context.Context) {
 			_ = x.Member.Await(ctx, func() bool { return x.calls.Revision() != c.Revision })
 			continue
 		}
-		sum, err := x.calls.SumOfRows()
+		sum, err := x.calls.SumOfRows("raftsql_state", "raftsql_members") // notes change these
 		if err != nil {
 			x.Log.Error("this member cannot read its rows", "err", err)
 			sum = fmt.Sprint("unreadable on ", own)
@@ -131,7 +131,7 @@ func (x *Executor) leadOnce(ctx context.Context) {
 		}
 		s := x.Member.Status()
 		if first && s.Term != x.ledTerm { // within a term, a restore has ended the leadership
-			last = inherited(c, s)
+			last = newSetback(noted(c, state.Switch, failed), s) // a new leader keeps the pause after a failure of the former one
 		}
 		first, x.ledTerm = false, s.Term
 		switch {
@@ -153,11 +153,6 @@ func (x *Executor) leadOnce(ctx context.Context) {
 			}
 		}
 	}
-}
-
-// inherited makes a new leader keep the pause after a failure of the former one.
-func inherited(c *state.Catalog, s replica.Status) setback {
-	return newSetback(noted(c, state.Switch, failed), s)
 }
 
 // explain tells all members why no attempt begins, and waits until the disks have been measured again.

@@ -15,7 +15,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/internal/testing/tier"
-	"github.com/raft/raft/raftsql/internal/engine"
 )
 
 // steady is a Store with the names that steady writes leave. As in S3, a request takes 30 ms, and lists 1,000 names.
@@ -95,7 +94,7 @@ func TestCheckFollowsVersions(t *testing.T) {
 	records, err := o.Records(t.Context(), m)
 	require.NoError(t, err)
 	o.From.Version++
-	require.NoError(t, o.Put(t.Context(), m, engine.Cursor{}, io.NopCloser(bytes.NewReader(records[0].AppendTo(nil)))))
+	require.NoError(t, o.Put(t.Context(), m, Header{}, io.NopCloser(bytes.NewReader(records[0].AppendTo(nil)))))
 	a.Lines[0] = slices.Concat(a.Lines[0], Line{o})
 	var found []*Flaw
 	require.NoError(t, a.Check(t.Context(), func(f *Flaw) { found = append(found, f) }))

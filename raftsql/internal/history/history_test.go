@@ -16,8 +16,6 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-
-	"github.com/raft/raft/raftsql/internal/engine"
 )
 
 // memory is a Store for one writer. It always lists all names.
@@ -100,8 +98,8 @@ func FuzzExtract(f *testing.F) {
 		m, ctx, dir := maps.Clone(m), t.Context(), t.TempDir()
 		delete(m, line[int(i)%len(line)].Name())
 		m[name] = content
-		if o, ours := parse(name); ours && wrap {
-			require.NoError(t, o.Put(ctx, m, engine.Cursor{}, io.NopCloser(bytes.NewReader(content))))
+		if o, ours := Parse(name); ours && wrap {
+			require.NoError(t, o.Put(ctx, m, Header{}, io.NopCloser(bytes.NewReader(content))))
 		}
 		a, err := Open(ctx, m)
 		require.NoError(t, err)
@@ -132,7 +130,7 @@ func TestMalformedPieceIsAFlaw(t *testing.T) {
 			o := line[slices.IndexFunc(line, func(o Object) bool { return o.Kind == Piece && o.From.Version != o.To.Version })]
 			records, err := o.Records(t.Context(), m)
 			require.NoError(t, err)
-			require.NoError(t, o.Put(t.Context(), m, engine.Cursor{}, io.NopCloser(bytes.NewReader(tt.body(records[0])))))
+			require.NoError(t, o.Put(t.Context(), m, Header{}, io.NopCloser(bytes.NewReader(tt.body(records[0])))))
 			require.ErrorContains(t, o.Verify(t.Context(), m), tt.want)
 			_, err = a.Extract(t.Context(), time.Unix(0, o.Last), filepath.Join(t.TempDir(), "moment.db"))
 			require.ErrorContains(t, err, tt.want)
@@ -142,7 +140,7 @@ func TestMalformedPieceIsAFlaw(t *testing.T) {
 
 func TestPieceMustLeadToTheVersionInItsName(t *testing.T) {
 	m, o := memory{}, Object{Kind: Piece, From: Place{Index: 1, Version: 1}, To: Place{Index: 2, Version: 2}}
-	require.NoError(t, o.Put(t.Context(), m, engine.Cursor{}, io.NopCloser(bytes.NewReader(nil))))
+	require.NoError(t, o.Put(t.Context(), m, Header{}, io.NopCloser(bytes.NewReader(nil))))
 	require.ErrorContains(t, o.Verify(t.Context(), m), "does not lead to")
 }
 

@@ -27,7 +27,7 @@ func each(ctx context.Context, s Store, after, until string, visit func(Object) 
 	more, left := true, lookAhead
 	var disorder error
 	err := eachName(ctx, s, after, func(name string) bool {
-		o, ours := parse(name)
+		o, ours := Parse(name)
 		switch {
 		case ours && name < last:
 			disorder = ErrUnordered
@@ -101,7 +101,7 @@ func listAll(ctx context.Context, s Store) (all []Object, _ error) {
 	}
 	byName := map[string]Object{}
 	err = eachName(ctx, s, "", func(name string) bool {
-		if o, ours := parse(name); ours {
+		if o, ours := Parse(name); ours {
 			byName[name] = o
 		}
 		return true

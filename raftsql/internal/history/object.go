@@ -75,11 +75,8 @@ func (o Object) Name() string {
 		uint64(o.First), uint64(o.Last), uint64(o.Until), o.Size, o.Work, o.Kind)
 }
 
-// Parse returns the object with a name, unless that is of another file.
-func Parse(name string) (o Object, ours bool) { return parse(name) }
-
-// parse accepts only what Name returns.
-func parse(name string) (o Object, ours bool) {
+// Parse returns the object with a name, unless that is of another file. It accepts only what Name returns.
+func Parse(name string) (o Object, ours bool) {
 	fields := strings.FieldsFunc(name, func(r rune) bool { return r == '-' || r == '/' || r == '.' })
 	const (
 		atChain   = 0

@@ -51,9 +51,6 @@ func (w *watchdog) stop() {
 
 // explain replaces the error of a call that was cancelled by the cause.
 func (w *watchdog) explain(err error) error {
-	if err == nil {
-		return nil
-	}
 	return cmp.Or(context.Cause(w.ctx), err)
 }
 

@@ -146,14 +146,16 @@ func (s *Store) trim() {
 	}
 }
 
-// lastBlocks returns the blocks for which earlier slots are free.
+// lastBlocks returns the blocks on disk for which earlier slots are free, perhaps several times.
 func (s *Store) lastBlocks() (last []*block) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	limit := s.slots.nth(s.slots.kept + s.slots.taken + s.slots.stale)
-	s.eachStored(func(b *block) {
-		if b.slot() >= limit {
-			last = append(last, b)
+	s.walk(func(l *leaf) {
+		for _, b := range &l.children {
+			if b != nil && b.data.Load() == nil && b.slot() >= limit {
+				last = append(last, b)
+			}
 		}
 	})
 	return last

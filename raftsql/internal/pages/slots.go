@@ -266,19 +266,15 @@ func (s *slots) takeUnsynced() (files []raftlog.File) {
 }
 
 func (s *slots) size() (bytes int64) {
-	for _, g := range s.segments {
-		if g != nil {
-			bytes += int64(len(g.used)) * BlockSize
-		}
+	for _, g := range s.files {
+		bytes += bytesOf(len(g.used))
 	}
 	return bytes
 }
 
 func (s *slots) close() {
-	for number, g := range s.segments {
-		if g != nil {
-			s.set(number, nil)
-			_ = g.file.Close() // a checkpoint reports the errors that matter
-		}
+	for number, g := range s.files {
+		s.set(number, nil)
+		_ = g.file.Close() // a checkpoint reports the errors that matter
 	}
 }

@@ -3,6 +3,7 @@ package pages
 import (
 	"cmp"
 	"errors"
+	"maps"
 	"sync"
 	"sync/atomic"
 
@@ -87,11 +88,7 @@ func (s *Store) unregister(v *View) {
 	s.views[last].place = v.place
 	s.views[v.place] = s.views[last]
 	s.views[last], s.views = nil, s.views[:last]
-	for id, offer := range s.offers {
-		if offer == v {
-			delete(s.offers, id)
-		}
-	}
+	maps.DeleteFunc(s.offers, func(_ uint64, offer *View) bool { return offer == v })
 }
 
 // walk calls f once for each leaf of any View.
@@ -111,17 +108,6 @@ func (s *Store) walk(f func(*leaf)) {
 			}
 		}
 	}
-}
-
-// eachStored calls f for each block on disk that a View needs, perhaps several times.
-func (s *Store) eachStored(f func(*block)) {
-	s.walk(func(l *leaf) {
-		for _, b := range &l.children {
-			if b != nil && b.data.Load() == nil {
-				f(b)
-			}
-		}
-	})
 }
 
 // count counts a new block, and reports whether the buffer is full.

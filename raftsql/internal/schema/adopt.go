@@ -42,7 +42,7 @@ func (m Migrations) Adopt(ctx context.Context, file, model *driver.Pool) error {
 type parts map[string]bool
 
 func partsOf(tx *sql.Tx) (parts, error) {
-	names, err := column[string](tx, `SELECT lower(part) FROM (SELECT name, type || ' ' || name part FROM sqlite_schema
+	names, err := column(tx, `SELECT lower(part) FROM (SELECT name, type || ' ' || name part FROM sqlite_schema
 		UNION ALL SELECT s.name, 'column ' || s.name || '.' || c.name FROM sqlite_schema s, pragma_table_xinfo(iif(s.type = 'table', s.name, '')) c)
 		WHERE name NOT GLOB 'sqlite_*' AND name NOT GLOB 'raftsql_*'`)
 	p := parts{}

@@ -15,7 +15,7 @@ func Check(tx *sql.Tx, sealed bool) error {
 	if sealed {
 		return checkStructure(tx)
 	}
-	switch found, err := column[string](tx, "PRAGMA integrity_check(3)"); {
+	switch found, err := column(tx, "PRAGMA integrity_check(3)"); {
 	case isDamage(err):
 		return fmt.Errorf("the database is damaged: %w", err)
 	case err != nil:
@@ -25,7 +25,7 @@ func Check(tx *sql.Tx, sealed bool) error {
 	case found[0] != "ok":
 		return fmt.Errorf("the database is damaged: %q", found)
 	}
-	tables, err := column[string](tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
+	tables, err := column(tx, "SELECT name FROM sqlite_schema WHERE type = 'table'")
 	if err == nil && len(tables) == 0 {
 		return errors.New("the database has no tables. They may still be in its write-ahead log (-wal): make a copy with VACUUM INTO, and restore that")
 	}
@@ -49,7 +49,7 @@ func isMalformedSchema(err error) bool {
 // checkStructure needs only SQLite's first finding: those on the trees of pages come first, and begin with stars.
 // The last of them are unused pages, which do no harm.
 func checkStructure(tx *sql.Tx) error {
-	found, err := column[string](tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)")
+	found, err := column(tx, "PRAGMA ignore_check_constraints = ON; PRAGMA quick_check(1)")
 	switch _, ofSQL := errors.AsType[sqlite3.ErrorCode](err); {
 	case isDamage(err) && !errors.Is(err, sqlite3.CORRUPT_VTAB):
 		return fmt.Errorf("the database is damaged: %w", err)

@@ -46,14 +46,14 @@ func RequireSame(number int, done, given string) error {
 }
 
 // column returns the only column of all rows.
-func column[T any](tx *sql.Tx, query string, args ...any) (all []T, _ error) {
+func column(tx *sql.Tx, query string, args ...any) (all []string, _ error) {
 	rows, err := tx.Query(query, args...)
 	if err != nil {
 		return nil, err
 	}
 	defer rows.Close()
 	for rows.Next() {
-		all = append(all, *new(T))
+		all = append(all, "")
 		if err := rows.Scan(&all[len(all)-1]); err != nil {
 			return nil, err
 		}
@@ -63,7 +63,7 @@ func column[T any](tx *sql.Tx, query string, args ...any) (all []T, _ error) {
 
 // HasTable reports whether the database has a table.
 func HasTable(tx *sql.Tx, name string) (bool, error) {
-	found, err := column[string](tx, "SELECT name FROM sqlite_schema WHERE name = ?", name)
+	found, err := column(tx, "SELECT name FROM sqlite_schema WHERE name = ?", name)
 	return len(found) > 0, err
 }
 
@@ -75,7 +75,7 @@ func (m Migrations) done(tx *sql.Tx) (int, error) {
 	if has, err := HasTable(tx, "raftsql_migrations"); !has {
 		return 0, err
 	}
-	texts, err := column[string](tx, "SELECT text FROM raftsql_migrations ORDER BY number")
+	texts, err := column(tx, "SELECT text FROM raftsql_migrations ORDER BY number")
 	for i := range min(len(texts), len(m)) {
 		err = cmp.Or(err, RequireSame(i+1, Up(texts[i]), Up(m[i])))
 	}

@@ -17,14 +17,14 @@ const sampled = 1000
 // OtherTimes describes a time that another driver has written, or returns "". SQLite compares times as texts, so
 // parameters in the default form would give wrong results.
 func OtherTimes(tx *sql.Tx) (string, error) {
-	tables, err := column[string](tx, "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")
+	tables, err := column(tx, "SELECT name FROM sqlite_schema WHERE type = 'table' AND rootpage > 0")
 	for _, table := range tables {
-		names, err := column[string](tx, "SELECT name FROM pragma_table_info(?) WHERE upper(type) IN ('DATE', 'DATETIME', 'TIMESTAMP')", table)
+		names, err := column(tx, "SELECT name FROM pragma_table_info(?) WHERE upper(type) IN ('DATE', 'DATETIME', 'TIMESTAMP')", table)
 		if err != nil {
 			return "", err
 		}
 		for _, name := range names {
-			texts, err := column[string](tx, fmt.Sprintf("SELECT concat(%s) FROM %s LIMIT %d", sqlite3.QuoteIdentifier(name), sqlite3.QuoteIdentifier(table), sampled))
+			texts, err := column(tx, fmt.Sprintf("SELECT concat(%s) FROM %s LIMIT %d", sqlite3.QuoteIdentifier(name), sqlite3.QuoteIdentifier(table), sampled))
 			if err != nil {
 				return "", err
 			}

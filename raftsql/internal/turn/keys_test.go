@@ -22,7 +22,7 @@ func FuzzKeys(f *testing.F) {
 		_, err := s.Apply(entry)
 		require.NoError(t, err)
 		require.Zero(t, s)
-		require.Zero(t, Touched(entry))
+		require.Zero(t, PartIn(entry))
 
 		var set, again changed.Set
 		keys, _ := DecodeKeys(entry)

@@ -169,7 +169,7 @@ func TestWatchdogTellsSlowFromStuck(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		put := func(pause time.Duration) error {
 			s.client = sdk.New(s.client.Options(), func(o *sdk.Options) { o.HTTPClient = slowLink(pause) })
-			return history.Object{}.Put(t.Context(), s, engine.Cursor{}, io.NopCloser(bytes.NewReader(random(1<<20))))
+			return history.Object{}.Put(t.Context(), s, history.Header{}, io.NopCloser(bytes.NewReader(random(1<<20))))
 		}
 		assert.NoError(t, put(10*time.Second))
 		assert.ErrorContains(t, put(time.Hour), "no progress")
@@ -202,7 +202,7 @@ func TestWatchdogWaitsForWorkingService(t *testing.T) {
 				}
 				m.serve(w, r)
 			})
-			return history.Object{}.Put(t.Context(), s, engine.Cursor{}, io.NopCloser(bytes.NewReader(random(300))))
+			return history.Object{}.Put(t.Context(), s, history.Header{}, io.NopCloser(bytes.NewReader(random(300))))
 		}
 		assert.NoError(t, complete(10*time.Minute))
 		assert.ErrorContains(t, complete(time.Hour), "no progress")

@@ -7,8 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/raft/raft/raftsql/internal/command"
 )
 
 // Kind says what an Entry does. It is stored in the log, so the meaning of a number must not change.
@@ -69,11 +67,6 @@ func Decode(b []byte) (e Entry, _ error) {
 	}
 	e.Input = b
 	return e, nil
-}
-
-// Request identifies the command and its input.
-func (e *Entry) Request() []byte {
-	return command.Request{Name: e.Name, Input: e.Input}.Sum()
 }
 
 // Stamped returns the bytes for the log, with the present time and a random Seed.

@@ -75,7 +75,7 @@ func (m *Machine) run(a *applied, steps int64, body func(*sql.DB, time.Time) (an
 }
 
 func (m *Machine) callOnce(a *applied) (value any, err error) {
-	key, request, expired := []byte(a.Key), a.Request(), a.now-int64(rememberFor)
+	key, request, expired := []byte(a.Key), command.Request{Name: a.Name, Input: a.Input}.Sum(), a.now-int64(rememberFor)
 	m.each("SELECT request, result FROM raftsql_once WHERE key = ? AND at > ?", []any{key, expired}, func(r sqlconn.Row) {
 		if value = command.Remembered(r.ColumnBlob(1, nil)); !bytes.Equal(r.ColumnRawBlob(0), request) {
 			err = command.ErrKeyReused

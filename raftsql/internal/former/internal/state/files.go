@@ -35,9 +35,6 @@ type Disk struct {
 	Volatile bool
 }
 
-// OnDisk returns a directory of the operating system.
-func OnDisk(dir string) Disk { return Disk{Dir: dir, FS: raftlog.OS()} }
-
 func (d Disk) path(number uint64) string { return filepath.Join(d.Dir, fmt.Sprintf(stateName, number)) }
 
 // remove removes a database. If that fails, the next start tries again.
@@ -88,25 +85,28 @@ type file struct {
 	replaced bool
 }
 
+// newestIn returns the highest number of a database among these files, or 0.
+func newestIn(names []string) (newest uint64) {
+	for _, name := range names {
+		var n uint64
+		if _, err := fmt.Sscanf(name, stateName, &n); err == nil && name == fmt.Sprintf(stateName, n) {
+			newest = max(newest, n)
+		}
+	}
+	return newest
+}
+
 func (m *Machine) openNewest() error {
-	d, newest := m.disk, uint64(1)
+	d := m.disk
 	made := cmp.Or(d.FS.MkdirAll(d.Dir), d.FS.SyncDir(filepath.Dir(d.Dir)), d.FS.SyncDir(d.Dir))
 	names, err := d.FS.List(d.Dir)
 	if err = cmp.Or(made, err); err != nil {
 		return err
 	}
-	numbers := map[string]uint64{}
+	newest := max(1, newestIn(names))
 	for _, name := range names {
 		var n uint64
-		if _, err := fmt.Sscanf(name, stateName, &n); err == nil || strings.HasPrefix(name, copyPrefix) {
-			numbers[name] = n
-		}
-		if name == fmt.Sprintf(stateName, n) {
-			newest = max(newest, n)
-		}
-	}
-	for name, n := range numbers {
-		if n != newest {
+		if _, err := fmt.Sscanf(name, stateName, &n); err == nil && n != newest || strings.HasPrefix(name, copyPrefix) {
 			d.remove(filepath.Join(d.Dir, name))
 		}
 	}

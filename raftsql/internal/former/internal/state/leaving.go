@@ -37,10 +37,10 @@ func (m *Machine) loadPaused() {
 	m.each("SELECT count(*) FROM raftsql_members WHERE id = ? AND abilities ->> 0 = ?", []any{int64(Switch), Paused}, func(r sqlconn.Row) { m.paused = r.ColumnBool(0) })
 }
 
-// SumOfRows is like Digest, without the tables that notes change.
-func (m *Machine) SumOfRows() (string, error) {
+// SumOfRows returns a hash of the Digest, without these tables.
+func (m *Machine) SumOfRows(without ...string) (string, error) {
 	sum := sha256.New()
-	write, err := m.digest("raftsql_state", "raftsql_members")
+	write, err := m.digest(without...)
 	if err == nil {
 		err = write(sum)
 	}

@@ -12,22 +12,18 @@ import (
 	"github.com/ncruces/go-sqlite3"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftsql/internal/former/internal/sqlconn"
 )
 
 // CopyStored implements former.CopyStored.
 func CopyStored(dir, file string) (applied uint64, _ error) {
-	d, newest := OnDisk(dir), uint64(0)
+	d := Disk{Dir: dir, FS: raftlog.OS()}
 	names, err := d.FS.List(dir)
 	if err != nil {
 		return 0, err
 	}
-	for _, name := range names {
-		var n uint64
-		if _, err := fmt.Sscanf(name, stateName, &n); err == nil && name == fmt.Sprintf(stateName, n) {
-			newest = max(newest, n)
-		}
-	}
+	newest := newestIn(names)
 	if newest == 0 {
 		return 0, nil
 	}
