@@ -66,7 +66,7 @@ func (db paged) converge(ctx context.Context) {
 		behind := errors.Is(err, replica.ErrFull)
 		o := db.engine.Outline()
 		if err == nil && o.Format == engine.Suspended {
-			awaitEither(ctx, o.Revised)
+			engine.Receive(ctx, o.Revised)
 			continue
 		}
 		if err == nil && len(db.migrations()) > 0 {
@@ -89,14 +89,7 @@ func (db paged) converge(ctx context.Context) {
 		if err != nil {
 			db.log.Error("this program cannot use the database, and refuses all calls", "err", err)
 		}
-		awaitEither(ctx, o.Revised)
-	}
-}
-
-func awaitEither(ctx context.Context, event <-chan struct{}) {
-	select {
-	case <-event:
-	case <-ctx.Done():
+		engine.Receive(ctx, o.Revised)
 	}
 }
 
@@ -104,7 +97,7 @@ func (db *DB) cutLog(ctx context.Context) {
 	for ctx.Err() == nil {
 		revised := db.engine.Outline().Revised
 		if err := db.engine.CutLog(ctx); err == nil {
-			awaitEither(ctx, revised)
+			engine.Receive(ctx, revised)
 		} else {
 			engine.Pause(ctx, longPause)
 		}

@@ -69,7 +69,7 @@ func (u *upgradable) converge(ctx context.Context) {
 		if o := u.engine.Outline(); o.Format == engine.Suspended {
 			u.runFormer(ctx)
 		} else {
-			awaitEither(ctx, o.Revised)
+			engine.Receive(ctx, o.Revised)
 		}
 	}
 }
@@ -86,7 +86,7 @@ func (u *upgradable) runFormer(ctx context.Context) {
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		awaitEither(ctx, o.Revised)
+		engine.Receive(ctx, o.Revised)
 		cancel()
 	}()
 	u.former.Run(ctx)

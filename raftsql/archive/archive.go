@@ -70,10 +70,8 @@ func Run(ctx context.Context, db *raftsql.DB, s Store, o Options) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		select {
-		case <-a.db.Done():
+		if ended := engine.Receive(ctx, a.db.Done()); ended {
 			cancel(cmp.Or(a.db.Err(), replica.ErrClosed))
-		case <-ctx.Done():
 		}
 	}()
 	failure := a.run(ctx)

@@ -151,7 +151,7 @@ func (k *baseKeeper) mend(ctx context.Context, flaw *history.Flaw, r *repair) {
 		wait = max(wait, patience-min(lasted, time.Since(p.baseAt)))
 	}
 	if wait > 0 {
-		await(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
+		engine.ReceiveWithin(ctx, k.wake, min(wait, max(retryPause, lasted), time.Minute))
 		return
 	}
 	k.db.Log.Warn("the archive lacks objects, and gets a new copy of the database: check that its store is mounted")

@@ -163,10 +163,7 @@ func (e *Engine) quietAfter(f func()) (quiet <-chan struct{}) {
 
 func (e *Engine) awaitBriefly(quiet <-chan struct{}) {
 	if e.Status().Leader != 0 {
-		select {
-		case <-quiet:
-		case <-time.After(4 * e.tick):
-		}
+		ReceiveWithin(context.Background(), quiet, 4*e.tick)
 	}
 }
 
@@ -251,17 +248,28 @@ func (e *Engine) CutLog(ctx context.Context) (err error) {
 		if _, err = e.Do(ctx, turn.Op{Kind: turn.Probe}.Encode()); err == nil {
 			err = e.Snapshot(ctx)
 		}
-		select { // a leader may keep its log for a follower
-		case <-time.After(2 * e.tick):
-		case <-ctx.Done():
-		}
+		Pause(ctx, 2*e.tick) // a leader may keep its log for a follower
 	}
 	return err
 }
 
 // Pause waits for d, or until ctx ends.
-func Pause(ctx context.Context, d time.Duration) {
+func Pause(ctx context.Context, d time.Duration) { ReceiveWithin(ctx, nil, d) }
+
+// Receive waits for a signal, or until ctx ends.
+func Receive(ctx context.Context, signal <-chan struct{}) (received bool) {
 	select {
+	case <-signal:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// ReceiveWithin is like Receive, but waits for at most d.
+func ReceiveWithin(ctx context.Context, signal <-chan struct{}, d time.Duration) {
+	select {
+	case <-signal:
 	case <-time.After(d):
 	case <-ctx.Done():
 	}

@@ -68,9 +68,6 @@ func (e *Engine) follow(ctx context.Context) {
 			Pause(ctx, e.tick) // a lack of room may pass
 			continue
 		}
-		select {
-		case <-f.resumed:
-		case <-ctx.Done():
-		}
+		Receive(ctx, f.resumed)
 	}
 }

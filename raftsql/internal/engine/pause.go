@@ -11,13 +11,8 @@ import (
 // after one, and keeps nothing for its readers.
 func (e *Engine) PauseReading(ctx context.Context, read replica.Token, most time.Duration) {
 	checkpoint := e.machine.nextCheckpoint()
-	if read != e.Seen() {
-		return
-	}
-	select {
-	case <-checkpoint:
-	case <-time.After(most):
-	case <-ctx.Done():
+	if read == e.Seen() {
+		ReceiveWithin(ctx, checkpoint, most)
 	}
 }
 

@@ -73,12 +73,7 @@ func (m *Machine) foresee() (_ record, entries [][]byte) {
 
 // lookAhead lets the writer begin as soon as the last change of its predecessor has arrived.
 func (e *Engine) lookAhead(ctx context.Context) {
-	for {
-		select {
-		case <-e.machine.previews.due:
-		case <-ctx.Done():
-			return
-		}
+	for Receive(ctx, e.machine.previews.due) {
 		if r, entries := e.machine.foresee(); entries != nil {
 			e.beginAfter(&r.State, entries)
 		}

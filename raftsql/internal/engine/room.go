@@ -137,13 +137,9 @@ func (e *Engine) watchRoom(ctx context.Context) {
 }
 
 func (e *Engine) watchOthers(ctx context.Context) {
-	for ; ; Pause(ctx, censusPause) {
-		select {
-		case <-e.rooms.due:
-			e.takeCensus(ctx)
-		case <-ctx.Done():
-			return
-		}
+	for Receive(ctx, e.rooms.due) {
+		e.takeCensus(ctx)
+		Pause(ctx, censusPause)
 	}
 }
 

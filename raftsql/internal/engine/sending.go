@@ -47,12 +47,7 @@ func (e *Engine) answer(m turn.Message, err error) {
 
 // send submits the outbox in its order.
 func (e *Engine) send(ctx context.Context) {
-	for {
-		select {
-		case <-e.wake:
-		case <-ctx.Done():
-			return
-		}
+	for Receive(ctx, e.wake) {
 		e.machine.mu.Lock()
 		messages := e.outbox
 		e.outbox = nil

@@ -41,10 +41,7 @@ func (e *Engine) Write(ctx context.Context) (driver.Turn, error) {
 			t.GuessAt = e.Logged()
 		}
 	})
-	select {
-	case <-t.Ready:
-	case <-ctx.Done():
-	}
+	Receive(ctx, t.Ready)
 	e.counts.waits.add(time.Since(began))
 	if ctx.Err() != nil {
 		t.Abort()
@@ -195,10 +192,8 @@ func (e *Engine) Alone(ctx context.Context, wait driver.MaxWait, f func(context.
 	held, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	go func() {
-		select {
-		case <-s.Failed:
+		if failed := Receive(held, s.Failed); failed {
 			cancel(s.Err)
-		case <-held.Done():
 		}
 	}()
 	err := f(context.WithValue(held, aloneKey{e}, held))
