@@ -209,12 +209,11 @@ func TestExportCanGoPastDamage(t *testing.T) {
 	for _, block := range []int{2, 5} {
 		invertByte(t, filepath.Join(dir, "sqlite", "blocks-1"), block<<12+1000)
 	}
-	var listed []int64
-	require.NoError(t, export.Run(dir, file, export.Options{Damaged: func(block int64, _ error) error {
-		listed = append(listed, block)
-		return nil
-	}}))
-	require.Equal(t, []int64{2, 5}, listed)
+	report, err := export.Salvage([]string{dir}, file, export.Options{})
+	require.NoError(t, err)
+	require.Len(t, report.Damaged, 2)
+	require.ErrorContains(t, report.Damaged[0], "block 2,")
+	require.ErrorContains(t, report.Damaged[1], "block 5,")
 	require.False(t, isSealed(t, file))
 	require.Equal(t, "1", queryExport(t, file, "SELECT count(*) FROM notes"))
 }

@@ -23,9 +23,6 @@ import (
 
 // Options has hooks, which may be nil.
 type Options struct {
-	// Damaged gets each block of pages.BlockSize bytes that is wrong in the result, in order. If it returns nil, the export
-	// goes on, with what could be read. Such a file has no seal, so a restore checks it fully.
-	Damaged func(block int64, why error) error
 	// Progress gets the bytes of all blocks written so far. The log may change a block many times.
 	Progress func(written int64)
 	// Context makes the export fail when it ends.
@@ -34,7 +31,9 @@ type Options struct {
 
 // Run implements raftsql.Export.
 func Run(dir, file string, o Options) error {
-	err := o.explainEnd(run(dir, file, o))
+	err := o.produce(file, func(t *target) error {
+		return replica.ReadStored(dir, func(stored *replica.Stored) error { return o.writeStored(t, dir, stored) })
+	})
 	switch {
 	case err == nil:
 		return nil
@@ -50,37 +49,21 @@ func hasOnlyDatabase(dir string) bool {
 	return err == nil && replica.ReadStored(dir, func(*replica.Stored) error { return nil }) != nil
 }
 
-func run(dir, file string, o Options) error {
-	t, err := newTarget(file)
-	if err != nil {
+func (o Options) writeStored(t *target, dir string, stored *replica.Stored) error {
+	if err := t.requireOutside(dir); err != nil {
 		return err
 	}
-	defer t.cleanUp()
-	err = replica.ReadStored(dir, func(stored *replica.Stored) error {
-		if err := t.requireOutside(dir); err != nil {
-			return err
-		}
-		if err := t.create(o.Context); err != nil {
-			return err
-		}
-		s := &state{dir: filepath.Join(dir, "sqlite"), out: t.out, flat: pages.NewFlat(t.out, t.spool, o.counter())}
-		if err := s.build(stored); err != nil {
-			return err
-		}
-		if whole, err := o.reportDamage(s.flat); !whole {
-			return err
-		}
-		return seal(t.out)
+	return o.writeSealed(t, func(flat *pages.Flat) error {
+		s := &state{dir: filepath.Join(dir, "sqlite"), out: t.out, flat: flat}
+		return s.build(stored)
 	})
-	if err != nil {
-		return err
-	}
-	return t.publish()
 }
 
 // Make makes a backup file from what `fill` puts into a pages.Flat. A failure leaves no file.
 func Make(file string, o Options, fill func(*pages.Flat) error) error {
-	return o.explainEnd(makeFile(file, o, fill))
+	return o.produce(file, func(t *target) error {
+		return o.writeSealed(t, func(flat *pages.Flat) error { return pages.Explain(fill(flat)) })
+	})
 }
 
 // explainEnd replaces the error of an export that was cancelled by the cause.
@@ -91,26 +74,32 @@ func (o Options) explainEnd(err error) error {
 	return cmp.Or(context.Cause(o.Context), err)
 }
 
-func makeFile(file string, o Options, fill func(*pages.Flat) error) error {
+// produce publishes the file if `write` succeeds.
+func (o Options) produce(file string, write func(*target) error) error {
 	t, err := newTarget(file)
 	if err != nil {
-		return err
+		return o.explainEnd(err)
 	}
 	defer t.cleanUp()
+	if err = write(t); err == nil {
+		err = t.publish()
+	}
+	return o.explainEnd(err)
+}
+
+// writeSealed fails if `fill` leaves a wrong block.
+func (o Options) writeSealed(t *target, fill func(*pages.Flat) error) error {
 	if err := t.create(o.Context); err != nil {
 		return err
 	}
 	flat := pages.NewFlat(t.out, t.spool, o.counter())
 	if err := fill(flat); err != nil {
-		return pages.Explain(err)
-	}
-	if _, err := o.reportDamage(flat); err != nil {
 		return err
 	}
-	if err := seal(t.out); err != nil {
-		return err
+	for _, why := range flat.Damaged {
+		return why
 	}
-	return t.publish()
+	return seal(t.out)
 }
 
 func (o Options) counter() func(int64) {
@@ -121,20 +110,6 @@ func (o Options) counter() func(int64) {
 			o.Progress(written)
 		}
 	}
-}
-
-func (o Options) reportDamage(f *pages.Flat) (whole bool, _ error) {
-	whole = true
-	for block, err := range f.Damaged {
-		whole = false
-		if o.Damaged != nil {
-			err = o.Damaged(block, err)
-		}
-		if err != nil {
-			return false, err
-		}
-	}
-	return whole, nil
 }
 
 // seal makes a database file a backup, in place.

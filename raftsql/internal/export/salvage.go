@@ -41,10 +41,10 @@ func (r *Report) doubt(format string, args ...any) {
 }
 
 // Salvage is like Run, but gets as far as it can. It exports the first directory that has a database left, and takes
-// damaged blocks from the others. It ignores Options.Damaged.
+// damaged blocks from the others.
 func Salvage(dirs []string, file string, o Options) (*Report, error) {
 	s := &salvage{ctx: cmp.Or(o.Context, context.Background())}
-	if err := o.explainEnd(s.run(dirs, file, o.counter())); err != nil {
+	if err := o.produce(file, func(t *target) error { return s.run(t, dirs, o.counter()) }); err != nil {
 		return nil, fmt.Errorf("raftsql: exporting %s: %w", dirs[0], pages.Explain(err))
 	}
 	return &s.result.Report, nil
@@ -57,12 +57,7 @@ type salvage struct {
 	result *wreck
 }
 
-func (s *salvage) run(dirs []string, file string, progress func(int64)) error {
-	t, err := newTarget(file)
-	if err != nil {
-		return err
-	}
-	defer t.cleanUp()
+func (s *salvage) run(t *target, dirs []string, progress func(int64)) error {
 	for _, dir := range dirs {
 		if _, err := os.ReadDir(dir); err != nil {
 			return fmt.Errorf("%w: the directory of a member cannot be read: %w", replica.ErrConfig, err)
@@ -87,11 +82,9 @@ func (s *salvage) run(dirs []string, file string, progress func(int64)) error {
 		s.result.Damaged = append(s.result.Damaged, why)
 	}
 	if s.result.Whole() {
-		if err := seal(t.out); err != nil {
-			return err
-		}
+		return seal(t.out)
 	}
-	return t.publish()
+	return nil
 }
 
 // readFirst reads the first directory that has a database, and returns all others.
