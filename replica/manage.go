@@ -5,6 +5,7 @@ import (
 	"io"
 	"slices"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/host"
 )
 
@@ -94,13 +95,11 @@ func (m *Member[M, C, R]) Move(ctx context.Context, id uint64, address string) e
 // Lead makes a member the leader, and waits until it leads. It fails for a non-voter.
 func (m *Member[M, C, R]) Lead(ctx context.Context, id uint64) error {
 	err := m.member.Lead(ctx, id)
-	select {
-	case <-m.member.Ended():
+	if notify.IsClosed(m.member.Ended()) {
 		select {
 		case <-m.done: // so that Err is final
 		case <-ctx.Done():
 		}
-	default:
 	}
 	return err
 }

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/host"
 	"github.com/raft/raft/internal/replica/wire"
@@ -158,10 +159,8 @@ func (m *Member[M, C, R]) ReadStale(ctx context.Context, maxAge time.Duration, f
 // Even in a healthy cluster, ReadLocal on a follower can see a command up to 50 ms later than the leader does.
 // Commands sent through that follower have no such delay.
 func (m *Member[M, C, R]) ReadLocal(ctx context.Context, f func(M)) error {
-	select {
-	case <-m.member.Ended():
+	if notify.IsClosed(m.member.Ended()) {
 		return m.member.Err()
-	default:
 	}
 	return m.member.See(ctx, func() { f(m.typed.Machine) })
 }
@@ -192,9 +191,7 @@ func (m *Member[M, C, R]) Done() <-chan struct{} { return m.done }
 // matches [ErrRemoved], or an error of the disk. It returns nil while the member runs. After Close,
 // it returns nil unless the log could not be closed.
 func (m *Member[M, C, R]) Err() error {
-	select {
-	case <-m.done:
-	default:
+	if !notify.IsClosed(m.done) {
 		return nil
 	}
 	if !errors.Is(m.member.Err(), ErrClosed) {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/replica"
@@ -40,8 +41,7 @@ func (h *handler) getGroups(w http.ResponseWriter, r *http.Request) error {
 }
 
 func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
-	select {
-	case <-h.host.Done():
+	if notify.IsClosed(h.host.Done()) {
 		return Groups{Groups: []Group{}, Status: Status{
 			Level:   Critical,
 			Summary: "This host has ended",
@@ -49,9 +49,8 @@ func (h *handler) hostStatus(statuses []replica.GroupStatus) Groups {
 			Members: []Member{},
 			Totals:  &Totals{},
 		}}
-	default:
-		return describeHost(h.host.ID(), statuses)
 	}
+	return describeHost(h.host.ID(), statuses)
 }
 
 // hostsOf lists the hosts of the groups. All groups know the same about the connection to a host.

@@ -7,6 +7,8 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/notify"
 )
 
 // keepAlive sends line ends while a call runs, so that a proxy does not take the silence for a failure.
@@ -29,7 +31,7 @@ func startKeepAlive(w http.ResponseWriter, r *http.Request) (*keepAlive, error) 
 	k := &keepAlive{w: w, cancel: cancel}
 	body, uploads := r.Body.(*upload)
 	k.running.Go(func() {
-		for every > 0 && pause(ctx, every) {
+		for every > 0 && notify.Sleep(ctx, every) == nil {
 			if !uploads || body.complete.Load() {
 				k.send()
 			}

@@ -6,8 +6,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/replica"
 )
 
@@ -24,11 +26,11 @@ var errLeaderless = fmt.Errorf("there has been no leader for %v", leaderless)
 //
 // Errors in setting a deadline are ignored: a ResponseWriter that hides these methods keeps the server's.
 type patience struct {
-	ctx      context.Context
-	cancel   context.CancelFunc
-	control  *http.ResponseController
-	unwatch  context.CancelFunc // ends the rule that the call needs a leader
-	finished chan struct{}
+	ctx     context.Context
+	cancel  context.CancelFunc
+	control *http.ResponseController
+	unwatch context.CancelFunc // ends the rule that the call needs a leader
+	watcher sync.WaitGroup
 }
 
 // newPatience begins a call. If m is not nil, the call ends when that member lacks a leader for too long.
@@ -38,18 +40,17 @@ func newPatience(w http.ResponseWriter, r *http.Request, m replica.AnyMember, ti
 		return nil, err
 	}
 	ctx, giveUp := context.WithCancelCause(r.Context())
-	p := &patience{ctx: ctx, cancel: func() {}, control: liftDeadlines(w), finished: make(chan struct{})}
+	p := &patience{ctx: ctx, cancel: func() {}, control: liftDeadlines(w)}
 	if timeout > 0 {
 		p.ctx, p.cancel = context.WithTimeout(ctx, timeout)
 	}
 	watching, unwatch := context.WithCancel(p.ctx)
 	p.unwatch = unwatch
-	go func() {
-		defer close(p.finished)
+	p.watcher.Go(func() {
 		if m != nil && staysLeaderless(watching, m) {
 			giveUp(errLeaderless)
 		}
-	}()
+	})
 	return p, nil
 }
 
@@ -76,7 +77,7 @@ func liftDeadlines(w http.ResponseWriter) *http.ResponseController {
 
 // staysLeaderless returns true when the member has had no leader for too long, or false when ctx ends.
 func staysLeaderless(ctx context.Context, m replica.AnyMember) bool {
-	for led := time.Now(); pause(ctx, time.Second); {
+	for led := time.Now(); notify.Sleep(ctx, time.Second) == nil; {
 		if m.Status().Leader != 0 {
 			led = time.Now()
 		} else if time.Since(led) >= leaderless {
@@ -84,15 +85,6 @@ func staysLeaderless(ctx context.Context, m replica.AnyMember) bool {
 		}
 	}
 	return false
-}
-
-// pause waits, and reports whether ctx is still valid.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
 }
 
 // explain marks the error of a call that was given up for lack of a leader.
@@ -110,7 +102,7 @@ func (p *patience) explain(err error) error {
 func (p *patience) end() {
 	p.unwatch()
 	p.cancel()
-	<-p.finished
+	p.watcher.Wait()
 }
 
 // steadyReader reads a body for as long as it makes progress.

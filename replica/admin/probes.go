@@ -6,6 +6,7 @@ import (
 	"net/http"
 	"slices"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/replica"
 )
@@ -44,10 +45,8 @@ func (h *handler) getHealth(w http.ResponseWriter, r *http.Request) error {
 
 // hostEnded returns why a host is closed or all its groups have failed, or "".
 func hostEnded(host *replica.Host) string {
-	select {
-	case <-host.Done():
+	if notify.IsClosed(host.Done()) {
 		return replica.ErrClosed.Error()
-	default:
 	}
 	if slices.ContainsFunc(host.Groups(), func(group uint64) bool { return host.Member(group) != nil }) {
 		return ""

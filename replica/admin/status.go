@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/raft/raft/internal/advice"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/health"
 	"github.com/raft/raft/replica"
@@ -40,12 +41,10 @@ func (h *handler) getStatus(w http.ResponseWriter, r *http.Request) error {
 
 // ended returns why a member has ended, or "".
 func ended(m replica.AnyMember) string {
-	select {
-	case <-m.Done():
+	if notify.IsClosed(m.Done()) {
 		return cmp.Or(m.Err(), replica.ErrClosed).Error()
-	default:
-		return ""
 	}
+	return ""
 }
 
 // survey asks all members, and describes their cluster.

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/replica"
@@ -53,7 +54,7 @@ func departBy(ctx context.Context, end time.Time, check func(context.Context) st
 	why := depart(ctx, check)
 	for why != "" && time.Now().Before(end) {
 		delay := min(time.Until(end), stopPause/2+rand.N(stopPause))
-		if !pause(ctx, delay) {
+		if notify.Sleep(ctx, delay) != nil {
 			break
 		}
 		why = depart(ctx, check)

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/replica"
 )
 
@@ -31,7 +32,7 @@ func look(ctx context.Context, m replica.AnyMember) *view {
 		}
 		v := newView(own, reports)
 		unsettled := v.awaitsAnswer() || v.electing() || v.connecting() || v.arriving()
-		if !unsettled || !pause(ctx, surveyPause) {
+		if !unsettled || notify.Sleep(ctx, surveyPause) != nil {
 			return v
 		}
 		earlier = reports

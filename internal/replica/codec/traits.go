@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"net/url"
 	"reflect"
+	"slices"
 	"sync"
 	"time"
 
@@ -54,9 +55,7 @@ func traitsOf(t reflect.Type) *traits {
 		equal:     equalOf(t),
 	}
 	if t.Kind() == reflect.Struct {
-		for i := range t.NumField() {
-			tr.fields = append(tr.fields, t.Field(i))
-		}
+		tr.fields = slices.Collect(t.Fields())
 		tr.jsonFields = sync.OnceValue(func() []field {
 			fields, _ := fieldsOf(t)
 			return fields

@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/snapshot"
 )
@@ -53,12 +54,10 @@ func (m *Member) use(ctx context.Context) (_ context.Context, release func(), _ 
 
 // whyStopped returns why a context of Member.use has ended, or nil.
 func (m *Member) whyStopped(ctx context.Context) error {
-	select {
-	case <-m.ended:
+	if notify.IsClosed(m.ended) {
 		return m.err
-	default:
-		return m.whyEnded(ctx)
 	}
+	return m.whyEnded(ctx)
 }
 
 // Backup implements replica.Member.Backup.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/internal/certchain"
+	"github.com/raft/raft/internal/notify"
 )
 
 const (
@@ -109,10 +110,8 @@ func (h *Host) watchCertificate() {
 			logged, loggedAt = why, time.Now()
 			h.logger.Warn("this member needs a new certificate", "why", why)
 		}
-		select {
-		case <-h.ctx.Done():
+		if notify.Sleep(h.ctx, certificatePause) != nil {
 			return
-		case <-time.After(certificatePause):
 		}
 	}
 }

@@ -3,6 +3,7 @@ package host
 import (
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -66,10 +67,8 @@ func (h *Host) watchRoom() {
 			if full := h.CheckRoom(pauses); !full {
 				break
 			}
-			select {
-			case <-h.ctx.Done():
+			if notify.Sleep(h.ctx, roomPause) != nil {
 				return
-			case <-time.After(roomPause):
 			}
 		}
 	}
@@ -84,9 +83,6 @@ func (h *Host) watchAuditor() {
 		case <-h.noted:
 		}
 		h.SaveNotes(ended)
-		select {
-		case <-h.ctx.Done():
-		case <-time.After(AuditorTicks * h.cfg.Tick):
-		}
+		_ = notify.Sleep(h.ctx, AuditorTicks*h.cfg.Tick)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -144,12 +145,10 @@ func (j *job) copy(ctx context.Context, snapshot func() (func(io.Writer) error, 
 
 // interrupted returns engine.ErrReplaced if a restore waits for the job.
 func (j *job) interrupted() error {
-	select {
-	case <-j.interrupt:
+	if notify.IsClosed(j.interrupt) {
 		return engine.ErrReplaced
-	default:
-		return nil
 	}
+	return nil
 }
 
 // A job notices an interruption after at most interruptEvery bytes.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/raftpb"
@@ -90,10 +91,8 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 	w := watchdog{member: m, need: needsLog, operator: true, other: id}
 	for {
 		view, changed := m.now()
-		select {
-		case <-m.ended:
+		if notify.IsClosed(m.ended) {
 			return m.err // the view is out of date
-		default:
 		}
 		if view.Lead == id {
 			return nil

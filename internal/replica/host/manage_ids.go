@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/engine"
 )
@@ -22,14 +23,12 @@ func (m *Member) idAt(ctx context.Context, address string, former uint64) (uint6
 	if err == nil {
 		return id, nil
 	}
-	select {
-	case <-m.ended:
+	if notify.IsClosed(m.ended) {
 		// An earlier call may have replaced this very member. It can ask no host, but knows its successor.
 		if id := m.listedAt(address, former); id != 0 && errors.Is(m.err, engine.ErrRemoved) {
 			return id, nil
 		}
 		return 0, engine.NoEffect(m.err)
-	default:
 	}
 	if wait, is := errors.AsType[*waitError](err); is {
 		wait.cause = m.whyEnded(ctx)
@@ -100,10 +99,7 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 				return 0, engine.NoEffect(errors.New(why))
 			}
 		}
-		select {
-		case <-time.After(h.cfg.Tick):
-		case <-asking.Done():
-		}
+		_ = notify.Sleep(asking, h.cfg.Tick)
 	}
 	if ctx.Err() == nil {
 		return 0, engine.NoEffect(engine.ErrClosed)

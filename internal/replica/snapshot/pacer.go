@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/internal/replica/engine"
 )
 
@@ -87,10 +88,8 @@ type pacedWriter struct {
 }
 
 func (w pacedWriter) Write(p []byte) (int, error) {
-	select {
-	case <-w.ended:
+	if notify.IsClosed(w.ended) {
 		return 0, engine.ErrClosed
-	default:
 	}
 	if err := w.pacer.wait(len(p), w.ended); err != nil {
 		return 0, err
