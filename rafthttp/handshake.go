@@ -84,15 +84,21 @@ func (h hello) version() int {
 	return baseVersion
 }
 
-func (h hello) header() http.Header {
+// commonHeader returns the headers that a handshake and its answer both have.
+func (h hello) commonHeader(from, to uint64) http.Header {
 	out := http.Header{}
 	out.Set("Connection", "Upgrade")
 	out.Set("Upgrade", upgradeToken)
-	out.Set("User-Agent", "") // send no User-Agent
 	out.Set(headerVersion, strconv.Itoa(h.version()))
 	out.Set(headerCluster, formatID(h.cluster))
-	out.Set(headerFrom, formatID(h.from))
-	out.Set(headerTo, formatID(h.to))
+	out.Set(headerFrom, formatID(from))
+	out.Set(headerTo, formatID(to))
+	return out
+}
+
+func (h hello) header() http.Header {
+	out := h.commonHeader(h.from, h.to)
+	out.Set("User-Agent", "") // send no User-Agent
 	out.Set(headerStream, h.kind.String())
 	if h.url != "" {
 		out.Set(headerAdvertise, h.url)
@@ -204,13 +210,7 @@ func hasToken(header http.Header, name, token string) bool {
 // accepted returns the encoded answer that accepts a handshake. maxFrame is the largest frame that
 // this member accepts.
 func (h hello) accepted(maxFrame int) []byte {
-	header := http.Header{}
-	header.Set("Connection", "Upgrade")
-	header.Set("Upgrade", upgradeToken)
-	header.Set(headerVersion, strconv.Itoa(h.version()))
-	header.Set(headerCluster, formatID(h.cluster))
-	header.Set(headerFrom, formatID(h.to))
-	header.Set(headerTo, formatID(h.from))
+	header := h.commonHeader(h.to, h.from)
 	header.Set(headerMaxFrame, strconv.Itoa(maxFrame))
 	if h.checks {
 		addSum(header)
@@ -232,15 +232,10 @@ func (h hello) checkAnswer(resp *http.Response) (maxFrame int, err error) {
 	wrong := func(header, want string) error {
 		return fmt.Errorf("the answer to a handshake has %s %.20q, not %s", header, resp.Header.Get(header), want)
 	}
-	for _, f := range []struct{ header, want string }{
-		{headerVersion, strconv.Itoa(h.version())},
-		{headerCluster, formatID(h.cluster)},
-		{headerFrom, formatID(h.to)},
-		{headerTo, formatID(h.from)},
-		{"Upgrade", upgradeToken},
-	} {
-		if resp.Header.Get(f.header) != f.want {
-			return 0, wrong(f.header, f.want)
+	want := h.commonHeader(h.to, h.from)
+	for _, name := range []string{headerVersion, headerCluster, headerFrom, headerTo, "Upgrade"} {
+		if resp.Header.Get(name) != want.Get(name) {
+			return 0, wrong(name, want.Get(name))
 		}
 	}
 	text := resp.Header.Get(headerMaxFrame)

@@ -61,14 +61,13 @@ func (t *Transport) receiveMessages(in *inbound, c *conn) error {
 		if err != nil {
 			return err
 		}
-		size := len(payload)
 		if err = t.checkMessage(in, m); err == nil {
 			err = t.process(in, m)
 		}
 		switch {
 		case err == nil:
 			got.messages.Add(1)
-			got.bytes.Add(uint64(size))
+			got.bytes.Add(uint64(len(payload)))
 		case in.ctx.Err() != nil:
 			return err
 		default: // only this message is refused, and the stream goes on

@@ -140,15 +140,12 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	if body := out.body; body != nil {
 		closed := make(chan struct{})
 		// Closing the body ends a Read that blocks.
-		stop := context.AfterFunc(ctx, func() {
+		context.AfterFunc(ctx, func() {
 			closeBody(body)
 			close(closed)
 		})
 		defer func() {
-			if stop() {
-				closeBody(body)
-				return
-			}
+			end()
 			<-closed
 		}()
 	}

@@ -50,9 +50,7 @@ func New(cfg Config) (*Transport, error) {
 	if err != nil {
 		return nil, err
 	}
-	if cfg.TLS != nil {
-		cfg.TLS = cfg.TLS.Clone()
-	}
+	cfg.TLS = cfg.TLS.Clone()
 	t := &Transport{
 		cfg:     cfg,
 		reports: newReporter(cfg.Raft, cfg.OnRemoved),
@@ -223,15 +221,7 @@ func (t *Transport) Handler() http.Handler {
 // while both permanent streams are connected, and also during the first attempt to connect.
 func (t *Transport) Connected(id uint64) bool {
 	p, ok := t.known(id)
-	if !ok {
-		return false
-	}
-	for _, w := range p.writers {
-		if !w.is(queueOpen) {
-			return false
-		}
-	}
-	return true
+	return ok && p.writers[kindControl].is(queueOpen) && p.writers[kindBulk].is(queueOpen)
 }
 
 // Stats returns a copy of all counters.

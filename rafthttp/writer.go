@@ -33,8 +33,7 @@ type streamWriter struct {
 
 	mu      sync.Mutex
 	attempt context.CancelCauseFunc // ends the connection, or the attempt to connect
-	serving bool
-	counts  StreamStats // peer.streamStats fills in the fields for the queue and for receiving
+	counts  StreamStats             // peer.streamStats fills in the fields for the queue and for receiving
 }
 
 func newStreamWriter(p *peer, kind streamKind) *streamWriter {
@@ -119,13 +118,12 @@ func (w *streamWriter) connectAndWrite(ctx context.Context, log *slog.Logger) (l
 func (w *streamWriter) begin(cancel context.CancelCauseFunc) (retired bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.attempt, w.serving = cancel, false
+	w.attempt = cancel
 	return w.is(queueClosed)
 }
 
 func (w *streamWriter) connected(now time.Time) {
 	w.mu.Lock()
-	w.serving = true
 	w.counts.Active, w.counts.Since = true, now
 	w.counts.Connects++
 	w.mu.Unlock()
@@ -140,7 +138,6 @@ func (w *streamWriter) disconnected(err error) {
 		w.counts.Active, w.counts.Since = false, now
 	}
 	w.counts.LastError, w.counts.LastErrorTime = err, now
-	w.serving = false
 }
 
 // reconnect ends the connection, or the attempt to connect, because the peer has a new URL.
@@ -159,7 +156,7 @@ func (w *streamWriter) retire() {
 	w.close()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.serving && w.attempt != nil {
+	if !w.counts.Active && w.attempt != nil {
 		w.attempt(errRetired)
 	}
 	notify.Send(w.retryNow)

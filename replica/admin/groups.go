@@ -222,12 +222,11 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 	if len(spares) > 0 {
 		all.Spare = slices.Min(spares)
 	}
-	var silent, older []string
+	var older []string
 	in := map[State][]string{}
 	for i, m := range all.Members {
 		in[m.State] = append(in[m.State], m.Address)
 		if m.State == StateSilent {
-			silent = append(silent, m.Address)
 			if phrase.OlderCopy.In(m.Problem) {
 				older = append(older, m.Address)
 			}
@@ -235,11 +234,11 @@ func describeHost(self uint64, statuses []replica.GroupStatus) Groups {
 			all.Members[i].Warnings = slices.Sorted(maps.Keys(warnings))
 		}
 	}
-	troubles := advice.Troubles("host", silent, in[StateUnfit], in[StateImpaired])
+	troubles := advice.Troubles("host", in[StateSilent], in[StateUnfit], in[StateImpaired])
 	all.Summary = advice.Line(append(troubles, summarizeHost(*all.Totals, all.Spare)))
 	hosts := hostsOf(statuses)
 	all.noteVersions(hosts.versionOf)
-	all.Advice = adviceOnGroups(unprefixed, silent, older)
+	all.Advice = adviceOnGroups(unprefixed, in[StateSilent], older)
 	for _, warning := range slices.Sorted(maps.Keys(warnings)) {
 		if hasRemedy(all.Advice, warning) {
 			warning, _ = health.CutRemedy(warning)

@@ -114,11 +114,8 @@ func newView(own replica.Status, reports []replica.Status) *view {
 		v.term = max(v.term, r.Term)
 	}
 	for _, r := range v.reports {
-		if r.Leader == 0 || r.Term != v.term {
-			continue
-		}
 		// Followers still name a leader for a while after it has failed or stepped down.
-		if v.stillLeads(r.Leader) {
+		if r.Leader != 0 && r.Term == v.term && v.stillLeads(r.Leader) {
 			v.leader = r.Leader
 		}
 	}

@@ -2,6 +2,7 @@ package codec
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"reflect"
@@ -109,13 +110,10 @@ func (c *comparer) ownEncoding(a, b reflect.Value, marshal marshalFunc) *fault {
 		slices.Sort(x)
 		slices.Sort(y)
 	}
-	switch {
-	case xOK && yOK && bytes.Equal(x, y):
+	if xOK && yOK && bytes.Equal(x, y) {
 		return nil
-	case d.unexported != nil:
-		return d.unexported
 	}
-	return d.excluded
+	return cmp.Or(d.unexported, d.excluded)
 }
 
 // encodesOneField reports whether v has the encoding of a field that it embeds. Then its method is

@@ -150,10 +150,8 @@ func (s *scanner) skip() {
 
 // literal passes over a number, true, false or null.
 func (s *scanner) literal() {
-	for ; s.at < len(s.data); s.at++ {
-		if endsLiteral(s.data[s.at]) {
-			return
-		}
+	for s.at < len(s.data) && !endsLiteral(s.data[s.at]) {
+		s.at++
 	}
 }
 

@@ -99,11 +99,8 @@ func (s *ignoredSearch) hasEffect(object map[string]any, name string) bool {
 		return true
 	}
 	if !s.known[name] {
-		value := object[name]
-		delete(object, name)
-		without, _ := json.Marshal(s.sent) // cannot fail for a parsed tree
-		object[name] = value
-		s.known[name] = !bytes.Equal(recode(without, s.typ), s.kept)
+		use := nameUse{name: name, objects: []map[string]any{object}}
+		s.known[name] = !bytes.Equal(recode(use.leftOut(s.sent), s.typ), s.kept)
 	}
 	return s.known[name]
 }

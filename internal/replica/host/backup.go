@@ -25,11 +25,7 @@ func (m *Member) afterRead(ctx context.Context, kind engine.CallKind) error {
 	if err := m.catchUp(ctx); err != nil {
 		return err
 	}
-	c := &engine.Call{Kind: kind, Done: make(chan struct{}, 1)}
-	if err := m.Do(ctx, c); err != nil {
-		return err
-	}
-	return c.Err
+	return m.outcome(ctx, &engine.Call{Kind: kind, Done: make(chan struct{}, 1)})
 }
 
 // use keeps the member from being done until release is called. The returned context ends with the member, too.

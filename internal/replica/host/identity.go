@@ -49,6 +49,12 @@ type IdentityRecord struct {
 	Losses
 }
 
+func newIdentity(files raftlog.FS, dir string, record *IdentityRecord) *Identity {
+	i := &Identity{fs: files, path: identityPath(dir)}
+	i.record.Store(record)
+	return i
+}
+
 // OpenIdentity reads the identity of a member. If the directory has none, OpenIdentity stores the
 // given new one. But if the log was already used, a missing identity is an error.
 func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftlog.Log) (*Identity, error) {
@@ -58,8 +64,7 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	case errors.Is(err, fs.ErrNotExist) && len(log.Groups()) > 0:
 		return nil, fmt.Errorf("%w: Dir: %s is gone, but the log of that member is there: if the file was only moved, move it back; otherwise replace the member", engine.ErrConfig, identityPath(dir))
 	case errors.Is(err, fs.ErrNotExist):
-		i = &Identity{fs: files, path: identityPath(dir)}
-		i.record.Store(&fresh)
+		i = newIdentity(files, dir, &fresh)
 		return i, i.update(func(*IdentityRecord) {})
 	case err != nil:
 		return nil, err
@@ -116,8 +121,8 @@ func checkLog(files raftlog.FS, dir string) error {
 
 // readIdentity reads the identity file of a member. A missing file is an error.
 func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
-	i := &Identity{fs: files, path: identityPath(dir)}
 	record := &IdentityRecord{}
+	i := newIdentity(files, dir, record)
 	data, err := disk.ReadFile(files, i.path)
 	if err != nil {
 		return nil, fmt.Errorf("replica: %w", err)
@@ -128,7 +133,6 @@ func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
 	if err != nil {
 		return nil, engine.AsDataLoss(fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", engine.ErrConfig, i.path, err))
 	}
-	i.record.Store(record)
 	return i, nil
 }
 

@@ -98,7 +98,10 @@ func (l *Launch) Open(ctx context.Context, machine AnyMachine, o LaunchOptions) 
 	if CapabilitiesOf(machine).Pinner() != nil {
 		k.frugal.Store(true)
 	}
-	RunnerOf(l.group).connect(runnerHooks{Event: func(f func(*engine.Engine)) { w.Event(f) }, Report: w.applied, Jobs: o.Jobs})
+	r := RunnerOf(l.group)
+	r.event = func(f func(*engine.Engine)) { w.Event(f) }
+	r.report = w.applied
+	r.simulated = o.Jobs
 	k.network.Reach(members, false) // use the configured addresses until the log provides addresses
 	return l.group, nil
 }

@@ -229,14 +229,7 @@ func (m *Member) obstacle(id uint64) string {
 
 // knowsDeparture reports whether a member has reserved a stop. It is for error messages, and waits only briefly.
 func (m *Member) knowsDeparture() bool {
-	answer := make(chan bool, 1)
-	m.worker.Event(func(*engine.Engine) { answer <- m.group.KnowsDeparture() })
-	select {
-	case departs := <-answer:
-		return departs
-	case <-time.After(explainTimeout):
-		return false
-	}
+	return query(m, time.After(explainTimeout), func(*engine.Engine) bool { return m.group.KnowsDeparture() })
 }
 
 // unheard returns the end of an error message if no connection to a new member has failed, but this
@@ -283,35 +276,19 @@ func (h *Host) usable(who, address string) (string, error) {
 // change proposes a change of one member, and waits until it is applied.
 func (m *Member) change(ctx context.Context, kind raftpb.ConfChangeType, id uint64, details belonging.ChangeDetails, force bool) error {
 	details.Force = force
-	c := engine.NewChange(belonging.Change(kind, id, details))
-	if err := m.Do(ctx, c); err != nil {
-		return err
-	}
-	return c.Err
+	return m.outcome(ctx, engine.NewChange(belonging.Change(kind, id, details)))
 }
 
 // isForeignCandidate reports whether a member that is being added is known to belong to another cluster.
 func (m *Member) isForeignCandidate(id uint64) bool {
-	answer := make(chan bool, 1)
-	if !m.worker.Event(func(*engine.Engine) { answer <- m.group.IsForeign(id) }) {
-		return false
-	}
-	select {
-	case is := <-answer:
-		return is
-	case <-time.After(explainTimeout):
-		return false
-	}
+	return query(m, time.After(explainTimeout), func(*engine.Engine) bool { return m.group.IsForeign(id) })
 }
 
 // catchUp waits until this member has applied all earlier changes of the members.
 func (m *Member) catchUp(ctx context.Context) error {
 	read := &engine.Call{Kind: engine.CallRead, Managing: true, Done: make(chan struct{}, 1)}
-	if err := m.Do(ctx, read); err != nil {
+	if err := m.outcome(ctx, read); err != nil {
 		return err
-	}
-	if read.Err != nil {
-		return read.Err
 	}
 	// The read has ended, but m.view may still lack the latest change. The worker updates m.view
 	// before it handles the next event, so post an event and wait for it.

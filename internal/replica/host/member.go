@@ -87,6 +87,18 @@ func (e *waitError) Unwrap() error { return e.cause }
 // explainTimeout limits the time to find out why a call took so long, after its context has ended.
 const explainTimeout = 20 * time.Millisecond
 
+// query returns the result of f, which runs on the member's worker. It returns the zero value if `stop` delivers first.
+func query[T, S any](m *Member, stop <-chan S, f func(*engine.Engine) T) (result T) {
+	answer := make(chan T, 1)
+	if posted := m.worker.Event(func(e *engine.Engine) { answer <- f(e) }); posted {
+		select {
+		case result = <-answer:
+		case <-stop:
+		}
+	}
+	return result
+}
+
 // explain returns why calls take long, as far as this member knows.
 func (m *Member) explain() string { return m.explainCall(engine.CallCommand) }
 
@@ -136,6 +148,14 @@ func (m *Member) Do(ctx context.Context, c *engine.Call) error {
 	return err
 }
 
+// outcome is like Do, but also returns the error with which the call has ended.
+func (m *Member) outcome(ctx context.Context, c *engine.Call) error {
+	if err := m.Do(ctx, c); err != nil {
+		return err
+	}
+	return c.Err
+}
+
 // enter binds a call to its context's leadership, and takes a slot for it.
 func (m *Member) enter(ctx context.Context, c *engine.Call) error {
 	if err := m.bind(ctx, c); err != nil || m.slotsFor(c).Enter(ctx, m.ended) {
@@ -167,10 +187,7 @@ func (m *Member) whyNoRoom(ctx context.Context, others string) error {
 // Read is Do for a read, followed by See. After an error, the engine may still be using the call.
 func (m *Member) Read(ctx context.Context, c *engine.Call, f func()) error {
 	c.WantsLock.Store(true)
-	err := m.Do(ctx, c)
-	if err == nil {
-		err = c.Err
-	}
+	err := m.outcome(ctx, c)
 	locked := !c.WantsLock.Swap(false)
 	switch {
 	case locked && err == nil:
@@ -259,7 +276,6 @@ func (m *Member) Survey(ctx context.Context) []engine.Status { return m.survey(c
 
 func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
 	s.ID, s.Complete = rand.Uint64(), make(chan struct{}, 1)
-	answers := make(chan []engine.Status, 1)
 	s.Departure, _ = ctx.Value(engine.DepartureKey{}).(*engine.Departure)
 	m.worker.Event(func(e *engine.Engine) { e.BeginSurvey(m.group, s) })
 	select {
@@ -268,13 +284,10 @@ func (m *Member) survey(ctx context.Context, s *engine.Survey) []engine.Status {
 	case <-m.ended:
 	case <-time.After(engine.ElectionTicks * m.host.cfg.Tick):
 	}
-	m.worker.Event(func(e *engine.Engine) { answers <- e.EndSurvey(s) })
-	select {
-	case all := <-answers:
+	if all := query(m, m.ended, func(e *engine.Engine) []engine.Status { return e.EndSurvey(s) }); all != nil {
 		return all
-	case <-m.ended:
-		return []engine.Status{{ID: m.host.cfg.ID}}
 	}
+	return []engine.Status{{ID: m.host.cfg.ID}}
 }
 
 // Stop begins to end the member. A leader first hands over.
@@ -286,18 +299,8 @@ func (m *Member) Stop() {
 // If this member leads, resign hands leadership over. It waits for the new leader, but not longer
 // than an election timeout.
 func (m *Member) resign() {
-	started := make(chan bool, 1)
-	g := m.group
-	if !m.worker.Event(func(e *engine.Engine) { started <- e.Resign(g) }) {
-		return
-	}
 	timeout := time.After(engine.ElectionTicks * m.host.cfg.Tick)
-	select {
-	case transferring := <-started:
-		if !transferring {
-			return
-		}
-	case <-m.done:
+	if transferring := query(m, m.done, func(e *engine.Engine) bool { return e.Resign(m.group) }); !transferring {
 		return
 	}
 	for {

@@ -1,6 +1,7 @@
 package host
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
@@ -77,11 +78,8 @@ func (r *Runner) save(g *engine.Group, info *engine.SnapshotInfo) {
 			}
 			return r.sync()
 		})
-		if err != nil {
-			saved = info
-		}
 		j.end(err)
-		r.event(func(e *engine.Engine) { e.Saved(g, saved, err) })
+		r.event(func(e *engine.Engine) { e.Saved(g, cmp.Or(saved, info), err) })
 	})
 }
 

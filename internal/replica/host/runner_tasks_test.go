@@ -34,10 +34,8 @@ type watchedRunner struct {
 
 func connected(machine AnyMachine, files *snapshot.Dir) *watchedRunner {
 	r := &watchedRunner{Runner: newRunner(machine, files)}
-	r.connect(runnerHooks{
-		Event:  func(func(*engine.Engine)) { r.events++ },
-		Report: func(a engine.Applied) { r.reports = append(r.reports, a) },
-	})
+	r.event = func(func(*engine.Engine)) { r.events++ }
+	r.report = func(a engine.Applied) { r.reports = append(r.reports, a) }
 	return r
 }
 

@@ -64,7 +64,9 @@ func saveAt(t *testing.T, files *snapshot.Dir, index uint64, stateless bool) *en
 // perform lets a new runner perform a task. It returns the runner, and how often it has called the engine.
 func perform(t *testing.T, machine AnyMachine, files *snapshot.Dir, task engine.Task) (r *Runner, events int) {
 	r = newRunner(machine, files)
-	r.connect(runnerHooks{Event: func(func(*engine.Engine)) { events++ }, Report: func(engine.Applied) {}, Jobs: &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }}})
+	r.event = func(func(*engine.Engine)) { events++ }
+	r.report = func(engine.Applied) {}
+	r.simulated = &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }}
 	mustRun := r.Submit(task)
 	require.True(t, mustRun)
 	r.Run()

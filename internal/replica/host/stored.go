@@ -36,7 +36,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	}
 	me, unknown := readIdentity(files, dir)
 	if unknown != nil {
-		me = unknownIdentity(files, dir)
+		me = newIdentity(files, dir, &IdentityRecord{}) // stands in for the lost file
 	} else if err := checkLog(files, dir); err != nil {
 		return err
 	}

@@ -60,13 +60,6 @@ func (s *Stored) checkComplete(applied, to uint64) error {
 	return nil
 }
 
-// unknownIdentity stands in for a file that is lost.
-func unknownIdentity(files raftlog.FS, dir string) *Identity {
-	i := &Identity{fs: files, path: identityPath(dir)}
-	i.record.Store(&IdentityRecord{})
-	return i
-}
-
 // differInOneDigit tells a damaged id from another random one. The identity file has no checksum.
 func differInOneDigit(a, b uint64) bool {
 	x := strconv.FormatUint(a, 10)

@@ -51,10 +51,9 @@ func newSyncedHost(t *testing.T, files *memfs.FS) *syncedHost {
 		extras:  &Extras{Pin: func() (io.ReaderAt, int64, func()) { return nil, 0, nil }},
 	}
 	r := newRunner(machine, snapshot.DirAt(files, "s", 0))
-	r.connect(runnerHooks{
-		Event: func(func(*engine.Engine)) {}, Report: func(engine.Applied) {},
-		Jobs: &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }},
-	})
+	r.event = func(func(*engine.Engine)) {}
+	r.report = func(engine.Applied) {}
+	r.simulated = &SimulatedJobs{Spawn: func(f func()) { f() }, Clock: func() time.Duration { return 0 }}
 	r.marks.me = &Identity{fs: files, path: identityPath(".")}
 	r.marks.me.record.Store(&IdentityRecord{ID: 1, DirID: "one", LogID: log.ID()})
 	require.NoError(t, r.marks.me.Note(nil))

@@ -111,12 +111,5 @@ func (h *Host) serve(conn net.Conn, g *wire.Greeting, checks bool) error {
 
 // mayFetch asks the engine whether a host may receive a snapshot of this group.
 func (m *Member) mayFetch(from *wire.Remote, cluster wire.ClusterID) bool {
-	answer := make(chan bool, 1)
-	m.worker.Event(func(*engine.Engine) { answer <- m.group.MayFetch(from, cluster) })
-	select {
-	case may := <-answer:
-		return may
-	case <-m.ended:
-		return false
-	}
+	return query(m, m.ended, func(*engine.Engine) bool { return m.group.MayFetch(from, cluster) })
 }

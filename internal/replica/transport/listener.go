@@ -28,28 +28,10 @@ const maxReceived = 4096
 
 type listener struct {
 	net.Listener
-	greeter *wire.Greeter
-	dialer  *dialer
-	verify  verifyMember
-	logger  *slog.Logger
-	crew    *crew
-	// deliver is called with received frames. It must not use the slice after it returns.
-	deliver func([]wire.Frame)
-	// amend may change the answer to a greeting.
-	amend func(g *wire.Greeting, a *wire.Answer)
-	// heard is called when another host has connected to send frames. Its result is called when that
-	// connection has ended.
-	heard func(g *wire.Greeting) (ended func())
-	// contact returns the contact of a host, or nil.
-	contact func(host uint64) *contact
-	// rejected is called when TLS has not accepted the certificate of a host that connects.
-	rejected func(remote net.Addr, err error)
-	// refused is called when a host that names a member is refused. mistaken is the result of Greeter.Answer.
-	refused func(g *wire.Greeting, a *wire.Answer, mistaken error)
-	// serve answers a connection that is not for frames.
-	serve func(conn net.Conn, g *wire.Greeting, checks bool) error
-	// garbled is Transport.garbled.
-	garbled func(host uint64, address string)
+	transport *Transport
+	greeter   *wire.Greeter
+	logger    *slog.Logger
+	crew      *crew
 
 	mu sync.Mutex
 	// incoming holds the connection that delivers the frames of each source.
@@ -146,26 +128,26 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 		return errors.Join(err, l.notGreeted(conn, err))
 	}
 	answer, mistaken := l.greeter.Answer(&g)
-	if err := l.verify.check(conn, g.From); err != nil {
+	if err := l.transport.dialer.verify.check(conn, g.From); err != nil {
 		answer = wire.Answer{Version: wire.ProtocolVersion, Refused: err.Error()}
 		mistaken = nil
 	} else if g.Purpose == wire.PurposeIdentify && answer.Refused == "" {
 		return wire.WriteGreeting(conn, answer)
 	} else {
-		l.amend(&g, &answer)
+		l.transport.amend(&g, &answer)
 		if l.greeter.MustAskBack(&g) {
-			reply := l.dialer.askBack(ctx, g.Address)
+			reply := l.transport.dialer.askBack(ctx, g.Address)
 			defer func() { _ = l.greeter.CheckAnswer(g.From, reply, g.Address) }() // the greeter tells the host, which then ends
 		}
 	}
 	if answer.Refused != "" {
-		l.refused(&g, &answer, mistaken)
+		l.transport.refused(&g, &answer, mistaken)
 		return errors.Join(errors.New(answer.Refused), wire.WriteGreeting(conn, answer))
 	}
 	_, secured := conn.(*tls.Conn)
 	answer.Checked = g.CanCheck && (!secured || !g.TLS) // a sidecar may end the TLS of one side
 	if g.Purpose != wire.PurposeFrames {
-		return l.serve(newClosable(conn, conn), &g, answer.Checked)
+		return l.transport.cfg.Events.Serve(newClosable(conn, conn), &g, answer.Checked)
 	}
 	defer l.takeOver(&g, conn)()
 	if err := wire.WriteGreeting(conn, answer); err != nil {
@@ -177,16 +159,16 @@ func (l *listener) handle(ctx context.Context, conn net.Conn) error {
 	if ctx.Err() != nil {
 		return ctx.Err() // the line above may have undone the deadline of hangUp
 	}
-	defer l.heard(&g)()
+	defer l.transport.heard(&g)()
 	var pings sync.WaitGroup
 	ctx, cancel := context.WithCancel(ctx)
 	counted := &arrivals{Conn: conn}
-	if c := l.contact(g.From); c != nil && g.Lane == wire.LaneBulk {
+	if c := l.transport.contact(g.From); c != nil && g.Lane == wire.LaneBulk {
 		counted.large = &c.received
 	}
 	var stream net.Conn = counted
 	if answer.Checked {
-		stream = checked.NewConn(counted, receiveBuffer, func() { l.garbled(g.From, g.Address) })
+		stream = checked.NewConn(counted, receiveBuffer, func() { l.transport.garbled(g.From, g.Address) })
 	}
 	pings.Go(func() { counted.sendPings(ctx, stream) })
 	defer pings.Wait()
@@ -201,9 +183,9 @@ func (l *listener) notGreeted(conn net.Conn, err error) error {
 	var certificate *tls.CertificateVerificationError
 	switch {
 	case errors.Is(err, checked.ErrGarbled):
-		l.garbled(0, hostOf(fmt.Sprint(conn.RemoteAddr())))
+		l.transport.garbled(0, hostOf(fmt.Sprint(conn.RemoteAddr())))
 	case errors.As(err, &certificate):
-		l.rejected(conn.RemoteAddr(), err)
+		l.transport.rejected(conn.RemoteAddr(), err)
 	case errors.As(err, &plain) && plain.Conn != nil && wire.BeginsGreeting(plain.RecordHeader):
 		return wire.WriteGreeting(plain.Conn, wire.Answer{Refused: "it has no TLS, which this member needs: " + remedyMixedTLS})
 	case errors.Is(err, wire.ErrTLS):
@@ -266,7 +248,7 @@ func (l *listener) receive(conn io.Reader, from *wire.Remote) error {
 		if takesMore := wire.FrameBuffered(buffered) && len(frames) < maxReceived; takesMore {
 			continue
 		}
-		l.deliver(frames)
+		l.transport.cfg.Events.Deliver(frames)
 		clear(frames)
 		frames = frames[:0]
 	}

@@ -95,11 +95,7 @@ func New(ctx context.Context, cfg Config) *Transport {
 		}))
 	}
 	t.peers.Store(&map[wire.Route]*peer{})
-	t.listener = &listener{
-		Listener: l, greeter: cfg.Greeter, verify: cfg.VerifyMember, logger: cfg.Logger, crew: &t.crew, dialer: t.dialer,
-		contact: t.contact, amend: t.amend, heard: t.heard, refused: t.refused, rejected: t.rejected, garbled: t.garbled,
-		deliver: cfg.Events.Deliver, serve: cfg.Events.Serve, incoming: map[source]*incoming{},
-	}
+	t.listener = &listener{Listener: l, transport: t, greeter: cfg.Greeter, logger: cfg.Logger, crew: &t.crew, incoming: map[source]*incoming{}}
 	return t
 }
 
@@ -177,7 +173,7 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 }
 
 // heard is called when another host has connected, which shows that it is up. If connections to
-// that host have failed, this host retries at once.
+// that host have failed, this host retries at once. Call the result when the connection has ended.
 func (t *Transport) heard(g *wire.Greeting) (ended func()) {
 	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
 		t.Warn("Tick and Quiesce must be the same on all members, or leaders are deposed without need",
@@ -225,7 +221,7 @@ func (t *Transport) garbled(host uint64, address string) {
 // WrongSums counts the connections that this host has closed because of a wrong checksum.
 func (t *Transport) WrongSums() uint64 { return t.wrongSums.Load() }
 
-// refused is called when this host refuses a connection.
+// refused is called when this host refuses a connection. mistaken is the result of Greeter.Answer.
 func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
 	t.cfg.Events.Refusing(g, a, mistaken)
 	why := a.Refused
