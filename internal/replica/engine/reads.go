@@ -64,13 +64,7 @@ func (r *reads) afterLog(rn *raft.RawNode, c *Call) {
 
 // deposed fails the reads of afterLog. The next leader may cut the log short.
 func (r *reads) deposed() {
-	r.due = slices.DeleteFunc(r.due, func(round readRound) bool {
-		bound := round.calls[0].Leads.Term != 0
-		if bound {
-			round.calls[0].Fail(ErrDeposed)
-		}
-		return bound
-	})
+	r.due = withoutCalls(r.due, failing(ErrDeposed, func(c *Call) bool { return c.Leads.Term != 0 }))
 }
 
 // dropAbandoned finishes the reads whose callers have given up, and forgets rounds without reads.
@@ -124,13 +118,7 @@ func (r *reads) finish(n *node) bool {
 
 // failSome fails the chosen reads.
 func (r *reads) failSome(why error, chosen func(*Call) bool) {
-	fail := func(c *Call) bool {
-		failed := chosen(c)
-		if failed {
-			c.Fail(why)
-		}
-		return failed
-	}
+	fail := failing(why, chosen)
 	r.waiting = slices.DeleteFunc(r.waiting, fail)
 	r.asked, r.due = withoutCalls(r.asked, fail), withoutCalls(r.due, fail)
 }

@@ -212,9 +212,7 @@ func (e *Engine) releaseMemory() {
 		g.releaseMemory()
 		return !g.rest.used
 	})
-	if len(e.used) == 0 {
-		e.used = nil
-	}
+	e.used = unlessEmpty(e.used)
 }
 
 // announceEnd tells the other members that this member ends, so that they no longer count on it.

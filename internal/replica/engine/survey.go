@@ -68,8 +68,8 @@ func (e *Engine) BeginSurvey(g *Group, s *Survey) {
 	}
 	e.noteDeparture(s.Departure)
 	e.surveys = append(e.surveys, s)
-	for _, id := range slices.Sorted(maps.Keys(g.members.Addresses)) {
-		if id == e.self || g.in(modeEnded) || s.OfLeader && id != g.leader.id {
+	for _, id := range g.others() {
+		if g.in(modeEnded) || s.OfLeader && id != g.leader.id {
 			continue
 		}
 		g.sendNumbers(id, wire.FrameAskStatus, wire.Numbers{s.ID})
