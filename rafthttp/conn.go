@@ -98,21 +98,6 @@ func (c *conn) writeDeadline() time.Time {
 	return time.Now().Add(c.writeTimeout)
 }
 
-func (c *conn) pingUntil(ctx context.Context, interval time.Duration) error {
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
-	for {
-		select {
-		case <-ctx.Done():
-			return nil
-		case <-ticker.C:
-			if _, err := c.Write(ping); err != nil {
-				return err
-			}
-		}
-	}
-}
-
 // errAccepted is the receiver's answer when it has stored a snapshot.
 var errAccepted = errors.New("accepted")
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -25,9 +26,11 @@ func startPings(in *inbound, c *conn, t *Transport) (stop func()) {
 	ctx, cancel := context.WithCancel(in.ctx)
 	var pings sync.WaitGroup
 	pings.Go(func() {
-		if err := c.pingUntil(ctx, t.cfg.PingInterval); err != nil {
-			in.end(err)
-		}
+		notify.Every(ctx.Done(), t.cfg.PingInterval, func() {
+			if _, err := c.Write(ping); err != nil {
+				in.end(err)
+			}
+		})
 	})
 	return func() {
 		cancel()
