@@ -4,6 +4,8 @@ import (
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/raft/raft/internal/replica/host"
 )
 
 // HostMetrics are numbers for monitoring a host. The set of metrics does not grow with the
@@ -74,49 +76,75 @@ func (m HostMetrics) Peers() []PeerMetrics {
 // Metrics returns the current metrics. To see which groups have no leader or do not run, call
 // [Host.Status].
 func (h *Host) Metrics() HostMetrics {
-	t, log := h.host.Totals(), h.host.Log().Stats()
+	groups, counts := h.host.Summaries()
+	up := map[uint64]bool{}
+	for _, g := range groups {
+		counts.Add(g.Counts)
+		maps.Copy(up, g.Up)
+	}
+	running := slices.DeleteFunc(groups, func(g host.GroupSummary) bool { return g.Err != nil })
+	log := h.host.Log().Stats()
 	commands := histogramOf(&h.host.Commands)
 	reads := histogramOf(&h.host.reads)
 	m := HostMetrics{
 		ID:                h.host.ID(),
-		Running:           t.Running,
-		Stopped:           t.Stopped,
-		Leading:           t.Leading,
-		Leaderless:        t.Leaderless,
-		Degraded:          t.Degraded,
-		Resting:           t.Resting,
-		Diverged:          t.Diverged,
-		Differing:         t.Differing,
-		Split:             t.Split,
-		Unready:           t.Unready,
-		Troubled:          t.Troubled,
-		Spare:             t.Spare,
+		Running:           len(running),
+		Stopped:           max(0, len(h.Groups())-len(running)),
 		Commands:          commands.Count,
 		Reads:             reads.Count,
 		Failed:            h.host.failed.Load(),
-		Shed:              t.Counts.Shed,
-		Abandoned:         t.Counts.Abandoned,
-		Elections:         t.Counts.Elections,
-		SnapshotsSaved:    t.Counts.Saved,
-		SnapshotsSent:     t.Counts.Sent,
-		SnapshotsReceived: t.Counts.Received,
+		Shed:              counts.Shed,
+		Abandoned:         counts.Abandoned,
+		Elections:         counts.Elections,
+		SnapshotsSaved:    counts.Saved,
+		SnapshotsSent:     counts.Sent,
+		SnapshotsReceived: counts.Received,
 		LogWrites:         log.Writes,
 		LogBytes:          log.Bytes,
 		LogTime:           log.Time,
 		LogFull:           h.host.Log().Full() != nil,
-		Backlog:           t.Backlog.Unapplied,
 		LogSize:           log.Size,
-		SnapshotSize:      t.Backlog.SnapshotSize,
 		CertificateEnd:    h.host.CertificateEnd(),
 		ChecksumErrors:    h.host.WrongSums(),
-		UncomparedSince:   timeOf(t.UncomparedSince),
 		CommandTime:       commands,
 		ReadTime:          reads,
 		SyncTime:          histogramOf(h.host.Syncs),
 	}
-	var peers []PeerMetrics
-	for _, id := range slices.Sorted(maps.Keys(t.Up)) {
-		peers, m.peers = append(peers, PeerMetrics{ID: id, Up: t.Up[id], Lag: t.Backlog.Lag[id], Unfit: t.Unfit[id]}), &peers
-	}
+	m.addGroups(running, up)
 	return m
+}
+
+// addGroups sums up the running groups. up says for each other host whether it is up.
+func (m *HostMetrics) addGroups(running []host.GroupSummary, up map[uint64]bool) {
+	lags, unfit := map[uint64]uint64{}, map[uint64]bool{}
+	hasSpare := false
+	for _, g := range running {
+		m.Leading += oneIf(g.Lead == m.ID)
+		m.Leaderless += oneIf(g.Lead == 0)
+		m.Degraded += oneIf(g.Degraded)
+		m.Unready += oneIf(g.Unready)
+		m.Troubled += oneIf(g.Troubled)
+		m.Diverged += oneIf(g.Diverged)
+		m.Differing += oneIf(g.Differs)
+		m.Split += oneIf(g.Split)
+		m.Resting += oneIf(g.Resting)
+		m.Backlog += g.Unapplied
+		m.SnapshotSize += g.SnapshotSize
+		if takesPart := g.Cluster != 0; takesPart && (!hasSpare || g.Spare < m.Spare) {
+			m.Spare, hasSpare = g.Spare, true
+		}
+		if since := timeOf(g.UncomparedSince); m.UncomparedSince.IsZero() || !since.IsZero() && since.Before(m.UncomparedSince) {
+			m.UncomparedSince = since
+		}
+		for id, lag := range g.Lag {
+			lags[id] += lag
+		}
+		for _, id := range g.Unfit {
+			unfit[id] = true
+		}
+	}
+	var peers []PeerMetrics
+	for _, id := range slices.Sorted(maps.Keys(up)) {
+		peers, m.peers = append(peers, PeerMetrics{ID: id, Up: up[id], Lag: lags[id], Unfit: unfit[id]}), &peers
+	}
 }

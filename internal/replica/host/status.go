@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/raft/raft"
 	"github.com/raft/raft/internal/phrase"
 	"github.com/raft/raft/internal/replica/engine"
 )
@@ -119,80 +118,22 @@ func ask[T any](h *Host, f func(*engine.Engine, *engine.Group) T) (answers []T, 
 	return answers, ended
 }
 
-// Totals counts the groups of a host. replica.HostMetrics describes the fields.
-type Totals struct {
-	Running, Stopped, Leading, Leaderless, Degraded, Resting, Diverged, Differing, Split int
-	Unready, Troubled, Spare                                                             int
-	hasSpare                                                                             bool
-	UncomparedSince                                                                      int64
-	// Unfit holds the hosts that have an unfit member.
-	Unfit map[uint64]bool
-	// Counts include the groups that have ended.
-	Counts engine.Counts
-	// Backlog sums up the running groups. Up says for each other host whether it is up.
-	Backlog engine.Backlog
-	Up      map[uint64]bool
+// GroupSummary holds what replica.HostMetrics needs of a group.
+type GroupSummary struct {
+	engine.Summary
+	engine.Backlog
+	// Up says for each other host whether it is up. It is set for the first group of each engine.
+	Up map[uint64]bool
 }
 
-// Totals returns the current totals.
-func (h *Host) Totals() (t Totals) {
-	type summary struct {
-		engine.Summary
-		engine.Backlog
-		up map[uint64]bool // set for the first group of each engine
-	}
-	var groups []summary
+// Summaries describes the groups that run. It also returns the summed counts of those that have ended.
+func (h *Host) Summaries() (_ []GroupSummary, ended engine.Counts) {
 	var asked sync.Map
-	groups, t.Counts = ask(h, func(e *engine.Engine, g *engine.Group) summary {
-		s := summary{Summary: g.Summary(), Backlog: g.Backlog()}
+	return ask(h, func(e *engine.Engine, g *engine.Group) GroupSummary {
+		s := GroupSummary{Summary: g.Summary(), Backlog: g.Backlog()}
 		if _, again := asked.Swap(e, true); !again {
-			s.up = e.Neighbours()
+			s.Up = e.Neighbours()
 		}
 		return s
 	})
-	t.Up = map[uint64]bool{}
-	t.Unfit = map[uint64]bool{}
-	t.Backlog.Lag = map[uint64]uint64{}
-	for _, g := range groups {
-		maps.Copy(t.Up, g.up)
-		t.Counts.Add(g.Counts)
-		if g.Err != nil {
-			continue
-		}
-		t.Backlog.Unapplied += g.Unapplied
-		t.Backlog.SnapshotSize += g.SnapshotSize
-		for id, lag := range g.Lag {
-			t.Backlog.Lag[id] += lag
-		}
-		t.addRunning(&g.Summary, h.cfg.ID)
-	}
-	t.Stopped = max(0, len(h.Groups())-t.Running)
-	return t
-}
-
-func (t *Totals) addRunning(g *engine.Summary, self uint64) {
-	if takesPart := g.Cluster != 0; takesPart && (!t.hasSpare || g.Spare < t.Spare) {
-		t.Spare, t.hasSpare = g.Spare, true
-	}
-	t.Running++
-	if since := g.UncomparedSince; since != 0 {
-		t.UncomparedSince = min(since, cmp.Or(t.UncomparedSince, since))
-	}
-	for _, id := range g.Unfit {
-		t.Unfit[id] = true
-	}
-	count := func(total *int, applies bool) {
-		if applies {
-			*total++
-		}
-	}
-	count(&t.Leading, g.Lead == self)
-	count(&t.Leaderless, g.Lead == raft.None)
-	count(&t.Degraded, g.Degraded)
-	count(&t.Unready, g.Unready)
-	count(&t.Troubled, g.Troubled)
-	count(&t.Diverged, g.Diverged)
-	count(&t.Differing, g.Differs)
-	count(&t.Split, g.Split)
-	count(&t.Resting, g.Resting)
 }
