@@ -42,35 +42,23 @@ const (
 	refusedDeparting
 )
 
+var refusalTexts = map[refusal]string{
+	refusedMajority:  "after this change, the leader would not hear from a majority of the voters, or too few of them store and apply commands: the status names them",
+	refusedDeparting: "after this change, the majority would need a member that ok-to-stop has allowed to stop, which the status names: try again when it has restarted, or in a minute",
+	RefusedSpent:     "the member with this id was removed, and ids are never used again; only a group of a Host can return, once all its hosts run version 0.5 or later",
+	refusedReturn:    "all hosts of a group that returns to a host need version 0.5 or later, and one runs an earlier version, or has not been heard: upgrade, start or replace that one",
+	RefusedKnown:     "there is a member with this id; Move changes its address",
+	RefusedUnknown:   "there is no such member",
+	tryAgain:         "the leader may accept this change later",
+	refusedSender:    ErrRemoved.Error(),
+	refusedFull:      ErrFull.Error(),
+	refusedLast:      "this is the last voter of the cluster; to give the cluster up, close this member",
+	refusedNonVoter:  "a member runs an earlier version, which has no non-voters: upgrade it first",
+	refusedAddress:   "another member has this address; Replace puts the new member in its place",
+}
+
 func (r refusal) Error() string {
-	switch r {
-	case refusedMajority:
-		return "after this change, the leader would not hear from a majority of the voters, or too few of them store and apply commands: the status names them"
-	case refusedDeparting:
-		return "after this change, the majority would need a member that ok-to-stop has allowed to stop, which the status names: try again when it has restarted, or in a minute"
-	case RefusedSpent:
-		return "the member with this id was removed, and ids are never used again; only a group of a Host can return, once all its hosts run version 0.5 or later"
-	case refusedReturn:
-		return "all hosts of a group that returns to a host need version 0.5 or later, and one runs an earlier version, or has not been heard: upgrade, start or replace that one"
-	case RefusedKnown:
-		return "there is a member with this id; Move changes its address"
-	case RefusedUnknown:
-		return "there is no such member"
-	case tryAgain:
-		return "the leader may accept this change later"
-	case refusedSender:
-		return ErrRemoved.Error()
-	case refusedFull:
-		return ErrFull.Error()
-	case refusedLast:
-		return "this is the last voter of the cluster; to give the cluster up, close this member"
-	case refusedNonVoter:
-		return "a member runs an earlier version, which has no non-voters: upgrade it first"
-	case refusedAddress:
-		return "another member has this address; Replace puts the new member in its place"
-	default:
-		return "the members do not allow this change"
-	}
+	return cmp.Or(refusalTexts[r], "the members do not allow this change")
 }
 
 // Is makes errors.Is(refusedSender, ErrRemoved) true.
