@@ -2,10 +2,9 @@ package child
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"runtime"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/raft/raft/compare/internal/measure"
@@ -48,9 +47,9 @@ func (Self) Usage(_ bool, u *Usage) error {
 	runtime.ReadMemStats(&memory)
 	*u = Usage{
 		ProcessorTime: measure.ProcessorTime(),
-		Resident:      1024 * ofProcess("status", "VmRSS:"),
-		Peak:          1024 * ofProcess("status", "VmHWM:"),
-		Written:       ofProcess("io", "write_bytes:"),
+		Resident:      1024 * ofProcess("status", "VmRSS"),
+		Peak:          1024 * ofProcess("status", "VmHWM"),
+		Written:       ofProcess("io", "write_bytes"),
 		Allocations:   memory.Mallocs,
 	}
 	return nil
@@ -64,13 +63,7 @@ func (Self) ResetPeak(_ bool, done *bool) error {
 }
 
 // ofProcess returns the number after a key in a file below /proc/self, or 0.
-func ofProcess(file, key string) float64 {
-	text, _ := os.ReadFile("/proc/self/" + file)
-	for line := range strings.Lines(string(text)) {
-		if fields := strings.Fields(line); len(fields) > 1 && fields[0] == key {
-			n, _ := strconv.ParseFloat(fields[1], 64)
-			return n
-		}
-	}
-	return 0
+func ofProcess(file, key string) (n float64) {
+	_, _ = fmt.Sscan(measure.LineOf("/proc/self/"+file, key), &n)
+	return n
 }

@@ -154,21 +154,13 @@ func saveEtcd(disk *etcd.MemoryStorage, rd etcd.Ready) error {
 func applyEtcd(node interface {
 	ApplyConfChange(raftpb.ConfChangeI) *raftpb.ConfState
 }, e *raftpb.Entry, add func([]byte)) error {
-	var cc interface {
-		proto.Message
-		raftpb.ConfChangeI
-	}
-	switch e.GetType() {
-	case raftpb.EntryConfChange:
-		cc = &raftpb.ConfChange{}
-	case raftpb.EntryConfChangeV2:
-		cc = &raftpb.ConfChangeV2{}
-	default:
+	if e.GetType() == raftpb.EntryNormal {
 		if len(e.GetData()) > 0 {
 			add(e.GetData())
 		}
 		return nil
 	}
+	cc := &raftpb.ConfChange{} // the only changes are those of the bootstrap
 	if err := proto.Unmarshal(e.GetData(), cc); err != nil {
 		return err
 	}

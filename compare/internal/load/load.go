@@ -98,32 +98,20 @@ func (c *Counter) Add(data []byte) {
 	}
 }
 
-// Wait waits until the target is reached, and returns the applied work. It returns an error if the
-// target is not reached within a minute.
-func (c *Counter) Wait() (measure.Work, error) {
-	select {
-	case <-c.reached:
-		return c.work, nil
-	case <-time.After(time.Minute):
-		return measure.Work{}, fmt.Errorf("a member has not applied all %d commands", c.target)
-	}
-}
-
-// Agreed waits for all members, and returns their common work. It fails if the members have done
-// different work.
-func Agreed(members ...*Counter) (first measure.Work, err error) {
+// Agreed waits up to a minute for each member to reach its target, and returns their common work. It
+// fails if the members have done different work.
+func Agreed(members ...*Counter) (measure.Work, error) {
 	for i, c := range members {
-		work, err := c.Wait()
-		if err != nil {
-			return work, err
+		select {
+		case <-c.reached:
+		case <-time.After(time.Minute):
+			return measure.Work{}, fmt.Errorf("a member has not applied all %d commands", c.target)
 		}
-		if i == 0 {
-			first = work
-		} else if work != first {
-			return work, fmt.Errorf("member %d has applied %+v, member 1 %+v", i+1, work, first)
+		if c.work != members[0].work {
+			return c.work, fmt.Errorf("member %d has applied %+v, member 1 %+v", i+1, c.work, members[0].work)
 		}
 	}
-	return first, nil
+	return members[0].work, nil
 }
 
 // FreeAddresses returns unused local addresses, for libraries that open their own listeners.

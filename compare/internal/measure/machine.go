@@ -28,7 +28,7 @@ type Machine struct {
 // ThisMachine describes the machine, and the versions of these modules in the program.
 func ThisMachine(modules ...string) Machine {
 	m := Machine{
-		CPU:   lineOf("/proc/cpuinfo", "model name"),
+		CPU:   LineOf("/proc/cpuinfo", "model name"),
 		Cores: runtime.NumCPU(),
 		Procs: runtime.GOMAXPROCS(0),
 		OS:    runtime.GOOS + "/" + runtime.GOARCH,
@@ -51,9 +51,9 @@ func ThisMachine(modules ...string) Machine {
 	return m
 }
 
-// lineOf finds the first line of the form "key : value" in a file, and returns its value. It
+// LineOf finds the first line of the form "key : value" in a file, and returns its value. It
 // returns "unknown" if there is none.
-func lineOf(name, key string) string {
+func LineOf(name, key string) string {
 	text, _ := os.ReadFile(name) // only Linux has the file
 	for line := range strings.Lines(string(text)) {
 		if k, v, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(k) == key {

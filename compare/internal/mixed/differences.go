@@ -159,12 +159,8 @@ func (d difference) learnedFromVotes() bool {
 		// so the messages are not compared here.
 		d.ours.messages = d.theirs.messages
 	}
-	switch m.Type {
-	case raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp:
-		return d.same(butCommits)
-	default:
-		return false
-	}
+	votes := []raftpb.MessageType{raftpb.MsgVote, raftpb.MsgVoteResp, raftpb.MsgPreVote, raftpb.MsgPreVoteResp}
+	return slices.Contains(votes, m.Type) && d.same(butCommits)
 }
 
 // refusalFollowed recognizes this difference: after a rejected append, our leader continues at the

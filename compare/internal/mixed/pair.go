@@ -146,7 +146,6 @@ func (p *pair) view() view {
 // one member: ours if p.weSpeak is set, otherwise theirs.
 func (p *pair) work(crash crashPoint) error {
 	p.ourSays.envelopes, p.theySay.envelopes = nil, nil
-	in, before := p.input, p.before
 	// Clear p.input afterwards. pair.take does not set it for a read, so the next read would otherwise
 	// be mistaken for the current input.
 	defer func() { p.input = input{} }()
@@ -154,7 +153,7 @@ func (p *pair) work(crash crashPoint) error {
 		return err
 	}
 	if crash == noCrash {
-		if err := p.compareEffects(in, before); err != nil {
+		if err := p.compareEffects(); err != nil {
 			return err
 		}
 	}
@@ -169,10 +168,10 @@ func (p *pair) work(crash crashPoint) error {
 	return nil
 }
 
-// compareEffects checks what both members have done with an input, and reports a difference to p.differed.
-func (p *pair) compareEffects(in input, before effects) error {
+// compareEffects checks what both members have done with the last input, and reports a difference to p.differed.
+func (p *pair) compareEffects() error {
 	d := difference{
-		input: in, before: before, ours: p.our.effects(p.ourSays), theirs: p.their.effects(p.theySay),
+		input: p.input, before: p.before, ours: p.our.effects(p.ourSays), theirs: p.their.effects(p.theySay),
 		followers: p.followers,
 	}
 	if err := errors.Join(p.checkAppends(d), p.checkAcks(d)); err != nil {
