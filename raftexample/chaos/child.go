@@ -70,7 +70,7 @@ func runMember(text string, commands io.Reader) error {
 		RequestTimeout: requestTimeout, DrainTimeout: time.Second,
 		MemTableBytes: memTableBytes,
 		DiskReserve:   0, // the test needs a disk that becomes full
-		FS:            errorfs.Wrap(vfs.Default, faults), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
+		FS:            errorfs.Wrap(vfs.Default, errorfs.InjectorFunc(faults.inject)), Logger: slog.New(slog.NewTextHandler(os.Stderr, nil)),
 	}
 	if spec.Proxy != "" {
 		cfg.DialContext = dialThrough(spec.Proxy)
@@ -91,9 +91,8 @@ func runMember(text string, commands io.Reader) error {
 
 // diskFaults makes file operations fail on command.
 type diskFaults struct {
-	// Each counter says how many of the next operations of its kind fail: writes, fsyncs, and
-	// operations that need disk space. Zero or a negative number means none.
-	writes, syncs, space atomic.Int64
+	// write and sync fail the next operation of their kind. space fails all that need disk space.
+	write, sync, space atomic.Bool
 }
 
 // These commands make the next write fail, or the next sync, or all operations that need space.
@@ -109,35 +108,29 @@ func (d *diskFaults) obey(commands io.Reader) {
 	for lines.Scan() {
 		switch strings.TrimSpace(lines.Text()) {
 		case failWrite:
-			d.writes.Store(1)
+			d.write.Store(true)
 		case failSync:
-			d.syncs.Store(1)
+			d.sync.Store(true)
 		case failSpace:
-			d.space.Store(1 << 62)
+			d.space.Store(true)
 		}
 	}
 	os.Exit(3)
 }
 
-func (d *diskFaults) String() string { return "faults on command" }
-
-func (d *diskFaults) MaybeError(op errorfs.Op) error {
+func (d *diskFaults) inject(op errorfs.Op) error {
 	switch op.Kind {
 	case errorfs.OpFileWrite, errorfs.OpFileWriteAt, errorfs.OpCreate, errorfs.OpFilePreallocate:
-		if take(&d.space) {
+		if d.space.Load() {
 			return &os.PathError{Op: "write", Path: op.Path, Err: syscall.ENOSPC}
 		}
-		if take(&d.writes) {
+		if d.write.Swap(false) {
 			return &os.PathError{Op: "write", Path: op.Path, Err: syscall.EIO}
 		}
 	case errorfs.OpFileSync, errorfs.OpFileSyncData, errorfs.OpFileSyncTo:
-		if take(&d.syncs) {
+		if d.sync.Swap(false) {
 			return &os.PathError{Op: "sync", Path: op.Path, Err: syscall.EIO}
 		}
 	}
 	return nil
 }
-
-// take reports whether this operation must fail. It decrements n, the number of operations that are
-// still to fail.
-func take(n *atomic.Int64) bool { return n.Add(-1) >= 0 }

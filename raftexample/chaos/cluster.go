@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"net"
 	"net/http"
 	"os"
@@ -90,13 +89,13 @@ type cluster struct {
 	fresh *http.Client
 
 	mu    sync.Mutex
-	nodes map[uint64]*node
-	last  uint64 // the highest id so far
+	nodes []*node // sorted by id
+	last  uint64  // the highest id so far
 }
 
 func newCluster(dir string, tick time.Duration, between fabric) *cluster {
 	return &cluster{
-		dir: dir, tick: tick, net: between, nodes: map[uint64]*node{},
+		dir: dir, tick: tick, net: between,
 		fresh: &http.Client{Transport: &http.Transport{DisableKeepAlives: true}},
 		http:  &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 512, IdleConnTimeout: 10 * time.Second}},
 	}
@@ -121,7 +120,7 @@ func (c *cluster) add(dir string) (*node, error) {
 		within: at.within, now: process{exited: make(chan struct{})},
 	}
 	close(n.now.exited)
-	c.nodes[id] = n
+	c.nodes = append(c.nodes, n)
 	return n, nil
 }
 
@@ -218,7 +217,7 @@ func (c *cluster) kill(n *node) {
 func (c *cluster) all() []*node {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return slices.SortedFunc(maps.Values(c.nodes), func(a, b *node) int { return cmp.Compare(a.spec.ID, b.spec.ID) })
+	return slices.Clone(c.nodes)
 }
 
 func (c *cluster) members() (all []raftnode.Member) {
@@ -320,10 +319,7 @@ func (c *cluster) insist(ctx context.Context, method, path, body string) error {
 			if err == nil && a.status < 300 {
 				return nil
 			}
-			if err == nil {
-				err = fmt.Errorf("%d: %s", a.status, strings.TrimSpace(string(a.body)))
-			}
-			last = err
+			last = cmp.Or(err, fmt.Errorf("%d: %s", a.status, strings.TrimSpace(string(a.body))))
 		}
 		if notify.Sleep(ctx, 50*time.Millisecond) != nil {
 			return fmt.Errorf("%s %s: %w", method, path, last)
@@ -439,14 +435,12 @@ func (c *cluster) remove(ctx context.Context, n *node) error {
 	if err := c.insist(ctx, http.MethodDelete, fmt.Sprintf("/members/%d", n.spec.ID), ""); err != nil {
 		return err
 	}
-	if n.running() {
-		// The member learns that it was removed, and stops.
-		if _, err := n.awaitExit(20 * time.Second); err != nil {
-			return err
-		}
+	// A member that runs learns that it was removed, and stops.
+	if _, err := n.awaitExit(20 * time.Second); err != nil {
+		return err
 	}
 	c.mu.Lock()
-	delete(c.nodes, n.spec.ID)
+	c.nodes = slices.DeleteFunc(c.nodes, func(other *node) bool { return other == n })
 	c.mu.Unlock()
 	return os.RemoveAll(n.spec.Dir)
 }

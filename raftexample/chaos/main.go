@@ -34,6 +34,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -241,18 +242,11 @@ func (r *run) next(i int) attack {
 	if r.o.attacks != "" {
 		return r.chosen[i%len(r.chosen)]
 	}
-	sum := 0
+	var weighted []attack
 	for _, a := range r.chosen {
-		sum += a.weight
+		weighted = append(weighted, slices.Repeat([]attack{a}, a.weight)...)
 	}
-	at := r.rng.IntN(sum)
-	for _, a := range r.chosen {
-		if at < a.weight {
-			return a
-		}
-		at -= a.weight
-	}
-	panic("unreachable")
+	return weighted[r.rng.IntN(len(weighted))]
 }
 
 // attack performs one attack, ends its faults, and records the result.

@@ -124,8 +124,7 @@ func (h keyState) step(in access, out seen) (bool, keyState) {
 var register = porcupine.Model{
 	Init: func() any { return keyState{} },
 	Step: func(state, input, output any) (bool, any) {
-		ok, next := state.(keyState).step(input.(access), output.(seen))
-		return ok, next
+		return state.(keyState).step(input.(access), output.(seen))
 	},
 	DescribeOperation: func(input, output any) string {
 		in, out := input.(access), output.(seen)

@@ -145,6 +145,7 @@ func dialThrough(proxy string) func(ctx context.Context, network, addr string) (
 func (n *network) cut(l link) bool { return n.faults[l].cut || n.faults[link{l.to, l.from}].cut }
 
 func (n *network) serve(from uint64, near net.Conn) {
+	defer near.Close() //nolint:errcheck // an error does not matter
 	in := bufio.NewReader(near)
 	addr, err := in.ReadString('\n')
 	addr = strings.TrimSpace(addr)
@@ -154,13 +155,11 @@ func (n *network) serve(from uint64, near net.Conn) {
 	cut := n.cut(l)
 	n.mu.Unlock()
 	if err != nil || !ok || cut {
-		_ = near.Close()
 		return
 	}
 	n.pass(l) // on a silent link, the attempt to connect gets no answer
 	far, err := net.DialTimeout("tcp", addr, time.Second)
 	if err != nil {
-		_ = near.Close()
 		return
 	}
 	p := &pipe{link: l, near: near, far: far}
@@ -170,7 +169,7 @@ func (n *network) serve(from uint64, near net.Conn) {
 	}
 	n.mu.Unlock()
 	if cut {
-		_, _ = near.Close(), far.Close()
+		p.close()
 		return
 	}
 	var both sync.WaitGroup
@@ -220,12 +219,10 @@ func (n *network) set(f fault, links ...link) {
 	defer n.mu.Unlock()
 	for _, l := range links {
 		n.faults[l] = f
-		if f.cut {
-			for p := range n.pipes {
-				if p.link == l || (link{p.to, p.from}) == l {
-					p.close()
-				}
-			}
+	}
+	for p := range n.pipes {
+		if n.cut(p.link) {
+			p.close()
 		}
 	}
 	close(n.changed)
