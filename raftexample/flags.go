@@ -7,7 +7,6 @@ import (
 	"io"
 	"log/slog"
 	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
@@ -107,7 +106,9 @@ func (o *options) check(rest []string, given map[string]bool) error {
 // members returns the configurations of the members that this process runs.
 func (o *options) members() []member.Config {
 	if o.single {
-		return []member.Config{o.on(o.member)}
+		cfg := o.member
+		cfg.Dir = member.Dir(o.data, cfg.ID)
+		return []member.Config{cfg}
 	}
 	cluster := []raftnode.Member{
 		{ID: 1, URL: "http://127.0.0.1:12379"},
@@ -119,18 +120,10 @@ func (o *options) members() []member.Config {
 		cfg := o.member
 		cfg.ID, cfg.Cluster = m.ID, cluster
 		cfg.ClientAddr = fmt.Sprintf("127.0.0.1:%d2380", m.ID)
-		all = append(all, o.on(cfg))
+		cfg.Dir = filepath.Join(o.data, fmt.Sprint(m.ID))
+		all = append(all, cfg)
 	}
 	return all
-}
-
-// on returns cfg with cfg.Dir set to the member's data directory.
-func (o *options) on(cfg member.Config) member.Config {
-	cfg.Dir = filepath.Join(o.data, strconv.FormatUint(cfg.ID, 10))
-	if o.single {
-		cfg.Dir = member.Dir(o.data, cfg.ID)
-	}
-	return cfg
 }
 
 // durationVar is like FlagSet.DurationVar, but has a clearer error if the unit is missing.

@@ -95,11 +95,15 @@ func serve(ctx context.Context, opts options, stdout, stderr io.Writer) int {
 	}
 	log := openLog(stderr, opts)
 	defer log.Close(lastLines)
-	if err := serveMembers(ctx, opts, stdout, log); err != nil {
-		_, _ = fmt.Fprintf(log, "raftexample: %v\n", err)
-		return memberStatus(err)
+	err := serveMembers(ctx, opts, stdout, log)
+	if err == nil {
+		return 0
 	}
-	return 0
+	_, _ = fmt.Fprintf(log, "raftexample: %v\n", err)
+	if exitStatus(err) == 2 || errors.Is(err, errPermanent) {
+		return statusMisused
+	}
+	return 1
 }
 
 // serveMembers runs members until ctx ends or they have stopped. It returns the error of a
@@ -141,14 +145,6 @@ func serveMembers(ctx context.Context, opts options, stdout io.Writer, log *logq
 
 // errPermanent marks errors that would occur again at the next start.
 var errPermanent = errors.New("starting again does not help")
-
-// memberStatus returns the exit status for members that end with err.
-func memberStatus(err error) int {
-	if exitStatus(err) == 2 || errors.Is(err, errPermanent) {
-		return statusMisused
-	}
-	return 1
-}
 
 // exitStatus returns the exit status for a command that fails with err: 2 for wrong use and for a
 // removed member, otherwise 1. A missing or invalid file always gives 1, because the file may be

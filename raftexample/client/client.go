@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/tls"
@@ -9,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/netip"
@@ -91,19 +93,14 @@ func New(cfg Config) (*Client, error) {
 			return nil, fmt.Errorf("%w: %s", ErrInsecureToken, endpoint)
 		}
 	}
-	if cfg.HTTP == nil {
-		cfg.HTTP = http.DefaultClient
-	}
-	cfg.HTTP = withSafeRedirects(cfg.HTTP, cfg.Token != "")
+	cfg.HTTP = withSafeRedirects(cmp.Or(cfg.HTTP, http.DefaultClient), cfg.Token != "")
 	if cfg.AttemptTimeout <= 0 {
 		cfg.AttemptTimeout = 6 * time.Second
 	}
 	if cfg.Gather < 0 || cfg.Gather > api.MaxBatchOps {
 		return nil, fmt.Errorf("%d operations cannot be gathered in a request, but 1 to %d", cfg.Gather, api.MaxBatchOps)
 	}
-	if cfg.Gather == 0 {
-		cfg.Gather = defaultGather
-	}
+	cfg.Gather = cmp.Or(cfg.Gather, defaultGather)
 	c := &Client{cfg: cfg, name: strings.ToLower(rand.Text())}
 	if cfg.Gather > 1 {
 		for _, endpoint := range cfg.Endpoints {
@@ -244,9 +241,7 @@ func (c *Client) send(ctx context.Context, endpoint string, rq request) (*http.R
 	if err != nil {
 		return nil, err
 	}
-	for name, values := range rq.header {
-		r.Header[name] = values
-	}
+	maps.Copy(r.Header, rq.header)
 	if c.cfg.Token != "" {
 		r.Header.Set("Authorization", "Bearer "+c.cfg.Token)
 	}

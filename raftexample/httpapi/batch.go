@@ -2,6 +2,7 @@ package httpapi
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -122,19 +123,15 @@ func decodeOp(d *json.Decoder, body []byte) (op BatchOp, err error) {
 func checkForm(op []byte) error {
 	seen := 0
 	for {
-		begin := bytes.IndexByte(op, '"')
-		if begin < 0 {
-			begin = len(op)
-		}
-		if bytes.IndexByte(op[:begin], '[') >= 0 {
+		before, rest, found := bytes.Cut(op, []byte(`"`))
+		if bytes.IndexByte(before, '[') >= 0 {
 			return errors.New("a value must be text, in base64")
 		}
-		if begin == len(op) {
+		if !found {
 			return nil
 		}
-		op = op[begin+1:]
-		text := op[:endOfString(op)]
-		op = bytes.TrimLeft(op[len(text)+1:], " \t\r\n")
+		text := rest[:endOfString(rest)]
+		op = bytes.TrimLeft(rest[len(text)+1:], " \t\r\n")
 		if op[0] != ':' {
 			continue
 		}
@@ -239,12 +236,9 @@ func optionalField(name string, field *string) (string, error) {
 }
 
 func conditionOfOp(op *BatchOp) (kvstore.Condition, error) {
-	match, err := optionalField("if_match", op.IfMatch)
-	if err != nil {
-		return kvstore.Condition{}, err
-	}
-	noneMatch, err := optionalField("if_none_match", op.IfNoneMatch)
-	if err != nil {
+	match, matchErr := optionalField("if_match", op.IfMatch)
+	noneMatch, noneMatchErr := optionalField("if_none_match", op.IfNoneMatch)
+	if err := cmp.Or(matchErr, noneMatchErr); err != nil {
 		return kvstore.Condition{}, err
 	}
 	return conditionOf(match, noneMatch, func(match string) (uint64, error) {
@@ -257,16 +251,10 @@ func conditionOfOp(op *BatchOp) (kvstore.Condition, error) {
 }
 
 func commandOfOp(op *BatchOp) (kvstore.Command, error) {
-	key, err := keyOfOp(op)
-	if err != nil {
-		return kvstore.Command{}, err
-	}
-	condition, err := conditionOfOp(op)
-	if err != nil {
-		return kvstore.Command{}, err
-	}
-	idempotency, err := optionalField("idempotency_key", op.IdempotencyKey)
-	if err != nil {
+	key, keyErr := keyOfOp(op)
+	condition, conditionErr := conditionOfOp(op)
+	idempotency, idempotencyErr := optionalField("idempotency_key", op.IdempotencyKey)
+	if err := cmp.Or(keyErr, conditionErr, idempotencyErr); err != nil {
 		return kvstore.Command{}, err
 	}
 	verb := kvstore.OpDelete

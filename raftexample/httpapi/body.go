@@ -145,16 +145,6 @@ func (h *Handler) read(ctx context.Context, stale bool, take func(ctx context.Co
 
 var errTooManyReads = errorf(http.StatusServiceUnavailable, "too many reads are in progress: try again")
 
-// inTurn acquires the semaphore, calls the function, and releases the semaphore. If ctx ends during
-// the wait, inTurn returns errTooManyReads.
-func inTurn(ctx context.Context, room *semaphore.Weighted, take func() error) error {
-	if err := room.Acquire(ctx, 1); err != nil {
-		return errTooManyReads
-	}
-	defer room.Release(1)
-	return take()
-}
-
 // readBody reads a body of at most limit bytes. The returned function gives back the memory that
 // was reserved for the body.
 func (h *Handler) readBody(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, func(), error) {

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"net/http"
 	"strconv"
 	"strings"
@@ -37,12 +38,9 @@ func singleHeader(h http.Header, name string) (string, error) {
 // headerCondition returns the condition in a write's headers. If-Match may be one tag or "*".
 // If-None-Match may only be "*".
 func headerCondition(h http.Header) (kvstore.Condition, error) {
-	match, err := singleHeader(h, "If-Match")
-	if err != nil {
-		return kvstore.Condition{}, err
-	}
-	noneMatch, err := singleHeader(h, "If-None-Match")
-	if err != nil {
+	match, matchErr := singleHeader(h, "If-Match")
+	noneMatch, noneMatchErr := singleHeader(h, "If-None-Match")
+	if err := cmp.Or(matchErr, noneMatchErr); err != nil {
 		return kvstore.Condition{}, err
 	}
 	return conditionOf(match, noneMatch, taggedRevision)

@@ -102,9 +102,7 @@ func New(store Store, opts Options) *Handler {
 	if opts.Ready == nil {
 		opts.Ready = func() error { return nil }
 	}
-	if opts.Logger == nil {
-		opts.Logger = slog.New(slog.DiscardHandler)
-	}
+	opts.Logger = cmp.Or(opts.Logger, slog.New(slog.DiscardHandler))
 	h := &Handler{
 		store:        store,
 		opts:         opts,

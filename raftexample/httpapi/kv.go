@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net/http"
@@ -76,14 +77,14 @@ var errNoSuchKey = errorf(http.StatusNotFound, "no such key")
 // lookUp returns the value of the key in this member's own state. The store calls admit with the
 // size of the value. If admit returns an error, lookUp returns this error and no value.
 func (h *Handler) lookUp(ctx context.Context, key string, admit func(size int) error) (value kvstore.Value, err error) {
-	err = inTurn(ctx, h.reads, func() (err error) {
-		var found bool
-		value, found, err = h.store.GetStale(key, admit)
-		if err == nil && !found {
-			err = errNoSuchKey
-		}
-		return err
-	})
+	if err := h.reads.Acquire(ctx, 1); err != nil {
+		return value, errTooManyReads
+	}
+	defer h.reads.Release(1)
+	value, found, err := h.store.GetStale(key, admit)
+	if err == nil && !found {
+		err = errNoSuchKey
+	}
 	return value, err
 }
 
@@ -123,19 +124,10 @@ func (h *Handler) deleteKey(ctx context.Context, w http.ResponseWriter, r *http.
 // commandOf returns the write that a request asks for, without the value. q has the query
 // parameters.
 func commandOf(r *http.Request, op kvstore.Op, q *parameters) (kvstore.Command, error) {
-	key, err := decodeKey(encodedKey(r))
-	if err != nil {
-		return kvstore.Command{}, err
-	}
-	if q.err != nil {
-		return kvstore.Command{}, q.err
-	}
-	condition, err := headerCondition(r.Header)
-	if err != nil {
-		return kvstore.Command{}, err
-	}
-	idempotency, err := singleHeader(r.Header, idempotencyHeader)
-	if err != nil {
+	key, keyErr := decodeKey(encodedKey(r))
+	condition, conditionErr := headerCondition(r.Header)
+	idempotency, idempotencyErr := singleHeader(r.Header, idempotencyHeader)
+	if err := cmp.Or(keyErr, q.err, conditionErr, idempotencyErr); err != nil {
 		return kvstore.Command{}, err
 	}
 	return newCommand(op, key, condition, idempotency)

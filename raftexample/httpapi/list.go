@@ -57,27 +57,27 @@ func (h *Handler) listKeys(ctx context.Context, w http.ResponseWriter, r *http.R
 }
 
 // takeList reads a list from the store, and reserves memory for the answer.
-func (h *Handler) takeList(ctx context.Context, rq kvstore.ListRequest, held *reservation) (list kvstore.List, err error) {
+func (h *Handler) takeList(ctx context.Context, rq kvstore.ListRequest, held *reservation) (none kvstore.List, _ error) {
 	if !h.waitingLists.TryAcquire(1) {
-		return list, errTooManyReads
+		return none, errTooManyReads
 	}
 	defer h.waitingLists.Release(1)
-	err = inTurn(ctx, h.lists, func() (err error) {
-		taken, err := h.store.ListStale(rq)
-		if err != nil {
-			return err
-		}
-		size := 0
-		for _, item := range taken.Items {
-			size += len(item.Key) + 2*len(item.Data) // the data, and their base64 text in the answer
-		}
-		if err := held.grow(size); err != nil {
-			return err
-		}
-		list = taken
-		return nil
-	})
-	return list, err
+	if err := h.lists.Acquire(ctx, 1); err != nil {
+		return none, errTooManyReads
+	}
+	defer h.lists.Release(1)
+	list, err := h.store.ListStale(rq)
+	if err != nil {
+		return none, err
+	}
+	size := 0
+	for _, item := range list.Items {
+		size += len(item.Key) + 2*len(item.Data) // the data, and their base64 text in the answer
+	}
+	if err := held.grow(size); err != nil {
+		return none, err
+	}
+	return list, nil
 }
 
 func (q *parameters) list() kvstore.ListRequest {

@@ -298,7 +298,7 @@ func (in *snapshotStream) store(payload []byte) error {
 	for d.more() {
 		key, value := d.bytes(), d.bytes()
 		if d.bad {
-			break
+			return badSnapshot("a record is cut short")
 		}
 		if err := checkRecord(key, value); err != nil {
 			return err
@@ -311,9 +311,6 @@ func (in *snapshotStream) store(payload []byte) error {
 			return err
 		}
 		in.records++
-	}
-	if d.bad {
-		return badSnapshot("a record is cut short")
 	}
 	return nil
 }

@@ -255,24 +255,20 @@ type introduced struct {
 
 // introduce introduces this member to the others in parallel, and returns their answers.
 func (m *Member) introduce(ctx context.Context, others []raftnode.Member) []introduced {
-	life := m.record.get().Life
+	query := url.Values{"member": {strconv.FormatUint(m.cfg.ID, 10)}, "life": {m.record.get().Life}}
 	return askAll(others, func(other raftnode.Member) introduced {
-		answer, err := m.peers.introduce(ctx, other.URL, m.cfg.ID, life)
-		return introduced{other.ID, answer, err}
+		a := introduced{to: other.ID}
+		status, err := m.peers.askJSON(ctx, http.MethodPost, other.URL+livesPath+"?"+query.Encode(), &a.welcome)
+		switch status {
+		case http.StatusConflict:
+			a.err = errOtherLife
+		case http.StatusPreconditionFailed:
+			a.err = fmt.Errorf("%w: %w", errOtherCluster, err)
+		default:
+			a.err = err
+		}
+		return a
 	})
-}
-
-// introduce sends a peer the id of a member, and its life: the random number of its data directory.
-func (c *peerClient) introduce(ctx context.Context, peerURL string, id uint64, life string) (answer welcome, err error) {
-	query := url.Values{"member": {strconv.FormatUint(id, 10)}, "life": {life}}
-	status, err := c.askJSON(ctx, http.MethodPost, peerURL+livesPath+"?"+query.Encode(), &answer)
-	switch status {
-	case http.StatusConflict:
-		err = errOtherLife
-	case http.StatusPreconditionFailed:
-		err = fmt.Errorf("%w: %w", errOtherCluster, err)
-	}
-	return answer, err
 }
 
 // serveLives answers members that introduce themselves, even before this member has started.

@@ -1,11 +1,10 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"net"
-	"net/http"
-	"net/url"
 	"path/filepath"
 	"time"
 
@@ -45,16 +44,9 @@ func (mon *monitor) watch(m *Member) error {
 
 // diskFree returns the number of free bytes on the disk with the database.
 func (m *Member) diskFree() (uint64, error) {
-	fs := m.cfg.FS
-	if fs == nil {
-		fs = vfs.Default
-	}
+	fs := cmp.Or(m.cfg.FS, vfs.Default)
 	usage, err := fs.GetDiskUsage(filepath.Join(m.cfg.Dir, databaseDir))
 	return usage.AvailBytes, err
-}
-
-func (mon *monitor) handler() http.Handler {
-	return promhttp.HandlerFor(mon.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4})
 }
 
 // hosts returns the host names that clients may use, or nil if any name is allowed. The restriction
@@ -64,10 +56,7 @@ func (m *Member) hosts() []string {
 	if m.security.token != nil || m.security.clients != nil {
 		return nil
 	}
-	names := append([]string{}, m.cfg.ClientHosts...)
-	if u, err := url.Parse(m.cfg.self().URL); err == nil {
-		names = append(names, u.Hostname())
-	}
+	names := append([]string{hostOf(m.cfg.self())}, m.cfg.ClientHosts...)
 	if host, _, err := net.SplitHostPort(m.cfg.ClientAddr); err == nil {
 		names = append(names, host)
 	}
@@ -96,7 +85,7 @@ func (m *Member) serveClients() {
 		Token:     m.security.token,
 		Hosts:     m.hosts(),
 		MaxConns:  m.cfg.MaxConns,
-		Metrics:   m.monitor.handler(),
+		Metrics:   promhttp.HandlerFor(m.monitor.registry, promhttp.HandlerOpts{MaxRequestsInFlight: 4}),
 		Cluster:   m.cluster,
 		Profiling: m.cfg.Profiling,
 		Closed:    m.monitor.timings.Closed,

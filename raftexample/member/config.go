@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -105,9 +106,7 @@ type Config struct {
 
 // withDefaults checks c, and returns a copy with the default values filled in.
 func (c Config) withDefaults() (Config, error) {
-	if c.Logger == nil {
-		c.Logger = slog.New(slog.DiscardHandler)
-	}
+	c.Logger = cmp.Or(c.Logger, slog.New(slog.DiscardHandler))
 	switch {
 	case c.ID == 0:
 		return c, usagef("the id of a member is a number from 1 on")
@@ -167,7 +166,7 @@ func (c *Config) checkCluster() error {
 		if err := c.checkPeerURL(m); err != nil {
 			return usagef("member %d: %w", m.ID, err)
 		}
-		if u, err := url.Parse(m.URL); err != nil || u.Scheme != scheme {
+		if !strings.HasPrefix(m.URL, scheme+"://") {
 			return usagef("member %d: %s must begin with %s:// %s", m.ID, m.URL, scheme, why)
 		}
 		for _, other := range c.Cluster[:i] {

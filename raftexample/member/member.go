@@ -1,6 +1,7 @@
 package member
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,11 +215,7 @@ func (m *Member) servePeers() {
 	})
 	m.peerServer = &http.Server{
 		Handler: httpapi.LimitBodies(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if handler := m.forPeers.Load(); handler != nil {
-				handler.ServeHTTP(w, r)
-				return
-			}
-			starting.ServeHTTP(w, r)
+			cmp.Or(m.forPeers.Load(), starting).ServeHTTP(w, r)
 		})),
 		BaseContext:       func(net.Listener) context.Context { return m.serving },
 		ReadHeaderTimeout: 5 * time.Second,

@@ -7,7 +7,6 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
-	"net/url"
 	"slices"
 	"sync"
 	"time"
@@ -134,10 +133,8 @@ func (a *activity) report() ([]httpapi.Second, []httpapi.Election) {
 		if s.at != at {
 			continue
 		}
-		seconds[i] = httpapi.Second{Served: s.served, Failed: s.failed, Slowest: milliseconds(s.slowest)}
-		if s.served > 0 {
-			seconds[i].Mean = milliseconds(s.total) / float64(s.served)
-		}
+		mean := milliseconds(s.total) / float64(max(s.served, 1))
+		seconds[i] = httpapi.Second{Served: s.served, Failed: s.failed, Mean: mean, Slowest: milliseconds(s.slowest)}
 	}
 	elections := slices.Clone(a.elections)
 	slices.Reverse(elections)
@@ -184,9 +181,7 @@ func (m *Member) clientURL() string {
 		return ""
 	}
 	if addr, err := netip.ParseAddr(host); err == nil && addr.IsUnspecified() {
-		if self, err := url.Parse(m.cfg.self().URL); err == nil {
-			host = self.Hostname()
-		}
+		host = hostOf(m.cfg.self())
 	}
 	scheme := "http"
 	if m.security.clients != nil {

@@ -76,11 +76,8 @@ func (r *record) note(id uint64, life string) error {
 	case len(r.me.Lives) >= maxLives:
 		return fmt.Errorf("the data directories of %d members are known, which is the limit", maxLives)
 	}
-	lives := maps.Clone(r.me.Lives)
-	if lives == nil {
-		lives = map[uint64]string{}
-	}
-	lives[id] = life
+	lives := map[uint64]string{id: life}
+	maps.Copy(lives, r.me.Lives)
 	return r.replace(func(me *identity) { me.Lives = lives })
 }
 
@@ -89,10 +86,8 @@ func (r *record) note(id uint64, life string) error {
 func (r *record) learn(lives map[uint64]string, founders []uint64) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	merged := maps.Clone(lives)
-	if merged == nil {
-		merged = map[uint64]string{}
-	}
+	merged := map[uint64]string{}
+	maps.Copy(merged, lives)
 	maps.Copy(merged, r.me.Lives)
 	if len(founders) == 0 || len(r.me.Founders) > 0 {
 		founders = r.me.Founders

@@ -3,6 +3,7 @@ package member
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/raft/raft"
@@ -40,14 +41,9 @@ func (m *Member) watchForRemoval(ctx context.Context) {
 func (m *Member) askForRemoval(ctx context.Context) {
 	peers := m.node.Members()
 	if len(peers) == 0 {
-		peers = m.cfg.Cluster
+		peers = m.cfg.others()
 	}
-	others := peers[:0:0]
-	for _, p := range peers {
-		if p.ID != m.cfg.ID && p.URL != "" {
-			others = append(others, p)
-		}
-	}
+	others := slices.DeleteFunc(peers, func(p raftnode.Member) bool { return p.ID == m.cfg.ID || p.URL == "" })
 	members, err := m.peers.anyMembership(ctx, others, m.cfg.ID)
 	switch {
 	case errors.Is(err, raftnode.ErrRemoved):

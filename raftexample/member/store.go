@@ -91,13 +91,10 @@ func (s *store) atLeader(ctx context.Context, here func() error, method, path, b
 		if !errors.Is(err, raft.ErrNotLeader) {
 			return err
 		}
-		timer := time.NewTimer(forwardPause)
 		select {
-		case <-timer.C:
+		case <-time.After(forwardPause):
 		case <-changed:
-			timer.Stop()
 		case <-ctx.Done():
-			timer.Stop()
 			return fmt.Errorf("%w: %w", raftnode.ErrNotServed, err)
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/notify"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -17,24 +18,17 @@ import (
 // ticks from the time, so that after a pause of the process, one call covers all missed ticks.
 func (n *Node) tickLoop(ctx context.Context) {
 	interval := n.cfg.TickInterval
-	ticker := time.NewTicker(interval)
-	defer ticker.Stop()
 	last := time.Now()
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-ticker.C:
-		}
+	notify.Every(ctx.Done(), interval, func() {
 		// The ticker may fire early or late, so round to the nearest number of ticks.
 		ticks := (time.Since(last) + interval/2) / interval
 		if ticks < 1 {
-			continue
+			return
 		}
 		last = last.Add(ticks * interval)
 		n.raft.TickN(int(ticks))
 		n.waiting.tick(int(ticks))
-	}
+	})
 }
 
 // effectLoop receives each Ready, and sends its messages before anything is saved. This is safe,

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net/url"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/raft/raft"
@@ -31,7 +32,7 @@ func (n *Node) SetMember(ctx context.Context, id uint64, peerURL string, learner
 // oneByOne makes one membership change at a time, so that each is checked against the result of the
 // earlier ones. If a change that an earlier leader proposed is still pending, the given function
 // waits until that change is applied, and returns errChangePending. oneByOne then calls the
-// function again.
+// function again. It calls the function only on the leader.
 func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	select {
 	case n.changing <- struct{}{}:
@@ -43,6 +44,9 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 	}
 	for {
 		changed := n.leader.now().changed
+		if err := n.mustLead(); err != nil {
+			return err
+		}
 		err := change()
 		if !errors.Is(err, errChangePending) {
 			return err
@@ -56,9 +60,6 @@ func (n *Node) oneByOne(ctx context.Context, change func() error) error {
 }
 
 func (n *Node) setMember(ctx context.Context, id uint64, peerURL string, learner bool, safety Safety) error {
-	if err := n.mustLead(); err != nil {
-		return err
-	}
 	if err := n.neverRemoved(id); err != nil {
 		return err
 	}
@@ -109,16 +110,13 @@ func checkURL(members []Member, id uint64, peerURL string) error {
 	if err := CheckPeerURL(peerURL); err != nil {
 		return err
 	}
-	u, err := url.Parse(peerURL)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
-	}
+	scheme, _, _ := strings.Cut(peerURL, "://")
 	for _, m := range members {
 		if m.ID != id && m.URL == peerURL {
 			return conflictf("%s is the peer URL of member %d: if they swap, first give that one a URL that no member has", peerURL, m.ID)
 		}
 		other, err := url.Parse(m.URL)
-		if err == nil && m.URL != "" && other.Scheme != u.Scheme {
+		if err == nil && m.URL != "" && other.Scheme != scheme {
 			return conflictf("peer URL %s: the cluster's members speak %s", peerURL, other.Scheme)
 		}
 	}
@@ -160,9 +158,6 @@ func (n *Node) RemoveMember(ctx context.Context, id uint64, safety Safety) error
 }
 
 func (n *Node) removeMember(ctx context.Context, id uint64, safety Safety) error {
-	if err := n.mustLead(); err != nil {
-		return err
-	}
 	if _, ok := find(n.Members(), id); !ok {
 		return conflictf("%d is not a member", id)
 	}

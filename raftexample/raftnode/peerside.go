@@ -170,10 +170,7 @@ func (n *Node) ReceiveSnapshot(_ context.Context, m *raftpb.Message, body io.Rea
 	if errors.Is(err, raft.ErrSnapOutOfDate) {
 		// The snapshot is not newer than this member's state, so discard the body. Return nil, so
 		// that the transport still passes m to raft. Raft then tells the leader this member's index.
-		if _, err := io.Copy(io.Discard, body); err != nil {
-			return fmt.Errorf("snapshot %d: %w", meta.GetIndex(), err)
-		}
-		return nil
+		_, err = io.Copy(io.Discard, body)
 	}
 	if err != nil {
 		return fmt.Errorf("snapshot %d: %w", meta.GetIndex(), err)

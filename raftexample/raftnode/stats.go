@@ -105,10 +105,7 @@ func (t *trips) roundTrip(id uint64) time.Duration {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	last, answered := t.last[id]
-	if !answered {
-		return 0
-	}
-	if sent, waiting := t.sent[id]; waiting {
+	if sent, waiting := t.sent[id]; answered && waiting {
 		return max(last, time.Since(sent))
 	}
 	return last

@@ -96,9 +96,12 @@ func (n *Node) Status() Status {
 		Leader:     st.Lead,
 		Commit:     st.Commit,
 		Applied:    n.cfg.Machine.Applied(),
-		FirstIndex: n.firstIndex(st.FirstIndex),
+		FirstIndex: st.FirstIndex,
 		LastIndex:  st.LastIndex,
 		Members:    n.Members(),
+	}
+	if first, err := n.cfg.Log.FirstIndex(); err == nil {
+		s.FirstIndex = max(s.FirstIndex, first) // raft's value may be outdated
 	}
 	for _, p := range st.Progress {
 		if p.ID == n.cfg.ID {
@@ -110,16 +113,6 @@ func (n *Node) Status() Status {
 		})
 	}
 	return s
-}
-
-// firstIndex reads the log's first index from the storage, because raft's value (the argument) may
-// be outdated.
-func (n *Node) firstIndex(known uint64) uint64 {
-	first, err := n.cfg.Log.FirstIndex()
-	if err != nil {
-		return known
-	}
-	return max(first, known)
 }
 
 // Remove stops this member with ErrRemoved. Call it if other members report that this member was

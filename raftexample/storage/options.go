@@ -56,9 +56,7 @@ func (o Options) withDefaults() (Options, error) {
 	if o.FS == nil || o.FS == vfs.Default {
 		o.FS = privateFS{vfs.Default}
 	}
-	if o.Logger == nil {
-		o.Logger = slog.New(slog.DiscardHandler)
-	}
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	o.Logger = o.Logger.With("member", o.MemberID)
 	o.TailCacheBytes = cmp.Or(o.TailCacheBytes, 16<<20)
 	o.CacheBytes = cmp.Or(o.CacheBytes, 32<<20)

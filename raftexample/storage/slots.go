@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -42,11 +43,7 @@ func (s *slots) read() (content []byte, err error) {
 	if err != nil && !errors.Is(err, io.EOF) {
 		return nil, err
 	}
-	for slot := range 2 {
-		if (slot+1)*size > n {
-			break
-		}
-		b := data[slot*size : (slot+1)*size]
+	for b := range slices.Chunk(data[:n-n%size], size) { // only whole slots
 		body, check := b[:size-4], binary.LittleEndian.Uint32(b[size-4:])
 		turn := binary.LittleEndian.Uint64(body)
 		if crc32.Checksum(body, castagnoli) == check && turn > s.turns {

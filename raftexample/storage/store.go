@@ -200,10 +200,9 @@ func (s *Store) Close() error {
 	s.wake()
 	s.mu.Unlock()
 	var err error
-	s.views.Range(func(v, _ any) bool {
+	for v := range s.views.Range {
 		err = cmp.Or(err, v.(*View).close())
-		return true
-	})
+	}
 	if err == nil {
 		err = s.failure.guard("flush", s.db.Flush)
 	}
