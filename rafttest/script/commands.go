@@ -40,10 +40,21 @@ func (e *env) setConfig(a *args) error {
 	} {
 		*field = *field || a.flag(name)
 	}
-	return a.finish()
+	a.finish()
+	return nil
 }
 
-func (e *env) join(id uint64, storage *raft.MemoryStorage) (*member, error) {
+// join starts a member whose storage has a configuration, a log and a hard state. Each may be nil.
+func (e *env) join(id uint64, conf *raftpb.ConfState, log []*raftpb.Entry, hard *raftpb.HardState) (*member, error) {
+	storage := raft.NewMemoryStorage()
+	if len(conf.GetVoters()) > 0 {
+		if err := storage.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: conf}}); err != nil {
+			return nil, err
+		}
+	}
+	if err := storage.Save(nil, log, hard); err != nil {
+		return nil, err
+	}
 	if id == raft.None || e.find(id) != nil {
 		return nil, fmt.Errorf("cannot add member %d: the id is 0 or in use", id)
 	}
@@ -54,16 +65,6 @@ func (e *env) join(id uint64, storage *raft.MemoryStorage) (*member, error) {
 	e.members = append(e.members, m)
 	slices.SortFunc(e.members, func(a, b *member) int { return int(a.id) - int(b.id) })
 	return m, nil
-}
-
-// configured returns a storage with an empty log and a configuration.
-func configured(conf *raftpb.ConfState) (*raft.MemoryStorage, error) {
-	storage := raft.NewMemoryStorage()
-	if len(conf.GetVoters()) == 0 {
-		return storage, nil
-	}
-	err := storage.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{ConfState: conf}})
-	return storage, err
 }
 
 // maxMembers is the largest number of members that a script can create at once. A larger number
@@ -81,9 +82,7 @@ func (a *args) count() uint64 {
 func (e *env) addMembers(a *args) error {
 	n := a.count()
 	learners := a.list("learners")
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	conf := &raftpb.ConfState{Learners: learners}
 	for id := uint64(1); id <= n; id++ {
 		if !slices.Contains(learners, id) {
@@ -91,11 +90,7 @@ func (e *env) addMembers(a *args) error {
 		}
 	}
 	for id := uint64(1); id <= n; id++ {
-		storage, err := configured(conf)
-		if err != nil {
-			return err
-		}
-		if _, err := e.join(id, storage); err != nil {
+		if _, err := e.join(id, conf, nil, nil); err != nil {
 			return err
 		}
 	}
@@ -104,15 +99,13 @@ func (e *env) addMembers(a *args) error {
 
 func (e *env) bootstrap(a *args) error {
 	n := a.count()
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	var peers []raft.Peer
 	for id := uint64(1); id <= n; id++ {
 		peers = append(peers, raft.Peer{ID: id})
 	}
 	for _, p := range peers {
-		m, err := e.join(p.ID, raft.NewMemoryStorage())
+		m, err := e.join(p.ID, nil, nil, nil)
 		if err != nil {
 			return err
 		}
@@ -134,29 +127,16 @@ func (e *env) add(a *args) error {
 		})
 	}
 	hard := &raftpb.HardState{Term: a.value("term", 0), Vote: a.value("vote", 0), Commit: a.value("commit", 0)}
-	if err := a.finish(); err != nil {
-		return err
-	}
-	storage, err := configured(conf)
-	if err != nil {
-		return err
-	}
-	if err := storage.Save(nil, entries, hard); err != nil {
-		return err
-	}
-	_, err = e.join(id, storage)
+	a.finish()
+	_, err := e.join(id, conf, entries, hard)
 	return err
 }
 
 func (e *env) crash(a *args) error {
 	m := e.member(a)
 	wipe := a.flag("wipe")
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	m.node = nil
-	m.taken = nil
-	m.applying = nil
 	if wipe {
 		m.storage = raft.NewMemoryStorage()
 	}
@@ -165,9 +145,7 @@ func (e *env) crash(a *args) error {
 
 func (e *env) restart(a *args) error {
 	id := a.number("the id of a member")
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	m := e.find(id)
 	if m == nil || m.node != nil {
 		return fmt.Errorf("there is no member %d that is down", id)
@@ -183,9 +161,7 @@ func (e *env) restart(a *args) error {
 func (e *env) compact(a *args) error {
 	m := e.member(a)
 	keep := a.value("keep", 0)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	mc := &m.machine
 	if _, err := m.storage.CreateSnapshot(mc.index, mc.conf, []byte(strings.Join(mc.lines, "\n"))); err != nil {
 		return err
@@ -201,9 +177,7 @@ func input(take func(*args) call) func(*env, *args) error {
 	return func(e *env, a *args) error {
 		m := e.member(a)
 		do := take(a)
-		if err := a.finish(); err != nil {
-			return err
-		}
+		a.finish()
 		e.outcome(do(m.node))
 		e.note(m)
 		return nil
@@ -240,9 +214,7 @@ func takeTransfer(a *args) call {
 
 func (e *env) read(a *args) error {
 	m := e.member(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	id, err := m.node.ReadIndex()
 	if err == nil {
 		e.printf("%d asks for read %d", m.id, id)
@@ -301,7 +273,6 @@ func takeConfChange(a *args) call {
 	v1Mismatch := v1 && len(cc.Changes) != 1
 	if leaveMismatch || v1Mismatch {
 		a.fail("it has %d changes", len(cc.Changes))
-		return nil
 	}
 	var change raftpb.ConfChangeI = cc
 	if v1 {
@@ -312,9 +283,7 @@ func takeConfChange(a *args) call {
 
 func (e *env) status(a *args) error {
 	ms := e.some(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	for _, m := range ms {
 		e.showStatus(m)
 	}
@@ -343,9 +312,7 @@ func (e *env) showStatus(m *member) {
 // progress prints a leader's view of each other member.
 func (e *env) progress(a *args) error {
 	m := e.member(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	for _, p := range m.node.Status().Progress {
 		if p.ID == m.id {
 			continue
@@ -371,9 +338,7 @@ func (e *env) progress(a *args) error {
 // showLog prints the contents of a member's disk.
 func (e *env) showLog(a *args) error {
 	id := a.number("the id of a member")
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	m := e.find(id)
 	if m == nil {
 		return fmt.Errorf("there is no member %d", id)
@@ -405,9 +370,7 @@ func (e *env) showLog(a *args) error {
 
 func (e *env) showApplied(a *args) error {
 	m := e.member(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	e.printf("%d: [%s], index %d", m.id, strings.Join(m.machine.lines, " "), m.machine.index)
 	return nil
 }

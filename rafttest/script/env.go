@@ -74,7 +74,6 @@ func (e *env) member(a *args) *member {
 	id := a.number("the id of a member")
 	m := e.find(id)
 	switch {
-	case a.err != nil:
 	case m == nil:
 		a.fail("there is no member %d", id)
 	case m.node == nil:

@@ -23,13 +23,12 @@ func (l link) has(m *raftpb.Message) bool {
 
 func (a *args) link() link {
 	word := a.word("a link")
-	if word == "*" || a.err != nil {
+	if word == "*" {
 		return link{}
 	}
 	from, to, ok := strings.Cut(word, "->")
 	if !ok {
 		a.fail("%q is not a link", word)
-		return link{}
 	}
 	return link{from: a.end(from), to: a.end(to)}
 }
@@ -102,9 +101,7 @@ func (e *env) pick(verb string, a *args) error {
 	if _, known := raftpb.MessageType_value[kind]; typed && !known {
 		a.fail("there is no message type %s", kind)
 	}
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	var fits []*raftpb.Message
 	for _, m := range e.network {
 		if l.has(m) && (!typed || m.GetType().String() == kind) {
@@ -129,14 +126,12 @@ func (e *env) pick(verb string, a *args) error {
 		e.network = slices.Delete(e.network, i, i+1)
 		e.detailf("%s", raftpb.DescribeMessage(m))
 		switch verb {
-		case "drop":
-			continue
 		case "delay":
 			e.delayed = append(e.delayed, m)
-			continue
-		}
-		if err := e.arrive(m, reported); err != nil {
-			return err
+		case "deliver":
+			if err := e.arrive(m, reported); err != nil {
+				return err
+			}
 		}
 	}
 	return nil
@@ -144,34 +139,26 @@ func (e *env) pick(verb string, a *args) error {
 
 func (e *env) cut(a *args) error {
 	l := a.link()
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	e.cuts = append(e.cuts, l)
 	return nil
 }
 
 func (e *env) heal(a *args) error {
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	e.cuts = nil
 	return nil
 }
 
 func (e *env) resume(a *args) error {
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	e.network = append(e.network, e.delayed...)
 	e.delayed = nil
 	return nil
 }
 
 func (e *env) showNetwork(a *args) error {
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	for _, m := range e.network {
 		e.printf("%s", raftpb.DescribeMessage(m))
 	}

@@ -33,24 +33,21 @@ func (e *env) receive(m *member) error {
 	return nil
 }
 
-// handle handles one Ready completely. It returns false if there was none.
-func (e *env) handle(m *member) (moved bool, err error) {
-	if m.node == nil || !m.node.HasReady() {
-		return false, nil
-	}
+// handle handles one Ready completely.
+func (e *env) handle(m *member) error {
 	if err := e.receive(m); err != nil || m.node == nil {
-		return true, err
+		return err
 	}
 	if err := m.storeTo(math.MaxUint64); err != nil {
-		return true, err
+		return err
 	}
 	if err := e.applyTo(m, math.MaxUint64); err != nil {
-		return true, err
+		return err
 	}
 	m.forget(math.MaxUint64)
 	m.node.Advance()
 	e.note(m)
-	return true, e.check()
+	return e.check()
 }
 
 // stopped marks a member as down after a permanent error, and prints the error.
@@ -103,28 +100,17 @@ func (e *env) showReady(m *member, rd raft.Ready) {
 	}
 }
 
-func (e *env) ready(a *args) error {
-	m := e.member(a)
-	if err := a.finish(); err != nil {
-		return err
+// withReady returns a command that calls use for a member, if that has a Ready.
+func withReady(use func(*env, *member) error) func(*env, *args) error {
+	return func(e *env, a *args) error {
+		m := e.member(a)
+		a.finish()
+		if !m.node.HasReady() {
+			e.printf("%d has nothing to do", m.id)
+			return nil
+		}
+		return use(e, m)
 	}
-	moved, err := e.handle(m)
-	if !moved {
-		e.printf("%d has nothing to do", m.id)
-	}
-	return err
-}
-
-func (e *env) take(a *args) error {
-	m := e.member(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
-	if !m.node.HasReady() {
-		e.printf("%d has nothing to do", m.id)
-		return nil
-	}
-	return e.receive(m)
 }
 
 func (m *member) lastMark() uint64 {
@@ -137,21 +123,14 @@ func (m *member) lastMark() uint64 {
 func (e *env) store(a *args) error {
 	m := e.member(a)
 	mark := a.numberOr("a mark", math.MaxUint64)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	return m.storeTo(mark)
 }
 
 func (e *env) ackAppend(a *args) error {
 	m := e.member(a)
-	if a.err != nil {
-		return a.err
-	}
 	mark := a.numberOr("a mark", m.lastMark())
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	if err := m.storeTo(mark); err != nil {
 		return err
 	}
@@ -163,17 +142,12 @@ func (e *env) ackAppend(a *args) error {
 
 func (e *env) ackApply(a *args) error {
 	m := e.member(a)
-	if a.err != nil {
-		return a.err
-	}
 	last := m.machine.index
 	if n := len(m.applying); n > 0 {
 		last = m.applying[n-1].GetIndex()
 	}
 	index := a.numberOr("an index", last)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	if err := e.applyTo(m, index); err != nil {
 		return err
 	}
@@ -186,9 +160,7 @@ func (e *env) ackApply(a *args) error {
 func (e *env) stabilize(a *args) error {
 	quiet := a.flag("quiet")
 	ms := e.some(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	return e.settle(ms, quiet)
 }
 
@@ -202,13 +174,9 @@ func (e *env) settle(ms []*member, quiet bool) error {
 	for range maxRounds {
 		moved := false
 		for _, m := range ms {
-			for {
-				more, err := e.handle(m)
-				if err != nil {
+			for m.node != nil && m.node.HasReady() {
+				if err := e.handle(m); err != nil {
 					return err
-				}
-				if !more {
-					break
 				}
 				moved = true
 			}
@@ -233,9 +201,7 @@ func (e *env) settle(ms []*member, quiet bool) error {
 func (e *env) wait(a *args) error {
 	n := a.number("the number of ticks")
 	ms := e.some(a)
-	if err := a.finish(); err != nil {
-		return err
-	}
+	a.finish()
 	for range n {
 		for _, m := range ms {
 			if m.node != nil {

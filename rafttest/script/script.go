@@ -88,10 +88,21 @@ func (e *env) command(name string, cmdArgs []datadriven.CmdArg) error {
 	if !known {
 		return fmt.Errorf("script: there is no command %s", name)
 	}
-	if err := do(e, newArgs(cmdArgs)); err != nil {
+	if err := e.try(do, newArgs(cmdArgs)); err != nil {
 		return fmt.Errorf("script: %s: %w", title(name, cmdArgs), err)
 	}
 	return e.check()
+}
+
+// try runs a command, and returns its error, or the mistake in its arguments.
+func (e *env) try(do func(*env, *args) error, a *args) (err error) {
+	defer func() {
+		if a.err != nil {
+			_ = recover() // the panic of args.fail
+			err = a.err
+		}
+	}()
+	return do(e, a)
 }
 
 // commands are the functions of all commands, in the order of the package comment.
@@ -115,8 +126,8 @@ var commands = map[string]func(*env, *args) error{
 	"unreachable":     input(takeUnreachable),
 	"report-snapshot": input(takeReport),
 
-	"ready":      (*env).ready,
-	"take":       (*env).take,
+	"ready":      withReady((*env).handle),
+	"take":       withReady((*env).receive),
 	"store":      (*env).store,
 	"ack-append": (*env).ackAppend,
 	"ack-apply":  (*env).ackApply,
@@ -139,7 +150,7 @@ var commands = map[string]func(*env, *args) error{
 }
 
 // args holds the arguments of a command. The command removes them one by one, and then calls finish.
-// finish reports the first invalid argument, or an argument that was not removed.
+// The first invalid argument ends the command.
 type args struct {
 	words []string // arguments without a value, in order
 	named map[string][]string
@@ -158,13 +169,13 @@ func newArgs(all []datadriven.CmdArg) *args {
 	return a
 }
 
+// fail ends the command with a panic, which env.try turns into an error.
 func (a *args) fail(format string, values ...any) {
-	if a.err == nil {
-		a.err = fmt.Errorf(format, values...)
-	}
+	a.err = fmt.Errorf(format, values...)
+	panic(a.err)
 }
 
-// word removes and returns the next word. If there is none, it records the error "<what> is missing".
+// word removes and returns the next word. If there is none, it fails with "<what> is missing".
 func (a *args) word(what string) string {
 	w, ok := a.optional()
 	if !ok {
@@ -238,20 +249,19 @@ func (a *args) value(name string, otherwise uint64) uint64 {
 
 func (a *args) parse(what, word string) uint64 {
 	n, err := strconv.ParseUint(strings.TrimSpace(word), 10, 64)
-	if err != nil && a.err == nil {
+	if err != nil {
 		a.fail("%s: %q is not a number", what, word)
 	}
 	return n
 }
 
-// finish returns the first mistake in the arguments; an argument that is left over is a mistake. A
-// command first removes all arguments that it knows, then calls finish, and only then does its work.
-func (a *args) finish() error {
+// finish fails if an argument is left over.
+// A command first removes all arguments that it knows, then calls finish, and only then does its work.
+func (a *args) finish() {
 	for _, w := range a.words {
 		a.fail("%s is one argument too many", w)
 	}
 	for name := range a.named {
 		a.fail("%s is not an argument", name)
 	}
-	return a.err
 }
