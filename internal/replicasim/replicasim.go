@@ -11,7 +11,7 @@ import (
 
 // Machines creates copies of a state machine.
 type Machines interface {
-	// Copy returns a state machine whose state on disk, if it has one, is in dir.
+	// Copy returns a state machine whose state on disk, if it has one, is in dir. The error is always nil.
 	Copy(dir string) (Copy, error)
 	// Encode returns an encoded command.
 	Encode(command any) ([]byte, error)

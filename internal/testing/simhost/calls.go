@@ -13,7 +13,7 @@ import (
 )
 
 // Tag identifies a proposal.
-type Tag struct{ Origin, Number uint64 }
+type Tag = wire.Tag
 
 // Call is a call that may not have ended yet.
 type Call struct {
@@ -78,7 +78,7 @@ func (m *Member) AddWaiters(n int32) { m.group.AddWaiters(n) }
 // Read begins a call like replica.Member.Read. When the call is done, the state machine may be
 // read.
 func (m *Member) Read(now time.Duration) *Call {
-	s := m.begin(&engine.Call{Kind: engine.CallRead, Done: make(chan struct{}, 1)})
+	s := m.begin(newCall(engine.CallRead))
 	s.asked = now
 	return s
 }
@@ -125,8 +125,8 @@ func (m *Member) Lead(id uint64) {
 func (c *Call) noteTag() bool {
 	// Record the tag only if package raft accepted the proposal. After a refusal, the next proposal
 	// gets the same tag.
-	if t, accepted := c.member.group.Proposal(c.call); accepted && !slices.Contains(c.tags, tagFor(t)) {
-		c.tags = append(c.tags, tagFor(t))
+	if t, accepted := c.member.group.Proposal(c.call); accepted && !slices.Contains(c.tags, t) {
+		c.tags = append(c.tags, t)
 	}
 	return !c.over
 }

@@ -142,11 +142,7 @@ func (h *Host) Start(o MemberOptions) (*Member, error) {
 		return nil, err
 	}
 	launch.Entrance.NonVoter, launch.Entrance.Former = o.NonVoter, o.Former
-	machine, err := h.machines.Copy(o.Dir)
-	if err != nil {
-		launch.Release()
-		return nil, err
-	}
+	machine, _ := h.machines.Copy(o.Dir) // never fails
 	m := &Member{
 		machine: machine, host: h, worker: launch.Worker, release: launch.Release, summaryAt: -1,
 		observed: observe(machine.Hosted(), machine.NewResult, o.Synced), slots: host.NewLimit(host.MaxCalls),

@@ -178,7 +178,7 @@ func (m *Member) Run(k Kind) error {
 func (m *Member) noteHanded(damaged bool) {
 	ran := m.observed.ran
 	for _, e := range m.given {
-		entry := Entry{Index: e.Index, Term: e.Term, Tag: tagFor(wire.TagOf(e)), Damaged: damaged}
+		entry := Entry{Index: e.Index, Term: e.Term, Tag: wire.TagOf(e), Damaged: damaged}
 		if wire.IsCommand(e) {
 			entry.IsCommand, entry.Command = true, e.Data[wire.TagSize:]
 		} else if wire.IsPiece(e) {
@@ -192,8 +192,6 @@ func (m *Member) noteHanded(damaged bool) {
 	m.given, m.observed.ran = m.given[:0], m.observed.ran[:0]
 	m.applied = m.group.Handed()
 }
-
-func tagFor(t wire.Tag) Tag { return Tag{Origin: t.Origin, Number: t.Seq} }
 
 // Handed returns the entries that the state machine was given since the last call.
 func (m *Member) Handed() []Entry {

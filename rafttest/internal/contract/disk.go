@@ -65,12 +65,8 @@ func (t *Tester) restart(s script, k crash) []finding {
 		}
 	}))
 	defer c.close()
-	var index uint64
 	c.applied = k.applied
-	c.call(diskFails, "Applied", func() (err error) {
-		index, err = c.disk().Applied()
-		return err
-	})
+	index := c.storedIndex()
 	kept := max(int(index)-c.skipped, 0) // the number of commands
 	if kept < k.synced || index > uint64(c.index()) {
 		stop(appliedWrong, k.applied, "after Commit(%d) and Sync, and a crash %s, Applied returns %d", c.skipped+k.synced, k.when, index)
@@ -107,11 +103,7 @@ func (t *Tester) crashAfterRestore(s script) []finding {
 		after, c.pending = c.index(), true
 	}))
 	defer c.close()
-	var index uint64
-	c.call(diskFails, "Applied", func() (err error) {
-		index, err = c.disk().Applied()
-		return err
-	})
+	index := c.storedIndex()
 	who := fmt.Sprintf("a machine at the index %d that restores a snapshot for the index %d, crashes before Commit, and then reports the index %d", before, after, index)
 	var model *instance
 	switch int(index) {
@@ -135,6 +127,14 @@ func (t *Tester) crashAfterRestore(s script) []finding {
 		stop(restoreKeepsIndex, all, "%s, %s%s", who, example, firstOf(list))
 	}
 	return findings(list, restoreKeepsIndex, all, "in "+who)
+}
+
+func (c *instance) storedIndex() (index uint64) {
+	c.call(diskFails, "Applied", func() (err error) {
+		index, err = c.disk().Applied()
+		return err
+	})
+	return index
 }
 
 // kill runs a machine up to a crash, and returns a directory with the files of that moment.

@@ -331,21 +331,20 @@ func (s state) addJSON(p place, tree any) {
 	switch tree := tree.(type) {
 	case nil:
 	case map[string]any:
-		for key := range maps.Keys(tree) {
+		for key, value := range tree {
 			inner := p.inField(key)
 			if p.field != snapshotRoot {
 				inner.name = p.name // deeper keys may be data
 			}
-			s.addJSON(inner, tree[key])
+			s.addJSON(inner, value)
 		}
 	case []any:
 		for i, part := range tree {
 			s.addJSON(p.inElement(strconv.Itoa(i)), part)
 		}
+	case json.Number:
+		s[p.path] = leaf{place: p, text: tree.String()}
 	default:
 		s[p.path] = leaf{place: p, text: fmt.Sprintf("%#v", tree)}
-		if number, ok := tree.(json.Number); ok {
-			s[p.path] = leaf{place: p, text: number.String()}
-		}
 	}
 }

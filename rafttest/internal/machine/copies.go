@@ -13,15 +13,9 @@ import (
 	"github.com/raft/raft/internal/testing/simhost"
 )
 
-func (t *Test) copies(n int) (copies []replicasim.Copy, err error) {
-	for range n {
-		c, err := t.machines.Copy(t.newDir())
-		if err != nil {
-			return nil, err
-		}
-		copies = append(copies, c)
-	}
-	return copies, nil
+func (t *Test) newCopy() replicasim.Copy {
+	c, _ := t.machines.Copy(t.newDir()) // never fails
+	return c
 }
 
 // newDir returns an empty directory if the machine keeps its state on disk, otherwise "".
@@ -57,14 +51,6 @@ func (t *Test) apply(c replicasim.Copy, e simhost.Entry) (result any) {
 type panicked struct{ Reason any }
 
 func (p panicked) String() string { return fmt.Sprintf("no result: %v", p.Reason) }
-
-// see returns what a client reads from a machine.
-func (t *Test) see(machine any) any {
-	if t.Read == nil {
-		return nil
-	}
-	return t.Read(machine)
-}
 
 // avoidWaiting makes the members write their snapshots at once, if the machine waits for that. A run
 // has only one goroutine, so it would hang.
@@ -117,14 +103,10 @@ func (t *Test) verifiable() bool {
 
 // overlapsSnapshots reports whether the machine may take a snapshot before it has written the former one.
 func (t *Test) overlapsSnapshots() bool {
-	copies, err := t.copies(2)
-	if err != nil {
-		return false
-	}
 	const snapshots = 8
 	const eagerCopy = 0 // writes each snapshot at once; the other copy writes them all at the end
 	var states [2][][]byte
-	for i, c := range copies {
+	for i, c := range []replicasim.Copy{t.newCopy(), t.newCopy()} {
 		defer c.Close()
 		var writers []func(io.Writer) error
 		for n := range uint64(snapshots) {

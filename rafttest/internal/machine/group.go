@@ -35,11 +35,7 @@ type machineGroup struct {
 // begin starts a new group on the hosts that the plan names.
 func (r *machineRun) begin(slot, id uint64) {
 	g := &machineGroup{id: id, slot: slot, founders: r.plan.foundersOf(id)}
-	if err := g.truth.begin(r, g); err != nil {
-		r.fail(Recovers, "%v", err)
-		return
-	}
-	r.groups = append(r.groups, g)
+	r.addGroup(g)
 	r.addHost(r.plan.founders)
 	for _, host := range g.founders {
 		r.join(g, host, true)

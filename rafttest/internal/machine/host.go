@@ -184,13 +184,18 @@ func (r *machineRun) ticks(h *machineHost) int {
 	return r.now * (100 + int(r.plan.noise(h.id, 2)%11)) / (105 * stepsPerTick)
 }
 
-// work performs one step of a running host: it passes ticks, messages and finished writes to the
-// host and its members, and sends their messages.
-func (r *machineRun) work(h *machineHost) {
+// tick gives a host a tick, if its clock has advanced.
+func (r *machineRun) tick(h *machineHost) {
 	if ticks := r.ticks(h); ticks > h.lastTick {
 		h.sim.Tick()
 		h.lastTick, h.active = ticks, true
 	}
+}
+
+// work performs one step of a running host: it passes ticks, messages and finished writes to the
+// host and its members, and sends their messages.
+func (r *machineRun) work(h *machineHost) {
+	r.tick(h)
 	err := errors.Join(r.deliver(h), r.write(h))
 	for _, m := range h.members {
 		if err == nil && !h.off {

@@ -68,14 +68,7 @@ func (r *peersRun) perform() *Broken {
 		for range r.plan.founders {
 			r.addServer()
 		}
-		for _, e := range r.plan.events {
-			for r.now < e.at && r.failure == nil {
-				r.step()
-			}
-			if r.failure == nil {
-				r.performEvent(e)
-			}
-		}
+		r.playEvents(r.step, r.performEvent)
 		r.heal()
 	})
 }
@@ -269,10 +262,7 @@ func (r *peersRun) addresses() (all []string) {
 // work is like machineRun.work.
 func (r *peersRun) work(s *peerServer) error {
 	h := s.host
-	if ticks := r.ticks(h); ticks > h.lastTick {
-		h.sim.Tick()
-		h.lastTick, h.active = ticks, true
-	}
+	r.tick(h)
 	r.fetchSnapshot(s.machineMember, func(id uint64) *machineMember {
 		if i := slices.IndexFunc(r.servers, func(other *peerServer) bool { return other.id == id }); i >= 0 {
 			return r.servers[i].machineMember
@@ -328,12 +318,8 @@ func (r *peersRun) enter(s *peerServer, cluster uint64) {
 			r.fail(OneHistory, "%v founds a cluster, although it has seen another one at its Peers since its start", s)
 		}
 		g = &machineGroup{}
-		if err := g.truth.begin(r.machineRun, g); err != nil {
-			r.fail(Recovers, "%v", err)
-			return
-		}
+		r.addGroup(g)
 		r.clusters[cluster] = g
-		r.groups = append(r.groups, g)
 	}
 	s.begun = true
 	s.cluster = cluster

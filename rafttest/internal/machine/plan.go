@@ -304,39 +304,24 @@ const noTimeout = 1_000_000
 func (p *machinePlan) text(command func(n uint64) string) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "seed %d, %d members, snapshots after %d bytes", p.seed, p.founders, p.snapshotBytes)
-	if p.groups > 1 {
-		fmt.Fprintf(&b, groupsSign, p.groups)
+	mention := func(applies bool, text string) {
+		if applies {
+			b.WriteString(text)
+		}
 	}
-	if p.rests {
-		b.WriteString(restsSign)
-	}
-	if p.peers {
-		b.WriteString(peersSign)
-	}
-	if p.trials {
-		b.WriteString(trialsSign)
-	}
-	if p.nonVoter > 0 {
-		fmt.Fprintf(&b, nonVoterSign+"%d", p.nonVoter)
-	}
-	if p.beside {
-		b.WriteString(besideSign)
-	}
-	if p.earlier {
-		b.WriteString(earlierSign)
-	}
-	if p.unnamed {
-		b.WriteString(unnamedSign)
-	}
-	if p.verifyTicks > 0 {
-		fmt.Fprintf(&b, verifySign+"%d ticks", p.verifyTicks)
-	}
+	mention(p.groups > 1, fmt.Sprintf(groupsSign, p.groups))
+	mention(p.rests, restsSign)
+	mention(p.peers, peersSign)
+	mention(p.trials, trialsSign)
+	mention(p.nonVoter > 0, fmt.Sprintf(nonVoterSign+"%d", p.nonVoter))
+	mention(p.beside, besideSign)
+	mention(p.earlier, earlierSign)
+	mention(p.unnamed, unnamedSign)
+	mention(p.verifyTicks > 0, fmt.Sprintf(verifySign+"%d ticks", p.verifyTicks))
 	b.WriteByte('\n')
 	for _, e := range p.events {
 		fmt.Fprintf(&b, "%d %s %d %d %d", e.at, e.what, e.member, e.other, e.length)
-		if e.group != 0 {
-			fmt.Fprintf(&b, groupSign+"%d", e.group)
-		}
+		mention(e.group != 0, fmt.Sprintf(groupSign+"%d", e.group))
 		if e.what == eventDo || e.what == eventDecide {
 			fmt.Fprintf(&b, commentSign+" %s", strings.NewReplacer("\n", " ", "`", "'").Replace(command(e.other)))
 		}

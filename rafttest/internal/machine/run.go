@@ -96,14 +96,18 @@ func (r *machineRun) play() {
 	for _, slot := range r.plan.slots() {
 		r.begin(slot, slot)
 	}
+	r.playEvents(r.step, r.performEvent)
+}
+
+// playEvents performs each event of the plan at its time, until the run fails.
+func (r *machineRun) playEvents(step func(), perform func(machineEvent)) {
 	for _, e := range r.plan.events {
 		for r.now < e.at && r.failure == nil {
-			r.step()
+			step()
 		}
-		if r.failure != nil {
-			break
+		if r.failure == nil {
+			perform(e)
 		}
-		r.performEvent(e)
 	}
 }
 
@@ -139,7 +143,8 @@ func (r *machineRun) fail(rule cluster.Rule, format string, args ...any) {
 
 func (r *machineRun) step() {
 	if r.plan.beside {
-		r.stepOtherCluster()
+		r.beside.step()
+		r.adoptFailure()
 	}
 	r.now++
 	r.keepFaults()

@@ -45,19 +45,16 @@ func (r *machineRun) askState(c *machineClient, e machineEvent) bool {
 
 // backup returns the state of another cluster, which has applied a few commands from number n on.
 func (r *machineRun) backup(n uint64) ([]byte, error) {
-	copies, err := r.copies(1)
-	if err != nil {
-		return nil, err
-	}
-	defer copies[0].Close()
+	c := r.newCopy()
+	defer c.Close()
 	for i := range 1 + r.plan.noise(n, 25)%4 { // fewer than the entries before any restore, so that positions only grow
 		command, err := r.machines.Encode(r.commandNumber(r.plan.seed, n+i))
 		if err != nil {
 			return nil, err
 		}
-		r.apply(copies[0], simhost.Entry{Index: i + 1, Term: 1, Command: command})
+		r.apply(c, simhost.Entry{Index: i + 1, Term: 1, Command: command})
 	}
-	return written(copies[0].Snapshot())
+	return written(c.Snapshot())
 }
 
 // restoreAt returns the client whose state replaces the present one at the last entry, or nil. That needs all
@@ -131,12 +128,10 @@ func (r *machineRun) checkStateCalls(g *machineGroup) {
 		var c *machineClient
 		r.waitUntil(func() bool {
 			if c == nil || errors.Is(c.err, replica.ErrFull) { // a member refuses for a moment after its disk was full
-				before := len(g.truth.clients)
-				r.ask(m, machineEvent{what: kind, other: firstProgramCommand - mostInBurst, length: noTimeout})
-				if len(g.truth.clients) == before {
+				c = r.askFor(m, machineEvent{what: kind, other: firstProgramCommand - mostInBurst, length: noTimeout})
+				if c == nil {
 					return true // this machine cannot be verified
 				}
-				c, m.host.active = g.truth.clients[before], true
 			}
 			return c.over && r.atRest()
 		}, "answer a request to "+kind+" after all faults")

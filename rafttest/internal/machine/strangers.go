@@ -44,11 +44,6 @@ func (r *machineRun) startOtherCluster() {
 	}
 }
 
-func (r *machineRun) stepOtherCluster() {
-	r.beside.step()
-	r.adoptFailure()
-}
-
 func (r *machineRun) adoptFailure() {
 	if f := r.beside.failure; f != nil {
 		r.fail(f.Rule, "in the other cluster on the network: %s", f.Detail)

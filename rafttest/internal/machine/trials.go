@@ -173,7 +173,7 @@ func (r *trialsRun) awaitLeaders() {
 	if !r.work(steps+8*r.patience(), func() bool {
 		return !slices.ContainsFunc(r.groups, func(g *machineGroup) bool {
 			unsettled = g
-			return g.hasMajority(sound) && r.now < g.ledSince+steps
+			return g.hasSoundMajority() && r.now < g.ledSince+steps
 		})
 	}) {
 		r.failIn(unsettled, cluster.Progress, "no leader stays for %d ticks, although a majority works", steps/stepsPerTick)
@@ -202,7 +202,7 @@ func (r *trialsRun) watchFlapping(m *machineMember) {
 		}
 		return false
 	})
-	if returns > mostReturns && m.group.hasMajority(sound) {
+	if returns > mostReturns && m.group.hasSoundMajority() {
 		r.failIn(m.group, cluster.Progress, "%v has become the leader %d times in %d ticks, although its links flap", m, returns, flapSteps/stepsPerTick)
 	}
 }
@@ -216,7 +216,7 @@ func (r *trialsRun) work(steps int, done func() bool) bool {
 		}
 		for _, g := range r.groups {
 			r.noteLeader(g)
-			due := g == r.promised || g.hasMajority(sound)
+			due := g == r.promised || g.hasSoundMajority()
 			for _, m := range g.members {
 				r.call(m, due && m.condition() == sound && !m.leaves)
 			}
@@ -318,7 +318,7 @@ func (r *trialsRun) goesOn(g *machineGroup, format string, args ...any) {
 	served := func(m *machineMember) bool { return r.callers[m].served > r.changed }
 	if !r.work(4*r.patience(), func() bool {
 		return slices.ContainsFunc(g.members, served) &&
-			!slices.ContainsFunc(g.those(sound), func(m *machineMember) bool { return !served(m) })
+			!slices.ContainsFunc(g.soundMembers(), func(m *machineMember) bool { return !served(m) })
 	}) {
 		r.failIn(g, TrueStatus, "%s, but then the commands have stopped", r.promise)
 	}

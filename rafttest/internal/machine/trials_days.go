@@ -34,7 +34,7 @@ func (d deadline) TimeLeft() time.Duration { return time.Duration(d.at-d.run.now
 
 // tryPeak offers several times the commands that the machines can apply.
 func (r *trialsRun) tryPeak(g *machineGroup, e machineEvent) {
-	members := g.those(sound)
+	members := g.soundMembers()
 	for _, m := range members {
 		m.sim.SetCost(costSteps * stepLength)
 		defer m.sim.SetCost(0)

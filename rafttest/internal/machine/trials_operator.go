@@ -15,7 +15,7 @@ import (
 // knowable reports whether the members can know who is needed. They cannot foresee that a link fails again, or that a
 // follower could not send entries if it led. And without a majority, no commands meet a fault.
 func (r *trialsRun) knowable(g *machineGroup) bool {
-	return g.hasMajority(sound) &&
+	return g.hasSoundMajority() &&
 		!slices.ContainsFunc(r.lasting, func(f *lastingFault) bool { return f.kind == faultFlap || f.kind == faultLargeOut })
 }
 
@@ -33,11 +33,10 @@ func (g *machineGroup) votersWithout(m *machineMember) []uint64 {
 }
 
 // turnOff stops the host of a member. how is the argument of faultDown.
-func (r *trialsRun) turnOff(m *machineMember, how uint64) *lastingFault {
+func (r *trialsRun) turnOff(m *machineMember, how uint64) {
 	f := &lastingFault{kind: faultDown, group: m.group, host: m.host, size: int(how), since: r.now, until: r.now + noTimeout/2}
 	r.inflict(f)
 	r.changed = r.now
-	return f
 }
 
 // tryStop asks the voters in turn whether they may stop, and stops each one that says so. The next one is asked at once,
@@ -85,8 +84,8 @@ func (r *trialsRun) trySpare(g *machineGroup, e machineEvent) {
 
 // request makes a request on a sound member other than `not`, and waits for the answer. It returns nil if it cannot be made.
 func (r *trialsRun) request(g *machineGroup, not *machineMember, e machineEvent) *machineClient {
-	members := slices.DeleteFunc(g.those(sound), func(m *machineMember) bool { return m == not })
-	if len(members) == 0 || !g.hasMajority(sound) {
+	members := slices.DeleteFunc(g.soundMembers(), func(m *machineMember) bool { return m == not })
+	if len(members) == 0 || !g.hasSoundMajority() {
 		return nil
 	}
 	c := r.askFor(members[r.plan.noise(uint64(r.now), 403)%uint64(len(members))], e)
@@ -107,7 +106,7 @@ func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
 	}
 	what := []string{eventRemove, eventDemote}[e.other%2]
 	left := g.votersWithout(m)
-	soundLeft := slices.DeleteFunc(g.those(sound), func(m *machineMember) bool { return !slices.Contains(left, m.host.id) })
+	soundLeft := slices.DeleteFunc(g.soundMembers(), func(m *machineMember) bool { return !slices.Contains(left, m.host.id) })
 	safe := 2*len(soundLeft) > len(left)
 	m.leaves = true
 	c := r.request(g, m, machineEvent{what: what, other: m.host.id})
@@ -124,7 +123,7 @@ func (r *trialsRun) tryRemove(g *machineGroup, e machineEvent) {
 // tryAdd checks that a new member gets the state and its role, although the faults go on.
 func (r *trialsRun) tryAdd(g *machineGroup, e machineEvent) {
 	id := uint64(len(r.hosts)) + 1
-	if id > mostMachineHosts || !g.hasMajority(sound) || len(g.those(sound)) == 0 {
+	if id > mostMachineHosts || !g.hasSoundMajority() || len(g.soundMembers()) == 0 {
 		return
 	}
 	m := r.join(g, id, false)

@@ -57,9 +57,8 @@ func (f *lastingFault) leaves(m *machineMember) condition {
 	return doubtful
 }
 
-// those returns the members in at least this condition.
-func (g *machineGroup) those(least condition) []*machineMember {
-	return slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return m.condition() < least })
+func (g *machineGroup) soundMembers() []*machineMember {
+	return slices.DeleteFunc(slices.Clone(g.members), func(m *machineMember) bool { return m.condition() != sound })
 }
 
 // spare returns by how many the voters in at least this condition exceed a majority. Of the two ends of a broken link, one counts.
@@ -78,9 +77,9 @@ func (g *machineGroup) spare(voters []uint64, least condition) int {
 	return count - majority
 }
 
-func (g *machineGroup) hasMajority(least condition) bool {
+func (g *machineGroup) hasSoundMajority() bool {
 	v := g.newest()
-	return g.spare(v.Voters, least) >= 0 && (len(v.Outgoing) == 0 || g.spare(v.Outgoing, least) >= 0)
+	return g.spare(v.Voters, sound) >= 0 && (len(v.Outgoing) == 0 || g.spare(v.Outgoing, sound) >= 0)
 }
 
 // alarm returns what a member reports that it should not in a healthy group, or "".
@@ -168,7 +167,7 @@ var causes = map[string]string{
 // checkStatus checks what the members say once the faults must be known.
 func (r *trialsRun) checkStatus() {
 	for _, g := range r.groups {
-		if r.failure != nil || !g.hasMajority(sound) {
+		if r.failure != nil || !g.hasSoundMajority() {
 			continue // without commands, a fault may not show
 		}
 		if slices.ContainsFunc(g.members, isFlappingLeader) {
@@ -192,7 +191,7 @@ func (r *trialsRun) servesBesideBrokenLink(m *machineMember) bool {
 	if len(r.lasting) != 1 || r.lasting[0].other == nil || m.sim == nil || m.aside {
 		return false
 	}
-	return slices.ContainsFunc(m.group.those(sound), func(other *machineMember) bool { return other.sim.View().Leads.Term != 0 })
+	return slices.ContainsFunc(m.group.soundMembers(), func(other *machineMember) bool { return other.sim.View().Leads.Term != 0 })
 }
 
 func isFlappingLeader(m *machineMember) bool {

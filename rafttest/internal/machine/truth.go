@@ -74,15 +74,10 @@ func (c *machineClient) describe() string {
 	return "the request to " + c.what
 }
 
-func (t *machineTruth) begin(r *machineRun, g *machineGroup) error {
-	t.r = r
-	t.group = g
-	t.places = map[simhost.Tag]uint64{}
-	copies, err := r.copies(1)
-	if err == nil {
-		t.model = copies[0]
-	}
-	return err
+// addGroup gives a new group an empty log, and adds it to the run.
+func (r *machineRun) addGroup(g *machineGroup) {
+	g.truth = machineTruth{r: r, group: g, model: r.newCopy(), places: map[simhost.Tag]uint64{}}
+	r.groups = append(r.groups, g)
 }
 
 func (t *machineTruth) last() uint64 { return uint64(len(t.entries)) }
@@ -263,13 +258,9 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 	if t.r.Read == nil {
 		return
 	}
-	want, err := t.stateAt(at)
-	if err != nil {
-		t.r.fail(Recovers, "%v", err)
-		return
-	}
+	want := t.stateAt(at)
 	var have any
-	m.sim.See(func(machine any) { have = t.r.see(machine) })
+	m.sim.See(func(machine any) { have = t.r.Read(machine) })
 	if !contract.Equal(want, have) {
 		t.r.fail(SingleCopy, "%s on %v after the entry at %d sees %s; a single copy of the machine shows %s", what, m, at, show(have), show(want)+contract.Where(want, have))
 	}
@@ -277,21 +268,17 @@ func (t *machineTruth) checkRead(m *machineMember, minIndex uint64, what string)
 
 // stateAt returns the state of a single copy of the machine that has applied the log up to the
 // given index.
-func (t *machineTruth) stateAt(index uint64) (any, error) {
+func (t *machineTruth) stateAt(index uint64) any {
 	if t.reader == nil || t.readerIndex > index {
 		if t.reader != nil {
 			t.reader.Close()
 		}
-		copies, err := t.r.copies(1)
-		if err != nil {
-			return nil, err
-		}
-		t.reader, t.readerIndex = copies[0], 0
+		t.reader, t.readerIndex = t.r.newCopy(), 0
 	}
 	for ; t.readerIndex < index; t.readerIndex++ {
 		t.execute(t.reader, &t.entries[t.readerIndex])
 	}
-	return t.r.see(t.reader.Machine()), nil
+	return t.r.Read(t.reader.Machine())
 }
 
 // checkEnd checks the members' final states, and the errors that clients got. Each running member
