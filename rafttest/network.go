@@ -237,10 +237,8 @@ func (n *Network) Running(id uint64) bool {
 	if s == nil || s.process == nil {
 		return false
 	}
-	if member, ok := s.process.program.(interface{ Done() <-chan struct{} }); ok && notify.IsClosed(member.Done()) {
-		return false
-	}
-	return true
+	member, ok := s.process.program.(interface{ Done() <-chan struct{} })
+	return !ok || !notify.IsClosed(member.Done())
 }
 
 // take removes the process of a server, and returns it. The result is nil if there is none.

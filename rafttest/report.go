@@ -119,11 +119,8 @@ func (f *Failure) write(dir string, o Options, test GoTest) error {
 	var files []schedule.File
 	if f.Result.Events <= schedule.MaxTraced {
 		run, err := f.trace(o)
-		if err != nil {
+		if err != nil || run == nil {
 			return err
-		}
-		if run == nil {
-			return nil
 		}
 		files = append(files, schedule.File{Name: "run.txt", Write: func(w io.Writer) error { return trace.WriteText(w, run) }})
 		if f.Schedule == nil {

@@ -50,7 +50,7 @@ func parseExplore(args []string, std streams) (*exploreFlags, error) {
 	var bounds boundList
 	var states uint64
 	var parallel int
-	set.Var(&bounds, "bounds", "")
+	set.Func("bounds", "", bounds.Set)
 	durationVar(set, &f.limit, "for", 0)
 	numberVar(set, &states, "states", 0)
 	countVar(set, &parallel, "parallel", runtime.GOMAXPROCS(0))
@@ -97,15 +97,11 @@ func chooseModels(names []string) ([]rafttest.Model, error) {
 
 // boundList is the value of the flag -bounds, such as drops=2,reads=many. It says how often each
 // kind of event may happen in a model.
-type boundList struct {
-	text   string
-	bounds map[int]int64 // the key is the index of a field in rafttest.Budget
-}
-
-func (b *boundList) String() string { return b.text }
+type boundList map[int]int64 // the key is the index of a field in rafttest.Budget
 
 func (b *boundList) Set(text string) error {
-	*b = boundList{text: text, bounds: map[int]int64{}}
+	bounds := boundList{}
+	*b = bounds
 	for word := range strings.SplitSeq(text, ",") {
 		name, value, _ := strings.Cut(strings.TrimSpace(word), "=")
 		field := slices.Index(fieldNames[rafttest.Budget](), name)
@@ -113,9 +109,9 @@ func (b *boundList) Set(text string) error {
 			return fmt.Errorf("there is no bound %q; there are %s", name, strings.Join(fieldNames[rafttest.Budget](), " "))
 		}
 		n, err := strconv.ParseUint(value, 10, 31)
-		b.bounds[field] = int64(n)
+		bounds[field] = int64(n)
 		if value == "many" {
-			b.bounds[field], err = rafttest.Many, nil
+			bounds[field], err = rafttest.Many, nil
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %q is neither a number nor many", name, value)
@@ -124,9 +120,9 @@ func (b *boundList) Set(text string) error {
 	return nil
 }
 
-func (b *boundList) apply(budget *rafttest.Budget) {
+func (b boundList) apply(budget *rafttest.Budget) {
 	to := reflect.ValueOf(budget).Elem()
-	for field, bound := range b.bounds {
+	for field, bound := range b {
 		to.Field(field).SetInt(bound)
 	}
 }

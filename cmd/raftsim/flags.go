@@ -15,7 +15,7 @@ import (
 
 func newFlags(name, text string, std streams) *flag.FlagSet {
 	set := flag.NewFlagSet(name, flag.ContinueOnError)
-	set.SetOutput(std.err)
+	set.SetOutput(io.Discard)
 	set.Usage = func() { std.sayf("%s", text) }
 	return set
 }
@@ -24,12 +24,10 @@ func newFlags(name, text string, std streams) *flag.FlagSet {
 func parseFlags(set *flag.FlagSet, args []string) error {
 	usage := set.Usage
 	set.Usage = func() {}
-	set.SetOutput(io.Discard)
 	err := set.Parse(args)
 	if errors.Is(err, flag.ErrHelp) {
 		usage()
-	}
-	if err != nil && !errors.Is(err, flag.ErrHelp) {
+	} else if err != nil {
 		return fmt.Errorf("%w; see raftsim %s -h", err, set.Name())
 	}
 	return err

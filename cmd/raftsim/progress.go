@@ -40,7 +40,7 @@ func (p *progress) show(passed time.Duration, line string) {
 
 // clear removes the line from a terminal, so that something else can be written.
 func (p *progress) clear() {
-	if p.terminal && p.width > 0 {
+	if p.width > 0 {
 		_, _ = fmt.Fprintf(p.out, "\r%s\r", strings.Repeat(" ", p.width))
 		p.width = 0
 	}

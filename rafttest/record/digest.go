@@ -121,8 +121,6 @@ func (d digest) message(m *raftpb.Message) digest {
 
 func digestOf(err error) digest { return digest(0).error(err) }
 
-func digestOfConf(cs *raftpb.ConfState, err error) digest { return digestOf(err).confState(cs) }
-
 func digestOfReady(rd raft.Ready, err error) digest {
 	d := digestOf(err)
 	if rd.SoftState != nil {

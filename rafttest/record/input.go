@@ -267,12 +267,9 @@ func libraryVersion() string {
 	if !ok {
 		return ""
 	}
-	if info.Main.Path == modulePath {
-		return info.Main.Version
-	}
-	for _, dep := range info.Deps {
-		if dep.Path == modulePath {
-			return dep.Version
+	for _, module := range append(info.Deps, &info.Main) {
+		if module.Path == modulePath {
+			return module.Version
 		}
 	}
 	return ""

@@ -257,20 +257,12 @@ func (f *fields) answer(rec *record) {
 	}
 	switch rec.kind {
 	case recInitialState:
-		hs, cs := &raftpb.HardState{}, &raftpb.ConfState{}
-		if f.optional(hs) {
-			rec.hardState = hs
-		}
-		if f.optional(cs) {
-			rec.confState = cs
-		}
+		rec.hardState = optional(f, &raftpb.HardState{})
+		rec.confState = optional(f, &raftpb.ConfState{})
 	case recEntries:
 		rec.entries = f.entries()
 	case recSnapshot:
-		s := &raftpb.Snapshot{}
-		if f.optional(s) {
-			rec.snapshot = s
-		}
+		rec.snapshot = optional(f, &raftpb.Snapshot{})
 	default:
 		rec.number = f.uint()
 	}
@@ -357,18 +349,16 @@ func (f *fields) message(m proto.Message) {
 	}
 }
 
-// optional reads whether there is a message, and decodes it into m.
-func (f *fields) optional(m proto.Message) (there bool) {
-	switch b := f.byte(); b {
-	case 0:
-		return false
-	case 1:
+// optional decodes a message into m, and returns m. It returns nil if the record has no message.
+func optional[M proto.Message](f *fields, m M) (none M) {
+	switch b := f.byte(); {
+	case b == 1:
 		f.message(m)
-		return true
-	default:
+		return m
+	case b > 1:
 		f.fail("%d is not a boolean", b)
-		return false
 	}
+	return none
 }
 
 func (f *fields) change() raftpb.ConfChangeI {
@@ -434,11 +424,7 @@ func (f *fields) settings(version byte) settings {
 // holes reads the positions of the entries that were nil in the recorded message, and sets these
 // entries of m to nil.
 func (f *fields) holes(m *raftpb.Message) {
-	for f.err == nil {
-		i := f.uint()
-		if i == 0 {
-			return
-		}
+	for i := f.uint(); i != 0; i = f.uint() {
 		if i > uint64(len(m.Entries)) {
 			f.fail("there is no entry %d in a message with %d entries", i, len(m.Entries))
 			return

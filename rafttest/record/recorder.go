@@ -1,6 +1,7 @@
 package record
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"hash/crc32"
@@ -194,8 +195,4 @@ func (r *recorder) flush() {
 	}
 }
 
-func (r *recorder) fail(err error) {
-	if r.err == nil {
-		r.err = err
-	}
-}
+func (r *recorder) fail(err error) { r.err = cmp.Or(r.err, err) }

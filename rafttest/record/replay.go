@@ -320,7 +320,7 @@ func (s *Step) result(digests bool) (kind Kind, value uint64) {
 	case s.Kind == KindReady || s.Kind == KindTakeAcks:
 		return recDigest, uint64(digestOfReady(s.Ready, s.Err))
 	case s.Kind == KindApplyConfChange:
-		return recDigest, uint64(digestOfConf(s.ConfState, s.Err))
+		return recDigest, uint64(digestOf(s.Err).confState(s.ConfState))
 	case s.Err != nil:
 		return recDigest, uint64(digestOf(s.Err))
 	}

@@ -2,6 +2,7 @@ package record
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
@@ -105,10 +106,6 @@ func (e *storedError) Error() string { return e.text }
 
 // Is reports true for each sentinel that the original error matched.
 func (e *storedError) Is(target error) bool {
-	for i, s := range sentinels {
-		if target == s {
-			return e.kinds&(1<<i) != 0
-		}
-	}
-	return false
+	i := slices.Index(sentinels, target)
+	return i >= 0 && e.kinds&(1<<i) != 0
 }

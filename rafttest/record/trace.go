@@ -395,7 +395,6 @@ func (l *logView) appendOwn(s Step, last uint64) {
 // gap between the entries in the view and the new ones. To avoid this gap, begin first empties the
 // view.
 func (l *logView) begin(st raft.BasicStatus) {
-	l.from = max(l.first, 1)
 	if l.first == 0 || l.last() < st.LastIndex {
 		l.reset(st.LastIndex + 1)
 		if len(l.reads) > 0 && l.reads[len(l.reads)-1].GetIndex() == st.LastIndex {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
 	"sync"
 
 	"github.com/stretchr/testify/require"
@@ -160,10 +161,7 @@ func (w *growingLog) write(s Store) error {
 		w.term++
 		from = w.committed + 1 + w.rng.Uint64N(w.last-w.committed+1)
 	}
-	var terms []uint64
-	for range 1 + w.rng.IntN(8) {
-		terms = append(terms, w.term)
-	}
+	terms := slices.Repeat([]uint64{w.term}, 1+w.rng.IntN(8))
 	w.last = from + uint64(len(terms)) - 1
 	w.committed += w.rng.Uint64N(w.last - w.committed + 1)
 	if err := s.Save(nil, run(from, terms...), hardState(w.term, w.committed)); err != nil {

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -98,9 +99,7 @@ type lineReader struct {
 }
 
 func (r *lineReader) fail(format string, args ...any) {
-	if r.err == nil {
-		r.err = fmt.Errorf(format, args...)
-	}
+	r.err = cmp.Or(r.err, fmt.Errorf(format, args...))
 }
 
 // word returns the next word, or "" at the end. A quoted value may contain spaces: data:"a b" is

@@ -106,7 +106,12 @@ func (c *Cluster) checkWholeState(m *Member, index uint64) {
 // broken records that a member breaks a rule. The caller can add the log entries that show the
 // violation.
 func (c *Cluster) broken(rule Rule, m *Member, format string, args ...any) *Violation {
-	v := &Violation{Rule: rule, Detail: fmt.Sprintf("member %d: ", m.ID) + fmt.Sprintf(format, args...), Members: []uint64{m.ID}}
+	return c.failAt(rule, m, fmt.Sprintf("member %d: ", m.ID)+fmt.Sprintf(format, args...))
+}
+
+// failAt is like broken, but does not name the member in the text.
+func (c *Cluster) failAt(rule Rule, m *Member, detail string) *Violation {
+	v := &Violation{Rule: rule, Detail: detail, Members: []uint64{m.ID}}
 	c.Fail(v)
 	return v
 }
@@ -137,10 +142,7 @@ func (c *Cluster) checkCommit(m *Member, s *raft.BasicStatus, from uint64) {
 		}
 		switch n := uint64(len(t.committed)); {
 		case i >= n:
-			for uint64(len(t.committed)) < i {
-				t.committed = append(t.committed, committedEntry{})
-			}
-			t.committed = append(t.committed, committedEntry{term: term, by: s.Term})
+			*at(&t.committed, i) = committedEntry{term: term, by: s.Term}
 			if t.changesConfig(i, term) {
 				t.changes = append(t.changes, i)
 			}

@@ -141,7 +141,7 @@ func (c *Cluster) perform(a *Action) (done bool) {
 	if !c.act(m, a) {
 		return false
 	}
-	if m != nil && m.Up() {
+	if m.Up() {
 		c.pump(m)
 		c.checkMember(m)
 	}
@@ -165,7 +165,7 @@ func (c *Cluster) act(m *Member, a *Action) bool {
 	case ActCorrupt:
 		return m != nil && c.corrupt(m, a.N)
 	}
-	if m == nil || !m.Up() {
+	if !m.Up() {
 		return false
 	}
 	if m.Paused && !wakes(a.Kind) {

@@ -87,16 +87,15 @@ func (d *disk) replacedBy(w *write) uint64 {
 // crash makes the first n units (snapshots, entries or hard states) of the pending writes durable,
 // and drops the rest. If n is 0, the disk also loses a hard state that was not synced.
 func (d *disk) crash(n uint64) {
-	forget := n == 0 && d.hardSynced != d.hard
+	if n == 0 {
+		d.hard = d.hardSynced
+	}
 	for i := range d.Writes {
 		w := &d.Writes[i]
-		d.put(w, min(n, w.Units()))
+		d.put(w, n)
 		n -= min(n, w.Units())
 	}
 	d.Writes = nil
-	if forget {
-		d.hard = d.hardSynced
-	}
 }
 
 // reset replaces the whole log with a snapshot.

@@ -109,9 +109,6 @@ func (h *history) refused(op Request) {
 // unfinished, because it may still take effect at any time. A read is removed, because it has no
 // effect.
 func (h *history) giveUp(client uint16) {
-	if h == nil {
-		return
-	}
 	if o := h.pending(client); o != nil && o.read {
 		o.op.Number = 0
 	}

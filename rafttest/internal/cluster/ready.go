@@ -93,7 +93,7 @@ func (c *Cluster) noteError(m *Member, err error) {
 	case errors.Is(err, raft.ErrDataLoss), errors.Is(err, errCorrupt):
 		c.stopOnError(m, err)
 	case errors.Is(err, raft.ErrAck):
-		c.Fail(&Violation{Rule: NoFalseAlarm, Detail: err.Error(), Members: []uint64{m.ID}})
+		c.failAt(NoFalseAlarm, m, err.Error())
 	}
 }
 
@@ -104,9 +104,7 @@ func (c *Cluster) stopOnError(m *Member, err error) {
 		return
 	}
 	if m.Disk.corrupt == 0 || !errors.Is(err, errCorrupt) {
-		c.Fail(&Violation{
-			Rule: NoFalseAlarm, Detail: "a member stops although its disk is intact: " + err.Error(), Members: []uint64{m.ID},
-		})
+		c.failAt(NoFalseAlarm, m, "a member stops although its disk is intact: "+err.Error())
 	}
 	c.Mark(marks.DamagedEntryRead)
 	c.stop(m, 0)

@@ -58,25 +58,15 @@ func (c *Cluster) OpenChange() bool {
 		known = c.Truth.Configs[n-1].Index
 	}
 	open := func(e *raftpb.Entry) bool { return e.GetIndex() > known && e.GetType() != raftpb.EntryNormal }
+	writesOpen := func(w write) bool { return slices.ContainsFunc(w.entries, open) }
 	for _, m := range c.Members {
-		for _, ents := range c.logsOf(m) {
-			if slices.ContainsFunc(ents, open) {
-				return true
-			}
+		if slices.ContainsFunc(m.Disk.entries, open) || slices.ContainsFunc(m.Disk.Writes, writesOpen) {
+			return true
 		}
 	}
 	return slices.ContainsFunc(c.InFlight, func(p *Packet) bool {
 		return p.Message.GetType() == raftpb.MsgApp && slices.ContainsFunc(p.Message.GetEntries(), open)
 	})
-}
-
-// logsOf returns the entries on a member's disk and in its pending writes.
-func (c *Cluster) logsOf(m *Member) [][]*raftpb.Entry {
-	logs := [][]*raftpb.Entry{m.Disk.entries}
-	for i := range m.Disk.Writes {
-		logs = append(logs, m.Disk.Writes[i].entries)
-	}
-	return logs
 }
 
 // QuorumWithout reports whether the cluster can elect a leader and commit entries without the
@@ -90,10 +80,8 @@ func (c *Cluster) QuorumWithout(excluded []uint64) bool {
 	known := max(c.commitWithout(excluded), c.Truth.bootstrapped)
 	configs := c.Truth.Configs
 	for i := range configs {
-		if i+1 < len(configs) && configs[i+1].Index <= known {
-			continue
-		}
-		if !c.hasQuorum(configs[i].State, excluded) {
+		superseded := i+1 < len(configs) && configs[i+1].Index <= known
+		if !superseded && !c.hasQuorum(configs[i].State, excluded) {
 			return false
 		}
 	}

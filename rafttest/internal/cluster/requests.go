@@ -58,11 +58,7 @@ func (c *Cluster) read(m *Member, data []byte) {
 func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 	i := slices.IndexFunc(m.Reads, func(r read) bool { return r.id == rs.ID })
 	if i < 0 || m.Reads[i].index > 0 {
-		c.Fail(&Violation{
-			Rule:    ReadsAreAnsweredOnce,
-			Detail:  fmt.Sprintf("Ready returns an answer to read %d, which does not wait for one", rs.ID),
-			Members: []uint64{m.ID},
-		})
+		c.failAt(ReadsAreAnsweredOnce, m, fmt.Sprintf("Ready returns an answer to read %d, which does not wait for one", rs.ID))
 		return
 	}
 	r := &m.Reads[i]
@@ -75,11 +71,8 @@ func (c *Cluster) readAnswered(m *Member, rs *raft.ReadState) {
 	case rs.Index >= uint64(len(c.Truth.committed)) && rs.Index > m.Node.BasicStatus().Commit:
 		c.broken(ReadsAreAnsweredOnce, m, "a read got index %d, which is not committed: it may wait for ever", rs.Index)
 	case rs.Index < r.floor:
-		c.Fail(&Violation{
-			Rule:    ReadsAreFresh,
-			Detail:  fmt.Sprintf("a read got index %d, but entries up to %d were committed when it was requested", rs.Index, r.floor),
-			Members: []uint64{m.ID}, Cells: []Cell{{Member: m.ID, Index: r.floor}},
-		})
+		c.failAt(ReadsAreFresh, m, fmt.Sprintf("a read got index %d, but entries up to %d were committed when it was requested",
+			rs.Index, r.floor)).at(m, r.floor)
 	}
 	if r.floor > 0 {
 		c.Mark(marks.ReadsAreFreshChecked)
@@ -166,7 +159,7 @@ func (c *Cluster) applySnapshot(m *Member, s *raftpb.Snapshot) {
 	meta := s.GetMetadata()
 	c.checkSnapshot(m, s)
 	if err := m.machine.restore(s.GetData()); err != nil {
-		c.Fail(&Violation{Rule: StateMachineSafety, Detail: err.Error(), Members: []uint64{m.ID}})
+		c.failAt(StateMachineSafety, m, err.Error())
 	}
 	m.Applied = meta.GetIndex()
 	m.Config = meta.GetConfState()
@@ -192,7 +185,7 @@ func (c *Cluster) applyEntry(m *Member, e *raftpb.Entry) {
 func (c *Cluster) applyChange(m *Member, e *raftpb.Entry) {
 	cc, err := raftpb.DecodeConfChange(e)
 	if err != nil {
-		c.Fail(&Violation{Rule: ConfigurationSafety, Detail: err.Error(), Members: []uint64{m.ID}})
+		c.failAt(ConfigurationSafety, m, err.Error())
 		return
 	}
 	conf, err := m.Node.ApplyConfChange(cc)
@@ -217,10 +210,8 @@ func (c *Cluster) compact(m *Member, keep uint64) bool {
 	if m.Applied <= taken || m.Applied <= d.Start.Index || m.Applied > d.Last() || d.hard.GetCommit() < m.Applied {
 		return false
 	}
-	for i := range d.Writes {
-		if d.Writes[i].snapshot != nil {
-			return false // the pending snapshot will replace the whole log
-		}
+	if slices.ContainsFunc(d.Writes, func(w write) bool { return w.snapshot != nil }) {
+		return false // the pending snapshot will replace the whole log
 	}
 	term, _ := d.termAt(m.Applied)
 	d.Sync()
@@ -229,7 +220,7 @@ func (c *Cluster) compact(m *Member, keep uint64) bool {
 		Metadata: &raftpb.SnapshotMetadata{Index: m.Applied, Term: term, ConfState: m.Config},
 	}
 	if m.Applied > keep {
-		d.compact(max(m.Applied-keep, d.Start.Index))
+		d.compact(m.Applied - keep)
 	}
 	c.Mark(marks.LogCompacted)
 	return true

@@ -125,11 +125,7 @@ func (c *Cluster) startFailed(m *Member, err error) {
 	m.Node = nil
 	m.Lost = true
 	if m.Disk.corrupt == 0 || !errors.Is(err, errCorrupt) {
-		c.Fail(&Violation{
-			Rule:    NoFalseAlarm,
-			Detail:  "a member does not start although its disk is intact: " + err.Error(),
-			Members: []uint64{m.ID},
-		})
+		c.failAt(NoFalseAlarm, m, "a member does not start although its disk is intact: "+err.Error())
 	}
 	c.Mark(marks.DamagedDiskNoticedAtStart)
 }
@@ -140,18 +136,13 @@ func (c *Cluster) boot(m *Member, options uint64) error {
 	cfg.Storage = m.Disk
 	m.starts++
 	cfg.Rand = drawn{pcg: rand.NewPCG(c.Setup.Seed^m.ID<<32, m.starts), alwaysMax: c.Setup.FixedTimeouts}
-	if s := m.Disk.LastSnapshot; s != nil {
-		cfg.Applied = s.GetMetadata().GetIndex()
-	}
+	cfg.Applied = m.Disk.LastSnapshot.GetMetadata().GetIndex()
 	rn, err := raft.NewRawNode(cfg)
 	if err != nil {
 		return err
 	}
 	m.Node, m.Started = rn, true
 	m.machine = sessions{inner: c.newMachine()}
-	m.Batches = nil
-	m.Reads = nil
-	m.bound = nil
 	m.leaderEpoch = membership{}
 	m.Config = m.Disk.LastSnapshot.GetMetadata().GetConfState()
 	m.Applied = m.Disk.Start.Index

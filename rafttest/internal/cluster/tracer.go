@@ -11,9 +11,9 @@ import (
 
 type tracer struct {
 	c *Cluster
-	// next is the watcher that the tracer replaces. The tracer passes all events on to it.
-	next watcher
-	t    trace.Trace
+	// The tracer replaces this watcher, and passes all events on to it.
+	watcher
+	t trace.Trace
 	// messages are all messages in the trace.
 	messages []*raftpb.Message
 	before   uint64 // the number of messages sent before the trace began
@@ -29,7 +29,7 @@ func (c *Cluster) Traced() bool { return c.tracer != nil }
 
 // StartTracer starts to trace a cluster.
 func StartTracer(c *Cluster) *tracer {
-	t := &tracer{c: c, next: c.watch, before: c.sent}
+	t := &tracer{c: c, watcher: c.watch, before: c.sent}
 	c.watch, c.tracer = t, t
 	for _, m := range c.Members {
 		t.event(trace.Event{Kind: trace.Start, Member: m.ID, State: t.state(m)})
@@ -122,11 +122,11 @@ func (t *tracer) Sent(p *Packet) {
 	}
 	t.t.Messages = append(t.t.Messages, m)
 	t.messages = append(t.messages, p.Message)
-	t.next.Sent(p)
+	t.watcher.Sent(p)
 }
 
 func (t *tracer) Answered(op Request) {
-	t.next.Answered(op)
+	t.watcher.Answered(op)
 	h := t.c.history
 	if h == nil {
 		return
@@ -138,8 +138,6 @@ func (t *tracer) Answered(op Request) {
 		}
 	}
 }
-
-func (t *tracer) Configured(m *Member) { t.next.Configured(m) }
 
 // Note records an event that is not an action.
 func (c *Cluster) Note(kind trace.Kind, format string, args ...any) {

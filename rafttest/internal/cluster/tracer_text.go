@@ -5,6 +5,8 @@ import (
 	"strconv"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/trace"
@@ -92,14 +94,10 @@ func (t *tracer) describeBatch(id uint64) string {
 		return ""
 	}
 	b := m.Batches[0]
-	var parts []string
 	if b.Snapshot != nil {
-		parts = append(parts, "the snapshot of "+decimal(b.Snapshot.GetMetadata().GetIndex())+" entries")
+		return "the snapshot of " + decimal(b.Snapshot.GetMetadata().GetIndex()) + " entries"
 	}
-	if n := len(b.Entries); n > 0 {
-		parts = append(parts, fmt.Sprintf("entries %d to %d", b.Entries[0].GetIndex(), b.Entries[n-1].GetIndex()))
-	}
-	return strings.Join(parts, ", ")
+	return fmt.Sprintf("entries %d to %d", b.Entries[0].GetIndex(), b.Entries[len(b.Entries)-1].GetIndex())
 }
 
 func describeData(data []byte) string {
@@ -140,20 +138,14 @@ func (o *clientOp) describeAnswer() string {
 // describeMessage formats a message. It omits the type, the sender, the receiver, and the identifiers
 // of client operations.
 func describeMessage(m *raftpb.Message) string {
-	shown := &raftpb.Message{
-		Type: m.Type, To: m.To, From: m.From, Term: m.Term, LogTerm: m.LogTerm, Index: m.Index, Commit: m.Commit,
-		Reject: m.Reject, RejectHint: m.RejectHint, Context: m.Context, Vote: m.Vote, Epoch: m.Epoch,
-		NoAck: m.NoAck, FollowerCommit: m.FollowerCommit,
-	}
-	for _, e := range m.Entries {
-		s := &raftpb.Entry{Type: e.Type, Term: e.Term, Index: e.Index, Data: e.Data}
+	shown := proto.CloneOf(m)
+	for _, e := range shown.Entries {
 		if _, command, ok := RequestOf(e.Data); ok && e.Type == raftpb.EntryNormal {
-			s.Data = command
+			e.Data = command
 		}
-		shown.Entries = append(shown.Entries, s)
 	}
-	if s := m.Snapshot; s != nil {
-		shown.Snapshot = &raftpb.Snapshot{Metadata: s.Metadata}
+	if shown.Snapshot != nil {
+		shown.Snapshot.Data = nil
 	}
 	_, text, _ := strings.Cut(raftpb.DescribeMessage(shown), " ") // cut off sender and receiver
 	_, text, _ = strings.Cut(text, " ")                           // cut off the type

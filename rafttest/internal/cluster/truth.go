@@ -63,15 +63,9 @@ func (t *Truth) Commit() uint64 {
 func (t *Truth) note(e *raftpb.Entry, prevTerm uint64) (other knownEntry, contradicts bool) {
 	known := at(&t.known, e.GetIndex())
 	for _, k := range *known {
-		switch {
-		case k.entry == e && k.prevTerm == prevTerm:
-			return knownEntry{}, false
-		case k.entry.GetTerm() != e.GetTerm():
-			continue
-		case k.prevTerm == prevTerm && k.entry.GetType() == e.GetType() && bytes.Equal(k.entry.GetData(), e.GetData()):
-			return knownEntry{}, false
-		default:
-			return k, true
+		if k.entry.GetTerm() == e.GetTerm() {
+			sameContents := k.entry == e || k.entry.GetType() == e.GetType() && bytes.Equal(k.entry.GetData(), e.GetData())
+			return k, !sameContents || k.prevTerm != prevTerm
 		}
 	}
 	*known = append(*known, knownEntry{entry: e, prevTerm: prevTerm})

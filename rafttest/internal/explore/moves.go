@@ -1,6 +1,8 @@
 package explore
 
 import (
+	"slices"
+
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
@@ -128,7 +130,7 @@ func (x *explorer) timeMoves(n *node, id uint8, m *facts, to []move) []move {
 			tick.drops = uint8(lost)
 			to = x.addIfAllowed(n, to, tick)
 		}
-	case m.term < x.lastTerm:
+	case m.term < uint64(x.model.Budget.Terms):
 		to = x.addIfAllowed(n, to, move{kind: cluster.ActTimeout, spends: spendTimeout, member: id})
 	}
 	return to
@@ -168,7 +170,7 @@ func (x *explorer) requests(n *node, id uint8, m *facts, to []move) []move {
 		if target != id && m.members&(1<<i) != 0 {
 			to = x.addIfAllowed(n, to, move{kind: cluster.ActTransfer, spends: spendTransfer, member: id, target: target})
 		}
-		if m.snapshotPending&(1<<i) != 0 && !x.snapshotFlies(n, id, target) {
+		if m.snapshotPending&(1<<i) != 0 && !x.flies(n, id, target, raftpb.MsgSnap) {
 			to = append(to,
 				move{kind: cluster.ActSnapshotDone, member: id, target: target},
 				move{kind: cluster.ActSnapshotFailed, member: id, target: target})
@@ -177,13 +179,11 @@ func (x *explorer) requests(n *node, id uint8, m *facts, to []move) []move {
 	return to
 }
 
-func (x *explorer) snapshotFlies(n *node, from, to uint8) bool {
-	for _, id := range n.links[linkNumber(uint64(from), uint64(to))] {
-		if x.messages.at(id).Type == raftpb.MsgSnap {
-			return true
-		}
-	}
-	return false
+// flies reports whether a message of one of these types is on its way between two members.
+func (x *explorer) flies(n *node, from, to uint8, types ...raftpb.MessageType) bool {
+	return slices.ContainsFunc(n.links[linkNumber(uint64(from), uint64(to))], func(id uint32) bool {
+		return slices.Contains(types, x.messages.at(id).Type)
+	})
 }
 
 // addCrashesBefore appends variants of each move in to[from:], in which the member crashes first.

@@ -1,8 +1,6 @@
 package explore
 
 import (
-	"slices"
-
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/internal/cluster"
 )
@@ -27,12 +25,8 @@ func (x *explorer) hookMoves(n *node, id uint8, to []move) []move {
 }
 
 func (x *explorer) isAskedToVote(n *node, id uint8) bool {
-	asks := func(message uint32) bool {
-		t := x.messages.at(message).Type
-		return t == raftpb.MsgPreVote || t == raftpb.MsgVote
-	}
 	for i := range x.size {
-		if slices.ContainsFunc(n.links[linkNumber(uint64(i+1), uint64(id))], asks) {
+		if x.flies(n, uint8(i+1), id, raftpb.MsgPreVote, raftpb.MsgVote) {
 			return true
 		}
 	}

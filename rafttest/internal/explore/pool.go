@@ -98,8 +98,7 @@ type facts struct {
 	campaigns       bool
 	term            uint64
 	durableTerm     uint64
-	commit, last    uint64
-	applied         uint64
+	commit          uint64
 	units           int // the number of snapshots, entries and hard states in pending writes
 	writes          int
 	batches         int
@@ -131,8 +130,6 @@ func factsOf(m *cluster.Member) facts {
 	f.campaigns = s.RaftState == raft.StateCandidate || s.RaftState == raft.StatePreCandidate
 	f.term = s.Term
 	f.commit = s.Commit
-	f.last = s.LastIndex
-	f.applied = s.Applied
 	f.leads = s.RaftState == raft.StateLeader
 	for id := uint64(1); id <= maxExplored; id++ {
 		if cluster.InConfig(m.Config, id) {
@@ -173,8 +170,7 @@ func (w *worker) keepMember(m *cluster.Member, all []*cluster.Member) uint32 {
 	memories := m.Forget(func(g cluster.Memory) bool {
 		to := &f
 		if other := all[g.To-1]; other != m {
-			facts := factsOf(other)
-			to = &facts
+			to = new(factsOf(other))
 		}
 		return matters(&g, &f, to)
 	})
@@ -200,8 +196,7 @@ func (w *worker) keepTruth(t *cluster.Truth) uint32 {
 	whole := w.print(0, func(c *cluster.Encoder) { c.Known(t) })
 	whole.plus(first, 1)
 	return w.truths.keep(whole, func() pooledTruth {
-		kept := *t
-		return pooledTruth{Truth: &kept, prints: w.prints(first, write)}
+		return pooledTruth{Truth: new(*t), prints: w.prints(first, write)}
 	})
 }
 

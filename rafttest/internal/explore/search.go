@@ -14,12 +14,11 @@ import (
 
 type explorer struct {
 	pools
-	model    *Model
-	setup    cluster.Setup
-	size     int
-	budget   [expenses]int
-	lastTerm uint64
-	table    table
+	model  *Model
+	setup  cluster.Setup
+	size   int
+	budget [expenses]int
+	table  table
 	// start is the cluster in the first state.
 	start *cluster.Cluster
 	// skipped are the actions on the way there that were impossible. Our own models have none.

@@ -19,7 +19,6 @@ func newExplorer(m Model) (*explorer, error) {
 	x.setup.FixedTimeouts = true
 	cluster.SetDefaults(&x.setup)
 	x.budget = m.budget()
-	x.lastTerm = uint64(m.Budget.Terms)
 	x.namings = namings(x.alike())
 	for range cmp.Or(max(m.Workers, 0), runtime.GOMAXPROCS(0)) {
 		w := &worker{explorer: x, memo: make([]memoSlot, minMemoSlots), sums: make([]fingerprint, len(x.namings)), marks: marks.NewMarks()}
@@ -105,8 +104,7 @@ func (x *explorer) enter(c *cluster.Cluster) {
 		link := linkNumber(p.Sender, p.Message.To)
 		n.links[link] = append(n.links[link], w.keepMessage(p))
 	}
-	t := c.Truth.Clone()
-	n.truth = w.keepTruth(&t)
+	n.truth = w.keepTruth(new(c.Truth.Clone()))
 	x.first = chunk{first: 1}
 	x.first.add(&n, x.size, 1)
 	x.table.offer(w.fingerprint(&n), 1, 1)

@@ -204,14 +204,10 @@ func (x *explorer) atomic(n *node, m *move) bool {
 }
 
 func requestNumber(n *node, m *move) uint8 {
-	switch m.kind {
-	case cluster.ActPropose:
-		return n.used[spendProposal] + 1
-	case cluster.ActRead:
-		return n.used[spendRead] + 1
-	default:
-		return 0
+	if m.kind == cluster.ActPropose || m.kind == cluster.ActRead {
+		return n.used[m.spends] + 1
 	}
+	return 0
 }
 
 // action returns the action of the move m. For a delivery, the caller uses Packet.Action instead.

@@ -71,7 +71,7 @@ func (c *Conn) failure(op string, deadline time.Time) error {
 		err = net.ErrClosed
 	case c.broken:
 		err = errReset
-	case !deadline.IsZero() && !time.Now().Before(deadline):
+	case hasPassed(deadline):
 		err = os.ErrDeadlineExceeded
 	default:
 		return nil

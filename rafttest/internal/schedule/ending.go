@@ -16,20 +16,17 @@ const maxStorm = 2_000
 // ending performs the check at the end of a fair schedule: faults end, and the cluster must
 // recover. After each tick, ending completes all resulting work before any member ticks again.
 type ending struct {
-	c        *cluster.Cluster
-	impaired []Impaired
-	workload *cluster.Workload
-	rng      *rand.Rand
+	*player
+	clients *cluster.Workload
+	rng     *rand.Rand
 	// next is the highest request number that was used so far.
 	next uint64
-	// stop, if not nil, is called regularly. If it returns true, the check ends early.
-	stop func() bool
 }
 
-func newEnding(c *cluster.Cluster, s *Schedule, w *cluster.Workload) *ending {
-	e := &ending{c: c, impaired: s.Impaired, workload: w, rng: rand.New(rand.NewPCG(s.Setup.Seed, 0xe0d))}
-	for i := range s.Actions {
-		if op, _, ok := cluster.RequestOf(s.Actions[i].Data); ok {
+func newEnding(p *player) *ending {
+	e := &ending{player: p, clients: p.workload(), rng: rand.New(rand.NewPCG(p.s.Setup.Seed, 0xe0d))}
+	for i := range p.s.Actions {
+		if op, _, ok := cluster.RequestOf(p.s.Actions[i].Data); ok {
 			e.next = max(e.next, op.Number)
 		}
 	}
@@ -83,9 +80,7 @@ func (e *ending) Wait(n int, done func() bool) bool {
 // they must stay down. It reports whether the cluster must recover after that.
 func (e *ending) heal() bool {
 	e.c.Note(trace.Phase, "the actions are over, faults end")
-	flight := slices.Clone(e.c.InFlight)
-	slices.SortFunc(flight, cluster.ByNumber)
-	for _, p := range flight {
+	for _, p := range slices.SortedFunc(slices.Values(e.c.InFlight), cluster.ByNumber) {
 		e.do(*p.Action(cluster.ActDrop))
 	}
 	rest := e.impair()
@@ -114,7 +109,7 @@ func (e *ending) heal() bool {
 // If check-quorum is off, impair marks all of them as down, whatever their fault. The reason is that
 // a deaf, mute or stalled leader would never step down.
 func (e *ending) impair() (rest []uint64) {
-	for _, imp := range e.impaired {
+	for _, imp := range e.s.Impaired {
 		m := e.c.Member(imp.Member)
 		how := slices.Index(cluster.ImpairmentNames[:], imp.How)
 		if m == nil || how < int(cluster.Down) {
@@ -182,17 +177,14 @@ func (e *ending) hand(p *cluster.Packet) {
 	to := p.Message.GetTo()
 	snapshot := p.Message.GetType() == raftpb.MsgSnap
 	receiver := e.c.Member(to)
-	heard := receiver != nil && receiver.Up() && receiver.Impaired != cluster.Deaf && e.c.Member(from).Impaired != cluster.Mute
+	heard := receiver.Up() && receiver.Impaired != cluster.Deaf && e.c.Member(from).Impaired != cluster.Mute
+	fate, report := cluster.ActDrop, cluster.ActSnapshotFailed
 	if heard {
-		e.do(*p.Action(cluster.ActDeliver))
-	} else {
-		e.do(*p.Action(cluster.ActDrop))
+		fate, report = cluster.ActDeliver, cluster.ActSnapshotDone
 	}
-	switch {
-	case snapshot && heard:
-		e.do(cluster.Action{Kind: cluster.ActSnapshotDone, Member: from, Target: to})
-	case snapshot:
-		e.do(cluster.Action{Kind: cluster.ActSnapshotFailed, Member: from, Target: to})
+	e.do(*p.Action(fate))
+	if snapshot {
+		e.do(cluster.Action{Kind: report, Member: from, Target: to})
 	}
 }
 
@@ -221,10 +213,10 @@ func (e *ending) Ask() {
 		}
 		e.next++
 		write := cluster.Request{Client: uint16(cluster.MaxClients + 2*m.ID), Number: e.next}
-		e.do(cluster.Action{Kind: cluster.ActPropose, Member: m.ID, Data: append(write.AppendTo(nil), e.workload.Command(e.rng, e.next)...)})
+		e.do(cluster.Action{Kind: cluster.ActPropose, Member: m.ID, Data: append(write.AppendTo(nil), e.clients.Command(e.rng, e.next)...)})
 		e.next++
 		read := cluster.Request{Client: write.Client + 1, Number: e.next}
-		e.do(cluster.Action{Kind: cluster.ActRead, Member: m.ID, Data: append(read.AppendTo(nil), e.workload.Question(e.rng, e.next)...)})
+		e.do(cluster.Action{Kind: cluster.ActRead, Member: m.ID, Data: append(read.AppendTo(nil), e.clients.Question(e.rng, e.next)...)})
 		e.quiet()
 	}
 }

@@ -55,20 +55,16 @@ func CreateFiles(dir string, files []File) (paths []string, err error) {
 	}
 	for _, f := range files {
 		path := filepath.Join(dir, f.Name)
-		if err := writeFile(path, f.Write); err != nil {
+		out, err := os.Create(path)
+		if err != nil {
+			return paths, err
+		}
+		if err := errors.Join(f.Write(out), out.Close()); err != nil {
 			return paths, err
 		}
 		paths = append(paths, path)
 	}
 	return paths, nil
-}
-
-func writeFile(path string, write func(io.Writer) error) error {
-	out, err := os.Create(path)
-	if err != nil {
-		return err
-	}
-	return errors.Join(write(out), out.Close())
 }
 
 // GoTest says how to write a Go test that repeats a schedule.

@@ -50,9 +50,7 @@ func (p *player) play() Outcome {
 		p.do(&a)
 	}
 	if p.s.Fair && p.c.Violation == nil {
-		e := newEnding(p.c, p.s, p.workload())
-		e.stop = p.stop
-		p.brokenIn = e.run(p.lastPhase)
+		p.brokenIn = newEnding(p).run(p.lastPhase)
 	}
 	if p.s.Rule == cluster.Linearizability && p.c.Violation == nil {
 		p.c.CheckHistory(&p.workload().Model)
@@ -69,9 +67,7 @@ const stopEvery = 512
 
 func (p *player) do(a *cluster.Action) {
 	p.c.Now += length(a)
-	if a.Kind == cluster.ActWrite || a.Kind == cluster.ActApply {
-		p.clamp(a)
-	}
+	p.clamp(a)
 	if p.c.Do(a) {
 		p.out.Done++
 	}
@@ -85,7 +81,7 @@ func (p *player) clamp(a *cluster.Action) {
 	case m == nil:
 	case a.Kind == cluster.ActWrite:
 		a.N = min(a.N, uint64(len(m.Disk.Writes)))
-	default:
+	case a.Kind == cluster.ActApply:
 		a.N = min(max(a.N, 1), uint64(len(m.Batches)))
 	}
 }

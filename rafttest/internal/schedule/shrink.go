@@ -40,7 +40,6 @@ func (s *Schedule) Shrink(ctx context.Context, progress func(actions, tried int)
 // given share of the time that is left until ctx ends.
 func (sh *shrinker) phase(budget int, share float64, work func()) {
 	sh.budget = budget
-	sh.until = time.Time{}
 	if end, limited := sh.ctx.Deadline(); limited {
 		sh.until = time.Now().Add(time.Duration(share * float64(time.Until(end))))
 	}
@@ -118,15 +117,11 @@ const (
 // The reason is that changed ticks can make the clocks drift further apart than leases allow. With
 // such drift, even a correct library could break the rule.
 func (s *Schedule) relyOnClocks() clockCare {
-	if !s.Setup.LeaseReads {
-		return anyTime
-	}
-	switch s.Rule {
-	case cluster.LeaseExclusivity, cluster.ReadsAreFresh, cluster.Linearizability:
+	aboutReads := s.Rule == cluster.LeaseExclusivity || s.Rule == cluster.ReadsAreFresh || s.Rule == cluster.Linearizability
+	if s.Setup.LeaseReads && aboutReads {
 		return recordedTime
-	default:
-		return anyTime
 	}
+	return anyTime
 }
 
 func (s *Schedule) clone() *Schedule {
@@ -224,7 +219,9 @@ func (sh *shrinker) coarse() {
 		sh.sameTime()
 	}
 	sh.timeouts()
-	sh.merge(true)
+	if sh.clocks != recordedTime {
+		sh.try(sh.best.merged())
+	}
 	sh.chunks(len(sh.best.Actions) / 16)
 	if len(sh.best.Actions) <= long || sh.best.similar == nil {
 		sh.medium()
@@ -257,7 +254,7 @@ func (sh *shrinker) fine() {
 		sh.dropImpaired()
 		sh.defaults()
 		sh.timeouts()
-		sh.merge(false)
+		sh.merge()
 		sh.chunks(1)
 		sh.pairs()
 		sh.numbers()
@@ -275,12 +272,9 @@ func (s *Schedule) size() int {
 }
 
 func (sh *shrinker) removable(a *cluster.Action) bool {
-	if sh.clocks != recordedTime {
-		return true
-	}
 	switch a.Kind {
 	case cluster.ActTick, cluster.ActLate, cluster.ActTimeout, cluster.ActPause, cluster.ActResume, cluster.ActCrash, cluster.ActRestart, cluster.ActStart, cluster.ActStop:
-		return false
+		return sh.clocks != recordedTime
 	default:
 		return true
 	}
@@ -289,14 +283,11 @@ func (sh *shrinker) removable(a *cluster.Action) bool {
 // chunks removes sequences of actions. It begins with half of the schedule, and then tries ever
 // shorter sequences, down to the given length.
 func (sh *shrinker) chunks(least int) {
-	for size := max(len(sh.best.Actions)/2, 1); size >= least && !sh.done(); size /= 2 {
+	for size := max(len(sh.best.Actions)/2, 1); size >= max(least, 1) && !sh.done(); size /= 2 {
 		for from := 0; from < len(sh.best.Actions) && !sh.done(); {
 			if !sh.try(sh.withoutChunk(from, size)) {
 				from += size
 			}
-		}
-		if size == 1 {
-			break
 		}
 	}
 }

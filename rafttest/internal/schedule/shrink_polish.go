@@ -38,7 +38,6 @@ func (sh *shrinker) better(c *Schedule) bool {
 	for i := 0; i < len(c.Actions) && !sh.done(); {
 		if d := c.without(i, i+1); sh.breaks(d) {
 			c = sh.performed(d)
-			i = min(i, len(c.Actions))
 		} else {
 			i++
 		}
@@ -52,20 +51,15 @@ func (sh *shrinker) better(c *Schedule) bool {
 
 // flip turns off PreVote or CheckQuorum, if that makes the schedule shorter.
 func (sh *shrinker) flip() bool {
-	for _, set := range []func(*cluster.Setup) bool{
-		func(s *cluster.Setup) bool {
-			s.DisablePreVote = !s.DisablePreVote
-			return s.DisablePreVote
-		},
-		func(s *cluster.Setup) bool {
-			s.DisableCheckQuorum = !s.DisableCheckQuorum
-			return s.DisableCheckQuorum && !s.LeaseReads
-		},
-	} {
-		c := sh.best.clone()
-		if set(&c.Setup) && sh.better(c) {
+	if c := sh.best.clone(); !c.Setup.DisablePreVote {
+		c.Setup.DisablePreVote = true
+		if sh.better(c) {
 			return true
 		}
+	}
+	if c := sh.best.clone(); !c.Setup.DisableCheckQuorum && !c.Setup.LeaseReads {
+		c.Setup.DisableCheckQuorum = true
+		return sh.better(c)
 	}
 	return false
 }
@@ -92,19 +86,15 @@ func (sh *shrinker) replaceWindows() bool {
 func (sh *shrinker) move() bool {
 	n := len(sh.best.Actions)
 	for from := range n {
-		for to := range n {
+		for to := range n - 1 {
 			if sh.done() {
 				return false
 			}
-			if to == from || to == from+1 {
+			if to == from {
 				continue
 			}
 			c := sh.best.without(from, from+1)
-			place := to
-			if to > from {
-				place--
-			}
-			c.Actions = slices.Insert(c.Actions, place, sh.best.Actions[from])
+			c.Actions = slices.Insert(c.Actions, to, sh.best.Actions[from])
 			if sh.better(c) {
 				return true
 			}

@@ -37,10 +37,9 @@ func (sh *shrinker) timeouts() {
 			changed = true
 		}
 	}
-	if !changed || sh.try(c) {
-		return
+	if changed && !sh.try(c) {
+		sh.timeoutsOneByOne()
 	}
-	sh.timeoutsOneByOne()
 }
 
 // timeoutsOneByOne tries ActTimeout in place of each tick of a single member, if the schedule is short.
@@ -54,16 +53,9 @@ func (sh *shrinker) timeoutsOneByOne() {
 	}
 }
 
-// merge combines successive ticks of a member into one action.
-//
-//   - If all is set, it combines all such ticks at once, which needs only one replay.
-//   - Otherwise it tries one pair of actions at a time, including pairs of ActWrite or ActApply.
-func (sh *shrinker) merge(all bool) {
+// merge tries to combine successive ticks, writes or applies of a member, one pair at a time.
+func (sh *shrinker) merge() {
 	if sh.clocks == recordedTime {
-		return
-	}
-	if all {
-		sh.try(sh.best.merged())
 		return
 	}
 	for i := 0; i < len(sh.best.Actions) && !sh.done(); {

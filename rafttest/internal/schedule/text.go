@@ -82,6 +82,12 @@ func parseImpaired(text string) (list []Impaired, err error) {
 // WriteTo writes the schedule as text that Parse can read. The text contains neither the state
 // machine nor the workload.
 func (s *Schedule) WriteTo(w io.Writer) (int64, error) {
+	n, err := io.WriteString(w, s.String())
+	return int64(n), err
+}
+
+// String returns the text of the schedule.
+func (s *Schedule) String() string {
 	var b strings.Builder
 	b.WriteString(scheduleTitle + "\n")
 	for _, set := range s.settings() {
@@ -93,14 +99,6 @@ func (s *Schedule) WriteTo(w io.Writer) (int64, error) {
 	for i := range s.Actions {
 		b.WriteString(s.Actions[i].String() + "\n")
 	}
-	n, err := io.WriteString(w, b.String())
-	return int64(n), err
-}
-
-// String returns the text of the schedule.
-func (s *Schedule) String() string {
-	var b strings.Builder
-	s.WriteTo(&b) // a Builder returns no error
 	return b.String()
 }
 

@@ -68,8 +68,7 @@ func (s *simulation) faultTurn(e *event) {
 	}
 	if e.a == faultCrashOne {
 		if m := s.c.Member(e.b); m.Up() {
-			s.crash(m)
-			s.restartSoon(m)
+			s.inject(faultCrash, m)
 		}
 		return
 	}

@@ -121,7 +121,7 @@ func (s *simulation) lose(p *cluster.Packet) {
 	s.c.Recycle(p)
 	s.c.Mark(marks.MessageLost)
 	if s.rng.IntN(4) == 0 {
-		s.queue.push(event{at: s.c.Now + s.rng.Uint64N(20_000), kind: evReport, a: from, b: to})
+		s.queue.push(event{at: s.c.Now + s.rng.Uint64N(20_000), kind: evReport, report: cluster.ActUnreachable, a: from, b: to})
 	}
 }
 
@@ -136,7 +136,7 @@ func (s *simulation) arrive(e *event) {
 		s.lose(p)
 		return
 	}
-	if m := s.c.Member(to); m != nil && m.Up() && s.hostOf(m).frozen {
+	if m := s.c.Member(to); m.Up() && s.hostOf(m).frozen {
 		h := s.hostOf(m)
 		h.waiting = append(h.waiting, p)
 		return
@@ -166,15 +166,17 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 		after += s.rng.Uint64N(1_000_000)
 	}
 	failed := s.net.isCut(from, to) || (!s.calm && s.chance(s.faults.SnapshotLoss))
-	receiver := s.c.Member(to)
-	failed = failed || receiver == nil || !receiver.Up()
+	failed = failed || !s.c.Member(to).Up()
+	report := cluster.ActSnapshotDone
+	if failed {
+		report = cluster.ActSnapshotFailed
+	}
 	s.queue.push(event{
 		at:     s.c.Now + after + s.rng.Uint64N(5_000),
 		kind:   evReport,
+		report: report,
 		a:      from,
 		b:      to,
-		failed: failed,
-		packet: snapshotReport,
 	})
 	if failed {
 		s.do(p.Action(cluster.ActDrop))
@@ -189,14 +191,10 @@ func (s *simulation) sendSnapshot(p *cluster.Packet) {
 	s.arriveAfter(p, after, false)
 }
 
-// snapshotReport is a sentinel. An event whose packet is snapshotReport tells a sender whether its
-// snapshot has arrived.
-var snapshotReport = &cluster.Packet{}
-
 // report tells a sender that its messages may have been lost, or whether its snapshot has arrived.
 func (s *simulation) report(e *event) {
 	m := s.c.Member(e.a)
-	if m == nil || !m.Up() {
+	if !m.Up() {
 		return
 	}
 	if m.Paused {
@@ -205,14 +203,7 @@ func (s *simulation) report(e *event) {
 		s.queue.push(later)
 		return
 	}
-	kind := cluster.ActUnreachable
-	switch {
-	case e.packet == snapshotReport && e.failed:
-		kind = cluster.ActSnapshotFailed
-	case e.packet == snapshotReport:
-		kind = cluster.ActSnapshotDone
-	}
-	s.do(&cluster.Action{Kind: kind, Member: m.ID, Target: e.b})
+	s.do(&cluster.Action{Kind: e.report, Member: m.ID, Target: e.b})
 }
 
 // partition cuts links in one of several patterns that have revealed bugs in other systems.

@@ -106,10 +106,9 @@ const mostFaults = 1000
 // Validate returns an OptionError for the first rate that is out of range.
 func (f *Faults) Validate() error {
 	shares := []string{"Drop", "Duplicate", "Reorder", "Late", "SnapshotLoss", "CrashMidway", "OtherOptions", "TickPairs"}
-	v := reflect.ValueOf(*f)
-	for i, field := range reflect.VisibleFields(v.Type()) {
+	for field, value := range reflect.ValueOf(*f).Fields() {
 		reason := ""
-		switch rate := v.Field(i).Interface().(type) {
+		switch rate := value.Interface().(type) {
 		case time.Duration:
 			if rate < 0 {
 				reason = rate.String() + " is negative"
@@ -137,8 +136,3 @@ const (
 	// roundLength is the approximate time with faults in a round.
 	roundLength = 2 * time.Second
 )
-
-// ownMachine reports whether the user has set a state machine.
-func (o *Options) ownMachine() bool {
-	return o.NewStateMachine != nil || (o.Setup != nil && o.Setup.NewStateMachine != nil)
-}

@@ -29,8 +29,8 @@ type event struct {
 	// seq numbers the events as they are planned. Events at the same time happen in this order.
 	seq    uint64
 	kind   eventKind
-	failed bool   // for evReport: the snapshot was lost
-	a, b   uint64 // arguments, such as a member's id; their meaning depends on the kind
+	report cluster.ActionKind // for evReport: what the sender learns
+	a, b   uint64             // arguments, such as a member's id; their meaning depends on the kind
 	packet *cluster.Packet
 }
 

@@ -64,10 +64,8 @@ type origin struct{ Options }
 
 func (s *simulation) origin() origin {
 	o := s.options
-	setup := *s.c.Setup
-	faults := *s.faults
-	o.Setup = &setup
-	o.Faults = &faults
+	o.Setup = new(*s.c.Setup)
+	o.Faults = new(*s.faults)
 	o.Marks = nil
 	o.Pulse = nil
 	return origin{o}
@@ -76,18 +74,16 @@ func (s *simulation) origin() origin {
 // similar implements schedule.SimilarRun.
 func (from origin) similar(ctx context.Context, s *schedule.Schedule, n uint64, sameTime bool, spend func(actions int)) *schedule.Schedule {
 	o := from.Options
-	setup := *from.Setup
-	faults := *from.Faults
-	o.Setup = &setup
-	o.Faults = &faults
+	o.Setup = new(*from.Setup)
+	o.Faults = new(*from.Faults)
 	o.Pulse = &Pulse{}
 	if sameTime {
-		faults.Drift, faults.Pause = 0, 0
+		o.Faults.Drift, o.Faults.Pause = 0, 0
 	}
 	o.Seed += n << 32
 	o.Duration = time.Duration(1+n%2) * time.Second
 	if few := 2 + int(n%4); few <= 3 {
-		setup.Members = few
+		o.Setup.Members = few
 	}
 	defer context.AfterFunc(ctx, o.Pulse.Stop)()
 	prepare := func() (*simulation, error) {

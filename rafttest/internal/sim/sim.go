@@ -97,19 +97,15 @@ func itoa(n uint64) string { return strconv.FormatUint(n, 10) }
 func newSimulation(o Options) (*simulation, error) {
 	rng, setup, faults := drawRun(o.Seed)
 	if o.Setup != nil {
-		copied := *o.Setup
-		setup = &copied
+		setup = new(*o.Setup)
 	}
 	if o.Faults != nil {
 		if err := o.Faults.Validate(); err != nil {
 			return nil, err
 		}
-		copied := *o.Faults
-		faults = &copied
+		faults = new(*o.Faults)
 	}
-	if o.Members != 0 {
-		setup.Members = o.Members
-	}
+	setup.Members = cmp.Or(o.Members, setup.Members)
 	if err := cluster.CheckMembers("Members", setup.Members); err != nil {
 		return nil, err
 	}
@@ -123,7 +119,7 @@ func newSimulation(o Options) (*simulation, error) {
 	if faults.DropEpoch && setup.DropEpoch == 0 {
 		setup.DropEpoch = epochDrops[o.Seed%uint64(len(epochDrops))]
 	}
-	s := &simulation{options: o, rng: rng, faults: faults, workload: cluster.CompleteWorkload(o.Workload, o.ownMachine())}
+	s := &simulation{options: o, rng: rng, faults: faults, workload: cluster.CompleteWorkload(o.Workload, setup.NewStateMachine != nil)}
 	c, err := cluster.NewCluster(setup, false)
 	if err != nil {
 		return nil, err
@@ -199,11 +195,10 @@ func (s *simulation) runUntil(end uint64) {
 	s.c.Now = max(s.c.Now, end)
 }
 
-func (s *simulation) do(a *cluster.Action) bool {
+func (s *simulation) do(a *cluster.Action) {
 	s.options.Pulse.begin(a)
-	done := s.c.Do(a)
-	if !done {
-		return false
+	if done := s.c.Do(a); !done {
+		return
 	}
 	s.events++
 	if m := s.c.Member(a.Member); m != nil {
@@ -217,7 +212,6 @@ func (s *simulation) do(a *cluster.Action) bool {
 		s.startAdded()
 		s.stopRemoved()
 	}
-	return true
 }
 
 func (s *simulation) happen(e *event) {

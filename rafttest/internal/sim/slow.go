@@ -32,7 +32,7 @@ func (s *simulation) stayOnSlowDisks() {
 	s.Ask()
 	s.runUntil(s.c.Now + slowServiceTime*s.slowWrite)
 	s.Silence()
-	if s.c.Violation == nil && (s.c.Leader() != lead || lead.Status().Term != term) {
+	if s.c.Leader() != lead || lead.Status().Term != term {
 		s.c.Fail(&cluster.Violation{Rule: cluster.StableTerms, Members: []uint64{lead.ID},
 			Detail: fmt.Sprintf("the leader of term %d loses its office, only because all writes take %v", term, length)})
 	}
@@ -56,7 +56,7 @@ func (s *simulation) stayOnSlowDisks() {
 	})
 	if elected {
 		s.c.Mark(marks.ElectedOnSlowDisks)
-	} else if s.c.Violation == nil {
+	} else {
 		s.c.Fail(&cluster.Violation{Rule: cluster.OneLeader,
 			Detail: fmt.Sprintf("no member becomes leader and commits an entry while all writes take %v", length)})
 	}

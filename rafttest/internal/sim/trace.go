@@ -29,9 +29,8 @@ func Trace(o Options) (Result, *trace.Trace, error) {
 // describe lists the faults whose rate is not 0.
 func (f *Faults) describe() string {
 	var parts []string
-	v := reflect.ValueOf(*f)
-	for _, field := range reflect.VisibleFields(v.Type()) {
-		if rate := v.FieldByIndex(field.Index); !rate.IsZero() {
+	for field, rate := range reflect.ValueOf(*f).Fields() {
+		if !rate.IsZero() {
 			parts = append(parts, field.Name+" "+describeRate(rate.Interface()))
 		}
 	}
