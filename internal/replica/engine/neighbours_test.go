@@ -136,3 +136,12 @@ func TestSlowWritesOutdateAFormerHang(t *testing.T) {
 	l.Measured(2, 640*time.Millisecond)
 	assert.EqualValues(t, 640_000, l.get().Write)
 }
+
+func TestAnyFrameOfAKnownHostShowsItsVersion(t *testing.T) {
+	for _, isKnown := range []bool{true, false} {
+		m := newEngineMember(t)
+		m.in.Frames = []wire.Frame{{From: 2, Kind: wire.FrameWake, Remote: testRemote(2), Known: isKnown}}
+		m.step()
+		assert.Equal(t, isKnown, m.g.allowsReturn(0))
+	}
+}

@@ -115,6 +115,7 @@ func (e *Engine) greeted(r *wire.Remote) {
 		}
 	}
 	if n := e.neighbour[r.ID]; n != nil {
+		n.greeted = true
 		n.Priority = r.Priority
 		n.Earlier = !r.Features.Has(wire.FeatureHealth)
 		n.Measures = r.Features.Has(wire.FeatureTrips)
