@@ -72,7 +72,10 @@ func (s *Store) List(rq ListRequest) (list List, err error) {
 // prefixEnd returns the first key after all keys with this prefix. Such a key exists, because the
 // prefix begins with kindData, which is less than 0xff.
 func prefixEnd(prefix []byte) []byte {
-	end := bytes.TrimRight(prefix, "\xff")
+	end := prefix
+	for end[len(end)-1] == 0xff {
+		end = end[:len(end)-1]
+	}
 	end[len(end)-1]++
 	return end
 }
