@@ -25,6 +25,7 @@ func parseFlags(set *flag.FlagSet, args []string) error {
 	usage := set.Usage
 	set.Usage = func() {}
 	err := set.Parse(args)
+	set.Usage = usage
 	if errors.Is(err, flag.ErrHelp) {
 		usage()
 	} else if err != nil {

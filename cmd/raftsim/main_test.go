@@ -90,7 +90,7 @@ func TestUsageErrors(t *testing.T) {
 }
 
 func TestHelpFitsOnAScreen(t *testing.T) {
-	helps := [][]string{{"-h"}}
+	helps := [][]string{{"-h"}, {"replay", "7", "-h"}}
 	for name := range commands() {
 		helps = append(helps, []string{name, "-h"})
 		assert.Contains(t, usage, "\n  raftsim "+name)
