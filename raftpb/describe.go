@@ -1,6 +1,8 @@
 package raftpb
 
 import (
+	"cmp"
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -23,71 +25,103 @@ const (
 //
 // Here log, committed and hint are the term and index of an entry.
 func DescribeMessage(m *Message) string {
-	var b strings.Builder
-	writeUint(&b, "", m.GetFrom())
-	writeUint(&b, "->", m.GetTo())
-	b.WriteByte(' ')
-	writeEnum(&b, MessageType_name, int32(m.GetType()))
-	writeSet(&b, " term:", m.GetTerm())
-	writePositions(&b, m)
-	if tellsCommitted(m) {
-		writePosition(&b, " committed:", m.GetRejectHint(), m.GetCommit())
-	} else {
-		writeSet(&b, " commit:", m.GetCommit())
-	}
+	text := decimal(m.GetFrom()) + "->" + decimal(m.GetTo()) + " " + enumName(MessageType_name, m.GetType()) +
+		numberIfSet(" term:", m.GetTerm()) +
+		positions(m)
 	if len(m.GetEntries()) > 0 {
-		b.WriteString(" entries:")
-		writeList(&b, ", ", len(m.Entries), func(i int) { writeEntry(&b, m.Entries[i]) })
+		text += " entries:" + list(m.Entries, ", ", DescribeEntry)
 	}
 	if m.GetSnapshot() != nil {
-		b.WriteString(" snapshot:{")
-		writeSnapshot(&b, m.Snapshot)
-		b.WriteByte('}')
+		text += " snapshot:{" + DescribeSnapshot(m.Snapshot) + "}"
 	}
-	writeSet(&b, " vote:", m.GetVote())
-	writeSet(&b, " epoch:", m.GetEpoch())
-	if m.GetNoAck() {
-		b.WriteString(" no-ack")
-	}
-	if m.GetFollowerCommit() {
-		b.WriteString(" follower-commit")
-	}
-	writeData(&b, " ctx:", m.GetContext())
-	return b.String()
+	return text +
+		numberIfSet(" vote:", m.GetVote()) +
+		numberIfSet(" epoch:", m.GetEpoch()) +
+		flagIfSet(" no-ack", m.GetNoAck()) +
+		flagIfSet(" follower-commit", m.GetFollowerCommit()) +
+		dataIfSet(" ctx:", m.GetContext())
 }
 
 // DescribeEntry describes an entry by term, index and content: `3/11 "x"` or "3/11 empty". A
 // ConfChange looks like "3/12 conf [+4]", and a ConfChangeV2 like "3/12 conf2 [+4 -3]".
-func DescribeEntry(e *Entry) string { return written(writeEntry, e) }
+func DescribeEntry(e *Entry) string {
+	text := position(e.GetTerm(), e.GetIndex())
+	switch e.GetType() {
+	case EntryNormal:
+		return text + cmp.Or(dataIfSet(" ", e.GetData()), " empty")
+	case EntryConfChange, EntryConfChangeV2:
+		cc, err := DecodeConfChange(e)
+		if err != nil {
+			return text + " conf malformed" + dataIfSet(" ", e.GetData())
+		}
+		if e.GetType() == EntryConfChange {
+			return text + " conf " + DescribeConfChange(cc)
+		}
+		return text + " conf2 " + DescribeConfChange(cc)
+	default:
+		return text + " " + enumName(EntryType_name, e.GetType()) + dataIfSet(" ", e.GetData())
+	}
+}
 
 // DescribeSnapshot describes a snapshot by term, index, configuration and data:
 // `2/10 voters:[1 2 3] data:"state"`.
-func DescribeSnapshot(s *Snapshot) string { return written(writeSnapshot, s) }
+func DescribeSnapshot(s *Snapshot) string {
+	meta := s.GetMetadata()
+	return position(meta.GetTerm(), meta.GetIndex()) + " " + DescribeConfState(meta.GetConfState()) + dataIfSet(" data:", s.GetData())
+}
 
 // DescribeHardState describes a hard state: "term:3 vote:1 commit:9".
 func DescribeHardState(hs *HardState) string {
-	var b strings.Builder
-	writeUint(&b, "term:", hs.GetTerm())
-	writeUint(&b, " vote:", hs.GetVote())
-	writeUint(&b, " commit:", hs.GetCommit())
-	writeSet(&b, " incarnation:", hs.GetIncarnation())
-	writeSet(&b, " catch-up:", hs.GetCatchUp())
-	return b.String()
+	return fmt.Sprintf("term:%d vote:%d commit:%d", hs.GetTerm(), hs.GetVote(), hs.GetCommit()) +
+		numberIfSet(" incarnation:", hs.GetIncarnation()) +
+		numberIfSet(" catch-up:", hs.GetCatchUp())
 }
 
 // DescribeConfState describes a configuration:
 // "voters:[1 2 4] outgoing:[1 2 3] learners:[5] next:[3] auto-leave".
-func DescribeConfState(cs *ConfState) string { return written(writeConfState, cs) }
+func DescribeConfState(cs *ConfState) string {
+	return "voters:" + list(cs.GetVoters(), " ", decimal) +
+		idsIfSet(" outgoing:", cs.GetVotersOutgoing()) +
+		idsIfSet(" learners:", cs.GetLearners()) +
+		idsIfSet(" next:", cs.GetLearnersNext()) +
+		flagIfSet(" auto-leave", cs.GetAutoLeave())
+}
 
 // DescribeConfChange describes a configuration change:
 // "[+4 -3 +learner:5 update:2]", "joint [+4]", "joint-explicit [+4 -3]" or
 // "leave-joint", followed by its context, if any.
-func DescribeConfChange(cc ConfChangeI) string { return written(writeConfChange, cc) }
+func DescribeConfChange(cc ConfChangeI) string {
+	v2 := cc.AsV2()
+	text := list(v2.GetChanges(), " ", describeSingle)
+	if v2.LeavesJoint() {
+		text = "leave-joint"
+	} else if t := v2.GetTransition(); t != ConfChangeTransitionAuto {
+		text = enumName(jointNames, t) + " " + text
+	}
+	if v1, ok := cc.(*ConfChange); ok {
+		text += numberIfSet(" id:", v1.GetId())
+	}
+	return text + dataIfSet(" ctx:", v2.GetContext())
+}
 
-func written[T any](write func(*strings.Builder, T), value T) string {
-	var b strings.Builder
-	write(&b, value)
-	return b.String()
+var jointNames = map[int32]string{
+	int32(ConfChangeTransitionJointImplicit): "joint",
+	int32(ConfChangeTransitionJointExplicit): "joint-explicit",
+}
+
+func describeSingle(c *ConfChangeSingle) string {
+	switch id := decimal(c.GetNodeId()); c.GetType() {
+	case ConfChangeAddNode:
+		return "+" + id
+	case ConfChangeRemoveNode:
+		return "-" + id
+	case ConfChangeUpdateNode:
+		return "update:" + id
+	case ConfChangeAddLearnerNode:
+		return "+learner:" + id
+	default:
+		return enumName(nil, c.GetType()) + ":" + id
+	}
 }
 
 // tellsCommitted reports whether m is a vote message that names a committed entry.
@@ -100,182 +134,81 @@ func tellsCommitted(m *Message) bool {
 	}
 }
 
-// writePositions writes the fields that name entries of a log. Their labels depend on the type of
-// m.
-func writePositions(b *strings.Builder, m *Message) {
+// positions describes the fields that name entries of a log. Their labels depend on the type of m.
+func positions(m *Message) (text string) {
 	switch m.GetType() {
 	case MsgApp, MsgVote, MsgPreVote:
-		writePosition(b, " log:", m.GetLogTerm(), m.GetIndex())
+		text = " log:" + position(m.GetLogTerm(), m.GetIndex())
 	case MsgAppResp:
-		writeUint(b, " index:", m.GetIndex())
+		text = " index:" + decimal(m.GetIndex())
 	default:
-		writeSet(b, " index:", m.GetIndex())
-		writeSet(b, " logterm:", m.GetLogTerm())
+		text = numberIfSet(" index:", m.GetIndex()) + numberIfSet(" logterm:", m.GetLogTerm())
 	}
-	if m.GetReject() {
-		b.WriteString(" reject")
-	}
+	text += flagIfSet(" reject", m.GetReject())
 	switch {
-	case m.GetType() != MsgAppResp && !tellsCommitted(m):
-		writeSet(b, " hint:", m.GetRejectHint())
-	case m.GetType() == MsgAppResp && (m.GetReject() || m.GetRejectHint() != 0 || m.GetLogTerm() != 0):
-		writePosition(b, " hint:", m.GetLogTerm(), m.GetRejectHint())
+	case tellsCommitted(m):
+		return text + " committed:" + position(m.GetRejectHint(), m.GetCommit())
+	case m.GetType() != MsgAppResp:
+		text += numberIfSet(" hint:", m.GetRejectHint())
+	case m.GetReject() || m.GetRejectHint() != 0 || m.GetLogTerm() != 0:
+		text += " hint:" + position(m.GetLogTerm(), m.GetRejectHint())
 	}
+	return text + numberIfSet(" commit:", m.GetCommit())
 }
 
-func writeEntry(b *strings.Builder, e *Entry) {
-	writePosition(b, "", e.GetTerm(), e.GetIndex())
+// list returns a text such as "[a b c]". A long list is cut, and the number of missing items is added.
+func list[T any](items []T, sep string, describe func(T) string) string {
+	texts := make([]string, 0, maxDescribedItems)
+	for _, item := range items[:min(len(items), maxDescribedItems)] {
+		texts = append(texts, describe(item))
+	}
+	text := strings.Join(texts, sep)
+	if len(items) > maxDescribedItems {
+		text += fmt.Sprintf(" and %d more", len(items)-maxDescribedItems)
+	}
+	return "[" + text + "]"
+}
+
+// dataIfSet returns the label and the data in quotes, or "" if there are none. Long data are cut.
+func dataIfSet(label string, data []byte) string {
 	switch {
-	case e.GetType() == EntryNormal && len(e.GetData()) == 0:
-		b.WriteString(" empty")
-	case e.GetType() == EntryNormal:
-		writeData(b, " ", e.GetData())
-	case e.GetType() == EntryConfChange || e.GetType() == EntryConfChangeV2:
-		cc, err := DecodeConfChange(e)
-		if err != nil {
-			b.WriteString(" conf malformed")
-			writeData(b, " ", e.GetData())
-			return
-		}
-		if e.GetType() == EntryConfChange {
-			b.WriteString(" conf ")
-		} else {
-			b.WriteString(" conf2 ")
-		}
-		writeConfChange(b, cc)
-	default:
-		b.WriteByte(' ')
-		writeEnum(b, EntryType_name, int32(e.GetType()))
-		writeData(b, " ", e.GetData())
+	case len(data) == 0:
+		return ""
+	case len(data) > maxDescribedData:
+		return fmt.Sprintf("%s%q and %dB more", label, data[:maxDescribedData], len(data)-maxDescribedData)
 	}
+	return label + strconv.Quote(string(data))
 }
 
-func writeSnapshot(b *strings.Builder, s *Snapshot) {
-	meta := s.GetMetadata()
-	writePosition(b, "", meta.GetTerm(), meta.GetIndex())
-	b.WriteByte(' ')
-	writeConfState(b, meta.GetConfState())
-	writeData(b, " data:", s.GetData())
+func idsIfSet(label string, ids []uint64) string {
+	if len(ids) == 0 {
+		return ""
+	}
+	return label + list(ids, " ", decimal)
 }
 
-func writeConfState(b *strings.Builder, cs *ConfState) {
-	b.WriteString("voters:")
-	writeIDs(b, cs.GetVoters())
-	for _, s := range []struct {
-		name string
-		ids  []uint64
-	}{
-		{" outgoing:", cs.GetVotersOutgoing()},
-		{" learners:", cs.GetLearners()},
-		{" next:", cs.GetLearnersNext()},
-	} {
-		if len(s.ids) > 0 {
-			b.WriteString(s.name)
-			writeIDs(b, s.ids)
-		}
+func numberIfSet(label string, n uint64) string {
+	if n == 0 {
+		return ""
 	}
-	if cs.GetAutoLeave() {
-		b.WriteString(" auto-leave")
-	}
+	return label + decimal(n)
 }
 
-func writeConfChange(b *strings.Builder, cc ConfChangeI) {
-	v2 := cc.AsV2()
-	if v2.LeavesJoint() {
-		b.WriteString("leave-joint")
-	} else {
-		switch t := v2.GetTransition(); t {
-		case ConfChangeTransitionAuto:
-		case ConfChangeTransitionJointImplicit:
-			b.WriteString("joint ")
-		case ConfChangeTransitionJointExplicit:
-			b.WriteString("joint-explicit ")
-		default:
-			writeEnum(b, nil, int32(t))
-			b.WriteByte(' ')
-		}
-		writeChanges(b, v2.GetChanges())
+func flagIfSet(label string, set bool) string {
+	if !set {
+		return ""
 	}
-	if v1, ok := cc.(*ConfChange); ok {
-		writeSet(b, " id:", v1.GetId())
-	}
-	writeData(b, " ctx:", v2.GetContext())
+	return label
 }
 
-func writeChanges(b *strings.Builder, changes []*ConfChangeSingle) {
-	writeList(b, " ", len(changes), func(i int) {
-		switch t := changes[i].GetType(); t {
-		case ConfChangeAddNode:
-			b.WriteByte('+')
-		case ConfChangeRemoveNode:
-			b.WriteByte('-')
-		case ConfChangeUpdateNode:
-			b.WriteString("update:")
-		case ConfChangeAddLearnerNode:
-			b.WriteString("+learner:")
-		default:
-			writeEnum(b, nil, int32(t))
-			b.WriteByte(':')
-		}
-		writeUint(b, "", changes[i].GetNodeId())
-	})
-}
-
-func writeIDs(b *strings.Builder, ids []uint64) {
-	writeList(b, " ", len(ids), func(i int) { writeUint(b, "", ids[i]) })
-}
-
-// writeList writes a list of n items, such as "[a b c]". It calls item(i) to write item i. A long
-// list is cut, and the number of missing items is added.
-func writeList(b *strings.Builder, sep string, n int, item func(i int)) {
-	b.WriteByte('[')
-	for i := range min(n, maxDescribedItems) {
-		if i > 0 {
-			b.WriteString(sep)
-		}
-		item(i)
+// enumName returns the name of a value, or "unknown9" if it has none.
+func enumName[E ~int32](names map[int32]string, v E) string {
+	if name, ok := names[int32(v)]; ok {
+		return name
 	}
-	if n > maxDescribedItems {
-		b.WriteString(" and " + strconv.Itoa(n-maxDescribedItems) + " more")
-	}
-	b.WriteByte(']')
+	return "unknown" + strconv.Itoa(int(v))
 }
 
-// writeData writes data in quotes. Long data are cut. If data is empty, it writes nothing.
-func writeData(b *strings.Builder, prefix string, data []byte) {
-	if len(data) == 0 {
-		return
-	}
-	b.WriteString(prefix)
-	b.WriteString(strconv.Quote(string(data[:min(len(data), maxDescribedData)])))
-	if len(data) > maxDescribedData {
-		b.WriteString(" and " + strconv.Itoa(len(data)-maxDescribedData) + "B more")
-	}
-}
+func position(term, index uint64) string { return decimal(term) + "/" + decimal(index) }
 
-// writeEnum writes the name of a value, or "unknown9" if it has none.
-func writeEnum(b *strings.Builder, names map[int32]string, v int32) {
-	if name, ok := names[v]; ok {
-		b.WriteString(name)
-		return
-	}
-	b.WriteString("unknown" + strconv.Itoa(int(v)))
-}
-
-func writePosition(b *strings.Builder, prefix string, term, index uint64) {
-	writeUint(b, prefix, term)
-	writeUint(b, "/", index)
-}
-
-// writeSet writes v unless it is 0.
-func writeSet(b *strings.Builder, prefix string, v uint64) {
-	if v != 0 {
-		writeUint(b, prefix, v)
-	}
-}
-
-func writeUint(b *strings.Builder, prefix string, v uint64) {
-	b.WriteString(prefix)
-	var buf [20]byte
-	b.Write(strconv.AppendUint(buf[:0], v, 10))
-}
+func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
