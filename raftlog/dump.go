@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -13,9 +14,7 @@ import (
 // takes no lock. It reports damage, and continues after it. It returns ErrDamaged if there was
 // damage, or the error of a failed read or write.
 func Dump(w io.Writer, dir string, opts Options) error {
-	if opts.FS == nil {
-		opts.FS = osFS{readOnly: true}
-	}
+	opts.FS = cmp.Or[FS](opts.FS, osFS{readOnly: true})
 	opts, err := opts.withDefaults()
 	if err != nil {
 		return err

@@ -86,9 +86,7 @@ func (x *index) compact(files *files, i uint64) {
 		n++
 	}
 	x.spans = x.spans[n:]
-	if x.last <= i {
-		x.last = i
-	}
+	x.last = max(x.last, i)
 }
 
 // move updates the index after the entries from first to last were copied to the given position.

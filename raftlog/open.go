@@ -35,6 +35,11 @@ func Open(dir string, opts Options) (*Log, error) {
 	if _, err := listFiles(opts.FS, dir); err != nil {
 		return nil, err
 	}
+	return lockAndLoad(dir, opts, (*Log).open)
+}
+
+// lockAndLoad locks the directory, and returns the log that load has filled.
+func lockAndLoad(dir string, opts Options, load func(*Log) error) (*Log, error) {
 	lock, err := opts.FS.Lock(filepath.Join(dir, lockName))
 	if errors.Is(err, ErrLocked) {
 		return nil, err // the error already names the file
@@ -43,7 +48,7 @@ func Open(dir string, opts Options) (*Log, error) {
 		return nil, fmt.Errorf("raftlog: %w", err)
 	}
 	l := &Log{opts: opts, dir: dir, lock: lock, groups: map[uint64]*Group{}, files: files{dir: dir}}
-	if err := l.open(); err != nil {
+	if err := load(l); err != nil {
 		l.spares.wait()
 		return nil, errors.Join(err, l.files.close(), lock.Close())
 	}

@@ -6,7 +6,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"path/filepath"
 )
 
 var errReadOnly = errors.New("raftlog: the log was opened with Options.ReadOnly")
@@ -24,19 +23,10 @@ func openReadOnly(dir string, opts Options, read func(*Log) error) (*Log, error)
 	if _, real := opts.FS.(osFS); real {
 		opts.FS = osFS{readOnly: true}
 	}
-	lock, err := opts.FS.Lock(filepath.Join(dir, lockName))
-	if errors.Is(err, ErrLocked) {
-		return nil, err
-	} else if err != nil {
-		return nil, fmt.Errorf("raftlog: %w", err)
-	}
-	l := &Log{opts: opts, dir: dir, lock: lock, groups: map[uint64]*Group{}, files: files{dir: dir}, err: errReadOnly}
-	if err := read(l); err != nil {
-		return nil, errors.Join(err, l.files.close(), lock.Close())
-	}
-	l.measure()
-	l.noteSynced()
-	return l, nil
+	return lockAndLoad(dir, opts, func(l *Log) error {
+		l.err = errReadOnly
+		return read(l)
+	})
 }
 
 func lockForReading(name string) (io.Closer, error) {
