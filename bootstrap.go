@@ -1,7 +1,6 @@
 package raft
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"slices"
@@ -24,7 +23,7 @@ func (rn *RawNode) Bootstrap(peers []Peer) error {
 	// voted, and has not reached term 2, the first term that can have a leader.
 	interrupted := r.log.last() > 0 && r.term <= 1 && r.vote == None
 	if r.log.committed > 0 || r.hasHardState && !interrupted {
-		return errNotEmpty()
+		return errNotEmpty
 	}
 	if r.term > 1 {
 		return fmt.Errorf("%w: Bootstrap: a message came first, of a cluster that is in term %d already: "+
@@ -39,7 +38,7 @@ func (rn *RawNode) Bootstrap(peers []Peer) error {
 		return r.fail(err)
 	}
 	if !begun {
-		return errNotEmpty()
+		return errNotEmpty
 	}
 	r.becomeFollower(1, None)
 	r.log.append(ents[r.log.last():]...)
@@ -47,10 +46,8 @@ func (rn *RawNode) Bootstrap(peers []Peer) error {
 	return nil
 }
 
-func errNotEmpty() error {
-	return fmt.Errorf("%w: Bootstrap: the storage is not empty: "+
-		"to restart this member, call RestartNode (or NewRawNode alone)", ErrConfig)
-}
+var errNotEmpty = fmt.Errorf("%w: Bootstrap: the storage is not empty: "+
+	"to restart this member, call RestartNode (or NewRawNode alone)", ErrConfig)
 
 // firstEntries returns the first entries of a new cluster's log: changes that add the peers.
 func firstEntries(id uint64, peers []Peer) ([]*raftpb.Entry, error) {
@@ -67,9 +64,7 @@ func firstEntries(id uint64, peers []Peer) ([]*raftpb.Entry, error) {
 		if p.ID == None || (i > 0 && p.ID == ordered[i-1].ID) {
 			return nil, fmt.Errorf("%w: Bootstrap: the peers name %d twice, or no member", ErrConfig, p.ID)
 		}
-		data, err := proto.Marshal(&raftpb.ConfChange{
-			Type: raftpb.ConfChangeAddNode, NodeId: p.ID, Context: bytes.Clone(p.Context),
-		})
+		data, err := proto.Marshal(&raftpb.ConfChange{Type: raftpb.ConfChangeAddNode, NodeId: p.ID, Context: p.Context})
 		if err != nil {
 			return nil, fmt.Errorf("raft: encoding the change that adds %d: %w", p.ID, err)
 		}

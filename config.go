@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"fmt"
 	"log/slog"
 	"math"
@@ -183,19 +184,6 @@ func (c *Config) ownOptions() *ownOptions {
 	return &ownOptions{rand: c.Rand, logger: c.Logger}
 }
 
-var defaults = options{
-	ElectionTick:             10,
-	HeartbeatTick:            1,
-	LeaseDriftTicks:          2,
-	MaxInflightMsgs:          256,
-	MaxPendingReads:          8192,
-	MaxSizePerMsg:            1 << 20,
-	MaxCommittedSizePerReady: 16 << 20,
-	MaxUncommittedSize:       64 << 20,
-	MaxProposalSize:          DefaultMaxProposalSize,
-	MaxInflightBytes:         16 << 20,
-}
-
 // lastOptions are the options of the member that started last. In a process with thousands of
 // members, the next member usually has equal options, and then shares this copy. A single copy is
 // more likely to stay in the CPU cache.
@@ -236,27 +224,18 @@ func (c *Config) withDefaults() (*Config, error) {
 		return nil, fmt.Errorf("%w: it is nil", ErrConfig)
 	}
 	d := *c
-	setDefault(&d.ElectionTick, defaults.ElectionTick)
-	setDefault(&d.HeartbeatTick, defaults.HeartbeatTick)
-	setDefault(&d.MaxSizePerMsg, defaults.MaxSizePerMsg)
-	setDefault(&d.MaxCommittedSizePerReady, defaults.MaxCommittedSizePerReady)
-	setDefault(&d.MaxUncommittedSize, defaults.MaxUncommittedSize)
-	setDefault(&d.MaxProposalSize, defaults.MaxProposalSize)
-	setDefault(&d.MaxInflightMsgs, defaults.MaxInflightMsgs)
-	setDefault(&d.MaxInflightBytes, max(defaults.MaxInflightBytes, d.MaxSizePerMsg))
-	setDefault(&d.MaxPendingReads, defaults.MaxPendingReads)
-	setDefault(&d.LeaseDriftTicks, max(1, d.ElectionTick/5))
-	if d.Logger == nil {
-		d.Logger = silent
-	}
+	d.ElectionTick = cmp.Or(d.ElectionTick, 10)
+	d.HeartbeatTick = cmp.Or(d.HeartbeatTick, 1)
+	d.MaxSizePerMsg = cmp.Or(d.MaxSizePerMsg, 1<<20)
+	d.MaxCommittedSizePerReady = cmp.Or(d.MaxCommittedSizePerReady, 16<<20)
+	d.MaxUncommittedSize = cmp.Or(d.MaxUncommittedSize, 64<<20)
+	d.MaxProposalSize = cmp.Or(d.MaxProposalSize, DefaultMaxProposalSize)
+	d.MaxInflightMsgs = cmp.Or(d.MaxInflightMsgs, 256)
+	d.MaxInflightBytes = cmp.Or(d.MaxInflightBytes, max(16<<20, d.MaxSizePerMsg))
+	d.MaxPendingReads = cmp.Or(d.MaxPendingReads, 8192)
+	d.LeaseDriftTicks = cmp.Or(d.LeaseDriftTicks, max(1, d.ElectionTick/5))
+	d.Logger = cmp.Or(d.Logger, silent)
 	return &d, d.validate()
-}
-
-func setDefault[T comparable](field *T, value T) {
-	var zero T
-	if *field == zero {
-		*field = value
-	}
 }
 
 func (c *Config) validate() error {

@@ -27,15 +27,13 @@ type MemoryStorage struct {
 	snapshot *raftpb.Snapshot // nil before the first snapshot
 	// start is the entry before entries[0]: the last entry that was compacted, or replaced by a
 	// snapshot.
-	start   memoryStart
+	start   entryID
 	entries []*raftpb.Entry
 }
 
 // savedZero stands for a saved HardState whose fields are all zero. It is needed because
 // hardState{} means that no HardState was saved.
 var savedZero = hardState{commit: NoLimit}
-
-type memoryStart struct{ index, term uint64 }
 
 // NewMemoryStorage returns an empty storage.
 func NewMemoryStorage() *MemoryStorage { return &MemoryStorage{} }
@@ -198,7 +196,7 @@ func (s *MemoryStorage) checkSnapshot(snap *raftpb.Snapshot) error {
 
 func (s *MemoryStorage) applySnapshot(snap *raftpb.Snapshot) {
 	s.snapshot = snap
-	s.start = memoryStart{index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm()}
+	s.start = entryID{index: snap.GetMetadata().GetIndex(), term: snap.GetMetadata().GetTerm()}
 	s.entries = nil
 }
 
@@ -259,22 +257,14 @@ func (s *MemoryStorage) Compact(i uint64) error {
 	// four times as much.
 	room := max(len(rest), min(len(s.entries), maxRoom))
 	s.entries = append(make([]*raftpb.Entry, 0, room), rest...)
-	s.start = memoryStart{index: i, term: term}
+	s.start = entryID{index: i, term: term}
 	return nil
 }
 
 // Append stores entries, which replace all stored ones from the first new index on. New entries at
 // indexes that are already compacted are ignored. If the indexes have a gap, Append returns an
 // error and changes nothing.
-func (s *MemoryStorage) Append(entries []*raftpb.Entry) error {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err := checkContiguous(entries, s.last()); err != nil {
-		return err
-	}
-	s.append(entries)
-	return nil
-}
+func (s *MemoryStorage) Append(entries []*raftpb.Entry) error { return s.Save(nil, entries, nil) }
 
 // checkContiguous checks that the entries can be appended to a log with this last index.
 func checkContiguous(entries []*raftpb.Entry, last uint64) error {

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"fmt"
+	"slices"
 	"sync/atomic"
 )
 
@@ -51,15 +52,8 @@ func (nr *nodeReads) dropAbandoned() {
 }
 
 func (nr *nodeReads) alive(ws []*readWaiter) []*readWaiter {
-	alive := ws[:0]
-	for _, w := range ws {
-		if w.abandoned.Load() {
-			nr.count--
-			continue
-		}
-		alive = append(alive, w)
-	}
-	clear(ws[len(alive):])
+	alive := slices.DeleteFunc(ws, func(w *readWaiter) bool { return w.abandoned.Load() })
+	nr.count -= len(ws) - len(alive)
 	return alive
 }
 
@@ -146,20 +140,13 @@ type transferWaiter struct {
 // settleTransfers answers the calls whose transfer has ended. A leader knows the result of its
 // transfer. A follower knows only which member leads next.
 func (n *Node) settleTransfers(ended []TransferResult) {
-	if len(n.transfers) == 0 {
-		return
-	}
-	lead := n.rn.raft.lead
-	waiting := n.transfers[:0]
-	for _, t := range n.transfers {
-		err, over := t.outcome(lead, ended)
-		if !over {
-			waiting = append(waiting, t)
-			continue
+	n.transfers = slices.DeleteFunc(n.transfers, func(t *transferWaiter) bool {
+		err, over := t.outcome(n.rn.raft.lead, ended)
+		if over {
+			t.result <- err
 		}
-		t.result <- err
-	}
-	n.transfers = waiting
+		return over
+	})
 }
 
 func (t *transferWaiter) outcome(lead uint64, ended []TransferResult) (err error, over bool) {

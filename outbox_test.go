@@ -268,7 +268,7 @@ func TestLimitsHeldProposals(t *testing.T) {
 		// no term, so its proposal need not wait for the disk.
 		free bool
 	}{
-		{"large ones", 1 << 20, int(defaults.MaxUncommittedSize >> 20), false},
+		{"large ones", 1 << 20, 64, false},
 		{"small ones", 1, maxHeld, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

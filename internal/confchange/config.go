@@ -4,6 +4,7 @@
 package confchange
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -105,39 +106,20 @@ func (c *Config) Contains(id uint64) bool {
 
 // Members returns the ids of all members, ascending.
 func (c Config) Members() []uint64 {
-	members := slices.Concat(c.Voters, c.VotersOutgoing(), c.Learners)
-	slices.Sort(members)
-	return slices.Compact(members)
+	return slices.Compact(sorted(c.Voters, c.VotersOutgoing(), c.Learners))
 }
 
 // validate checks that c follows the rules of Config. It expects the slices to be sorted already.
 func (c Config) validate() error {
-	for _, s := range []struct {
-		name string
-		ids  []uint64
-	}{
-		{"the voters", c.Voters},
-		{"the outgoing voters", c.VotersOutgoing()},
-		{"the learners", c.Learners},
-		{"the next learners", c.LearnersNext()},
-	} {
-		if err := validateSet(s.name, s.ids); err != nil {
-			return err
-		}
-	}
-	if err := c.validateLearners(); err != nil {
+	err := cmp.Or(
+		validateSet("the voters", c.Voters),
+		validateSet("the outgoing voters", c.VotersOutgoing()),
+		validateSet("the learners", c.Learners),
+		validateSet("the next learners", c.LearnersNext()),
+	)
+	if err != nil {
 		return err
 	}
-	switch {
-	case len(c.Voters) == 0 && (c.Joint() || len(c.Learners) > 0):
-		return fmt.Errorf("it has members and no voters")
-	case c.AutoLeave() && !c.Joint():
-		return fmt.Errorf("it has AutoLeave set, but is not joint")
-	}
-	return nil
-}
-
-func (c Config) validateLearners() error {
 	for _, id := range c.Learners {
 		if c.IsVoter(id) {
 			return fmt.Errorf("%d is a voter and a learner", id)
@@ -150,6 +132,12 @@ func (c Config) validateLearners() error {
 		if slices.Contains(c.Voters, id) {
 			return fmt.Errorf("%d is a next learner and an incoming voter", id)
 		}
+	}
+	switch {
+	case len(c.Voters) == 0 && (c.Joint() || len(c.Learners) > 0):
+		return fmt.Errorf("it has members and no voters")
+	case c.AutoLeave() && !c.Joint():
+		return fmt.Errorf("it has AutoLeave set, but is not joint")
 	}
 	return nil
 }
@@ -169,8 +157,8 @@ func validateSet(name string, ids []uint64) error {
 // The functions below do not change the slice that they are given. They return nil if the result is
 // empty. All except sorted need a slice in ascending order.
 
-func sorted(ids []uint64) []uint64 {
-	ids = append([]uint64(nil), ids...)
+func sorted(lists ...[]uint64) []uint64 {
+	ids := slices.Concat(lists...)
 	slices.Sort(ids)
 	return ids
 }

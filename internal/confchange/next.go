@@ -112,13 +112,7 @@ func (c Config) has(part *raftpb.ConfChangeSingle) bool {
 }
 
 // learners returns the learners, including those in LearnersNext.
-func (c Config) learners() []uint64 {
-	all := slices.Clone(c.Learners)
-	for _, id := range c.LearnersNext() {
-		all = with(all, id)
-	}
-	return all
-}
+func (c Config) learners() []uint64 { return sorted(c.Learners, c.LearnersNext()) }
 
 func (c Config) next(cc *raftpb.ConfChangeV2) (Config, error) {
 	switch cc.GetTransition() {

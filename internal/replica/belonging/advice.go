@@ -216,11 +216,9 @@ func (a *enrolment) unanswered(members map[uint64]string) string {
 		return ""
 	}
 	why := "no answer from " + strings.Join(missing, ", ")
-	if listens := a.contact(a.self).Trouble; listens != "" && rightly > 0 {
-		own += " (" + listens + ")"
-	}
 	switch {
 	case rightly > 0:
+		own = withCause(own, a.contact(a.self).Trouble)
 		why += fmt.Sprintf(". This member reaches them. If they run this group, they do not reach it at %s: check that address, Listen, and firewalls. Their logs name the cause", own)
 	case unexplained > 0 && len(a.answers) == 0 && a.roster != nil:
 		why += fmt.Sprintf(". They answer to %s: check that this Address leads to this process, and not to another one", own)

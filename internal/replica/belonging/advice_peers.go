@@ -156,8 +156,5 @@ func (a *enrolment) describeMissing(id uint64, address string) string {
 	if address == a.roster.own || otherAnswers {
 		return text + " (another directory is there now)"
 	}
-	if trouble := a.contact(id).Trouble; trouble != "" {
-		return text + " (" + trouble + ")"
-	}
-	return text
+	return withCause(text, a.contact(id).Trouble)
 }
