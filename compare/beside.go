@@ -49,7 +49,6 @@ func (o options) alternate(c measure.Case, progress io.Writer) ([]measure.Result
 		turns *= measure.Turns
 	}
 	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale)}
-	c.Goals = nil
 	c.Sides = []measure.Side{
 		{Library: "this build", Run: job.in(present)},
 		{Library: filepath.Base(o.beside), Run: job.in(other), OtherBuild: true},

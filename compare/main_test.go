@@ -43,10 +43,6 @@ func TestLibrariesDoTheSameWork(t *testing.T) {
 			for _, r := range results {
 				assert.NotZero(t, r.Work.Done, r.Case.Name)
 				assert.Greater(t, len(r.Sides), 1, r.Case.Name)
-				for _, g := range r.Case.Goals {
-					_, value := r.Reached(g)
-					assert.False(t, value != value, "%s: the goal for %q has no value", r.Case.Name, g.Figure)
-				}
 			}
 		})
 	}
@@ -143,7 +139,7 @@ func TestBuildsTakeTurns(t *testing.T) {
 		dir := t.TempDir()
 		var out, progress bytes.Buffer
 		require.NoError(t, run([]string{"-beside", self, "-run", title, "-rounds", "2", "-scale", "0.001", "-dir", dir}, &out, &progress))
-		assert.Contains(t, out.String(), "| this build | "+filepath.Base(self)+" | ratio | to reach |")
+		assert.Contains(t, out.String(), "| this build | "+filepath.Base(self)+" | ratio |")
 		assert.Contains(t, out.String(), "× [")
 		assert.Equal(t, turns, strings.Count(progress.String(), title))
 		assert.NoError(t, os.Remove(dir), "the run leaves no files")

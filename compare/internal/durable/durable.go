@@ -68,14 +68,10 @@ func cases(dir string, scale measure.Scale, table string, scenarios ...scenario)
 	return cases
 }
 
-// describe returns a scenario with one headline. If ratio is not 0, it is the goal for the figure
-// against the best other library.
-func describe(name, about, figure string, ratio float64, libraries []string, run func(*cluster)) scenario {
+// describe returns a scenario with one headline.
+func describe(name, about, figure string, libraries []string, run func(*cluster)) scenario {
 	s := scenario{Case: measure.Case{Name: name + ": " + about}, libraries: libraries, run: run}
 	s.Headlines = []measure.Headline{{Figure: figure, Text: fmt.Sprintf("%s (`%s`)", about, name)}}
-	if ratio > 0 {
-		s.Goals = []measure.Goal{{Figure: figure, Against: measure.Best, Ratio: ratio}}
-	}
 	return s
 }
 
@@ -103,12 +99,6 @@ func (s scenario) inTurns() scenario {
 	return s
 }
 
-// atMost adds a limit for a figure as a goal.
-func (s scenario) atMost(figure string, limit float64) scenario {
-	s.Goals = append(s.Goals, measure.Goal{Figure: figure, AtMost: limit})
-	return s
-}
-
 // Settings describes the settings of the libraries for one group.
 func Settings() string {
 	return fmt.Sprintf("One group: package replica with its defaults, snapshots included; "+
@@ -122,11 +112,11 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		return slices.Concat(
 			cases(dir, scale, "Service: structs of 256 B, TLS, 3 members with a process each, synced",
-				writes("service", "structs over TLS", service, 1, 1.35).rounds(9),
-				writes("service", "structs over TLS", service, 64, 0),
-				writes("service", "structs over TLS", service, 512, 2.5).rounds(9).
+				writes("service", "structs over TLS", service, 1).rounds(9),
+				writes("service", "structs over TLS", service, 64),
+				writes("service", "structs over TLS", service, 512).rounds(9).
 					and(allocations, allocations),
-				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, 1.7, all, balanced).inTurns().
+				describe("service-2ms", "structs over TLS: writes of 48 clients on all members, with round trips of 2 ms", measure.Throughput, all, balanced).inTurns().
 					and(mostlyReads, "calls, if 90 % are reads").
 					and(mostlyReads+withBarrier, "the same, if hashicorp/raft reads with `Barrier`").
 					and(mostlyReads+onLeader, "90 % reads, with all clients on the leader").
@@ -134,11 +124,11 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 					and(mostlyReads+withTokens, "on all members with `ReadAfter`, a weaker guarantee"),
 			),
 			cases(dir, scale, "Protobuf: the same data as messages, TLS, 3 members with a process each, synced",
-				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 1, 0).unlisted(),
-				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512, 1.15).rounds(9),
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 1).unlisted(),
+				writes("protobuf", "protobuf over TLS", Config{Commands: messages, TLS: true}, 512).rounds(9),
 			),
 			cases(dir, scale, "The slowest calls: structs, TLS, snapshots of 10 MB in all libraries",
-				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, 1.5, all, slowest).rounds(15).
+				describe("tail-15k", "p99.9 at 15,000 writes a second, with snapshots", load.P999, all, slowest).rounds(15).
 					and(load.P999+measure.AllRounds, "the same with the disturbed rounds").
 					and(measure.Disturbed, measure.Disturbed).
 					and(load.P99, load.P99).
@@ -147,50 +137,48 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 					and(takenByOthers, "control: "+takenByOthers),
 			),
 			cases(dir, scale, "Real sizes: a state of 256 MiB, snapshots in all libraries",
-				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, 0, all, withState(1<<10, 512)).
+				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, all, withState(1<<10, 512)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
-				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, 0, all, withState(1<<20, 16)).
-					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte).atMost(loggedPerByte, 1.1),
+				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, all, withState(1<<20, 16)).
+					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
 			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
-				writes("apart", "bytes without TLS", Config{}, 1, 0).unlisted(),
-				writes("apart", "bytes without TLS", Config{}, 64, 2.5).unlisted(),
-				writes("apart", "bytes without TLS", Config{}, 512, 2),
+				writes("apart", "bytes without TLS", Config{}, 1).unlisted(),
+				writes("apart", "bytes without TLS", Config{}, 64).unlisted(),
+				writes("apart", "bytes without TLS", Config{}, 512),
 			),
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
-				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, 1.5, all, ordered(0)).inTurns(),
-				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, 0.97, all, ordered(far)).unlisted(),
-				describe("size-64k", "commands of 64 KiB", bandwidth, 1.2, all, large(64<<10, 64)).inTurns().unlisted(),
-				describe("size-1024k", "commands of 1 MiB", bandwidth, 1.2, all, large(1<<20, 16)).inTurns(),
-				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, 10, all, onDisk(2*ms)).inTurns(),
-				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, 0, all, latency(far)).
+				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered(0)).inTurns(),
+				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, all, ordered(far)).unlisted(),
+				describe("size-64k", "commands of 64 KiB", bandwidth, all, large(64<<10, 64)).inTurns().unlisted(),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, all, large(1<<20, 16)).inTurns(),
+				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, all, onDisk(2*ms)).inTurns(),
+				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, all, latency(far)).
 					and(leaderWrite, "a write on the leader").
 					and(followerWrite, "a write on a follower").
 					and(leaderRead+duringWrites, "a read on the leader, while a follower takes writes").
-					and(followerRead+duringWrites, "a read on a follower, meanwhile").
-					atMost(followerRead, 1.05).atMost(followerWrite, 1.1).
-					atMost(leaderRead+duringWrites, 1.1).atMost(followerRead+duringWrites, 1.1),
-				describe("catchup-log", "a follower catches up with 100,000 writes", caughtUp, 0, all, catchUp).
-					and(leaderGrowth, "growth of the leader's memory meanwhile").atMost(leaderGrowth, 32),
+					and(followerRead+duringWrites, "a read on a follower, meanwhile"),
+				describe("catchup-log", "a follower catches up with 100,000 writes", caughtUp, all, catchUp).
+					and(leaderGrowth, "growth of the leader's memory meanwhile"),
 			),
 		)
 	}
 }
 
 // writes returns a point of a plot: the throughput of clients on the leader of one group.
-func writes(name, about string, cfg Config, clients int, goal float64) scenario {
+func writes(name, about string, cfg Config, clients int) scenario {
 	s := describe(fmt.Sprint(name, "-1x", clients), about+": writes of "+measure.Count(clients, "client", "clients"),
-		measure.Throughput, goal, all, apart(cfg, clients))
+		measure.Throughput, all, apart(cfg, clients))
 	s.Concurrency = clients
 	return s.inTurns()
 }
 
 func failovers() (s []scenario) {
 	if child.CanFreeze {
-		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, 0, all, silence).rounds(9))
+		s = append(s, describe("freeze-equal", "pause when the leader falls silent", firstWrite, all, silence).rounds(9))
 	}
-	return append(s, describe("kill-equal", "pause when the leader's process is killed", longestGap, 10, all, failover))
+	return append(s, describe("kill-equal", "pause when the leader's process is killed", longestGap, all, failover))
 }
 
 // Restarts returns a case in which a member applies a long log again.

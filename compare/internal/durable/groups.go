@@ -30,16 +30,14 @@ func Groups(dir string) func(measure.Scale) []measure.Case {
 	return func(scale measure.Scale) []measure.Case {
 		busy, idle := max(members, scale.Of(4096)), max(members, scale.Of(10_000))
 		return cases(dir, scale, "Groups: 3 hosts on loopback, writes of 256 B, synced",
-			describe("apart-64x512", "writes to 64 groups, 512 clients", measure.Throughput, 4, withGroups, apart(Config{Groups: 64}, 512)),
-			describe("slow-neighbour", "p99 of writes while another group has reads of 30 ms", load.P99, 0, withGroups, slowNeighbour).
-				atMost(slowdown, 1.5).unlisted(),
-			describe("apart-4096x512", "writes to 4,096 groups, 512 clients", measure.Throughput, 0, alone, apart(Config{Groups: busy}, 512)).
+			describe("apart-64x512", "writes to 64 groups, 512 clients", measure.Throughput, withGroups, apart(Config{Groups: 64}, 512)),
+			describe("slow-neighbour", "p99 of writes while another group has reads of 30 ms", load.P99, withGroups, slowNeighbour).unlisted(),
+			describe("apart-4096x512", "writes to 4,096 groups, 512 clients", measure.Throughput, alone, apart(Config{Groups: busy}, 512)).
 				and(processorTime, "processor time of a write, all hosts"),
-			describe("rest-10000", "memory of a member in 10,000 idle groups", idleMemory, 0, alone, resting(idle)).
+			describe("rest-10000", "memory of a member in 10,000 idle groups", idleMemory, alone, resting(idle)).
 				and(idleTime, "processor time a second, all hosts").
 				and(allLed, "a host is killed: until all groups have a leader").
-				and(allServed, "it restarts: until it serves all groups").
-				atMost(idleMemory, 5<<10).atMost(idleTime, 20).atMost(allLed, 2_000).atMost(allServed, 10_000),
+				and(allServed, "it restarts: until it serves all groups"),
 		)
 	}
 }

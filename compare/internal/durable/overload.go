@@ -29,7 +29,7 @@ func Overload(dir string) func(measure.Scale) []measure.Case {
 		var scenarios []scenario
 		for _, times := range []float64{0.5, 1, 2, 10} {
 			rate := int(times * capacity)
-			s := describe(fmt.Sprintf("overload-%gx", times), fmt.Sprintf("answers within 2 s at %g times the capacity of Apply", times), measure.Throughput, 0, all, offered(rate))
+			s := describe(fmt.Sprintf("overload-%gx", times), fmt.Sprintf("answers within 2 s at %g times the capacity of Apply", times), measure.Throughput, all, offered(rate))
 			s.Concurrency, s.Offered = rate, true
 			scenarios = append(scenarios, s)
 		}

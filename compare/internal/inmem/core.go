@@ -35,13 +35,7 @@ func coreCase(scale measure.Scale, members, at, size int) measure.Case {
 			return commit(g, scale.Batches(131_072, at), at, size)
 		}, more...),
 	}
-	// Only batches of 1 and of 256 proposals have goals. The map gives the allowed
-	// number of allocations per proposal for these two batch sizes.
-	most, isGoal := map[int]float64{1: 4, 256: 1}[at]
-	if isGoal && members == 3 && size == 64 {
-		c.Goals = []measure.Goal{
-			{Figure: measure.Time, Against: Etcd, Ratio: 5}, {Figure: measure.Allocations, AtMost: most},
-		}
+	if at != 16 && members == 3 && size == 64 {
 		c.Headlines = []measure.Headline{{Figure: measure.Time, Text: fmt.Sprintf("the core in memory: a proposal, %d at a time", at)}}
 	}
 	return c

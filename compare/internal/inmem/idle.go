@@ -22,16 +22,11 @@ func Idle(scale measure.Scale) []measure.Case {
 		{
 			Group: idleGroup, Name: "memory of one member, of " + measure.Number(groups) + " groups",
 			Sides:     sidesOf(func(lib library) (measure.Sample, error) { return lib.memory(groups) }),
-			Goals:     []measure.Goal{{Figure: memberBytes, AtMost: 1024}},
 			Headlines: []measure.Headline{{Figure: memberBytes, Text: "… memory of an idle member"}},
 		},
 		{
 			Group: idleGroup, Name: "tick of a follower",
 			Sides: sides(quiet, func(g *group) (measure.Sample, error) { return tick(g, 1, ticks, false) }),
-			Goals: []measure.Goal{
-				{Figure: measure.Time, AtMost: 20},
-				{Figure: measure.Allocations, AtMost: 0},
-			},
 		},
 		{
 			Group: idleGroup, Name: "tick of a leader, no heartbeat due",
@@ -41,7 +36,6 @@ func Idle(scale measure.Scale) []measure.Case {
 		{
 			Group: idleGroup, Name: "round of heartbeats",
 			Sides: sides(options{members: 3}, func(g *group) (measure.Sample, error) { return tick(g, 0, rounds, true) }),
-			Goals: []measure.Goal{{Figure: measure.Time, Against: Etcd, Ratio: 3}},
 		},
 	}
 }

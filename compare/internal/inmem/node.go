@@ -111,9 +111,6 @@ func Node(scale measure.Scale) (cases []measure.Case) {
 		if !by.patient {
 			c.Concurrency = by.n // the plot shows only cases with a Concurrency
 		}
-		if by.n > 1 {
-			c.Goals = []measure.Goal{{Figure: measure.Throughput, Against: Etcd, Ratio: 3}}
-		}
 		cases = append(cases, c)
 	}
 	return cases

@@ -14,17 +14,13 @@ func Reads(scale measure.Scale) (cases []measure.Case) {
 			if lease {
 				how = "by lease"
 			}
-			c := measure.Case{
+			cases = append(cases, measure.Case{
 				Group: "Reads: the index of one linearizable read, 3 members",
 				Name:  fmt.Sprintf("%s, %d at a time", how, at),
 				Sides: sides(options{members: 3, leaseReads: lease}, func(g *group) (measure.Sample, error) {
 					return readAll(g, scale.Batches(65_536, at), at)
 				}),
-			}
-			if at == 256 && !lease {
-				c.Goals = []measure.Goal{{Figure: measure.Time, Against: Etcd, Ratio: 5}}
-			}
-			cases = append(cases, c)
+			})
 		}
 	}
 	return cases

@@ -30,12 +30,10 @@ func Repair(scale measure.Scale) []measure.Case {
 		{
 			Group: repairGroup, Name: name("differ, of one term"),
 			Sides: repairSides(entries, 1),
-			Goals: []measure.Goal{{Figure: roundTrips, AtMost: 10}},
 		},
 		{
 			Group: repairGroup, Name: name("differ, of 100 terms"),
 			Sides: repairSides(entries, 100),
-			Goals: []measure.Goal{{Figure: roundTrips, AtMost: 10}},
 		},
 	}
 }

@@ -14,8 +14,6 @@ type Case struct {
 	Offered bool
 	// Sides are the compared libraries. The first one is the library of this repository.
 	Sides []Side
-	// Goals are the aims for the figures of this library.
-	Goals []Goal
 	// Headlines are the rows of the case in the summary. Most cases have none.
 	Headlines []Headline
 	// ManualRounds is the least number of rounds for the manual. Run repeats the case Extra times in each round.
@@ -93,17 +91,3 @@ type Figure struct {
 	// If Harmless is set, a control above it can spoil its round: see Result.dropDisturbed.
 	Harmless float64
 }
-
-// Goal is an aim for a figure of this library: a limit, or a ratio to another library's figure.
-type Goal struct {
-	Figure string
-	// Against is the name of the other library in the same run, or Best. It is empty if the goal is a limit.
-	Against string
-	// Ratio is how many times better this library should be than the other one.
-	Ratio float64
-	// AtMost is an upper limit, which may be 0.
-	AtMost float64
-}
-
-// Best stands for the other library with the best median.
-const Best = "the best other"

@@ -49,7 +49,6 @@ func TestTable(t *testing.T) {
 	time := Figure{Name: Time, Unit: "ns"}
 	results, _, err := Run([]Case{{
 		Group: "Core", Name: "one", Sides: []Side{fixed("ours", time, 10, 20, 30), fixed("other", time, 9000, 12000, 7)},
-		Goals: []Goal{{Figure: Time, Against: "other", Ratio: 5}, {Figure: Time, AtMost: 19}},
 	}}, 3, io.Discard)
 	require.NoError(t, err)
 	var b bytes.Buffer
@@ -57,9 +56,9 @@ func TestTable(t *testing.T) {
 	assert.Equal(t, `
 ## Core
 
-| | | ours | other | ratio | to reach |
-|---|---|---:|---:|---:|---|
-| one | time | 20 ns (10–30) | 9,000 ns (7–12,000) | 450× (0.23–900) | 5× other: yes; at most 19: **no** |
+| | | ours | other | ratio |
+|---|---|---:|---:|---:|
+| one | time | 20 ns (10–30) | 9,000 ns (7–12,000) | 450× (0.23–900) |
 `, b.String())
 }
 
@@ -90,13 +89,12 @@ func TestTableShowsFailedLibrary(t *testing.T) {
 	failing := Side{Library: "other", MayFail: true, Run: func() (Sample, error) { return Sample{}, errors.New("too | many") }}
 	results, complete, err := Run([]Case{{
 		Group: "Groups", Name: "many", Sides: []Side{fixed("ours", speed, 10, 20), failing},
-		Goals: []Goal{{Figure: Throughput, Against: "other", Ratio: 5}},
 	}}, 2, io.Discard)
 	require.NoError(t, err)
 	require.Equal(t, 2, complete)
 	var b bytes.Buffer
 	require.NoError(t, WriteTables(&b, results))
-	assert.Contains(t, b.String(), "| many | throughput | 15 /s (10–20) | failed: too / many |  | 5× other |\n")
+	assert.Contains(t, b.String(), "| many | throughput | 15 /s (10–20) | failed: too / many |  |\n")
 	b.Reset()
 	require.NoError(t, WriteJSON(&b, Machine{}, 2, results))
 	assert.Contains(t, b.String(), `"error": "too | many"`)
@@ -111,21 +109,18 @@ func TestSummaryComparesWithBestOther(t *testing.T) {
 		name, figure string
 		sides        []Side
 		want         string
-		reached      bool
 	}{
 		{"more is better", Throughput, []Side{fixed("ours", speed, 20, 40), fixed("a", speed, 5, 5), fixed("b", speed, 10, 10), variant},
-			"30 (20–40) | 10 | b | 3× (2–4)", true},
+			"30 (20–40) | 10 | b | 3× (2–4)"},
 		{"a loss is bold", Time, []Side{fixed("ours", time, 10, 10), fixed("a", time, 5, 5), fixed("b", time, 30, 30)},
-			"10 | 5 | a | **0.50×**", false},
-		{"a failure is named", Time, []Side{fixed("ours", time, 1, 1), fixed("a", time, 5, 5), failing}, "1 | 5 | a (c has failed) | 5×", true},
-		{"alone", Time, []Side{fixed("ours", time, 1, 1)}, "1 |  |  | ", false},
+			"10 | 5 | a | **0.50×**"},
+		{"a failure is named", Time, []Side{fixed("ours", time, 1, 1), fixed("a", time, 5, 5), failing}, "1 | 5 | a (c has failed) | 5×"},
+		{"alone", Time, []Side{fixed("ours", time, 1, 1)}, "1 |  |  | "},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			results, _, err := Run([]Case{{Sides: tt.sides, Headlines: []Headline{{Figure: tt.figure, Text: "row"}}}}, 2, io.Discard)
 			require.NoError(t, err)
 			assert.Contains(t, Summary(results), "\n| row | "+tt.want+" |\n")
-			reached, _ := results[0].Reached(Goal{Figure: tt.figure, Against: Best, Ratio: 2})
-			assert.Equal(t, tt.reached, reached)
 		})
 	}
 }

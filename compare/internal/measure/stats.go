@@ -54,22 +54,6 @@ func ratios(ours, theirs *Series) *Series {
 	return s
 }
 
-// Reached reports whether the goal is reached, and returns the ratio or value that decides it. The
-// value is NaN if a side has no such figure.
-func (r *Result) Reached(g Goal) (reached bool, value float64) {
-	ours := r.Sides[0].Series(g.Figure)
-	if g.Against == "" {
-		value = ours.Median()
-		return value <= g.AtMost, value
-	}
-	other := r.side(g.Against)
-	if g.Against == Best {
-		other = r.best(g.Figure)
-	}
-	value = Ratio(ours, other.Series(g.Figure))
-	return value >= g.Ratio, value
-}
-
 // best returns the other library with the best median of a figure. It is empty if none has the figure.
 func (r *Result) best(figure string) *SideResult {
 	best := &SideResult{}

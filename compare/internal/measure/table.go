@@ -36,7 +36,7 @@ func writeTable(b *strings.Builder, results []Result) {
 			b.WriteString(" ratio |")
 		}
 	}
-	b.WriteString(" to reach |\n|---|---|" + strings.Repeat("---:|", 2*len(libraries)-1) + "---|\n")
+	b.WriteString("\n|---|---|" + strings.Repeat("---:|", 2*len(libraries)-1) + "\n")
 	for _, r := range results {
 		name := r.Case.Name
 		for n, figure := range figuresOf(&r) {
@@ -45,7 +45,7 @@ func writeTable(b *strings.Builder, results []Result) {
 				withRatio, firstRow := i > 0, n == 0
 				writeCells(b, &r, figure, library, withRatio, firstRow)
 			}
-			fmt.Fprintf(b, " %s |\n", goals(&r, figure))
+			b.WriteString("\n")
 			name = ""
 		}
 	}
@@ -173,26 +173,4 @@ func number(x float64) string {
 		digits = digits[:i] + "," + digits[i:]
 	}
 	return digits
-}
-
-func goals(r *Result, figure string) string {
-	var texts []string
-	for _, g := range r.Case.Goals {
-		if g.Figure != figure {
-			continue
-		}
-		text := fmt.Sprintf("%s× %s", number(g.Ratio), g.Against)
-		if g.Against == "" {
-			text = "at most " + number(g.AtMost)
-		}
-		switch reached, value := r.Reached(g); {
-		case math.IsNaN(value): // the other library did not run, or failed
-		case reached:
-			text += ": yes"
-		default:
-			text += ": **no**"
-		}
-		texts = append(texts, text)
-	}
-	return strings.Join(texts, "; ")
 }

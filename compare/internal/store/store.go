@@ -82,9 +82,6 @@ func Requests(dir string) func(measure.Scale) []measure.Case {
 					Name:  kind.name + ", " + measure.Count(clients, "client", "clients"), Concurrency: clients,
 				}
 				c.Sides = productSides(dir, clients, requests, kind.run)
-				if clients > 1 {
-					c.Goals = []measure.Goal{{Figure: measure.Throughput, Against: Etcd, Ratio: 2}}
-				}
 				if clients == kind.headline {
 					c.Headlines = []measure.Headline{{Figure: measure.Throughput, Text: "the key-value store: " + c.Name}}
 				}
