@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/rafttest"
 )
 
@@ -236,7 +237,7 @@ func (r *exploreReport) text() string {
 	fmt.Fprintf(&b, "%s: %s\n  %s states, %s moves, depth %d, in %.1f s, %s states/min\n  bounds %s\n", r.Model, r.verdict(),
 		count(r.States), count(r.Moves), r.Depth, r.Seconds, count(r.StatesPerMinute), r.Bounds)
 	if r.Violation != nil {
-		fmt.Fprintf(&b, "  BROKEN after %s: %s\n  %s\n", plural(r.Actions, "action"), r.Violation.Rule, r.Violation.Detail)
+		fmt.Fprintf(&b, "  BROKEN after %s: %s\n  %s\n", advice.PlainCount(r.Actions, "action"), r.Violation.Rule, r.Violation.Detail)
 	}
 	for _, path := range r.Files {
 		fmt.Fprintf(&b, "  %s\n", path)

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/internal/testing/mutants"
 )
 
@@ -84,7 +85,7 @@ func (t *killTable) writeMarkdown(w io.Writer) error {
 	fmt.Fprintf(out, "# Broken copies, and what noticed them\n\nMade by `%s`.\n\n", t.Command)
 	limit := fmt.Sprintf("%.0f s", t.Limit)
 	if t.Seeds > 0 {
-		limit = plural(t.Seeds, "seed")
+		limit = advice.PlainCount(t.Seeds, "seed")
 	}
 	if t.ExploreLimit != 0 {
 		limit += fmt.Sprintf(" and explored for at most %.0f s", t.ExploreLimit)

@@ -60,14 +60,6 @@ func count[N uint64 | int | float64](n N) string {
 	}
 }
 
-// plural formats a number of things: 1 run, 2 runs.
-func plural[N uint64 | int](n N, thing string) string {
-	if n == 1 {
-		return "1 " + thing
-	}
-	return fmt.Sprintf("%d %ss", n, thing)
-}
-
 // clock formats a duration: 0:07, 12:30, 2:03:04.
 func clock(d time.Duration) string {
 	s := int(d.Round(time.Second).Seconds())

@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/rafttest"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -133,7 +134,7 @@ func (f *failure) describe() string {
 func (f *failure) describeFiles(flags string, machine bool) string {
 	var b strings.Builder
 	if f.Shrunk > 0 {
-		fmt.Fprintf(&b, "  %s, shrunk to %d:\n", plural(f.Actions, "action"), f.Shrunk)
+		fmt.Fprintf(&b, "  %s, shrunk to %d:\n", advice.PlainCount(f.Actions, "action"), f.Shrunk)
 	}
 	for _, path := range f.Files {
 		fmt.Fprintf(&b, "  %s\n", path)
@@ -150,7 +151,7 @@ func (f *failure) describeFiles(flags string, machine bool) string {
 }
 
 func (r *runReport) headline() string {
-	runs := plural(r.Runs, "run")
+	runs := advice.PlainCount(r.Runs, "run")
 	if r.Interrupted {
 		runs = "stopped after " + runs
 		if r.total > 0 {

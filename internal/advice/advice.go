@@ -183,6 +183,14 @@ func Number[N int | int64 | uint64](n N) string {
 	return fmt.Sprintf("%s,%03d", Number(n/1000), n%1000)
 }
 
+// PlainCount is like Count, without separators: "10000 ticks".
+func PlainCount[N int | uint64](n N, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
 // Size returns a phrase such as "12 MB", or "1.5 GB".
 func Size(bytes uint64) string {
 	n := float64(bytes)

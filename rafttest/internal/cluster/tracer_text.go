@@ -8,6 +8,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/raftpb"
 	"github.com/raft/raft/rafttest/trace"
 )
@@ -25,28 +26,21 @@ var traceKinds = [...]trace.Kind{
 
 func decimal(n uint64) string { return strconv.FormatUint(n, 10) }
 
-func plural(n uint64, one string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return decimal(n) + " " + one + "s"
-}
-
 // describe formats the details of an action, such as its number of ticks, but not its kind.
 func (t *tracer) describe(a *Action) string {
 	switch a.Kind {
 	case ActTick:
-		return plural(a.N, "tick")
+		return advice.PlainCount(a.N, "tick")
 	case ActLate, ActResume:
-		return plural(a.N, "tick") + " at once"
+		return advice.PlainCount(a.N, "tick") + " at once"
 	case ActTimeout:
 		return "ticks until its role or term changes"
 	case ActWrite:
-		return plural(a.N, "write")
+		return advice.PlainCount(a.N, "write")
 	case ActApply:
 		return t.describeBatch(a.Member)
 	case ActCrash:
-		return plural(a.N, "unit") + " of its unfinished writes reached the disk"
+		return advice.PlainCount(a.N, "unit") + " of its unfinished writes reached the disk"
 	case ActRestart:
 		if a.N&RestartOtherPreVote != 0 {
 			return "with the opposite setting of pre-vote"

@@ -9,6 +9,7 @@ import (
 	"runtime"
 	"strings"
 
+	"github.com/raft/raft/internal/advice"
 	"github.com/raft/raft/replica"
 )
 
@@ -243,9 +244,4 @@ func (c *instance) behavesLike(model *instance, commands []command) (example str
 	return example
 }
 
-func later(commands int) string {
-	if commands == 1 {
-		return "1 command later"
-	}
-	return fmt.Sprintf("%d commands later", commands)
-}
+func later(commands int) string { return advice.PlainCount(commands, "command") + " later" }
