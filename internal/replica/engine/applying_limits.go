@@ -29,11 +29,11 @@ func applyingLimit(many bool) uint64 {
 // limit, it takes it from one whose machine has applied everything.
 func (g *Group) borrowLimit() {
 	e := g.engine
-	mayBorrow := e.many && g.snapshots.persistent && g.isApplying() && !slices.Contains(e.borrowers, g)
+	mayBorrow := e.cfg.Many && g.snapshots.persistent && g.isApplying() && !slices.Contains(e.borrowers, g)
 	if !mayBorrow || g.rn.BasicStatus().Commit <= g.applying.index {
 		return
 	}
-	if uint64(len(e.borrowers)) >= max(1, mostBorrowers/max(1, e.workerCount)) {
+	if uint64(len(e.borrowers)) >= max(1, mostBorrowers/max(1, e.cfg.Workers)) {
 		i := slices.IndexFunc(e.borrowers, func(other *Group) bool { return !other.isApplying() })
 		if i < 0 {
 			return

@@ -157,7 +157,7 @@ func (g *Group) takePart(founders map[uint64]string) error {
 		peers = append(peers, raft.Peer{ID: id, Context: details.Context()})
 	}
 	g.campaignIfFirst(ids)
-	if g.engine.many {
+	if g.engine.cfg.Many {
 		g.leader.founded()
 	}
 	return g.rn.Bootstrap(peers)

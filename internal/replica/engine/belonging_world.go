@@ -11,7 +11,7 @@ import (
 // world is a Group as package belonging sees it. belonging.World describes the methods.
 type world Group
 
-func (w *world) Self() *wire.Remote                  { return &w.engine.remote }
+func (w *world) Self() *wire.Remote                  { return &w.engine.cfg.Self }
 func (w *world) Group() uint64                       { return w.id }
 func (w *world) Now() uint64                         { return w.engine.now }
 func (w *world) Members() *belonging.Membership      { return w.members }
@@ -20,17 +20,17 @@ func (w *world) Hears(id uint64) bool                { return (*Group)(w).hears(
 func (w *world) DirOf(id uint64) string              { return w.engine.dirOf(id) }
 func (w *world) Dialed(id uint64) *wire.Remote       { return w.engine.remotes.dialed[id] }
 func (w *world) HasConnected(id uint64) bool         { return w.engine.hasGreeted(id) }
-func (w *world) Contact(id uint64) belonging.Contact { return w.engine.remotes.contacts(id) }
-func (w *world) Dialable(address string) bool        { return w.engine.dialable(address) }
+func (w *world) Contact(id uint64) belonging.Contact { return w.engine.cfg.Contact(id) }
+func (w *world) Dialable(address string) bool        { return w.engine.cfg.Dialable(address) }
 func (w *world) Claim() belonging.Claim              { return w.engine.remotes.claim }
 
 func (w *world) MembersMayChange() bool { return corehooks.Of(w.rn).MayChangeAfter(w.applying.index) }
 
 func (w *world) Ticks(seconds int) uint64 {
-	if w.engine.tickLength == 0 {
+	if w.engine.cfg.Tick == 0 {
 		return 0
 	}
-	return uint64(time.Duration(seconds) * time.Second / w.engine.tickLength)
+	return uint64(time.Duration(seconds) * time.Second / w.engine.cfg.Tick)
 }
 
 func (w *world) Record() *belonging.Record {

@@ -57,7 +57,7 @@ func (e *Engine) departs() bool { return e.load.departures.anyLasts() }
 // toldDeparture takes the flag aliveDeparts. The workers of a Host send independently, so an older sign of life may
 // arrive just after the announcement. It must not end the departure.
 func (e *Engine) toldDeparture(n *neighbour, departs bool) {
-	if departs && e.many {
+	if departs && e.cfg.Many {
 		n.departsUntil = e.now + AliveTicks
 	}
 	n.Reserved = departs || e.now < n.departsUntil

@@ -19,33 +19,24 @@ import (
 // writes nothing to disk. The method step takes what has happened, and returns what the worker must
 // do. Equal inputs in equal order give equal outputs.
 type Engine struct {
-	self   uint64      // the id of this host, and of its member in each group
-	remote wire.Remote // this host, as it greets others
+	cfg    Config
+	self   uint64 // the id of this host, and of its member in each group
 	groups map[uint64]*Group
 	order  []*Group // the same groups, in the order of their starts
 	awake  []awake  // the groups that get ticks, unsorted (rest_ticks.go)
 	// used are the groups that were awake since their spare memory was last released.
 	used       []*Group
-	rests      bool // Config.Quiesce: idle groups stop their ticks (rest.go)
 	neighbours []*neighbour
 	// regrouped is set when groups or their members change. forgetNeighbours then checks again which
 	// hosts share a group with this one.
 	regrouped    bool
 	newNeighbour bool                  // a neighbour has had no sign of life yet
 	neighbour    map[uint64]*neighbour // the neighbours by id
-	// many is set on a Host, whose engines balance leadership with other hosts (leader_balance.go).
-	many bool
-	// dialable reports whether other hosts can connect to an address.
-	dialable func(address string) bool
-	// The host has workerCount workers. workerIndex says which of them runs this engine.
-	workerIndex, workerCount uint64
-	load                     *Load
-	now                      uint64 // in ticks
+	load         *Load
+	now          uint64 // in ticks
 	// own is this host, as package health sees it. facts is the result of Group.facts.
 	own   health.Host
 	facts health.View
-	// received is Config.Received.
-	received func(host uint64) uint64
 	// priorities holds the Config.Priority of each host.
 	priorities map[uint64]int
 	remotes    remotes
@@ -59,9 +50,7 @@ type Engine struct {
 	// snapshots and stalledSnapshots are the results of Engine.turns.
 	snapshots, stalledSnapshots snapshotTurns
 	proposed                    int    // the sum of calls.bytes over all groups
-	verifyTicks                 uint64 // Config.VerifyTicks
 	verifyAt                    uint64 // no regular comparison begins before this tick
-	leastRetained               int64  // Config.LeastRetained
 	full                        error  // why the log cannot grow, or nil
 	fullAt                      uint64 // the tick at which that has last changed
 	allowance                   int    // while the log is full: the bytes of entries that are still accepted
@@ -73,12 +62,6 @@ type Engine struct {
 	surveys   []*Survey
 	announced *Departure    // the last one that this engine has announced
 	gone      belonging.IDs // see Engine.Gone
-	// tickLength and warnings are Config.Tick and Config.Warnings.
-	tickLength time.Duration
-	warnings   func() []string
-	clock      func() int64         // Config.Clock
-	free       func() (int64, bool) // Config.Free
-	usage      func() *wire.Usage   // Config.Usage
 	// electing counts the recent ticks of groups that wait for their first leader. Each call of balance lowers it.
 	electing uint64
 	checks   *checks // nil unless Config.Checked
@@ -125,33 +108,19 @@ type Config struct {
 
 // New returns an engine without groups.
 func New(cfg Config) *Engine {
+	cfg.LeastRetained = cmp.Or(cfg.LeastRetained, leastRetained)
 	e := &Engine{
-		self:          cfg.Self.ID,
-		remote:        cfg.Self,
-		rests:         cfg.Rests,
-		many:          cfg.Many,
-		dialable:      cfg.Dialable,
-		workerIndex:   cfg.Worker,
-		workerCount:   cfg.Workers,
-		load:          cfg.Load,
-		leastRetained: cmp.Or(cfg.LeastRetained, leastRetained),
-		snapshots:     snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
-		verifyTicks:   cfg.VerifyTicks,
-		clock:         cfg.Clock,
-		tickLength:    cfg.Tick,
-		warnings:      cfg.Warnings,
-		groups:        map[uint64]*Group{},
-		neighbour:     map[uint64]*neighbour{},
-		priorities:    map[uint64]int{},
-		own:           health.Host{Priority: cfg.Self.Priority},
-		received:      cfg.Received,
-		usage:         cfg.Usage,
-		free:          cfg.Free,
-		losses:        losses{groups: map[*Group]error{}},
-		extents:       extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
+		cfg:        cfg,
+		self:       cfg.Self.ID,
+		load:       cfg.Load,
+		snapshots:  snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
+		groups:     map[uint64]*Group{},
+		neighbour:  map[uint64]*neighbour{},
+		priorities: map[uint64]int{},
+		own:        health.Host{Priority: cfg.Self.Priority},
+		losses:     losses{groups: map[*Group]error{}},
+		extents:    extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
 		remotes: remotes{
-			dirs:     cfg.Dirs,
-			contacts: cfg.Contact,
 			features: map[uint64]wire.Features{},
 			programs: map[uint64]uint64{},
 			dialed:   map[uint64]*wire.Remote{},
@@ -161,11 +130,11 @@ func New(cfg Config) *Engine {
 	if cfg.Checked || CheckAll.Load() {
 		e.checks = &checks{before: map[*Group]activity{}, reader: bufio.NewReader(nil)}
 	}
-	if e.dialable == nil {
-		e.dialable = func(string) bool { return true }
+	if e.cfg.Dialable == nil {
+		e.cfg.Dialable = func(string) bool { return true }
 	}
-	if e.remotes.contacts == nil {
-		e.remotes.contacts = func(uint64) belonging.Contact { return belonging.Contact{} }
+	if e.cfg.Contact == nil {
+		e.cfg.Contact = func(uint64) belonging.Contact { return belonging.Contact{} }
 	}
 	e.greeted(&cfg.Self)
 	e.own.Measures = e.supports(e.self, wire.FeatureTrips)

@@ -64,7 +64,7 @@ func (g *Group) resume() error {
 // propose gives package raft the waiting calls, and all else that the next Ready must reflect.
 func (g *Group) propose() {
 	if why := g.refuseCommands(); why != nil {
-		g.calls.refuseCommands(why)
+		g.calls.refuseSome(why, func(c *Call) bool { return c.Kind == CallCommand })
 	}
 	if g.may(serveCalls) {
 		g.proposeCalls()

@@ -114,10 +114,10 @@ func (g *Group) noteReady() {
 	}
 	e := g.engine
 	v := g.facts()
-	dialTicks := uint64(2 * wire.SilenceTimeout / max(1, e.tickLength)) // a dial that hangs has failed by then
+	dialTicks := uint64(2 * wire.SilenceTimeout / max(1, e.cfg.Tick)) // a dial that hangs has failed by then
 	for i := range v.Members {
 		if m := &v.Members[i]; m.ID != e.self {
-			contact := e.remotes.contacts(m.ID)
+			contact := e.cfg.Contact(m.ID)
 			m.Down = contact.Trouble != ""
 			m.Undialed = !contact.Connected && g.isUndialed(m, max(dialTicks, silentAfter))
 		}
@@ -161,7 +161,7 @@ func (g *Group) observe() {
 			Level: slog.LevelWarn,
 			Text:  "a member only half works",
 			Args:  []any{"id", r.About, "cause", cause, "remedy", remedy},
-			Rare:  e.many,
+			Rare:  e.cfg.Many,
 		})
 	}
 	if g.health.MachineLags(e.now) {

@@ -47,7 +47,7 @@ func (g *Group) hears(id uint64) bool {
 		return n != nil && !n.Silent() && !g.rest.absent.Has(id)
 	}
 	limit := uint64(ElectionTicks)
-	if g.engine.rests {
+	if g.engine.cfg.Rests {
 		limit += restAfter // the leader may pause its heartbeats for restAfter ticks (rest_ticks.go)
 	}
 	at, ever := g.heard.get(id)

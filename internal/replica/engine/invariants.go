@@ -121,7 +121,7 @@ func (e *Engine) checkAcknowledged() {
 			continue
 		}
 		e.checks.reader.Reset(bytes.NewReader(sent.Bytes))
-		frames := wire.NewReader(e.checks.reader, sent.Route.Host, &e.remote, e.dirOf)
+		frames := wire.NewReader(e.checks.reader, sent.Route.Host, &e.cfg.Self, e.dirOf)
 		for f, err := frames.Next(); err == nil; f, err = frames.Next() {
 			if g := e.groups[f.Group]; g != nil && f.Message != nil && g.promisesTooMuch(f.Message) {
 				broken("member %d sends {%v} before it is durable", e.self, f.Message)

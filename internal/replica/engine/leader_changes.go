@@ -109,7 +109,7 @@ func (g *Group) judge(change *raftpb.ConfChangeV2) refusal {
 		}
 		adds := c.Type == raftpb.ConfChangeAddLearnerNode && details.Addresses[c.NodeId] != "" // a demotion has no address
 		switch {
-		case spent && !(adds && g.engine.many && g.belonging.Cluster() != 0):
+		case spent && !(adds && g.engine.cfg.Many && g.belonging.Cluster() != 0):
 			return RefusedSpent
 		case spent && !g.allowsReturn(cmp.Or(details.Candidates[c.NodeId], details.NonVoters[c.NodeId])):
 			return refusedReturn

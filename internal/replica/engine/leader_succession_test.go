@@ -63,7 +63,7 @@ func TestSuccessionOfASilentLeader(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			m := newHeir(t, test.voters)
 			if test.largeFrames {
-				m.engine.received = func(uint64) uint64 { return m.engine.now }
+				m.engine.cfg.Received = func(uint64) uint64 { return m.engine.now }
 			}
 			for !m.campaigns() && m.engine.now < 100 {
 				m.in.Ticked = true

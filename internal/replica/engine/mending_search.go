@@ -108,7 +108,7 @@ func (w *search) askNext(n *node, s *snapshots) {
 }
 
 func (e *Engine) canAskForState(id uint64) bool {
-	return !e.lacks(id, wire.FeatureMend) && e.remote.Features.Has(wire.FeatureMend)
+	return !e.lacks(id, wire.FeatureMend) && e.cfg.Self.Features.Has(wire.FeatureMend)
 }
 
 // awaits reports whether this member waits for an answer from another one.

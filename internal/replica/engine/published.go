@@ -89,7 +89,7 @@ func (g *Group) publishVersion() {
 	if !g.published.knowsMembers {
 		return
 	}
-	lowest := g.engine.remote.Program
+	lowest := g.engine.cfg.Self.Program
 	for id := range g.members.Addresses {
 		lowest = min(lowest, g.engine.remotes.programs[id])
 	}

@@ -63,14 +63,12 @@ func (r *reads) afterLog(rn *raft.RawNode, c *Call) {
 }
 
 // deposed fails the reads of afterLog. The next leader may cut the log short.
-func (r *reads) deposed() {
-	r.due = withoutCalls(r.due, failing(ErrDeposed, func(c *Call) bool { return c.Leads.Term != 0 }))
-}
+func (r *reads) deposed() { r.remove(failing(ErrDeposed, isBound)) }
 
-// dropAbandoned finishes the reads whose callers have given up, and forgets rounds without reads.
-func (r *reads) dropAbandoned() {
-	r.queue.dropAbandoned()
-	r.asked, r.due = withoutCalls(r.asked, (*Call).dropAbandoned), withoutCalls(r.due, (*Call).dropAbandoned)
+// remove removes the reads that `finish` has finished, and forgets rounds without reads.
+func (r *reads) remove(finish func(*Call) bool) {
+	r.waiting = slices.DeleteFunc(r.waiting, finish)
+	r.asked, r.due = withoutCalls(r.asked, finish), withoutCalls(r.due, finish)
 }
 
 func withoutCalls(rounds []readRound, finish func(*Call) bool) []readRound {
@@ -114,11 +112,4 @@ func (r *reads) finish(n *node) bool {
 		n.engine.out.Tasks = append(n.engine.out.Tasks, Task{Group: n.group, Reads: calls})
 	}
 	return len(calls) > 0
-}
-
-// failSome fails the chosen reads.
-func (r *reads) failSome(why error, chosen func(*Call) bool) {
-	fail := failing(why, chosen)
-	r.waiting = slices.DeleteFunc(r.waiting, fail)
-	r.asked, r.due = withoutCalls(r.asked, fail), withoutCalls(r.due, fail)
 }

@@ -10,10 +10,6 @@ import (
 
 // remotes is what an engine knows of the directories and versions of other hosts.
 type remotes struct {
-	// dirs returns the durable directory id of a host, or "".
-	dirs func(host uint64) string
-	// contacts describes the connections to a host.
-	contacts func(host uint64) belonging.Contact
 	// features holds the features of this host, and of those whose directory ids are stored.
 	features map[uint64]wire.Features
 	// programs holds their values of Config.Version.
@@ -32,9 +28,9 @@ type remotes struct {
 // dirOf returns the durable directory id of a host, or "".
 func (e *Engine) dirOf(id uint64) string {
 	if id == e.self {
-		return e.remote.DirID
+		return e.cfg.Self.DirID
 	}
-	return e.remotes.dirs(id)
+	return e.cfg.Dirs(id)
 }
 
 // hasGreeted reports whether a host with the stored directory id has connected since the start.

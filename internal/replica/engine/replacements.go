@@ -39,7 +39,7 @@ func (g *Group) noteReplacements(next *belonging.Membership, index uint64) {
 // recent returns Status.Replaced.
 func (r replacements) recent(e *Engine) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(r)), func(address string) bool {
-		return time.Duration(e.now-r[address])*e.tickLength >= replacementShown
+		return time.Duration(e.now-r[address])*e.cfg.Tick >= replacementShown
 	})
 }
 

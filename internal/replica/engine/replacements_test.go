@@ -9,5 +9,5 @@ import (
 
 func TestReplacementIsShownForADay(t *testing.T) {
 	r := replacements{"a:1": 1, "a:2": 2}
-	require.Equal(t, []string{"a:2"}, r.recent(&Engine{now: 25, tickLength: time.Hour}))
+	require.Equal(t, []string{"a:2"}, r.recent(&Engine{now: 25, cfg: Config{Tick: time.Hour}}))
 }

@@ -63,7 +63,7 @@ func (e *Engine) silenced(host uint64) {
 // restIfIdle lets the group rest if this member leads it and no member has anything to do.
 func (g *Group) restIfIdle() {
 	e := g.engine
-	if !e.rests || !g.leader.isSelf || g.in(modeEnded) {
+	if !e.cfg.Rests || !g.leader.isSelf || g.in(modeEnded) {
 		return
 	}
 	recentlyBusy := e.now <= g.rest.busyAt || e.now < g.writes.wroteAt+restAfter
@@ -158,7 +158,7 @@ func (g *Group) askedToRest(f *wire.Frame) {
 	g.step(f)
 	s, m := g.rn.BasicStatus(), f.Message
 	matchesLeader := s.Lead == f.From && s.Term == m.Term && s.LastIndex == m.Index
-	if g.engine.rests && matchesLeader && g.idle() {
+	if g.engine.cfg.Rests && matchesLeader && g.idle() {
 		g.engine.watch(f.From)
 		g.beginRest()
 		return

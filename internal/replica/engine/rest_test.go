@@ -15,7 +15,7 @@ import (
 // newLeaderAtRest returns a leader whose group rests, and a function that lets one tick pass.
 func newLeaderAtRest(t *testing.T) (m *engineMember, tick func()) {
 	m = newEngineMember(t)
-	m.engine.rests = true
+	m.engine.cfg.Rests = true
 	m.append(3)
 	m.lead()
 	m.in.Frames = append(m.in.Frames, wire.Frame{From: 2, Kind: wire.FrameMessage, Message: &raftpb.Message{
@@ -72,7 +72,7 @@ func TestRemovedMemberDoesNotRest(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newEngineMember(t)
-			m.engine.rests = true
+			m.engine.cfg.Rests = true
 			m.append(3)
 			m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 5, Commit: 3, Entries: []*raftpb.Entry{tt.entry}})
 			m.settle()
@@ -105,7 +105,7 @@ func TestLeaderIsKeptWhenTheLastOneIsSilent(t *testing.T) {
 	members := map[uint64]string{1: "a:1", 2: "a:2", 3: "a:3"}
 	m := startEngineMember(t, members, founded(members))
 	m.settle()
-	m.engine.rests = true
+	m.engine.cfg.Rests = true
 	m.receive(&raftpb.Message{Type: raftpb.MsgApp, Index: 3, LogTerm: 1, Commit: 4, Entries: []*raftpb.Entry{{Term: 5, Index: 4}}})
 	m.settle()
 	m.g.health.LeaderReached(4, m.engine.now)

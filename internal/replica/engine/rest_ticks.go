@@ -45,7 +45,7 @@ func (e *Engine) unschedule(g *Group) {
 // and restAfter is less than an election timeout. If the group waits for a disk or for other
 // members, the pause lasts at most waitPauseTicks.
 func (g *Group) pauseTicks() {
-	if !g.engine.rests || g.rest.resting {
+	if !g.engine.cfg.Rests || g.rest.resting {
 		return
 	}
 	due := &g.engine.awake[g.rest.awakeIndex].due

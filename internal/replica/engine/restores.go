@@ -149,7 +149,7 @@ func (g *Group) followRestore(e *raftpb.Entry, t *Task) *Call {
 		t.Restore = w.assembler.File()
 		w.assembler.End()
 		g.restores.last = p.ID
-		g.calls.refuseSome(ErrDeposed, func(c *Call) bool { return c.Leads.Term != 0 })
+		g.calls.refuseSome(ErrDeposed, isBound)
 		g.viewChanged()
 		g.keepRestored(t.Restore)
 	}

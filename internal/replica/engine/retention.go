@@ -96,7 +96,7 @@ func (r *retention) mostRetained(n *node, s *snapshots) int64 {
 	if s.frugal != nil && e.hasLess(littleRoom) {
 		return max(littleRoom, 3*s.frugalInterval(e, frugalBytes))
 	}
-	return max(e.snapshotInterval(e.leastRetained), retainedIntervals*e.snapshotInterval(interval)) + retainedStates*r.state
+	return max(e.snapshotInterval(e.cfg.LeastRetained), retainedIntervals*e.snapshotInterval(interval)) + retainedStates*r.state
 }
 
 // cutLog removes the part of the log up to an index that no lagging follower needs.

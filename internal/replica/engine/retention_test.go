@@ -28,7 +28,7 @@ func newRetainingLeader(t *testing.T) *retainingLeader {
 	m.settle()
 	m.lead()
 	m.acknowledge(2, 3)
-	m.engine.leastRetained, m.g.snapshots.interval = 4500, 1
+	m.engine.cfg.LeastRetained, m.g.snapshots.interval = 4500, 1
 	m.runSlow()
 	m.commit(3, 2, 3)
 	require.EqualValues(t, 7, m.removed(), "the log reaches back to the older snapshot")

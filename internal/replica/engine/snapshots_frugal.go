@@ -46,10 +46,10 @@ func frugalIf(pinner bool) *frugal {
 
 // hasLess reports whether fewer bytes than these are known to be free on the disk.
 func (e *Engine) hasLess(bytes int64) bool {
-	if e.free == nil {
+	if e.cfg.Free == nil {
 		return false
 	}
-	free, known := e.free()
+	free, known := e.cfg.Free()
 	return known && free < bytes
 }
 

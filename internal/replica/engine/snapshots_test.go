@@ -142,7 +142,7 @@ func TestSnapshotIntervalWithManyGroups(t *testing.T) {
 		{10_000, 1, 8 << 20, minInterval},
 		{10_000, 1, 1000, 1000},
 	} {
-		e.order, e.workerCount = make([]*Group, tt.groups), tt.workers
+		e.order, e.cfg.Workers = make([]*Group, tt.groups), tt.workers
 		require.Equal(t, tt.interval, e.snapshotInterval(tt.configured), "%+v", tt)
 	}
 }

@@ -24,7 +24,7 @@ const (
 
 // snapshotInterval returns the number of bytes of log after which a group takes a snapshot.
 func (e *Engine) snapshotInterval(configured int64) int64 {
-	groups := max(1, int64(len(e.order))) * max(1, int64(e.workerCount))
+	groups := max(1, int64(len(e.order))) * max(1, int64(e.cfg.Workers))
 	return min(configured, max(minInterval, sharedLog/groups))
 }
 

@@ -94,8 +94,8 @@ func (e *Engine) EndSurvey(s *Survey) []Status {
 
 // withUsage adds the figures of the host to the status of a member that knows its group.
 func (e *Engine) withUsage(s Status) Status {
-	if e.usage != nil && len(s.Members) > 0 {
-		s.Usage = e.usage()
+	if e.cfg.Usage != nil && len(s.Members) > 0 {
+		s.Usage = e.cfg.Usage()
 	}
 	return s
 }

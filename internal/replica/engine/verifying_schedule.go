@@ -17,11 +17,11 @@ const mostAbsence = 120 * ElectionTicks
 
 // verifyInTurn visits each group at least four times in a period.
 func (e *Engine) verifyInTurn() {
-	if e.verifyTicks == 0 {
+	if e.cfg.VerifyTicks == 0 {
 		return
 	}
 	groups := uint64(len(e.order))
-	visits := min(groups, 1+4*groups/e.verifyTicks)
+	visits := min(groups, 1+4*groups/e.cfg.VerifyTicks)
 	for i := range visits {
 		e.order[(e.now*visits+i)%groups].verifyIfDue()
 	}
@@ -29,7 +29,7 @@ func (e *Engine) verifyInTurn() {
 
 func (g *Group) verifyIfDue() {
 	e, v := g.engine, &g.verifying
-	now := e.clock()
+	now := e.cfg.Clock()
 	if v.since == 0 {
 		v.noteTime(&g.node)
 	}
@@ -40,13 +40,13 @@ func (g *Group) verifyIfDue() {
 	}
 	v.dueAt = cmp.Or(v.dueAt, e.now)
 	absent := slices.ContainsFunc(v.view(&g.node).Members, func(m comparison.Member) bool { return m.Down })
-	if e.now < e.verifyAt || absent && e.now < v.dueAt+min(mostAbsence, e.verifyTicks/4) {
+	if e.now < e.verifyAt || absent && e.now < v.dueAt+min(mostAbsence, e.cfg.VerifyTicks/4) {
 		return
 	}
 	g.wake()
 	if marked := v.mark(&g.node, wire.MarkDigests); marked {
 		v.triedAt = now
-		e.verifyAt = e.now + e.verifyTicks/uint64(4*len(e.order)) // after a long stop, all groups are due at once
+		e.verifyAt = e.now + e.cfg.VerifyTicks/uint64(4*len(e.order)) // after a long stop, all groups are due at once
 	}
 	e.touch(g)
 }
@@ -54,12 +54,12 @@ func (g *Group) verifyIfDue() {
 // periodOf returns the number of the period at a time. The periods of different groups begin at different times.
 func (n *node) periodOf(unixNano int64) uint64 {
 	const goldenRatio = 0x9e3779b97f4a7c15 // its multiples spread evenly
-	length := n.engine.verifyTicks * uint64(n.engine.tickLength)
+	length := n.engine.cfg.VerifyTicks * uint64(n.engine.cfg.Tick)
 	shift := (length >> 16) * (n.id * goldenRatio >> 48)
 	return (uint64(unixNano) + shift) / length
 }
 
 func (v *verifying) noteTime(n *node) {
-	v.since = n.engine.clock()
+	v.since = n.engine.cfg.Clock()
 	n.engine.out.Effects = append(n.engine.out.Effects, StoreCompared{Group: n.id, UnixNano: v.since})
 }
