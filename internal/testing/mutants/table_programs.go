@@ -133,8 +133,8 @@ var tablePrograms = []Mutant{
 		Number: "226b", Name: "decision-waits-for-restore", File: "internal/replica/engine/restores.go",
 		Change:   "A command with a context of Leading waits for a restore, and is applied after it.",
 		Expected: rules(BoundProposals),
-		Old:      `return c.Leads.Term != 0 })`,
-		New:      `return false })`,
+		Old:      `g.calls.refuseSome(ErrDeposed, isBound)`,
+		New:      ``,
 	},
 	{
 		Number: "227a", Name: "digest-of-later-state", File: "internal/replica/engine/verifying.go",

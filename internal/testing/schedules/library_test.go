@@ -130,7 +130,7 @@ var ofLibrary = []saved{
 	},
 	{
 		name:   "a handover waits for a slow disk",
-		undo:   replace("internal/replica/engine/leader.go", `g.engine.hostOf(to).TakeoverTicks(g.engine.cfg.Tick)+`, ``),
+		undo:   replace("internal/replica/engine/leader.go", `g.engine.hostOf(to).TakeoverTicks(g.engine.cfg.Tick) + `, ``),
 		breaks: mutants.Progress,
 		schedule: `seed 5, 3 members, snapshots after 2000 bytes, with lasting faults
 0 slow-disks 3 69 1000000
