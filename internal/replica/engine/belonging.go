@@ -20,7 +20,12 @@ import (
 
 // Admit starts a group. A new member first introduces itself to the others.
 func (e *Engine) Admit(g *Group, how belonging.Entrance) {
-	e.add(g)
+	g.engine = e
+	e.groups[g.id], e.regrouped = g, true
+	e.order = append(e.order, g)
+	e.beginTicks(g)
+	g.viewChanged()
+	e.touch(g)
 	switch _, err := ReadRecord(g.log); {
 	case err != nil:
 		e.Remove(g, err)

@@ -47,12 +47,12 @@ func lastingOf(all *[]*Departure) []*Departure {
 func (e *Engine) noteDeparture(d *Departure) {
 	if d != nil && d != e.announced {
 		e.announced = d
-		e.load.departures.add(d)
+		e.cfg.Load.departures.add(d)
 		e.sayAlive()
 	}
 }
 
-func (e *Engine) departs() bool { return e.load.departures.anyLasts() }
+func (e *Engine) departs() bool { return e.cfg.Load.departures.anyLasts() }
 
 // toldDeparture takes the flag aliveDeparts. The workers of a Host send independently, so an older sign of life may
 // arrive just after the announcement. It must not end the departure.

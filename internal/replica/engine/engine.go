@@ -32,18 +32,15 @@ type Engine struct {
 	regrouped    bool
 	newNeighbour bool                  // a neighbour has had no sign of life yet
 	neighbour    map[uint64]*neighbour // the neighbours by id
-	load         *Load
-	now          uint64 // in ticks
+	now          uint64                // in ticks
 	// own is this host, as package health sees it. facts is the result of Group.facts.
-	own   health.Host
-	facts health.View
-	// priorities holds the Config.Priority of each host.
-	priorities map[uint64]int
-	remotes    remotes
-	extents    extents
-	losses     losses
-	dirty      []*Group
-	receivers  []*Group // in Engine.deliver: the group of each frame, or nil
+	own       health.Host
+	facts     health.View
+	remotes   remotes
+	extents   extents
+	losses    losses
+	dirty     []*Group
+	receivers []*Group // in Engine.deliver: the group of each frame, or nil
 	// memberships lets groups with the same members share one copy of the list.
 	memberships memberships
 	batches     sync.Pool // written batches, whose memory later writes use again
@@ -74,12 +71,11 @@ type Config struct {
 	Dirs func(host uint64) string
 	// Synced returns how far the synced data of this host reach. If it is nil, the engine ignores extents.
 	Synced func() uint64
-	// Dialable reports whether other hosts can connect to an address. If it is nil, they always can.
+	// Dialable reports whether other hosts can connect to an address.
 	Dialable func(address string) bool
-	// Contact describes the connections to a host. It changes only the texts of errors and log lines,
-	// and may be nil.
+	// Contact describes the connections to a host. It changes only the texts of errors and log lines.
 	Contact func(host uint64) belonging.Contact
-	// Received grows while large frames from a host arrive, also before they are complete. It may be nil.
+	// Received grows while large frames from a host arrive, also before they are complete.
 	Received func(host uint64) uint64
 	// Rests is Config.Quiesce. Many is set on a Host, whose engines balance leadership with other hosts.
 	Rests, Many bool
@@ -110,31 +106,22 @@ type Config struct {
 func New(cfg Config) *Engine {
 	cfg.LeastRetained = cmp.Or(cfg.LeastRetained, leastRetained)
 	e := &Engine{
-		cfg:        cfg,
-		self:       cfg.Self.ID,
-		load:       cfg.Load,
-		snapshots:  snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
-		groups:     map[uint64]*Group{},
-		neighbour:  map[uint64]*neighbour{},
-		priorities: map[uint64]int{},
-		own:        health.Host{Priority: cfg.Self.Priority},
-		losses:     losses{groups: map[*Group]error{}},
-		extents:    extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
+		cfg:       cfg,
+		self:      cfg.Self.ID,
+		snapshots: snapshotTurns{most: cmp.Or(cfg.MostSaving, mostSaving)},
+		groups:    map[uint64]*Group{},
+		neighbour: map[uint64]*neighbour{},
+		own:       health.Host{Priority: cfg.Self.Priority},
+		losses:    losses{groups: map[*Group]error{}},
+		extents:   extents{synced: cfg.Synced, heard: map[uint64]uint64{}},
 		remotes: remotes{
-			features: map[uint64]wire.Features{},
-			programs: map[uint64]uint64{},
-			dialed:   map[uint64]*wire.Remote{},
+			greeted: map[uint64]wire.Remote{},
+			dialed:  map[uint64]*wire.Remote{},
 		},
 	}
 	e.stalledSnapshots = e.snapshots
 	if cfg.Checked || CheckAll.Load() {
 		e.checks = &checks{before: map[*Group]activity{}, reader: bufio.NewReader(nil)}
-	}
-	if e.cfg.Dialable == nil {
-		e.cfg.Dialable = func(string) bool { return true }
-	}
-	if e.cfg.Contact == nil {
-		e.cfg.Contact = func(uint64) belonging.Contact { return belonging.Contact{} }
 	}
 	e.greeted(&cfg.Self)
 	e.own.Measures = e.supports(e.self, wire.FeatureTrips)
@@ -293,15 +280,6 @@ func (e *Engine) tick() {
 	}
 }
 
-func (e *Engine) add(g *Group) {
-	g.engine = e
-	e.groups[g.id], e.regrouped = g, true
-	e.order = append(e.order, g)
-	e.beginTicks(g)
-	g.viewChanged()
-	e.touch(g)
-}
-
 // Remove ends a group, and finishes its calls with err. If that is a loss of data, the group only halts, and
 // ends when the loss is stored (losses.go).
 func (e *Engine) Remove(g *Group, err error) {
@@ -335,7 +313,7 @@ func (e *Engine) Damaged(log *raftlog.Group) {
 
 // RemoveAll ends all groups, because the host is closing or the log has failed.
 func (e *Engine) RemoveAll(err error) {
-	e.load.Close()
+	e.cfg.Load.Close()
 	all := e.order
 	e.order = nil // otherwise Engine.Remove would search all groups for each one
 	for _, g := range all {

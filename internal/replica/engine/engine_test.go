@@ -28,7 +28,14 @@ func testRemote(host uint64) *wire.Remote {
 }
 
 // testEngine returns the engine of host 1, which knows the directories of all other hosts.
-func testEngine() *Engine { return New(Config{Self: *testRemote(1), Dirs: testDirOf, Load: &Load{}}) }
+func testEngine() *Engine {
+	return New(Config{
+		Self: *testRemote(1), Dirs: testDirOf, Load: &Load{},
+		Dialable: func(string) bool { return true },
+		Contact:  func(uint64) belonging.Contact { return belonging.Contact{} },
+		Received: func(uint64) uint64 { return 0 },
+	})
+}
 
 // known fills in what the connection of a known member adds to a frame.
 func known(f wire.Frame, cluster wire.ClusterID) wire.Frame {

@@ -91,7 +91,7 @@ func (g *Group) publishVersion() {
 	}
 	lowest := g.engine.cfg.Self.Program
 	for id := range g.members.Addresses {
-		lowest = min(lowest, g.engine.remotes.programs[id])
+		lowest = min(lowest, g.engine.remotes.greeted[id].Program)
 	}
 	g.published.version.Store(lowest)
 }

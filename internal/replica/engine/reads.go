@@ -94,11 +94,7 @@ func (r *reads) ready(index uint64) (calls []*Call) {
 }
 
 func (r *reads) end(cause error) {
-	for _, round := range append(append(r.asked, r.due...), readRound{calls: r.waiting}) {
-		for _, c := range round.calls {
-			c.Fail(cause)
-		}
-	}
+	r.remove(failing(cause, func(*Call) bool { return true }))
 	*r = reads{}
 }
 

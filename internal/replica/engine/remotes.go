@@ -10,10 +10,8 @@ import (
 
 // remotes is what an engine knows of the directories and versions of other hosts.
 type remotes struct {
-	// features holds the features of this host, and of those whose directory ids are stored.
-	features map[uint64]wire.Features
-	// programs holds their values of Config.Version.
-	programs map[uint64]uint64
+	// greeted holds the settings of this host, and of those whose directory ids are stored.
+	greeted map[uint64]wire.Remote
 	// lacked are the features that any host has lacked since the start.
 	lacked wire.Features
 	// dialed holds the host that has last answered at the address that a Config or a log names.
@@ -35,12 +33,14 @@ func (e *Engine) dirOf(id uint64) string {
 
 // hasGreeted reports whether a host with the stored directory id has connected since the start.
 func (e *Engine) hasGreeted(id uint64) bool {
-	_, greeted := e.remotes.features[id]
+	_, greeted := e.remotes.greeted[id]
 	return greeted
 }
 
 // supports reports whether a host is known to have a feature.
-func (e *Engine) supports(id uint64, f wire.Features) bool { return e.remotes.features[id].Has(f) }
+func (e *Engine) supports(id uint64, f wire.Features) bool {
+	return e.remotes.greeted[id].Features.Has(f)
+}
 
 // lacks reports whether a host is known to lack a feature.
 func (e *Engine) lacks(id uint64, f wire.Features) bool {
@@ -101,11 +101,10 @@ func (e *Engine) DirsSaved(dirs map[uint64]string, err error) {
 
 // greeted notes the settings of a host whose directory id is the stored one.
 func (e *Engine) greeted(r *wire.Remote) {
-	e.priorities[r.ID] = r.Priority
-	e.remotes.features[r.ID] = r.Features
+	former := e.remotes.greeted[r.ID]
+	e.remotes.greeted[r.ID] = *r
 	e.remotes.lacked |= ^r.Features
-	if e.remotes.programs[r.ID] != r.Program {
-		e.remotes.programs[r.ID] = r.Program
+	if former.Program != r.Program {
 		for _, g := range e.order {
 			g.publishVersion()
 		}
@@ -122,17 +121,11 @@ func (e *Engine) greeted(r *wire.Remote) {
 // connection teaches it again.
 func (e *Engine) KeepHosts(known func(host uint64) bool) {
 	keep := func(id uint64) bool { return id == e.self || e.neighbour[id] != nil || known(id) }
-	keepHosts(e.priorities, keep)
-	keepHosts(e.remotes.features, keep)
-	keepHosts(e.remotes.programs, keep)
-	keepHosts(e.remotes.dialed, keep)
+	maps.DeleteFunc(e.remotes.greeted, func(id uint64, _ wire.Remote) bool { return !keep(id) })
+	maps.DeleteFunc(e.remotes.dialed, func(id uint64, _ *wire.Remote) bool { return !keep(id) })
 	e.out.Frames = slices.DeleteFunc(e.out.Frames, func(f RouteFrames) bool {
 		return len(f.Bytes) == 0 && e.neighbour[f.Route.Host] == nil
 	})
-}
-
-func keepHosts[V any](m map[uint64]V, keep func(host uint64) bool) {
-	maps.DeleteFunc(m, func(id uint64, _ V) bool { return !keep(id) })
 }
 
 // Connected is called when another host has connected to this one.

@@ -136,7 +136,7 @@ func (g *Group) idle() bool {
 }
 
 func (g *Group) waitsForNothing() bool {
-	return !g.writes.busy() &&
+	return !g.writes.waitsForDisk &&
 		!g.belonging.Busy() &&
 		!g.leader.busy() &&
 		!g.retention.busy() &&
@@ -221,7 +221,7 @@ func (e *Engine) releaseMemory() {
 // its silence.
 func (g *Group) announceEnd() {
 	e := g.engine
-	if g.in(modeEnrolling|modeLeaving) || e.load.closing.Load() {
+	if g.in(modeEnrolling|modeLeaving) || e.cfg.Load.closing.Load() {
 		return
 	}
 	for id := range g.members.Addresses {

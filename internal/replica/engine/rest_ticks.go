@@ -1,6 +1,10 @@
 package engine
 
-import "github.com/raft/raft"
+import (
+	"cmp"
+
+	"github.com/raft/raft"
+)
 
 // A group gets ticks unless it rests (rest.go). With thousands of groups, the ticks would cost more
 // processor time than the commands. So if Config.Quiesce is set, even a group that does not rest
@@ -58,9 +62,7 @@ func (g *Group) pauseTicks() {
 		g.rest.waitsSince = 0
 		return
 	}
-	if g.rest.waitsSince == 0 {
-		g.rest.waitsSince = g.engine.now
-	}
+	g.rest.waitsSince = cmp.Or(g.rest.waitsSince, g.engine.now)
 	*due = min(*due, g.rest.waitsSince+waitPauseTicks)
 }
 

@@ -30,8 +30,6 @@ type writes struct {
 	slow         uint8 // the latest writes that have each taken at least slowWriteTicks
 }
 
-func (w *writes) busy() bool { return w.waitsForDisk }
-
 const slowWriteTicks = 2
 
 // writingFor returns the ticks that the write in progress has taken, or 0.

@@ -74,8 +74,8 @@ var tableLife = []Mutant{
 		Number: "506a", Name: "unheard-member-is-upgraded", File: "internal/replica/engine/published.go",
 		Change:   "A member that was never heard counts as upgraded.",
 		Expected: rules(TrueStatus),
-		Old:      `g.engine.remotes.programs[id])`,
-		New:      `g.engine.remotes.programs[id]+lowest*oneIf(!g.engine.hasGreeted(id)))`,
+		Old:      `g.engine.remotes.greeted[id].Program)`,
+		New:      `g.engine.remotes.greeted[id].Program+lowest*oneIf(!g.engine.hasGreeted(id)))`,
 	},
 	{
 		Number: "506b", Name: "version-before-the-members", File: "internal/replica/engine/published.go",
