@@ -17,9 +17,7 @@ type statusRecorder struct {
 
 // WriteHeader implements http.ResponseWriter.
 func (a *statusRecorder) WriteHeader(status int) {
-	if a.status == 0 {
-		a.status = status
-	}
+	a.status = cmp.Or(a.status, status)
 	a.ResponseWriter.WriteHeader(status)
 }
 

@@ -10,6 +10,7 @@ import (
 
 	"github.com/raft/raft/compare/internal/load"
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/internal/notify"
 )
 
 // nodes are three members, each with its own goroutine. The first member leads.
@@ -57,10 +58,7 @@ func startNodes(proposals int, start func(*nodes) error) (*nodes, error) {
 // led tells startNodes that the first member leads. It must not block, because startNodes receives
 // only one value.
 func (g *nodes) led() {
-	select {
-	case g.leads <- struct{}{}:
-	default:
-	}
+	notify.Send(g.leads)
 }
 
 func (g *nodes) stop() error {

@@ -3,6 +3,7 @@ package measure
 import (
 	"encoding/json"
 	"io"
+	"slices"
 )
 
 type document struct {
@@ -47,7 +48,7 @@ func WriteJSON(w io.Writer, m Machine, rounds int, results []Result) error {
 				line := row{
 					Group: r.Case.Group, Case: r.Case.Name, Library: side.Library,
 					Figure: f.Name, Unit: f.Unit, More: f.More,
-					Median: f.Median(), Min: f.Min(), Max: f.Max(), Values: f.Values,
+					Median: f.Median(), Min: slices.Min(f.Values), Max: slices.Max(f.Values), Values: f.Values,
 				}
 				if ours := r.Sides[0].Series(f.Name); i > 0 && times(ours, &f) != "" {
 					line.Ratio = Ratio(ours, &f)

@@ -25,12 +25,6 @@ func (s *Series) quartiles() (lower, upper float64) {
 	return v[quarter], v[len(v)-1-quarter]
 }
 
-// Min returns the lowest value. There must be at least one.
-func (s *Series) Min() float64 { return slices.Min(s.Values) }
-
-// Max returns the highest value. There must be at least one.
-func (s *Series) Max() float64 { return slices.Max(s.Values) }
-
 // Ratio returns how many times better our median is than theirs. It returns NaN if that is not
 // defined, for example for two zeros.
 func Ratio(ours, theirs *Series) float64 {

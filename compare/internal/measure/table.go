@@ -109,7 +109,7 @@ func cell(s *Series) string {
 
 // spread formats the lowest and the highest value, or that of each round, if they differ.
 func spread(s *Series) string {
-	if len(s.Values) < 2 || number(s.Min()) == number(s.Max()) {
+	if len(s.Values) < 2 || number(slices.Min(s.Values)) == number(slices.Max(s.Values)) {
 		return ""
 	}
 	if s.eachRound && len(s.Values) <= 5 {
@@ -119,7 +119,7 @@ func spread(s *Series) string {
 		}
 		return " (" + strings.Join(all, "; ") + ")"
 	}
-	return fmt.Sprintf(" (%s–%s)", number(s.Min()), number(s.Max()))
+	return fmt.Sprintf(" (%s–%s)", number(slices.Min(s.Values)), number(slices.Max(s.Values)))
 }
 
 // times formats how many times better our figure is than theirs. It returns "" if there is no

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/raft/raft/compare/internal/load"
+	"github.com/raft/raft/internal/notify"
 )
 
 // window limits the bytes that are under way in one direction of a connection, as the send buffer
@@ -118,10 +119,7 @@ func (p *Proxy) forward(to, from net.Conn, w *wire) {
 			pieces.Put((*[pieceSize]byte)(next.data[:pieceSize]))
 		}
 		underWay.Add(-int64(len(next.data)))
-		select {
-		case room <- struct{}{}:
-		default:
-		}
+		notify.Send(room)
 	}
 	to.Close()
 }
