@@ -1,6 +1,6 @@
-// Package engine decides what the members on a host do. It reads no clock, opens no file or socket, and
+// Package engine decides what the members on a host do. It has no clock of its own, opens no file or socket, and
 // starts no goroutine. Engine.Step takes an Input and returns an Output, and package host or a simulator
-// does the rest. Equal inputs give equal outputs.
+// does the rest. Equal inputs give equal outputs, if the log, the Runner and the Config also answer alike.
 //
 // # One write
 //

@@ -104,7 +104,7 @@ func (g *Group) store(rd *raft.Ready) error {
 	return nil
 }
 
-// apply adds what is committed to Output.Tasks, or defers it until it is durable.
+// apply adds what is committed to Output.Tasks, unless it must wait: see type deferred.
 func (g *Group) apply(rd *raft.Ready) error {
 	if rd.Snapshot != nil {
 		info, err := g.receivedSnapshot(rd.Snapshot.GetMetadata())

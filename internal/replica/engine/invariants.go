@@ -13,8 +13,8 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// The invariants judge a step by its Output and by the log, which shows only what is durable. They do not trust the
-// engine's own marks. They change nothing, so a run is the same without them.
+// The checks of durability compare the Output with the log, which shows only what is durable. They do not trust the
+// engine's own marks. No check changes anything, so a run is the same without them.
 
 // CheckAll sets Config.Checked for all later engines. It is for tests of real hosts.
 var CheckAll atomic.Bool
@@ -217,7 +217,7 @@ func (e *Engine) checkCounts() {
 	}
 }
 
-// checkModes: a mode that has held during the whole step permits what has happened in it.
+// checkModes: a mode that has held during the whole step permits those actions in it that leave a trace.
 func (e *Engine) checkModes() {
 	for _, g := range e.order {
 		before, after := e.checks.before[g], g.activity()
@@ -238,7 +238,7 @@ func (e *Engine) checkModes() {
 			useState:        slices.ContainsFunc(e.out.Tasks, func(t Task) bool { return t.Group == g && t.Save != nil }),
 		} {
 			if happened && held&forbiddenIn[a] != 0 {
-				broken("member %d takes action %d in mode %07b, which forbids it: from %+v to %+v", e.self, a, held, before, after)
+				broken("member %d takes action %d in mode %07b (see mode.go), which forbids it: from %+v to %+v", e.self, a, held, before, after)
 			}
 		}
 	}

@@ -39,7 +39,7 @@ const (
 	useState       // save or send a snapshot, or report what is applied
 )
 
-// forbiddenIn says which modes forbid each action.
+// forbiddenIn says which modes forbid each action. An action within another, such as runRaft, needs both rows.
 var forbiddenIn = [...]mode{
 	takeCalls:         modeLeaving | modeEnded,
 	takeOperatorCalls: modeLeaving | modeEnded | modeMending,
