@@ -103,7 +103,7 @@ func (s *Snapshot) part(i int) ([]byte, error) {
 	return data, nil
 }
 
-// Rebuild is like ReadSnapshot, but uses up this View. It takes over the blocks that are equal and intact, and frees the
+// Rebuild reads a snapshot, and uses up this View. It takes over the blocks that are equal and intact, and frees the
 // others as it goes. So the two together need only the room of the larger one.
 func (v *View) Rebuild(r io.Reader) (_ *File, note []byte, _ error) {
 	defer v.Release()
