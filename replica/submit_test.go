@@ -158,7 +158,7 @@ func TestSubmitWaitsForRoom(t *testing.T) {
 			assert.ErrorContains(t, err, name)
 
 			c.Start(2)
-			sum, err := m.Submit(t.Context(), command).Result()
+			sum, err := m.Submit(within(t, time.Minute), command).Result()
 			require.NoError(t, err)
 			assert.Equal(t, tt.fit+1, sum)
 		})
