@@ -76,7 +76,8 @@ func (s *sleeper) Apply(command []byte) int {
 	return s.last.Apply(command)
 }
 
-// A slow command delays later commands, but not heartbeats.
+// A slow command delays later commands, but not heartbeats. These outlast every election timeout, but stay clear of the
+// 3 s after which a leader hands over.
 func TestSlowCommandsCauseNoElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := rafttest.NewCluster(t, 3, func(string) *sleeper { return &sleeper{} })
@@ -85,7 +86,7 @@ func TestSlowCommandsCauseNoElection(t *testing.T) {
 		require.NoError(t, err)
 		before := statusOf(c.Member(1))
 		leader := c.Member(before.Leader)
-		require.NoError(t, leader.Read(ctx, func(m *sleeper) { m.pause.Store(int64(3 * time.Second)) }))
+		require.NoError(t, leader.Read(ctx, func(m *sleeper) { m.pause.Store(int64(2 * time.Second)) }))
 		for range 2 {
 			_, err = leader.Do(ctx, nil)
 			require.NoError(t, err)
