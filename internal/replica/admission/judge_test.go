@@ -16,8 +16,43 @@ func TestJudgeAdmissionDoesNoHarm(t *testing.T) {
 	tier.LongWithRace(t)
 	workload.Judge(t, tier.Size(4, 300), func(seed uint64) workload.Trial {
 		s := drawUsual(seed)
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.run, Unpromised: s.hasLongUnevenCommits() || s.isBusyAndUnequal()}
 	})
+}
+
+// The Meter charges a slow Commit to its commands, because they may have done their work there. So batches shrink,
+// and there are more Commits, of which more are slow.
+func (s scene) hasLongUnevenCommits() bool {
+	commit := s.servers.Commit
+	return (commit.Spread || commit.Rare > 0) && commit.Mean > s.classes[0].Deadline/20
+}
+
+// Callers that hardly pause look like an overload, in which each member gets an equal share. That is too little for
+// the member with the second class of callers.
+func (s scene) isBusyAndUnequal() bool {
+	users := s.classes[0].Load
+	return len(s.classes) > 1 && len(s.servers.Called) > 1 && users.Rate > s.servers.capacity(users)
+}
+
+// Without admission, these seeds answer all calls within two thirds of their deadline. With it, they do not.
+func TestKnownHarmEndsWithItsCause(t *testing.T) {
+	tier.LongWithRace(t)
+	for name, c := range map[string]struct {
+		seed        uint64
+		hasCause    func(scene) bool
+		removeCause func(*scene)
+	}{
+		"long, uneven commits": {17987388080151, scene.hasLongUnevenCommits, func(s *scene) { s.servers.Commit.Rare = 0 }},
+		"busy and unequal":     {7001883, scene.isBusyAndUnequal, func(s *scene) { s.classes[1].Hosts = allHosts }},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := drawUsual(c.seed)
+			assert.True(t, c.hasCause(s))
+			assert.Greater(t, workload.With(t, s.run).Served(), 60.0)
+			c.removeCause(&s)
+			assert.EqualValues(t, 100, workload.With(t, s.run).Served())
+		})
+	}
 }
 
 // The control has no peak.
@@ -26,7 +61,7 @@ func TestJudgePeakLeavesNoTrace(t *testing.T) {
 	workload.Judge(t, tier.Size(1, 100), func(seed uint64) workload.Trial {
 		s := drawPeak(seed)
 		users := s.classes[0].Load
-		return workload.Trial{Name: s.String(), Run: s.run, Control: s.servers.run(users)}
+		return workload.Trial{Name: s.String(), Run: s.run, Control: s.servers.run(users), Unpromised: s.hasLongUnevenCommits()}
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 type Trial struct {
 	Name         string
 	Run, Control func(*testing.T) Tally
+	Unpromised   bool // the manual names such workloads among its limits
 }
 
 // Judge runs a trial for each of n seeds. If the control answers all calls within two thirds of their
@@ -32,7 +33,7 @@ func Judge(t *testing.T, n int, draw func(seed uint64) Trial) {
 			t.Logf("without: %v", without)
 			Score(t, with.Served(), with.Served() < without.Served())
 			hasTime := without.patience == NoDeadline || without.Longest <= without.patience*2/3
-			if without.Served() == 100 && hasTime {
+			if without.Served() == 100 && hasTime && !trial.Unpromised {
 				t.Error("admission fails calls that the manual promises to serve")
 			}
 		})
