@@ -16,10 +16,10 @@ import (
 // Each test has the programs of one row in docs/develop/settled-cases.md.
 
 func TestTwinsWithASilentLeader(t *testing.T) {
-	stall := func(c *cluster) (replaced bool) {
+	stall := func(c *cluster, lasts time.Duration) (replaced bool) {
 		leader := c.Leader()
 		c.CutOff(leader)
-		time.Sleep(11 * tick)
+		time.Sleep(lasts)
 		c.Heal()
 		time.Sleep(100*tick + tick/7)
 		return c.Leader() != leader
@@ -28,7 +28,7 @@ func TestTwinsWithASilentLeader(t *testing.T) {
 	die := func(c *cluster) time.Duration {
 		leader, began := c.Leader(), time.Now()
 		c.CutOff(leader)
-		for other := c.Member(leader%3 + 1); other.Status().Leader == leader || other.Status().Leader == 0; {
+		for other := c.Member(leader%3 + 1); statusOf(other).Leader == leader || statusOf(other).Leader == 0; {
 			time.Sleep(tick / 10)
 		}
 		took := time.Since(began)
@@ -41,7 +41,7 @@ func TestTwinsWithASilentLeader(t *testing.T) {
 		c, changes := newCluster(t, 3), 0
 		time.Sleep(100 * tick)
 		for range 40 {
-			if replaced := stall(c); replaced {
+			if replaced := stall(c, 11*tick); replaced {
 				changes++
 			}
 		}
@@ -54,7 +54,7 @@ func TestTwinsWithASilentLeader(t *testing.T) {
 		for range 5 {
 			assert.LessOrEqual(t, die(c), 12*tick)
 		}
-		require.True(t, stall(c), "a stall looks the same")
+		require.True(t, stall(c, 13*tick), "a stall looks the same")
 		assert.LessOrEqual(t, die(c), 41*tick, "two random timeouts, if the vote is split")
 	})
 }

@@ -141,6 +141,7 @@ func TestHostShowsTroubleFirstAndIsReplaced(t *testing.T) {
 
 		require.NoError(t, memberOf(host, 13).Close())
 		network.Kill(3)
+		c.await("status", http.StatusOK, "Start host "+network.Address(3))
 		c.await("status", http.StatusOK, "20 groups, 1 critical, 19 with warnings; the weakest tolerates no further failure")
 		all := decode[admin.Groups](t, c.get("groups?limit=2"), http.StatusOK)
 		require.Equal(t, "13 critical, 1 warning", fmt.Sprint(all.Groups[0].Group, " ", all.Groups[0].Level, ", ", all.Groups[1].Group, " ", all.Groups[1].Level))
