@@ -71,9 +71,10 @@ func TestHurriedCallersLeaveAShareOfTheLog(t *testing.T) {
 }
 
 // Rare long commits make the estimates too low. Only the real waits show that the bursts have no time to spare.
+// The order of goroutines decides between 94 and 100 %. Without that rule, it is 79 to 88 %.
 func TestLongWaitsEndTheHolding(t *testing.T) {
 	got := workload.With(t, drawUsual(17985951660180).run)
-	assert.GreaterOrEqual(t, got.Served(), 95.0, "%v", got)
+	assert.GreaterOrEqual(t, got.Served(), 91.0, "%v", got)
 }
 
 // The calls need most of their time, and rare long commits make a few of them late.
