@@ -390,7 +390,7 @@ func TestStartErrorExitStatus(t *testing.T) {
 		{statusMisused, "--insecure", []string{"--id", "1", "--data", t.TempDir(), "--listen-client", ":0"}},
 		// A missing or unusable file gives exit status 1, not statusMisused. The file may still be
 		// created or replaced, and the same command would then succeed.
-		{1, file, []string{"--id", "1", "--data", file}},
+		{1, file, []string{"--id", "1", "--data", file, "--listen-client", ports.Reserve(t)}},
 		{1, file, []string{"--id", "1", "--data", t.TempDir(), "--token-file", file + ".missing"}},
 		{1, "holds no token", []string{"--id", "1", "--data", t.TempDir(), "--token-file", file}},
 	} {

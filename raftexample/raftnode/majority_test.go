@@ -160,6 +160,9 @@ func TestMajorityOfConcurrentChanges(t *testing.T) {
 				go func() { errs <- b.SetMember(within(t, time.Minute), id, tt.url(id), tt.learner, Checked) }()
 			}
 			first, second := <-errs, <-errs
+			if first != nil { // the refused call may return sooner
+				first, second = second, first
+			}
 			require.NoError(t, first)
 			require.ErrorIs(t, second, ErrConflict)
 			require.ErrorContains(t, second, tt.says)
