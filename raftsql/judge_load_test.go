@@ -3,6 +3,8 @@ package raftsql_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -17,13 +19,16 @@ import (
 	"github.com/raft/raft/raftsql/sqltest"
 )
 
+// luck gives a workload other arrivals, costs and times of the disks. Package compat sets it when it repeats a seed.
+var luck, _ = strconv.ParseUint(os.Getenv("RAFTTEST_LUCK"), 10, 64)
+
 // run returns a function that starts the cluster, and counts the calls of the last load. The others run before it.
 func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 	return func(t *testing.T) workload.Tally {
 		c := newFaultyCluster(t, raftsql.New(siteSchema), quiet, workload.RoundTrip(s.RoundTrip))
 		for id := uint64(1); id <= 3; id++ {
 			run(t, c.db(id).SQL(), "DELETE FROM t")
-			r := rand.New(rand.NewPCG(id, 0))
+			r := rand.New(rand.NewPCG(id, luck))
 			commit := func() time.Duration { return s.Commit.Draw(r) }
 			c.disks[id].commit.Store(&commit)
 		}
@@ -31,6 +36,7 @@ func (s site) run(loads ...workload.Load) func(*testing.T) workload.Tally {
 		assert.NoError(t, m.Lead(soon(t), 1))
 		var calls *workload.Calls
 		for _, l := range loads {
+			l.Seed += luck
 			calls = l.Offer(s.call(c.db))
 		}
 		warnings, got := m.Status().Warnings, calls.Wait()

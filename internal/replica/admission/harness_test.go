@@ -7,6 +7,8 @@ import (
 	"io"
 	"log/slog"
 	"math/rand/v2"
+	"os"
+	"strconv"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +21,9 @@ import (
 )
 
 const ms = time.Millisecond
+
+// luck gives a workload other arrivals, costs and times of the disks. Package compat sets it when it repeats a seed.
+var luck, _ = strconv.ParseUint(os.Getenv("RAFTTEST_LUCK"), 10, 64)
 
 type (
 	load   = workload.Load
@@ -88,7 +93,7 @@ func (s servers) machine(host uint64) sleepy {
 	if s.Commit.Mean == 0 && !s.CostInCommit {
 		return m
 	}
-	return &onDisk{inMemory: m, servers: s, random: rand.New(rand.NewPCG(host, 0))}
+	return &onDisk{inMemory: m, servers: s, random: rand.New(rand.NewPCG(host, luck))}
 }
 
 type cluster struct {
@@ -195,6 +200,7 @@ func (c *cluster) serve(k callers) workload.Outcome {
 		call = own.read
 	}
 	time.Sleep(k.After)
+	k.Seed += luck
 	return workload.Outcome{Class: k.Class, Load: k.Load, Tally: k.Offer(call).Wait(), Yields: k.Yields}
 }
 

@@ -39,7 +39,7 @@ func (tr tree) test(t *testing.T, dir, mode string, flags ...string) run {
 	command := exec.CommandContext(t.Context(), "go", "test", "-json", "-trimpath", "-vet=off", "-count=1", "-timeout=15m")
 	command.Args = append(command.Args, flags...)
 	command.Dir = tr.path(dir)
-	command.Env = append(command.Environ(), mode, "GOWORK=")
+	command.Env = slices.Concat(command.Environ(), strings.Fields(mode), []string{"GOWORK="})
 	output, err := command.CombinedOutput()
 	require.NotEmpty(t, output, "go test: %v", err)
 	r := parseRun(string(output))

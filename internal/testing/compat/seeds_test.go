@@ -2,6 +2,7 @@ package compat
 
 import (
 	"cmp"
+	"fmt"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -41,8 +42,8 @@ var judgeFiles = map[string][]string{
 	"replica":                   {"health_judge_test.go"},
 }
 
-// If each version harms a seed in half of its runs, chance repeats a loss so often for one in 4,096 such seeds.
-const runsPerFreshLoss = 6
+// Near the capacity, one version's scores for one workload can range from 40 to 100. So a mean needs many runs.
+const runsPerFreshLoss = 30
 
 // TestSeeds runs the judges. Only the seeds that are harmed outside the manual's promises run on the last release too.
 func TestSeeds(t *testing.T) {
@@ -58,7 +59,7 @@ func TestSeeds(t *testing.T) {
 	for _, j := range judges {
 		t.Run(j.test, func(t *testing.T) {
 			t.Parallel()
-			got := j.run(t, next, j.test)
+			got := j.run(t, next, 0, j.test)
 			if !got.passed {
 				t.Errorf("a promise is broken:\n%s", got.failures())
 			}
@@ -67,10 +68,10 @@ func TestSeeds(t *testing.T) {
 			harmed := slices.DeleteFunc(slices.Clone(seeds), func(seed string) bool { return !got.harmed(seed) })
 			t.Logf("%d seeds pass, and %d of them are harmed outside the promises", len(seeds), len(harmed))
 			if len(harmed) == 0 {
-				j.run(t, old, "NoTest") // otherwise only a rare seed would show that it does not compile there
+				j.run(t, old, 0, "NoTest") // otherwise only a rare seed would show that it does not compile there
 			}
 			for _, seed := range j.losses(t, old, next, got, withoutExceptions(t, old, harmed)) {
-				t.Errorf("%s is served worse than by %s, in %d runs:\n%s", seed, old.version, runsPerFreshLoss, got.excerpt(seed))
+				t.Errorf("%s is served worse than by %s, in the mean of %d runs:\n%s", seed, old.version, runsPerFreshLoss, got.excerpt(seed))
 			}
 		})
 	}
@@ -86,25 +87,32 @@ func withoutExceptions(t *testing.T, old tree, seeds []string) []string {
 	return seeds
 }
 
-// losses returns the seeds that the old version serves better in each run. The first run of the next version is given.
+// losses returns the seeds that the old version serves better than the given run, and then in the mean of further runs.
+// Each of these has other luck, because in virtual time the same luck may just repeat an accident.
 func (j judge) losses(t *testing.T, old, next tree, got run, seeds []string) []string {
-	for i := 0; i < runsPerFreshLoss && len(seeds) > 0; i++ {
-		if i > 0 {
-			got = j.run(t, next, seeds...)
-			assert.True(t, got.passed, got.failures())
+	sums := map[string]float64{}
+	for luck := 0; luck <= runsPerFreshLoss && len(seeds) > 0; luck++ {
+		if luck > 0 {
+			got = j.run(t, next, luck, seeds...)
+			assert.True(t, got.passed, "with RAFTTEST_LUCK=%d:\n%s", luck, got.failures())
 		}
-		before := j.run(t, old, seeds...)
+		before := j.run(t, old, luck, seeds...)
 		seeds = slices.DeleteFunc(seeds, func(seed string) bool {
 			was, is := before.score(t, seed), got.score(t, seed)
-			t.Logf("%s: old %.1f, new %.1f", seed, was, is)
-			return !got.harmed(seed) || is >= was-j.chance
+			t.Logf("%s, RAFTTEST_LUCK=%d: old %.1f, new %.1f", seed, luck, was, is)
+			if luck == 0 {
+				return was-is <= j.chance
+			}
+			sums[seed] += was - is
+			return luck >= leastSeeds && sums[seed]/float64(luck) <= j.chance
 		})
 	}
 	return seeds
 }
 
-func (j judge) run(t *testing.T, tr tree, tests ...string) run {
-	got := tr.test(t, j.dir, full, "-timeout=1h", "-run="+exactly(tests...))
+func (j judge) run(t *testing.T, tr tree, luck int, tests ...string) run {
+	mode := fmt.Sprintf("%s RAFTTEST_LUCK=%d", full, luck)
+	got := tr.test(t, j.dir, mode, "-timeout=1h", "-run="+exactly(tests...))
 	require.True(t, got.complete, "the judge does not run to its end on %s:\n%s", tr.version, got.failures())
 	return got
 }
@@ -120,12 +128,14 @@ func (r run) score(t *testing.T, seed string) float64 {
 func TestOnlyRepeatedLossesCount(t *testing.T) {
 	tier.Long(t)
 	scoring := func(scores string) tree {
-		return sample(t, `for seed, score := range map[string]string{`+scores+`} {
-			t.Run(seed, func(t *testing.T) { t.Attr("score", score); t.Attr("harmed", "true") }) }`)
+		tr := sample(t, `for seed, scores := range map[string][]string{`+scores+`} {
+			t.Run(seed, func(t *testing.T) { t.Attr("score", scores[min(luck, len(scores)-1)]) }) }`)
+		write(t, tr.path("p", "luck_test.go"), `package p_test; import ("os"; "strconv"); var luck, _ = strconv.Atoi(os.Getenv("RAFTTEST_LUCK"))`)
+		return tr
 	}
 	j := judge{dir: "p", test: "TestA", chance: 10}
-	old := scoring(`"always": "80", "once": "100", "slight": "100", "old": "50"`)
-	first := j.run(t, scoring(`"always": "69", "once": "50", "slight": "90", "old": "50"`), j.test)
-	later := scoring(`"always": "69", "once": "99"`)
-	assert.Equal(t, []string{"TestA/always"}, j.losses(t, old, later, first, first.passedLeaves()))
+	old := scoring(`"always": {"80"}, "mostly": {"100"}, "once": {"100"}, "twice": {"100"}, "slight": {"100"}, "old": {"50"}`)
+	next := scoring(`"always": {"69"}, "mostly": {"70", "100", "70"}, "once": {"50", "99"}, "twice": {"0", "0", "100"}, "slight": {"90"}, "old": {"50"}`)
+	first := j.run(t, next, 0, j.test)
+	assert.Equal(t, []string{"TestA/always", "TestA/mostly"}, j.losses(t, old, next, first, first.passedLeaves()))
 }
