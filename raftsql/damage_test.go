@@ -39,6 +39,13 @@ func spoil(file, right, wrong string) func(dir string) error {
 
 var spoilRow = spoil("blocks-1", "RIGHT", "WRONG")
 
+// newClusterToSpoil waits until all members have applied the migration. Before that, it may be only in their logs.
+func newClusterToSpoil(t *testing.T, members int, migration string) *sqltest.Cluster {
+	c := sqltest.NewCluster(t, members, raftsql.New(migration))
+	synctest.Wait()
+	return c
+}
+
 // No call finds the damage. After the repair, the only good copy goes away.
 func TestDamageIsMendedUnasked(t *testing.T) {
 	t.Parallel()
@@ -72,7 +79,7 @@ func TestDamageIsMendedUnasked(t *testing.T) {
 
 func TestDamagedMemberChangesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := sqltest.NewCluster(t, 3, raftsql.New(rightRow))
+		c := newClusterToSpoil(t, 3, rightRow)
 		require.NoError(t, c.DB(1).Member().Lead(soon(t), 1))
 		require.NoError(t, c.Stop(3))
 		require.NoError(t, spoilRow(c.Dir(3)))
@@ -101,7 +108,7 @@ func TestDamageWithoutADonorFailsOnlyItsReaders(t *testing.T) {
 	}{"lone": {1, false}, "lone with a mark": {1, true}, "three": {3, false}, "three with marks": {3, true}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				c := sqltest.NewCluster(t, int(tt.members), raftsql.New(twoTables))
+				c := newClusterToSpoil(t, int(tt.members), twoTables)
 				for id := uint64(1); id <= tt.members; id++ {
 					require.NoError(t, c.Stop(id))
 					require.NoError(t, spoilRow(c.Dir(id)))
@@ -153,7 +160,7 @@ func TestRestoreOverwritesABadBlock(t *testing.T) {
 				good := sqltest.NewCluster(t, 1, raftsql.New(twoTables)).DB(1)
 				run(t, good.SQL(), tt.earlier)
 				saved := backup(t, good)
-				bad := sqltest.NewCluster(t, int(tt.members), raftsql.New(twoTables))
+				bad := newClusterToSpoil(t, int(tt.members), twoTables)
 				for id := uint64(1); id <= tt.members; id++ {
 					require.NoError(t, bad.Stop(id))
 					require.NoError(t, spoil("blocks-1", tt.bad, strings.ToLower(tt.bad))(bad.Dir(id)))
@@ -186,7 +193,7 @@ func storedWarnings(t *testing.T, dir string) string {
 // Member 3 cannot apply a change, and the others cannot mend it. Then its disk returns the right bytes again.
 func TestDamagedMemberResumesWithTheDiscardedChanges(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := sqltest.NewCluster(t, 3, raftsql.New(twoTables+"; INSERT INTO other VALUES (upper('unused'))"))
+		c := newClusterToSpoil(t, 3, twoTables+"; INSERT INTO other VALUES (upper('unused'))")
 		spoilOther := spoil("blocks-1", "UNUSED", "ABUSED")
 		for id, harm := range map[uint64]func(string) error{1: spoilOther, 2: spoilOther, 3: spoilRow} {
 			require.NoError(t, c.DB(id).Member().Snapshot(soon(t)))
