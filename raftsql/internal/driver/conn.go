@@ -70,6 +70,7 @@ func openConn(cfg *Config, view *pages.View, tolerant bool) (*conn, error) {
 		schema:  view.Schema,
 	}
 	c.rules = cfg.confinement
+	c.files.main.onWriteLock = c.limits.noteWriteLock
 	vfs.Register(c.vfsName, &c.files)
 	if err := c.call(unlimited, func() error { return c.setUp(cfg.OnConnect, tolerant) }); err != nil {
 		c.close()
