@@ -48,3 +48,82 @@ func TestOnlyAWriteToTheDatabaseLocksOutThePool(t *testing.T) {
 		})
 	}
 }
+
+// loseImport leaves an aborted transaction on the pool, whose owner has seen no error.
+func (p twin) loseImport() {
+	run(p.T, p.pool, "BEGIN;"+imported)
+	p.writeElsewhere()
+}
+
+// beside runs f while another connection is in use. Afterwards, the pool hands out that other one.
+func (p twin) beside(f func()) {
+	other := connOf(p.T, p.pool)
+	f()
+	require.NoError(p, other.Close())
+}
+
+// requireRollbackRecovers also checks that no part of the import has committed.
+func (p twin) requireRollbackRecovers() {
+	p.Helper()
+	run(p.T, p.pool, "ROLLBACK")
+	run(p.T, p.pool, visit)
+	p.requireImported(0)
+	require.Equal(p, "[]", p.warnings())
+}
+
+func TestRollbackOfAnotherCallerCommitsNoHalf(t *testing.T) {
+	t.Parallel()
+	deferRollback := func(p twin) {
+		conn := connOf(p.T, p.pool)
+		defer conn.Close()
+		defer p.try(conn, "ROLLBACK")
+		if p.try(conn, "BEGIN") == nil {
+			run(p.T, conn, visit+"COMMIT")
+		}
+	}
+	for name, before := range map[string]func(twin){
+		"on another connection": func(p twin) {
+			p.beside(p.loseImport)
+			require.Error(p, p.try(p.pool, "ROLLBACK"))
+			require.Error(p, p.try(p.pool, "ROLLBACK"))
+		},
+		"after a closed Conn": func(p twin) {
+			p.beside(func() { require.NoError(p, p.onOwnConn("BEGIN;"+imported)) })
+			require.Error(p, p.try(p.pool, "ROLLBACK"))
+		},
+		"after a refused write on a Conn": func(p twin) {
+			p.beside(func() {
+				p.loseImport()
+				require.NoError(p, p.inTx(visit))
+			})
+			require.Error(p, p.onOwnConn(visit))
+			require.Error(p, p.onOwnConn("ROLLBACK"))
+		},
+		"deferred on a Conn whose BEGIN fails": func(p twin) {
+			p.loseImport()
+			deferRollback(p)
+		},
+		"deferred on a Conn that commits": func(p twin) {
+			p.loseImport()
+			require.Error(p, p.try(p.pool, imported))
+			deferRollback(p)
+		},
+	} {
+		runTwin(t, name, func(p twin) {
+			before(p)
+			require.Error(p, p.try(p.pool, imported))
+			p.requireRollbackRecovers()
+		})
+	}
+}
+
+func TestRollbackOfTheOwnerWorksOnAnotherConnection(t *testing.T) {
+	t.Parallel()
+	for _, failed := range []string{imported, "PRAGMA user_version = 1", "COMMIT"} {
+		runTwin(t, "after "+failed, func(p twin) {
+			p.beside(p.loseImport)
+			require.Error(p, p.try(p.pool, failed))
+			p.requireRollbackRecovers()
+		})
+	}
+}

@@ -115,6 +115,7 @@ func TestTwinsOnAPool(t *testing.T) {
 			ruin(p)
 			require.NoError(p, other.Close())
 			require.Contains(p, p.warnings(), "ROLLBACK")
+			require.ErrorIs(p, p.try(p.pool, imported), sqlite3.BUSY)
 			run(p.T, p.pool, "ROLLBACK")
 			require.Equal(p, "[]", p.warnings())
 			run(p.T, p.pool, visit)
