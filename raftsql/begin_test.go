@@ -1,8 +1,12 @@
 package raftsql_test
 
 import (
+	"context"
+	"database/sql"
+	"database/sql/driver"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/ncruces/go-sqlite3"
@@ -125,5 +129,67 @@ func TestRollbackOfTheOwnerWorksOnAnotherConnection(t *testing.T) {
 			require.Error(p, p.try(p.pool, failed))
 			p.requireRollbackRecovers()
 		})
+	}
+}
+
+// tracer is a wrapper that hides IsValid, and the Close of the connector.
+type tracer struct{ driver.Connector }
+
+type tracedConn interface {
+	driver.Conn
+	driver.ConnBeginTx
+	driver.ExecerContext
+	driver.SessionResetter
+}
+
+func (w tracer) Connect(ctx context.Context) (driver.Conn, error) {
+	conn, err := w.Connector.Connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	return struct{ tracedConn }{conn.(tracedConn)}, nil
+}
+
+func TestTransactionOnAPoolOutlastsItsConnection(t *testing.T) {
+	t.Parallel()
+	closers := map[string]func(twin){
+		"a cancelled Tx": func(p twin) {
+			p.writeElsewhere()
+			ctx, cancel := context.WithCancel(p.Context())
+			defer cancel()
+			_, err := p.pool.BeginTx(ctx, nil)
+			require.NoError(p, err)
+		},
+		"its lifetime": func(p twin) {
+			p.pool.SetConnMaxLifetime(time.Second)
+			time.Sleep(3 * time.Second)
+		},
+		"no idle connections": func(p twin) { p.pool.SetMaxIdleConns(0) },
+	}
+	sequels := map[string]func(twin){
+		"goes on": func(p twin) {
+			require.Error(p, p.try(p.pool, imported))
+			require.NoError(p, p.inTx(visit))
+			require.Error(p, p.try(p.pool, imported))
+			p.requireRollbackRecovers()
+		},
+		"rolls back": twin.requireRollbackRecovers,
+		"closes the pool": func(p twin) {
+			require.NoError(p, p.pool.Close())
+			require.Equal(p, "[]", p.warnings())
+		},
+	}
+	for cause, closeConnection := range closers {
+		for name, sequel := range sequels {
+			runTwin(t, cause+", and the owner "+name, func(p twin) {
+				p.pool = sql.OpenDB(tracer{p.c.DB(1).Connector()})
+				defer p.pool.Close()
+				run(p.T, p.pool, "BEGIN;"+imported)
+				closeConnection(p)
+				synctest.Wait()
+				require.Zero(p, p.pool.Stats().OpenConnections)
+				sequel(p)
+			})
+		}
 	}
 }

@@ -89,6 +89,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"a first write locks out while it runs", "internal/driver/files.go", "f.onWriteLock()", "", ".", "OnlyAWriteToTheDatabase"},
 	{"a ruin that steps aside returns", "internal/driver/owner.go", "s.aside = new(s.tx)", "s.end()", ".", "ByStatements"},
 	{"a ROLLBACK elsewhere needs a failure", "internal/driver/guards.go", "g.strayFailed.Load()", "g.isLost()", ".", "RollbackOfAnotherCaller"},
+	{"a ruin outlasts its connection", "internal/driver/orphans.go", "s.guards.addOrphan(s.tx)", "s.end()", ".", "OutlastsItsConnection"},
 	{"a guess calls no program", "internal/driver/callbacks.go", " || hooked || ", " || hooked && ", "./internal/calljudge", "Guess"},
 	{"a sign of life needs progress", "internal/turn/claim.go", "if c.isStuck(now) {", "if false {", ".", "JudgeCalls"},
 	{"a place needs a caller", "internal/turn/limit.go", "t.doubted != nil && ", "len(q.Places) > 1 && ", ".", "JudgeCalls"},

@@ -3,7 +3,7 @@
 // A session (session.go, sql.go) gets a version from its Source for each transaction (hold.go), and borrows a connection
 // to SQLite (conn.go), whose database is that version (files.go). script.go decides when a transaction begins and ends,
 // and outcome.go what a failed call says. call.go keeps a statement from harming more than its caller.
-// owner.go and guards.go deal with BEGIN as a statement.
+// owner.go, guards.go and orphans.go deal with BEGIN as a statement.
 // idle.go and memory.go limit what connections keep between transactions. guest.go has the session of an operator.
 package driver
 
@@ -98,7 +98,7 @@ type Pool struct {
 	idle    idleConns
 	// callsProgram is set once that is true of a conn.
 	callsProgram atomic.Bool
-	// guarded has the guards of all its sql.DBs as keys.
+	// guarded has as keys the *guards of each sql.DB that has a session.
 	guarded sync.Map
 }
 
