@@ -4,7 +4,10 @@ import (
 	"context"
 	"database/sql"
 	"database/sql/driver"
+	"log/slog"
+	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -13,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft/raftsql/sqltest"
+	"github.com/raft/raft/replica"
 )
 
 // These tests are about BEGIN as a statement. twins_test.go has its settled cases.
@@ -192,4 +196,72 @@ func TestTransactionOnAPoolOutlastsItsConnection(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStatusTellsAnOpenTransactionFromAnAbortedOne(t *testing.T) {
+	t.Parallel()
+	runTwin(t, "writes join it", func(p twin) {
+		run(p.T, p.pool, "BEGIN")
+		time.Sleep(11 * time.Second)
+		run(p.T, p.pool, imported)
+		require.Regexp(p, "join it.*ROLLBACK.*erases", p.warnings())
+		require.NotContains(p, p.warnings(), "refuses")
+		p.requireRollbackRecovers()
+	})
+	runTwin(t, "ROLLBACK misses it", func(p twin) {
+		p.beside(func() { run(p.T, p.pool, "BEGIN;"+imported) })
+		require.ErrorContains(p, p.try(p.pool, visit), "only if the pool picks that connection")
+		require.ErrorContains(p, p.try(p.pool, "ROLLBACK"), "open on another connection")
+		p.writeElsewhere()
+		require.Regexp(p, "refuses.*aborted", p.warnings())
+		require.ErrorContains(p, p.try(p.pool, "ROLLBACK"), "after a single write")
+		require.ErrorContains(p, p.try(p.pool, visit), "aborted")
+		p.requireRollbackRecovers()
+	})
+}
+
+// remedies counts the lines of a log that advise BeginTx.
+type remedies struct{ atomic.Int32 }
+
+func (r *remedies) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "use BeginTx") {
+		r.Add(1)
+	}
+	return len(line), nil
+}
+
+func TestPoolWarnsOnceOfABeginAcrossCalls(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		var logged remedies
+		c := sqltest.NewCluster(t, 1, newProgram(lines).App, func(cfg *replica.Config) {
+			cfg.Logger = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		})
+		onPool := func(text string) func(twin) error {
+			return func(p twin) error { return p.try(p.pool, text) }
+		}
+		for name, test := range map[string]struct {
+			call func(twin) error
+			want int32
+		}{
+			"BEGIN":               {onPool("BEGIN"), 1},
+			"SAVEPOINT":           {onPool("SAVEPOINT s"), 1},
+			"a typo hides COMMIT": {onPool("BEGIN; SELECT 'it's'; COMMIT"), 1},
+			"an early return":     {func(p twin) error { return p.onOwnConn("BEGIN") }, 1},
+			"a whole script":      {onPool("BEGIN;" + visit + "COMMIT"), 0},
+			"a failed script":     {onPool("BEGIN;" + mistake + "COMMIT"), 0},
+			"a Conn":              {func(p twin) error { return p.onOwnConn("BEGIN", visit, "COMMIT") }, 0},
+			"BeginTx":             {func(p twin) error { return p.inTx("SAVEPOINT s") }, 0},
+		} {
+			for _, connector := range []driver.Connector{c.DB(1).Connector(), tracer{c.DB(1).Connector()}} {
+				p := twin{t, c, sql.OpenDB(connector)}
+				for range 2 {
+					_ = test.call(p)
+					_ = p.try(p.pool, "ROLLBACK")
+				}
+				require.NoError(t, p.pool.Close())
+				require.Equal(t, test.want, logged.Swap(0), "%s, with %T", name, connector)
+			}
+		}
+	})
 }

@@ -78,6 +78,7 @@ func (a *App) open(ctx context.Context, cfg replica.Config, disk pages.Disk) (_ 
 	db.pool.OnEnd = db.engine.Count
 	db.pool.OnClose = db.engine.Rest
 	db.pool.MaxWait = a.maxWait
+	db.pool.Log = db.log
 	db.engine.CountTransactions(db.engine.Transactions)
 	db.verdict.Store(&verdict{replaced: make(chan struct{})})
 	go db.run()
@@ -113,7 +114,8 @@ func (db *DB) run() {
 // Besides those in the manual, there are these differences from a local file:
 //   - If a call begins a transaction and then fails, that transaction is ruined at once. Send ROLLBACK, as you would
 //     to a local file.
-//   - Closing a sql.Conn rolls back the transaction that a statement has begun on it.
+//   - Closing a sql.Conn rolls back the transaction that a statement has begun on it. If the Conn has made no call
+//     since the one with BEGIN, the pool then refuses single writes until it gets a ROLLBACK.
 //   - A ruined transaction refuses its further statements, instead of committing each alone. In a sql.Tx, OR ROLLBACK
 //     ruins it too.
 //   - ROLLBACK right after a failed call succeeds, even without a transaction. It then confirms no provisional rows.
@@ -124,7 +126,9 @@ func (db *DB) SQL() *sql.DB { return db.pool.DB }
 // Connector is for a further pool, by sql.OpenDB, or for a wrapper such as otelsql. Call it once for each pool. Such a
 // pool works like [DB.SQL], but has its own settings, and you close it yourself. That does not end the member.
 //
-// A wrapper must pass on IsValid or ResetSession. Otherwise the next sql.Conn may inherit the transaction of a closed one.
+// A wrapper should pass on IsValid. If it does not, send COMMIT or ROLLBACK before you close a sql.Conn. With only
+// ResetSession, the transaction of a closed Conn stays open until the pool reuses that connection, and other writers may
+// get BUSY meanwhile. With neither, the next sql.Conn may also inherit the transaction.
 func (db *DB) Connector() sqldriver.Connector { return db.pool.Connector() }
 
 // Request returns a context whose queries share one check with the majority. Take one for each request of a client.

@@ -78,7 +78,7 @@ var mutants = []struct{ rule, file, right, wrong, pkg, test string }{
 	{"RELEASE ends a ruin", "internal/driver/session.go", "first.kind == saves", "false", ".", "JudgeCalls"},
 	{"pragmas outlive a conn", "internal/driver/conn.go", "wanted != nil", "false", ".", "JudgeCalls"},
 	{"pragmas stay with their session", "internal/driver/conn.go", " || c.settings != nil", "", "./internal/calljudge", "JudgeLike"},
-	{"a stray write is locked out", "internal/driver/guards.go", "return interruption{errLocked}", "return nil", "./internal/calljudge", "JudgeLike"},
+	{"a stray write is locked out", "internal/driver/guards.go", "return interruption{g.explain()}", "return nil", "./internal/calljudge", "JudgeLike"},
 	{"a guard outlasts the turn", "internal/driver/session.go", "s.drop(why)", "s.drop(why); s.guards.lift(s.tx.guard)", ".", "JudgeCalls"},
 	{"counting anew is refused", "internal/driver/surplus.go", "case !b.agreesInOrder() &&", "case false &&", ".", "JudgeCalls"},
 	{"a closed Conn rolls back", "internal/driver/owner.go", "s.closeConn()", "", "./internal/calljudge", "JudgeCallers"},

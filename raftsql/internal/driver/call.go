@@ -56,7 +56,7 @@ func (l *limits) ended() error {
 // noteWriteLock does the work of session.lockOutPool during the first write, which may itself outlast the time limit.
 func (l *limits) noteWriteLock() {
 	if l.onConn && l.turn != nil {
-		l.turn.LockOutPool(interruption{errLocked})
+		l.turn.LockOutPool(interruption{errLockedByConn})
 	}
 }
 

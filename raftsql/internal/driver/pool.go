@@ -3,7 +3,7 @@
 // A session (session.go, sql.go) gets a version from its Source for each transaction (hold.go), and borrows a connection
 // to SQLite (conn.go), whose database is that version (files.go). script.go decides when a transaction begins and ends,
 // and outcome.go what a failed call says. call.go keeps a statement from harming more than its caller.
-// owner.go, guards.go and orphans.go deal with BEGIN as a statement.
+// owner.go, guards.go, orphans.go and warnings.go deal with BEGIN as a statement.
 // idle.go and memory.go limit what connections keep between transactions. guest.go has the session of an operator.
 package driver
 
@@ -11,6 +11,7 @@ import (
 	"context"
 	"database/sql"
 	"errors"
+	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -90,6 +91,7 @@ type Pool struct {
 	// These are set likewise. OnClose is called when the program closes one of its pools.
 	OnClose func()
 	MaxWait MaxWait
+	Log     *slog.Logger
 
 	managed *sql.DB
 	scripts scripts
