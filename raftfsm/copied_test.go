@@ -158,7 +158,7 @@ func (m *machine) Snapshot() (func(io.Writer) error, error) {
 		if err := writeProgress07(w, p); err != nil {
 			return err
 		}
-		return persist(snapshot, w)
+		return persist(snapshot, w, "")
 	}, nil
 }
 

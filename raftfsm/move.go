@@ -3,7 +3,6 @@ package raftfsm
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io"
@@ -25,7 +24,7 @@ func (m *Machine) wrapper() *Machine { return m }
 var ErrUsed = errors.New("the new cluster has a state, which a move would erase")
 
 var (
-	errNotNew   = errors.New("the new cluster may have a state, because its snapshot differs from that of a new FSM: start it with empty directories")
+	errNotNew   = errors.New("the new cluster may have a state, because its snapshot or digest differs from that of a new FSM: start it with empty directories")
 	errNoFiles  = errors.New("the store has no snapshots: open the parent of the directory snapshots")
 	errStale    = errors.New("no snapshot has the last writes: call Barrier and Snapshot on the old leader, and copy its snapshots again")
 	errWrongEnd = errors.New("the snapshot is past the given end: stop the writes, and note LastIndex and CurrentTerm again")
@@ -38,7 +37,7 @@ var (
 //
 // The check and the copy are two steps, so no client or other move may write meanwhile.
 func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], from raft.SnapshotStore, end replica.Position, scratch M) error {
-	if err := requireUnused(ctx, m, scratch.wrapper().fsm); err != nil {
+	if err := requireUnused(ctx, m, scratch); err != nil {
 		return err
 	}
 	newestFirst, err := from.List()
@@ -67,44 +66,6 @@ func Move[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], f
 	return m.Restore(ctx, io.MultiReader(&header, state), scratch)
 }
 
-// requireUnused returns an error if the cluster may have a state. fresh is a new FSM.
-func requireUnused[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], fresh raft.FSM) (err error) {
-	readErr := m.Read(ctx, func(outer M) {
-		w := outer.wrapper()
-		if w.progress.begun() {
-			err = ErrUsed
-		} else if w.changed { // by the former wrapper, or only by a snapshot of the empty state
-			err = requireEmpty(w, fresh)
-		}
-	})
-	return errors.Join(readErr, err)
-}
-
-func requireEmpty(w *Machine, fresh raft.FSM) error {
-	empty, err := checksum(&Machine{fsm: fresh})
-	if err != nil {
-		return err
-	}
-	present, err := checksum(w)
-	if err != nil {
-		return err
-	}
-	if !bytes.Equal(present, empty) {
-		return errNotNew
-	}
-	return nil
-}
-
-func checksum(w *Machine) ([]byte, error) {
-	write, err := w.Snapshot()
-	if err != nil {
-		return nil, err
-	}
-	sum := sha256.New()
-	err = write(sum)
-	return sum.Sum(nil), err
-}
-
 // MoveBack writes the state to an empty store, and returns the snapshot's id. Give the results of to.Open(id) to
 // Raft.Restore, which goes on above the snapshot's Index, but not above its Term.
 func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any], to raft.SnapshotStore) (id string, err error) {
@@ -130,7 +91,7 @@ func MoveBack[M wrapping](ctx context.Context, m *replica.Member[M, Command, any
 	if err != nil {
 		return "", err
 	}
-	if err := persist(snapshot, file); err != nil {
+	if err := persist(snapshot, file, file.ID()); err != nil {
 		return "", errors.Join(err, file.Cancel())
 	}
 	return file.ID(), file.Close()

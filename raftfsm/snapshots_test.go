@@ -56,7 +56,7 @@ func TestServiceGoesOnFromBareSnapshots(t *testing.T) {
 		c.checkService(t, "first")
 		for _, step := range []string{"rebuilt", "rebuilt again"} {
 			var bare bytes.Buffer
-			require.NoError(t, persist(c.state(t), &bare))
+			require.NoError(t, persist(c.state(t), &bare, ""))
 			time.Sleep(time.Second)
 			c = startReplica(t)
 			require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))
@@ -82,7 +82,7 @@ func TestServiceGoesOnFromTheBareSnapshotOfALongLog(t *testing.T) {
 		m.At(replica.Position{Index: 1e9, Term: 1})
 		m.Apply(NewCommand([]byte("key=value")))
 		var bare bytes.Buffer
-		require.NoError(t, persist(s.clone(), &bare))
+		require.NoError(t, persist(s.clone(), &bare, ""))
 		time.Sleep(time.Second)
 		c := startReplica(t)
 		require.NoError(t, c.Member(1).Restore(t.Context(), &bare, newMachine("")))

@@ -12,6 +12,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
 	"sync"
 	"time"
@@ -140,11 +141,13 @@ type Machine struct {
 	progress Progress
 
 	at        replica.Position
-	changed   bool       // Apply or Restore has run
+	changed   bool       // Apply, Restore or Resume has run
 	capturing sync.Mutex // an FSM expects one call of Snapshot at a time
+	sinkIDs   sinkIDs
 }
 
-// New wraps an FSM.
+// New wraps an FSM. A raft.BatchingFSM gets its commands through ApplyBatch, one at a time.
+// To have its Apply called instead, pass struct{ raft.FSM }{fsm}.
 func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm} }
 
 // Progress returns what the Commit of a replica.Persistent must store with the state.
@@ -163,15 +166,28 @@ func (m *Machine) At(p replica.Position) { m.at = p }
 func (m *Machine) Apply(c Command) any {
 	m.changed = true
 	if c.Former && !m.progress.begun() {
-		return m.fsm.Apply(&raft.Log{Index: formerOffset + m.at.Index, Term: m.at.Term, Data: c.Data})
+		return m.deliver(&raft.Log{Index: formerOffset + m.at.Index, Term: m.at.Term, Data: c.Data})
 	}
 	m.progress = m.progress.orDefault(time.Unix(0, c.Time), m.at.Index).next(m.at, c)
-	return m.fsm.Apply(&raft.Log{
+	return m.deliver(&raft.Log{
 		Index:      m.progress.Last.Index,
 		Term:       m.progress.Last.Term,
 		AppendedAt: time.Unix(0, m.progress.Time).UTC(),
 		Data:       c.Data,
 	})
+}
+
+// deliver passes an entry to the FSM. Like hashicorp/raft, it never calls the Apply of a BatchingFSM.
+func (m *Machine) deliver(entry *raft.Log) any {
+	batcher, ok := m.fsm.(raft.BatchingFSM)
+	if !ok {
+		return m.fsm.Apply(entry)
+	}
+	results := batcher.ApplyBatch([]*raft.Log{entry})
+	if len(results) != 1 {
+		panic(fmt.Sprintf("raftfsm: ApplyBatch returned %d results for one command", len(results)))
+	}
+	return results[0]
 }
 
 // Restore implements replica.Machine.
@@ -198,7 +214,9 @@ func (m *Machine) Snapshot() (func(io.Writer) error, error) {
 		if err := writeProgress(w, p); err != nil {
 			return err
 		}
-		return persist(snapshot, w)
+		id := m.sinkIDs.acquire(p)
+		defer m.sinkIDs.release(id)
+		return persist(snapshot, w, id)
 	}, nil
 }
 
@@ -206,36 +224,4 @@ func (m *Machine) capture() (raft.FSMSnapshot, error) {
 	m.capturing.Lock()
 	defer m.capturing.Unlock()
 	return m.fsm.Snapshot()
-}
-
-var errCancelled = errors.New("the FSM has cancelled its snapshot")
-
-// persist also fails if Persist reports its failure only by Cancel.
-func persist(snapshot raft.FSMSnapshot, w io.Writer) error {
-	s := &sink{Writer: w}
-	if err := snapshot.Persist(s); err != nil {
-		return err
-	}
-	return s.err
-}
-
-// sink obeys the first of Close and Cancel, because Persist may defer the other.
-type sink struct {
-	io.Writer
-	closed bool
-	err    error
-}
-
-func (*sink) ID() string { return "" }
-
-func (s *sink) Close() error {
-	s.closed = true
-	return nil
-}
-
-func (s *sink) Cancel() error {
-	if !s.closed {
-		s.err = errCancelled
-	}
-	return nil
 }
