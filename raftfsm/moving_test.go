@@ -82,6 +82,32 @@ func TestCallsOnAMemberThatIsCutOff(t *testing.T) {
 	})
 }
 
+func TestJoinAddsOrReplaces(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startReplica(t)
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		for _, server := range []string{"new", "with a lost disk"} {
+			id := c.Start(4, func(cfg *replica.Config) {
+				cfg.ID = 0
+				cfg.Members = nil
+				cfg.Address = c.Address(4)
+				cfg.Join = true
+			}).Status().ID
+			for range 2 {
+				require.NoError(t, join(ctx, c.Member(1), id, c.Address(4)), server)
+			}
+			synctest.Wait()
+			members := c.Member(1).Status().Members
+			require.Len(t, members, 4, server)
+			assert.Equal(t, id, members[3].ID, server)
+			assert.True(t, members[3].Voter, server)
+			c.Crash(4)
+			c.Wipe(4)
+		}
+	})
+}
+
 func TestPageShowsTheTestedCode(t *testing.T) {
 	page, err := os.ReadFile("../docs/move/moving.md")
 	require.NoError(t, err)

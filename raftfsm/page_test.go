@@ -23,6 +23,19 @@ func get(ctx context.Context, m *Member, s *store, key string) (string, error) {
 	return s.get(key), nil
 }
 
+// join handles the request of a new server, which sends its Status.ID and its address. It can be repeated.
+func join(ctx context.Context, m *Member, id uint64, address string) error {
+	if err := m.Read(ctx, func(*Machine) {}); err != nil { // brings Status up to date
+		return err
+	}
+	for _, known := range m.Status().Members {
+		if known.Address == address && known.ID != id { // the server has lost its disk
+			return m.Replace(ctx, known.ID, id, address)
+		}
+	}
+	return m.Add(ctx, id, address)
+}
+
 // nextNumber hands out a number that no other call gets. lead is a context of Member.Leading, and
 // only one goroutine uses it. After an error, call Leading again.
 func nextNumber(lead context.Context, m *Member, s *store) (int, error) {
