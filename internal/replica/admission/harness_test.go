@@ -175,6 +175,11 @@ func (c *cluster) read(ctx context.Context, caller int, _ time.Duration) error {
 	return c.called[caller%len(c.called)].Read(ctx, func(sleepy) {})
 }
 
+// scan is a workload.Call whose read function takes the time of its cost.
+func (c *cluster) scan(ctx context.Context, caller int, cost time.Duration) error {
+	return c.called[caller%len(c.called)].Read(ctx, func(sleepy) { time.Sleep(cost) })
+}
+
 // callers are a class of callers that is counted on its own.
 type callers struct {
 	Class string
@@ -185,6 +190,8 @@ type callers struct {
 	After time.Duration
 	// They call Submit, or Read. By default, the servers decide between Do and Submit.
 	Submit, Read bool
+	// Scan is like Read, but the read functions take the time of the Cost.
+	Scan bool
 	// Yields is that of workload.Outcome.
 	Yields bool
 }
@@ -196,8 +203,11 @@ func (c *cluster) serve(k callers) workload.Outcome {
 		own.called = c.membersOf(k.Hosts)
 	}
 	call := own.call
-	if k.Read {
+	switch {
+	case k.Read:
 		call = own.read
+	case k.Scan:
+		call = own.scan
 	}
 	time.Sleep(k.After)
 	k.Seed += luck

@@ -30,6 +30,15 @@ func (r *Runner) clock() time.Duration {
 	return time.Since(r.started)
 }
 
+// shouldMerge reports whether the waiting tasks should become one, to share a cost that each batch has.
+//
+// On disk, that cost is the Commit. In memory, it is the wait for read functions: the reads of each task get the state
+// lock before the next task does, so reads that lie between commands would run one after the other.
+//
+// Without such a cost, merging does harm. The calls of a batch are answered together, so one slow command would delay
+// the answers to the commands before it.
+func (r *Runner) shouldMerge() bool { return r.disk != nil || r.delayedByReads }
+
 // applyInBatches applies the entries of a task, usually all together.
 func (r *Runner) applyInBatches(t *engine.Task) error {
 	for from := 0; from < len(t.Entries); {
@@ -73,6 +82,7 @@ func (r *Runner) beginBatch(t *engine.Task) time.Duration {
 func (r *Runner) measure(began, locked time.Duration, steps uint64) {
 	ended := r.clock()
 	b := admission.Batch{Commands: int(r.steps.Load() - steps), Reads: locked - began, Apply: ended - locked}
+	r.delayedByReads = b.Reads > b.Apply
 	if r.disk != nil && r.simulated == nil {
 		b.Commit = min(b.Apply, r.disk.took)
 		b.Apply -= b.Commit
