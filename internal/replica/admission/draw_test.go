@@ -20,6 +20,7 @@ func TestReport(t *testing.T) {
 		"import":            {25, drawImport},
 		"unequal deadlines": {25, drawUnequalDeadlines},
 		"leaving":           {25, drawLeaving},
+		"slow reads":        {15, drawSlowReads},
 	} {
 		t.Run(name, func(t *testing.T) {
 			workload.Report(t, kind.seeds, func(t *testing.T, seed uint64) []workload.Outcome {
@@ -106,6 +107,28 @@ func drawLeaving(seed uint64) scene {
 		s.classes[i].Load = k.DrawLeaving(r)
 	}
 	return s
+}
+
+// drawSlowReads draws steady writes to a state machine in memory, beside reads that fit only if several run at a time.
+func drawSlowReads(seed uint64) scene {
+	r := rand.New(rand.NewPCG(seed, 6))
+	var s servers
+	s.RoundTrip = workload.OneOf(r, 0, 0, 2*ms, 20*ms)
+	s.Called = workload.OneOf(r, []uint64{1}, []uint64{2})
+
+	readers := load{Seed: seed, Lasts: 10 * time.Second}
+	readers.Deadline = workload.OneOf(r, time.Second, 2*time.Second)
+	readers.Cost = times{Mean: workload.OneOf(r, 10*ms, 20*ms, 50*ms), Spread: r.IntN(3) == 0}
+	concurrent := workload.OneOf(r, 2, 3, 5)
+	readers.Rate = concurrent * s.capacity(readers)
+
+	writers := load{Seed: r.Uint64(), Deadline: readers.Deadline, Lasts: readers.Lasts}
+	writers.Rate = workload.OneOf(r, 100, 200, 400)
+	writers.Cost = workload.OneOf(r, times{}, times{}, times{}, times{Mean: ms}, times{Mean: ms, Rare: 50})
+	return scene{s, []callers{
+		{Class: "writers beside slow reads", Load: writers},
+		{Class: "slow readers", Load: readers, Scan: true},
+	}}
 }
 
 // capacity returns how many commands of this load the machines can apply in a second.
