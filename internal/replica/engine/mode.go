@@ -40,6 +40,11 @@ const (
 )
 
 // forbiddenIn says which modes forbid each action. An action within another, such as runRaft, needs both rows.
+//
+// Each row has a case in TestModeDecidesWhatHappensToACall or TestModeForbidsAnAction that fails if the row is empty.
+// Other code enforces parts of some rows too:
+//   - takeFrames, takeTicks: Engine.end removes an ended group from the lists that get frames and ticks.
+//   - beginToRest: Group.waitsForNothing also waits for a restore, and for a damaged member's health report to expire.
 var forbiddenIn = [...]mode{
 	takeCalls:         modeLeaving | modeEnded,
 	takeOperatorCalls: modeLeaving | modeEnded | modeMending,
