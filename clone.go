@@ -26,6 +26,9 @@ func (rn *RawNode) Clone(storage Storage, rand Rand) *RawNode {
 	if rand != nil {
 		c.own = &ownOptions{rand: rand, logger: c.own.logger, stalls: c.own.stalls}
 	}
+	if c.cfg.observer != nil {
+		c.setObserver(nil) // it follows one history
+	}
 	c.detach()
 	return rawNode(&c)
 }

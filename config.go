@@ -6,6 +6,8 @@ import (
 	"log/slog"
 	"math"
 	"sync/atomic"
+
+	"github.com/raft/raft/internal/corehooks"
 )
 
 // None is not the id of any member. It stands for "no member".
@@ -163,6 +165,8 @@ type options struct {
 	DisableStepDownOnRemoval, DisableProposalForwarding         bool
 	FollowerCommit                                              bool
 	former                                                      formerRules
+	// observer is nil, except under rafttest.Watch. Here, it costs other members no memory.
+	observer corehooks.Observer
 }
 
 // ownOptions are the parts of Config that usually differ between members. Like options, they never

@@ -87,6 +87,9 @@ const freeMemoryTicks = 64
 
 // advanceClock adds to clock.now. Once every freeMemoryTicks ticks, it also frees spare memory.
 func (r *raft) advanceClock(ticks int) {
+	if o := r.cfg.observer; o != nil {
+		o.Ticked(ticks)
+	}
 	r.out.ready.resetGrowth()
 	before := r.clock.now
 	r.clock.now += uint64(ticks)

@@ -12,6 +12,29 @@ func init() {
 	corehooks.Of = func(node any) corehooks.Hooks { return hooks{node.(*RawNode).raft} }
 }
 
+// startObserver returns nil unless the member is watched.
+func (c *Config) startObserver(hs *raftpb.HardState, cs *raftpb.ConfState) corehooks.Observer {
+	carrier, watched := c.Logger.Handler().(corehooks.Carrier)
+	if !watched {
+		return nil
+	}
+	return carrier.Observe(corehooks.Start{
+		ID: c.ID, Storage: c.Storage, HardState: hs, ConfState: cs, Applied: c.Applied, ElectionTick: c.ElectionTick,
+	})
+}
+
+func (r *raft) setObserver(o corehooks.Observer) {
+	r.cfg = copyOf(r.cfg)
+	r.cfg.observer = o
+}
+
+func (r *raft) observeOffer(rd *Ready) {
+	r.cfg.observer.Offered(corehooks.Ready{
+		HardState: rd.HardState, Entries: rd.Entries, Snapshot: rd.Snapshot, CommittedEntries: rd.CommittedEntries,
+		Messages: rd.Messages, MustSync: rd.MustSync, Mark: rd.Mark, Leads: r.state == StateLeader,
+	})
+}
+
 func (r hooks) leads() bool { return r.state == StateLeader && r.failed == nil }
 
 func (r hooks) SetApplyLimit(bytes uint64) {

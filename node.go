@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -257,10 +258,8 @@ func (n *Node) settle() {
 
 // post queues a call for the goroutine.
 func (n *Node) post(ctx context.Context, t task) error {
-	select {
-	case <-n.done:
+	if n.isDone() {
 		return n.stopped()
-	default:
 	}
 	select {
 	case n.inbox <- t:
@@ -399,6 +398,7 @@ func (n *Node) Ready() <-chan Ready { return n.ready }
 func (n *Node) Advance() {
 	select {
 	case n.advanced <- struct{}{}:
+		n.observeAck(corehooks.AllTaken)
 	case <-n.done:
 	}
 }
@@ -406,6 +406,23 @@ func (n *Node) Advance() {
 // AckAppend is like RawNode.AckAppend, but a mark that no Ready had is logged and ignored.
 func (n *Node) AckAppend(mark uint64) {
 	n.callAsync(func(rn *RawNode) { rn.raft.logMisuse(rn.AckAppend(mark)) })
+	n.observeAck(mark)
+}
+
+// observeAck needs no lock, because the options of a Node never change.
+func (n *Node) observeAck(mark uint64) {
+	if o := n.rn.raft.cfg.observer; o != nil && !n.isDone() {
+		o.AckQueued(mark)
+	}
+}
+
+func (n *Node) isDone() bool {
+	select {
+	case <-n.done:
+		return true
+	default:
+		return false
+	}
 }
 
 // AckApply is like RawNode.AckApply, but an index that no Ready had is logged and ignored.
@@ -500,12 +517,10 @@ func (n *Node) Done() <-chan struct{} { return n.done }
 // Err returns the fatal error that stopped the node. It comes from the Storage or matches
 // ErrDataLoss. Err returns nil while the node runs, and after Stop.
 func (n *Node) Err() error {
-	select {
-	case <-n.done:
+	if n.isDone() {
 		return n.err
-	default:
-		return nil
 	}
+	return nil
 }
 
 // Stop stops the node, and waits until its goroutine has ended. It may be called more than once.

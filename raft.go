@@ -138,6 +138,7 @@ func newRaft(cfg *Config) (*raft, error) {
 	if err != nil {
 		return nil, fmt.Errorf("raft: reading the initial state: %w", err)
 	}
+	observer := cfg.startObserver(hs, cs)
 	conf, err := confchange.FromConfState(cs)
 	if err != nil {
 		return nil, fmt.Errorf("%w: Storage: %w", ErrConfig, err)
@@ -157,6 +158,9 @@ func newRaft(cfg *Config) (*raft, error) {
 	if err := log.resume(cfg); err != nil {
 		return nil, err
 	}
+	if observer != nil {
+		observer.Resumed(log.applied)
+	}
 	if err := log.checkConfig(conf, cfg); err != nil {
 		return nil, err
 	}
@@ -171,6 +175,9 @@ func newRaft(cfg *Config) (*raft, error) {
 		log:         *log,
 		conf:        conf,
 		confIndex:   log.applied,
+	}
+	if observer != nil {
+		r.setObserver(observer)
 	}
 	stored := hardStateOf(hs)
 	r.hasHardState = stored != hardState{}
@@ -230,6 +237,9 @@ func (r *raft) checkQuorum() bool { return !r.cfg.DisableCheckQuorum }
 func (r *raft) fail(err error) error {
 	if r.failed == nil {
 		r.failed = err
+		if o := r.cfg.observer; o != nil {
+			o.Stopped(err)
+		}
 		r.logger().Error("stopped", "err", err, "role", r.state.String(), "term", r.term, "leader", r.lead,
 			"commit", r.log.committed, "applied", r.log.applied, "durable", r.log.durable, "last", r.log.last())
 	}

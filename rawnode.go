@@ -92,7 +92,7 @@ func (rn *RawNode) Campaign() error { return rn.raft.campaign(false) }
 func (rn *RawNode) Propose(data []byte) error { return rn.propose(0, data) }
 
 // propose proposes data. If term is not 0, only the leader of that term may append the proposal.
-func (rn *RawNode) propose(term uint64, data []byte) error {
+func (rn *RawNode) propose(term uint64, data []byte) (err error) {
 	r := rn.raft
 	switch {
 	case r.failed != nil:
@@ -100,11 +100,16 @@ func (rn *RawNode) propose(term uint64, data []byte) error {
 	case term != 0 && term != r.term:
 		return dropped(DropOtherTerm)
 	case r.state == StateLeader:
-		return r.proposeData(data)
+		err = r.proposeData(data)
+	default:
+		err = r.Step(&raftpb.Message{
+			Type: raftpb.MsgProp, From: r.id, Term: term, Entries: []*raftpb.Entry{{Data: data}},
+		})
 	}
-	return r.Step(&raftpb.Message{
-		Type: raftpb.MsgProp, From: r.id, Term: term, Entries: []*raftpb.Entry{{Data: data}},
-	})
+	if o := r.cfg.observer; o != nil && err == nil {
+		o.Proposed(data)
+	}
+	return err
 }
 
 // ProposeIn is like Propose, but only the leader of the given term may append data. If this member
@@ -146,6 +151,9 @@ func (rn *RawNode) ProposeConfChangeIn(term uint64, cc raftpb.ConfChangeI) error
 // effect on any member.
 func (rn *RawNode) ApplyConfChange(cc raftpb.ConfChangeI) (*raftpb.ConfState, error) {
 	err := rn.raft.applyConfChange(cc)
+	if o := rn.raft.cfg.observer; o != nil {
+		o.ConfChanged(cc, rn.raft.conf.ConfState())
+	}
 	return rn.raft.conf.ConfState(), err
 }
 
@@ -164,6 +172,9 @@ func (rn *RawNode) Step(m *raftpb.Message) error {
 	err := rn.raft.Step(m)
 	if err != nil {
 		rn.raft.messageRefused(m, err)
+	}
+	if o := rn.raft.cfg.observer; o != nil {
+		o.Stepped(m, err)
 	}
 	return err
 }
@@ -238,6 +249,9 @@ func (rn *RawNode) ReportUnreachable(id uint64) { rn.raft.reportUnreachable(id) 
 // member itself acknowledges the snapshot.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
+	if o := rn.raft.cfg.observer; o != nil {
+		o.SnapshotReported(id)
+	}
 }
 
 // ReleaseMemory frees the memory that is reserved for the next messages. Call it if you stop the

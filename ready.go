@@ -130,6 +130,9 @@ func (r *raft) nextReady(rd *Ready) error {
 	if rd.MustSync || rd.HardState != nil {
 		rd.Mark++
 	}
+	if r.cfg.observer != nil {
+		r.observeOffer(rd)
+	}
 	return nil
 }
 
@@ -146,6 +149,9 @@ func lastConfChange(ents []*raftpb.Entry) uint64 {
 // accept records that rd was handed out. rd must come from the last call of nextReady. Since that
 // call, the member must not have changed, except that proposals may have been appended to its log.
 func (r *raft) accept(rd *Ready) {
+	if o := r.cfg.observer; o != nil {
+		o.Taken()
+	}
 	last := r.log.writingIndex + uint64(len(rd.Entries))
 	if rd.Mark != r.out.mark {
 		w := write{mark: rd.Mark, version: r.out.version, last: last, snapshot: rd.Snapshot.GetMetadata().GetIndex()}
@@ -177,9 +183,12 @@ func (r *raft) ackAppend(mark uint64) error {
 	case r.failed != nil:
 		return r.failed
 	case mark > r.out.mark:
-		return fmt.Errorf("%w: AckAppend(%d): the last Mark handed out is %d", ErrAck, mark, r.out.mark)
+		return r.refuseAck(fmt.Errorf("%w: AckAppend(%d): the last Mark handed out is %d", ErrAck, mark, r.out.mark))
 	case mark <= r.out.acked():
 		return nil
+	}
+	if o := r.cfg.observer; o != nil {
+		o.AppendAcked(mark)
 	}
 	before := r.out.durableVersion
 	done := r.out.ack(mark)
@@ -202,6 +211,13 @@ func (r *raft) ackAppend(mark uint64) error {
 		r.commitPermitted()
 	}
 	return nil
+}
+
+func (r *raft) refuseAck(err error) error {
+	if o := r.cfg.observer; o != nil {
+		o.AckRefused(err)
+	}
+	return err
 }
 
 // needsAckAppend reports whether messages or entries wait for the next ackAppend: see
@@ -233,7 +249,11 @@ func (r *raft) takeAcks() []*raftpb.Message {
 	if r.log.snapshot != nil && !r.log.snapshotHanded {
 		return nil
 	}
-	return r.out.takeAcks(r.log.writingIndex)
+	acks := r.out.takeAcks(r.log.writingIndex)
+	if o := r.cfg.observer; o != nil {
+		o.AcksTaken(acks)
+	}
+	return acks
 }
 
 // ackApply handles the acknowledgement that the state machine has applied everything up to index.
@@ -243,7 +263,10 @@ func (r *raft) ackApply(index uint64) error {
 	case r.failed != nil:
 		return r.failed
 	case index > r.log.applyingIndex:
-		return fmt.Errorf("%w: AckApply(%d): the last index handed out is %d", ErrAck, index, r.log.applyingIndex)
+		return r.refuseAck(fmt.Errorf("%w: AckApply(%d): the last index handed out is %d", ErrAck, index, r.log.applyingIndex))
+	}
+	if o := r.cfg.observer; o != nil {
+		o.ApplyAcked(index)
 	}
 	r.log.appliedTo(index)
 	if r.restored != nil && index >= r.restored.index {

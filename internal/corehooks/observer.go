@@ -1,0 +1,77 @@
+package corehooks
+
+import (
+	"log/slog"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// A Carrier brings an Observer into the core, as the handler of Config.Logger. So Config needs no field
+// for tests, and a program may still copy it, or wrap its Storage and Rand.
+type Carrier struct {
+	slog.Handler
+	// Observe is called at each start of a member.
+	Observe func(Start) Observer
+}
+
+// Start is what a member has found at its start. The core has not checked these values yet.
+type Start struct {
+	ID uint64
+	// Storage is the raft.Storage.
+	Storage      any
+	HardState    *raftpb.HardState
+	ConfState    *raftpb.ConfState
+	Applied      uint64
+	ElectionTick int
+}
+
+// Ready has the fields of raft.Ready that an Observer needs.
+type Ready struct {
+	HardState        *raftpb.HardState
+	Entries          []*raftpb.Entry
+	Snapshot         *raftpb.Snapshot
+	CommittedEntries []*raftpb.Entry
+	Messages         []*raftpb.Message
+	MustSync         bool
+	Mark             uint64
+	// Leads is set if the member is the leader.
+	Leads bool
+}
+
+// An Observer sees what passes between one member and its caller. It must change none of it. Except for
+// AckQueued, the member calls one method at a time, and the method may read the Storage.
+type Observer interface {
+	// Resumed gives the applied index at which the member continues.
+	Resumed(applied uint64)
+	// Bootstrapped gives the first entries of a new cluster.
+	Bootstrapped(entries []*raftpb.Entry)
+	// Ticked says that the member's clock has advanced.
+	Ticked(ticks int)
+	// Proposed follows a call of Propose that has returned nil.
+	Proposed(data []byte)
+	// Stepped follows a call of Step.
+	Stepped(m *raftpb.Message, err error)
+	// Offered is called before the caller can see a Ready. A Node may replace its offer by one with more work.
+	Offered(Ready)
+	// Taken says that the caller has received the last offer. The caller of a Node may be working on it already.
+	Taken()
+	// AcksTaken gives the result of TakeAcks.
+	AcksTaken([]*raftpb.Message)
+	// AckQueued is called by the goroutine that calls Node.AckAppend. For Node.Advance, mark is AllTaken.
+	AckQueued(mark uint64)
+	// AppendAcked is called before the member acts on a valid AckAppend or Advance.
+	AppendAcked(mark uint64)
+	// ApplyAcked is called before the member acts on a valid AckApply or Advance.
+	ApplyAcked(index uint64)
+	// AckRefused gives the error for an acknowledgement of something that was never handed out.
+	AckRefused(err error)
+	// ConfChanged follows a call of ApplyConfChange, also a refused one.
+	ConfChanged(change raftpb.ConfChangeI, result *raftpb.ConfState)
+	// SnapshotReported follows a call of ReportSnapshot.
+	SnapshotReported(to uint64)
+	// Stopped gives the fatal error of the member.
+	Stopped(err error)
+}
+
+// AllTaken stands for the mark of the last Ready that the caller has received.
+const AllTaken = ^uint64(0)
