@@ -16,6 +16,7 @@
 //
 // [github.com/raft/raft/raftlog] is a storage, [github.com/raft/raft/rafthttp] a transport, and
 // [github.com/raft/raft/rafttest] a simulator. The rest of this comment is the contract between caller and library.
+// https://github.com/raft/raft/blob/main/docs/core/contract.md lists its rules, and rafttest checks that you follow them.
 //
 //	for { // one goroutine, a RawNode
 //		select {
@@ -54,6 +55,12 @@
 // has no atomic batches, the caller writes them in this order. The library recovers from a crash
 // between any two of these writes. The interface Storage defines what the caller must be able to
 // read back. https://github.com/raft/raft/blob/main/docs/core/storage.md says when to sync.
+//
+// # Transport
+//
+// A transport may lose, delay and reorder any message. It may repeat any message except MsgProp, whose
+// command would be applied twice. It must not change a message, and must report the outcome of each MsgSnap
+// with ReportSnapshot. Sending must not block the loop.
 //
 // # Acknowledgement
 //

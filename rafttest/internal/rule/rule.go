@@ -1,0 +1,115 @@
+// Package rule names the rules that a caller of the core must follow. docs/core/contract.md explains them.
+package rule
+
+import "fmt"
+
+// Rule is the name of a rule.
+type Rule string
+
+// The rules for a storage.
+const (
+	ReadBack              Rule = "ReadBack"
+	WriteOrder            Rule = "WriteOrder"
+	KeepAcknowledged      Rule = "KeepAcknowledged"
+	SyncAtStart           Rule = "SyncAtStart"
+	SnapshotMatchesIndex  Rule = "SnapshotMatchesIndex"
+	CompactBehindSnapshot Rule = "CompactBehindSnapshot"
+)
+
+// The rules for a loop.
+const (
+	SamePeers        Rule = "SamePeers"
+	ResumeAtApplied  Rule = "ResumeAtApplied"
+	WriteBeforeAck   Rule = "WriteBeforeAck"
+	SyncBeforeAck    Rule = "SyncBeforeAck"
+	AckEveryReady    Rule = "AckEveryReady"
+	ApplyInOrder     Rule = "ApplyInOrder"
+	ApplyConfChanges Rule = "ApplyConfChanges"
+	ReadOnlyData     Rule = "ReadOnlyData"
+	KeepRunning      Rule = "KeepRunning"
+	ProposeOnce      Rule = "ProposeOnce"
+	AnswerAfterApply Rule = "AnswerAfterApply"
+	ReadAfterIndex   Rule = "ReadAfterIndex"
+)
+
+// The rules for a transport.
+const (
+	DeliverUnchanged     Rule = "DeliverUnchanged"
+	DeliverProposalsOnce Rule = "DeliverProposalsOnce"
+	DeliverEventually    Rule = "DeliverEventually"
+	ReportSnapshots      Rule = "ReportSnapshots"
+)
+
+// The guarantees that hold if the caller follows all rules above.
+const (
+	SameCommittedEntries Rule = "SameCommittedEntries"
+	Linearizability      Rule = "Linearizability"
+	Recovery             Rule = "Recovery"
+)
+
+// The rules that only rafttest.Program needs.
+const (
+	Setup         Rule = "Setup"
+	CleanShutdown Rule = "CleanShutdown"
+	VirtualTime   Rule = "VirtualTime"
+)
+
+// Manual is the page that explains the rules.
+const Manual = "https://github.com/raft/raft/blob/main/docs/core/contract.md"
+
+// Fixes has the remedy for each rule. It is empty if the remedy depends on the case.
+var Fixes = map[Rule]string{
+	ReadBack:              "Return exactly what was saved. Entries replace the log from their first index on, and a Ready's snapshot replaces all of it.",
+	WriteOrder:            "Write atomically, or in this order: snapshot, entries, HardState, and last the state machine's own data.",
+	KeepAcknowledged:      "Store all fields, and sync each file and its directory before you rely on it, also when you compact.",
+	SyncAtStart:           "When you open the storage, cut off a torn last write, and sync the files and their directory.",
+	SnapshotMatchesIndex:  "Take a snapshot's data, index, term and ConfState from the same applied entry. A restored snapshot also replaces your ConfState.",
+	CompactBehindSnapshot: "Store the snapshot first, and compact at most up to its index.",
+
+	SamePeers:        "Bootstrap all initial members with the same peers. Start a member that joins later with RestartNode.",
+	ResumeAtApplied:  "At start, restore the state machine, set Config.Applied to its last index, and let InitialState return the ConfState of that index.",
+	WriteBeforeAck:   "Save a Ready before you acknowledge it. Advance covers all Readys received so far, so a worker must call AckAppend(rd.Mark).",
+	SyncBeforeAck:    "If MustSync is set, write and sync the whole Ready before you acknowledge it, even if it has only a HardState.",
+	AckEveryReady:    "Call Advance after each Ready, or both AckAppend(rd.Mark) and AckApply with the index of the applied entry or snapshot.",
+	ApplyInOrder:     "Replace the whole state by Ready.Snapshot, then apply each of CommittedEntries once, in order and deterministically.",
+	ApplyConfChanges: "Call ApplyConfChange once for each committed EntryConfChange and EntryConfChangeV2, before you acknowledge it, also after a restart.",
+	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them.",
+	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
+	ProposeOnce:      "Propose a command again only after ErrProposalDropped, or use ProposeIn, or let the state machine skip ids that it has seen.",
+	AnswerAfterApply: "Answer a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
+	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index.",
+
+	DeliverUnchanged:     "Encode all fields, as proto.Marshal does, and decode each message into new memory.",
+	DeliverProposalsOnce: "Never resend a MsgProp that may have arrived. Drop it instead.",
+	DeliverEventually:    "Reconnect after errors and timeouts, learn the addresses of new members, and carry messages of every type and size.",
+	ReportSnapshots:      "Call ReportSnapshot for each MsgSnap, also if you drop it or cannot connect.",
+
+	SameCommittedEntries: "Check that no member has lost or edited its log. Another group, a restored backup or a forced cluster needs a new Watch.",
+	Linearizability:      "",
+	Recovery:             "",
+
+	Setup:         "",
+	CleanShutdown: "Return from each call when its context is done. In Close, stop the Node and all your goroutines.",
+	VirtualTime:   "",
+}
+
+// A Finding is an observation that concerns a rule.
+type Finding struct {
+	Rule Rule
+	// Text names the member and the values.
+	Text string
+}
+
+// Findingf returns a finding with a formatted text.
+func (r Rule) Findingf(format string, args ...any) Finding {
+	return Finding{Rule: r, Text: fmt.Sprintf(format, args...)}
+}
+
+// String returns the rule, the text and the fix.
+func (f Finding) String() string {
+	text := fmt.Sprintf("rule %s: %s", f.Rule, f.Text)
+	if fix := Fixes[f.Rule]; fix != "" {
+		text += "\n  Fix: " + fix
+	}
+	return text
+}
