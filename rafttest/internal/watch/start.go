@@ -1,0 +1,176 @@
+package watch
+
+import (
+	"fmt"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
+	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+// start describes how a run of a member began.
+type start struct {
+	first, commit, applied uint64
+	// appliedGiven is set if the caller has told the core its applied index.
+	appliedGiven bool
+	electionTick int
+	// watchedFrom is the first term of which all the member's messages were seen.
+	watchedFrom uint64
+}
+
+// start checks that a member has kept the promises of its last run, and returns the observer of the new one.
+func (c *Cluster) start(s corehooks.Start, server Server) *member {
+	m := &member{cluster: c, id: s.ID, storage: s.Storage.(raft.Storage), server: server, first: 1}
+	m.signs.unreported = map[uint64]bool{}
+	m.conf = confOf(s.ConfState)
+	m.inForce = m.conf
+	m.settingUp = len(m.conf.Voters) == 0
+	_, reportsApplied := m.storage.(raft.AppliedStorage)
+	m.editsChanges = reportsApplied && s.Applied == 0
+
+	before, promised := c.lastRun(s.ID)
+	got, err := readLog(m.storage, promised)
+	hs := s.HardState
+	m.start = start{
+		first: got.first, commit: max(hs.GetCommit(), max(got.first, 1)-1),
+		appliedGiven: reportsApplied || s.Applied > 0, electionTick: s.ElectionTick,
+	}
+	m.writes.promised = durable{term: hs.GetTerm(), vote: hs.GetVote(), incarnation: hs.GetIncarnation(), last: got.last}
+
+	c.lock()
+	defer c.unlock()
+	if server.Crashed() {
+		return m // the next run must keep the promises of the last one
+	}
+	c.members[s.ID] = m
+	isEmpty := hs.GetTerm() == 0 && got.last == 0
+	switch {
+	case before == nil || err != nil:
+		m.reached = got.last
+		if hs.GetTerm() > 1 { // term 1 has no leader
+			m.start.watchedFrom = hs.GetTerm() + 2 // a pre-vote has the next term
+		}
+	case isEmpty && c.removed[s.ID]: // a new member reuses the id
+		m.start.watchedFrom = before.start.watchedFrom
+	default:
+		m.log = promised.through(got.last)
+		m.reached = max(before.reached, got.first-1)
+		m.start.watchedFrom = before.start.watchedFrom
+		m.checkPromises(&before.writes, hs, got)
+	}
+	switch {
+	case err != nil:
+	case hs.GetCommit() > got.last:
+		m.accuse(rule.WriteOrder, "starts with the commit index %d, but its log ends at %d", hs.GetCommit(), got.last)
+	case s.Applied > m.start.commit:
+		m.accuse(rule.WriteOrder, "starts with Applied %d, but its stored commit index is only %d: was each HardState saved?", s.Applied, m.start.commit)
+	case s.Applied > 0 && s.Applied+1 < got.first:
+		m.accuse(rule.CompactBehindSnapshot, "starts with Applied %d, but its log is compacted up to %d", s.Applied, got.first-1)
+	}
+	return m
+}
+
+// lastRun returns the last run of a member, or nil, and a copy of the entries that it has promised to keep.
+func (c *Cluster) lastRun(id uint64) (*member, tail) {
+	c.lock()
+	defer c.unlock()
+	m := c.members[id]
+	if m == nil {
+		return nil, nil
+	}
+	return m, slices.Clone(m.log.through(m.writes.promised.last))
+}
+
+func (m *member) checkPromises(before *writes, hs *raftpb.HardState, got stored) {
+	has, had := m.loss(before.promised, hs, got)
+	switch {
+	case has == "" && len(before.pending) == 0 && got.last > before.promised.last && got.last >= got.first:
+		m.accuse(rule.ReadBack, "restarts with entries up to %d, but its log ended at %d (a forced cluster needs a new Watch)",
+			got.last, before.promised.last)
+	case has == "":
+	case before.unsynced:
+		m.accuse(rule.SyncBeforeAck, "restarts with %s, but had acknowledged %s, without syncing all changes since that Ready", has, had)
+	case before.promisedMark == 0 && m.server != Server(realServer{}):
+		m.accuse(rule.SyncAtStart, "restarts with %s, but at its previous start the Storage had returned %s", has, had)
+	case m.server == Server(realServer{}):
+		m.accuse(rule.KeepAcknowledged, "restarts with %s, but had acknowledged %s "+
+			"(a lost disk needs a new id; another group or a restored backup needs a new Watch)", has, had)
+	default:
+		m.accuse(rule.KeepAcknowledged, "restarts with %s, but had acknowledged %s", has, had)
+	}
+}
+
+// loss describes what a storage has, and what it should have. Both are empty if nothing is lost.
+func (m *member) loss(want durable, hs *raftpb.HardState, got stored) (has, had string) {
+	describe := func(format string, has, had any) (string, string) {
+		return fmt.Sprintf(format, has), fmt.Sprintf(format, had)
+	}
+	switch {
+	case hs.GetTerm() == 0 && got.last == 0 && want.last > 0:
+		return "an empty Storage", fmt.Sprintf("entries up to %d", want.last)
+	case got.last < want.last:
+		return describe("entries up to %d", got.last, want.last)
+	case got.differs != got.wanted:
+		return describe("the entry %v", got.differs, got.wanted)
+	case hs.GetTerm() < want.term:
+		return describe("HardState.Term %d", hs.GetTerm(), want.term)
+	case hs.GetTerm() == want.term && want.vote != 0 && hs.GetVote() != want.vote:
+		return describe("HardState.Vote %d", hs.GetVote(), want.vote)
+	case hs.GetIncarnation() < want.incarnation:
+		return describe("HardState.Incarnation %d", hs.GetIncarnation(), want.incarnation)
+	case m.start.commit < want.commit:
+		return fmt.Sprintf("HardState.Commit %d", hs.GetCommit()), fmt.Sprintf("the commit of the configuration change at %d", want.commit)
+	}
+	return "", ""
+}
+
+func (m *member) Resumed(applied uint64) {
+	m.lock()
+	defer m.unlock()
+	m.start.applied = applied
+	m.applying = applied
+	m.applied = applied
+	switch {
+	case applied > m.reached:
+		m.accuse(rule.ResumeAtApplied, "starts with Applied %d, but has got committed entries only up to %d", applied, m.reached)
+	case !m.start.appliedGiven && len(m.conf.Voters) > 0 && m.start.commit > applied:
+		m.mayBeAheadTo = m.start.commit
+	case m.counts() && (applied > 0 || len(m.conf.Voters) > 0):
+		m.checkFirstConf()
+	}
+	if m.start.commit > 0 {
+		m.signs.origin = new(m.finding(rule.ResumeAtApplied, "had restarted with Applied %d: did its state machine have exactly the entries up to there?", applied))
+	}
+	m.notice(Event{Kind: Starts, Number: applied})
+}
+
+func (m *member) checkFirstConf() {
+	other := m.cluster.confs.add(span{from: m.applied, through: m.applied, conf: m.conf, member: m.id})
+	switch {
+	case other == nil:
+	case m.writes.promised.term <= 1:
+		m.accuse(rule.SamePeers, "begins with the ConfState %v, but member %d with %v", m.conf, other.member, other.conf)
+	default:
+		m.accuse(rule.ResumeAtApplied, "starts with Applied %d and the ConfState %v, but the configuration at that index is %v",
+			m.applied, m.conf, other.conf)
+	}
+}
+
+// suspectStart compares the applied index at start with that of the stored snapshot, which is 0 if there is none.
+// They may differ, if the state machine is on disk or skips entries by itself.
+func (m *member) suspectStart(snapshot uint64) {
+	var f rule.Finding
+	switch applied := m.start.applied; {
+	case snapshot+1 < m.start.first:
+		f = m.finding(rule.CompactBehindSnapshot, "restarted with a log that is compacted up to %d, but without a snapshot that reaches so far", m.start.first-1)
+	case applied < snapshot:
+		f = m.finding(rule.ResumeAtApplied, "restarted with a snapshot at index %d, but got the entries from %d on again", snapshot, applied+1)
+	case applied > snapshot:
+		f = m.finding(rule.ResumeAtApplied, "restarted with Applied %d, but its snapshot is at index %d", applied, snapshot)
+	default:
+		return
+	}
+	m.cluster.oddStart = &f
+}

@@ -1,0 +1,140 @@
+package watch
+
+import (
+	"errors"
+	"slices"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+// The checks of this file read the Storage while the caller may write it. They ignore its errors: the log may
+// just have been compacted, or a test may be injecting faults.
+
+// stored is what a Storage has returned.
+type stored struct {
+	first, last uint64
+	// differs is the first entry that is not the wanted one, or zero.
+	differs, wanted digest
+}
+
+// readLog compares the entries that a storage still has with the wanted ones.
+func readLog(storage raft.Storage, wanted tail) (s stored, err error) {
+	if s.first, err = storage.FirstIndex(); err != nil {
+		return s, err
+	}
+	if s.last, err = storage.LastIndex(); err != nil {
+		return s, err
+	}
+	for wanted = wanted.from(s.first).through(s.last); len(wanted) > 0; {
+		entries, err := storage.Entries(wanted[0].index, wanted.last()+1, 1<<20)
+		if err != nil || len(entries) == 0 {
+			break
+		}
+		for _, e := range entries[:min(len(entries), len(wanted))] {
+			if got := digestOf(e); got != wanted[0] {
+				s.differs, s.wanted = got, wanted[0]
+				return s, nil
+			}
+			wanted = wanted[1:]
+		}
+	}
+	return s, nil
+}
+
+// expectation is what a Storage must have at an acknowledgement.
+type expectation struct {
+	durable
+	entries tail
+	// exact is set if no later write can be under way.
+	exact bool
+}
+
+// expect returns nil if there is nothing to check.
+func (m *member) expect(mark uint64) *expectation {
+	m.lock()
+	defer m.unlock()
+	n := m.writes.count(mark)
+	if n == 0 || !m.counts() {
+		return nil
+	}
+	want := &expectation{durable: m.writes.pending[n-1].result, exact: n == len(m.writes.pending)}
+	if m.writes.latest().snapshot != want.snapshot {
+		return nil // the caller may be replacing the whole log
+	}
+	from := want.last + 1
+	for _, w := range m.writes.pending[:n] {
+		for _, d := range m.seeAll(w.entries, byReady) {
+			from = min(from, d.index)
+		}
+	}
+	want.entries = slices.Clone(m.log.from(from).through(want.last))
+	return want
+}
+
+// checkWrites checks that the Storage has the writes up to a mark.
+func (m *member) checkWrites(mark uint64) {
+	want := m.expect(mark)
+	if want == nil {
+		return
+	}
+	got, err := readLog(m.storage, want.entries)
+	m.lock()
+	defer m.unlock()
+	switch {
+	case err != nil:
+	case got.last < want.snapshot:
+		m.accuse(rule.WriteBeforeAck, "acknowledged a Ready with a snapshot at index %d, but its Storage ends at %d", want.snapshot, got.last)
+	case got.last < want.last:
+		m.accuse(rule.WriteBeforeAck, "acknowledged the entries up to %d, but its Storage ends at %d", want.last, got.last)
+	case got.first <= want.snapshot:
+		m.accuse(rule.ReadBack, "acknowledged a snapshot at index %d, but its Storage still begins at %d", want.snapshot, got.first)
+	case got.differs != got.wanted:
+		m.accuse(rule.ReadBack, "acknowledged the entry %v, but its Storage returns %v", got.wanted, got.differs)
+	case want.exact && got.last > want.last && got.last >= got.first:
+		m.accuse(rule.ReadBack, "acknowledged a log that ends at %d, but its Storage has entries up to %d", want.last, got.last)
+	}
+}
+
+// checkCompaction inspects the snapshot if the log was compacted. It runs while the core prepares a Ready,
+// because that is when a Storage must expect a call of Snapshot.
+func (m *member) checkCompaction() {
+	if m.server.Crashed() {
+		return
+	}
+	first, err := m.storage.FirstIndex()
+	if err != nil || first <= m.first {
+		return
+	}
+	snapshot, err := m.storage.Snapshot()
+	m.lock()
+	defer m.unlock()
+	m.first = first
+	index := snapshot.GetMetadata().GetIndex()
+	if first == m.start.first && (err == nil || errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable)) {
+		m.suspectStart(index)
+	}
+	m.signs.uncovered = index+1 < first
+	switch {
+	case first-1 > m.reached:
+		m.accuse(rule.CompactBehindSnapshot, "compacted its log up to %d, but has got committed entries only up to %d", first-1, m.reached)
+	case err != nil || index == 0:
+	case index > m.reached:
+		m.accuse(rule.SnapshotMatchesIndex, "has a snapshot at index %d, but has got committed entries only up to %d", index, m.reached)
+	default:
+		m.checkSnapshot("has", snapshot.GetMetadata())
+	}
+}
+
+func (m *member) checkSnapshot(verb string, meta *raftpb.SnapshotMetadata) {
+	index := meta.GetIndex()
+	if entry, known := m.cluster.committed.at(index); known && entry.term != meta.GetTerm() {
+		m.accuse(rule.SnapshotMatchesIndex, "%s a snapshot at index %d with term %d, but that entry has term %d", verb, index, meta.GetTerm(), entry.term)
+	}
+	own := confOf(meta.GetConfState())
+	if other := m.cluster.confs.conflict(span{from: index, through: index, conf: own}); other != nil {
+		m.accuse(rule.SnapshotMatchesIndex, "%s a snapshot at index %d with the ConfState %v, but the configuration at that index is %v",
+			verb, index, own, other.conf)
+	}
+}
