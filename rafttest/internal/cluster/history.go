@@ -229,6 +229,31 @@ func (c *Cluster) ExplainHistory(model *porcupine.Model) {
 // If the cause is a mistake in the model, explain describes the mistake instead. It returns "" if
 // the search takes longer than limit.
 func explain(model porcupine.Model, ops []porcupine.Operation, limit time.Duration) string {
+	text, _ := explainWrong(model, ops, limit, func(op porcupine.Operation) string { return op.Metadata.(*clientOp).describeAnswer() })
+	return text
+}
+
+// Verdict is the result of Judge.
+type Verdict struct {
+	Result porcupine.CheckResult
+	// Explanation and Wrong, the first answer that does not fit, may be set if the Result is Illegal.
+	Explanation string
+	Wrong       *porcupine.Operation
+}
+
+// Judge checks a history that was recorded elsewhere, as CheckHistory and ExplainHistory do. An operation whose
+// outcome is unknown returns at math.MaxInt64.
+func Judge(model porcupine.Model, ops []porcupine.Operation, describe func(porcupine.Operation) string) Verdict {
+	v := Verdict{Result: porcupine.CheckOperationsTimeout(model, ops, maxCheck)}
+	if v.Result == porcupine.Illegal {
+		v.Explanation, v.Wrong = explainWrong(model, ops, maxCheck, describe)
+	}
+	return v
+}
+
+// explainWrong is like explain, and also returns the wrong operation, or nil.
+func explainWrong(model porcupine.Model, ops []porcupine.Operation, limit time.Duration,
+	describe func(porcupine.Operation) string) (string, *porcupine.Operation) {
 	parts := [][]porcupine.Operation{ops}
 	if model.Partition != nil {
 		parts, model.Partition = model.Partition(ops), nil
@@ -244,18 +269,18 @@ func explain(model porcupine.Model, ops []porcupine.Operation, limit time.Durati
 	order, fits := e.order(before)
 	switch {
 	case e.undecided:
-		return ""
+		return "", nil
 	case wrong == nil || !fits:
-		return "\nBut the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output"
+		return "\nBut the Model refuses a command whose outcome is unknown: its Step must accept []byte(nil) as the output", nil
 	}
 	text := ""
 	for _, op := range order[max(0, len(order)-shownAnswers):] {
-		text += "\n  " + op.Metadata.(*clientOp).describeAnswer()
+		text += "\n  " + describe(op)
 	}
 	if text != "" {
 		text = "\nThe last answers that fit, in a possible order:" + text
 	}
-	return text + "\nThe first answer that does not fit:\n  " + wrong.Metadata.(*clientOp).describeAnswer()
+	return text + "\nThe first answer that does not fit:\n  " + describe(*wrong), wrong
 }
 
 // shownAnswers is the largest number of right answers that explain lists before a wrong answer.

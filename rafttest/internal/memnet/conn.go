@@ -26,6 +26,7 @@ type Conn struct {
 	owner   *Process
 	peer    *Conn
 	changed sync.Cond
+	flow    Flow // of the incoming packets; only with Net.Shape
 
 	// incoming are the packets that this end has not read yet. They have `queued` bytes.
 	incoming []packet
@@ -145,7 +146,7 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 		switch {
 		case hasPassed(endArrives):
 			return n, &net.OpError{Op: "write", Net: "memory", Addr: c.RemoteAddr(), Err: errReset}
-		case room <= 0:
+		case room <= 0 || c.owner.net.choked && !c.linked():
 			waitUntil(&c.changed, c.writeDeadline, endArrives)
 		default:
 			piece := b[n:min(len(b), n+room)]
@@ -161,8 +162,17 @@ func (c *Conn) Write(b []byte) (n int, err error) {
 func (c *Conn) send(data []byte) {
 	to, narrow := c.peer, c.owner.net.narrow
 	dropped := len(data) > mtu && (slices.Contains(narrow, c.Server()) || slices.Contains(narrow, to.Server()))
-	to.incoming = append(to.incoming, packet{data: data, arrives: time.Now().Add(to.delay), dropped: dropped})
 	to.queued += len(data)
+	var way Delivery
+	if shape := c.owner.net.Shape; shape != nil {
+		way = shape(to.flow)
+	}
+	arrives := time.Now().Add(to.delay + way.Delay)
+	if half := len(data) / 2; half > 0 && way.Gap > 0 {
+		to.incoming = append(to.incoming, packet{data: data[:half], arrives: arrives, dropped: dropped})
+		data, arrives = data[half:], arrives.Add(way.Gap)
+	}
+	to.incoming = append(to.incoming, packet{data: data, arrives: arrives, dropped: dropped})
 	to.changed.Broadcast()
 }
 

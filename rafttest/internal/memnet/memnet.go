@@ -21,6 +21,9 @@ var (
 
 // Net is a network of servers, which have numbers. The zero Net is ready for use.
 type Net struct {
+	// Shape, if set, decides how each write travels. It must not call the Net. Set it before the first use.
+	Shape func(Flow) Delivery
+
 	mu        sync.Mutex // guards the Net and all its processes, listeners and connections
 	listeners map[string]*Process
 	conns     map[*Conn]struct{} // the ends that are open
@@ -28,8 +31,44 @@ type Net struct {
 	islands [][]uint64
 	// narrow are the servers whose links drop large packets.
 	narrow []uint64
+	// choked: see Choke.
+	choked bool
 	// dials are the calls of Dial that wait for a partition to end.
 	dials map[*sync.Cond]struct{}
+}
+
+// Flow is one direction of a connection.
+type Flow struct {
+	From, To uint64
+	// Opened and Ordinal tell the connections between two servers apart. Ordinal counts those opened at the same time.
+	Opened  time.Time
+	Ordinal int
+}
+
+// Delivery says how the bytes of a write travel.
+type Delivery struct {
+	Delay time.Duration
+	// If Gap is not 0, the second half of the bytes arrives so much later than the first.
+	Gap time.Duration
+}
+
+// Choke makes writes across a partition wait, as if the buffers were full, until Heal is called.
+func (n *Net) Choke() {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.choked = true
+}
+
+// Reset breaks both ends of all connections of a server. Bytes that are under way are lost.
+func (n *Net) Reset(server uint64) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for c := range n.conns {
+		if c.Server() == server || c.peer.Server() == server {
+			c.broken = true
+			c.changed.Broadcast()
+		}
+	}
 }
 
 // Isolate separates some servers from all others, until Heal is called.
@@ -52,10 +91,13 @@ func (n *Net) DropLarge(server uint64) {
 func (n *Net) Heal() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	n.islands, n.narrow = nil, nil
 	for c := range n.conns {
 		c.retransmit()
+		if n.Shape != nil && !c.linked() {
+			c.heldUntil = later(c.heldUntil, time.Now().Add(n.Shape(c.flow).Delay))
+		}
 	}
+	n.islands, n.narrow, n.choked = nil, nil, false
 	n.wakeAll()
 }
 
@@ -200,12 +242,27 @@ func (p *Process) Dial(ctx context.Context, address string) (net.Conn, error) {
 		default:
 			here, there := n.newConn(p), n.newConn(to)
 			here.peer, there.peer = there, here
+			if n.Shape != nil {
+				n.nameFlows(here, there)
+			}
 			to.backlog = append(to.backlog, there)
 			to.changed.Broadcast()
 			return here, nil
 		}
 		return nil, &net.OpError{Op: "dial", Net: "memory", Addr: addr(address), Err: err}
 	}
+}
+
+func (n *Net) nameFlows(here, there *Conn) {
+	flow := Flow{From: here.Server(), To: there.Server(), Opened: time.Now()}
+	for c := range n.conns {
+		if c.flow.From == flow.From && c.flow.To == flow.To && c.flow.Opened.Equal(flow.Opened) {
+			flow.Ordinal++
+		}
+	}
+	there.flow = flow
+	flow.From, flow.To = flow.To, flow.From
+	here.flow = flow
 }
 
 // wake wakes the waiters of c. It takes the lock, so that it cannot slip in between a waiter's check

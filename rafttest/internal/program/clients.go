@@ -1,0 +1,242 @@
+package program
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/watch"
+)
+
+var (
+	errDown    = errors.New("the member is down")
+	errNoQuery = errors.New("Process.Query is nil")
+)
+
+// history holds the calls of all clients.
+type history struct {
+	mu  sync.Mutex
+	ops []porcupine.Operation
+	// clock orders the beginnings and ends of calls.
+	clock int64
+	// number is the last one that the Workload has got.
+	number uint64
+	// questions concern the acknowledged writes. The first `audited` of them have been asked.
+	questions []string
+	audited   int
+}
+
+// circumstances are the Metadata of an operation.
+type circumstances struct {
+	member       uint64
+	at           time.Duration // of the answer
+	call, answer watch.Status
+}
+
+// A workload moves on to new keys as the numbers grow. Writes skip some numbers, so that a lost one is often the
+// last of its key. Those with an unknown outcome skip more, because each doubles the work of checking its key.
+const (
+	numbersPerWrite   = 3
+	numbersPerUnknown = 2
+)
+
+// command draws a command, and a question with the same random numbers. The two usually have the same key.
+func (h *history) command(w *cluster.Workload, seed uint64) (command, question []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.number += numbersPerWrite
+	command = w.Command(rand.New(rand.NewPCG(seed, 0)), h.number)
+	return command, w.Question(rand.New(rand.NewPCG(seed, 0)), h.number)
+}
+
+func (h *history) question(w *cluster.Workload, seed uint64) []byte {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.number++
+	return w.Question(rand.New(rand.NewPCG(seed, 0)), h.number)
+}
+
+func (h *history) begin() int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.clock++
+	return h.clock
+}
+
+func (h *history) end(op porcupine.Operation, answered bool) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.clock++
+	op.Return = h.clock
+	if !answered {
+		op.Output = []byte(nil)
+		op.Return = math.MaxInt64
+		h.number += numbersPerUnknown
+	}
+	h.ops = append(h.ops, op)
+}
+
+func (h *history) remember(question []byte) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if !slices.Contains(h.questions[h.audited:], string(question)) {
+		h.questions = append(h.questions, string(question))
+	}
+}
+
+// toAudit returns the questions about the latest writes, and about a few old ones.
+func (h *history) toAudit(rng *rand.Rand) []string {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	const overlap, most, old = 3, 24, 2
+	questions := slices.Clone(h.questions[max(0, h.audited-overlap, len(h.questions)-most):])
+	for range min(old, len(h.questions)) {
+		questions = append(questions, h.questions[rng.IntN(len(h.questions))])
+	}
+	h.audited = len(h.questions)
+	slices.Sort(questions)
+	return slices.Compact(questions)
+}
+
+func describeOperation(op porcupine.Operation) string {
+	in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
+	name := "Do"
+	if in.Read {
+		name = "Query"
+	}
+	return fmt.Sprintf("%8.3fs member %d: %s(%.40q) = %.40q", when.at.Seconds(), when.member, name, in.Data, op.Output)
+}
+
+// timeout is the longest time that a client waits.
+func (r *run) timeout() time.Duration { return cmp.Or(r.Timeout, r.clock.units(6)) }
+
+// request makes one call, and records it.
+func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) error {
+	p := s.serving()
+	if p == nil || r.ctx.Err() != nil {
+		return errDown
+	}
+	name, function := "Do", p.api.Load().Do
+	if in.Read {
+		name, function = "Query", p.api.Load().Query
+	}
+	if function == nil {
+		return errNoQuery
+	}
+	when := &circumstances{member: s.id, call: s.status()}
+	op := porcupine.Operation{Input: in, Call: r.history.begin(), Metadata: when}
+	var answer []byte
+	var result error
+	err := errDown
+	if p.call(name, timeout, func(ctx context.Context, _ *Process) { answer, result = function(ctx, bytes.Clone(in.Data)) }) {
+		op.Output, err = bytes.Clone(answer), result
+	}
+	when.at = r.clock.now()
+	when.answer = s.status()
+	noEffect := in.Read || errors.Is(err, raft.ErrProposalDropped)
+	if err == nil || !noEffect {
+		r.history.end(op, err == nil)
+	}
+	return err
+}
+
+// write sends a random command, and returns a question about it.
+func (r *run) write(s *server, timeout time.Duration) (question []byte, err error) {
+	if !s.isUp() {
+		return nil, errDown
+	}
+	command, question := r.history.command(r.Workload, r.clock.noise(sourceClient, s.id))
+	if err = r.request(s, cluster.Operation{Data: command}, timeout); err == nil {
+		r.history.remember(question)
+	}
+	return question, err
+}
+
+func (r *run) read(s *server, question []byte, timeout time.Duration) error {
+	return r.request(s, cluster.Operation{Read: true, Data: question}, timeout)
+}
+
+// together runs n functions concurrently, and waits for them. Each begins at its own instant.
+func (r *run) together(n int, spread time.Duration, f func(i int)) {
+	var wg sync.WaitGroup
+	for i := range n {
+		delay := r.clock.draw(spread, sourceClient, uint64(i))
+		wg.Go(func() {
+			time.Sleep(delay)
+			f(i)
+		})
+	}
+	wg.Wait()
+}
+
+// writeAndReadBack reads an acknowledged write at once on all members, while some have not applied it.
+func (r *run) writeAndReadBack(s *server, all []*server, timeout time.Duration) {
+	question, err := r.write(s, timeout)
+	if err != nil {
+		return
+	}
+	r.goroutines.Go(func() {
+		r.together(len(all), time.Microsecond, func(i int) { _ = r.read(all[i], question, timeout) })
+	})
+}
+
+// startClients gives each member two clients. One waits long enough to see the end of most faults.
+// The other gives up early, so that calls keep coming.
+func (r *run) startClients() (stop func()) {
+	ctx, stop := context.WithCancel(r.ctx)
+	all := slices.Clone(r.servers)
+	for _, s := range all {
+		for _, timeout := range []time.Duration{r.timeout(), r.timeout() / 20} {
+			r.goroutines.Go(func() {
+				for r.clock.sleepToSlot(ctx, r.clock.units(0.15*float64(len(all))), sourceClient, s.id, uint64(timeout)) {
+					r.actAsClient(s, all, timeout)
+				}
+			})
+		}
+	}
+	return stop
+}
+
+// actAsClient ignores errors, because any call may fail during a fault.
+func (r *run) actAsClient(s *server, all []*server, timeout time.Duration) {
+	switch noise := r.clock.noise(sourceClient); noise % 8 {
+	case 0, 1:
+		_ = r.read(s, r.history.question(r.Workload, noise), timeout)
+	case 2, 3:
+		r.writeAndReadBack(s, all, timeout)
+	case 4:
+		r.burst(s, 3, timeout)
+	default:
+		_, _ = r.write(s, timeout)
+	}
+}
+
+// burst sends n writes that overlap, and reports whether any was acknowledged.
+func (r *run) burst(s *server, n int, timeout time.Duration) bool {
+	errs := make([]error, n)
+	r.together(n, r.clock.units(0.004), func(i int) { _, errs[i] = r.write(s, timeout) })
+	return slices.Contains(errs, nil)
+}
+
+// audit asks all members about recent writes. So a wrong state shows before a snapshot replaces it.
+func (r *run) audit() {
+	questions := r.history.toAudit(r.rand)
+	r.together(len(r.servers), time.Microsecond, func(i int) {
+		var wg sync.WaitGroup
+		for _, question := range questions {
+			wg.Go(func() { _ = r.read(r.servers[i], []byte(question), r.timeout()) })
+		}
+		wg.Wait()
+	})
+}

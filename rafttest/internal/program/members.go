@@ -1,0 +1,102 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/watch"
+)
+
+// replaceMember adds a member and removes an older one, as far as the program can.
+func (r *run) replaceMember() {
+	old := pick(r.rand, r.leader(), r.anyServer())
+	if r.habits.api.Add != nil {
+		r.join()
+	}
+	conf := r.watch.Conf()
+	isLastVoter := slices.Equal(conf.Voters, []uint64{old.id})
+	if r.habits.api.Remove != nil && len(r.servers) > 2 && !isLastVoter {
+		r.leave(old)
+	}
+}
+
+// join adds a member while another one is down. That one often learns of the change only from a snapshot.
+func (r *run) join() {
+	id := uint64(r.Members) + 1
+	members := map[uint64]string{id: addressOf(id)}
+	for _, s := range r.servers {
+		members[s.id] = addressOf(s.id)
+	}
+	absent := r.follower()
+	if r.canSpare(absent) {
+		absent.switchOff(r.anyCrash())
+	}
+	r.note("member %d joins", id)
+	joiner := r.addServer(id, members, true)
+	r.traps.set(onEvent(pick(r.rand, watch.GetsSnapshot, watch.AcksSnapshot, watch.AcksEntries)).on(joiner), crashing(r.anyCrash()))
+	r.changeMembers("Add", joiner, func(ctx context.Context, api *Process) error { return api.Add(ctx, id, addressOf(id)) })
+	if absent.off.Load() {
+		r.outrun(absent)
+	}
+	r.endFaults()
+	r.requireRecovery()
+	r.audit()
+	r.journal.count(func(c *Coverage) { c.Joins++ })
+}
+
+// leave stops the removed member only when all others have applied a later write. Until then, they might need its vote.
+func (r *run) leave(s *server) {
+	r.note("member %d leaves", s.id)
+	s.leaving.Store(true)
+	r.changeMembers("Remove", s, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.id) })
+	r.requireRecovery()
+	s.switchOff(shutDown)
+	r.servers = slices.DeleteFunc(slices.Clone(r.servers), func(other *server) bool { return other == s })
+	r.journal.count(func(c *Coverage) { c.Removals++ })
+}
+
+var errNoEffect = errors.New("it returned nil, but the configuration has not changed")
+
+// changeMembers repeats Add or Remove until it has taken effect, as an operator would. It asks the leader, and then
+// each member in turn. The faults end after the first attempt that fails.
+func (r *run) changeMembers(name string, subject *server, change func(context.Context, *Process) error) {
+	asked := r.leader()
+	for began, attempt := time.Now(), 0; r.ctx.Err() == nil; attempt++ {
+		err := errDown
+		if p := asked.serving(); p != nil {
+			var result error
+			if p.call(name, r.timeout(), func(ctx context.Context, api *Process) { result = change(ctx, api) }) {
+				err = result
+			}
+		}
+		if r.await(1, func() bool { return r.isChanged(subject, err) }) {
+			return
+		}
+		if err == nil {
+			err = errNoEffect
+		}
+		r.stopClients()
+		r.endFaults()
+		if time.Since(began) > r.clock.patience() {
+			problem := fmt.Sprintf("%s(%d) does not succeed; on member %d: %.200v", name, subject.id, asked.id, err)
+			r.fail(rule.Recovery.Findingf("for %v, %s", r.clock.patience(), problem), append(r.net.suspects(2), r.watch.Suspects()...)...)
+		}
+		asked = r.servers[attempt%len(r.servers)]
+	}
+}
+
+// isChanged reports whether a member has joined or left. result is that of the last call of Add or Remove.
+func (r *run) isChanged(s *server, result error) bool {
+	switch conf := r.watch.Conf(); {
+	case !r.habits.watched:
+		return result == nil
+	case s.join:
+		return conf.IsVoter(s.id) || conf.Contains(s.id) && result == nil
+	default:
+		return !conf.Contains(s.id)
+	}
+}

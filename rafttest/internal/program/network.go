@@ -1,0 +1,106 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft/rafttest/internal/memnet"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+const addressFormat = "member-%d:7000"
+
+func addressOf(id uint64) string { return fmt.Sprintf(addressFormat, id) }
+
+// network gives the connections their delays.
+type network struct {
+	memnet.Net
+	clock       *clock
+	partitioned atomic.Bool
+	slow        atomic.Pointer[slowLinks]
+
+	// These explain a wrong setup.
+	dialed, accepting atomic.Bool
+	wrongAddress      atomic.Pointer[string]
+}
+
+// slowLinks delays all bytes from one server, and all bytes to one. 0 is no server.
+type slowLinks struct {
+	from, to uint64
+	delay    time.Duration
+}
+
+func (n *network) start(c *clock) {
+	n.clock = c
+	n.Shape = n.shape
+}
+
+// shape delays most writes by about a 200th of the election timeout, and a few by much more. It splits some in two.
+func (n *network) shape(f memnet.Flow) (way memnet.Delivery) {
+	flow := n.clock.hash(sourceLink, f.From, f.To, uint64(f.Opened.Sub(n.clock.began)), uint64(f.Ordinal))
+	way.Delay = n.clock.units(0.002) + n.clock.draw(n.clock.units(0.004), flow)
+	switch n.clock.noise(flow, 1) % 32 {
+	case 0:
+		way.Delay += n.clock.draw(n.clock.units(0.08), flow)
+	case 1:
+		way.Gap = n.clock.draw(n.clock.units(0.002), flow)
+	}
+	if slow := n.slow.Load(); slow != nil && (f.From == slow.from || f.To == slow.to) {
+		way.Delay += slow.delay
+	}
+	return way
+}
+
+func (n *network) isolate(ids ...uint64) {
+	n.partitioned.Store(true)
+	n.Isolate(ids...)
+}
+
+// heal reports whether there was a fault.
+func (n *network) heal() bool {
+	wasSlow := n.slow.Swap(nil) != nil
+	n.Heal()
+	return n.partitioned.Swap(false) || wasSlow
+}
+
+// suspects returns the mistakes of setup that would keep so many members from reaching each other.
+func (n *network) suspects(members int) []rule.Finding {
+	switch wrong := n.wrongAddress.Load(); {
+	case members < 2:
+	case wrong != nil:
+		return []rule.Finding{rule.Setup.Findingf("a member dialed %q, but addresses look like %q", *wrong, addressOf(1))}
+	case n.dialed.Load() && !n.accepting.Load():
+		return []rule.Finding{rule.Setup.Findingf("no member accepts connections from Server.Listener")}
+	case !n.dialed.Load():
+		return []rule.Finding{rule.Setup.Findingf("no member has called Server.Dial")}
+	}
+	return nil
+}
+
+// endpoint is the access of one process to the network.
+type endpoint struct {
+	*memnet.Process
+	net *network
+}
+
+// Accept returns net.ErrClosed after a crash too, because a program may retry after any other error.
+func (e endpoint) Accept() (net.Conn, error) {
+	e.net.accepting.Store(true)
+	conn, err := e.Process.Accept()
+	if err != nil {
+		return nil, net.ErrClosed
+	}
+	return conn, nil
+}
+
+func (e endpoint) dial(ctx context.Context, address string) (net.Conn, error) {
+	e.net.dialed.Store(true)
+	var id uint64
+	if _, err := fmt.Sscanf(address, addressFormat, &id); err != nil || address != addressOf(id) {
+		e.net.wrongAddress.Store(&address)
+	}
+	return e.Dial(ctx, address)
+}

@@ -1,0 +1,198 @@
+// Package program runs the real members of a user's program under faults, in virtual time. It implements
+// rafttest.Program.
+//
+// A run is a series of episodes. Each makes one kind of trouble while clients call, and ends with a check that the
+// cluster recovers. Every run has all episodes, and many faults wait for the moment at which they hurt most.
+// So a bug shows in most runs, although the order of goroutines is not under control.
+//
+//	program.go   a run
+//	bubble.go    virtual time, hangs and leaked goroutines
+//	stacks.go    says where those goroutines are
+//	clock.go     random times that depend only on the seed
+//	server.go    starts and crashes processes
+//	disk.go      their files
+//	network.go   their connections
+//	clients.go   calls, and their history
+//	traps.go     faults that wait for a moment
+//	episodes.go  the faults; snapshots.go and members.go have more
+//	recovery.go  the check after each episode
+//	report.go    the timeline, and the text of a failure
+package program
+
+import (
+	"cmp"
+	"context"
+	"io"
+	"math/rand/v2"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/watch"
+)
+
+// Config is rafttest.Program.
+type Config struct {
+	Start    func(Server) (Process, error)
+	Members  int
+	SyncTime time.Duration
+	Timeout  time.Duration
+	Workload *cluster.Workload
+	Seed     uint64
+}
+
+// Server is rafttest.Server.
+type Server struct {
+	ID       uint64
+	Members  map[uint64]string
+	Join     bool
+	Listener net.Listener
+	Dial     func(ctx context.Context, address string) (net.Conn, error)
+	FS       raftlog.FS
+	Dir      string
+	Watch    func(*raft.Config)
+	Fail     func(error)
+}
+
+// Process is rafttest.Process.
+type Process struct {
+	Do      func(ctx context.Context, command []byte) ([]byte, error)
+	Query   func(ctx context.Context, question []byte) ([]byte, error)
+	Operate func(ctx context.Context, r *rand.Rand)
+	Add     func(ctx context.Context, id uint64, address string) error
+	Remove  func(ctx context.Context, id uint64) error
+	io.Closer
+}
+
+// Result is the outcome of a run.
+type Result struct {
+	// Failure is nil if the run has passed.
+	Failure *Failure
+	Coverage
+}
+
+// Coverage counts what a run has tested.
+type Coverage struct {
+	// Writes and Reads count the calls that returned nil.
+	Writes, Reads int
+	Crashes       int
+	// Snapshots counts those that members have received.
+	Snapshots       int
+	Joins, Removals int
+	// These count runs: those under Server.Watch, with files on Server.FS, and with a history that a model has accepted.
+	Watched, OnFS, Linearizable int
+}
+
+// Add adds the counts of another run.
+func (c *Coverage) Add(other Coverage) {
+	c.Writes += other.Writes
+	c.Reads += other.Reads
+	c.Crashes += other.Crashes
+	c.Snapshots += other.Snapshots
+	c.Joins += other.Joins
+	c.Removals += other.Removals
+	c.Watched += other.Watched
+	c.OnFS += other.OnFS
+	c.Linearizable += other.Linearizable
+}
+
+// run is one seed. The driver is the goroutine that performs its episodes.
+type run struct {
+	Config
+	root string // the real directory
+	// ctx is cancelled at the first failure, or at the end.
+	ctx    context.Context
+	cancel context.CancelFunc
+	// goroutines are those that the run itself starts.
+	goroutines sync.WaitGroup
+	// beats grows while virtual time passes.
+	beats atomic.Int64
+
+	clock   clock
+	net     network
+	watch   *watch.Cluster
+	history history
+	traps   traps
+	journal journal
+
+	// Only the driver uses these.
+	rand *rand.Rand
+	// servers are those that belong to the cluster, by ascending id.
+	servers     []*server
+	habits      habits
+	stopClients func()
+}
+
+func newRun(cfg Config, root string) *run {
+	cfg.Members = cmp.Or(cfg.Members, 3)
+	cfg.Workload = cluster.CompleteWorkload(cfg.Workload, false)
+	r := &run{Config: cfg, root: root}
+	r.watch = watch.New(func(f rule.Finding) { r.fail(f) })
+	return r
+}
+
+// drive performs the run inside its bubble.
+func (r *run) drive() {
+	r.ctx, r.cancel = context.WithCancel(context.Background())
+	r.clock.start(r.Seed)
+	r.net.start(&r.clock)
+	r.rand = r.clock.stream(sourceDriver)
+	defer r.startBeats()()
+
+	initial := map[uint64]string{}
+	for id := range uint64(r.Members) {
+		initial[id+1] = addressOf(id + 1)
+	}
+	for id := range uint64(r.Members) {
+		r.addServer(id+1, initial, false)
+	}
+	r.warmUp()
+	for _, i := range r.rand.Perm(len(episodes)) {
+		if r.ctx.Err() == nil {
+			r.rand = r.clock.stream(sourceDriver, uint64(i))
+			r.perform(episodes[i])
+		}
+	}
+	r.cancel()
+	r.net.heal()
+	r.goroutines.Wait()
+	time.Sleep(r.clock.patience()) // the program's goroutines may still wait for timeouts
+}
+
+// perform runs an episode while clients call, and checks its consequences.
+func (r *run) perform(episode func(*run)) {
+	r.clock.sleepToSlot(r.ctx, r.clock.units(1), sourceDriver)
+	r.stopClients = r.startClients()
+	episode(r)
+	r.endFaults()
+	r.pause(0.25)
+	r.stopClients()
+	r.requireRecovery()
+	r.audit()
+}
+
+// fail ends the run. Only the first failure counts.
+func (r *run) fail(f rule.Finding, suspects ...rule.Finding) {
+	r.journal.fail(f, suspects)
+	r.cancel()
+}
+
+// pause lets the driver sleep for about that many election timeouts.
+func (r *run) pause(units float64) {
+	sleep(r.ctx, r.clock.units(units)+r.clock.draw(time.Microsecond, sourceDriver))
+}
+
+// await polls a condition, for at most that many election timeouts.
+func (r *run) await(units float64, done func() bool) bool {
+	for end := time.Now().Add(r.clock.units(units)); !done(); r.pause(0.03) {
+		if r.ctx.Err() != nil || time.Now().After(end) {
+			return false
+		}
+	}
+	return true
+}

@@ -1,0 +1,290 @@
+package program
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog/memfs"
+	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/watch"
+)
+
+// server runs the processes of one member, one after the other.
+type server struct {
+	run     *run
+	id      uint64
+	members map[uint64]string
+	join    bool
+	dir     realDir
+
+	process atomic.Pointer[process] // the latest one
+	// off keeps the next process from starting.
+	off atomic.Bool
+	// leaving is set when the member's removal begins. From then on, it may stop by itself.
+	leaving  atomic.Bool
+	slowDisk atomic.Bool
+}
+
+// process is one call of Config.Start. It implements watch.Server.
+//
+// Goroutines cannot be killed, and many programs panic at an error of their disk. So a crash copies the disk
+// for the next process, and cuts this one off from the network. It runs on until Close, but nothing that it does counts.
+type process struct {
+	*disk
+	server  *server
+	files   *memfs.FS
+	net     endpoint
+	started time.Time
+	// api is nil until Start has returned.
+	api atomic.Pointer[Process]
+	// calls counts the running calls of api.
+	calls atomic.Int64
+
+	crashOnce sync.Once
+	crashed   atomic.Bool
+	// ctx is cancelled when the crash is complete. Then ending is set.
+	ctx    context.Context
+	cancel context.CancelFunc
+	ending ending
+	// remains is the disk of the next process.
+	remains *memfs.FS
+}
+
+// ending is the way in which a process ends.
+type ending string
+
+const (
+	killed     ending = "is killed"
+	powerLost  ending = "loses power, and all unsynced data"
+	writesTorn ending = "loses power, and some unsynced data"
+	shutDown   ending = "shuts down"
+)
+
+func (r *run) addServer(id uint64, members map[uint64]string, join bool) *server {
+	s := &server{run: r, id: id, members: members, join: join, dir: realDir(filepath.Join(r.root, fmt.Sprint("member-", id)))}
+	r.servers = append(r.servers, s)
+	r.goroutines.Go(s.supervise)
+	return s
+}
+
+// supervise restarts the member after each crash, until the run ends.
+func (s *server) supervise() {
+	r := s.run
+	s.check(os.Mkdir(string(s.dir), 0o700))
+	files := memfs.New()
+	files.SeparateDirs = true
+	for r.clock.sleepToSlot(r.ctx, r.clock.units(0.1), sourceServer, s.id) {
+		if s.off.Load() {
+			continue
+		}
+		p := s.start(files)
+		select {
+		case <-p.ctx.Done():
+		case <-r.ctx.Done():
+			p.crashNow(shutDown, "", false)
+		}
+		p.close()
+		files = p.remains
+	}
+}
+
+// check fails the run after an error of the test's own files or listeners.
+func (s *server) check(err error) {
+	if err != nil {
+		s.run.fail(rule.Setup.Findingf("the server of member %d: %v", s.id, err))
+	}
+}
+
+// serving returns the process if it can take calls, or nil.
+func (s *server) serving() *process {
+	if p := s.process.Load(); p != nil && p.api.Load() != nil && !p.Crashed() {
+		return p
+	}
+	return nil
+}
+
+func (s *server) isUp() bool { return s.serving() != nil }
+
+func (s *server) status() watch.Status { return s.run.watch.Status(s.id) }
+
+// crash returns when the process has crashed.
+func (s *server) crash(how ending) {
+	if p := s.process.Load(); p != nil {
+		p.crash(how, "")
+		<-p.ctx.Done()
+	}
+}
+
+// switchOff crashes the member, and keeps it down until the faults end.
+func (s *server) switchOff(how ending) {
+	s.off.Store(true)
+	s.crash(how)
+}
+
+func (s *server) start(files *memfs.FS) *process {
+	r := s.run
+	p := &process{server: s, files: files, net: endpoint{Process: r.net.Spawn(s.id), net: &r.net}, started: time.Now()}
+	p.disk = newDisk(files, p.beforeDiskOp)
+	p.ctx, p.cancel = context.WithCancel(context.Background())
+	s.check(p.net.Listen(addressOf(s.id)))
+	s.process.Store(p)
+
+	var api Process
+	var err error
+	returned := r.guard(s.id, "Start", rule.Setup, func() {
+		api, err = r.Start(Server{
+			ID: s.id, Members: maps.Clone(s.members), Join: s.join, Listener: p.net, Dial: p.net.dial,
+			FS: p.disk, Dir: string(s.dir), Watch: p.attach, Fail: p.fail,
+		})
+	})
+	switch {
+	case !returned:
+	case err != nil:
+		p.stopped("cannot start", err)
+	case api.Do == nil || api.Closer == nil:
+		r.fail(rule.Setup.Findingf("Start must return a Process with Do and Closer"))
+	default:
+		p.api.Store(&api)
+	}
+	return p
+}
+
+func (p *process) attach(cfg *raft.Config) {
+	r := p.server.run
+	switch {
+	case cfg == nil || cfg.Storage == nil:
+		r.fail(rule.Setup.Findingf("Server.Watch needs the complete Config: call it just before you start the Node or RawNode"))
+	case cfg.ID != p.server.id:
+		r.fail(rule.Setup.Findingf("member %d passed a Config with ID %d to Server.Watch: use Server.ID", p.server.id, cfg.ID))
+	default:
+		r.journal.count(func(c *Coverage) { c.Watched = 1 })
+		r.watch.Attach(cfg, p)
+	}
+}
+
+func (p *process) fail(err error) {
+	if err != nil {
+		p.stopped("has stopped", err)
+	}
+}
+
+func (p *process) stopped(what string, err error) {
+	s := p.server
+	if !p.Crashed() && !s.leaving.Load() && !s.run.watch.WasRemoved(s.id) {
+		s.run.fail(rule.Recovery.Findingf("member %d %s: %v", s.id, what, err))
+	}
+}
+
+func (p *process) Crashed() bool { return p.crashed.Load() }
+
+// crash may be called by any goroutine, also one of the program. when describes the moment, for the timeline.
+func (p *process) crash(how ending, when string) {
+	if how == shutDown && p.api.Load() == nil {
+		how = killed
+	}
+	if how != shutDown && p.server.dir.hasFiles() {
+		// Real files cannot be copied atomically. But at the next instant, all goroutines of the program wait.
+		time.AfterFunc(time.Nanosecond, func() { p.crashNow(how, when, true) })
+		return
+	}
+	p.crashNow(how, when, false)
+}
+
+// crashNow copies the disk last. So all that the process has promised to others is in the copy, if it was synced.
+func (p *process) crashNow(how ending, when string, realFiles bool) {
+	p.crashOnce.Do(func() {
+		s, r := p.server, p.server.run
+		defer p.cancel()
+		if realFiles {
+			s.check(s.dir.save())
+		}
+		p.crashed.Store(true)
+		p.net.Kill(how == powerLost || how == writesTorn)
+		p.ending = how
+		r.note("member %d %s%s", s.id, how, when)
+		if how == shutDown {
+			return
+		}
+		r.journal.count(func(c *Coverage) { c.Crashes++ })
+		p.remains = p.files.Clone()
+		switch how {
+		case powerLost:
+			p.remains.PowerFailure(nil, 0)
+		case writesTorn:
+			p.remains.PowerFailure(r.clock.stream(r.clock.noise(sourceDisk, s.id)), 0.5)
+		}
+	})
+}
+
+// close ends a crashed process. It first lets the calls return, whose contexts are cancelled.
+func (p *process) close() {
+	s, r := p.server, p.server.run
+	for range 100 {
+		time.Sleep(r.clock.draw(r.clock.units(0.02), sourceServer, s.id))
+		if p.calls.Load() == 0 {
+			break
+		}
+	}
+	if api := p.api.Load(); api != nil {
+		r.guard(s.id, "Close", rule.CleanShutdown, func() { _ = api.Close() }) // it may fail, because the network is gone
+	}
+	if p.ending == shutDown {
+		p.remains = p.files.Clone()
+	} else {
+		s.check(s.dir.restore())
+	}
+	if p.isUsed() {
+		r.journal.count(func(c *Coverage) { c.OnFS = 1 })
+	}
+}
+
+// call runs a function of the program's Process. Its context is cancelled at a crash. The result is false if
+// the function has not returned, or the process has crashed.
+func (p *process) call(name string, timeout time.Duration, f func(context.Context, *Process)) (counts bool) {
+	p.calls.Add(1)
+	defer p.calls.Add(-1)
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
+	returned := p.server.run.guard(p.server.id, name, rule.CleanShutdown, func() { f(ctx, p.api.Load()) })
+	return returned && !p.Crashed()
+}
+
+func (p *process) beforeDiskOp(op memfs.OpKind) {
+	if p.Crashed() {
+		return
+	}
+	s, r := p.server, p.server.run
+	if r.SyncTime > 0 && (op == memfs.Sync || op == memfs.SyncDir) {
+		takes := r.SyncTime
+		if s.slowDisk.Load() {
+			takes = max(takes, r.clock.units(0.4))
+		}
+		sleep(p.ctx, takes/2+r.clock.draw(takes, sourceDisk, s.id))
+	}
+	r.traps.pass(moment{process: p, op: op})
+}
+
+func (p *process) Notice(e watch.Event) {
+	s, r := p.server, p.server.run
+	switch e.Kind {
+	case watch.Starts:
+		r.note("member %d starts with Applied %d", s.id, e.Number)
+	case watch.Leads:
+		r.note("member %d leads term %d", s.id, e.Number)
+	case watch.GetsSnapshot:
+		r.note("member %d gets a snapshot at index %d", s.id, e.Number)
+		r.journal.count(func(c *Coverage) { c.Snapshots++ })
+	}
+	// A missing sync proves nothing, because the log may be elsewhere. A power failure shows whether data are lost.
+	if e.Unsynced && r.traps.mayProbe(e.Kind) {
+		p.crash(powerLost, afterAck)
+	}
+	r.traps.pass(moment{process: p, event: e})
+}

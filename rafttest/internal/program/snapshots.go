@@ -1,0 +1,82 @@
+package program
+
+import "github.com/raft/raft/rafttest/internal/watch"
+
+// maxLag is the number of writes within which a leader must compact its log, or no member will need a snapshot.
+const maxLag = 300
+
+// outrun writes until the leader has compacted entries that an absent member lacks.
+func (r *run) outrun(absent *server) bool {
+	if !r.habits.watched {
+		return r.writeUntil(maxLag/4, func() bool { return false })
+	}
+	if r.habits.keepsLog {
+		return false
+	}
+	const margin = 4 // entries may wait in the transport
+	before := r.leader().status()
+	outran := r.writeUntil(maxLag, func() bool { return r.leader().status().First > absent.status().Last+margin })
+	r.habits.keepsLog = !outran && r.leader().status().Committed >= before.Committed+maxLag
+	return outran
+}
+
+// installSnapshot lets a running member miss commands and a configuration change. The member must serve from
+// the snapshot that it then gets, and restart from one of its own.
+func (r *run) installSnapshot() {
+	s := r.follower()
+	r.cutOff(s)
+	r.resetConnections(s)
+	r.operate(r.leader())
+	if !r.outrun(s) {
+		return
+	}
+	switch sends := onEvent(watch.SendsSnapshot); r.rand.IntN(3) {
+	case 0:
+		r.traps.set(sends, crashing(r.anyCrash()))
+	case 1:
+		r.traps.set(sends, func(moment) { r.resetConnections(s) })
+	default:
+		r.traps.set(sends, func(moment) { r.slowDisk(s) })
+	}
+	r.repair()
+	r.await(4, r.traps.isSprung)
+	r.readWhileLagging()
+	r.stopClients()
+	r.endFaults()
+	r.requireRecovery()
+	r.audit()
+
+	first := s.status().First
+	r.writeUntil(60, func() bool { return s.status().First > first })
+	s.crash(r.anyCrash())
+}
+
+// interruptSnapshots loses a snapshot on its way. Then it crashes the receiver at one disk operation after
+// the other, until the snapshot is installed.
+func (r *run) interruptSnapshots() {
+	s := r.follower()
+	s.switchOff(killed)
+	if !r.outrun(s) {
+		return
+	}
+	r.stopClients()
+	reachesIt := func(m moment) bool { return m.event.Kind == watch.SendsSnapshot && m.event.Peer == s.id && s.isUp() }
+	r.traps.set(reachesIt, func(moment) {
+		s.off.Store(true)
+		s.process.Load().crash(killed, ", while a snapshot is sent to it")
+	})
+	r.repair()
+	r.await(10, r.traps.isSprung)
+	r.pause(2)
+
+	acked := onEvent(watch.AcksSnapshot).on(s)
+	for ops := range 16 {
+		inWrite := onEvent(watch.GetsSnapshot).on(s).thenDiskOps(ops)
+		r.traps.set(func(m moment) bool { return inWrite(m) || acked(m) }, crashing(r.anyCrash()))
+		r.repair()
+		hasIt := func() bool { return s.isUp() && s.status().Applied+1 >= r.leader().status().First }
+		if !r.await(10, func() bool { return r.traps.isSprung() || hasIt() }) || hasIt() {
+			return
+		}
+	}
+}

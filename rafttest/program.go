@@ -1,0 +1,176 @@
+package rafttest
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"net"
+	"testing"
+	"time"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/rafttest/internal/program"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+// Program tests your own storage, loop and transport around a Node or RawNode. It runs your real members in virtual
+// time, on a network and disks in memory. Clients call them through kills, power failures, partitions, slow links
+// and disks, interrupted snapshots, and membership changes. [The manual] has a complete example.
+//
+// A run fails if a member breaks the contract that [Watch] checks, if the answers are not linearizable, or if the
+// cluster does not recover after a fault.
+//
+// A seed fixes the faults, but not the order of your goroutines. So a failing seed usually fails again, but not always.
+//
+// The members run in a bubble of package testing/synctest, where time passes only while all goroutines wait for
+// channels or timers. So they must not use real sockets, or wait for a mutex whose holder waits for time to pass.
+//
+// [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
+type Program struct {
+	// Start starts a member from the data on its server. It is called again after each crash.
+	// Let the member compact its log about every 20 entries, so that snapshots are tested.
+	Start func(Server) (Process, error)
+	// Members is the number of initial members, at most 9. Their ids begin at 1. Default 3.
+	Members int
+	// SyncTime is the usual duration of a sync on Server.FS. A few milliseconds let writes overlap with other work, and
+	// turn slow disks on. The default is 0, because virtual time stops if a goroutine waits for a mutex that is held during a sync.
+	SyncTime time.Duration
+	// Timeout is the longest time that a call of a Process may take. Some clients give up sooner.
+	// Default: six election timeouts.
+	Timeout time.Duration
+	// Workload says what clients send, and which answers are right. By default, a command is "key=value", and its
+	// answer is ignored. A question is a key, and its answer is the value, or empty.
+	//
+	// To read a write back, clients call Question with the number and the random numbers that Command got.
+	// So draw the key first in both.
+	Workload *Workload
+	// Seed is the seed of the first run.
+	Seed uint64
+}
+
+// Server is all that a member of a [Program] may use to store data, and to reach other members.
+type Server struct {
+	// ID is the member's raft.Config.ID.
+	ID uint64
+	// Members has the addresses of the initial members, such as "member-1:7000". With Join, it also has this member.
+	// It is the same at each start.
+	Members map[uint64]string
+	// Join is set for a member that Process.Add will add. It must not bootstrap.
+	Join bool
+	// Listener accepts the connections to this member's address.
+	Listener net.Listener
+	// Dial connects to another member. Connections behave like those of TCP.
+	Dial func(ctx context.Context, address string) (net.Conn, error)
+	// FS is the server's disk. A power failure loses some or all of its unsynced data, including names
+	// whose directory was not synced. Its files also have the method Truncate(int64) error.
+	FS raftlog.FS
+	// Dir is the member's directory, on FS and on the real disk. Real files survive a power failure as they
+	// survive a kill, so their syncs are not tested.
+	Dir string
+	// Watch is like the result of [Watch]: pass it your complete Config, just before you start the Node or RawNode.
+	// Without it, the contract is not checked, and faults cannot be aimed.
+	Watch func(*raft.Config)
+	// Fail reports that the member has stopped with an error, which fails the run. It ignores nil, and any
+	// error after the member has crashed or was removed.
+	Fail func(error)
+}
+
+// Process is a running member of a [Program]. Only Do and Closer are required. The functions are called concurrently,
+// and must return when their context is done. Members other than the leader may refuse all calls.
+type Process struct {
+	// Do replicates a command, and returns the state machine's answer. An error that matches raft.ErrProposalDropped
+	// promises that the command will never be applied. After any other error, the outcome is unknown.
+	Do func(ctx context.Context, command []byte) ([]byte, error)
+	// Query performs a linearizable read.
+	Query func(ctx context.Context, question []byte) ([]byte, error)
+	// Operate is called now and then. It may do what an operator would, such as transfer the leadership or demote a voter.
+	Operate func(ctx context.Context, r *rand.Rand)
+	// Add adds a member that was started with Server.Join. It is repeated, on any member, until it has taken effect.
+	Add func(ctx context.Context, id uint64, address string) error
+	// Remove removes a member, which may be the leader. It is repeated like Add.
+	Remove func(ctx context.Context, id uint64) error
+	// Closer must stop all goroutines of the member. It is also called after a crash, because goroutines cannot
+	// be killed. From the crash on, the member's writes, messages and answers are discarded.
+	io.Closer
+}
+
+const maxProgramMembers = 9
+
+// Check performs n runs, with consecutive seeds. At the first failure, it ends the test with the seed, the broken rule
+// and the last events. A run in which no write succeeds is a failure too.
+//
+// Check logs what it has tested and what it could not, which go test -v shows. Do not call it inside synctest.Test.
+func (p Program) Check(t *testing.T, n int) {
+	t.Helper()
+	if problem := p.problem(n); problem != "" {
+		t.Fatalf("rafttest: %v", rule.Setup.Findingf("%s", problem))
+	}
+	defer program.EmptyPools()
+	var total program.Coverage
+	for i := range uint64(n) {
+		seed := p.Seed + i
+		if testing.Verbose() {
+			t.Logf("seed %d", seed) // before the run, because a member's goroutine may panic
+		}
+		result := program.Run(t, p.config(seed))
+		if result.Failure != nil {
+			t.Fatalf("rafttest: seed %d: %v\nTo repeat the faults, set Program.Seed to %d. The rules: %s", seed, result.Failure, seed, rule.Manual)
+		}
+		total.Add(result.Coverage)
+	}
+	hasModel := p.Workload == nil || p.Workload.Model.Step != nil
+	if hasModel && total.Linearizable == 0 {
+		t.Fatalf("rafttest: %v", rule.Setup.Findingf("no run's answers could be checked within ten seconds: "+
+			"give the Workload's Model a Partition by key, and use new keys as the numbers grow"))
+	}
+	t.Logf("rafttest: %d runs passed, with %d writes, %d reads, %d crashes, %d snapshots received, %d members added and %d removed",
+		n, total.Writes, total.Reads, total.Crashes, total.Snapshots, total.Joins, total.Removals)
+	for _, gap := range p.untested(total, n) {
+		t.Logf("rafttest: not tested: %s", gap)
+	}
+}
+
+func (p Program) problem(n int) string {
+	switch {
+	case p.Start == nil:
+		return "Program.Start is nil"
+	case n < 1:
+		return fmt.Sprintf("%d runs would test nothing", n)
+	case p.Members < 0 || p.Members > maxProgramMembers:
+		return fmt.Sprintf("Program.Members is %d, but must be from 1 to %d", p.Members, maxProgramMembers)
+	case p.SyncTime < 0 || p.Timeout < 0:
+		return "Program.SyncTime and Program.Timeout must not be negative"
+	case p.Workload != nil && p.Workload.Model.Step != nil && p.Workload.Model.Init == nil:
+		return "the Workload's Model has a Step, but no Init"
+	}
+	return ""
+}
+
+func (p Program) config(seed uint64) program.Config {
+	start := func(s program.Server) (program.Process, error) {
+		process, err := p.Start(Server(s))
+		return program.Process(process), err
+	}
+	return program.Config{Start: start, Members: p.Members, SyncTime: p.SyncTime, Timeout: p.Timeout, Workload: p.Workload, Seed: seed}
+}
+
+// untested says what n runs have left out, and why.
+func (p Program) untested(c program.Coverage, n int) (gaps []string) {
+	add := func(missing bool, format string, args ...any) {
+		if missing {
+			gaps = append(gaps, fmt.Sprintf(format, args...))
+		}
+	}
+	add(c.Watched == 0, "the contract, because Start does not call Server.Watch")
+	add(c.Watched > 0 && c.Snapshots == 0, "snapshots, because no snapshot was ever sent; compact the log about every 20 entries")
+	add(c.OnFS == 0, "syncs, because no file is on Server.FS")
+	add(c.OnFS > 0 && p.SyncTime == 0, "slow disks, because SyncTime is 0")
+	add(c.Reads == 0, "reads, because Process.Query is nil")
+	add(c.Linearizable == 0, "the answers, because the Workload has no Model")
+	add(c.Linearizable > 0 && c.Linearizable < n, "the answers of %d runs, because checking them took over ten seconds", n-c.Linearizable)
+	add(c.Joins == 0, "members that join, because Process.Add is nil")
+	add(c.Removals == 0, "members that leave, which needs Process.Remove and three members")
+	return gaps
+}
