@@ -12,7 +12,7 @@
 //
 //   - [Node.Propose], [Node.Step] and [Node.Tick] pass in commands, messages and time.
 //   - [Node.Ready] delivers a [Ready], which says what to store, send and apply. [Node.Advance] says that this is done.
-//   - [Node.ReadIndex] serves linearizable reads, and [Node.ProposeConfChange] changes the members.
+//   - [Node.ReadIndex] and [Node.WaitApplied] serve linearizable reads, and [Node.ProposeConfChange] changes the members.
 //
 // [github.com/raft/raft/raftlog] is a storage, [github.com/raft/raft/rafthttp] a transport, and
 // [github.com/raft/raft/rafttest] a simulator. The rest of this comment is the contract between caller and library.

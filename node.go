@@ -60,6 +60,7 @@ type Node struct {
 	err error
 
 	reads     nodeReads
+	applied   appliedWaiters
 	transfers []*transferWaiter
 }
 
@@ -252,6 +253,7 @@ func (n *Node) settle() {
 	ended := r.transfer.ended()
 	n.reads.settle(answers)
 	r.reads.take(answers)
+	n.applied.settle(r.log.applied)
 	n.settleTransfers(ended)
 	r.transfer.take(ended)
 }
@@ -436,8 +438,8 @@ func (r *raft) logMisuse(err error) {
 	}
 }
 
-// ReadIndex returns an index for a linearizable read (thesis §6.4): read the state machine when it
-// has applied this index. ReadIndex waits, and tries again after elections. If ctx ends first, the
+// ReadIndex returns an index for a linearizable read (thesis §6.4): pass it to WaitApplied, and then
+// read the state machine. ReadIndex waits, and tries again after elections. If ctx ends first, the
 // error matches that of ctx, and says what the read was waiting for. The error matches
 // ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {

@@ -77,7 +77,7 @@ var Fixes = map[Rule]string{
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
 	ProposeOnce:      "Propose a command again only after ErrProposalDropped, or use ProposeIn, or let the state machine skip ids that it has seen.",
 	AnswerAfterApply: "Answer a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
-	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index.",
+	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index, as Node.WaitApplied does.",
 
 	DeliverUnchanged:     "Encode all fields, as proto.Marshal does, and decode each message into new memory.",
 	DeliverProposalsOnce: "Never resend a MsgProp that may have arrived. Drop it instead.",
