@@ -106,3 +106,27 @@ func TestChecksumsTellASlowLinkFromASilentOne(t *testing.T) {
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	})
 }
+
+// boundedConn fails the test for a write of over 256 KiB.
+type boundedConn struct {
+	net.Conn
+	t *testing.T
+}
+
+func (c boundedConn) Write(b []byte) (int, error) {
+	if len(b) > 256<<10 {
+		c.t.Errorf("a write has %d bytes", len(b))
+	}
+	return c.Conn.Write(b)
+}
+
+func TestChecksumsFitIntoWritesOf256KiB(t *testing.T) {
+	a, b := newCluster(t, false).pair(func(cfg *Config, _ *fakeRaft) {
+		cfg.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+			conn, err := new(net.Dialer).DialContext(ctx, network, address)
+			return boundedConn{conn, t}, err
+		}
+	})
+	a.Send([]*raftpb.Message{appendOf(1, 1<<20)})
+	b.awaitGot(raftpb.MsgApp, 1)
+}

@@ -15,7 +15,7 @@ import (
 
 const (
 	// writePiece limits the size of one write. Each write may take as long as WriteTimeout.
-	writePiece = 256 << 10
+	writePiece = checked.MaxPiece
 	// maxVerdict limits the text in which the receiver says why it ends the connection.
 	maxVerdict = 1 << 10
 	// verdictWait is how long the sender waits for the receiver's reason after a failed write. It

@@ -31,6 +31,10 @@ const (
 	maxData = 16 << 10
 )
 
+// MaxPiece is the most data that fit into a write of 256 KiB together with their heads. A program's own connection
+// may refuse larger writes, as a rate limiter with that burst does.
+const MaxPiece = 16 * (maxData - headSize)
+
 // ErrGarbled says that the bytes which have arrived are not those that were sent.
 var ErrGarbled = errors.New("a checksum is wrong, so bytes were changed on their way")
 

@@ -66,7 +66,7 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest, checks bool) error
 		return err
 	}
 	for {
-		n, err := f.Read(buf[:d.sending.piece(copyPiece)])
+		n, err := f.Read(buf[:d.sending.piece(checked.MaxPiece)])
 		if errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
