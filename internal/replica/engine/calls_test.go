@@ -132,3 +132,25 @@ func TestCallsEndWithReceivedSnapshot(t *testing.T) {
 	assert.Nil(t, q.take(wire.Tag{Origin: 1, Seq: 12}))
 	assert.Same(t, later, q.take(wire.Tag{Origin: 1, Seq: 13}))
 }
+
+func TestProposalsLimitOtherGroupsOnlyWhileThereIsALeader(t *testing.T) {
+	m := newEngineMember(t)
+	m.append(3)
+	c := newCall()
+	m.event(func(e *Engine) {
+		m.g.begin(c)
+		e.touch(m.g)
+	})
+	for _, hearsLeader := range []bool{true, false, true} {
+		for range 3 * ElectionTicks {
+			if hearsLeader {
+				m.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat})
+			}
+			m.in.Ticked = true
+			m.settle()
+		}
+		require.Equal(t, len(c.Data), m.g.calls.bytes, "the group's own limit still counts the proposal")
+		assert.Equal(t, hearsLeader, m.engine.proposed > 0)
+		assert.Equal(t, hearsLeader, m.engine.cfg.Load.proposed.Load() > 0)
+	}
+}
