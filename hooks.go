@@ -74,6 +74,13 @@ func (r hooks) ExcuseDisk() {
 	}
 }
 
+// ExcuseApply keeps a stall that applying cannot end: committed entries are missing, or a vote is not durable.
+func (r hooks) ExcuseApply() {
+	if r.log.last() >= r.catchUp && r.state != StateCandidate {
+		r.endCampaignStall()
+	}
+}
+
 func (r hooks) Resume(hs *raftpb.HardState) {
 	r.term, r.vote, r.incarnation, r.catchUp, r.hasHardState = hs.Term, hs.Vote, hs.Incarnation, hs.CatchUp, true
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -34,6 +35,15 @@ func TestStallOfVoterThatMayNotCampaign(t *testing.T) {
 	assert.Empty(t, clone.Status().CannotCampaign)
 	l.receive(&raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, Term: 3})
 	assert.Empty(t, l.Status().CannotCampaign, "a leader will send the entries")
+}
+
+func TestStallForMissingEntriesIsReportedWhileApplying(t *testing.T) {
+	l := lagging(t, stored{})
+	for range 100 {
+		corehooks.Of(l.RawNode).ExcuseApply()
+		l.ticks(1)
+	}
+	assert.Contains(t, l.Status().CannotCampaign, "the log lacks entries that are committed")
 }
 
 func TestStallEndsWithCampaign(t *testing.T) {

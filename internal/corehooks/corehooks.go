@@ -19,6 +19,9 @@ type Hooks interface {
 	CommitKnown(index uint64)
 	// ExcuseDisk lets a leader pass its next quorum check, however slow its disk is.
 	ExcuseDisk()
+	// ExcuseApply says that the state machine has made progress. If a voter must wait for it before it campaigns, the
+	// wait so far is not reported as a stall. Elections do not change.
+	ExcuseApply()
 	// Resume gives a node that has neither a log nor a term this state. The caller must store it before any later one.
 	Resume(hs *raftpb.HardState)
 	// ProlongTransfer lets the running leadership transfer take this many ticks more than an election timeout.

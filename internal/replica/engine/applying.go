@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/internal/replica/admission"
 	"github.com/raft/raft/internal/replica/belonging"
 	"github.com/raft/raft/internal/replica/restore"
@@ -26,6 +27,7 @@ type applying struct {
 	// durable, or for the file of a restore.
 	deferred []deferred
 	replayed replay
+	steps    uint64 // Runner.Progress at the last tick without a leader
 	// settled says that the last change of the members has had no effect, and so has settled the earlier ones.
 	settled bool
 }
@@ -51,6 +53,18 @@ func (g *Group) acknowledgeApplied() error {
 		g.snapshots.restored(index)
 	}
 	return g.rn.AckApply(index)
+}
+
+// excuseSlowApply keeps package raft from reporting a stall while the state machine makes progress. A voter may not
+// campaign before it has applied all membership changes, and package raft only learns of whole tasks.
+func (g *Group) excuseSlowApply() {
+	if g.leader.id != raft.None {
+		return
+	}
+	if steps, _ := g.runner.Progress(); steps != g.applying.steps {
+		g.applying.steps = steps
+		corehooks.Of(g.rn).ExcuseApply()
+	}
 }
 
 func (a *applying) releaseMemory() { a.deferred = unlessEmpty(a.deferred) }
