@@ -118,6 +118,7 @@ func (l *Log) open() error {
 			return fmt.Errorf("raftlog: %w", err)
 		}
 	}
+	l.measureSpares()
 	l.openReserve()
 	l.prepareSpare()
 	return nil

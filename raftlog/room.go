@@ -333,6 +333,7 @@ func (l *Log) nameFile(spare string, h fileHeader) (*namedFile, error) {
 		}
 		return nil, err
 	}
+	l.stats.spares.remove(spare)
 	return &namedFile{header: h, mark: m}, nil
 }
 
@@ -404,6 +405,7 @@ func (l *Log) retire() error {
 		}
 		if len(l.spares.names) < l.mostSpares() && old.size >= l.files.current().size && old.size <= l.opts.FileSize {
 			l.spares.names = append(l.spares.names, old.name)
+			l.stats.spares.add(old.name, old.size)
 			continue
 		}
 		switch err := l.opts.FS.Remove(old.name); {
@@ -411,6 +413,7 @@ func (l *Log) retire() error {
 			removed = true
 		case isPassing(passing(err)):
 			l.spares.leftovers = append(l.spares.leftovers, old.name)
+			l.stats.spares.add(old.name, old.size)
 		default:
 			return err
 		}
@@ -521,6 +524,8 @@ func (l *Log) makeSpare(number uint32, size int64) spare {
 		if failed := l.opts.FS.Remove(left); !errors.Is(failed, fs.ErrNotExist) {
 			err = errors.Join(err, failed)
 		}
+		return spare{name: name, err: err}
 	}
-	return spare{name: name, err: err}
+	l.stats.spares.add(name, size)
+	return spare{name: name}
 }

@@ -32,6 +32,7 @@ func TestShrinkDeletesWhatACompactionHasFreed(t *testing.T) {
 		require.NoError(t, l.Write(&b))
 	}
 	require.NoError(t, l.Shrink())
+	requireAllFilesCounted(t, l, files)
 	names, _ := files.List("/log")
 	assert.LessOrEqual(t, len(names), 4, names)
 
@@ -108,6 +109,30 @@ func TestLongLogReusesItsFilesWhileThereIsRoom(t *testing.T) {
 			names = slices.DeleteFunc(names, func(name string) bool { return name[0] != '0' })
 			spares := len(names) - int(l.Stats().Size/fileSize)
 			assert.Equal(t, event == "none", spares > 6, spares)
+			requireAllFilesCounted(t, l, files)
+
+			require.NoError(t, l.Close())
+			reopened, err := raftlog.Open("/log", raftlog.Options{FS: disk, FileSize: fileSize, Synchronous: true})
+			require.NoError(t, err)
+			defer reopened.Close()
+			requireAllFilesCounted(t, reopened, files)
 		})
 	}
+}
+
+// requireAllFilesCounted compares the sizes in Stats with the numbered files in /log.
+func requireAllFilesCounted(t *testing.T, l *raftlog.Log, files raftlog.FS) {
+	t.Helper()
+	names, err := files.List("/log")
+	require.NoError(t, err)
+	var total int64
+	for _, name := range slices.DeleteFunc(names, func(name string) bool { return name[0] != '0' }) {
+		f, err := files.Open("/log/"+name, false)
+		require.NoError(t, err)
+		size, err := f.Size()
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+		total += size
+	}
+	require.Equal(t, total, l.Stats().Size+l.Stats().SpareSize)
 }

@@ -173,6 +173,10 @@ func (l *Log) checkRoom() error {
 func (l *Log) removeLeftovers() {
 	l.spares.leftovers = slices.DeleteFunc(l.spares.leftovers, func(name string) bool {
 		err := l.opts.FS.Remove(name)
-		return err == nil || errors.Is(err, fs.ErrNotExist)
+		gone := err == nil || errors.Is(err, fs.ErrNotExist)
+		if gone {
+			l.stats.spares.remove(name)
+		}
+		return gone
 	})
 }

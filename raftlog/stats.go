@@ -1,6 +1,7 @@
 package raftlog
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 )
@@ -16,6 +17,9 @@ type Stats struct {
 	Waiting time.Duration
 	// Size is the size of the log's files in bytes, without spare files.
 	Size int64
+	// SpareSize is the size in bytes of the files that the log keeps for reuse, or could not delete yet.
+	// See [Log.Shrink]. It is 0 with Options.ReadOnly.
+	SpareSize int64
 	// Synced says how far the durable records reach. It grows with each write, and no restart or crash lowers
 	// it. So a value that is lower than an earlier one shows an older copy of the log. It is no size.
 	Synced uint64
@@ -26,6 +30,31 @@ type stats struct {
 	synced        atomic.Uint64
 	time, size    atomic.Int64
 	begun         atomic.Pointer[time.Time] // when the current write began, or nil
+	spares        fileSizes
+}
+
+// fileSizes sums the sizes of a set of files. It has its own lock, because spare files are made in the background.
+type fileSizes struct {
+	mu     sync.Mutex
+	byName map[string]int64
+	total  atomic.Int64
+}
+
+func (s *fileSizes) add(name string, size int64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.byName == nil {
+		s.byName = map[string]int64{}
+	}
+	s.total.Add(size - s.byName[name])
+	s.byName[name] = size
+}
+
+func (s *fileSizes) remove(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.total.Add(-s.byName[name])
+	delete(s.byName, name)
 }
 
 func (s *stats) begin() { s.begun.Store(new(time.Now())) }
@@ -48,6 +77,21 @@ func (l *Log) measure() {
 	l.stats.size.Store(size)
 }
 
+// measureSpares adds the spare files that Open has found to Stats.SpareSize. It skips a file that it cannot
+// measure, because the log may never need that file.
+func (l *Log) measureSpares() {
+	for _, name := range l.spares.names {
+		f, err := l.opts.FS.Open(name, false)
+		if err != nil {
+			continue
+		}
+		if size, err := f.Size(); err == nil {
+			l.stats.spares.add(name, size)
+		}
+		_ = f.Close() // nothing was written through it
+	}
+}
+
 // noteSynced updates Stats.Synced. All frames of the current file must be durable.
 func (l *Log) noteSynced() {
 	f := l.files.current()
@@ -61,7 +105,7 @@ func (s *stats) stop() { s.begun.Store(nil) }
 func (l *Log) Stats() Stats {
 	s := Stats{
 		Writes: l.stats.writes.Load(), Bytes: l.stats.bytes.Load(), Time: time.Duration(l.stats.time.Load()),
-		Size: l.stats.size.Load(), Synced: l.stats.synced.Load(),
+		Size: l.stats.size.Load(), SpareSize: l.stats.spares.total.Load(), Synced: l.stats.synced.Load(),
 	}
 	if begun := l.stats.begun.Load(); begun != nil {
 		s.Waiting = time.Since(*begun)

@@ -46,6 +46,7 @@ type HostMetrics struct {
 	Backlog uint64
 	// The other fields are those of Metrics. SnapshotSize is the sum over all groups.
 	LogSize, SnapshotSize           int64
+	LogSpareSize                    int64
 	CommandTime, ReadTime, SyncTime Histogram
 	CertificateEnd                  time.Time `json:",omitzero"`
 	ChecksumErrors                  uint64
@@ -104,6 +105,7 @@ func (h *Host) Metrics() HostMetrics {
 		LogTime:           log.Time,
 		LogFull:           h.host.Log().Full() != nil,
 		LogSize:           log.Size,
+		LogSpareSize:      log.SpareSize,
 		CertificateEnd:    h.host.CertificateEnd(),
 		ChecksumErrors:    h.host.WrongSums(),
 		CommandTime:       commands,

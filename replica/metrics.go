@@ -35,6 +35,8 @@ type Metrics struct {
 	LogFull bool
 	// LogSize is the size of the log's files in bytes, and SnapshotSize that of the newest snapshot.
 	LogSize, SnapshotSize int64
+	// LogSpareSize is the size in bytes of the files that the log keeps for reuse. LogSize does not include them.
+	LogSpareSize int64
 	// CommandTime, ReadTime and SyncTime count how long answered commands, answered reads, and writes of the
 	// log took. Like LogSize, they are those of the Host.
 	CommandTime, ReadTime, SyncTime Histogram
@@ -109,6 +111,7 @@ func (m *Member[M, C, R]) Metrics() Metrics {
 		LogFull:           m.host.Log().Full() != nil,
 		Group:             m.member.Group(),
 		LogSize:           log.Size,
+		LogSpareSize:      log.SpareSize,
 		SnapshotSize:      status.SnapshotSize,
 		CertificateEnd:    certificateEnd,
 		ChecksumErrors:    m.host.WrongSums(),

@@ -171,3 +171,18 @@ func TestCertificateWarnsBeforeItExpires(t *testing.T) {
 		assert.Contains(t, fmt.Sprint(statusOf(c.Member(1)).Warnings), "its certificate expires on")
 	})
 }
+
+func TestMetricsShowSpareLogFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := newHosts(t, 1)
+		h.start(1, 1)
+		h.add(1, 1, 1)
+		synctest.Wait()
+		const name = "replica_log_spare_size_bytes"
+		host, group := h.hosts[1].Metrics(), h.members[1][1].Metrics()
+		assert.Positive(t, host.LogSpareSize)
+		assert.Equal(t, host.LogSpareSize, group.LogSpareSize)
+		assert.Equal(t, fmt.Sprint(host.LogSpareSize), series(t, host.WritePrometheus)[name+`{member="1"}`])
+		assert.Equal(t, fmt.Sprint(host.LogSpareSize), series(t, group.WritePrometheus)[name+`{member="1",group="1"}`])
+	})
+}

@@ -43,6 +43,7 @@ func (m HostMetrics) WritePrometheus(w io.Writer) error {
 		LogTime:           m.LogTime,
 		LogFull:           m.LogFull,
 		LogSize:           m.LogSize,
+		LogSpareSize:      m.LogSpareSize,
 		SnapshotSize:      m.SnapshotSize,
 		CommandTime:       m.CommandTime,
 		ReadTime:          m.ReadTime,
@@ -92,6 +93,7 @@ func (p *page) addCommon(m *Metrics, backlog uint64) {
 	p.counter("checksum_errors_total", "Connections that were closed, because bytes were changed on their way.", m.ChecksumErrors)
 	p.gauge("log_full", "1 if the disk has no room for the log.", oneIf(m.LogFull))
 	p.gauge("log_size_bytes", "The size of the files of the log.", m.LogSize)
+	p.gauge("log_spare_size_bytes", "The size of the further files that the log keeps for reuse.", m.LogSpareSize)
 	p.gauge("snapshot_size_bytes", "The size of the newest snapshot of each group.", m.SnapshotSize)
 	p.gauge("apply_backlog_entries", "Committed entries that the machine has not applied yet.", backlog)
 	p.histogram("command_duration_seconds", "How long answered commands took on this host.", m.CommandTime)
