@@ -121,6 +121,8 @@ type Config struct {
 	SnapshotRate int64
 	// VerifyEvery, if set, makes the leader compare the states of all members at this interval, as
 	// Member.Verify does. Each comparison costs each member about as much as a snapshot.
+	// Each cluster has its own random time in the interval. A comparison during which the processes
+	// die is not repeated before the next interval.
 	VerifyEvery time.Duration
 
 	// Logger receives all log lines. Changes of leaders and members have level Info. If it blocks,

@@ -289,9 +289,14 @@ func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
 		},
 	} {
 		runInBubble(t, name, func(t *testing.T) {
-			time.Sleep(20200 * time.Millisecond) // A member that stops during a comparison would rightly repeat it.
 			c := newCluster(t, 3, func(cfg *replica.Config) { cfg.VerifyEvery = every })
-			seen := map[time.Time]time.Time{} // the comparison of each period
+			time.Sleep(5 * time.Second)
+			for before := time.Now(); c.Member(3).Metrics().UncomparedSince.Before(before); {
+				time.Sleep(10 * tick)
+			}
+			origin := time.Now().Add(-time.Second) // just before a period begins
+			time.Sleep(20200 * time.Millisecond)   // A member that stops during a comparison would rightly repeat it.
+			seen := map[time.Duration]time.Time{}  // the comparison of each period
 			for round := uint64(0); len(seen) < 3; round++ {
 				time.Sleep(3 * time.Second)
 				disturb(c, round)
@@ -300,7 +305,7 @@ func TestVerifyEveryKeepsItsSchedule(t *testing.T) {
 				age := time.Since(m.UncomparedSince)
 				require.Less(t, age, every+10*time.Second)
 				require.Equal(t, fmt.Sprint(age.Seconds()), series(t, m.WritePrometheus)[`replica_comparison_age_seconds{member="3"}`])
-				period := m.UncomparedSince.Truncate(every)
+				period := m.UncomparedSince.Sub(origin).Truncate(every)
 				seen[period] = cmp.Or(seen[period], m.UncomparedSince)
 				require.Equal(t, seen[period], m.UncomparedSince, "one comparison is enough")
 			}

@@ -23,6 +23,7 @@ type GroupConfig struct {
 	Digester   bool   // the state machine is a replica.Digester
 	StateAt    uint64 // the index of the last entry that the state on disk includes
 	Compared   int64  // the time in the last StoreCompared, or 0
+	Attempted  int64  // the stored Digest.Attempt, or 0
 	// Damage is set if the machine has no state. The Snapshots then give only the members.
 	Damage *Damage
 	// Many is Config.Many of the engine that will run the group.
@@ -83,7 +84,7 @@ func NewGroup(cfg GroupConfig) (*Group, error) {
 			frugal:     frugalIf(cfg.Pinner),
 		},
 		retention: retention{begin: cut{index: first - 1}, state: from.Size},
-		verifying: verifying{digester: cfg.Digester, since: cfg.Compared},
+		verifying: verifying{digester: cfg.Digester, since: cfg.Compared, triedAt: cfg.Attempted},
 	}
 	g.health.Applied(from.Index, from.Index, 0)
 	if r, _ := ReadRecord(cfg.Log); r != nil { // Engine.Admit reports an error

@@ -136,6 +136,8 @@ type (
 		Host   uint64
 		Extent wire.Extent
 	}
+	// ClearAttempt: forget GroupConfig.Attempted.
+	ClearAttempt struct{ Group *Group }
 	// StoreCompared: remember GroupConfig.Compared.
 	StoreCompared struct {
 		Group    uint64
@@ -177,6 +179,7 @@ func (HostsNamed) isEffect()    {}
 func (Identify) isEffect()      {}
 func (SaveDirs) isEffect()      {}
 func (ExtentHeard) isEffect()   {}
+func (ClearAttempt) isEffect()  {}
 func (StoreCompared) isEffect() {}
 func (StoreLoss) isEffect()     {}
 func (FetchSnapshot) isEffect() {}

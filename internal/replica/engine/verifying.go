@@ -22,7 +22,7 @@ type verifying struct {
 	work               *verifyWork // nil for most groups
 	restored, received uint64      // see comparison.View
 	digester           bool        // GroupConfig.Digester
-	// since is Summary.UncomparedSince, and triedAt the time of this member's last regular marker. Both are in Unix nanoseconds, or 0.
+	// since is Summary.UncomparedSince, and triedAt the time of the last attempt to compare. Both are in Unix nanoseconds, or 0.
 	since, triedAt int64
 	dueAt          uint64 // the tick since which a regular comparison waits for absent members, or 0
 }
@@ -39,7 +39,11 @@ type verifyWork struct {
 }
 
 // Digest is the task to hash the state at a marker. The runner then calls Engine.Digested.
-type Digest struct{ Index uint64 }
+type Digest struct {
+	Index uint64
+	// Attempt, unless it is 0, is a time that the runner must first store for GroupConfig.Attempted.
+	Attempt int64
+}
 
 func (v *verifying) begin() {
 	if v.work == nil {
@@ -187,7 +191,7 @@ func (v *verifying) beginDigest(n *node, e *raftpb.Entry, promote func(id uint64
 	able := !replayed && (marker == wire.MarkDigests || v.digester)
 	v.begin()
 	if hash := v.work.Reach(v.view(n), e.Index, marker, able); hash {
-		d = &Digest{Index: e.Index}
+		d = &Digest{Index: e.Index, Attempt: v.beginAttempt(n, marker)}
 	}
 	v.advance(n, promote)
 	return d
@@ -300,7 +304,7 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 		n.logger.Info("the states are equal, but some members were left out", "index", r.Index, "absent", r.LeftOut)
 	}
 	if r.Compared {
-		v.noteTime(n)
+		v.endAttempt(n)
 	}
 	v.answer(r.Index, r.Err)
 }

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"hash/crc32"
 	"slices"
 
 	"github.com/raft/raft/internal/replica/comparison"
@@ -11,6 +12,9 @@ import (
 // The wall clock is divided into periods of Config.VerifyTicks. A leader compares the states if it knows of no comparison
 // in the present period. Each member stores the time of the last one, so neither a restart nor a new leader delays the
 // next. A clock that jumps costs at most one more comparison.
+//
+// A failed attempt also uses up its period. A digest may kill the process, for example for lack of memory, so each member
+// stores the attempt before it hashes its state. Otherwise the members would die again after each start.
 
 // mostAbsence limits the ticks for which a regular comparison waits for members that are down, as during a deployment.
 const mostAbsence = 120 * ElectionTicks
@@ -33,8 +37,7 @@ func (g *Group) verifyIfDue() {
 	if v.since == 0 {
 		v.noteTime(&g.node)
 	}
-	period := g.periodOf(now)
-	if !g.leader.isSelf || e.full != nil || period == g.periodOf(v.since) || period == g.periodOf(v.triedAt) {
+	if !g.leader.isSelf || e.full != nil || g.triedInPeriodOf(now) {
 		v.dueAt = 0
 		return
 	}
@@ -51,12 +54,45 @@ func (g *Group) verifyIfDue() {
 	e.touch(g)
 }
 
-// periodOf returns the number of the period at a time. The periods of different groups begin at different times.
-func (n *node) periodOf(unixNano int64) uint64 {
+// triedInPeriodOf reports whether the last comparison or attempt lies in the same period as this time. The periods of
+// different clusters and groups begin at different times.
+func (g *Group) triedInPeriodOf(now int64) bool {
 	const goldenRatio = 0x9e3779b97f4a7c15 // its multiples spread evenly
-	length := n.engine.cfg.VerifyTicks * uint64(n.engine.cfg.Tick)
-	shift := (length >> 16) * (n.id * goldenRatio >> 48)
-	return (uint64(unixNano) + shift) / length
+	length := g.engine.cfg.VerifyTicks * uint64(g.engine.cfg.Tick)
+	shift := (length >> 16) * ((g.scheduleSeed() + g.id) * goldenRatio >> 48)
+	period := func(unixNano int64) uint64 { return (uint64(unixNano) + shift) / length }
+	return period(now) == period(g.verifying.since) || period(now) == period(g.verifying.triedAt)
+}
+
+// scheduleSeed returns a random number on which the members agree. Groups on the same hosts need the same number to
+// stay evenly spread, but each has its own cluster id. So they use the directory id of their first voter.
+func (g *Group) scheduleSeed() uint64 {
+	e, voters := g.engine, g.members.Conf.GetVoters()
+	if !e.cfg.Many || len(voters) == 0 {
+		return uint64(g.belonging.Cluster())
+	}
+	dir := e.cfg.Self.DirID
+	if first := slices.Min(voters); first != e.self {
+		dir = e.cfg.Dirs(first)
+	}
+	return uint64(crc32.ChecksumIEEE([]byte(dir)))
+}
+
+// beginAttempt is called before this member hashes its state. It returns Digest.Attempt.
+func (v *verifying) beginAttempt(n *node, marker wire.Marker) (unixNano int64) {
+	if n.engine.cfg.VerifyTicks == 0 || marker != wire.MarkDigests {
+		return 0
+	}
+	v.triedAt = n.engine.cfg.Clock()
+	return v.triedAt
+}
+
+// endAttempt is called when the states were compared.
+func (v *verifying) endAttempt(n *node) {
+	v.noteTime(n)
+	if v.triedAt != 0 {
+		n.engine.out.Effects = append(n.engine.out.Effects, ClearAttempt{Group: n.group})
+	}
 }
 
 func (v *verifying) noteTime(n *node) {

@@ -90,7 +90,7 @@ func (l *Launch) Open(ctx context.Context, machine AnyMachine, o LaunchOptions) 
 	}
 	l.group, err = openGroup(ctx, engine.GroupConfig{
 		Self: k.cfg.ID, ID: id, Log: k.log.Group(id), Interval: o.SnapshotBytes, Many: k.many, Random: o.Random,
-		Logger: ofGroup(k.logger, id), CoreLogger: ofGroup(k.cfg.Logger, id), Compared: k.compared.get(id),
+		Logger: ofGroup(k.logger, id), CoreLogger: ofGroup(k.cfg.Logger, id), Compared: k.compared.get(id), Attempted: k.storedAttempt(id),
 	}, files, marks{me: k.identity, group: id}, machine)
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (k *Kernel) RemoveData(group uint64, known func() bool, write func(*raftlog
 	}
 	k.compared.set(group, 0)
 	marks := marks{me: k.identity, group: group}
-	return errors.Join(marks.clear(markDamaged), marks.clear(markMending), marks.clear(markFlawed))
+	return errors.Join(marks.clear(markDamaged), marks.clear(markMending), marks.clear(markFlawed), marks.clear(markComparing))
 }
 
 // openGroup restores the state of the state machine, and makes the group that will run it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"errors"
 	"io"
 
 	"github.com/raft/raft/internal/replica/engine"
@@ -110,6 +111,9 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 	if source == nil {
 		source = r.machine.Snapshot
 	}
+	if d.Attempt != 0 {
+		r.storeAttempt(d.Attempt)
+	}
 	j := r.gate.beginWholeJob() // the other members compare their states at this index
 	err := r.copyState(j, source)
 	r.spawn(func() {
@@ -123,6 +127,9 @@ func (r *Runner) digest(g *engine.Group, d *engine.Digest) {
 			}))
 		}
 		j.end(err)
+		if d.Attempt != 0 && errors.Is(r.stopped(), engine.ErrClosed) {
+			r.clearAttempt() // the process has survived the digest, so the next start may repeat it
+		}
 		hash.Write(make([]byte, digestPadding))
 		sum := max(1, binary.LittleEndian.Uint64(hash.Sum(nil)))
 		r.event(func(e *engine.Engine) { e.Digested(g, d, sum, err) })
