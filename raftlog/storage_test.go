@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"math/rand/v2"
 	"testing"
 
 	"github.com/raft/raft/raftlog"
@@ -35,8 +36,20 @@ func (s *store) Compact(i uint64) error {
 }
 
 func (s *store) Reopen() (storagetest.Store, error) {
-	s.fs.PowerFailure(nil, 0)
+	// Half of the unsynced sectors survive.
+	s.fs.PowerFailure(rand.New(rand.NewPCG(uint64(s.fs.Ops()), 0)), 0.5)
+	s.fs.Fault = nil
 	return openStore(s.t, s.fs), nil
+}
+
+func (s *store) FailAfter(n int) {
+	last := s.fs.Ops() + n
+	s.fs.Fault = func(op memfs.Op) error {
+		if op.Number > last {
+			return memfs.ErrPower
+		}
+		return nil
+	}
 }
 
 func (s *store) Close() error { return s.log.Close() }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/rule"
 )
 
 // testModel makes random writes that raft could make, and compares the store with a model of its
@@ -35,19 +36,9 @@ func testModel(rt *rapid.T, s Store) {
 type model struct {
 	store Store
 
-	start, startTerm uint64 // index and term of the entry before the first
-	log              []*raftpb.Entry
-	hard             *raftpb.HardState
-	snap             *raftpb.SnapshotMetadata // nil before the first snapshot
-}
-
-func (m *model) last() uint64 { return m.start + uint64(len(m.log)) }
-
-func (m *model) term(i uint64) uint64 {
-	if i == m.start {
-		return m.startTerm
-	}
-	return m.log[i-m.start-1].GetTerm()
+	entryLog
+	hard *raftpb.HardState
+	snap *raftpb.SnapshotMetadata // nil before the first snapshot
 }
 
 func index(rt *rapid.T, name string, low, high uint64) uint64 {
@@ -78,7 +69,7 @@ func (m *model) append(rt *rapid.T) {
 		hard.Vote = raft.None
 	}
 	entries := entries(rt, from, max(m.term(from-1), 1), hard.Term, 1)
-	require.NoError(rt, m.store.Save(nil, entries, hard))
+	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, entries, hard))
 	m.log = append(m.log[:from-m.start-1:from-m.start-1], entries...)
 	m.hard = hard
 }
@@ -100,7 +91,7 @@ func (m *model) vote(rt *rapid.T) {
 }
 
 func (m *model) saveHard(rt *rapid.T, hard *raftpb.HardState) {
-	require.NoError(rt, m.store.Save(nil, nil, hard))
+	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, nil, hard))
 	m.hard = hard
 }
 
@@ -111,7 +102,7 @@ func (m *model) createSnapshot(rt *rapid.T) {
 	}
 	i := index(rt, "index", low, m.hard.GetCommit())
 	cs := &raftpb.ConfState{Voters: []uint64{1, index(rt, "voter", 2, 9)}}
-	require.NoError(rt, m.store.CreateSnapshot(i, cs))
+	require.NoError(ruled{rt, rule.ReadBack}, m.store.CreateSnapshot(i, cs))
 	m.snap = &raftpb.SnapshotMetadata{Index: i, Term: m.term(i), ConfState: cs}
 }
 
@@ -120,7 +111,7 @@ func (m *model) compact(rt *rapid.T) {
 		rt.Skip("nothing to compact")
 	}
 	i := index(rt, "index", m.start+1, m.snap.GetIndex())
-	require.NoError(rt, m.store.Compact(i))
+	require.NoError(ruled{rt, rule.ReadBack}, m.store.Compact(i))
 	m.startTerm = m.term(i)
 	m.log = m.log[i-m.start:]
 	m.start = i
@@ -139,7 +130,7 @@ func (m *model) install(rt *rapid.T) {
 	}
 	hard.Commit = snap.Index
 	entries := entries(rt, snap.Index+1, snap.Term, snap.Term, 0)
-	require.NoError(rt, m.store.Save(&raftpb.Snapshot{Metadata: snap}, entries, hard))
+	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(&raftpb.Snapshot{Metadata: snap}, entries, hard))
 	m.start = snap.Index
 	m.startTerm = snap.Term
 	m.log = entries
@@ -153,24 +144,30 @@ func (m *model) reopen(rt *rapid.T) {
 		m.vote(rt)
 	} else {
 		next := entries(rt, m.last()+1, max(m.term(m.last()), 1), m.hard.GetTerm(), 1)
-		require.NoError(rt, m.store.Save(nil, next, nil))
+		require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, next, nil))
 		m.log = append(m.log[:len(m.log):len(m.log)], next...)
 	}
 	s, err := m.store.(Reopener).Reopen()
-	require.NoError(rt, err)
+	require.NoError(ruled{rt, rule.KeepAcknowledged}, err)
 	m.store = s
+	m.compare(ruled{rt, rule.KeepAcknowledged})
+}
+
+func (m *model) compare(t tester) {
+	requireLog(t, m.store, m.start, m.startTerm, m.log)
+	requireHardState(t, m.store, m.hard)
+	requireConfState(t, m.store, m.snap.GetConfState())
+	if m.snap == nil {
+		_, err := m.store.Snapshot()
+		require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable)
+	} else {
+		requireSnapshot(t, m.store, m.snap)
+	}
 }
 
 func (m *model) check(rt *rapid.T) {
-	requireLog(rt, m.store, m.start, m.startTerm, m.log)
-	requireHardState(rt, m.store, m.hard)
-	requireConfState(rt, m.store, m.snap.GetConfState())
-	if m.snap == nil {
-		_, err := m.store.Snapshot()
-		require.ErrorIs(rt, err, raft.ErrSnapshotTemporarilyUnavailable)
-	} else {
-		requireSnapshot(rt, m.store, m.snap)
-	}
+	t := ruled{rt, rule.ReadBack}
+	m.compare(t)
 	if len(m.log) == 0 {
 		return
 	}
@@ -181,5 +178,5 @@ func (m *model) check(rt *rapid.T) {
 	for len(want) > 1 && uint64(raftpb.EntriesSize(want)) > limit {
 		want = want[:len(want)-1]
 	}
-	requireEntries(rt, m.store, lo, hi, limit, want)
+	requireEntries(t, m.store, lo, hi, limit, want)
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// write is the last write before a crash.
+// write is a call of Save.
 type write struct {
 	name    string
 	snap    *raftpb.Snapshot

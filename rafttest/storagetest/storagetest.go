@@ -9,6 +9,17 @@
 //		})
 //	}
 //
+// The more interfaces the adapter implements, the more Run can find. The example implements all four.
+//
+//   - [Store]: wrong answers, errors and limits.
+//   - [Reopener]: data that are lost at a restart, including those of a snapshot.
+//   - [PowerLoser]: missing syncs, also in a compaction and at start.
+//   - [Interrupter]: a wrong order of writes, torn writes, and ignored errors.
+//
+// Run skips the checks that the adapter does not support, and go test -v lists them. A failure names
+// a rule of https://github.com/raft/raft/blob/main/docs/core/contract.md, the values and the fix.
+// Run opens an Interrupter some thousand times, so prefer a disk in memory, such as raftlog/memfs.
+//
 // Apart from a few writes that every store must refuse, Run makes only writes that raft would make.
 // These follow the rules below, so a store is free to refuse any write that breaks a rule:
 //
@@ -19,7 +30,9 @@
 package storagetest
 
 import (
+	"fmt"
 	"io"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -27,6 +40,7 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
+	"github.com/raft/raft/rafttest/internal/rule"
 )
 
 // Store is a raft.Storage with methods for writing. Run closes a Store that is also an io.Closer.
@@ -40,7 +54,10 @@ type Store interface {
 	//
 	// If the store already has a snapshot at the same index or a later one, the error is
 	// raft.ErrSnapOutOfDate. It is also an error if the new entries would leave a gap in the log.
-	// After an error, nothing has changed.
+	// After these errors, nothing has changed.
+	//
+	// Save must sync, as for a Ready with MustSync. A store may keep a snapshot's Data elsewhere. But
+	// if Snapshot returns them, it must do so after a crash too.
 	Save(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error
 
 	// CreateSnapshot records that the state machine has applied the committed entries up to index
@@ -52,7 +69,8 @@ type Store interface {
 	// raft.ErrCompacted. If the log ends before i, there must be an error, too. Apart from testing
 	// these errors, Run never compacts beyond the latest snapshot.
 	//
-	// The effects of CreateSnapshot and Compact need not be durable before the next Save.
+	// The effects of CreateSnapshot and Compact need not be durable before the next Save. But a
+	// crash must not keep a compaction and lose the snapshot that covers it.
 	Compact(i uint64) error
 }
 
@@ -81,36 +99,86 @@ type PowerLoser interface {
 	LosePower() (Store, error)
 }
 
+// Interrupter is a Store whose process can end in the middle of a call. Run crashes it after each
+// step of Save, CreateSnapshot and Compact. If it is also a PowerLoser, Run cuts power there too.
+//
+// An interrupted Save may leave nothing, everything, or a prefix in this order: snapshot, entries,
+// hard state. A call that returns nil counts as complete. If your program repairs the store at start,
+// for example by removing a log that a snapshot has replaced, the adapter must do so too.
+type Interrupter interface {
+	Reopener
+	// FailAfter lets n more steps succeed. A step is a change of the disk, such as a write, a sync,
+	// a rename or a transaction. All later steps fail, although a failing write may store a part of
+	// its data. The store may then return an error, or panic.
+	//
+	// Run makes one more call, and then calls Reopen or LosePower. Both must end the failures.
+	//
+	// After a failed sync, a disk may show data that never become durable. So Run follows that Reopen
+	// with a power failure only if the error wraps an fs.PathError that names another step, as the
+	// errors of raftlog/memfs do.
+	FailAfter(n int)
+}
+
+// The reasons for skipped checks.
+const (
+	noReopener    = "not checked: the store is no storagetest.Reopener, so it may lose any data in a crash"
+	noPowerLoser  = "not checked: the store is no storagetest.PowerLoser; unless Reopen drops unsynced data, a missing sync goes unnoticed"
+	noInterrupter = "not checked: the store is no storagetest.Interrupter, so torn writes and a wrong order of writes go unnoticed"
+)
+
 // Run tests an implementation of Store, in subtests. Each call of open must return a new, empty
-// store. If the stores implement Reopener or PowerLoser, Run also tests which data survive a crash.
+// store. If the stores implement Reopener, PowerLoser or Interrupter, Run also tests which data
+// survive a crash. Otherwise it skips those subtests, and go test -v shows why.
 func Run(t *testing.T, open func(t *testing.T) Store) {
 	t.Helper()
-	outlives, losesPower := false, false
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			s := open(t)
-			defer func() { closeStore(t, s) }()
-			c.run(t, s)
-			_, outlives = s.(Reopener)
-			_, losesPower = s.(PowerLoser)
+			defer closeStore(t, s)
+			c.run(ruled{t, c.rule}, s)
 		})
 	}
-	if outlives {
-		t.Run("saved data survive a crash", func(t *testing.T) { testReopen(t, open(t).(Reopener)) })
+	t.Run("saved data survive a crash", func(t *testing.T) {
+		testReopen(ruled{t, rule.KeepAcknowledged}, as[Reopener](t, open(t), noReopener))
+	})
+	for _, w := range writes {
+		t.Run("saved data survive a power failure: "+w.name, func(t *testing.T) {
+			testPowerFailureAfterSave(ruled{t, rule.KeepAcknowledged}, as[PowerLoser](t, open(t), noPowerLoser), w)
+		})
+		t.Run("data that a restarted store returns survive a power failure: "+w.name, func(t *testing.T) {
+			testPowerFailureAfterRestart(ruled{t, rule.SyncAtStart}, as[PowerLoser](t, open(t), noPowerLoser), w)
+		})
 	}
-	if losesPower {
-		for _, w := range writes {
-			t.Run("saved data survive a power failure: "+w.name, func(t *testing.T) {
-				testPowerFailureAfterSave(t, open(t).(PowerLoser), w)
-			})
-			t.Run("data that a restarted store returns survive a power failure: "+w.name, func(t *testing.T) {
-				testPowerFailureAfterRestart(t, open(t).(PowerLoser), w)
-			})
-		}
-	}
+	t.Run("crashes", func(t *testing.T) { testCrashes(t, open) })
 	t.Run("random writes have the same result as in a simple model", func(t *testing.T) {
 		rapid.Check(t, func(rt *rapid.T) { testModel(rt, open(t)) })
 	})
+}
+
+// as returns the store as an optional interface. If it is none, as closes it and skips the test.
+func as[S Store](t *testing.T, s Store, reason string) S {
+	t.Helper()
+	optional, ok := s.(S)
+	if !ok {
+		closeStore(t, s)
+		t.Skip(reason)
+	}
+	return optional
+}
+
+// ruled is a tester whose failures name a rule and its fix.
+type ruled struct {
+	tester
+	rule rule.Rule
+}
+
+func (r ruled) Errorf(format string, args ...any) {
+	r.Helper()
+	text := strings.TrimRight(fmt.Sprintf(format, args...), "\n")
+	if r.rule == rule.ReadOnlyData {
+		text += "\n  Copy the log before you overwrite entries, and return slices without spare capacity."
+	}
+	r.tester.Errorf("%v\n  See %s", rule.Finding{Rule: r.rule, Text: text}, rule.Manual)
 }
 
 // tester is the part of testing.T that the cases need.
@@ -129,29 +197,30 @@ func closeStore(t tester, s Store) {
 type testCase struct {
 	name string
 	run  func(t tester, s Store)
+	rule rule.Rule
 }
 
 var cases = []testCase{
-	{"an empty storage has no entries and begins at 1", testEmpty},
-	{"a range includes its first index and excludes its last", testHalfOpen},
-	{"one entry is returned even if it is larger than the limit", testAtLeastOne},
-	{"entries are returned as long as their sizes fit exactly", testLimit},
-	{"entries before the first are compacted, those beyond the last unavailable", testBounds},
-	{"entries keep all fields", testFields},
-	{"large entries are stored completely", testLarge},
-	{"a new entry replaces the old one and all that follow it", testReplace},
-	{"entries that overlap the log replace only its end", testOverlap},
-	{"entries that leave a gap are refused", testGap},
-	{"the hard state keeps all fields", testHardState},
-	{"the configuration is that of the last snapshot", testConfState},
-	{"a created snapshot has the requested index and configuration, and the right term", testCreateSnapshot},
-	{"compaction drops a prefix and keeps the term of its last entry", testCompact},
-	{"a refused compaction changes nothing", testCompactRefused},
-	{"a snapshot replaces the whole log, even later entries", testSnapshotDiscardsLog},
-	{"a snapshot beyond the log leaves no gap", testSnapshotBeyond},
-	{"Save can store a snapshot together with the entries after it", testSnapshotWithEntries},
-	{"a snapshot that is not newer is refused and changes nothing", testSnapshotOutOfDate},
-	{"returned entries do not change when the log changes", testReturnedStays},
-	{"appending to a returned slice does not change the log", testAppendToReturned},
-	{"concurrent readers see a log without gaps", testConcurrent},
+	{"an empty storage has no entries and begins at 1", testEmpty, rule.ReadBack},
+	{"a range includes its first index and excludes its last", testHalfOpen, rule.ReadBack},
+	{"one entry is returned even if it is larger than the limit", testAtLeastOne, rule.ReadBack},
+	{"entries are returned as long as their sizes fit exactly", testLimit, rule.ReadBack},
+	{"entries before the first are compacted, those beyond the last unavailable", testBounds, rule.ReadBack},
+	{"entries keep all fields", testFields, rule.ReadBack},
+	{"large entries are stored completely", testLarge, rule.ReadBack},
+	{"a new entry replaces the old one and all that follow it", testReplace, rule.ReadBack},
+	{"entries that overlap the log replace only its end", testOverlap, rule.ReadBack},
+	{"entries that leave a gap are refused", testGap, rule.ReadBack},
+	{"the hard state keeps all fields", testHardState, rule.ReadBack},
+	{"the configuration is that of the last snapshot", testConfState, rule.SnapshotMatchesIndex},
+	{"a created snapshot has the requested index and configuration, and the right term", testCreateSnapshot, rule.SnapshotMatchesIndex},
+	{"compaction drops a prefix and keeps the term of its last entry", testCompact, rule.ReadBack},
+	{"a refused compaction changes nothing", testCompactRefused, rule.ReadBack},
+	{"a snapshot replaces the whole log, even later entries", testSnapshotDiscardsLog, rule.ReadBack},
+	{"a snapshot beyond the log leaves no gap", testSnapshotBeyond, rule.ReadBack},
+	{"Save can store a snapshot together with the entries after it", testSnapshotWithEntries, rule.ReadBack},
+	{"a snapshot that is not newer is refused and changes nothing", testSnapshotOutOfDate, rule.ReadBack},
+	{"returned entries do not change when the log changes", testReturnedStays, rule.ReadOnlyData},
+	{"appending to a returned slice does not change the log", testAppendToReturned, rule.ReadOnlyData},
+	{"concurrent readers see a log without gaps", testConcurrent, rule.ReadBack},
 }
