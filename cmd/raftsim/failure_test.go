@@ -40,7 +40,8 @@ func TestRunShrinksAndShowsFailure(t *testing.T) {
 	assert.Equal(t, exitViolation, status)
 	assert.Regexp(t, `^BROKEN in seed 1: linearizability\n(  .*\n)+  [0-9]+ actions, shrunk to [0-9]+:\n`, text)
 	assert.Contains(t, text, "raftsim view 1 -members 3 -time 2s\n")
-	assert.Contains(t, text, "1 run: one broke a rule\n")
+	assert.Regexp(t, `\n1 run: one broke a rule\n$`, text)
+	assert.NotContains(t, text, "how often")
 	for _, name := range []string{"trace.txt", "trace.html", "schedule.txt", "schedule_test.go"} {
 		assert.Contains(t, text, filepath.Join(out, "seed-1", name))
 		assert.FileExists(t, filepath.Join(out, "seed-1", name))

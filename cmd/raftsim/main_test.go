@@ -138,7 +138,7 @@ func TestRunReportsResultsAfterSignal(t *testing.T) {
 			}
 			require.NoError(t, cmd.Process.Signal(signal))
 			require.NoError(t, cmd.Wait())
-			assert.Regexp(t, `^stopped after [0-9]+ runs? of 1000000: no rule was broken( in them, but 1 had not ended)?\n`, stdout.String())
+			assert.Regexp(t, `\nstopped after [0-9]+ runs? of 1000000: no rule was broken( in them, but 1 had not ended)?\n$`, stdout.String())
 			assert.Contains(t, stdout.String(), "events/s per core")
 		})
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
@@ -103,22 +104,23 @@ func writeJSON(w io.Writer, v any) error {
 	return e.Encode(v)
 }
 
+// writeText ends with the verdict, so that it stays on the screen.
 func (r *runReport) writeText(w io.Writer) error {
 	out := bufio.NewWriter(w)
-	fmt.Fprintln(out, r.headline())
 	if r.machine {
-		fmt.Fprintf(out, "  on packages replica and raftlog, in %.1f s\n", r.Seconds)
+		fmt.Fprintf(out, "simulated packages replica and raftlog, in %.1f s\n", r.Seconds)
 	} else {
-		fmt.Fprintf(out, "  %s events, %s messages, %s requests of clients, %s of virtual time in %.1f s\n",
+		if len(r.Failures) == 0 { // the marks would push a failure off the screen
+			r.writeMarks(out)
+		}
+		fmt.Fprintf(out, "%s events, %s messages, %s requests of clients, %s of virtual time in %.1f s\n",
 			count(r.Events), count(r.Messages), count(r.Operations), virtual(r.VirtualSeconds), r.Seconds)
-		fmt.Fprintf(out, "  %s events/s per core, on %d\n", count(r.EventsPerCorePerSec), r.Parallel)
+		fmt.Fprintf(out, "%s events/s per core, on %s\n", count(r.EventsPerCorePerSec), advice.PlainCount(r.Parallel, "core"))
 	}
 	for _, seed := range r.Unfinished {
-		fmt.Fprintf(out, "  seed %d had not ended\n", seed)
+		fmt.Fprintf(out, "seed %d had not ended\n", seed)
 	}
-	if !r.machine {
-		r.writeMarks(out)
-	}
+	fmt.Fprintln(out, r.verdict())
 	return out.Flush()
 }
 
@@ -150,7 +152,7 @@ func (f *failure) describeFiles(flags string, machine bool) string {
 	return b.String()
 }
 
-func (r *runReport) headline() string {
+func (r *runReport) verdict() string {
 	runs := advice.PlainCount(r.Runs, "run")
 	if r.Interrupted {
 		runs = "stopped after " + runs
@@ -186,13 +188,40 @@ func virtual(seconds float64) string {
 	}
 }
 
-// writeMarks lists the situations (marks) that the runs reached, in columns.
+// writeMarks lists the situations (marks) that the runs reached, and the rules that they checked.
 func (r *runReport) writeMarks(w io.Writer) {
-	fmt.Fprintf(w, "reached %d of %d marks:\n", len(r.Marks), len(r.Marks)+len(r.Missing))
+	situations := map[string]uint64{}
+	checks := map[string]uint64{}
+	for name, n := range r.Marks {
+		if match := checkMark.FindStringSubmatch(name); match != nil {
+			checks[match[1]] = n
+		} else {
+			situations[name] = n
+		}
+	}
+	writeCounts(w, "how often each situation occurred:", situations)
+	writeCounts(w, "how often each rule was checked:", checks)
+	fmt.Fprintf(w, "reached %d of %d marks\n", len(r.Marks), len(r.Marks)+len(r.Missing))
+	if len(r.Missing) <= mostMissing {
+		for _, name := range r.Missing {
+			fmt.Fprintf(w, "  not reached: %s\n", checkMark.ReplaceAllString(name, `a check of the rule "$1"`))
+		}
+	}
+}
+
+// checkMark matches the marks that count the checks of a rule.
+var checkMark = regexp.MustCompile(`^(.*) (?:was|were) checked$`)
+
+// writeCounts writes a table in columns, unless it is empty.
+func writeCounts(w io.Writer, title string, counts map[string]uint64) {
+	if len(counts) == 0 {
+		return
+	}
+	fmt.Fprintln(w, title)
 	var cells []string
 	width := 0
-	for _, name := range sortedKeys(r.Marks) {
-		cells = append(cells, fmt.Sprintf("%7s  %s", count(r.Marks[name]), name))
+	for _, name := range sortedKeys(counts) {
+		cells = append(cells, fmt.Sprintf("%7s  %s", count(counts[name]), name))
 		width = max(width, len(cells[len(cells)-1]))
 	}
 	columns := max(1, 120/(width+2))
@@ -204,9 +233,7 @@ func (r *runReport) writeMarks(w io.Writer) {
 		}
 		fmt.Fprintln(w, strings.TrimRight(line.String(), " "))
 	}
-	if n := len(r.Missing); n > 0 && n <= mostMissing {
-		fmt.Fprintf(w, "not reached: %s\n", strings.Join(r.Missing, "; "))
-	}
+	fmt.Fprintln(w)
 }
 
 // The report lists the marks that no run has reached, but only if there are at most mostMissing.

@@ -89,9 +89,9 @@ func TestWatchdogIgnoresSlowSeed(t *testing.T) {
 
 func TestReportWithUnfinishedRun(t *testing.T) {
 	r := runReport{Unfinished: []uint64{1}}
-	assert.Equal(t, "no run has ended, so there is no result", r.headline())
+	assert.Equal(t, "no run has ended, so there is no result", r.verdict())
 	r.Runs = 2
-	assert.Equal(t, "2 runs: no rule was broken in them, but 1 had not ended", r.headline())
+	assert.Equal(t, "2 runs: no rule was broken in them, but 1 had not ended", r.verdict())
 }
 
 // hanging is a state machine whose first command hangs until the test ends it.
