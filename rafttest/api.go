@@ -164,6 +164,7 @@ func DrawFaults(seed uint64) *Faults { return sim.DrawFaults(seed) }
 type OptionError = cluster.OptionError
 
 // StateMachine is a user's deterministic state machine. Each start of a member creates a new one.
+// The simulator filters duplicate commands before Apply.
 //
 //	Apply(command []byte) (answer []byte)   executes a command
 //	Query(question []byte) (answer []byte)  answers a question, and does not change the state
@@ -294,7 +295,7 @@ type GoTest = schedule.GoTest
 //   - N is a number, Data a client's request, and Change a configuration change.
 //   - Message selects the message that is delivered or lost.
 //
-// For details, run go doc rafttest/internal/cluster.Action.
+// [ActionKind] explains each kind.
 type Action = cluster.Action
 
 // Selector describes a message by its contents, so that a replay finds the message even if other
@@ -308,36 +309,6 @@ type Selector = cluster.Selector
 // ActionKind says what an action does. String returns its name in a Schedule.
 type ActionKind = cluster.ActionKind
 
-// The kinds of actions. For their meanings, run go doc rafttest/internal/cluster.ActTick.
-const (
-	ActTick           = cluster.ActTick
-	ActLate           = cluster.ActLate
-	ActTimeout        = cluster.ActTimeout
-	ActDeliver        = cluster.ActDeliver
-	ActDrop           = cluster.ActDrop
-	ActDuplicate      = cluster.ActDuplicate
-	ActWrite          = cluster.ActWrite
-	ActApply          = cluster.ActApply
-	ActCrash          = cluster.ActCrash
-	ActPause          = cluster.ActPause
-	ActResume         = cluster.ActResume
-	ActRestart        = cluster.ActRestart
-	ActStart          = cluster.ActStart
-	ActStop           = cluster.ActStop
-	ActLose           = cluster.ActLose
-	ActCorrupt        = cluster.ActCorrupt
-	ActPropose        = cluster.ActPropose
-	ActRead           = cluster.ActRead
-	ActChange         = cluster.ActChange
-	ActTransfer       = cluster.ActTransfer
-	ActCampaign       = cluster.ActCampaign
-	ActForget         = cluster.ActForget
-	ActCompact        = cluster.ActCompact
-	ActUnreachable    = cluster.ActUnreachable
-	ActSnapshotDone   = cluster.ActSnapshotDone
-	ActSnapshotFailed = cluster.ActSnapshotFailed
-)
-
 // Violation describes a broken Rule. Detail says which values broke it. Members and
 // Cells are the places to look at. A Violation is an error.
 type Violation = cluster.Violation
@@ -345,53 +316,12 @@ type Violation = cluster.Violation
 // Cell is the place of an entry: an Index in the log of a Member.
 type Cell = trace.Cell
 
-// Rule is a property that must hold in every run.
+// Rule is a property that must hold in every run of the simulator.
+//
+// A bug in your state machine usually breaks StateMachineSafety, Linearizability or NoPanic. The
+// rules of [Watch] and [Program] are in
+// https://github.com/raft/raft/blob/main/docs/core/contract.md.
 type Rule = cluster.Rule
-
-// The rules. For meanings and paper sections, run go doc rafttest/internal/cluster.ElectionSafety.
-const (
-	ElectionSafety         = cluster.ElectionSafety
-	VoteRestriction        = cluster.VoteRestriction
-	LeaderAppendOnly       = cluster.LeaderAppendOnly
-	LogMatching            = cluster.LogMatching
-	LeaderCompleteness     = cluster.LeaderCompleteness
-	StateMachineSafety     = cluster.StateMachineSafety
-	CommittedIsDurable     = cluster.CommittedIsDurable
-	OnlyGrows              = cluster.OnlyGrows
-	MatchTruth             = cluster.MatchTruth
-	PromisesAreDurable     = cluster.PromisesAreDurable
-	ConfigurationSafety    = cluster.ConfigurationSafety
-	NoConfigGap            = cluster.NoConfigGap
-	PreVotePurity          = cluster.PreVotePurity
-	LeaseExclusivity       = cluster.LeaseExclusivity
-	ReadsAreFresh          = cluster.ReadsAreFresh
-	ReadsAreAnsweredOnce   = cluster.ReadsAreAnsweredOnce
-	ReadsAreConfirmed      = cluster.ReadsAreConfirmed
-	ReadKeysAreNew         = cluster.ReadKeysAreNew
-	Linearizability        = cluster.Linearizability
-	LeaderIsFollowed       = cluster.LeaderIsFollowed
-	Loyalty                = cluster.Loyalty
-	VotersWait             = cluster.VotersWait
-	AnswersFit             = cluster.AnswersFit
-	LeaderIsTold           = cluster.LeaderIsTold
-	QuorumKeepsLeader      = cluster.QuorumKeepsLeader
-	LateTicks              = cluster.LateTicks
-	TransferHoldsProposals = cluster.TransferHoldsProposals
-	BoundProposals         = cluster.BoundProposals
-	Limits                 = cluster.Limits
-	Invariants             = cluster.Invariants
-	NoPanic                = cluster.NoPanic
-	NoFalseAlarm           = cluster.NoFalseAlarm
-	OneLeader              = cluster.OneLeader
-	StableTerms            = cluster.StableTerms
-	JointExits             = cluster.JointExits
-	Convergence            = cluster.Convergence
-	Progress               = cluster.Progress
-	Calm                   = cluster.Calm
-	ReadsAreAnswered       = cluster.ReadsAreAnswered
-	TransfersSucceed       = cluster.TransfersSucceed
-	AckedWritesSurvive     = cluster.AckedWritesSurvive
-)
 
 // Many, as a limit of a Budget, allows any number of events.
 const Many = explore.Many

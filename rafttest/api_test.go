@@ -70,6 +70,23 @@ func TestAliasesQuoteTheirFields(t *testing.T) {
 	}
 }
 
+// The reference explains each rule and action as the simulator's own source does.
+func TestConstantsQuoteTheirComments(t *testing.T) {
+	comments := func(name string) map[string]string {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
+		require.NoError(t, err)
+		found := map[string]string{}
+		for n := range ast.Preorder(file) {
+			if spec, ok := n.(*ast.ValueSpec); ok {
+				found[spec.Names[0].Name] = spec.Doc.Text()
+			}
+		}
+		return found
+	}
+	assert.Equal(t, comments("internal/cluster/rules.go"), comments("rules.go"))
+	assert.Subset(t, comments("internal/cluster/action.go"), comments("actions.go"))
+}
+
 // membersOf returns the names of the fields and methods of a type.
 func membersOf(decls []ast.Decl, typ string) (names []string) {
 	for _, decl := range decls {

@@ -1,4 +1,26 @@
-// Package rafttest simulates clusters with faults, and checks Raft's guarantees after every event.
+// Package rafttest tests programs that use Raft, under crashes, partitions and other faults.
+//
+// # Which tool to use
+//
+// If you use the core, with your own storage, loop and transport:
+//
+//   - [github.com/raft/raft/rafttest/storagetest] tests your storage alone, also in crashes.
+//   - [Watch] checks the caller's contract inside your existing tests, with real files, sockets and time.
+//   - [Program] runs your real members in virtual time, under faults. It checks the contract,
+//     linearizability and recovery.
+//   - [Check] runs only your state machine, in the deterministic simulator.
+//
+// If you use package replica:
+//
+//   - [Machine] tests your state machine in simulated clusters.
+//   - [Cluster] gives the tests of your program real members, on a network and disks in memory.
+//
+// To test the protocol itself, use [Sim] for random runs, and [Explore] for an exhaustive search.
+//
+// # The simulator
+//
+// The simulator runs clusters with faults, and checks Raft's guarantees after every event.
+// [Rule] explains each of them.
 //
 // A run depends only on its Options, which include a seed. It has virtual time, one queue of
 // events, one goroutine and one source of random numbers. Networks lose, delay, reorder and repeat
@@ -13,9 +35,8 @@
 //		return v
 //	}
 //
-// If you use package replica, test your state machine with Machine, which runs the code of that
-// package. Cluster gives the tests of your program real members, on a network and disks in memory.
-// The rest of this page is for users of the core alone.
+// The simulator has its own storage, loop and transport. It repeats proposals, but filters duplicate
+// commands before your state machine. So a passing run does not show that your program handles them.
 //
 // Options.NewStateMachine creates your state machine. Options.Workload says what clients do
 // with it, and which answers are right. Without a Workload, clients send commands such as
@@ -32,6 +53,8 @@
 //	}
 //
 // To perform these steps yourself, use Capture, Schedule.Replay, Schedule.Shrink, Trace and Report.
+//
+// # Exhaustive search
 //
 // Explore does not depend on random choices. It visits all states that a small cluster can reach
 // within the limits of a Model, breadth first, with the same checks, and returns the shortest

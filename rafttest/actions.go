@@ -1,0 +1,63 @@
+package rafttest
+
+import "github.com/raft/raft/rafttest/internal/cluster"
+
+// The kinds of actions. The comments refer to the fields of an [Action].
+const (
+	// ActTick advances the clock of Member by N ticks, one by one. If Member is 0, it advances all
+	// clocks in turn.
+	ActTick ActionKind = cluster.ActTick
+	// ActLate advances the clock of Member by N ticks at once, as after a pause (TickN).
+	ActLate ActionKind = cluster.ActLate
+	// ActTimeout gives Member ticks until its role or term changes, but at most 3*ElectionTick of
+	// them. A leader gets only one tick.
+	ActTimeout ActionKind = cluster.ActTimeout
+	// ActDeliver delivers Message to its receiver.
+	ActDeliver ActionKind = cluster.ActDeliver
+	// ActDrop drops Message.
+	ActDrop ActionKind = cluster.ActDrop
+	// ActDuplicate copies Message.
+	ActDuplicate ActionKind = cluster.ActDuplicate
+	// ActWrite completes the N oldest pending writes of Member, and so makes them durable.
+	ActWrite ActionKind = cluster.ActWrite
+	// ActApply applies the N oldest batches of committed entries at Member; 0 means one.
+	ActApply ActionKind = cluster.ActApply
+	// ActCrash stops Member. Only the first N units of its pending writes reach its disk. A unit is
+	// a snapshot, an entry or a hard state.
+	ActCrash ActionKind = cluster.ActCrash
+	// ActPause suspends Member until ActResume, ActCrash or ActStop. ActResume ends the pause, and
+	// advances the clock of Member at once by all ticks that it has missed, and N more.
+	ActPause  ActionKind = cluster.ActPause
+	ActResume ActionKind = cluster.ActResume
+	// ActRestart restarts Member from its disk. N is a sum of the options RestartOtherPreVote (1)
+	// and RestartEmpty (2).
+	ActRestart ActionKind = cluster.ActRestart
+	// ActStart starts Member for the first time, with an empty disk.
+	ActStart ActionKind = cluster.ActStart
+	// ActStop stops Member because it was removed from the configuration.
+	ActStop ActionKind = cluster.ActStop
+	// ActLose destroys the disk of Member, which must be down. This id is never started again.
+	ActLose ActionKind = cluster.ActLose
+	// ActCorrupt damages the entry at index N on the disk of Member. Reading the entry then fails.
+	ActCorrupt ActionKind = cluster.ActCorrupt
+	// ActPropose proposes Data at Member. If N is 1, only a leader of Member's term may append it.
+	ActPropose ActionKind = cluster.ActPropose
+	// ActRead asks Member for a linearizable read. Data is passed to StateMachine.Query.
+	ActRead ActionKind = cluster.ActRead
+	// ActChange proposes Change at Member. If N is 1, only a leader of Member's term may append it.
+	ActChange ActionKind = cluster.ActChange
+	// ActTransfer asks Member for a transfer of leadership to Target.
+	ActTransfer ActionKind = cluster.ActTransfer
+	// ActCampaign tells Member to campaign.
+	ActCampaign ActionKind = cluster.ActCampaign
+	// ActForget tells Member to forget its leader.
+	ActForget ActionKind = cluster.ActForget
+	// ActCompact takes a snapshot of the applied state of Member, and compacts its log. The last N
+	// entries that the snapshot covers stay in the log.
+	ActCompact ActionKind = cluster.ActCompact
+	// ActUnreachable tells Member that messages to Target may be lost.
+	ActUnreachable ActionKind = cluster.ActUnreachable
+	// ActSnapshotDone and ActSnapshotFailed tell Member the outcome of its snapshot for Target.
+	ActSnapshotDone   ActionKind = cluster.ActSnapshotDone
+	ActSnapshotFailed ActionKind = cluster.ActSnapshotFailed
+)

@@ -1,0 +1,117 @@
+package rafttest
+
+import "github.com/raft/raft/rafttest/internal/cluster"
+
+// The rules of the simulator. Most safety rules are checked after every action, and most liveness
+// rules after the faults have ended. Sections are those of the Raft paper, or of Ongaro's thesis.
+const (
+	// ElectionSafety: in each term, at most one member becomes leader, and only once (§5.2).
+	ElectionSafety Rule = cluster.ElectionSafety
+	// VoteRestriction: a member grants votes and pre-votes only to candidates whose log is at least
+	// as up to date as its own (§5.4.1).
+	VoteRestriction Rule = cluster.VoteRestriction
+	// LeaderAppendOnly: a leader never removes or replaces entries of its log (§5.3).
+	LeaderAppendOnly Rule = cluster.LeaderAppendOnly
+	// LogMatching: logs with an entry of the same index and term are equal up to that entry (§5.3).
+	LogMatching Rule = cluster.LogMatching
+	// LeaderCompleteness: a leader's log has all entries committed in earlier terms (§5.4).
+	LeaderCompleteness Rule = cluster.LeaderCompleteness
+	// StateMachineSafety: if a member has committed or applied an entry at an index, no other
+	// member commits or applies a different one there (§5.4.3).
+	StateMachineSafety Rule = cluster.StateMachineSafety
+	// CommittedIsDurable: the entries that a leader commits are on the disks of a quorum. The
+	// entries that a member applies are on its own disk.
+	CommittedIsDurable Rule = cluster.CommittedIsDurable
+	// OnlyGrows: the term, the commit index, the applied index and Match never decrease.
+	OnlyGrows Rule = cluster.OnlyGrows
+	// MatchTruth: a follower has all entries that it acknowledges, and all that the leader believes
+	// it to have. These entries are on its disk, and equal to the leader's.
+	MatchTruth Rule = cluster.MatchTruth
+	// PromisesAreDurable: a message is sent only after the term, vote or entries that it promises
+	// are on disk.
+	PromisesAreDurable Rule = cluster.PromisesAreDurable
+	// ConfigurationSafety: all members get the same configuration from the same log. Each majority
+	// shares a member with each majority of the next configuration. Only one change is in progress
+	// at a time (thesis §4.1).
+	ConfigurationSafety Rule = cluster.ConfigurationSafety
+	// NoConfigGap: a candidate has applied every configuration change that it knows to be committed.
+	// Of all the changes in its log, only the last may be unapplied (thesis §4.1).
+	NoConfigGap Rule = cluster.NoConfigGap
+	// PreVotePurity: a member that asks for pre-votes, or answers such a request, changes neither
+	// its term nor its vote (thesis §9.6).
+	PreVotePurity Rule = cluster.PreVotePurity
+	// LeaseExclusivity: while a leader may serve reads by its lease, no member leads a later term,
+	// and none can be elected. To prevent an election, a quorum must have promised to grant no
+	// votes, and the leader must have told no member to campaign (thesis §6.4.1).
+	LeaseExclusivity Rule = cluster.LeaseExclusivity
+	// ReadsAreFresh: a read sees all entries committed before its request (thesis §6.4).
+	ReadsAreFresh Rule = cluster.ReadsAreFresh
+	// ReadsAreConfirmed: without a lease, a leader answers another member's read only if a quorum
+	// confirms that it leads: itself, that member, and those that have answered a heartbeat since.
+	ReadsAreConfirmed Rule = cluster.ReadsAreConfirmed
+	// ReadsAreAnsweredOnce: every answer to a read belongs to a read that waits for it.
+	ReadsAreAnsweredOnce Rule = cluster.ReadsAreAnsweredOnce
+	// ReadKeysAreNew: a member never uses the same key for two read requests, not even if it was
+	// removed and has returned with an empty disk.
+	ReadKeysAreNew Rule = cluster.ReadKeysAreNew
+	// Linearizability: a single machine could have given the same answers to the clients.
+	Linearizability Rule = cluster.Linearizability
+	// LeaderIsFollowed: a member follows a leader of its term that sends it a message (§5.2).
+	LeaderIsFollowed Rule = cluster.LeaderIsFollowed
+	// Loyalty: with check-quorum, a member that heard from its leader within the minimum election
+	// timeout grants no votes, unless that leader asked the candidate to campaign (thesis §4.2.3).
+	Loyalty Rule = cluster.Loyalty
+	// VotersWait: a member that has voted for another member does not campaign by its own timer
+	// within the minimum election timeout (§5.2).
+	VotersWait Rule = cluster.VotersWait
+	// AnswersFit: a heartbeat response has the context and the epoch of the heartbeat. If a member
+	// is removed and added again, the leader gives it a new epoch. Once the member knows the new
+	// epoch, it ignores messages with the old one.
+	AnswersFit Rule = cluster.AnswersFit
+	// LeaderIsTold: the library reports each change of leader, and each change of a member's role.
+	LeaderIsTold Rule = cluster.LeaderIsTold
+	// QuorumKeepsLeader: with check-quorum, a leader steps down if it has not heard from a quorum
+	// for two election timeouts (thesis §6.2).
+	QuorumKeepsLeader Rule = cluster.QuorumKeepsLeader
+	// LateTicks: if a member gets several ticks at once, as after a pause, these ticks start no
+	// election and make no leader step down. This gives the member time to handle the messages that
+	// arrived during the pause.
+	LateTicks Rule = cluster.LateTicks
+	// TransferHoldsProposals: during a transfer of leadership, the leader accepts no proposals and
+	// makes none of its own, so that the target can catch up (thesis §3.10).
+	TransferHoldsProposals Rule = cluster.TransferHoldsProposals
+	// BoundProposals: a proposal made with RawNode.ProposeIn(term, ...) is appended only in that
+	// term. If the proposer applies an entry of a later term without having applied the proposal,
+	// no member ever applies the proposal.
+	BoundProposals Rule = cluster.BoundProposals
+	// Limits: messages, windows and queues respect the limits of Config.
+	Limits Rule = cluster.Limits
+	// Invariants: RawNode.CheckInvariants finds no fault.
+	Invariants Rule = cluster.Invariants
+	// NoPanic: no code panics.
+	NoPanic Rule = cluster.NoPanic
+	// NoFalseAlarm: a member with an intact disk starts, and does not stop because of an error.
+	NoFalseAlarm Rule = cluster.NoFalseAlarm
+
+	// OneLeader: after faults end, one member leads, and the others follow it.
+	OneLeader Rule = cluster.OneLeader
+	// StableTerms: once a cluster has recovered from faults, its leader and its term do not change.
+	StableTerms Rule = cluster.StableTerms
+	// JointExits: if a joint configuration should end automatically, the leader proposes its end
+	// within a heartbeat interval, and this change is eventually applied.
+	JointExits Rule = cluster.JointExits
+	// Convergence: after faults end, all members finally hold and apply the same log.
+	Convergence Rule = cluster.Convergence
+	// Progress: after faults end, new writes and reads succeed.
+	Progress Rule = cluster.Progress
+	// Calm: a cluster at rest sends few messages.
+	Calm Rule = cluster.Calm
+	// ReadsAreAnswered: every read gets an answer or an error.
+	ReadsAreAnswered Rule = cluster.ReadsAreAnswered
+	// TransfersSucceed: in a cluster at rest, a transfer to a running voter makes it the leader,
+	// and the caller learns the result (thesis §3.10). In any cluster, the reported result of a
+	// transfer is correct, and only voters get MsgTimeoutNow.
+	TransfersSucceed Rule = cluster.TransfersSucceed
+	// AckedWritesSurvive: no acknowledged command is lost.
+	AckedWritesSurvive Rule = cluster.AckedWritesSurvive
+)
