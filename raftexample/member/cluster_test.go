@@ -19,11 +19,13 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/ports"
 	"github.com/raft/raft/raftexample/certs"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
 	"github.com/raft/raft/raftexample/raftnode"
+	"github.com/raft/raft/rafttest"
 )
 
 // patience is how long a test waits for a condition.
@@ -45,6 +47,8 @@ type cluster struct {
 	disks map[uint64]*vfs.MemFS
 	// authority signs the members' certificates. If it is nil, there is no TLS between them.
 	authority *certs.Authority
+	// watch checks that the members follow the contract of the core.
+	watch func(*raft.Config)
 }
 
 // newCluster starts members 1 to n of a new cluster.
@@ -72,6 +76,7 @@ func prepare(t *testing.T, base member.Config) *cluster {
 	c.base.TickInterval = 25 * time.Millisecond
 	c.base.Logger = logOnFailure(t)
 	c.base.RemovalGrace = 200 * time.Millisecond
+	c.watch = rafttest.Watch(t)
 	t.Cleanup(c.closeAll)
 	return c
 }
@@ -157,6 +162,7 @@ func (c *cluster) url(id uint64) string { return c.scheme + "://" + c.addrs[id] 
 func (c *cluster) config(id uint64) member.Config {
 	cfg := c.base
 	cfg.ID, cfg.Dir, cfg.ClientAddr = id, filepath.Join(c.dir, strconv.FormatUint(id, 10)), "127.0.0.1:0"
+	cfg.Logger = c.watched(id, cfg.Logger)
 	cfg.DialContext = c.links.dialer(c.addrs[id])
 	if disk, ok := c.disks[id]; ok {
 		cfg.FS = disk
@@ -175,7 +181,16 @@ func (c *cluster) config(id uint64) member.Config {
 	return cfg
 }
 
+// watched returns a logger that puts a member under rafttest.Watch. That works because Watch changes only the Logger
+// of a raft.Config, and a member passes its logger to the core unchanged.
+func (c *cluster) watched(id uint64, logger *slog.Logger) *slog.Logger {
+	core := &raft.Config{ID: id, Logger: logger}
+	c.watch(core)
+	return core.Logger
+}
+
 func (c *cluster) start(cfg member.Config) *member.Member {
+	cfg.Logger = c.watched(cfg.ID, cfg.Logger) // the test may have replaced the logger
 	m := must.Do(member.Start(c.t.Context(), cfg))
 	c.changing.Lock()
 	c.members[cfg.ID] = m

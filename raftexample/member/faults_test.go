@@ -26,6 +26,7 @@ import (
 	"github.com/raft/raft/raftexample/httpapi"
 	"github.com/raft/raft/raftexample/internal/must"
 	"github.com/raft/raft/raftexample/member"
+	"github.com/raft/raft/rafttest"
 )
 
 // links has the open connections between members, each with the addresses of both ends.
@@ -211,6 +212,8 @@ func TestPowerFailureKeepsAcknowledgedWrites(t *testing.T) {
 		for id := range c.disks {
 			c.shutdown(id)
 		}
+		// The members went on after their disks were copied. To Watch, the copies are restored backups.
+		c.watch = rafttest.Watch(t)
 		for id := range c.disks {
 			// The database is in memory, but the member checks the real disk for the database
 			// directory.
