@@ -1,0 +1,16 @@
+// Package realparts is a small key-value member with exchangeable parts. Its tests show that rafttest works with gRPC,
+// net/http, Pebble and bbolt. Copy what you need, but add TLS: these transports trust every caller.
+//
+//	member.go         the loop
+//	machine.go        the state machine
+//	requests.go       the calls of clients
+//	log.go            a raft.Storage on a Database: pebble.go or bolt.go
+//	peers.go          queues in front of a Transport: grpc.go or http.go
+//	pebblefs_test.go  puts Pebble on a simulated disk
+//	program_test.go   runs each pairing under rafttest.Program
+//	bugs_test.go      typical mistakes, and the rules that they break
+//
+// It is a module of its own, so that the library gains no dependency. In its directory, run:
+//
+//	GOWORK=off go test
+package realparts

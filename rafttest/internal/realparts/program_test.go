@@ -1,0 +1,81 @@
+package realparts
+
+import (
+	"context"
+	"strings"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2"
+	"go.etcd.io/bbolt"
+
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest"
+)
+
+// parts makes the Transport and the Database of a member.
+type parts struct {
+	transport func(Dialer) Transport
+	database  func(rafttest.Server) (Database, error)
+}
+
+func plainGRPC(dial Dialer) Transport { return NewGRPC(dial) }
+
+// quietLogger drops Pebble's routine messages.
+type quietLogger struct{ pebble.Logger }
+
+func (quietLogger) Infof(string, ...any) {}
+
+// pebbleOnFS has small memtables, so that crashes also hit flushes and compactions.
+func pebbleOnFS(s rafttest.Server) (Database, error) {
+	return OpenPebble(s.Dir, &pebble.Options{FS: pebbleFS{s.FS}, MemTableSize: 64 << 10, Logger: quietLogger{pebble.DefaultLogger}})
+}
+
+// boltInDir saves the time of real syncs, which Program cannot test.
+func boltInDir(s rafttest.Server) (Database, error) {
+	return OpenBolt(s.Dir, &bbolt.Options{NoSync: true, NoGrowSync: true})
+}
+
+func (p parts) start(s rafttest.Server) (rafttest.Process, error) {
+	db, err := p.database(s)
+	if err != nil {
+		return rafttest.Process{}, err
+	}
+	m, err := Start(Config{
+		ID: s.ID, Members: s.Members, Join: s.Join,
+		Listener: s.Listener, Transport: p.transport(s.Dial), Database: db,
+		SnapshotEvery: 20, Fail: s.Fail, Watch: s.Watch,
+	})
+	if err != nil {
+		return rafttest.Process{}, err
+	}
+	return rafttest.Process{
+		Do: func(ctx context.Context, command []byte) ([]byte, error) {
+			key, value, _ := strings.Cut(string(command), "=")
+			return nil, m.Put(ctx, key, value)
+		},
+		Query: func(ctx context.Context, key []byte) ([]byte, error) {
+			value, err := m.Get(ctx, string(key))
+			return []byte(value), err
+		},
+		Add:    m.Add,
+		Remove: m.Remove,
+		Closer: m,
+	}, nil
+}
+
+func TestProgram(t *testing.T) {
+	for _, tt := range []struct {
+		name  string
+		parts parts
+	}{
+		{"HTTP and bbolt", parts{NewHTTP, boltInDir}},
+		{"gRPC and bbolt", parts{plainGRPC, boltInDir}},
+		{"HTTP and Pebble", parts{NewHTTP, pebbleOnFS}},
+		{"gRPC and Pebble", parts{plainGRPC, pebbleOnFS}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			seeds := tier.Seeds(tier.Size(2, 20))
+			rafttest.Program{Start: tt.parts.start, Seed: seeds[0]}.Check(t, len(seeds))
+		})
+	}
+}
