@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +14,35 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/raftpb"
 )
+
+// start starts a member whose state machine is in memory. peers is nil for a member that joins a running cluster.
+func start(id uint64, disk raft.Storage, peers []raft.Peer, restore func(*raftpb.Snapshot)) (*raft.Node, error) {
+	// Without a Logger, the core cannot tell you about mistakes in your loop.
+	cfg := &raft.Config{ID: id, Storage: disk, Logger: slog.Default()}
+	switch snap, err := disk.Snapshot(); {
+	case err == nil:
+		restore(snap)
+		cfg.Applied = snap.GetMetadata().GetIndex() // or earlier commands are applied twice
+	case !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable):
+		return nil, err
+	}
+	// That error means "no snapshot yet" only if the log is still complete.
+	first, err := disk.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	if first > cfg.Applied+1 {
+		return nil, fmt.Errorf("the log is compacted up to %d, beyond its snapshot: replace this member", first-1)
+	}
+	stored, _, err := disk.InitialState()
+	if err != nil {
+		return nil, err
+	}
+	if stored.GetTerm() == 0 && peers != nil {
+		return raft.StartNode(cfg, peers)
+	}
+	return raft.RestartNode(cfg)
+}
 
 // drive runs a member until ctx ends or the member stops. The caller supplies the state machine
 // and the transport, which fills inbox and implements send.
@@ -81,7 +111,7 @@ func ExampleNode() {
 	var node *raft.Node
 	for id, inbox := range network {
 		disk := raft.NewMemoryStorage()
-		n, err := raft.StartNode(&raft.Config{ID: id, Storage: disk}, []raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}})
+		n, err := start(id, disk, []raft.Peer{{ID: 1}, {ID: 2}, {ID: 3}}, restore)
 		check(err)
 		defer n.Stop()
 		members.Go(func() { _ = drive(ctx, n, disk, inbox, send, restore, apply) })

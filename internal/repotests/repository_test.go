@@ -352,7 +352,7 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 	loop := function(t, "example_test.go", "drive")
 	for document, programs := range map[string][][]string{
 		"README.md": {strings.Split(strings.TrimSuffix(string(program), "\n"), "\n")},
-		filepath.Join("docs", "core", "start.md"): {loop},
+		filepath.Join("docs", "core", "start.md"): {function(t, "example_test.go", "start"), loop},
 		filepath.Join("docs", "program", "testing.md"): {
 			function(t, filepath.Join("examples", "counters", "simulation_test.go"), "TestCounters"),
 			function(t, filepath.Join("examples", "counters", "cluster_test.go"), "TestCountersSurviveFaults"),
