@@ -28,7 +28,8 @@ type Rand interface {
 	IntN(n int) int
 }
 
-// Config configures a member. Only ID and Storage are required. Defaults are safe in production.
+// Config configures a member. A new member needs only ID and Storage, and the defaults are safe in
+// production. A restart also needs Applied. Set a Logger, or you will not see the errors that only the log reports.
 type Config struct {
 	// ID identifies this member, and must not be None. A member that lost its disk needs a new id.
 	ID uint64
@@ -149,6 +150,7 @@ type Config struct {
 	Yield func()
 
 	// Logger receives this member's log messages. Errors that need an operator have level Error.
+	// So do mistakes of the caller, such as a missing ApplyConfChange.
 	// Important events, such as a new role, have level Info. Everything else has level Debug.
 	// Default: nothing is logged.
 	Logger *slog.Logger
@@ -174,7 +176,7 @@ type options struct {
 type ownOptions struct {
 	rand   Rand // may be nil
 	logger *slog.Logger
-	// stalls is nil unless errors recur. It is here because raft has no room for another pointer.
+	// stalls is usually nil. It is here because raft has no room for another pointer.
 	stalls *stalls
 }
 

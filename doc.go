@@ -103,14 +103,15 @@
 //
 // # Defaults
 //
-// Config{ID, Storage} is safe in production: pre-vote, check-quorum and step-down on removal are
+// The defaults of Config are safe in production: pre-vote, check-quorum and step-down on removal are
 // on, and queues have limits. The options that turn these three off begin with Disable.
 //
 // # Starting
 //
 // In a new cluster, call StartNode, or NewRawNode and Bootstrap, on every member, with the same
 // peers. To restart a member, or to join an existing cluster, call RestartNode, or NewRawNode
-// alone. A member that lost its disk must come back under a new id.
+// alone. Before a restart, restore the state machine, and set Config.Applied to its last index.
+// A member that lost its disk must come back under a new id.
 //
 // # Files
 //
@@ -131,6 +132,7 @@
 //	log*.go                   the log as one view over storage and memory
 //	arena.go                  allocates messages and entries in slabs, which are never reused
 //	validate.go               refuses messages of peers that break the protocol
+//	stall.go, misuse.go       log errors that recur, and mistakes of the caller
 //	hooks.go                  what other packages of this library may do beyond the API
 //	invariants.go             checks of the state, which tests run after every step
 //	clone.go, encode*.go      copy and encode a member, so that a search can branch and compare states

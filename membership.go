@@ -67,6 +67,7 @@ func (r *raft) applyConfChange(cc raftpb.ConfChangeI) error {
 	if r.failed != nil {
 		return r.failed
 	}
+	r.checkChangeIsOwed(cc)
 	next, err := r.conf.Next(cc.AsV2())
 	if err != nil {
 		return &ConfChangeError{Reason: err.Error()}

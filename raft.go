@@ -191,6 +191,7 @@ func newRaft(cfg *Config) (*raft, error) {
 		r.out.version++
 	}
 	r.forced = r.mayBeForced(max(stored.commit, log.firstIndex()-1))
+	r.noteReplay(cfg)
 	r.drawTimeout()
 	if cfg.LeaseReads && r.term > 0 {
 		// Just before the restart, this member may have promised a leader to grant no votes.

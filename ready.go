@@ -173,6 +173,9 @@ func (r *raft) accept(rd *Ready) {
 		r.log.handOutSnapshot()
 	}
 	if len(rd.CommittedEntries) > 0 {
+		if r.confIndex > r.log.applyingIndex {
+			r.noteOwedChanges(rd.CommittedEntries)
+		}
 		r.log.handOut(rd.CommittedEntries)
 	}
 }
@@ -267,6 +270,9 @@ func (r *raft) ackApply(index uint64) error {
 	}
 	if o := r.cfg.observer; o != nil {
 		o.ApplyAcked(index)
+	}
+	if r.confIndex > r.log.applied {
+		r.checkChangesAreApplied(index)
 	}
 	r.log.appliedTo(index)
 	if r.restored != nil && index >= r.restored.index {

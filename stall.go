@@ -20,6 +20,7 @@ type stalls struct {
 	campaign stall
 	// leader: this member refuses messages of a leader. rival: they come from a second leader.
 	leader, rival stall
+	misuse        misuse
 }
 
 // stall is an error that recurs. The numbers are ticks.
@@ -73,6 +74,7 @@ func (r *raft) setStalls(s *stalls) {
 func (r *raft) campaignRefused(err error) {
 	r.logger().Debug("cannot campaign", "err", err)
 	if !r.conf.IsVoter(r.id) {
+		r.checkFirstWrite(err)
 		return
 	}
 	s := r.stalls()
@@ -124,7 +126,11 @@ func (r *raft) rivalHeard(m *raftpb.Message, err error) {
 
 // freeStalls frees the memory of the stalls if all are over.
 func (r *raft) freeStalls() {
-	if s := r.own.stalls; s != nil && r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt) {
+	s := r.own.stalls
+	if s == nil || s.misuse.isNeeded(r.clock.now, r.log.applied) {
+		return
+	}
+	if r.clock.now >= max(s.campaign.endsAt, s.leader.endsAt, s.rival.endsAt) {
 		r.setStalls(nil)
 	}
 }

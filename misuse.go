@@ -1,0 +1,142 @@
+package raft
+
+import (
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/raft/raft/raftpb"
+)
+
+// misuse lets a member notice mistakes of its caller, and log each kind once. It never affects the protocol.
+// It is a part of stalls, so its slice is replaced instead of changed.
+type misuse struct {
+	// owed are the configuration changes that were handed out, and wait for ApplyConfChange.
+	owed []*raftpb.Entry
+	// Without Config.Applied, a caller may restore a later state, and skip the entries up to it by itself.
+	// replayedTo is then the commit index at start.
+	replayedTo uint64
+	// firstWrite recurs while the member cannot campaign because no write was ever acknowledged.
+	firstWrite stall
+	logged     mistakes
+}
+
+// mistakes is a set.
+type mistakes uint8
+
+const (
+	missingApplyConfChange mistakes = 1 << iota
+	misplacedApplyConfChange
+	missingAdvance
+)
+
+// firstWriteReportedAfter is a multiple of ElectionTick. The core cannot see whether a write is still under way,
+// so it waits far longer than a working disk needs for the few entries of Bootstrap.
+const firstWriteReportedAfter = 40
+
+func (m *misuse) isNeeded(now, applied uint64) bool {
+	return len(m.owed) > 0 || m.logged != 0 || applied < m.replayedTo || now < m.firstWrite.endsAt
+}
+
+func (r *raft) setMisuse(m misuse) {
+	if r.own.logger == silent {
+		return
+	}
+	s := r.stalls()
+	s.misuse = m
+	r.setStalls(&s)
+	r.freeStalls()
+}
+
+func (r *raft) logOnce(mistake mistakes, text string, attrs ...any) {
+	if m := r.stalls().misuse; m.logged&mistake == 0 {
+		m.logged |= mistake
+		r.setMisuse(m)
+		r.logger().Error(text, attrs...)
+	}
+}
+
+// noteReplay is called at start.
+func (r *raft) noteReplay(cfg *Config) {
+	if cfg.Applied == 0 && len(r.conf.Voters) > 0 && r.log.applied < r.log.committed {
+		r.setMisuse(misuse{replayedTo: r.log.committed})
+	}
+}
+
+// noteOwedChanges is called when committed entries with a configuration change are handed out.
+func (r *raft) noteOwedChanges(committed []*raftpb.Entry) {
+	m := r.stalls().misuse
+	m.owed = slices.Clip(m.owed)
+	for _, e := range committed {
+		if e.GetType() != raftpb.EntryNormal {
+			m.owed = append(m.owed, e)
+		}
+	}
+	r.setMisuse(m)
+}
+
+// checkChangeIsOwed is called before ApplyConfChange takes effect. A change that matches no owed one
+// stands for the first, because a caller may edit it.
+func (r *raft) checkChangeIsOwed(cc raftpb.ConfChangeI) {
+	// A caller may give a member a fixed configuration before it begins to work.
+	settingUp := r.clock.now == 0 && r.lead == None && r.log.applyingIndex == 0
+	switch m := r.stalls().misuse; {
+	case r.own.logger == silent:
+	case len(m.owed) > 0:
+		i := max(0, slices.IndexFunc(m.owed, func(e *raftpb.Entry) bool { return holdsChange(e, cc) }))
+		m.owed = slices.Concat(m.owed[:i], m.owed[i+1:])
+		r.setMisuse(m)
+	case !settingUp && r.wouldChangeConfig(cc):
+		r.logOnce(misplacedApplyConfChange, "ApplyConfChange was called without a committed change to apply, which can cause two leaders",
+			"remedy", "use ProposeConfChange, and call ApplyConfChange for its entry in CommittedEntries, before Advance or AckApply",
+			"change", raftpb.DescribeConfChange(cc), "applied", r.log.applied)
+	}
+}
+
+func holdsChange(e *raftpb.Entry, cc raftpb.ConfChangeI) bool {
+	held, err := raftpb.DecodeConfChange(e)
+	return err == nil && proto.Equal(held.AsV2(), cc.AsV2())
+}
+
+// checkChangesAreApplied is called before the entries up to index count as applied.
+func (r *raft) checkChangesAreApplied(index uint64) {
+	for m := r.stalls().misuse; len(m.owed) > 0 && m.owed[0].GetIndex() <= index; m = r.stalls().misuse {
+		skipped := m.owed[0]
+		m.owed = m.owed[1:]
+		r.setMisuse(m)
+		cc, err := raftpb.DecodeConfChange(skipped)
+		if err == nil && skipped.GetIndex() > m.replayedTo && !r.maySkipChanges() && r.wouldChangeConfig(cc) {
+			r.logOnce(missingApplyConfChange, "a configuration change was acknowledged without ApplyConfChange, so this member has the wrong voters",
+				"remedy", "call ApplyConfChange for each EntryConfChange and EntryConfChangeV2 in CommittedEntries, before Advance or AckApply",
+				"change", raftpb.DescribeConfChange(cc), "index", skipped.GetIndex())
+		}
+	}
+}
+
+// maySkipChanges reports whether a snapshot will replace the configuration, or the caller may leave changes out: see AppliedStorage.
+func (r *raft) maySkipChanges() bool {
+	_, edits := r.log.storage.(AppliedStorage)
+	return r.restored != nil || edits && len(r.conf.Voters) > 0
+}
+
+func (r *raft) wouldChangeConfig(cc raftpb.ConfChangeI) bool {
+	next, err := r.conf.Next(cc.AsV2())
+	return err == nil && !proto.Equal(next.ConfState(), r.conf.ConfState())
+}
+
+// checkFirstWrite is called if a member without a vote hears no leader. After Bootstrap, it becomes a voter only when
+// its first entries are durable and applied.
+func (r *raft) checkFirstWrite(err error) {
+	bootstrapping := r.log.durable == 0 && r.log.committed > 0 && r.log.snapshot == nil && r.log.lastID().term == 1
+	if !bootstrapping {
+		return
+	}
+	m := r.stalls().misuse
+	due := m.firstWrite.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), firstWriteReportedAfter)
+	r.setMisuse(m)
+	if due {
+		r.logOnce(missingAdvance, "this member cannot campaign, because its first Ready has not been acknowledged",
+			"remedy", "save each Ready, and then call Advance, or AckAppend with its Mark; if you do, check whether the disk hangs",
+			"ticks", r.clock.now)
+	}
+}
