@@ -59,6 +59,7 @@ func (n *Node) start(cfg raft.Config) (err error) {
 	defer n.rec.end()
 	n.rec.begin(KindStart)
 	n.rec.start(&cfg, reports)
+	bypassForWatch(&cfg)
 	if cfg.Storage != nil {
 		cfg.Storage = tap{storage: cfg.Storage, rec: n.rec}
 	}

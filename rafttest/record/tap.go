@@ -2,9 +2,11 @@ package record
 
 import (
 	"errors"
+	"log/slog"
 	"slices"
 
 	"github.com/raft/raft"
+	"github.com/raft/raft/internal/corehooks"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -12,6 +14,21 @@ import (
 type tap struct {
 	storage raft.Storage
 	rec     *recorder
+}
+
+// bypassForWatch lets rafttest.Watch read the Storage without the tap. A replay would not repeat those calls.
+func bypassForWatch(cfg *raft.Config) {
+	if cfg.Logger == nil {
+		return
+	}
+	if carrier, watched := cfg.Logger.Handler().(corehooks.Carrier); watched {
+		storage, observe := cfg.Storage, carrier.Observe
+		carrier.Observe = func(s corehooks.Start) corehooks.Observer {
+			s.Storage = storage
+			return observe(s)
+		}
+		cfg.Logger = slog.New(carrier)
+	}
 }
 
 func (t tap) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
