@@ -153,9 +153,6 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 
 // write sends a random command, and returns a question about it.
 func (r *run) write(s *server, timeout time.Duration) (question []byte, err error) {
-	if !s.isUp() {
-		return nil, errDown
-	}
 	command, question := r.history.command(r.Workload, r.clock.noise(sourceClient, s.id))
 	if err = r.request(s, cluster.Operation{Data: command}, timeout); err == nil {
 		r.history.remember(question)

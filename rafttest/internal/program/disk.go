@@ -52,15 +52,14 @@ func (d *disk) DiskClock() uint64 {
 	return d.clock
 }
 
-func (d *disk) SyncedSince(clock uint64) bool {
+func (d *disk) SyncedSince(clock uint64) (some, all bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	all = len(d.renamed) == 0
 	for _, at := range d.written {
-		if at > clock {
-			return false
-		}
+		all = all && at <= clock
 	}
-	return !d.used || d.synced > clock && len(d.renamed) == 0
+	return !d.used || d.synced > clock, all
 }
 
 func (d *disk) Open(name string, create bool) (raftlog.File, error) {

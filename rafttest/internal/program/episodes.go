@@ -205,10 +205,15 @@ func (r *run) slowDown() {
 	}
 	r.delayTo(s, 0.1+0.4*r.rand.Float64())
 	r.readWhileLagging()
-	r.repair()
-	r.cutOff(s)
-	r.readWhileLagging()
-	r.resetConnections(s)
+
+	// The append is lost, so the leader's answer to a read can arrive before the entry does.
+	for range 4 {
+		r.delayTo(s, 0.5)
+		question, _ := r.write(r.leader(), r.timeout())
+		r.repair()
+		r.resetConnections(s)
+		r.together(12, r.clock.units(0.08), func(int) { _ = r.read(s, question, r.timeout()/6) })
+	}
 }
 
 func (r *run) readWhileLagging() {

@@ -51,6 +51,8 @@ func (r *run) join() {
 // leave stops the removed member only when all others have applied a later write. Until then, they might need its vote.
 func (r *run) leave(s *server) {
 	r.note("member %d leaves", s.id)
+	r.stopClients()
+	r.stopClients = r.startClients()
 	s.leaving.Store(true)
 	r.changeMembers("Remove", s, func(ctx context.Context, api *Process) error { return api.Remove(ctx, s.id) })
 	r.requireRecovery()

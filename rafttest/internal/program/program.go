@@ -131,7 +131,7 @@ type run struct {
 func newRun(cfg Config, root string) *run {
 	cfg.Members = cmp.Or(cfg.Members, 3)
 	cfg.Workload = cluster.CompleteWorkload(cfg.Workload, false)
-	r := &run{Config: cfg, root: root}
+	r := &run{Config: cfg, root: root, stopClients: func() {}}
 	r.watch = watch.New(func(f rule.Finding) { r.fail(f) })
 	return r
 }
@@ -152,6 +152,7 @@ func (r *run) drive() {
 		r.addServer(id+1, initial, false)
 	}
 	r.warmUp()
+	r.traps.allowProbes()
 	for _, i := range r.rand.Perm(len(episodes)) {
 		if r.ctx.Err() == nil {
 			r.rand = r.clock.stream(sourceDriver, uint64(i))
@@ -171,7 +172,6 @@ func (r *run) perform(episode func(*run)) {
 	episode(r)
 	r.endFaults()
 	r.pause(0.25)
-	r.stopClients()
 	r.requireRecovery()
 	r.audit()
 }

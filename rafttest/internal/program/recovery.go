@@ -52,12 +52,9 @@ func (r *run) warmUp() {
 	writes, reads := r.tryAll(r.servers)
 	r.habits.learnedAt = r.clock.now()
 	failed := func(err error) bool { return err != nil }
-	r.habits.followersWrite = !slices.ContainsFunc(writes, failed)
-	r.habits.followersRead = !slices.ContainsFunc(reads, failed)
-	if r.journal.result().Crashes == 0 { // a follower that forwards a call means to serve it
-		r.habits.followersWrite = r.habits.followersWrite || r.watch.Missing(raftpb.MsgProp) > 0
-		r.habits.followersRead = r.habits.followersRead || r.watch.Missing(raftpb.MsgReadIndex) > 0
-	}
+	// A follower that forwards a call means to serve it.
+	r.habits.followersWrite = !slices.ContainsFunc(writes, failed) || r.watch.Missing(raftpb.MsgProp) > 0
+	r.habits.followersRead = !slices.ContainsFunc(reads, failed) || r.watch.Missing(raftpb.MsgReadIndex) > 0
 }
 
 func (r *run) measureElectionTimeout(s *server) {
@@ -93,6 +90,7 @@ func (r *run) requireRecovery() { r.requireProgress(rule.Recovery, "after the la
 // requireProgress fails the run unless the cluster serves a write and a read, and all members catch up.
 // absent may name a member that the others cannot reach.
 func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
+	r.stopClients()
 	began := time.Now()
 	var halfway map[uint64]watch.Status
 	for pause := 0.25; r.ctx.Err() == nil; pause = min(2*pause, 8) {

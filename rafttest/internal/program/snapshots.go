@@ -41,7 +41,6 @@ func (r *run) installSnapshot() {
 	r.repair()
 	r.await(4, r.traps.isSprung)
 	r.readWhileLagging()
-	r.stopClients()
 	r.endFaults()
 	r.requireRecovery()
 	r.audit()

@@ -61,12 +61,18 @@ func (t *traps) pass(m moment) {
 	}
 }
 
+func (t *traps) allowProbes() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.probes = map[watch.EventKind]int{}
+}
+
 // mayProbe counts a power failure after an unsynced write of this kind. A few are enough.
 func (t *traps) mayProbe(kind watch.EventKind) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.probes == nil {
-		t.probes = map[watch.EventKind]int{}
+		return false
 	}
 	t.probes[kind]++
 	return t.probes[kind] <= 2

@@ -91,7 +91,7 @@ func (m *member) checkPromises(before *writes, hs *raftpb.HardState, got stored)
 			got.last, before.promised.last)
 	case has == "":
 	case before.unsynced:
-		m.accuse(rule.SyncBeforeAck, "restarts with %s, but had acknowledged %s, without syncing all changes since that Ready", has, had)
+		m.accuse(rule.SyncBeforeAck, "restarts with %s, but had acknowledged %s; no file was synced between that Ready and its acknowledgement", has, had)
 	case before.promisedMark == 0 && m.server != Server(realServer{}):
 		m.accuse(rule.SyncAtStart, "restarts with %s, but at its previous start the Storage had returned %s", has, had)
 	case m.server == Server(realServer{}):

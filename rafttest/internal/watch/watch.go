@@ -56,8 +56,8 @@ type Server interface {
 	Crashed() bool
 	// DiskClock returns a number that grows with each operation of the disk.
 	DiskClock() uint64
-	// SyncedSince reports whether a file was synced since that time of the DiskClock, and no later change awaits a sync.
-	SyncedSince(clock uint64) bool
+	// SyncedSince reports whether a file was synced since that time of the DiskClock, and whether all changes were.
+	SyncedSince(clock uint64) (some, all bool)
 	// Notice is called when an event occurs. It may crash the server.
 	Notice(Event)
 }
@@ -69,7 +69,7 @@ type Event struct {
 	Number uint64
 	// Peer is the receiver, for SendsSnapshot.
 	Peer uint64
-	// Unsynced is set for an acknowledgement if Server.SyncedSince was false for its Ready.
+	// Unsynced is set for an acknowledgement if nothing was synced since its Ready, or a change awaits a sync.
 	Unsynced bool
 }
 
@@ -132,10 +132,10 @@ func IsAttached(cfg *raft.Config) bool {
 // realServer is a server whose disk and crashes cannot be seen.
 type realServer struct{}
 
-func (realServer) Crashed() bool           { return false }
-func (realServer) DiskClock() uint64       { return 0 }
-func (realServer) SyncedSince(uint64) bool { return true }
-func (realServer) Notice(Event)            {}
+func (realServer) Crashed() bool                       { return false }
+func (realServer) DiskClock() uint64                   { return 0 }
+func (realServer) SyncedSince(uint64) (some, all bool) { return true, true }
+func (realServer) Notice(Event)                        {}
 
 func (c *Cluster) lock() { c.mu.Lock() }
 

@@ -110,8 +110,9 @@ func (ws *writes) promise(mark uint64, disk Server) (events []Event) {
 		if w.mark > ws.promisedMark {
 			ws.promised = w.result
 			ws.promisedMark = w.mark
-			ws.unsynced = !disk.SyncedSince(w.offeredAt)
-			events = append(events, Event{Kind: w.kind, Unsynced: ws.unsynced})
+			some, all := disk.SyncedSince(w.offeredAt)
+			ws.unsynced = !some
+			events = append(events, Event{Kind: w.kind, Unsynced: !some || !all})
 		}
 	}
 	return events

@@ -1,0 +1,115 @@
+package program_test
+
+import (
+	"encoding/json"
+	"log/slog"
+	"path/filepath"
+
+	"google.golang.org/protobuf/proto"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftlog"
+)
+
+// syncFilter is a file system that can drop the syncs of files.
+type syncFilter struct {
+	raftlog.FS
+	drops bool
+}
+
+type filteredFile struct {
+	raftlog.File
+	filter *syncFilter
+}
+
+func (s *syncFilter) Open(name string, create bool) (raftlog.File, error) {
+	f, err := s.FS.Open(name, create)
+	if err != nil {
+		return nil, err
+	}
+	return filteredFile{File: f, filter: s}, nil
+}
+
+func (f filteredFile) Sync() error {
+	if f.filter.drops {
+		return nil
+	}
+	return f.File.Sync()
+}
+
+func (c *caller) openLog() (err error) {
+	c.syncs = &syncFilter{FS: c.FS}
+	if c.has("real files") {
+		c.syncs = &syncFilter{FS: raftlog.OS(), drops: true}
+	}
+	if c.has("an unsynced file") {
+		if _, err := c.FS.Open(filepath.Join(c.Dir, "never-synced"), true); err != nil {
+			return err
+		}
+	}
+	if names, _ := c.FS.List(c.Dir); len(names) > 0 && c.has("no sync at start") {
+		c.syncs.drops = true
+		defer func() { c.syncs.drops = false }()
+	}
+	c.disk, err = raftlog.Open(c.Dir, raftlog.Options{FS: c.syncs, Synchronous: true, FileSize: 64 << 10, Logger: slog.New(slog.DiscardHandler)})
+	if err == nil {
+		c.log = c.disk.Group(1)
+	}
+	return err
+}
+
+func (c *caller) save(rd raft.Ready) error {
+	switch {
+	case c.has("no HardState"):
+		rd.HardState = nil
+	case c.has("no vote") && rd.HardState != nil:
+		rd.HardState = proto.CloneOf(rd.HardState)
+		rd.HardState.Vote = 0
+	case c.has("syncs only entries"):
+		c.syncs.drops = len(rd.Entries) == 0
+	case c.has("HardState first"):
+		if err := c.write(raft.Ready{HardState: rd.HardState}); err != nil {
+			return err
+		}
+	case c.has("HardState last"):
+		if err := c.write(raft.Ready{Snapshot: rd.Snapshot, Entries: rd.Entries}); err != nil {
+			return err
+		}
+		rd = raft.Ready{HardState: rd.HardState}
+	}
+	return c.write(rd)
+}
+
+func (c *caller) write(rd raft.Ready) error {
+	var batch raftlog.Batch
+	if err := batch.Save(c.log, rd.Snapshot, rd.Entries, rd.HardState); err != nil || batch.Size() == 0 {
+		return err
+	}
+	return c.disk.Write(&batch)
+}
+
+func (c *caller) compact() error {
+	if c.applied < c.snapshotAt+20 || c.has("never compacts") {
+		return nil
+	}
+	data, err := json.Marshal(c.counts)
+	if err != nil {
+		return err
+	}
+	index, conf, upTo := c.applied, c.conf, c.applied-5
+	if c.has("compacts beyond the snapshot") {
+		index, upTo = c.applied-1, c.applied
+	}
+	if c.has("nil ConfState") {
+		conf = nil
+	}
+	var batch raftlog.Batch
+	if err := batch.CreateSnapshot(c.log, index, conf, data); err != nil {
+		return err
+	}
+	if err := batch.Compact(c.log, upTo); err != nil {
+		return err
+	}
+	c.snapshotAt = index
+	return c.disk.Write(&batch)
+}

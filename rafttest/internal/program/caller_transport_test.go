@@ -1,0 +1,90 @@
+package program_test
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"net"
+
+	"google.golang.org/protobuf/encoding/protodelim"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/raftpb"
+)
+
+func (c *caller) send(messages []*raftpb.Message) {
+	for _, m := range messages {
+		queue := c.queues[m.To]
+		if queue == nil {
+			queue = make(chan *raftpb.Message, 64)
+			c.queues[m.To] = queue
+			c.running.Go(func() { c.stream(queue) })
+		}
+		if len(queue) == cap(queue) && !c.has("waits for a full queue") {
+			c.report(m)
+			continue
+		}
+		select {
+		case queue <- m:
+		case <-c.ctx.Done():
+		}
+	}
+}
+
+// report always says that a snapshot has failed, because this transport has no receipts.
+func (c *caller) report(m *raftpb.Message) {
+	if m.Type == raftpb.MsgSnap && !c.has("no ReportSnapshot") {
+		c.node.ReportSnapshot(m.To, raft.SnapshotFailure)
+	}
+}
+
+func (c *caller) stream(queue chan *raftpb.Message) {
+	var conn net.Conn
+	for {
+		select {
+		case <-c.ctx.Done():
+			return
+		case m := <-queue:
+			conn = c.transmit(conn, m)
+			if c.has("repeats messages") && m.Type != raftpb.MsgProp {
+				conn = c.transmit(conn, m)
+			}
+			c.report(m)
+		}
+	}
+}
+
+// transmit returns the connection for the next message, or nil.
+func (c *caller) transmit(conn net.Conn, m *raftpb.Message) net.Conn {
+	if conn == nil {
+		var err error
+		if conn, err = c.Dial(c.ctx, fmt.Sprintf("member-%d:7000", m.To)); err != nil {
+			return nil
+		}
+		context.AfterFunc(c.ctx, func() { conn.Close() })
+	}
+	if _, err := protodelim.MarshalTo(conn, m); err != nil && !c.has("never reconnects") {
+		conn.Close()
+		return nil
+	}
+	return conn
+}
+
+func (c *caller) accept() {
+	for {
+		conn, err := c.Listener.Accept()
+		if err != nil {
+			return
+		}
+		c.running.Go(func() {
+			defer conn.Close()
+			defer context.AfterFunc(c.ctx, func() { conn.Close() })()
+			for in := bufio.NewReader(conn); ; {
+				m := &raftpb.Message{}
+				if protodelim.UnmarshalFrom(in, m) != nil || c.node.Step(c.ctx, m) != nil {
+					return
+				}
+			}
+		})
+	}
+}

@@ -1,0 +1,226 @@
+package program_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/stretchr/testify/assert"
+	"github.com/stretchr/testify/require"
+
+	"github.com/raft/raft"
+	"github.com/raft/raft/internal/testing/race"
+	"github.com/raft/raft/internal/testing/tier"
+	"github.com/raft/raft/rafttest/internal/program"
+	"github.com/raft/raft/rafttest/internal/rule"
+)
+
+func quirks(list string) []string { return strings.Split(list, ", ") }
+
+// requireFound runs up to 20 seeds, until a failure names the rule as broken or as its likeliest cause.
+func requireFound(t *testing.T, cfg program.Config, want rule.Rule) *program.Failure {
+	t.Helper()
+	var last *program.Failure
+	for range 20 {
+		if f := program.Run(t, cfg).Failure; f != nil {
+			assert.Less(t, strings.Count(f.String(), "\n"), 23, "a failure fits on one screen")
+			if f.Rule == want || len(f.Suspects) > 0 && f.Suspects[0].Rule == want {
+				t.Logf("seed %d: %v", cfg.Seed, f)
+				return f
+			}
+			last = f
+		}
+		cfg.Seed++
+	}
+	t.Fatalf("no failure names %s; the last one was: %v", want, last)
+	return nil
+}
+
+// The tests of Watch and TestBeginnersMistakes plant bugs for the other rules.
+func TestProgramFindsBugs(t *testing.T) {
+	tier.LongWithRace(t)
+	for _, tt := range []struct {
+		quirks string
+		want   rule.Rule
+	}{
+		{"HardState first", rule.WriteOrder},
+		{"no vote", rule.KeepAcknowledged},
+		{"no sync at start", rule.SyncAtStart},
+		{"a joiner bootstraps", rule.SamePeers},
+		{"syncs only entries", rule.SyncBeforeAck},
+		{"no Advance", rule.AckEveryReady},
+		{"ignores Ready.Snapshot", rule.ApplyInOrder},
+		{"waits for a full queue", rule.KeepRunning},
+		{"proposes again", rule.ProposeOnce},
+		{"answers at once", rule.AnswerAfterApply},
+		{"no WaitApplied", rule.ReadAfterIndex},
+		{"no ReadIndex, only the leader serves", rule.ReadAfterIndex},
+		{"never reconnects", rule.DeliverEventually},
+	} {
+		t.Run(tt.quirks, func(t *testing.T) { requireFound(t, callerWith(nil, quirks(tt.quirks)...), tt.want) })
+	}
+}
+
+// These are the twins of the planted bugs.
+func TestProgramPassesCorrectCallers(t *testing.T) {
+	for _, tt := range []struct {
+		quirks   string
+		members  int
+		syncTime time.Duration
+	}{
+		{"HardState last, repeats messages", 3, 0},
+		{"a worker, separate acknowledgements, followers commit", 3, 2 * time.Millisecond},
+		{"no Applied, skips applied entries, slow ticks", 2, time.Millisecond},
+		{"proposes again, skips duplicates", 3, 0},
+		{"only the leader serves", 5, 0},
+		{"real files, an unsynced file", 3, 0},
+		{"never compacts", 1, 0},
+		{"no Watch", 3, 0},
+	} {
+		t.Run(tt.quirks, func(t *testing.T) {
+			var logged errorLog
+			cfg := callerWith(logged.logger(), quirks(tt.quirks)...)
+			cfg.Members, cfg.SyncTime = tt.members, tt.syncTime
+			for _, cfg.Seed = range tier.Seeds(tier.Size(1, 20)) {
+				result := program.Run(t, cfg)
+				require.True(t, result.Failure == nil, "seed %d: %v", cfg.Seed, result.Failure)
+				assert.Greater(t, min(result.Writes, result.Reads, 10*result.Crashes), 30)
+				assert.Equal(t, 1, result.Joins*result.Linearizable)
+				if tt.members >= 3 && result.Watched > 0 {
+					assert.Positive(t, result.Snapshots)
+				}
+			}
+			assert.NotRegexp(t, "ApplyConfChange|Advance", logged.String())
+		})
+	}
+}
+
+// errorLog collects what the cores log at level Error.
+type errorLog struct{ strings.Builder }
+
+func (e *errorLog) logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(e, &slog.HandlerOptions{Level: slog.LevelError}))
+}
+
+// No common mistake with the core is silent. Each row names the cheapest tool that reports it.
+func TestBeginnersMistakes(t *testing.T) {
+	tier.LongWithRace(t)
+	const core, storage, watch, faults = "the core's log", "an error of raftlog", "Watch", "Program"
+	for _, tt := range []struct{ mistake, quirks, reporter, report string }{
+		{"no Advance", "", core, "its first Ready has not been acknowledged"},
+		{"no ApplyConfChange", "", core, "acknowledged without ApplyConfChange"},
+		{"Advance before ApplyConfChange", "", core, "called without a committed change"},
+		{"ApplyConfChange without a proposal", "", core, "called without a committed change"},
+		{"no AckApply", "", core, "committed and not applied"},
+		{"an index for Mark", "", core, "wrong acknowledgement"},
+		{"Advance before the write", "", watch, "WriteBeforeAck"},
+		{"a worker calls Advance while the next Ready waits", "a worker", watch, "WriteBeforeAck"},
+		{"no HardState", "real files", watch, "KeepAcknowledged"},
+		{"reuses the buffer", "", watch, "ReadOnlyData"},
+		{"no Applied", "", faults, "ResumeAtApplied"},
+		{"compacts beyond the snapshot", "", faults, "CompactBehindSnapshot"},
+		{"no ReportSnapshot", "", faults, "ReportSnapshots"},
+	} {
+		t.Run(tt.mistake, func(t *testing.T) {
+			if race.Enabled && tt.report == "ReadOnlyData" {
+				t.Skip("this mistake is a data race")
+			}
+			var logged errorLog
+			unwatched := callerWith(logged.logger(), tt.mistake, "no Watch")
+			watched := callerWith(nil, tt.mistake, tt.quirks)
+			watched.SyncTime = time.Millisecond
+			switch tt.reporter {
+			case core:
+				program.Run(t, unwatched)
+				assert.Contains(t, logged.String(), tt.report)
+			case storage:
+				assert.Regexp(t, "raftlog.*"+tt.report, program.Run(t, unwatched).Failure)
+			case watch:
+				assert.Equal(t, rule.Rule(tt.report), requireFound(t, watched, rule.Rule(tt.report)).Rule)
+			case faults:
+				requireFound(t, watched, rule.Rule(tt.report))
+			}
+		})
+	}
+}
+
+type closerFunc func() error
+
+func (f closerFunc) Close() error { return f() }
+
+func waitForever() { select {} }
+
+func TestProgramNamesWrongSetups(t *testing.T) {
+	type call = func(context.Context, []byte) ([]byte, error)
+	doing := func(do call) func(*program.Process) { return func(p *program.Process) { p.Do = do } }
+	for _, tt := range []struct {
+		name    string
+		server  func(*program.Server)
+		process func(*program.Process)
+		want    string
+	}{
+		{name: "no Do", process: doing(nil), want: "rule Setup: Start must return"},
+		{name: "no write succeeds", want: "rule Setup: .*no member serves a write.*: not today",
+			process: doing(func(context.Context, []byte) ([]byte, error) { return nil, errors.New("not today") })},
+		{name: "a panic", want: `Do panics with "oops" on member \d, in .*program_test.go`,
+			process: doing(func(context.Context, []byte) ([]byte, error) { panic("oops") })},
+		{name: "Close hangs", want: `(?s)rule CleanShutdown: Close has not returned.*waitForever`, process: func(p *program.Process) {
+			p.Closer = closerFunc(func() error {
+				waitForever()
+				return nil
+			})
+		}},
+		{name: "a leak", want: `(?s)rule CleanShutdown: \d+ goroutines outlive Close.*waitForever`, process: func(*program.Process) { go waitForever() }},
+		{name: "a goroutine that ends late", want: "<nil>", process: func(*program.Process) { go time.Sleep(time.Minute) }},
+		{name: "another id", server: func(s *program.Server) { s.ID = 1 }, want: "rule Setup: .*use Server.ID"},
+		{name: "a copy of the Config is watched", want: "rule Setup: member 1 is not watched", server: func(s *program.Server) {
+			watch := s.Watch
+			s.Watch = func(cfg *raft.Config) { watch(new(*cfg)) }
+		}},
+		{name: "a URL is dialed", want: `a member dialed "http://member-`, server: func(s *program.Server) {
+			dial := s.Dial
+			s.Dial = func(ctx context.Context, address string) (net.Conn, error) { return dial(ctx, "http://"+address) }
+		}},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			cfg := callerWith(nil)
+			start := cfg.Start
+			cfg.Start = func(s program.Server) (program.Process, error) {
+				if tt.server != nil {
+					tt.server(&s)
+				}
+				p, err := start(s)
+				if tt.process != nil {
+					tt.process(&p)
+				}
+				return p, err
+			}
+			assert.Regexp(t, tt.want, fmt.Sprint(program.Run(t, cfg).Failure))
+		})
+	}
+}
+
+func TestProgramNamesAHang(t *testing.T) {
+	program.Hurry(t)
+	var mu sync.Mutex
+	result := program.Run(t, program.Config{Start: func(program.Server) (program.Process, error) {
+		mu.Lock()
+		defer mu.Unlock()
+		time.Sleep(time.Second)
+		return program.Process{}, nil
+	}})
+	assert.Regexp(t, `(?s)rule VirtualTime.*Mutex.Lock in .*program_test.go.*a mutex is held`, result.Failure)
+}
+
+func TestProgramRefusesABubble(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		assert.Regexp(t, "inside synctest.Test", program.Run(t, callerWith(nil)).Failure)
+	})
+}
