@@ -52,6 +52,8 @@ func goroutinesOf(bubble string) (found []goroutine) {
 var (
 	traceHead = regexp.MustCompile(`^goroutine (\d+) [^\[]*\[([^,\]]*)(?:.*synctest bubble (\d+))?`)
 	traceCall = regexp.MustCompile(`(?m)^(\S+)\(.*\)\n\t(.+:\d+)`)
+	// majorVersion matches the end of an import path such as pebble/v2.
+	majorVersion = regexp.MustCompile(`/v\d+\.`)
 	// plumbing matches the functions that only wait on behalf of their callers.
 	plumbing = regexp.MustCompile(`^(panic$|(runtime|sync|time|internal|context|io|bufio|net|os|syscall|testing)[./])|` +
 		`/rafttest/internal/(memnet|watch|program)\.|/raft\.\(\*Node\)\.(wait|call|post)$`)
@@ -63,7 +65,8 @@ func parseGoroutine(trace string) (g goroutine) {
 	}
 	g.guarded = strings.Contains(trace, ".runGuarded(")
 	for _, call := range traceCall.FindAllStringSubmatch(trace, -1) {
-		g.place = fmt.Sprintf("%s (%s)", path.Base(call[1]), path.Base(call[2]))
+		function := majorVersion.ReplaceAllString(call[1], ".")
+		g.place = fmt.Sprintf("%s (%s)", path.Base(function), path.Base(call[2]))
 		if !plumbing.MatchString(call[1]) {
 			break
 		}

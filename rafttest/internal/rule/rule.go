@@ -73,7 +73,7 @@ var Fixes = map[Rule]string{
 	AckEveryReady:    "Call Advance after each Ready, or both AckAppend(rd.Mark) and AckApply with the index of the applied entry or snapshot.",
 	ApplyInOrder:     "Replace the whole state by Ready.Snapshot, then apply each of CommittedEntries once, in order and deterministically.",
 	ApplyConfChanges: "Call ApplyConfChange once for each committed EntryConfChange and EntryConfChangeV2, before you acknowledge it, also after a restart.",
-	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them.",
+	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy the bytes that a database only lends.",
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
 	ProposeOnce:      "Propose a command again only after ErrProposalDropped, or use ProposeIn, or let the state machine skip ids that it has seen.",
 	AnswerAfterApply: "Answer a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",

@@ -155,7 +155,7 @@ func (l *link) change(m *raftpb.Message, entries []digest) string {
 
 func (l *link) describeChange(got fact) string {
 	if got.part == partEntry {
-		return "its Entries differ"
+		return "its Entries differ (or their memory changed before they were sent: rule ReadOnlyData)"
 	}
 	var closest []string
 	for sent := range l.sent {
@@ -167,7 +167,7 @@ func (l *link) describeChange(got fact) string {
 		}
 	}
 	if closest == nil {
-		return fmt.Sprintf("none had a %v for this member", got.kind)
+		return fmt.Sprintf("none had a %v for this member (or the sender has restarted without Watch)", got.kind)
 	}
 	return "the most similar message differs in " + strings.Join(closest, " and ")
 }
