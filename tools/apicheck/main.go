@@ -104,7 +104,11 @@ func (a api) brokenBy(present api) (broken []string) {
 		// apidiff does not look into a type of another package. So compare each alias at its target.
 		for _, name := range former.Scope().Names() {
 			from, to := target(former, name), target(now, name)
-			if from == nil || to == nil || to.Pkg() == now || from.Name() != to.Name() {
+			if from == nil || to == nil || from.Name() != to.Name() {
+				continue
+			}
+			// A type may replace its alias only if programs could not name the alias's target.
+			if to.Pkg() == now && !strings.Contains(from.Pkg().Path(), "/internal/") {
 				continue
 			}
 			broken = append(broken, incompatible(from.Pkg(), to.Pkg(), to.Name())...)

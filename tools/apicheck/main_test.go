@@ -39,6 +39,8 @@ func TestChanges(t *testing.T) {
 		{"a new method of an interface", "type I interface{ A() }", "", "type I interface{ A(); B() }", "", "I.B: added"},
 		{"a moved type", field + method + use, "", alias + use, field + method, ""},
 		{"a moved type without its method", field + method, "", alias, field, "(*T).M: removed"},
+		{"a type instead of its alias", alias + use, field + method, field + method + use, "", ""},
+		{"a type instead of its alias, without its method", alias, field + method, field, "", "(*T).M: removed"},
 		{"another field behind an alias", alias, field, alias, "type T struct{ A string }", "T.A: changed"},
 		{"a removed internal function", alias, field + use, alias, field, ""},
 	} {
