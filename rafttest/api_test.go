@@ -60,7 +60,7 @@ func TestAliasesQuoteTheirFields(t *testing.T) {
 	}
 	qualifier := regexp.MustCompile(`\b(?:cluster|marks)\.([A-Z])`)
 	unexported := regexp.MustCompile(`\n\n\t// [a-z]`) // the comment of the first such field
-	for typ, pkg := range map[string]string{"Options": "sim", "Faults": "sim", "Setup": "cluster", "Workload": "cluster", "Model": "explore", "Budget": "explore"} {
+	for typ, pkg := range map[string]string{"Setup": "cluster", "Workload": "cluster", "Model": "explore", "Budget": "explore"} {
 		_, fields, found := strings.Cut(read(filepath.Join("internal", pkg, "*.go")), "type "+typ+" struct {")
 		require.True(t, found, typ)
 		fields, _, _ = strings.Cut(fields, "\n}")

@@ -1,0 +1,192 @@
+package rafttest
+
+import (
+	"time"
+
+	"github.com/raft/raft/rafttest/internal/sim"
+	"github.com/raft/raft/rafttest/trace"
+)
+
+// The types in this file mirror those of package sim. Aliases would hide their members from go doc.
+
+// Sim is one simulated run, with virtual time, one queue of events and one source of random
+// numbers. Equal Options give equal runs.
+type Sim struct{ inner *sim.Sim }
+
+// New prepares a run.
+func New(o Options) (*Sim, error) {
+	inner, err := sim.New(o.internal())
+	if err != nil {
+		return nil, err
+	}
+	return &Sim{inner: inner}, nil
+}
+
+// Run performs the whole run, in rounds. Each round has a time with faults, and then a time without
+// them, in which the cluster must recover. The run ends at the first broken [Rule].
+func (s *Sim) Run() Result { return Result(s.inner.Run()) }
+
+// Result is the result of a run.
+type Result struct {
+	Seed uint64
+	// Violation is the first broken rule. It is nil if the run passed or was stopped.
+	Violation *Violation
+	// Stopped: Pulse.Stop ended the run early.
+	Stopped bool
+	// Undecided: it is unknown whether the answers to the clients were right, because the check
+	// took longer than ten seconds. No rule is known to be broken.
+	Undecided bool
+	// Events is the number of actions, Messages the number of messages sent.
+	Events, Messages uint64
+	// VirtualTime is the duration of the run in virtual time.
+	VirtualTime time.Duration
+	// Commits is the highest committed index. Operations is the number of client requests.
+	Commits, Operations uint64
+}
+
+// Capture performs a run, and returns its result and a schedule that repeats it.
+//
+// Some rules, such as that the cluster recovers, are checked only after the faults have ended. If
+// the run breaks such a rule, Schedule.Fair is set. A replay of a fair schedule ends all faults
+// after the last action, and then checks that the cluster recovers.
+//
+// If no schedule reproduces the failure, Schedule.Rule is "". To see such a failure again, repeat
+// the run with the same options.
+func Capture(o Options) (Result, *Schedule, error) {
+	result, s, err := sim.Capture(o.internal())
+	return Result(result), s, err
+}
+
+// Trace performs a run, and returns its result and all its events. Equal options give equal traces.
+func Trace(o Options) (Result, *trace.Trace, error) {
+	result, t, err := sim.Trace(o.internal())
+	return Result(result), t, err
+}
+
+// Options say what to simulate. All fields have defaults.
+type Options struct {
+	// Seed decides everything that is not set here.
+	Seed uint64
+	// Members is the initial number of members, 1 to 9; 0 means a random number.
+	Members int
+	// Duration is the virtual time with faults; 0 means 6 seconds. It is divided into rounds. At
+	// the end of each round, the faults stop for a while, and the cluster must recover.
+	Duration time.Duration
+	// Faults are the rates of faults; nil means random rates, each of which is 0 for some seeds.
+	Faults *Faults
+	// Setup configures the cluster; nil means a random one. Options.Seed replaces Setup.Seed.
+	// Options.Members replaces Setup.Members, unless Options.Members is 0.
+	Setup *Setup
+
+	// NewStateMachine creates the state machine of one member; nil means a map from keys to values.
+	NewStateMachine func() StateMachine
+	// Workload says what clients do, and which answers are right; nil means that clients write and
+	// read a few keys. If Workload is nil and NewStateMachine is set, answers are not checked.
+	Workload *Workload
+
+	// Marks, if set, counts interesting situations in the run, for example lost snapshots.
+	Marks *Marks
+	// Pulse, if set, shows other goroutines the progress of the run.
+	Pulse *Pulse
+}
+
+func (o Options) internal() sim.Options {
+	converted := sim.Options{
+		Seed:            o.Seed,
+		Members:         o.Members,
+		Duration:        o.Duration,
+		Faults:          (*sim.Faults)(o.Faults),
+		Setup:           o.Setup,
+		NewStateMachine: o.NewStateMachine,
+		Workload:        o.Workload,
+		Marks:           o.Marks,
+	}
+	if o.Pulse != nil {
+		converted.Pulse = &o.Pulse.inner
+	}
+	return converted
+}
+
+// Faults are the rates of faults. Drop, Duplicate, Reorder and Late are probabilities for each
+// message. Other rates are faults per second of virtual time in the whole cluster, at most 1000,
+// unless their comments say otherwise.
+type Faults struct {
+	// Drop loses a message. Duplicate delivers a message twice. Reorder lets later messages
+	// overtake a message. Late delays a message for seconds, so that it may arrive after changes of
+	// term or restarts.
+	Drop, Duplicate, Reorder, Late float64
+	// Delay is the mean delay of a message.
+	Delay time.Duration
+	// Uneven gives each link and each type of message its own rates of Drop, Duplicate, Reorder and
+	// Late. It also makes some disks faster and some slower.
+	Uneven bool
+	// SnapshotLoss is the probability that a snapshot is lost, in [0, 1].
+	SnapshotLoss float64
+	// Partition cuts links in one of these patterns:
+	//
+	//   - two separate sides, or two sides with one common member
+	//   - one direction only
+	//   - a ring of overlapping majorities, a chain, or a star
+	//   - a single link
+	//
+	// Flap cuts and heals one link again and again.
+	Partition, Flap float64
+
+	// Crash stops a member, and restarts it after a while. CrashLoop does so several times in a
+	// row. CrashAll stops all members at once. CrashMidway is the probability, for each write, that
+	// the member crashes before the write is complete.
+	Crash, CrashLoop, CrashAll, CrashMidway float64
+	// Pause suspends a member for a while.
+	Pause float64
+	// OtherOptions is the share of restarts after which the member uses the opposite PreVote
+	// setting.
+	OtherOptions float64
+
+	// SlowDisk is the mean time of a write, SlowApply the mean time to apply a batch. If SlowDisk is
+	// not 0, a run may end with a time in which every write takes about an election timeout or longer.
+	SlowDisk, SlowApply time.Duration
+	// WriteError makes a write fail, which stops the member. LoseDisk destroys a disk. CorruptDisk
+	// damages one entry on a disk.
+	WriteError, LoseDisk, CorruptDisk float64
+
+	// Drift is the largest difference between the speeds of two clocks, in [0, 1): with 0.2, a tick
+	// takes from 0.9 to 1.1 times its exact length. With LeaseReads, Drift is limited to what the
+	// leases allow.
+	//
+	// Burst gives a member many ticks at once. Starve gives a member no ticks for a while.
+	Drift         float64
+	Burst, Starve float64
+	// TickPairs is the probability, at each start of a member, that the member gets its ticks two
+	// at a time from then on, as if its caller were late.
+	TickPairs float64
+
+	// Change proposes configuration changes. Transfer moves leadership. Compact compacts logs. Poke
+	// makes members campaign or forget their leader.
+	Change, Transfer, Compact, Poke float64
+
+	// DropEpoch makes the transport drop Message.Epoch during the whole run. The seed decides from
+	// which messages, unless Setup.DropEpoch does. Random faults never include it.
+	DropEpoch bool
+}
+
+// Validate returns an [OptionError] for the first rate that is out of range.
+func (f *Faults) Validate() error { return (*sim.Faults)(f).Validate() }
+
+// DrawFaults returns the default faults of a run with this seed. Change them to vary the run.
+func DrawFaults(seed uint64) *Faults { return (*Faults)(sim.DrawFaults(seed)) }
+
+// Pulse lets other goroutines watch and stop a run. The zero value is ready for use by one run.
+type Pulse struct{ inner sim.Pulse }
+
+// Stop ends the run soon, with Result.Stopped. It may be called before the run begins.
+func (p *Pulse) Stop() { p.inner.Stop() }
+
+// Beats returns the number of actions started.
+func (p *Pulse) Beats() uint64 { return p.inner.Beats() }
+
+// Doing describes the last action started.
+func (p *Pulse) Doing() string { return p.inner.Doing() }
+
+// Judging reports whether the run is over and the answers to the clients are being checked, which
+// takes up to ten seconds and much memory.
+func (p *Pulse) Judging() bool { return p.inner.Judging() }
