@@ -143,12 +143,12 @@ type Machine struct {
 	at        replica.Position
 	changed   bool       // Apply, Restore or Resume has run
 	capturing sync.Mutex // an FSM expects one call of Snapshot at a time
-	sinkIDs   sinkIDs
+	sinkIDs   *sinkIDs
 }
 
 // New wraps an FSM. A raft.BatchingFSM gets its commands through ApplyBatch, one at a time.
 // To have its Apply called instead, pass struct{ raft.FSM }{fsm}.
-func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm} }
+func New(fsm raft.FSM) *Machine { return &Machine{fsm: fsm, sinkIDs: &sinkIDs{}} }
 
 // Progress returns what the Commit of a replica.Persistent must store with the state.
 func (m *Machine) Progress() Progress { return m.progress }
