@@ -3,6 +3,8 @@ package raftlog
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/reuse"
 	"github.com/raft/raft/raftpb"
@@ -24,6 +26,8 @@ type batchRecord struct {
 	// sequence is the record's position, from 1, among those records of its group that must be
 	// written in order. It is 0 if the order of the record does not matter.
 	sequence uint64
+	// lacksConf marks a first snapshot for which no configuration was known.
+	lacksConf bool
 }
 
 // Size returns the size of the records in bytes. It is 0 for an empty batch.
@@ -43,7 +47,7 @@ func (b *Batch) Reset() {
 // stored too. It should be small, such as the name of a file.
 //
 // The error is raft.ErrSnapOutOfDate if the log already has a snapshot at this index or a later
-// one. Save also refuses entries that would leave a gap in the log.
+// one. Save also refuses entries that would leave a gap in the log, or replace compacted ones.
 func (b *Batch) Save(g *Group, snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
 	tail, err := g.tail.after(snap, entries)
 	if g.removed {
@@ -58,6 +62,7 @@ func (b *Batch) Save(g *Group, snap *raftpb.Snapshot, entries []*raftpb.Entry, h
 		if err := b.add(g, &record{kind: kindInstall, snapshot: snap}); err != nil {
 			return err
 		}
+		g.addedConfs = addedConfs{snapshot: confOf(snap)}
 	}
 	g.tail = tail
 	for len(entries) > 0 {
@@ -120,6 +125,11 @@ func inOneRecord(entries []*raftpb.Entry) int {
 // InitialState returns its configuration. The data should be small, such as a file name, because
 // the log stores them. The entries stay in the log until Compact removes them.
 //
+// cs is the configuration after that entry, as returned by ApplyConfChange. nil or an empty one means
+// that it is unchanged since the last snapshot or SetConfState, written or not. A member cannot
+// restart without a configuration. So Log.Write refuses a first snapshot that has none, unless
+// SetConfState or Group.SetApplied was called before the write.
+//
 // The error is:
 //   - raft.ErrSnapOutOfDate if there already is a snapshot at this index or later;
 //   - raft.ErrCompacted if the index lies before FirstIndex()-1;
@@ -132,11 +142,32 @@ func (b *Batch) CreateSnapshot(g *Group, index uint64, cs *raftpb.ConfState, dat
 	if err != nil {
 		return fmt.Errorf("raftlog: group %d: create a snapshot at %d: %w", g.id, index, err)
 	}
-	snap := &raftpb.Snapshot{Data: data, Metadata: &raftpb.SnapshotMetadata{Index: index, Term: term, ConfState: cs}}
+	inherits := isEmptyConf(cs)
+	conf := confState{index: index, conf: proto.CloneOf(cs)}
+	if inherits {
+		conf = g.addedConfs.list.at(index, g.addedConfs.snapshot)
+	}
+	return b.addSnapshot(g, entryID{term: term, index: index}, data, conf, inherits)
+}
+
+// addSnapshot adds a snapshot of the group itself. inherits says that conf was not given with it.
+func (b *Batch) addSnapshot(g *Group, at entryID, data []byte, conf confState, inherits bool) error {
+	snap := &raftpb.Snapshot{Data: data, Metadata: &raftpb.SnapshotMetadata{Index: at.index, Term: at.term, ConfState: conf.conf}}
 	if err := b.add(g, &record{kind: kindSnapshot, snapshot: snap}); err != nil {
 		return err
 	}
-	g.tail.snapshot = index
+	g.addedConfs.snapshot = conf
+	g.addedConfs.inheritor = nil
+	if inherits {
+		g.addedConfs.inheritor = snap
+	}
+	if isEmptyConf(conf.conf) && g.tail.snapshot == 0 && !g.setsConfs.Load() {
+		// SetConfState may still follow, so only the write can refuse the snapshot. The tail stays,
+		// so that the caller can then try the same index again.
+		b.records[len(b.records)-1].lacksConf = true
+		return nil
+	}
+	g.tail.snapshot = at.index
 	return nil
 }
 
@@ -158,6 +189,7 @@ func (b *Batch) Compact(g *Group, index uint64) error {
 	}
 	b.mustAdd(g, &record{kind: kindCompact, at: entryID{term: term, index: index}})
 	g.tail.start = index
+	g.addedConfs.list.compact(index)
 	return nil
 }
 
@@ -165,7 +197,20 @@ func (b *Batch) Compact(g *Group, index uint64) error {
 // that keep their state on disk themselves: see Group.SetApplied. Write the batch before the state
 // machine makes the effect of that entry durable. Other state machines need only CreateSnapshot.
 func (b *Batch) SetConfState(g *Group, index uint64, cs *raftpb.ConfState) error {
-	return b.add(g, &record{kind: kindConfState, at: entryID{index: index}, conf: cs})
+	conf := confState{index: index, conf: proto.CloneOf(cs)}
+	if err := b.add(g, &record{kind: kindConfState, at: entryID{index: index}, conf: conf.conf}); err != nil {
+		return err
+	}
+	g.setsConfs.Store(true)
+	added := &g.addedConfs
+	added.list.truncate(index)
+	added.list = append(added.list, conf)
+	if !added.outdatesSnapshot(index) {
+		return nil
+	}
+	// A second record for the same index replaces the first.
+	meta := added.inheritor.Metadata
+	return b.addSnapshot(g, entryID{term: meta.Term, index: meta.Index}, added.inheritor.Data, conf, true)
 }
 
 // SetNote stores any data as the group's note. The new note replaces the last one. A received

@@ -2,8 +2,8 @@ package raftlog
 
 import (
 	"fmt"
-	"slices"
 	"sync"
+	"sync/atomic"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/prefetch"
@@ -29,6 +29,12 @@ type Group struct {
 	mu sync.Mutex
 	groupState
 	applied uint64 // see SetApplied
+
+	// The goroutine that runs the group owns addedConfs.
+	addedConfs addedConfs
+	// setsConfs is true once SetApplied or Batch.SetConfState has shown that the caller stores its
+	// configurations apart from its snapshots.
+	setsConfs atomic.Bool
 }
 
 // groupTail describes the group's log as it will be when all records that were added to batches are
@@ -56,6 +62,7 @@ func (g *Group) SetApplied(i uint64) error {
 		return fmt.Errorf("raftlog: group %d: applied up to %d, the log is [%d, %d]: %w", g.id, i, g.start.index+1, g.index.last, err)
 	}
 	g.applied = i
+	g.setsConfs.Store(true)
 	return nil
 }
 
@@ -69,7 +76,7 @@ func (g *Group) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
 	}
 	conf := g.snapshot.GetMetadata().GetConfState()
 	if g.applied > 0 {
-		conf = g.confAt(g.applied)
+		conf = g.confs.at(g.applied, confOf(g.snapshot)).conf
 	}
 	if !g.hasHard && g.applied == 0 {
 		return nil, conf, nil
@@ -203,12 +210,6 @@ func (g *Group) read(lo, hi, maxBytes uint64) (entries []*raftpb.Entry, whole bo
 	return rd.entries, true, nil
 }
 
-// confState is a configuration, and the index of the entry after which it is in force.
-type confState struct {
-	index uint64
-	conf  *raftpb.ConfState
-}
-
 // stateKind names a part of a group's state. Each part is written separately.
 type stateKind int
 
@@ -228,7 +229,7 @@ type groupState struct {
 	lost     bool    // the group has lost data; then groupState.note describes the damage
 	start    entryID // the entry before the first one in the log
 	snapshot *raftpb.Snapshot
-	confs    []confState // sorted by index
+	confs    confList
 	note     []byte
 	index    index
 	// at[k] is the number of the oldest file that is needed for part k of the state.
@@ -259,20 +260,6 @@ func (s *groupState) term(i uint64) uint64 {
 		return s.start.term
 	}
 	return s.index.spans[s.index.find(i)].term
-}
-
-// confAt returns the configuration after entry i: the last one stored for an index up to i.
-func (s *groupState) confAt(i uint64) *raftpb.ConfState {
-	best := confState{}
-	if m := s.snapshot.GetMetadata(); m.GetIndex() <= i {
-		best = confState{index: m.GetIndex(), conf: m.GetConfState()}
-	}
-	for _, c := range s.confs {
-		if c.index <= i && c.index >= best.index {
-			best = c
-		}
-	}
-	return best.conf
 }
 
 // apply updates the state for a record, which was written at this position.
@@ -310,7 +297,7 @@ func (s *groupState) apply(files *files, r *record, at position) {
 			s.hold(files, stateStart, at.file)
 		}
 	case kindConfState:
-		s.confs = slices.DeleteFunc(s.confs, func(c confState) bool { return c.index >= r.at.index })
+		s.confs.truncate(r.at.index)
 		if len(s.confs) == 0 {
 			s.hold(files, stateConfs, at.file)
 		}
@@ -391,12 +378,7 @@ func (s *groupState) compact(files *files, start entryID) {
 	s.dropRecent(start.index)
 	s.index.compact(files, start.index)
 	s.start = start
-	// Of the configurations up to the start of the log, only the last one is still needed.
-	n := 0
-	for n+1 < len(s.confs) && s.confs[n+1].index <= start.index {
-		n++
-	}
-	s.confs = slices.Delete(s.confs, 0, n)
+	s.confs.compact(start.index)
 }
 
 // resize reduces the estimated size when the group's log shrinks to the given number of entries.

@@ -272,6 +272,8 @@ func (l *Log) checkGroups() error {
 				id, g.index.spans[k].first, g.index.end(k))}
 		}
 		g.tail = groupTail{start: g.start.index, last: g.index.last, snapshot: g.snapshot.GetMetadata().GetIndex()}
+		g.addedConfs = addedConfs{list: slices.Clone(g.confs), snapshot: confOf(g.snapshot)}
+		g.setsConfs.Store(len(g.confs) > 0)
 	}
 	if damage != nil {
 		l.opts.Logger.Error("Some groups have lost data", "groups", lost, "error", damage)
