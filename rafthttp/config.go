@@ -134,7 +134,8 @@ type Config struct {
 
 	// Logger logs at three levels. Default: no logging.
 	//   - Info: a connection to a peer was made or lost, or a snapshot was transferred.
-	//   - Warn: something was refused, a snapshot failed, or a connection replaced an open one.
+	//   - Warn: something was refused, proposals were dropped, a snapshot failed, or a connection
+	//     replaced an open one.
 	//   - Error: an operator must act, because this member was removed, or because a message or
 	//     snapshot is too large.
 	Logger *slog.Logger
@@ -162,11 +163,12 @@ type Config struct {
 	// twice their size. It may receive one snapshot from each peer at the same time.
 	MaxSnapshotData int
 
-	// QueueLength limits the messages in the queue of each stream. Default 4096.
+	// QueueLength limits the messages in the queue of each stream, except proposals. Default 4096.
 	QueueLength int
 
 	// QueueBytes limits the memory that entries use in the queue of each stream, in bytes. An empty
-	// queue accepts a message of any size. Default 64 MiB.
+	// queue accepts a message of any size. Forwarded proposals may use the same amount again, so
+	// that they take no space from appends. Default 64 MiB.
 	QueueBytes int
 
 	// BatchBytes is the encoded size at which a batch of messages is written, even if more messages

@@ -32,6 +32,10 @@
 // message. StreamStats.LastTooLarge and a log line at level Error name the message and the limit.
 // Members tell each other their MaxFrameSize, so a sender applies the receiver's limit, too.
 //
+// Raft does not repeat the proposals that a follower forwards. They wait for a slow leader until they
+// fill Config.QueueBytes; each message counts about 350 bytes more than its data. The Transport drops
+// further ones, and all that have no connection. It logs a warning at most every 10 s for each reason.
+//
 // # The server
 //
 // The application provides the http.Server. The server must speak HTTP/1.1, which is its default.

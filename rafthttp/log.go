@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/raft/raft/raftpb"
 )
 
 // logInterval is the shortest time between two lines with the same key in a limitedLog.
@@ -42,4 +44,28 @@ func (l *limitedLog) due(key string) (skipped uint64, due bool) {
 	}
 	l.lines[key] = line{at: now}
 	return last.skipped, true
+}
+
+// dropReason says why proposals were dropped.
+type dropReason string
+
+const (
+	dropFull    dropReason = "the queue is full; keep fewer proposals in flight, or raise Config.QueueBytes"
+	dropDown    dropReason = "there is no connection to the peer"
+	dropUnknown dropReason = "the receiver is not a peer; call AddPeer"
+)
+
+// warnIfProposal logs the loss of m if it is a proposal.
+func (t *Transport) warnIfProposal(m *raftpb.Message, reason dropReason) {
+	if m.Type == raftpb.MsgProp {
+		t.warnOfDroppedProposals(m.To, 1, reason)
+	}
+}
+
+// warnOfDroppedProposals logs the loss of so many messages with proposals, unless Stop caused it.
+func (t *Transport) warnOfDroppedProposals(peer uint64, messages int, reason dropReason) {
+	if messages > 0 && t.ctx.Err() == nil {
+		t.log.logByKey(slog.LevelWarn, string(reason), "dropped forwarded proposals, which Raft does not send again",
+			"peer", peer, "messages", messages, "reason", string(reason))
+	}
 }

@@ -126,10 +126,12 @@ func (p *peer) send(m *raftpb.Message) {
 	switch w.push(m) {
 	case pushFull:
 		w.count(func(s *StreamStats) { s.DroppedFull++ })
+		p.t.warnIfProposal(m, dropFull)
 		p.t.reports.unreachable(p.id)
 	case pushDown:
 		// Report nothing: the writer has already reported that the connection failed.
 		w.count(func(s *StreamStats) { s.DroppedDown++ })
+		p.t.warnIfProposal(m, dropDown)
 	}
 }
 

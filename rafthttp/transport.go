@@ -136,6 +136,7 @@ func (t *Transport) RemovePeer(id uint64) {
 // Send queues messages for the members named in To, in order, and returns at once. Do not change
 // the messages afterwards, because the Transport reads them until they are written. If Send cannot
 // queue a message, it drops and counts it, and Raft.ReportUnreachable reports the loss.
+// Appends may overtake a backlog of proposals. Dropped proposals also cause a warning in the log.
 //
 // For a MsgSnap, Send acts like SendSnapshot without a body. Snapshot.Data may exceed
 // Config.MaxFrameSize, but not Config.MaxSnapshotData.
@@ -201,6 +202,7 @@ func (t *Transport) receiver(m *raftpb.Message) (*peer, bool) {
 	p, ok := t.peers[m.To]
 	if !ok {
 		t.droppedUnknown.Add(1)
+		t.warnIfProposal(m, dropUnknown)
 		t.reports.unreachable(m.To)
 		if m.Type == raftpb.MsgSnap {
 			t.reports.snapshot(m.To, raft.SnapshotFailure)

@@ -88,6 +88,7 @@ func (w *streamWriter) count(change func(*StreamStats)) {
 // dropWaiting drops the queued messages. The queue refuses new ones until there is a connection.
 func (w *streamWriter) dropWaiting() {
 	w.count(func(s *StreamStats) { s.DroppedDown += uint64(w.setDown()) })
+	w.t.warnOfDroppedProposals(w.p.id, w.lostProposals, dropDown)
 }
 
 // connectAndWrite connects, and writes until the connection ends. It returns how long the
@@ -226,6 +227,8 @@ type batch struct {
 	// buf holds encoded messages that are not written yet, and count is their number.
 	buf   []byte
 	count int
+	// proposals is the number of proposals among them.
+	proposals int
 }
 
 // encode encodes the messages. Whenever buf has at least BatchBytes, encode writes buf to the
@@ -242,6 +245,9 @@ func (b *batch) encode() error {
 		}
 		b.buf = buf
 		b.count++
+		if m.Type == raftpb.MsgProp {
+			b.proposals++
+		}
 		if len(b.buf) >= b.w.t.cfg.BatchBytes {
 			if err := b.flush(); err != nil {
 				return err
@@ -268,7 +274,7 @@ func (b *batch) flush() error {
 	if err != nil {
 		return b.o.failed(err)
 	}
-	b.count = 0
+	b.count, b.proposals = 0, 0
 	if cap(b.buf) > keepBytes {
 		b.buf = nil
 	}
@@ -279,6 +285,8 @@ func (b *batch) flush() error {
 // drop adds the batch's unwritten messages to StreamStats.DroppedDown.
 func (b *batch) drop() {
 	b.w.count(func(s *StreamStats) { s.DroppedDown += uint64(b.count + len(b.msgs) - b.next) })
+	unencoded := usageOf(b.msgs[b.next:]...)
+	b.w.t.warnOfDroppedProposals(b.w.p.id, b.proposals+unencoded.proposals.length, dropDown)
 	clear(b.msgs)
 }
 
