@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -30,15 +31,19 @@ type durableMember struct {
 
 // openMember starts the member in dir. urls has the URLs of members 1, 2 and so on.
 func openMember(dir string, id uint64, urls []string) (*durableMember, error) {
-	disk, err := raftlog.Open(dir, raftlog.Options{})
+	// Without a Logger, misuse of the core and dropped proposals go unnoticed.
+	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	disk, err := raftlog.Open(dir, raftlog.Options{Logger: logger})
 	if err != nil {
 		return nil, err
 	}
 	m := &durableMember{disk: disk, group: disk.Group(1)}
-	if m.node, err = startNode(m.group, id, len(urls)); err != nil {
+	if m.node, err = startNode(m.group, id, len(urls), logger); err != nil {
 		return nil, errors.Join(err, disk.Close())
 	}
-	m.transport, err = rafthttp.New(rafthttp.Config{ID: id, ClusterID: 7, Raft: rafthttp.ForNode(m.node), AdvertiseURL: urls[id-1]})
+	m.transport, err = rafthttp.New(rafthttp.Config{
+		ID: id, ClusterID: 7, Raft: rafthttp.ForNode(m.node), AdvertiseURL: urls[id-1], Logger: logger,
+	})
 	if err != nil {
 		m.node.Stop()
 		return nil, errors.Join(err, disk.Close())
@@ -54,20 +59,42 @@ func openMember(dir string, id uint64, urls []string) (*durableMember, error) {
 }
 
 // startNode continues from the log, or begins a cluster of so many members.
-func startNode(group *raftlog.Group, id uint64, members int) (*raft.Node, error) {
+func startNode(group *raftlog.Group, id uint64, members int, logger *slog.Logger) (*raft.Node, error) {
 	stored, _, err := group.InitialState()
 	if err != nil {
 		return nil, err
 	}
-	cfg := &raft.Config{ID: id, Storage: group}
+	snap, err := lastSnapshot(group)
+	if err != nil {
+		return nil, err
+	}
+	// A program that takes snapshots restores its state machine from snap here.
+	cfg := &raft.Config{ID: id, Storage: group, Applied: snap.GetMetadata().GetIndex(), Logger: logger}
 	if stored.GetTerm() > 0 {
-		return raft.RestartNode(cfg) // hands out the committed entries again
+		return raft.RestartNode(cfg) // hands out the committed entries after Applied again
 	}
 	peers := make([]raft.Peer, members)
 	for i := range peers {
 		peers[i].ID = uint64(i + 1)
 	}
 	return raft.StartNode(cfg, peers)
+}
+
+// lastSnapshot returns the snapshot from which the member starts, or nil if there is none yet.
+func lastSnapshot(group *raftlog.Group) (*raftpb.Snapshot, error) {
+	snap, err := group.Snapshot()
+	if err != nil && !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
+		return nil, err
+	}
+	// Snapshot also returns that error if the log was compacted too far. A start would then skip commands.
+	first, err := group.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	if first > snap.GetMetadata().GetIndex()+1 {
+		return nil, fmt.Errorf("the log begins at %d, and no snapshot covers the entries before", first)
+	}
+	return snap, nil
 }
 
 // run is the loop of a member. Another goroutine writes, so that ticks and heartbeats go on while

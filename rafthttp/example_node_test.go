@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"log/slog"
 	"net/http/httptest"
+	"os"
 	"sync"
 	"time"
 
@@ -27,12 +29,14 @@ type server struct {
 // startServer starts a member of a new cluster. peers lists all members of the cluster.
 func startServer(id uint64, peers []raft.Peer) (*server, error) {
 	s := &server{disk: raft.NewMemoryStorage(), applied: make(chan string, 100)}
+	// Without a Logger, misuse of the core and dropped proposals go unnoticed.
+	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
 	var err error
-	if s.node, err = raft.StartNode(&raft.Config{ID: id, Storage: s.disk}, peers); err != nil {
+	if s.node, err = raft.StartNode(&raft.Config{ID: id, Storage: s.disk, Logger: logger}, peers); err != nil {
 		return nil, err
 	}
 	s.peers = rafthttp.ForNode(s.node)
-	if s.transport, err = rafthttp.New(rafthttp.Config{ID: id, ClusterID: 7, Raft: s.peers}); err != nil {
+	if s.transport, err = rafthttp.New(rafthttp.Config{ID: id, ClusterID: 7, Raft: s.peers, Logger: logger}); err != nil {
 		return nil, err
 	}
 	s.http = httptest.NewServer(s.transport.Handler())

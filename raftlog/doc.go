@@ -3,7 +3,7 @@
 //
 //	log, err := raftlog.Open("data/log", raftlog.Options{})
 //	group := log.Group(1) // a raft.Storage
-//	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: group})
+//	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: group, Applied: applied, Logger: slog.Default()})
 //	...
 //	var batch raftlog.Batch
 //	err = batch.Save(group, rd.Snapshot, rd.Entries, rd.HardState)
@@ -12,6 +12,9 @@
 //		batch.Reset()
 //	}
 //	node.Advance()
+//
+// applied is the index of the snapshot from which the state machine was restored, or 0. The example
+// shows how to find it.
 //
 // # Batches
 //

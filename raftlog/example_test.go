@@ -1,6 +1,7 @@
 package raftlog_test
 
 import (
+	"errors"
 	"fmt"
 	"log"
 	"log/slog"
@@ -30,10 +31,15 @@ func Example() {
 // run starts the member whose log is in dir, proposes a command and stops.
 func run(dir, command string) {
 	fmt.Println("start")
-	disk, err := raftlog.Open(dir, raftlog.Options{Logger: slog.New(slog.DiscardHandler)})
+	// Without a Logger, the core cannot report misuse.
+	logger := slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	disk, err := raftlog.Open(dir, raftlog.Options{Logger: logger})
 	check(err)
 	group := disk.Group(1)
-	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: group})
+	snap, err := lastSnapshot(group)
+	check(err)
+	// A program that takes snapshots restores its state machine from snap here.
+	node, err := raft.NewRawNode(&raft.Config{ID: 1, Storage: group, Applied: snap.GetMetadata().GetIndex(), Logger: logger})
 	check(err)
 	if last, err := group.LastIndex(); err == nil && last == 0 { // the first start
 		check(node.Bootstrap([]raft.Peer{{ID: 1}}))
@@ -47,6 +53,23 @@ func run(dir, command string) {
 
 	check(disk.Write(&batch)) // the batch may still hold a commit index
 	check(disk.Close())
+}
+
+// lastSnapshot returns the snapshot from which the member starts, or nil if there is none yet.
+func lastSnapshot(group *raftlog.Group) (*raftpb.Snapshot, error) {
+	snap, err := group.Snapshot()
+	if err != nil && !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
+		return nil, err
+	}
+	// Snapshot also returns that error if the log was compacted too far. A start would then skip commands.
+	first, err := group.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	if first > snap.GetMetadata().GetIndex()+1 {
+		return nil, fmt.Errorf("the log begins at %d, and no snapshot covers the entries before", first)
+	}
+	return snap, nil
 }
 
 // work handles Readys until there are none left. With only one member, there are no messages.

@@ -136,7 +136,8 @@ func (g *Group) Term(i uint64) (uint64, error) {
 
 // Snapshot implements raft.Storage. It returns the last snapshot that was received or created, with
 // its data. The error is raft.ErrSnapshotTemporarilyUnavailable if there is no snapshot, or if
-// Compact has removed entries after it.
+// Compact has removed entries after it. Tell these apart before a restart: after that error, the
+// log holds all commands only if FirstIndex is 1.
 func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
