@@ -5,96 +5,173 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
-	"maps"
 	"net/http"
 	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
 
+	"github.com/raft/raft"
 	"github.com/raft/raft/rafthttp"
 )
 
-func (n *node) routes() http.Handler {
-	mux := http.NewServeMux()
-	mux.Handle(rafthttp.Path, n.transport.Handler())
-	mux.Handle("GET /keys/{key...}", handler(n.getKey))
-	mux.Handle("PUT /keys/{key...}", handler(n.changeKey))
-	mux.Handle("DELETE /keys/{key...}", handler(n.changeKey))
-	mux.Handle("PUT /members/{id}", handler(n.changeMember))
-	mux.Handle("DELETE /members/{id}", handler(n.changeMember))
-	mux.HandleFunc("GET /status", func(w http.ResponseWriter, _ *http.Request) { _ = json.NewEncoder(w).Encode(n.raft.Status()) })
-	return mux
+const (
+	maxBody        = 1 << 20
+	requestTimeout = 5 * time.Second
+)
+
+var (
+	errBadKey    = errors.New("a key must be 1 to 1024 bytes of UTF-8, as in /keys/greeting")
+	errBadMember = errors.New("name an id above 0, and PUT an address such as 127.0.0.1:7204")
+	errNoKey     = errors.New("no such key")
+	errMethod    = errors.New(http.StatusText(http.StatusMethodNotAllowed))
+)
+
+// api serves the clients and the other members.
+type api struct {
+	*node
+	mux      *http.ServeMux
+	wasEmpty bool // the directory, at this start
 }
 
-// handler gets a request with a deadline. The status counts only with an error.
-type handler func(w http.ResponseWriter, r *http.Request, body []byte) (status int, _ error)
+func (n *node) serveHTTP(isEmpty bool) {
+	a := &api{node: n, mux: http.NewServeMux(), wasEmpty: isEmpty}
+	a.mux.HandleFunc(rafthttp.Path, a.servePeer)
+	a.mux.HandleFunc("GET /status", a.serveStatus)
+	a.mux.Handle("PUT /members/{id}", handler(a.serveMember))
+	a.mux.Handle("DELETE /members/{id}", handler(a.serveMember))
+	n.server = &http.Server{Handler: a, ReadTimeout: time.Minute}
+	n.spawn(func(context.Context) error { return n.server.Serve(n.listener) })
+}
+
+func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	// Requests wait for the start, except that the members of a new cluster need each other's status to start at all.
+	isDiscovery := a.wasEmpty && r.URL.Path == "/status"
+	if !isDiscovery && !a.awaitStart() {
+		http.Error(w, "this member has not started yet: does a majority run?", http.StatusServiceUnavailable)
+		return
+	}
+	// Keys bypass the ServeMux, which would redirect a write of a//b to a/b.
+	if key, found := strings.CutPrefix(strings.TrimLeft(r.URL.Path, "/"), "keys/"); found {
+		r.SetPathValue("key", key)
+		handler(a.serveKey).ServeHTTP(w, r)
+		return
+	}
+	a.mux.ServeHTTP(w, r)
+}
+
+func (a *api) awaitStart() bool {
+	select {
+	case <-a.started:
+		return true
+	case <-a.ctx.Done():
+	case <-time.After(requestTimeout):
+	}
+	return false
+}
+
+// handler gets a request with its body and a deadline.
+type handler func(w http.ResponseWriter, r *http.Request, body []byte) error
 
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, 1<<20))
+	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
 		http.Error(w, "send a whole body of at most 1 MiB: "+err.Error(), http.StatusBadRequest)
 		return
 	}
-	ctx, cancel := context.WithTimeout(r.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 	defer cancel()
-	if status, err := h(w, r.WithContext(ctx), body); err != nil {
-		http.Error(w, err.Error(), status)
+	if err := h(w, r.WithContext(ctx), body); err != nil {
+		http.Error(w, err.Error(), statusCode(err))
 	}
 }
 
-func (n *node) changeKey(_ http.ResponseWriter, r *http.Request, body []byte) (int, error) {
-	key := r.PathValue("key")
-	if key == "" || len(key) > 1024 || !utf8.ValidString(key) {
-		return http.StatusBadRequest, errors.New("a key must be 1 to 1024 bytes of UTF-8, as in /keys/greeting")
-	}
-	err := n.write(r.Context(), command{Key: key, Value: body, Delete: r.Method == http.MethodDelete})
+func statusCode(err error) int {
 	switch err {
+	case errBadKey, errBadMember:
+		return http.StatusBadRequest
+	case errNoKey, errNoMember:
+		return http.StatusNotFound
+	case errMethod:
+		return http.StatusMethodNotAllowed
+	case errUsedID, errRemoveSelf:
+		return http.StatusConflict
 	case errFull:
-		return http.StatusInsufficientStorage, err
+		return http.StatusInsufficientStorage
 	case errUnknown:
-		return http.StatusGatewayTimeout, err
+		return http.StatusGatewayTimeout
 	}
-	return http.StatusServiceUnavailable, err
+	return http.StatusServiceUnavailable // the request is safe to repeat
 }
 
-func (n *node) getKey(w http.ResponseWriter, r *http.Request, _ []byte) (int, error) {
-	var value []byte
-	var found bool
-	if err := n.read(r.Context(), func(s *state) { value, found = s.Values[r.PathValue("key")] }); err != nil {
-		return http.StatusServiceUnavailable, err
-	} else if !found {
-		return http.StatusNotFound, errors.New("no such key")
+func (a *api) serveKey(w http.ResponseWriter, r *http.Request, body []byte) error {
+	key := r.PathValue("key")
+	switch r.Method {
+	case http.MethodGet, http.MethodHead:
+		return a.getKey(r.Context(), w, key)
+	case http.MethodPut:
+		return a.changeKey(r.Context(), command{Key: key, Value: body})
+	case http.MethodDelete:
+		return a.changeKey(r.Context(), command{Key: key, Delete: true})
+	}
+	w.Header().Set("Allow", "DELETE, GET, HEAD, PUT")
+	return errMethod
+}
+
+func (a *api) getKey(ctx context.Context, w http.ResponseWriter, key string) error {
+	value, found, err := a.read(ctx, key)
+	if err != nil {
+		return err
+	}
+	if !found {
+		return errNoKey
 	}
 	w.Header().Set("Content-Type", "application/octet-stream")
 	_, _ = w.Write(value) // the client may have left
-	return 0, nil
+	return nil
 }
 
-func (n *node) changeMember(_ http.ResponseWriter, r *http.Request, body []byte) (int, error) {
+func (a *api) changeKey(ctx context.Context, c command) error {
+	if c.Key == "" || len(c.Key) > 1024 || !utf8.ValidString(c.Key) { // JSON would change other bytes
+		return errBadKey
+	}
+	return a.write(ctx, c)
+}
+
+func (a *api) serveMember(_ http.ResponseWriter, r *http.Request, body []byte) error {
 	id, err := strconv.ParseUint(r.PathValue("id"), 10, 64)
-	address, adds := strings.TrimSpace(string(body)), r.Method == http.MethodPut
-	if err != nil || id == 0 || adds && !isAddress(address) {
-		return http.StatusBadRequest, errors.New("name an id above 0, and PUT an address such as 127.0.0.1:7204")
+	if err != nil || id == 0 {
+		return errBadMember
 	}
-	var known map[uint64]string
-	if err := n.read(r.Context(), func(s *state) { known = maps.Clone(s.Addresses) }); err != nil {
-		return http.StatusServiceUnavailable, err
+	if r.Method == http.MethodDelete {
+		return a.removeMember(r.Context(), id)
 	}
-	switch s := n.raft.Status(); {
-	case adds && known[id] != "" && (known[id] != address || !isMember(s.Config, id)):
-		return http.StatusConflict, errors.New("that id has been used: give each new member a new one")
-	case !adds && known[id] == "":
-		return http.StatusNotFound, errors.New("no such member")
-	case !adds && id == n.id:
-		return http.StatusConflict, errors.New("a member cannot remove itself: ask another voter")
+	address := strings.TrimSpace(string(body))
+	if !isAddress(address) {
+		return errBadMember
 	}
-	// Only a leader knows how far the others are, and when a change has settled.
-	if err := n.raft.TransferLeadership(r.Context(), n.id); err != nil {
-		return http.StatusServiceUnavailable, err
+	return a.addMember(r.Context(), id, address)
+}
+
+// status is the answer to GET /status. Other members read it as a peerStatus.
+type status struct {
+	raft.Status
+	Listed      []uint64
+	Directories map[uint64]string
+}
+
+func (a *api) serveStatus(w http.ResponseWriter, _ *http.Request) {
+	s := status{Listed: a.listed()}
+	select {
+	case <-a.started:
+		s.Status = a.raft.Status()
+		s.Directories = a.identity.Load().Directories
+	default:
+		s.ID = a.id
 	}
-	if adds {
-		return http.StatusServiceUnavailable, n.add(r.Context(), id, address)
-	}
-	return http.StatusServiceUnavailable, n.remove(r.Context(), id)
+	_ = json.NewEncoder(w).Encode(s) // the client may have left
+}
+
+func (a *api) servePeer(w http.ResponseWriter, r *http.Request) {
+	a.transport.Handler().ServeHTTP(w, r)
 }

@@ -4,28 +4,36 @@
 //	curl -X PUT -d hello http://127.0.0.1:7201/keys/greeting
 //	curl http://127.0.0.1:7202/keys/greeting
 //
-// A write passes through http.go, node.go and store.go. docs/core/start.md walks through them.
+// docs/core/start.md follows a write through the program. Read the files in this order:
+//
+//	store.go      the state machine
+//	requests.go   writes and linearizable reads
+//	loop.go       the Ready loop, which feeds the next two
+//	save.go       writes the log
+//	apply.go      applies committed entries, and takes snapshots
+//	proposals.go  tracks the writes in flight
+//	node.go       starts and stops a member
+//	members.go    adds and removes members
+//	bootstrap.go  decides what an empty directory means
+//	identity.go   recognizes members that have lost their directory
+//	http.go       the API
+//
+// program_test.go runs the members through crashes and partitions.
+//
 // There is neither TLS nor authentication, so keep strangers away from its ports.
 package main
 
 import (
+	"context"
 	"flag"
 	"fmt"
 	"log"
+	"log/slog"
 	"net"
-	"net/http"
 	"net/url"
 	"strconv"
 	"strings"
-	"time"
 )
-
-type config struct {
-	dir           string
-	members       map[uint64]string // host and port, by id
-	join          bool
-	snapshotEvery uint64
-}
 
 func main() {
 	var cfg config
@@ -33,7 +41,7 @@ func main() {
 	members := flag.String("members", "1=127.0.0.1:7201,2=127.0.0.1:7202,3=127.0.0.1:7203", "the ids and addresses of all members")
 	flag.StringVar(&cfg.dir, "dir", "kv-data", "holds a directory for each member")
 	flag.BoolVar(&cfg.join, "join", false, "wait to be added to a running cluster")
-	flag.Uint64Var(&cfg.snapshotEvery, "snapshot-every", 1000, "the entries between two snapshots")
+	flag.Uint64Var(&cfg.snapshotEvery, "snapshot-every", 1000, "the entries between two snapshots; more if the store is large, fewer if the entries are large")
 	flag.Parse()
 	var err error
 	cfg.members, err = parseMembers(*members)
@@ -50,7 +58,7 @@ func main() {
 			go func() { log.Fatalf("member %d: %v", id, serve(id, cfg)) }()
 		}
 	}
-	select {} // each answered write is on disk, so any signal may end the process
+	select {} // each acknowledged write is on disk, so any signal may end the process
 }
 
 // serve runs a member until it fails. Clients and other members share one port.
@@ -59,16 +67,21 @@ func serve(id uint64, cfg config) error {
 	if err != nil {
 		return err
 	}
-	n, err := openNode(id, cfg)
+	cfg.id = id
+	cfg.listener = listener
+	cfg.dial = dialTCP
+	cfg.logger = slog.Default()
+	n, err := start(context.Background(), cfg)
 	if err != nil {
 		return err
 	}
 	log.Printf("member %d runs; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
-	server := &http.Server{Handler: n.routes(), ReadTimeout: time.Minute}
-	failed := make(chan error, 2)
-	go func() { failed <- server.Serve(listener) }()
-	go func() { failed <- n.run() }()
-	return <-failed
+	return n.wait()
+}
+
+func dialTCP(ctx context.Context, address string) (net.Conn, error) {
+	var dialer net.Dialer
+	return dialer.DialContext(ctx, "tcp", address)
 }
 
 func parseMembers(list string) (map[uint64]string, error) {

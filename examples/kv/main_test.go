@@ -74,6 +74,10 @@ func TestRequests(t *testing.T) {
 		status             int
 		answer             string
 	}{
+		{"PUT", "keys/a//ü", "slashes", 200, ""},
+		{"PUT", "keys/a/./ü", "dot", 200, ""},
+		{"DELETE", "keys/b/../a/ü", "", 200, ""},
+		{"GET", "keys/a%2F%2Fü", "", 200, "slashes"},
 		{"GET", "keys/a/ü", "", 200, "hello"},
 		{"DELETE", "keys/a/ü", "", 200, ""},
 		{"GET", "keys/a/ü", "", 404, "no such key"},
@@ -190,15 +194,4 @@ func TestHistoryIsLinearizableThroughKills(t *testing.T) {
 		require.True(t, porcupine.CheckOperations(register, calls), "key %s: %+v", key, calls)
 	}
 	t.Log(h.answered.Load(), "answered calls")
-}
-
-func TestRemovalKeepsAMajority(t *testing.T) {
-	tier.Long(t)
-	c := newCluster(t)
-	c.Start(1, 2)
-	c.insist("PUT", 1, "keys/a", "")
-	status, _, err := c.Request(t.Context(), "DELETE", 1, "members/2")
-	require.NoError(t, err)
-	require.Equal(t, http.StatusServiceUnavailable, status)
-	c.insist("DELETE", 1, "members/3", "")
 }

@@ -2,14 +2,15 @@ package main
 
 import (
 	"context"
-	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"net"
+	"net/http"
 	"path/filepath"
+	"runtime"
 	"sync"
-	"time"
+	"sync/atomic"
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/rafthttp"
@@ -17,204 +18,235 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-const tick = 50 * time.Millisecond
+// config is all that a member takes from its surroundings. So a test can replace the network and the disk.
+type config struct {
+	id            uint64
+	members       map[uint64]string // host and port, by id
+	join          bool
+	dir           string
+	snapshotEvery uint64
 
-var errUnknown = errors.New("no answer in time, but the write may still take effect")
+	listener   net.Listener
+	dial       func(ctx context.Context, address string) (net.Conn, error)
+	logger     *slog.Logger
+	logOptions raftlog.Options    // the zero value means the real disk
+	watch      func(*raft.Config) // nil outside of tests; see rafttest.Watch
+}
 
-// node joins the core with a log, a transport and the store.
+// A raftlog.Log can hold many groups. This program uses two.
+const (
+	raftGroup     = 1
+	identityGroup = 2 // has only a note
+)
+
+// node is a member. It joins the core with a log, a transport and the store.
 type node struct {
+	config
 	raft      *raft.Node
 	disk      *raftlog.Log
-	log       *raftlog.Group
 	transport *rafthttp.Transport
 	adapter   *rafthttp.NodeAdapter
+	server    *http.Server
+	saver     *saver
+	toApply   *queue
 	store     *store
-	waiting   sync.Map // a chan error for each command.ID
+	identity  atomic.Pointer[identity]
 
-	conf                          *raftpb.ConfState // the members at store.applied
-	id, snapshotAt, snapshotEvery uint64
+	// For requests.
+	term      atomic.Uint64 // of the last Ready; cheaper than a call of Status for each write
+	proposals *proposals
+	inFlight  *limiter
+	changing  sync.Mutex // see stepChange
+
+	// ctx is cancelled when the member must stop. Its cause says why.
+	ctx              context.Context
+	stop             context.CancelCauseFunc
+	goroutines       sync.WaitGroup
+	started, stopped chan struct{}
 }
 
-// openNode continues from the member's directory, or begins a new one. After an error, the process must end.
-func openNode(id uint64, cfg config) (*node, error) {
-	dir := filepath.Join(cfg.dir, fmt.Sprint(id))
-	disk, err := raftlog.Open(dir, raftlog.Options{ID: id})
-	if err != nil {
-		return nil, err
-	} else if disk.ID() != id {
-		return nil, fmt.Errorf("%s belongs to member %d", dir, disk.ID())
-	}
-	n := &node{id: id, disk: disk, log: disk.Group(1), store: newStore(), snapshotEvery: max(1, cfg.snapshotEvery)}
-	snapshot, err := n.log.Snapshot()
-	if err != nil && !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) { // that means: none yet
-		return nil, err
-	}
-	n.raft, err = startRaft(&raft.Config{ID: id, Storage: n.log, Applied: snapshot.GetMetadata().GetIndex(), Logger: slog.Default()}, cfg)
+// start runs a member. With an empty directory, it first waits for its peers, at most until ctx is done.
+func start(ctx context.Context, cfg config) (*node, error) {
+	disk, err := openDisk(cfg)
 	if err != nil {
 		return nil, err
 	}
+	n := &node{
+		config:    cfg,
+		disk:      disk,
+		store:     newStore(),
+		proposals: newProposals(),
+		inFlight:  newLimiter(),
+		toApply:   newQueue(),
+		started:   make(chan struct{}),
+		stopped:   make(chan struct{}),
+	}
+	n.ctx, n.stop = context.WithCancelCause(context.Background())
+	if err := n.startParts(ctx); err != nil {
+		n.stop(err)
+		n.shutDown()
+		return nil, err
+	}
+	close(n.started)
+	context.AfterFunc(n.ctx, n.shutDown)
+	return n, nil
+}
+
+// openDisk locks the directory, and checks its owner. With the log of another member, this one could vote twice in a term.
+func openDisk(cfg config) (*raftlog.Log, error) {
+	dir := filepath.Join(cfg.dir, fmt.Sprint(cfg.id))
+	options := cfg.logOptions
+	options.ID = cfg.id
+	options.Logger = cfg.logger
+	disk, err := raftlog.Open(dir, options)
+	if err != nil {
+		return nil, err
+	}
+	if owner := disk.ID(); owner != cfg.id {
+		return nil, errors.Join(fmt.Errorf("%s belongs to member %d", dir, owner), disk.Close())
+	}
+	return disk, nil
+}
+
+func (n *node) startParts(ctx context.Context) error {
+	isEmpty := len(n.disk.Groups()) == 0
+	n.serveHTTP(isEmpty) // first, because the members of a new cluster ask each other before they start
+	if err := n.establishIdentity(ctx, isEmpty); err != nil {
+		return err
+	}
+	log := n.disk.Group(raftGroup)
+	snap, err := lastSnapshot(log)
+	if err != nil {
+		return err
+	}
+	if err := n.startCore(log, snap.GetMetadata().GetIndex()); err != nil {
+		return err
+	}
+	if err := n.startTransport(); err != nil {
+		return err
+	}
+	n.saver = newSaver(n.raft, n.disk)
+	applier := &applier{node: n}
+	if snap != nil {
+		if err := applier.restore(snap); err != nil {
+			return err
+		}
+	}
+	n.spawn(n.runLoop)
+	n.spawn(n.saver.run)
+	n.spawn(applier.run)
+	n.spawn(n.learnDirectories)
+	return nil
+}
+
+// lastSnapshot returns nil if there is no snapshot yet. Snapshot has the same error for a log that was compacted
+// beyond its snapshot. To start from that log with an empty store would silently skip commands.
+func lastSnapshot(log *raftlog.Group) (*raftpb.Snapshot, error) {
+	snap, err := log.Snapshot()
+	if !errors.Is(err, raft.ErrSnapshotTemporarilyUnavailable) {
+		return snap, err
+	}
+	first, err := log.FirstIndex()
+	if err != nil {
+		return nil, err
+	}
+	if first > 1 {
+		return nil, fmt.Errorf("the log begins at index %d, but no snapshot covers the entries before it: replace this member", first)
+	}
+	return nil, nil
+}
+
+func (n *node) startCore(log *raftlog.Group, applied uint64) error {
+	stored, _, err := log.InitialState()
+	if err != nil {
+		return err
+	}
+	n.term.Store(stored.GetTerm())
+	cfg := &raft.Config{
+		ID:             n.id,
+		Storage:        log,
+		Applied:        applied,         // or the entries that are kept before the snapshot would be applied twice
+		Logger:         n.logger,        // the core reports misuse here
+		Yield:          runtime.Gosched, // lets concurrent proposals share one message and one sync
+		FollowerCommit: true,            // saves a round trip; safe because reads use ReadIndex, and ids are never reused
+	}
+	if n.watch != nil {
+		n.watch(cfg)
+	}
+	if stored.GetTerm() == 0 && n.identity.Load().Bootstrap {
+		n.raft, err = raft.StartNode(cfg, n.initialPeers())
+	} else {
+		n.raft, err = raft.RestartNode(cfg) // with an empty log, it waits for a leader
+	}
+	return err
+}
+
+func (n *node) startTransport() (err error) {
 	n.adapter = rafthttp.ForNode(n.raft)
 	n.transport, err = rafthttp.New(rafthttp.Config{
-		ID: id, ClusterID: 1, Raft: n.adapter, AdvertiseURL: "http://" + cfg.members[id],
-		AdmitPeer: func(uint64, string) bool { return true }, // it may have joined while this member was down
-		OnRemoved: func(uint64) { slog.Warn("this member was removed from the cluster", "id", id) },
+		ID:           n.id,
+		ClusterID:    1, // if you run several clusters, give each its own
+		Raft:         n.adapter,
+		AdvertiseURL: "http://" + n.members[n.id],
+		DialContext:  n.dialContext,
+		Logger:       n.logger.With("member", n.id), // names the addresses that it cannot reach
+		AdmitPeer:    n.admitPeer,
+		OnRemoved:    func(uint64) { n.logger.Warn("this member was removed from the cluster", "id", n.id) },
 	})
 	if err != nil {
-		return nil, err
-	}
-	for peer, address := range cfg.members {
-		n.connect(peer, address)
-	}
-	return n, n.restore(snapshot)
-}
-
-func startRaft(core *raft.Config, cfg config) (*raft.Node, error) {
-	stored, _, err := core.Storage.InitialState()
-	if err != nil {
-		return nil, err
-	} else if stored.GetTerm() > 0 || cfg.join {
-		return raft.RestartNode(core)
-	}
-	var founders []raft.Peer
-	for id, address := range cfg.members {
-		founders = append(founders, raft.Peer{ID: id, Context: []byte(address)})
-	}
-	return raft.StartNode(core, founders)
-}
-
-// write returns nil once this member has applied a command.
-func (n *node) write(ctx context.Context, c command) error {
-	c.ID = rand.Text()
-	data, _ := json.Marshal(c) // this type cannot fail
-	result := make(chan error, 1)
-	n.waiting.Store(c.ID, result)
-	defer n.waiting.Delete(c.ID)
-	// Only a dropped proposal is in no log. Any other might be applied twice if it were repeated.
-	for errors.Is(n.raft.Propose(ctx, data), raft.ErrProposalDropped) {
-		if err := pause(ctx); err != nil {
-			return errors.New("no leader has taken the write, so it has no effect: does a majority run?")
-		}
-	}
-	select {
-	case err := <-result:
-		return err
-	case <-ctx.Done():
-		return errUnknown
-	}
-}
-
-// read sees each write that was answered before, on any member.
-func (n *node) read(ctx context.Context, read func(*state)) error {
-	index, err := n.raft.ReadIndex(ctx)
-	if err != nil {
 		return err
 	}
-	return n.store.readAt(ctx, index, read)
-}
-
-func pause(ctx context.Context) error {
-	time.Sleep(tick)
-	return ctx.Err()
-}
-
-// run is the loop. Another goroutine writes, so heartbeats go on while the disk is slow.
-func (n *node) run() error {
-	ticks := time.Tick(tick)
-	var next []raft.Ready // they will share one sync
-	busy, done := false, make(chan error, 1)
-	for {
-		select {
-		case <-ticks:
-			n.raft.Tick()
-		case rd, ok := <-n.raft.Ready():
-			if !ok {
-				return n.raft.Err()
-			}
-			n.transport.Send(rd.Messages) // those that must wait for the disk come in a later Ready
-			next = append(next, rd)
-		case err := <-done:
-			if err != nil {
-				return err
-			}
-			busy = false
-		}
-		if readys := next; !busy && len(readys) > 0 {
-			busy, next = true, nil
-			go func() { done <- n.storeAndApply(readys) }()
-		}
-	}
-}
-
-func (n *node) storeAndApply(readys []raft.Ready) error {
-	var batch raftlog.Batch
-	for _, rd := range readys {
-		if err := batch.Save(n.log, rd.Snapshot, rd.Entries, rd.HardState); err != nil {
-			return err
-		}
-	}
-	if batch.Size() > 0 {
-		if err := n.disk.Write(&batch); err != nil {
-			return err
-		}
-	}
-	n.raft.AckAppend(readys[len(readys)-1].Mark)
-	for _, rd := range readys {
-		if err := n.restore(rd.Snapshot); err != nil {
-			return err
-		}
-		for _, e := range rd.CommittedEntries {
-			if err := n.store.advance(e.Index, func(s *state) error { return n.apply(s, e) }); err != nil {
-				return err
-			}
-		}
-	}
-	n.raft.AckApply(n.store.applied)
-	return n.snapshotIfDue()
-}
-
-func (n *node) apply(s *state, e *raftpb.Entry) error {
-	if e.Type != raftpb.EntryNormal {
-		return n.applyChange(s, e)
-	} else if len(e.Data) == 0 { // such as the first entry of a leader
-		return nil
-	}
-	var c command
-	if err := json.Unmarshal(e.Data, &c); err != nil {
-		return err
-	}
-	refusal := s.apply(c)
-	if result, found := n.waiting.LoadAndDelete(c.ID); found {
-		result.(chan error) <- refusal
+	for id, address := range n.members {
+		n.connect(id, address)
 	}
 	return nil
 }
 
-// snapshotIfDue keeps the log since the previous snapshot, for followers that lag a little.
-func (n *node) snapshotIfDue() error {
-	if n.store.applied-n.snapshotAt < n.snapshotEvery {
-		return nil
-	}
-	data, _ := json.Marshal(n.store.state) // this type cannot fail
-	var batch raftlog.Batch
-	if err := batch.CreateSnapshot(n.log, n.store.applied, n.conf, data); err != nil {
-		return err
-	}
-	if err := batch.Compact(n.log, n.snapshotAt); err != nil && !errors.Is(err, raft.ErrCompacted) {
-		return err
-	}
-	n.snapshotAt = n.store.applied
-	return n.disk.Write(&batch)
+func (n *node) dialContext(ctx context.Context, _, address string) (net.Conn, error) {
+	return n.dial(ctx, address)
 }
 
-func (n *node) restore(snapshot *raftpb.Snapshot) error {
-	if snapshot == nil {
-		return nil
-	}
-	n.snapshotAt = snapshot.Metadata.Index
-	return n.store.advance(n.snapshotAt, func(s *state) error {
-		*s = state{}
-		err := json.Unmarshal(snapshot.Data, s)
-		n.setMembers(s, snapshot.Metadata.ConfState)
-		return err
+// spawn runs a part of the member in a goroutine. Its error stops the whole member.
+func (n *node) spawn(part func(context.Context) error) {
+	n.goroutines.Go(func() {
+		if err := part(n.ctx); err != nil {
+			n.stop(err)
+		}
 	})
+}
+
+// shutDown stops the parts that have started. The disk comes last, because the others use it.
+func (n *node) shutDown() {
+	defer close(n.stopped)
+	err := n.server.Close()
+	if n.transport != nil {
+		n.transport.Stop()
+	}
+	if n.raft != nil {
+		n.raft.Stop()
+	}
+	n.goroutines.Wait()
+	if cause := context.Cause(n.ctx); errors.Is(cause, raft.ErrDataLoss) {
+		err = errors.Join(err, n.rememberDataLoss(cause))
+	}
+	if err = errors.Join(err, n.disk.Close()); err != nil {
+		n.logger.Error("shutdown failed", "id", n.id, "err", err)
+	}
+}
+
+var errClosed = errors.New("the member was closed")
+
+// wait returns the error that has stopped the member, or nil after Close.
+func (n *node) wait() error {
+	<-n.stopped
+	if cause := context.Cause(n.ctx); cause != errClosed {
+		return cause
+	}
+	return nil
+}
+
+// Close stops the member, and waits for its goroutines.
+func (n *node) Close() error {
+	n.stop(errClosed)
+	return n.wait()
 }

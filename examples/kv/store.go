@@ -1,12 +1,15 @@
 package main
 
 import (
-	"context"
 	"errors"
+	"maps"
 	"sync"
+
+	"github.com/raft/raft/raftpb"
 )
 
 // maxState limits the bytes of all keys and values, because a snapshot is a single record of the log.
+// raftlog is made for small records: a larger store would write its snapshots to files, and log only their names.
 const maxState = 32 << 20
 
 var errFull = errors.New("the store would exceed 32 MiB: delete some keys")
@@ -45,45 +48,60 @@ func (s *state) apply(c command) error {
 	return nil
 }
 
-// store shares the state with requests. Only node.storeAndApply changes it, and so may read it without the lock.
+// store shares the state between the applier, which changes it, and the requests.
+// A value is never changed in place, so it may be used after the lock is released.
 type store struct {
-	mu sync.Mutex
-	state
-	applied uint64
-	changed chan struct{} // closed and replaced when applied grows
+	mu    sync.Mutex
+	state state
+	conf  *raftpb.ConfState // the members that belong to this state
 }
 
 func newStore() *store {
-	return &store{state: state{Values: map[string][]byte{}, Addresses: map[uint64]string{}}, changed: make(chan struct{})}
+	return &store{state: state{Values: map[string][]byte{}, Addresses: map[uint64]string{}}}
 }
 
-// advance makes the change that leads to the state at an index.
-func (s *store) advance(index uint64, change func(*state) error) error {
+func (s *store) apply(c command) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err := change(&s.state); err != nil {
-		return err
-	}
-	s.applied = index
-	close(s.changed)
-	s.changed = make(chan struct{})
-	return nil
+	return s.state.apply(c)
 }
 
-// readAt calls read once the state includes an index.
-func (s *store) readAt(ctx context.Context, index uint64, read func(*state)) error {
+func (s *store) get(key string) (value []byte, found bool) {
 	s.mu.Lock()
-	for s.applied < index {
-		changed := s.changed
-		s.mu.Unlock()
-		select {
-		case <-changed:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-		s.mu.Lock()
-	}
 	defer s.mu.Unlock()
-	read(&s.state)
-	return nil
+	value, found = s.state.Values[key]
+	return value, found
+}
+
+func (s *store) size() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state.Bytes
+}
+
+func (s *store) members() (conf *raftpb.ConfState, addresses map[uint64]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.conf, maps.Clone(s.state.Addresses)
+}
+
+func (s *store) setMembers(conf *raftpb.ConfState, addresses map[uint64]string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.conf = conf
+	s.state.Addresses = addresses
+}
+
+// clone copies the maps, but shares the values.
+func (s *store) clone() (state, *raftpb.ConfState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return state{Values: maps.Clone(s.state.Values), Bytes: s.state.Bytes, Addresses: maps.Clone(s.state.Addresses)}, s.conf
+}
+
+func (s *store) replace(restored state, conf *raftpb.ConfState) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.state = restored
+	s.conf = conf
 }
