@@ -7,6 +7,8 @@ import (
 	"math"
 	"slices"
 
+	"google.golang.org/protobuf/proto"
+
 	"github.com/raft/raft/internal/fileread"
 )
 
@@ -21,6 +23,8 @@ const (
 	minFiles = 4
 	// minPiece: while the oldest file is being emptied, even a small write copies this many bytes.
 	minPiece = 64 << 10
+	// fewGroups is the largest number of groups for which oldestHoldsLittle applies.
+	fewGroups = 8
 )
 
 // moving lists the groups whose data the log must still copy out of its oldest file.
@@ -38,6 +42,25 @@ func (l *Log) worthMoving() bool {
 		size += uint64(f.size)
 	}
 	return l.files.live <= size/2
+}
+
+// oldestHoldsLittle reports whether the log has few groups, which need at most a page of the oldest file.
+//
+// One compaction of a busy group frees many files, but a rarely written record, such as its note,
+// may block them all. Until worthMoving is true, the log would fill new files with zeros, and then
+// free more files than it keeps as spares. A log with many groups waits for worthMoving all the
+// same, because it would otherwise copy the records of its idle groups more often.
+func (l *Log) oldestHoldsLittle() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if len(l.groups) > fewGroups {
+		return false
+	}
+	size := uint64(0)
+	for _, g := range l.groups {
+		size += g.sizeIn(l.files.list[0].number)
+	}
+	return size <= pageSize
 }
 
 // startMoving begins to copy the needed data of the oldest file.
@@ -147,8 +170,26 @@ func (l *Log) emptyOldest() (bool, error) {
 }
 
 func (g *Group) needs(file uint32) bool {
-	return slices.Contains(g.at[:], file) ||
-		slices.ContainsFunc(g.index.spans, func(s span) bool { return s.at.file == file })
+	return slices.Contains(g.at[:], file) || g.hasEntriesIn(file)
+}
+
+func (g *Group) hasEntriesIn(file uint32) bool {
+	return slices.ContainsFunc(g.index.spans, func(s span) bool { return s.at.file == file })
+}
+
+// sizeIn estimates how many bytes the group needs of a file. If any of its entries are there, all of
+// them count. Records that hold only a few numbers do not count.
+func (g *Group) sizeIn(file uint32) (size uint64) {
+	if g.hasEntriesIn(file) {
+		size += g.size
+	}
+	if g.at[stateSnapshot] == file {
+		size += uint64(proto.Size(g.snapshot))
+	}
+	if g.at[stateNote] == file {
+		size += uint64(len(g.note))
+	}
+	return size
 }
 
 // move copies the group's needed records from a file to b, until b has this size. It returns true

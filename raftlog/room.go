@@ -309,7 +309,7 @@ func (l *Log) nextFile() error {
 	if !l.stall.room {
 		_ = l.reserve.take() // Open may have found no room for it
 	}
-	if len(l.files.list) > minFiles && len(l.moving.groups) == 0 && l.worthMoving() {
+	if len(l.files.list) > minFiles && len(l.moving.groups) == 0 && (l.worthMoving() || l.oldestHoldsLittle()) {
 		l.startMoving()
 	}
 	return nil
