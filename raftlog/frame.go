@@ -100,9 +100,14 @@ func (s seal) check(offset int64, header []byte) uint64 {
 // before it is durable.
 func (s seal) putFrameHeader(frame []byte, offset int64) {
 	payload := frame[frameHeaderSize:]
-	binary.LittleEndian.PutUint32(frame, uint32(len(payload)))
-	binary.LittleEndian.PutUint32(frame[4:], crc32.Checksum(payload, castagnoli))
-	binary.LittleEndian.PutUint64(frame[8:], s.check(offset, frame))
+	s.putHeaderFields(frame, len(payload), crc32.Checksum(payload, castagnoli), offset)
+}
+
+// putHeaderFields is like putFrameHeader, for a payload with this size and checksum.
+func (s seal) putHeaderFields(header []byte, size int, checksum uint32, offset int64) {
+	binary.LittleEndian.PutUint32(header, uint32(size))
+	binary.LittleEndian.PutUint32(header[4:], checksum)
+	binary.LittleEndian.PutUint64(header[8:], s.check(offset, header))
 }
 
 // frameSize returns the size of a frame's payload, from the frame's header. ok is false if the

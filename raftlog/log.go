@@ -296,23 +296,10 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	for _, b := range all {
 		size += len(b.buf)
 	}
-	frame := l.appendSums(append(l.frame[:0], header[:]...), size)
-	begin := len(frame)
-	for _, b := range all {
-		frame = append(frame, b.buf...)
-	}
-	if begin > frameHeaderSize {
-		f.seal.putSums(frame[begin-sumsBody(size):begin], frame[begin:], f.end, all)
-	}
-	frame = padFrame(frame)
-	f.seal.putFrameHeader(frame, f.end)
-	whole := f.fillPage(frame)
-	l.frame = whole
-	if cap(whole) > maxKeptFrame {
-		l.frame = nil
-	}
+	head := l.appendSums(append(l.frame[:0], header[:]...), size)
 	l.stats.begin()
-	if err := f.write(whole); err != nil {
+	length, err := l.put(f, head, all, size)
+	if err != nil {
 		return l.takeBack(size-l.ownBatch.Size(), passingWrite(err))
 	}
 	sync := File.Sync
@@ -322,17 +309,17 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	if err := sync(f.file); err != nil {
 		return err
 	}
-	if grown := max(f.size, f.end+int64(len(frame))); grown > f.mark.size {
+	if grown := max(f.size, f.end+int64(length)); grown > f.mark.size {
 		// The file has grown, and only the sync has made its new size durable.
 		if err := f.setMark(mark{size: grown}); err != nil {
 			return l.takeBack(size-l.ownBatch.Size(), err)
 		}
 	}
-	if took := l.stats.end(len(frame)); l.opts.OnWrite != nil {
+	if took := l.stats.end(length); l.opts.OnWrite != nil {
 		l.opts.OnWrite(took)
 	}
-	at := position{file: f.number, offset: uint32(f.end) + uint32(begin)}
-	f.end += int64(len(frame))
+	at := position{file: f.number, offset: uint32(f.end) + uint32(len(head))}
+	f.end += int64(length)
 	if f.end > f.size {
 		l.stats.size.Add(f.end - f.size)
 		f.size = f.end
@@ -345,6 +332,30 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	l.unconfirmed = true
 	l.cache.trim(l.opts.CacheSize)
 	return l.retire()
+}
+
+// put writes a frame after the last one of f, without a sync, and returns its length. head is the
+// empty header, and the result of appendSums. The batches have this size together.
+func (l *Log) put(f *file, head []byte, batches []*Batch, size int) (length int, err error) {
+	if size > partSize {
+		return l.putInParts(f, head, batches, size)
+	}
+	return l.putWhole(f, head, batches, size)
+}
+
+// putWhole assembles the frame in memory, and writes it.
+func (l *Log) putWhole(f *file, head []byte, batches []*Batch, size int) (length int, err error) {
+	frame := head
+	for _, b := range batches {
+		frame = append(frame, b.buf...)
+	}
+	if begin := len(head); begin > frameHeaderSize {
+		f.seal.putSums(frame[begin-sumsBody(size):begin], frame[begin:], f.end, batches)
+	}
+	frame = padFrame(frame)
+	f.seal.putFrameHeader(frame, f.end)
+	l.frame = f.fillPage(frame)
+	return len(frame), f.write(l.frame)
 }
 
 // severalGroups reports whether the batches hold records of several groups. The log takes this as a
@@ -364,9 +375,6 @@ func severalGroups(batches []*Batch) bool {
 	}
 	return false
 }
-
-// maxKeptFrame is the size of the largest buffer that is kept for the next frame.
-const maxKeptFrame = 32 << 20
 
 // ReleaseMemory releases the memory that is kept for the next write. Call it now and then, so that
 // an idle log takes little memory. During a write it does nothing, so it never waits for the disk.

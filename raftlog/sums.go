@@ -42,10 +42,29 @@ func (l *Log) appendSums(frame []byte, size int) []byte {
 // putSums fills in the body of a record of kindSums. Its input is the batches, their encoded
 // records, and the offset of their frame in the file.
 func (s seal) putSums(sums, records []byte, offset int64, batches []*Batch) {
-	binary.LittleEndian.PutUint32(sums, uint32(len(records)))
+	addToSums(sums, 0, records)
+	s.finishSums(sums, len(records), offset, batches)
+}
+
+// addToSums adds data, which lie at this offset of the records, to the checksums of their pieces.
+func addToSums(sums []byte, at int, data []byte) {
+	for len(data) > 0 {
+		n := min(len(data), pieceSize-at%pieceSize)
+		sum := sumAt(sums, at)
+		binary.LittleEndian.PutUint32(sum, crc32.Update(binary.LittleEndian.Uint32(sum), castagnoli, data[:n]))
+		at += n
+		data = data[n:]
+	}
+}
+
+// sumAt returns the checksum of the piece that contains this offset of the records.
+func sumAt(sums []byte, at int) []byte { return sums[4+at/pieceSize*sumSize:][:checksumSize] }
+
+// finishSums fills in the rest of the body, after addToSums has got records of this size.
+func (s seal) finishSums(sums []byte, size int, offset int64, batches []*Batch) {
+	binary.LittleEndian.PutUint32(sums, uint32(size))
 	pieces := sums[4 : len(sums)-sumsEnd]
 	for i := 0; i*sumSize < len(pieces); i++ {
-		binary.LittleEndian.PutUint32(pieces[i*sumSize:], crc32.Checksum(piece(records, i), castagnoli))
 		binary.LittleEndian.PutUint16(pieces[i*sumSize+4:], noRecord)
 	}
 	at := 0
