@@ -140,6 +140,15 @@ func (l *link) send(m *raftpb.Message, entries []digest) {
 	}
 }
 
+// arrive ends a series of losses. An empty append does not, because it passes any limit on the size.
+func (l *link) arrive(m *raftpb.Message) {
+	if m.Type == raftpb.MsgApp && len(m.Entries) == 0 {
+		l.missing[m.Type] = max(0, l.missing[m.Type]-1)
+		return
+	}
+	delete(l.missing, m.Type)
+}
+
 // change says how a message differs from all that were sent, or returns "".
 func (l *link) change(m *raftpb.Message, entries []digest) string {
 	if m.Term < l.checkedFrom {

@@ -222,7 +222,7 @@ func (m *member) Stepped(msg *raftpb.Message, err error) {
 
 func (m *member) receive(sender *member, msg *raftpb.Message, entries []digest) {
 	l := m.cluster.link(msg.From, m.id)
-	delete(l.missing, msg.Type)
+	l.arrive(msg)
 	// A caller may forward proposals by itself, so only one that can stem from a Ready must match it.
 	homemade := msg.Type == raftpb.MsgProp && len(l.proposals) == 0
 	if msg.Term >= sender.start.watchedFrom && !homemade {
