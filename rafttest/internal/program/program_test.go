@@ -120,6 +120,7 @@ func TestBeginnersMistakes(t *testing.T) {
 		{"ApplyConfChange without a proposal", "", core, "called without a committed change"},
 		{"no AckApply", "", core, "committed and not applied"},
 		{"an index for Mark", "", core, "wrong acknowledgement"},
+		{"nil ConfState", "", storage, "ConfState"},
 		{"Advance before the write", "", watch, "WriteBeforeAck"},
 		{"a worker calls Advance while the next Ready waits", "a worker", watch, "WriteBeforeAck"},
 		{"no HardState", "real files", watch, "KeepAcknowledged"},
