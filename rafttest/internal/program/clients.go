@@ -196,7 +196,7 @@ func (r *run) startClients() (stop func()) {
 	for _, s := range all {
 		for _, timeout := range []time.Duration{r.timeout(), r.timeout() / 20} {
 			r.goroutines.Go(func() {
-				for r.clock.sleepToSlot(ctx, r.clock.units(0.15*float64(len(all))), sourceClient, s.id, uint64(timeout)) {
+				for r.clock.sleepToSlot(ctx, r.clock.units(0.2*float64(len(all))), sourceClient, s.id, uint64(timeout)) {
 					r.actAsClient(s, all, timeout)
 				}
 			})

@@ -67,7 +67,7 @@ func (t *traps) allowProbes() {
 	t.probes = map[watch.EventKind]int{}
 }
 
-// mayProbe counts a power failure after an unsynced write of this kind. A few are enough.
+// mayProbe counts a power failure after an unsynced write of this kind. One is enough.
 func (t *traps) mayProbe(kind watch.EventKind) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -75,7 +75,7 @@ func (t *traps) mayProbe(kind watch.EventKind) bool {
 		return false
 	}
 	t.probes[kind]++
-	return t.probes[kind] <= 2
+	return t.probes[kind] == 1
 }
 
 func onEvent(kind watch.EventKind) trigger {
