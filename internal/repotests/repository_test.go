@@ -362,6 +362,11 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 			function(t, filepath.Join("raftsql", "changes_manual_test.go"), "userName"),
 			function(t, filepath.Join("raftsql", "changes_manual_test.go"), "nextEvent"),
 		},
+		filepath.Join("docs", "core", "testing.md"): {
+			function(t, filepath.Join("rafttest", "watch_example_test.go"), "runLoop"),
+			function(t, filepath.Join("examples", "kv", "program_test.go"), "startOn"),
+			function(t, filepath.Join("examples", "kv", "program_test.go"), "processOf"),
+		},
 		filepath.Join("docs", "core", "simulation.md"): {
 			function(t, filepath.Join("rafttest", "example_test.go"), "TestAuction"),
 		},
@@ -373,11 +378,11 @@ func TestDocsShowTestedPrograms(t *testing.T) {
 		blocks, _ := fences(documents(t)[document])
 		blocks = slices.DeleteFunc(blocks, func(b fence) bool { return b.language != "go" })
 		if document == "README.md" {
-			require.Len(t, blocks, 5, ".ci/install runs these blocks by their numbers")
+			require.Len(t, blocks, 6, ".ci/install runs these blocks by their numbers")
 			cases, err := os.ReadFile(filepath.Join("protocoltests", "election_test.go"))
 			require.NoError(t, err)
-			assert.Contains(t, string(cases), blocks[2].lines[0])
-			blocks = blocks[3:4]
+			assert.Contains(t, string(cases), blocks[3].lines[0])
+			blocks = blocks[4:5]
 		}
 		assert.Equal(t, want, blocks, document)
 	}
@@ -508,7 +513,7 @@ func TestDocsDependencies(t *testing.T) {
 	_, list, found := strings.Cut(documents(t)[page], "\n## Dependencies\n")
 	require.True(t, found)
 	list, _, _ = strings.Cut(list, "\n## ")
-	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftfsm/go.mod", "raftsql/go.mod", "raftsql/tools/go.mod", "compare/go.mod", "tools/go.mod"} {
+	for _, mod := range []string{"go.mod", "raftexample/go.mod", "raftfsm/go.mod", "raftsql/go.mod", "raftsql/tools/go.mod", "compare/go.mod", "tools/go.mod", "rafttest/internal/realparts/go.mod"} {
 		_, section, found := strings.Cut(list, "]("+mod+")")
 		require.True(t, found, mod)
 		section, _, _ = strings.Cut(section, "](")
