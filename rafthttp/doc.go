@@ -33,8 +33,9 @@
 // Members tell each other their MaxFrameSize, so a sender applies the receiver's limit, too.
 //
 // Raft does not repeat the proposals that a follower forwards. They wait for a slow leader until they
-// fill Config.QueueBytes; each message counts about 350 bytes more than its data. The Transport drops
-// further ones, and all that have no connection. It logs a warning at most every 10 s for each reason.
+// fill Config.QueueBytes. Each counts about 100 bytes more than its data, or 350 once Config.QueueLength
+// of them wait. The Transport drops further ones, and all that have no connection. It logs a warning
+// at most every 10 s for each reason.
 //
 // # The server
 //

@@ -67,6 +67,18 @@ func TestBurstOfProposalsWaitsAndDisplacesNothing(t *testing.T) {
 	}, slowReceiver, func(cfg *Config, _ *fakeRaft) { cfg.QueueBytes = fit * smallProposal })
 }
 
+func TestSmallQueueHoldsAsManyProposalsAsAppends(t *testing.T) {
+	const fit = 100
+	for _, typ := range []raftpb.MessageType{raftpb.MsgProp, raftpb.MsgApp} {
+		q := newQueue(DefaultQueueLength, fit*(entryCost+1))
+		for _, m := range burstOf(typ, 2*fit) {
+			q.push(m)
+		}
+		length, _ := q.size()
+		require.Equal(t, fit, length, typ)
+	}
+}
+
 // dropWarnings counts the log lines about dropped proposals that contain the reason.
 type dropWarnings struct {
 	reason dropReason

@@ -134,7 +134,11 @@ func (q *queue) push(m *raftpb.Message) pushed {
 func (q *queue) fits(u usage) bool {
 	if u.proposals.length > 0 {
 		have := q.total.proposals
-		return have.length == 0 || have.bytes+u.proposals.bytes <= q.maxBytes
+		bytes := have.bytes + u.proposals.bytes
+		if have.length < q.maxLen {
+			bytes -= (have.length + 1) * messageOverhead // up to maxLen, only the entries count, as for other messages
+		}
+		return have.length == 0 || bytes <= q.maxBytes
 	}
 	have := q.total.others
 	return have.length == 0 || have.length < q.maxLen && have.bytes+u.others.bytes <= q.maxBytes
