@@ -18,6 +18,7 @@ import (
 type Batch struct {
 	buf     []byte
 	records []batchRecord
+	shared  int // the total size of batchRecord.shared
 }
 
 type batchRecord struct {
@@ -28,15 +29,18 @@ type batchRecord struct {
 	sequence uint64
 	// lacksConf marks a first snapshot for which no configuration was known.
 	lacksConf bool
+	// shared holds the bytes of the record that Batch.buf lacks: see shared.go.
+	shared []byte
 }
 
 // Size returns the size of the records in bytes. It is 0 for an empty batch.
-func (b *Batch) Size() int { return len(b.buf) }
+func (b *Batch) Size() int { return len(b.buf) + b.shared }
 
 // Reset empties the batch.
 func (b *Batch) Reset() {
 	clear(b.records)
 	b.buf, b.records = b.buf[:0], b.records[:0]
+	b.shared = 0
 }
 
 // Save adds the data that a raft.Ready asks to store. A received snapshot replaces the whole log.
@@ -235,14 +239,17 @@ func (b *Batch) drop(g *Group) (ordered uint64) {
 	buf := b.buf[:0]
 	records := b.records[:0]
 	at := 0
+	b.shared = 0
 	for _, r := range b.records {
+		size := r.size - len(r.shared)
 		if r.owner != g {
-			buf = append(buf, b.buf[at:at+r.size]...)
+			b.shared += len(r.shared)
+			buf = append(buf, b.buf[at:at+size]...)
 			records = append(records, r)
 		} else if r.sequence > 0 {
 			ordered++
 		}
-		at += r.size
+		at += size
 	}
 	clear(b.records[len(records):])
 	b.buf, b.records = buf, records
@@ -273,6 +280,10 @@ func (b *Batch) add(g *Group, r *record) error {
 
 func (b *Batch) append(g *Group, r *record) error {
 	r.group = g.id
+	if data := g.sharedData(r); data != nil {
+		b.appendSharing(g, r, data)
+		return nil
+	}
 	start := len(b.buf)
 	buf, err := appendRecord(b.buf, r)
 	if err != nil {

@@ -48,7 +48,8 @@ func plainHead(e *raftpb.Entry) uint64 { return uint64(len(e.Data))<<typeBits | 
 
 // appendEntries appends the size and the body of a record of entries. The body ends with a
 // checksum, which the caller must append. The size already includes this checksum.
-func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
+// If omitted is not 0, it is the size of the last entry's data, which are then counted but not appended.
+func appendEntries(b []byte, first entryID, entries []*raftpb.Entry, omitted int) []byte {
 	count := uint64(len(entries))
 	size := uvarintSize(first.term) + uvarintSize(first.index) + uvarintSize(count) + checksumSize
 	whole := false // true if at least one entry has the type encodedWhole
@@ -57,12 +58,12 @@ func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 		whole = whole || head&encodedWhole == encodedWhole
 		size += uvarintSize(head) + int(head>>typeBits)
 	}
-	b = slices.Grow(b, uvarintSize(uint64(size))+size)
+	b = slices.Grow(b, uvarintSize(uint64(size))+size-omitted)
 	b = binary.AppendUvarint(b, uint64(size))
 	b = binary.AppendUvarint(b, first.term)
 	b = binary.AppendUvarint(b, first.index)
 	b = binary.AppendUvarint(b, count)
-	for _, e := range entries {
+	for i, e := range entries {
 		head := plainHead(e)
 		if whole {
 			head = entryHead(e) // entryHead is slower than plainHead, so it is called only if needed
@@ -70,7 +71,7 @@ func appendEntries(b []byte, first entryID, entries []*raftpb.Entry) []byte {
 		b = binary.AppendUvarint(b, head)
 		if head&encodedWhole == encodedWhole {
 			b = raftpb.AppendEntry(b, e)
-		} else {
+		} else if omitted == 0 || i < len(entries)-1 {
 			b = append(b, e.Data...)
 		}
 	}

@@ -32,6 +32,8 @@ type files struct {
 	needed     uint32
 	references int    // the sum of file.references
 	live       uint64 // the estimated size of the entries of all groups, in bytes
+	// shareEntries is set by loghooks.ShareEntries.
+	shareEntries bool
 }
 
 func (fs *files) current() *file { return fs.list[len(fs.list)-1] }

@@ -202,7 +202,7 @@ func (l *Log) write(batches []*Batch) error {
 	}
 	size := 0
 	for _, b := range batches {
-		size += len(b.buf)
+		size += b.Size()
 	}
 	switch {
 	case size == 0:
@@ -294,7 +294,7 @@ func (l *Log) writeFrame(batches []*Batch) error {
 	all := append([]*Batch{&l.ownBatch}, batches...)
 	size := 0
 	for _, b := range all {
-		size += len(b.buf)
+		size += b.Size()
 	}
 	head := l.appendSums(append(l.frame[:0], header[:]...), size)
 	l.stats.begin()
@@ -347,7 +347,9 @@ func (l *Log) put(f *file, head []byte, batches []*Batch, size int) (length int,
 func (l *Log) putWhole(f *file, head []byte, batches []*Batch, size int) (length int, err error) {
 	frame := head
 	for _, b := range batches {
-		frame = append(frame, b.buf...)
+		for data := range b.encodedRecords {
+			frame = append(frame, data...)
+		}
 	}
 	if begin := len(head); begin > frameHeaderSize {
 		f.seal.putSums(frame[begin-sumsBody(size):begin], frame[begin:], f.end, batches)

@@ -32,8 +32,10 @@ func (l *Log) putInParts(f *file, head []byte, batches []*Batch, size int) (leng
 		w.sums = w.head[begin-sumsBody(size):]
 	}
 	for _, b := range batches {
-		if err := w.write(b.buf); err != nil {
-			return 0, err
+		for data := range b.encodedRecords {
+			if err := w.write(data); err != nil {
+				return 0, err
+			}
 		}
 	}
 	if w.sums != nil {

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"github.com/raft/raft/internal/loghooks"
 	"github.com/raft/raft/raftlog"
 	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
@@ -29,6 +30,9 @@ func newLargeWrite(t *testing.T, sums bool) *largeWrite {
 	}
 	log, err := raftlog.Open(dir, opts)
 	require.NoError(t, err)
+	if sums { // as in package replica
+		loghooks.ShareEntries(log)
+	}
 	w := &largeWrite{writer: newWriter(t, 1, log), fs: fs}
 	hs := &raftpb.HardState{Term: 1, Commit: 1}
 	require.NoError(t, save(log, 1, entry(1, 10)))

@@ -122,7 +122,7 @@ func appendRecord(b []byte, r *record) ([]byte, error) {
 	b = binary.AppendUvarint(append(b, byte(r.kind)), r.group)
 	switch r.kind {
 	case kindEntries, kindCopy:
-		b = appendEntries(b, r.at, r.entries)
+		b = appendEntries(b, r.at, r.entries, 0)
 		return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b[start:], castagnoli)), nil
 	case kindHardState:
 		return appendNumbers(b, r.hard.numbers()...), nil

@@ -7,6 +7,10 @@ const LittleRoom = 1 << 30
 // TrimSpares deletes all but six spare files of a *raftlog.Log. Unlike Shrink, it copies no records.
 var TrimSpares func(log any)
 
+// ShareEntries lets the batches of a *raftlog.Log refer to large entries instead of copying them. Call it before
+// the first Save. A change of an entry's data before its write has ended then makes the log corrupt.
+var ShareEntries func(log any)
+
 // Doubts says what the lost writes of a log may have done to group 0.
 type Doubts struct {
 	// Replaced is the highest index whose entry they may have replaced, or 0.

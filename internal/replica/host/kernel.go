@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"sync/atomic"
 
+	"github.com/raft/raft/internal/loghooks"
 	"github.com/raft/raft/internal/replica/engine"
 	"github.com/raft/raft/internal/replica/wire"
 	"github.com/raft/raft/raftlog"
@@ -113,6 +114,8 @@ func OpenKernel(cfg Config, o KernelOptions) (_ *Kernel, err error) {
 	} else if err != nil {
 		return nil, engine.ExplainLoss("member", explainDir(cfg.Dir, err))
 	}
+	// Entries are applied only when they are durable, so no state machine can change one during its write.
+	loghooks.ShareEntries(k.log)
 	if err := k.openRecords(o); err != nil {
 		return nil, errors.Join(err, k.log.Close())
 	}
