@@ -131,8 +131,9 @@ func inOneRecord(entries []*raftpb.Entry) int {
 //
 // cs is the configuration after that entry, as returned by ApplyConfChange. nil or an empty one means
 // that it is unchanged since the last snapshot or SetConfState, written or not. A member cannot
-// restart without a configuration. So Log.Write refuses a first snapshot that has none, unless
-// SetConfState or Group.SetApplied was called before the write.
+// restart without a configuration, unless the program supplies it in an InitialState of its own.
+// So Log.Write logs a warning for a first snapshot that has none, unless SetConfState or
+// Group.SetApplied was called before the write.
 //
 // The error is:
 //   - raft.ErrSnapOutOfDate if there already is a snapshot at this index or later;
@@ -165,12 +166,8 @@ func (b *Batch) addSnapshot(g *Group, at entryID, data []byte, conf confState, i
 	if inherits {
 		g.addedConfs.inheritor = snap
 	}
-	if isEmptyConf(conf.conf) && g.tail.snapshot == 0 && !g.setsConfs.Load() {
-		// SetConfState may still follow, so only the write can refuse the snapshot. The tail stays,
-		// so that the caller can then try the same index again.
-		b.records[len(b.records)-1].lacksConf = true
-		return nil
-	}
+	// SetConfState may still follow, so only the write can warn.
+	b.records[len(b.records)-1].lacksConf = g.tail.snapshot == 0 && isEmptyConf(conf.conf)
 	g.tail.snapshot = at.index
 	return nil
 }

@@ -1,7 +1,6 @@
 package raftlog
 
 import (
-	"errors"
 	"slices"
 
 	"google.golang.org/protobuf/proto"
@@ -74,5 +73,10 @@ func (a *addedConfs) outdatesSnapshot(index uint64) bool {
 	return a.inheritor != nil && a.snapshot.index <= index && index <= a.inheritor.Metadata.Index
 }
 
-var errNoConf = errors.New("the configuration is missing, so the member could not restart; " +
-	"pass CreateSnapshot the ConfState that ApplyConfChange returned last")
+// warnOfMissingConf reports a snapshot without a configuration. The log cannot refuse it, because a
+// program that keeps its configuration elsewhere makes the same calls.
+func (l *Log) warnOfMissingConf(r *record) {
+	l.opts.Logger.Warn("A snapshot has no configuration, so the member cannot restart from it unless your program supplies one",
+		"group", r.group, "index", r.snapshot.Metadata.Index,
+		"remedy", "pass CreateSnapshot the ConfState that ApplyConfChange returned last")
+}

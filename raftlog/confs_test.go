@@ -3,7 +3,9 @@ package raftlog_test
 import (
 	"errors"
 	"fmt"
+	"log/slog"
 	"math/rand/v2"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -11,6 +13,7 @@ import (
 	"github.com/raft/raft"
 	"github.com/raft/raft/internal/testing/tier"
 	"github.com/raft/raft/raftlog"
+	"github.com/raft/raft/raftlog/memfs"
 	"github.com/raft/raft/raftpb"
 )
 
@@ -89,20 +92,51 @@ func TestSnapshotInheritsTheConfiguration(t *testing.T) {
 	}
 }
 
-func TestFirstSnapshotWithoutConfigurationIsRefused(t *testing.T) {
-	_, log := newLog(t)
-	g := log.Group(1)
-	require.NoError(t, save(log, 1, entry(1, 1)))
-	before := view(t, g)
-	var b raftlog.Batch
-	require.NoError(t, b.Save(g, nil, entry(2, 1), nil))
-	require.NoError(t, b.CreateSnapshot(g, 1, nil, nil))
-	require.NoError(t, b.Compact(g, 1))
-	require.ErrorContains(t, log.Write(&b), "ApplyConfChange")
-	require.Equal(t, before, view(t, g))
+// fixedVoters is the storage of a program that keeps its configuration outside the log.
+type fixedVoters struct{ *raftlog.Group }
 
-	require.NoError(t, b.SetConfState(g, 1, soleVoter(1)))
-	require.NoError(t, log.Write(&b))
+func (s fixedVoters) InitialState() (*raftpb.HardState, *raftpb.ConfState, error) {
+	hs, _, err := s.Group.InitialState()
+	return hs, soleVoter(1), err
+}
+
+func TestFirstSnapshotWithoutConfigurationIsStored(t *testing.T) {
+	for _, tt := range []struct {
+		name       string
+		given, set *raftpb.ConfState
+		warnings   int
+	}{
+		{name: "kept elsewhere", warnings: 1},
+		{name: "given", given: soleVoter(1)},
+		{name: "set afterwards", set: soleVoter(1)},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			var logged strings.Builder
+			fs := memfs.New()
+			opts := options(fs)
+			opts.Logger = slog.New(slog.NewTextHandler(&logged, nil))
+			log, err := raftlog.Open(dir, opts)
+			require.NoError(t, err)
+			g := log.Group(1)
+			for index := uint64(1); index <= 2; index++ {
+				require.NoError(t, save(log, 1, entry(int(index), 1)))
+				var b raftlog.Batch
+				require.NoError(t, b.Save(g, nil, nil, &raftpb.HardState{Term: 1, Commit: index}))
+				require.NoError(t, b.CreateSnapshot(g, index, tt.given, nil))
+				require.ErrorIs(t, b.CreateSnapshot(g, index, tt.given, nil), raft.ErrSnapOutOfDate)
+				require.NoError(t, b.Compact(g, index))
+				if tt.set != nil {
+					require.NoError(t, b.SetConfState(g, index, tt.set))
+				}
+				require.NoError(t, log.Write(&b))
+			}
+			require.NoError(t, log.Close())
+
+			_, err = raft.NewRawNode(&raft.Config{ID: 1, Storage: fixedVoters{openLog(t, fs).Group(1)}, Applied: 2})
+			require.NoError(t, err)
+			require.Equal(t, tt.warnings, strings.Count(logged.String(), "ApplyConfChange"))
+		})
+	}
 }
 
 // Both stores get the same random calls, valid or not. The manual lists the calls that are left out.
@@ -145,6 +179,9 @@ func changeBoth(t *testing.T, rng *rand.Rand, term uint64, memory *raft.MemorySt
 		want, got = memory.Compact(index), b.Compact(g, index)
 	case 2, 3, 4:
 		cs := soleVoter(term * rng.Uint64N(2))
+		if _, stored, _ := memory.InitialState(); len(stored.GetVoters()) == 0 {
+			cs = soleVoter(term)
+		}
 		_, want = memory.CreateSnapshot(index, cs, data)
 		got = b.CreateSnapshot(g, index, cs, data)
 		clear(cs.GetVoters()) // both stores have a copy

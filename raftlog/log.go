@@ -185,7 +185,6 @@ func (l *Log) fail(err error) error {
 // log holds all of them or none. Concurrent calls run one after another; a Writer combines them.
 //
 // If the error is ErrFull, ErrOrder or ErrTooLarge, no batch was written, and the log still works.
-// The same holds if a snapshot lacks its configuration: see Batch.CreateSnapshot.
 // After any other error, the log cannot be used.
 func (l *Log) Write(batches ...*Batch) error {
 	err := l.write(batches)
@@ -240,8 +239,8 @@ func (l *Log) store(batches []*Batch, size int) error {
 	return nil
 }
 
-// claim checks that the records of each group are written in the order in which they were added, and
-// that no snapshot lacks its configuration. If so, it counts the records as written.
+// claim checks that the records of each group are written in the order in which they were added. If
+// so, it counts them as written.
 func claim(batches []*Batch) error {
 	done := 0
 	for _, b := range batches {
@@ -250,10 +249,6 @@ func claim(batches []*Batch) error {
 			if r.owner.removalWritten {
 				unclaim(batches, done)
 				return fmt.Errorf("%w: group %d was removed", ErrOrder, r.group)
-			}
-			if r.lacksConf && !r.owner.setsConfs.Load() {
-				unclaim(batches, done)
-				return fmt.Errorf("raftlog: group %d: create a snapshot at %d: %w", r.group, r.snapshot.Metadata.Index, errNoConf)
 			}
 			if r.sequence == 0 {
 				continue
@@ -440,6 +435,9 @@ func (l *Log) publish(b *Batch, at position) (end position) {
 			if found {
 				l.opts.Logger.Error("A group has lost data", "group", r.group, "error", r.owner.Err())
 				l.opts.OnDamage(r.owner)
+			}
+			if r.lacksConf && !r.owner.setsConfs.Load() {
+				l.warnOfMissingConf(&r.record)
 			}
 		}
 		at.offset += uint32(r.size)

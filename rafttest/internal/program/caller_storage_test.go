@@ -1,6 +1,7 @@
 package program_test
 
 import (
+	"cmp"
 	"encoding/json"
 	"log/slog"
 	"path/filepath"
@@ -37,7 +38,7 @@ func (f filteredFile) Sync() error {
 	return f.File.Sync()
 }
 
-func (c *caller) openLog() (err error) {
+func (c *caller) openLog(logger *slog.Logger) (err error) {
 	c.syncs = &syncFilter{FS: c.FS}
 	if c.has("real files") {
 		c.syncs = &syncFilter{FS: raftlog.OS(), drops: true}
@@ -51,7 +52,8 @@ func (c *caller) openLog() (err error) {
 		c.syncs.drops = true
 		defer func() { c.syncs.drops = false }()
 	}
-	c.disk, err = raftlog.Open(c.Dir, raftlog.Options{FS: c.syncs, Synchronous: true, FileSize: 64 << 10, Logger: slog.New(slog.DiscardHandler)})
+	logger = cmp.Or(logger, slog.New(slog.DiscardHandler))
+	c.disk, err = raftlog.Open(c.Dir, raftlog.Options{FS: c.syncs, Synchronous: true, FileSize: 64 << 10, Logger: logger})
 	if err == nil {
 		c.log = c.disk.Group(1)
 	}

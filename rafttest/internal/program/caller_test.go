@@ -45,7 +45,7 @@ type caller struct {
 
 func (c *caller) has(quirk string) bool { return slices.Contains(c.quirks, quirk) }
 
-// callerWith returns the configuration of a run. The cores log to logger, which may be nil.
+// callerWith returns the configuration of a run. The cores and raftlog log to logger, which may be nil.
 func callerWith(logger *slog.Logger, quirks ...string) program.Config {
 	return program.Config{Workload: counters(), Seed: 2, Start: func(s program.Server) (program.Process, error) {
 		c := &caller{Server: s, quirks: quirks, queues: map[uint64]chan *raftpb.Message{}, counts: map[string]int{}}
@@ -69,7 +69,7 @@ func counters() *cluster.Workload {
 }
 
 func (c *caller) start(logger *slog.Logger) (err error) {
-	if err := c.openLog(); err != nil {
+	if err := c.openLog(logger); err != nil {
 		return err
 	}
 	snapshot, _ := c.log.Snapshot() // there may be none

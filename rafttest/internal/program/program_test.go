@@ -102,17 +102,17 @@ func TestProgramPassesCorrectCallers(t *testing.T) {
 	}
 }
 
-// errorLog collects what the cores log at level Error.
+// errorLog collects errors and warnings.
 type errorLog struct{ strings.Builder }
 
 func (e *errorLog) logger() *slog.Logger {
-	return slog.New(slog.NewTextHandler(e, &slog.HandlerOptions{Level: slog.LevelError}))
+	return slog.New(slog.NewTextHandler(e, &slog.HandlerOptions{Level: slog.LevelWarn}))
 }
 
 // No common mistake with the core is silent. Each row names the cheapest tool that reports it.
 func TestBeginnersMistakes(t *testing.T) {
 	tier.LongWithRace(t)
-	const core, storage, watch, faults = "the core's log", "an error of raftlog", "Watch", "Program"
+	const core, storage, watch, faults = "the core's log", "a warning of raftlog", "Watch", "Program"
 	for _, tt := range []struct{ mistake, quirks, reporter, report string }{
 		{"no Advance", "", core, "its first Ready has not been acknowledged"},
 		{"no ApplyConfChange", "", core, "acknowledged without ApplyConfChange"},
@@ -120,7 +120,7 @@ func TestBeginnersMistakes(t *testing.T) {
 		{"ApplyConfChange without a proposal", "", core, "called without a committed change"},
 		{"no AckApply", "", core, "committed and not applied"},
 		{"an index for Mark", "", core, "wrong acknowledgement"},
-		{"nil ConfState", "", storage, "ConfState"},
+		{"nil ConfState", "", storage, "snapshot has no configuration"},
 		{"Advance before the write", "", watch, "WriteBeforeAck"},
 		{"a worker calls Advance while the next Ready waits", "a worker", watch, "WriteBeforeAck"},
 		{"no HardState", "real files", watch, "KeepAcknowledged"},
@@ -138,11 +138,9 @@ func TestBeginnersMistakes(t *testing.T) {
 			watched := callerWith(nil, tt.mistake, tt.quirks)
 			watched.SyncTime = time.Millisecond
 			switch tt.reporter {
-			case core:
+			case core, storage:
 				program.Run(t, unwatched)
 				assert.Contains(t, logged.String(), tt.report)
-			case storage:
-				assert.Regexp(t, "raftlog.*"+tt.report, program.Run(t, unwatched).Failure)
 			case watch:
 				assert.Equal(t, rule.Rule(tt.report), requireFound(t, watched, rule.Rule(tt.report)).Rule)
 			case faults:
