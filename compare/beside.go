@@ -12,49 +12,50 @@ import (
 	"github.com/raft/raft/compare/internal/measure"
 )
 
-// runBeside does the work of measure.Run for -beside. It finishes one case after the other, and returns the finished
-// ones after a failure.
+// runBeside does the work of measure.Run for -beside. It finishes one case after the other. After a failure, it returns
+// the finished cases, and the finished turns of the last one if they make a round. The number of rounds is then that of this case.
 func (o options) runBeside(cases []measure.Case, progress io.Writer) (all []measure.Result, rounds int, _ error) {
 	for _, c := range cases {
-		results, err := o.alternate(c, progress)
+		turnsPerRound := 1
+		if c.Sides[0].RunInTurns != nil {
+			turnsPerRound = measure.Turns
+		}
+		results, turns, err := o.alternate(c, o.rounds*turnsPerRound, progress)
+		if turns >= turnsPerRound {
+			all = append(all, results...)
+			rounds = turns / turnsPerRound
+		}
 		if err != nil {
 			return all, rounds, err
 		}
-		all = append(all, results...)
-		rounds = o.rounds
 	}
 	return all, rounds, nil
 }
 
 // alternate starts a child of each build, and lets them take turns in a case.
-func (o options) alternate(c measure.Case, progress io.Writer) ([]measure.Result, error) {
+func (o options) alternate(c measure.Case, turns int, progress io.Writer) (_ []measure.Result, finished int, _ error) {
 	dir, err := os.MkdirTemp(o.dir, "compare-")
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer os.RemoveAll(dir)
 	present, err := child.Start(dir)
 	if err != nil {
-		return nil, err
+		return nil, 0, err
 	}
 	defer present.Stop()
 	other, err := child.StartProgram(o.beside, dir)
 	if err != nil {
-		return nil, fmt.Errorf("-beside: %w", err)
+		return nil, 0, fmt.Errorf("-beside: %w", err)
 	}
 	defer other.Stop()
 
-	turns := o.rounds
-	if c.Sides[0].RunInTurns != nil {
-		turns *= measure.Turns
-	}
 	job := Job{Title: c.Title(), Scale: measure.Scale(o.scale)}
 	c.Sides = []measure.Side{
 		{Library: "this build", Run: job.in(present)},
 		{Library: filepath.Base(o.beside), Run: job.in(other), OtherBuild: true},
 	}
-	results, _, err := measure.Run([]measure.Case{c}, turns, progress)
-	return results, err
+	return measure.Run([]measure.Case{c}, turns, progress)
 }
 
 // Job names a case for a Build.

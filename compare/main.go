@@ -13,6 +13,8 @@
 //
 //	go -C compare run . -beside ../../old/compare/compare -run service-1x1:
 //
+// If it is interrupted, it prints the finished rounds, and leaves the manual as it is.
+//
 // The command in the directory sql compares raftsql with PostgreSQL.
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
@@ -104,6 +106,7 @@ const maxScale = 1000
 
 func main() {
 	child.Serve(&durable.Member{}, store.Server{}, &Build{})
+	measure.CatchInterrupt()
 	if err := run(os.Args[1:], os.Stdout, os.Stderr); err != nil && !errors.Is(err, flag.ErrHelp) {
 		fmt.Fprintln(os.Stderr, "compare:", err)
 		os.Exit(1)
@@ -157,11 +160,13 @@ func run(args []string, out, progress io.Writer) error {
 		fmt.Fprint(out, "\n", measure.Summary(results))
 	}
 	fmt.Fprintf(out, "\n%v\n%s %s\n", machine, o.extent(rounds), o.legend())
+	if failure == nil {
+		failure = o.writeManual(machine, rounds, results)
+	}
 	return errors.Join(
 		failure,
 		writeFile(o.json, func(w io.Writer) error { return measure.WriteJSON(w, machine, rounds, results) }),
 		writeFile(o.plot, func(w io.Writer) error { return measure.WritePlot(w, results) }),
-		o.writeManual(machine, rounds, results),
 	)
 }
 

@@ -20,8 +20,15 @@ import (
 	"github.com/raft/raft/compare/internal/measure"
 )
 
+// With runMainVariable in its environment, the test binary is the program.
+const runMainVariable = "COMPARE_RUN_MAIN"
+
 func TestMain(m *testing.M) {
 	child.Serve(&durable.Member{}, &Build{})
+	if os.Getenv(runMainVariable) != "" {
+		main()
+		return
+	}
 	m.Run()
 }
 

@@ -17,6 +17,8 @@ import (
 	"runtime/pprof"
 	"strings"
 	"time"
+
+	"github.com/raft/raft/compare/internal/measure"
 )
 
 const (
@@ -155,6 +157,8 @@ func Call[R any](ctx context.Context, p *Process, method string, argument any) (
 			return none, fmt.Errorf("%s: %w", method, call.Error)
 		}
 		return *reply, nil
+	case <-measure.Interrupted():
+		return none, measure.ErrInterrupted
 	case <-ctx.Done():
 		return none, fmt.Errorf("%s: %w", method, context.Cause(ctx))
 	}

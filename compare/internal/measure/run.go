@@ -37,8 +37,8 @@ type Series struct {
 // progress. In a round, the sides of a case run one after another, in an order that changes from
 // round to round.
 //
-// Run stops if the Work of a side differs from that of the first side, or if a side without MayFail
-// fails. Run then returns an error and the results of the complete rounds.
+// Run stops if the Work of a side differs from that of the first side, if a side without MayFail
+// fails, or if it is Interrupted. Run then returns an error and the results of the complete rounds.
 func Run(cases []Case, rounds int, progress io.Writer) (results []Result, complete int, err error) {
 	results = make([]Result, len(cases))
 	for i := range cases {
@@ -50,6 +50,7 @@ func Run(cases []Case, rounds int, progress io.Writer) (results []Result, comple
 			if err := results[i].repeat(round, progress); err != nil {
 				for k := range results {
 					results[k].cut(round * (1 + cases[k].Extra))
+					results[k].dropDisturbed()
 				}
 				return results, round, fmt.Errorf("%s: %w", cases[i].Title(), err)
 			}
@@ -100,12 +101,12 @@ func (r *Result) round(round int, progress io.Writer) error {
 		if r.Sides[i].Failure != "" {
 			continue
 		}
-		sample, err := sides[i].Run()
-		if err != nil && sides[i].MayFail {
+		sample, err := sides[i].runUnlessInterrupted()
+		if sides[i].excuses(err) {
 			fmt.Fprintf(progress, "%s has failed, and runs again: %v\n", sides[i].Library, err)
-			sample, err = sides[i].Run()
+			sample, err = sides[i].runUnlessInterrupted()
 		}
-		if err != nil && sides[i].MayFail {
+		if sides[i].excuses(err) {
 			r.Sides[i].Failure, r.Sides[i].Figures = err.Error(), nil
 			continue
 		}
