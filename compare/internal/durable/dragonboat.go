@@ -94,12 +94,43 @@ func dragonError(err error) error {
 	return err
 }
 
+// dragonLostAfter is the time after which a proposal counts as lost. Dragonboat reports a loss only by a timeout.
+const dragonLostAfter = 5 * time.Second
+
+// write lets the client repeat a lost proposal, unless its own timeout comes first. The command may then be applied twice.
 func (n *dragonNode) write(ctx context.Context, group int, command []byte) error {
+	if deadline, _ := ctx.Deadline(); time.Until(deadline) > dragonLostAfter {
+		return n.attempt(ctx, group, command)
+	}
 	_, err := n.host.SyncPropose(ctx, n.sessions[group], command)
 	if n.cfg.ApplyTime > 0 && errors.Is(err, dragonboat.ErrSystemBusy) {
 		return err
 	}
 	return dragonError(err)
+}
+
+// attempt returns errNotTaken for a lost proposal. SyncPropose would need a new context for each, which would slow dragonboat.
+func (n *dragonNode) attempt(ctx context.Context, group int, command []byte) error {
+	request, err := n.host.Propose(n.sessions[group], command, dragonLostAfter)
+	if err != nil {
+		return dragonError(err)
+	}
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case result := <-request.AppliedC():
+		request.Release()
+		switch {
+		case result.Completed():
+			return nil
+		case result.Timeout():
+			fmt.Fprintln(os.Stderr, "dragonboat has lost a proposal, which is repeated")
+			return errNotTaken
+		case result.Dropped():
+			return errNotTaken
+		}
+		return fmt.Errorf("not completed: %+v", result)
+	}
 }
 
 func (n *dragonNode) submit(_ context.Context, command []byte) func() error {

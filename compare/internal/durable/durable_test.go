@@ -82,6 +82,21 @@ func expectHeadlines(t *testing.T, c measure.Case, side measure.Side) {
 	}
 }
 
+// The follower forwards the proposal to a frozen leader, unless this server is so slow that an election comes first.
+func TestDragonboatRepeatsLostProposal(t *testing.T) {
+	if !child.CanFreeze || race.Enabled {
+		t.Skip("needs to freeze a process, and is too slow for the race detector")
+	}
+	_, err := runScenario(func(c *cluster) {
+		c.start(setup{})
+		c.warmUp()
+		c.freeze(c.leader)
+		defer c.kill(c.leader)
+		assert.EqualValues(t, 1, c.load(c.follower, Load{Clients: 1, Count: 1}).Done)
+	}, Dragonboat, t.TempDir(), 1, nil)
+	require.NoError(t, err)
+}
+
 func TestFailureEndsScenario(t *testing.T) {
 	_, err := runScenario(failover, Ours, filepath.Join(t.TempDir(), "missing"), 1, nil)
 	assert.ErrorIs(t, err, os.ErrNotExist)
