@@ -8,6 +8,8 @@
 //
 //	go -C compare run . -manual ../docs/figures.md -rounds 3
 //
+// If -only or -run is added, it replaces just the rows of those cases, and keeps the plot.
+//
 // With -beside, it measures this library against another version of it. Copy this directory into a clone of that
 // version, and build it there. The two builds take turns, which last a fraction of a second in most cases with one group:
 //
@@ -286,7 +288,7 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	flags.StringVar(&o.beside, "beside", "", "this program, built with another version of the library: measure it instead of the other libraries, in short turns")
 	flags.BoolVar(&o.summary, "summary", false, "also print the rows that the manual has for the measured cases")
 	flags.StringVar(&o.cpuprofile, "cpuprofile", "", "a file for a processor profile; the process of each member writes one more, with its id after the name")
-	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure the cases that it shows, and write its table and its plot")
+	flags.StringVar(&o.manual, "manual", "", "a page, such as ../docs/figures.md: measure the cases that it shows, and write its table and its plot; with -only or -run, just those rows")
 	flags.StringVar(&o.plot, "plot", "", "a file for a plot of throughput against concurrency, as SVG")
 	if err := flags.Parse(args); errors.Is(err, flag.ErrHelp) {
 		flags.SetOutput(usage)
@@ -298,8 +300,8 @@ func parse(args []string, usage io.Writer) (o options, err error) {
 	switch {
 	case flags.NArg() > 0:
 		return o, fmt.Errorf("%q is no flag; to measure one kind of work, use -only", flags.Arg(0))
-	case o.manual != "" && (o.only != "" || o.run != "" || o.alone):
-		return o, errors.New("-manual chooses the cases and the libraries itself: omit -only, -run and -alone")
+	case o.manual != "" && o.alone:
+		return o, errors.New("-manual needs the other libraries: omit -alone")
 	case o.beside != "" && (o.manual != "" || o.summary || o.alone):
 		return o, errors.New("-beside compares only two builds: omit -manual, -summary and -alone")
 	case o.rounds < 1:

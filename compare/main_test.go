@@ -109,7 +109,7 @@ func TestInvalidFlags(t *testing.T) {
 		"-only core,encoding -plot /a.svg": "-only node",
 		"-manual /no/such.md":              "-manual: ",
 		"-manual main.go":                  "it needs the lines",
-		"-manual page.md -alone":           "omit -only",
+		"-manual page.md -alone":           "omit -alone",
 		"-beside old -alone":               "only two builds",
 		"-beside /no/such":                 "-beside: ",
 		"-run (":                           "-run: ",
@@ -182,6 +182,23 @@ func TestManualIsWrittenBetweenMarkers(t *testing.T) {
 	require.NoError(t, err)
 	assert.Contains(t, string(plot), ">first<")
 	assert.NotContains(t, string(plot), ">second<")
+}
+
+func TestPartialRunKeepsOtherRows(t *testing.T) {
+	var all []measure.Case
+	for _, name := range []string{"changed", "new", "kept"} {
+		all = append(all, measure.Case{Name: name, Headlines: []measure.Headline{{Text: name}, {Text: "… same text"}}})
+	}
+	result := func(i int, value float64) measure.Result {
+		return measure.Result{Case: &all[i], Sides: []measure.SideResult{{Figures: []measure.Series{{Values: []float64{value}}}}}}
+	}
+	text := func(results ...measure.Result) string { return "\n" + measure.Summary(results) + "\nnotes\n\n" }
+	old := text(result(0, 1), result(2, 2))
+	assert.Equal(t, text(result(0, 3), result(1, 4), result(2, 2)), replaceRows(old, all, []measure.Result{result(0, 3), result(1, 4)}))
+
+	p, err := readManual(filepath.Join("..", "docs", "figures.md"))
+	require.NoError(t, err)
+	assert.Equal(t, p.generated, replaceRows(p.generated, allCases(), nil))
 }
 
 func TestManualShowsAFullRun(t *testing.T) {
