@@ -202,7 +202,7 @@ func (o options) choose(cases []measure.Case) (chosen []measure.Case, err error)
 				continue
 			}
 			c.Extra = max(0, c.ManualRounds-1) / max(1, o.rounds)
-			c.Sides = slices.DeleteFunc(c.Sides, func(s measure.Side) bool { return s.Variant })
+			c.Sides = slices.DeleteFunc(c.Sides, func(s measure.Side) bool { return s.Variant && !c.Names(s.Library) })
 		}
 		if o.alone {
 			c.Sides = c.Sides[:1]

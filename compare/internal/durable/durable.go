@@ -34,6 +34,7 @@ const (
 
 var (
 	all        = []string{Ours, Hashicorp, Dragonboat}
+	withLimit  = []string{Ours, Hashicorp, Dragonboat, bareLimit}
 	withGroups = []string{Ours, Dragonboat}
 	alone      = []string{Ours}
 )
@@ -60,7 +61,8 @@ func cases(dir string, scale measure.Scale, table string, scenarios ...scenario)
 			if s.hasTurns {
 				side.RunInTurns = func(pause func(measure.Sample)) (measure.Sample, error) { return sideWith(pause).Run() }
 			}
-			side.MayFail = library != Ours
+			side.MayFail = library != s.libraries[0]
+			side.Variant = library == bareLimit
 			s.Sides = append(s.Sides, side)
 		}
 		cases = append(cases, s.Case)
@@ -137,9 +139,9 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 					and(takenByOthers, "control: "+takenByOthers),
 			),
 			cases(dir, scale, "Real sizes: a state of 256 MiB, snapshots in all libraries",
-				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, all, withState(1<<10, 512)).
+				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<10, 512)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
-				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, all, withState(1<<20, 16)).
+				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<20, 16)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
@@ -151,8 +153,8 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 			cases(dir, scale, "Scenarios: one group, 3 members with a process each, synced",
 				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered(0)).inTurns(),
 				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, all, ordered(far)).unlisted(),
-				describe("size-64k", "commands of 64 KiB", bandwidth, all, large(64<<10, 64)).inTurns().unlisted(),
-				describe("size-1024k", "commands of 1 MiB", bandwidth, all, large(1<<20, 16)).inTurns(),
+				describe("size-64k", "commands of 64 KiB", bandwidth, withLimit, large(64<<10, 64)).inTurns().unlisted(),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns(),
 				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, all, onDisk(2*ms)).inTurns(),
 				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, all, latency(far)).
 					and(leaderWrite, "a write on the leader").

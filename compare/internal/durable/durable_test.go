@@ -38,7 +38,7 @@ func TestScenariosYieldTheirHeadlines(t *testing.T) {
 	for name, libraries := range map[string][]string{
 		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x1": all, "tail-15k": all,
 		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
-		"state-1k": all, "size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
+		"state-1k": withLimit, "size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
 	} {
 		if name == "freeze-equal" && !child.CanFreeze {
 			continue

@@ -60,10 +60,24 @@ type node interface {
 	close() error
 }
 
+// writesOnly completes a node whose scenarios only call write.
+type writesOnly struct{}
+
+func (writesOnly) submit(context.Context, []byte) func() error {
+	return func() error { return errors.ErrUnsupported }
+}
+func (writesOnly) read(context.Context, int, func()) error { return errors.ErrUnsupported }
+func (writesOnly) close() error                            { return errors.ErrUnsupported }
+
 // errNotTaken means that a member has not accepted a request, because it has no leader or is busy.
 var errNotTaken = errors.New("not taken")
 
-var openers = map[string]func(Config) (node, error){Ours: openOurs, Hashicorp: openHashicorp, Dragonboat: openDragonboat}
+var openers = map[string]func(Config) (node, error){
+	Ours:       openOurs,
+	Hashicorp:  openHashicorp,
+	Dragonboat: openDragonboat,
+	bareLimit:  openBare,
+}
 
 // Member is the service of a child that runs members. Most methods take the id of a member.
 type Member struct {

@@ -21,6 +21,7 @@ const (
 	longestGap     = "longest gap"
 	caughtUp       = "until it has caught up"
 	leaderGrowth   = "growth of the leader"
+	leaderPeak     = "peak memory of the leader"
 	mostlyReads    = "throughput with 90 % reads"
 	onLeader       = ", all on the leader"
 	withBarrier    = ", hashicorp/raft by Barrier"
@@ -81,7 +82,7 @@ func large(size, clients int) func(*cluster) {
 			after := c.used(c.leader)
 			c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
 			c.reportLatency("", o)
-			c.report("peak memory of the leader", "MB", after.Peak/1e6)
+			c.report(leaderPeak, "MB", after.Peak/1e6)
 			c.report(writtenPerByte, "", (after.Written-before.Written)/float64(o.Done)/float64(size))
 		})
 	}
@@ -102,6 +103,7 @@ func withState(size, clients int) func(*cluster) {
 		bytes := float64(o.Done) * float64(size)
 		c.reportRate(bandwidth, "MB/s", o.PerSecond*float64(size)/1e6)
 		c.reportLatency("", o)
+		c.report(leaderPeak, "MB", c.used(c.leader).Peak/1e6)
 		c.report(writtenPerByte, "", written/bytes)
 		c.report(loggedPerByte, "", (written-saved)/bytes)
 		c.figures = append(c.figures, control("snapshots of the leader", "", saved/float64(state), 0))

@@ -1,7 +1,10 @@
 // Package measure runs the same work with several libraries, in rounds, and compares the costs.
 package measure
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+	"slices"
+)
 
 // Case is some work that several libraries perform.
 type Case struct {
@@ -24,7 +27,23 @@ type Case struct {
 func (c *Case) Title() string { return c.Group + ": " + c.Name }
 
 // Headline is a row of the summary: the name of a figure, and a text that explains it.
-type Headline struct{ Figure, Text string }
+type Headline struct {
+	Figure, Text string
+	// Against names the sides of which the row shows the best. Default: all others that are no Variant.
+	Against []string
+}
+
+// Names reports whether a headline of the case is Against this library.
+func (c *Case) Names(library string) bool {
+	return slices.ContainsFunc(c.Headlines, func(h Headline) bool { return slices.Contains(h.Against, library) })
+}
+
+func (h Headline) considers(s Side) bool {
+	if h.Against == nil {
+		return !s.Variant
+	}
+	return slices.Contains(h.Against, s.Library)
+}
 
 // Side is one library in a Case.
 type Side struct {
@@ -37,7 +56,7 @@ type Side struct {
 	// If MayFail is set, a run that fails is repeated once. A second failure appears in the table, and
 	// the measurement goes on.
 	MayFail bool
-	// Variant marks another use of the first library. It does not count as another library.
+	// Variant marks another use of the first library, or a limit of the hardware. It does not count as another library.
 	Variant bool
 	// OtherBuild marks another version of the first library. Its ratios are those of PairedLegend.
 	OtherBuild bool

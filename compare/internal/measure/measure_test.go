@@ -200,3 +200,15 @@ func TestWorkDigest(t *testing.T) {
 	}
 	assert.NotEqual(t, work("a"), work("b"))
 }
+
+func TestHeadlineShowsVariantOnlyIfNamed(t *testing.T) {
+	limit := fixed("limit", Figure{Name: Throughput, More: true}, 8)
+	limit.Variant = true
+	results, _, err := Run([]Case{{
+		Sides:     []Side{fixed("ours", Figure{Name: Throughput, More: true}, 4), limit, fixed("other", Figure{Name: Throughput, More: true}, 2)},
+		Headlines: []Headline{{Figure: Throughput, Text: "usual"}, {Figure: Throughput, Text: "named", Against: []string{"limit"}}},
+	}}, 1, io.Discard)
+	require.NoError(t, err)
+	assert.Regexp(t, `usual .* other `, Summary(results))
+	assert.Regexp(t, `named .* limit `, Summary(results))
+}

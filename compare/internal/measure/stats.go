@@ -48,15 +48,15 @@ func ratios(ours, theirs *Series) *Series {
 	return s
 }
 
-// best returns the other library with the best median of a figure. It is empty if none has the figure.
-func (r *Result) best(figure string) *SideResult {
+// best returns the other library with the best median for a headline. It is empty if none has the figure.
+func (r *Result) best(h Headline) *SideResult {
 	best := &SideResult{}
 	for i := 1; i < len(r.Sides); i++ {
-		s := r.Sides[i].Series(figure)
-		if s == nil || s.control || r.Case.Sides[i].Variant {
+		s := r.Sides[i].Series(h.Figure)
+		if s == nil || s.control || !h.considers(r.Case.Sides[i]) {
 			continue
 		}
-		if isFirst := best.Library == ""; isFirst || Ratio(s, best.Series(figure)) > 1 {
+		if isFirst := best.Library == ""; isFirst || Ratio(s, best.Series(h.Figure)) > 1 {
 			best = &r.Sides[i]
 		}
 	}

@@ -12,7 +12,7 @@ func Summary(results []Result) string {
 	b.WriteString("| | this library | the best other | which is | times better |\n|---|---:|---:|---|---:|\n")
 	for _, r := range results {
 		for _, h := range r.Case.Headlines {
-			best := r.best(h.Figure)
+			best := r.best(h)
 			ours, theirs := r.Sides[0].Series(h.Figure), best.Series(h.Figure)
 			ratio := times(ours, theirs)
 			if Ratio(ours, theirs) < 0.995 { // below 1 also when it is rounded
