@@ -20,7 +20,8 @@
 // The command in the directory sql compares raftsql with PostgreSQL.
 //
 // Below internal, package inmem measures consensus alone, durable replicated state machines with a
-// log on disk, and store the key-value store and etcd. Package child gives each of their members a
+// log on disk, and store the key-value store and etcd. Package stack joins the cores with their logs
+// and transports. Package child gives each of their members a
 // process. Package measure runs the rounds, and makes the tables and the plot. Package mixed tests
 // clusters of this library and etcd's raft together.
 package main
@@ -76,6 +77,7 @@ func kinds(dir string) []kind {
 		{"groups", durable.Groups(dir), durable.GroupSettings() + below},
 		{"overload", durable.Overload(dir), durable.OverloadSettings() + below},
 		{"store", store.Requests(dir), store.Settings() + below},
+		{"stack", durable.Stacks(dir), durable.StackSettings() + below},
 		{"core", inmem.Core, inmem.Settings()},
 		{"node", inmem.Node, inmem.Settings()},
 		{"reads", inmem.Reads, inmem.Settings()},
@@ -245,7 +247,7 @@ func (o options) checkFiles(cases []measure.Case) error {
 	case !strings.HasSuffix(o.plot, ".svg"):
 		return fmt.Errorf("-plot %s: the name must end in .svg, since the plot is one", o.plot)
 	case !slices.ContainsFunc(cases, func(c measure.Case) bool { return c.Concurrency > 0 }):
-		return errors.New("-plot: there is something to plot with -only node, durable, overload or store")
+		return errors.New("-plot: there is something to plot with -only node, durable, overload, stack or store")
 	}
 	return checkWritable(o.json, o.plot, o.cpuprofile)
 }

@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 }
 
 // onDisk are the kinds of work whose clusters take seconds to start. Their own packages test them.
-var onDisk = []string{"durable", "restart", "groups", "overload", "store"}
+var onDisk = []string{"durable", "restart", "groups", "overload", "store", "stack"}
 
 // Each kind of work that needs no disk is done once, at a small scale. measure.Run returns an error
 // if the libraries do different work.

@@ -3,7 +3,7 @@
 // process of its own, in which its clients run, too. The state machines only count commands.
 //
 // The parent process runs a scenario: see cluster.go, scenarios.go and groups.go. A child runs a
-// member and its clients: see member.go and clients.go.
+// member and its clients: see member.go and clients.go. The cores of package stack run in the same way: see stacks.go.
 package durable
 
 import (
@@ -62,7 +62,7 @@ func cases(dir string, scale measure.Scale, table string, scenarios ...scenario)
 				side.RunInTurns = func(pause func(measure.Sample)) (measure.Sample, error) { return sideWith(pause).Run() }
 			}
 			side.MayFail = library != s.libraries[0]
-			side.Variant = library == bareLimit
+			side.Variant = library == bareLimit || library == ourReplica
 			s.Sides = append(s.Sides, side)
 		}
 		cases = append(cases, s.Case)
@@ -80,6 +80,12 @@ func describe(name, about, figure string, libraries []string, run func(*cluster)
 // and adds a headline for another figure.
 func (s scenario) and(figure, text string) scenario {
 	s.Headlines = append(s.Headlines, measure.Headline{Figure: figure, Text: "… " + text})
+	return s
+}
+
+// against adds a headline that compares a figure with the best of these libraries.
+func (s scenario) against(figure, text string, libraries ...string) scenario {
+	s.Headlines = append(s.Headlines, measure.Headline{Figure: figure, Text: "… " + text, Against: libraries})
 	return s
 }
 

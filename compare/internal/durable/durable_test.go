@@ -32,20 +32,21 @@ func TestMain(m *testing.M) {
 func TestScenariosYieldTheirHeadlines(t *testing.T) {
 	const scale = 0.001
 	dir := t.TempDir()
-	cases := slices.Concat(OneGroup(dir)(scale), Restarts(dir)(scale), Groups(dir)(scale), Overload(dir)(scale))
+	cases := slices.Concat(OneGroup(dir)(scale), Restarts(dir)(scale), Groups(dir)(scale), Overload(dir)(scale), Stacks(dir)(scale))
 	var running errgroup.Group
 	running.SetLimit(4) // more than t.Parallel allows on two cores: they mostly wait for elections
 	for name, libraries := range map[string][]string{
 		"service-2ms": all, "overload-2x": all, "freeze-equal": alone, "protobuf-1x1": all, "tail-15k": all,
 		"ordered-0s": all, "persistent-2ms": all, "latency-40ms": all, "grow-log-1000k": all, "apart-64x512": withGroups,
 		"state-1k": withLimit, "size-1024k": alone, "kill-equal": alone, "catchup-log": alone, "slow-neighbour": alone, "rest-10000": alone,
+		"stack-1x64": {ourCore, ourReplica, etcdPlain, etcdAsyncBatched}, "stack-follower": {ourCore},
 	} {
 		if name == "freeze-equal" && !child.CanFreeze {
 			continue
 		}
 		c := cases[slices.IndexFunc(cases, func(c measure.Case) bool { return strings.HasPrefix(c.Name, name+":") })]
 		for _, side := range c.Sides {
-			if !slices.Contains(libraries, side.Library) || race.Enabled && side.Library != Ours {
+			if !slices.Contains(libraries, side.Library) || race.Enabled && side.MayFail {
 				continue
 			}
 			running.Go(func() error {

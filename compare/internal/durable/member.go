@@ -12,6 +12,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/raft/raft/compare/internal/measure"
+	"github.com/raft/raft/compare/internal/stack"
 )
 
 // Config describes a member of all groups.
@@ -77,6 +78,13 @@ var openers = map[string]func(Config) (node, error){
 	Hashicorp:  openHashicorp,
 	Dragonboat: openDragonboat,
 	bareLimit:  openBare,
+
+	ourCore:          openStack(stack.Ours),
+	ourReplica:       openOurs,
+	etcdPlain:        openStack(stack.Etcd{}.Start),
+	etcdAsync:        openStack(stack.Etcd{Async: true}.Start),
+	etcdBatched:      openStack(stack.Etcd{Batched: true}.Start),
+	etcdAsyncBatched: openStack(stack.Etcd{Async: true, Batched: true}.Start),
 }
 
 // Member is the service of a child that runs members. Most methods take the id of a member.

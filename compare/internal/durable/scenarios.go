@@ -39,25 +39,29 @@ const (
 func apart(cfg Config, clients int) func(*cluster) {
 	return func(c *cluster) {
 		c.start(setup{Config: cfg})
-		each(func(id uint64) {
-			c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
-		})
-		c.eachTurn(func() {
-			var o [members + 1]Outcome
-			before := c.used(1, 2, 3)
-			each(func(id uint64) {
-				o[id] = c.load(id, Load{Clients: clients, For: c.scaled(1500 * ms), OwnGroups: true})
-			})
-			after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
-			c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
-			c.reportLatency("", o[c.leader])
-			c.report(processorTime, "µs", float64(after.ProcessorTime-before.ProcessorTime)/1e3/writes)
-			c.report(allocations, "", float64(after.Allocations-before.Allocations)/writes)
-			if cfg.Commands != messages { // those are shorter than valueSize
-				c.report(writtenPerByte, "", (after.Written-before.Written)/(members*writes*valueSize))
-			}
-		})
+		c.writeApart(clients)
 	}
+}
+
+func (c *cluster) writeApart(clients int) {
+	each(func(id uint64) {
+		c.load(id, Load{Clients: 512, For: c.scaled(time.Second), OwnGroups: true, Attempt: 5 * time.Second})
+	})
+	c.eachTurn(func() {
+		var o [members + 1]Outcome
+		before := c.used(1, 2, 3)
+		each(func(id uint64) {
+			o[id] = c.load(id, Load{Clients: clients, For: c.scaled(1500 * ms), OwnGroups: true})
+		})
+		after, writes := c.used(1, 2, 3), float64(o[1].Done+o[2].Done+o[3].Done)
+		c.reportRate(measure.Throughput, "/s", o[1].PerSecond+o[2].PerSecond+o[3].PerSecond)
+		c.reportLatency("", o[c.leader])
+		c.report(processorTime, "µs", float64(after.ProcessorTime-before.ProcessorTime)/1e3/writes)
+		c.report(allocations, "", float64(after.Allocations-before.Allocations)/writes)
+		if c.setup.Commands != messages { // those are shorter than valueSize
+			c.report(writtenPerByte, "", (after.Written-before.Written)/(members*writes*valueSize))
+		}
+	})
 }
 
 // ordered measures one goroutine that has up to 1,024 writes under way.
