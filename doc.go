@@ -74,7 +74,7 @@
 //     snapshot, the library hands out no entries to apply until the caller has
 //     acknowledged the snapshot.
 //
-// Apply a configuration change only when the write of its Ready is durable.
+// Apply a configuration change or a snapshot only when the write of its Ready is durable.
 //
 // If entries were overwritten after they were handed out, the acknowledgement of the old ones does
 // not cover the new ones.

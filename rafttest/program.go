@@ -125,8 +125,8 @@ func (p Program) Check(t *testing.T, n int) {
 		t.Fatalf("rafttest: %v", rule.Setup.Findingf("no run's answers could be checked within ten seconds: "+
 			"give the Workload's Model a Partition by key, and use new keys as the numbers grow"))
 	}
-	t.Logf("rafttest: %d runs passed, with %d writes, %d reads, %d crashes, %d snapshots received, %d members added and %d removed",
-		n, total.Writes, total.Reads, total.Crashes, total.Snapshots, total.Joins, total.Removals)
+	t.Logf("rafttest: seeds %d to %d passed, with %d writes, %d reads, %d crashes, %d snapshots received, %d members added and %d removed",
+		p.Seed, p.Seed+uint64(n)-1, total.Writes, total.Reads, total.Crashes, total.Snapshots, total.Joins, total.Removals)
 	for _, gap := range p.untested(total, n) {
 		t.Logf("rafttest: not tested: %s", gap)
 	}

@@ -251,6 +251,11 @@ func Judge(model porcupine.Model, ops []porcupine.Operation, describe func(porcu
 	return v
 }
 
+// Fits reports whether the answers up to the given time are certainly linearizable. It gives up after a second.
+func Fits(model porcupine.Model, ops []porcupine.Operation, through int64) bool {
+	return porcupine.CheckOperationsTimeout(model, answeredBefore(ops, through+1), time.Second) == porcupine.Ok
+}
+
 // explainWrong is like explain, and also returns the wrong operation, or nil.
 func explainWrong(model porcupine.Model, ops []porcupine.Operation, limit time.Duration,
 	describe func(porcupine.Operation) string) (string, *porcupine.Operation) {

@@ -45,9 +45,10 @@ type Conn struct {
 
 // packet holds the bytes of one Write. A packet without bytes is the end of the stream.
 type packet struct {
-	data    []byte
-	arrives time.Time
-	dropped bool // it does not arrive before Heal
+	data     []byte
+	arrives  time.Time
+	dropped  bool // it does not arrive before Heal
+	endsRead bool // see Delivery.Split
 }
 
 func (n *Net) newConn(owner *Process) *Conn {
@@ -119,8 +120,12 @@ func (c *Conn) Read(b []byte) (n int, err error) {
 		copied := copy(b[n:], first.data)
 		n += copied
 		first.data = first.data[copied:]
+		endsRead := first.endsRead
 		if len(first.data) == 0 {
 			c.incoming = slices.Delete(c.incoming, 0, 1)
+		}
+		if endsRead {
+			break
 		}
 	}
 	if c.queued >= window {
@@ -168,9 +173,11 @@ func (c *Conn) send(data []byte) {
 		way = shape(to.flow)
 	}
 	arrives := time.Now().Add(to.delay + way.Delay)
-	if half := len(data) / 2; half > 0 && way.Gap > 0 {
-		to.incoming = append(to.incoming, packet{data: data[:half], arrives: arrives, dropped: dropped})
-		data, arrives = data[half:], arrives.Add(way.Gap)
+	if way.Split && len(data) >= 3 {
+		for _, size := range []int{1, len(data) / 2} {
+			to.incoming = append(to.incoming, packet{data: data[:size], arrives: arrives, dropped: dropped, endsRead: true})
+			data = data[size:]
+		}
 	}
 	to.incoming = append(to.incoming, packet{data: data, arrives: arrives, dropped: dropped})
 	to.changed.Broadcast()

@@ -48,8 +48,8 @@ type Flow struct {
 // Delivery says how the bytes of a write travel.
 type Delivery struct {
 	Delay time.Duration
-	// If Gap is not 0, the second half of the bytes arrives so much later than the first.
-	Gap time.Duration
+	// Split makes a Read end after the first byte, and another one in the middle.
+	Split bool
 }
 
 // Choke makes writes across a partition wait, as if the buffers were full, until Heal is called.

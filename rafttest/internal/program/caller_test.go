@@ -235,6 +235,9 @@ func (c *caller) do(ctx context.Context, key []byte) ([]byte, error) {
 		case <-retry:
 			_ = c.node.Propose(ctx, data)
 		case <-ctx.Done():
+			if c.has("calls a timeout a drop") {
+				return nil, raft.ErrProposalDropped
+			}
 			return nil, ctx.Err()
 		}
 	}

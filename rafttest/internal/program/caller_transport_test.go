@@ -80,6 +80,9 @@ func (c *caller) accept() {
 			defer conn.Close()
 			defer context.AfterFunc(c.ctx, func() { conn.Close() })()
 			for in := bufio.NewReader(conn); ; {
+				if _, _ = in.Peek(1); c.has("expects whole messages") && in.Buffered() <= 3 {
+					return
+				}
 				m := &raftpb.Message{}
 				if protodelim.UnmarshalFrom(in, m) != nil || c.node.Step(c.ctx, m) != nil {
 					return

@@ -5,9 +5,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
-	"math"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"time"
@@ -16,107 +13,12 @@ import (
 
 	"github.com/raft/raft"
 	"github.com/raft/raft/rafttest/internal/cluster"
-	"github.com/raft/raft/rafttest/internal/watch"
 )
 
 var (
 	errDown    = errors.New("the member is down")
 	errNoQuery = errors.New("Process.Query is nil")
 )
-
-// history holds the calls of all clients.
-type history struct {
-	mu  sync.Mutex
-	ops []porcupine.Operation
-	// clock orders the beginnings and ends of calls.
-	clock int64
-	// number is the last one that the Workload has got.
-	number uint64
-	// questions concern the acknowledged writes. The first `audited` of them have been asked.
-	questions []string
-	audited   int
-}
-
-// circumstances are the Metadata of an operation.
-type circumstances struct {
-	member       uint64
-	at           time.Duration // of the answer
-	call, answer watch.Status
-}
-
-// A workload moves on to new keys as the numbers grow. Writes skip some numbers, so that a lost one is often the
-// last of its key. Those with an unknown outcome skip more, because each doubles the work of checking its key.
-const (
-	numbersPerWrite   = 3
-	numbersPerUnknown = 2
-)
-
-// command draws a command, and a question with the same random numbers. The two usually have the same key.
-func (h *history) command(w *cluster.Workload, seed uint64) (command, question []byte) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.number += numbersPerWrite
-	command = w.Command(rand.New(rand.NewPCG(seed, 0)), h.number)
-	return command, w.Question(rand.New(rand.NewPCG(seed, 0)), h.number)
-}
-
-func (h *history) question(w *cluster.Workload, seed uint64) []byte {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.number++
-	return w.Question(rand.New(rand.NewPCG(seed, 0)), h.number)
-}
-
-func (h *history) begin() int64 {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.clock++
-	return h.clock
-}
-
-func (h *history) end(op porcupine.Operation, answered bool) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.clock++
-	op.Return = h.clock
-	if !answered {
-		op.Output = []byte(nil)
-		op.Return = math.MaxInt64
-		h.number += numbersPerUnknown
-	}
-	h.ops = append(h.ops, op)
-}
-
-func (h *history) remember(question []byte) {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	if !slices.Contains(h.questions[h.audited:], string(question)) {
-		h.questions = append(h.questions, string(question))
-	}
-}
-
-// toAudit returns the questions about the latest writes, and about a few old ones.
-func (h *history) toAudit(rng *rand.Rand) []string {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	const overlap, most, old = 3, 24, 2
-	questions := slices.Clone(h.questions[max(0, h.audited-overlap, len(h.questions)-most):])
-	for range min(old, len(h.questions)) {
-		questions = append(questions, h.questions[rng.IntN(len(h.questions))])
-	}
-	h.audited = len(h.questions)
-	slices.Sort(questions)
-	return slices.Compact(questions)
-}
-
-func describeOperation(op porcupine.Operation) string {
-	in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
-	name := "Do"
-	if in.Read {
-		name = "Query"
-	}
-	return fmt.Sprintf("%8.3fs member %d: %s(%.40q) = %.40q", when.at.Seconds(), when.member, name, in.Data, op.Output)
-}
 
 // timeout is the longest time that a client waits.
 func (r *run) timeout() time.Duration { return cmp.Or(r.Timeout, r.clock.units(6)) }
@@ -144,9 +46,14 @@ func (r *run) request(s *server, in cluster.Operation, timeout time.Duration) er
 	}
 	when.at = r.clock.now()
 	when.answer = s.status()
-	noEffect := in.Read || errors.Is(err, raft.ErrProposalDropped)
-	if err == nil || !noEffect {
-		r.history.end(op, err == nil)
+	switch {
+	case err == nil:
+		r.history.end(op, true)
+	case in.Read:
+	case !errors.Is(err, raft.ErrProposalDropped):
+		r.history.end(op, false)
+	case when.answer.Proposals > when.call.Proposals:
+		r.history.doubt(op)
 	}
 	return err
 }

@@ -22,6 +22,7 @@ var episodes = []func(*run){
 	(*run).deposeLeader,
 	(*run).slowDown,
 	(*run).breakConnections,
+	(*run).splitWrites,
 	(*run).mixFaults,
 	(*run).loseMinority,
 	(*run).installSnapshot,
@@ -116,6 +117,10 @@ func (r *run) writeUntil(limit int, done func() bool) bool {
 func (r *run) crashAll() {
 	r.operate(r.leader())
 	r.burst(r.leader(), 3, r.timeout())
+	r.cutAllPower()
+}
+
+func (r *run) cutAllPower() {
 	for _, s := range r.servers {
 		s.crash(pick(r.rand, powerLost, writesTorn))
 	}
@@ -237,6 +242,12 @@ func (r *run) breakConnections() {
 	r.stopClients()
 	r.delayTo(s, 4)
 	r.burst(s, 2, r.timeout())
+}
+
+// splitWrites requires progress while no write arrives in one piece, which TCP allows.
+func (r *run) splitWrites() {
+	r.net.splitsAll.Store(true)
+	r.requireProgress(rule.Recovery, "while each Read returns only a part of a write", nil)
 }
 
 // mixFaults lets random faults overlap.

@@ -24,21 +24,31 @@ func (r *run) replaceMember() {
 	}
 }
 
-// join adds a member while another one is down. That one often learns of the change only from a snapshot.
+// join adds a member while another one is down, or the new one itself. Later, the members
+// know of the change only from their snapshots.
 func (r *run) join() {
 	id := uint64(r.Members) + 1
 	members := map[uint64]string{id: addressOf(id)}
 	for _, s := range r.servers {
 		members[s.id] = addressOf(s.id)
 	}
+	add := func(ctx context.Context, api *Process) error { return api.Add(ctx, id, addressOf(id)) }
 	absent := r.follower()
-	if r.canSpare(absent) {
-		absent.switchOff(r.anyCrash())
-	}
+	startsLate := r.rand.IntN(2) == 0 || !r.canSpare(absent)
 	r.note("member %d joins", id)
 	joiner := r.addServer(id, members, true)
 	r.traps.set(onEvent(pick(r.rand, watch.GetsSnapshot, watch.AcksSnapshot, watch.AcksEntries)).on(joiner), crashing(r.anyCrash()))
-	r.changeMembers("Add", joiner, func(ctx context.Context, api *Process) error { return api.Add(ctx, id, addressOf(id)) })
+	if startsLate {
+		joiner.off.Store(true)
+		_ = r.tryChange("Add", r.leader(), r.timeout()/6, add) // it may wait for the new member
+		changed := r.leader().status().Last
+		r.writeUntil(60, func() bool { return r.leader().status().First > changed })
+		r.cutAllPower()
+		r.repair()
+	} else {
+		absent.switchOff(r.anyCrash())
+	}
+	r.changeMembers("Add", joiner, add)
 	if absent.off.Load() {
 		r.outrun(absent)
 	}
@@ -68,13 +78,7 @@ var errNoEffect = errors.New("it returned nil, but the configuration has not cha
 func (r *run) changeMembers(name string, subject *server, change func(context.Context, *Process) error) {
 	asked := r.leader()
 	for began, attempt := time.Now(), 0; r.ctx.Err() == nil; attempt++ {
-		err := errDown
-		if p := asked.serving(); p != nil {
-			var result error
-			if p.call(name, r.timeout(), func(ctx context.Context, api *Process) { result = change(ctx, api) }) {
-				err = result
-			}
-		}
+		err := r.tryChange(name, asked, r.timeout(), change)
 		if r.await(1, func() bool { return r.isChanged(subject, err) }) {
 			return
 		}
@@ -89,6 +93,15 @@ func (r *run) changeMembers(name string, subject *server, change func(context.Co
 		}
 		asked = r.servers[attempt%len(r.servers)]
 	}
+}
+
+func (r *run) tryChange(name string, asked *server, timeout time.Duration, change func(context.Context, *Process) error) error {
+	var result error
+	p := asked.serving()
+	if p == nil || !p.call(name, timeout, func(ctx context.Context, api *Process) { result = change(ctx, api) }) {
+		return errDown
+	}
+	return result
 }
 
 // isChanged reports whether a member has joined or left. result is that of the last call of Add or Remove.

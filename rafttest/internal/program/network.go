@@ -20,6 +20,7 @@ type network struct {
 	memnet.Net
 	clock       *clock
 	partitioned atomic.Bool
+	splitsAll   atomic.Bool
 	slow        atomic.Pointer[slowLinks]
 
 	// These explain a wrong setup.
@@ -38,16 +39,15 @@ func (n *network) start(c *clock) {
 	n.Shape = n.shape
 }
 
-// shape delays most writes by about a 200th of the election timeout, and a few by much more. It splits some in two.
+// shape delays most writes by about a 200th of the election timeout, and a few by much more. It splits some.
 func (n *network) shape(f memnet.Flow) (way memnet.Delivery) {
 	flow := n.clock.hash(sourceLink, f.From, f.To, uint64(f.Opened.Sub(n.clock.began)), uint64(f.Ordinal))
 	way.Delay = n.clock.units(0.002) + n.clock.draw(n.clock.units(0.004), flow)
-	switch n.clock.noise(flow, 1) % 32 {
-	case 0:
+	luck := n.clock.noise(flow, 1) % 32
+	if luck == 0 {
 		way.Delay += n.clock.draw(n.clock.units(0.08), flow)
-	case 1:
-		way.Gap = n.clock.draw(n.clock.units(0.002), flow)
 	}
+	way.Split = luck == 1 || n.splitsAll.Load()
 	if slow := n.slow.Load(); slow != nil && (f.From == slow.from || f.To == slow.to) {
 		way.Delay += slow.delay
 	}
@@ -62,6 +62,7 @@ func (n *network) isolate(ids ...uint64) {
 // heal reports whether there was a fault.
 func (n *network) heal() bool {
 	wasSlow := n.slow.Swap(nil) != nil
+	n.splitsAll.Store(false)
 	n.Heal()
 	return n.partitioned.Swap(false) || wasSlow
 }

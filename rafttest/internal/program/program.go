@@ -12,7 +12,9 @@
 //	server.go    starts and crashes processes
 //	disk.go      their files
 //	network.go   their connections
-//	clients.go   calls, and their history
+//	clients.go   calls
+//	history.go   their record
+//	judge.go     checks their answers
 //	traps.go     faults that wait for a moment
 //	episodes.go  the faults; snapshots.go and members.go have more
 //	recovery.go  the check after each episode
@@ -104,7 +106,8 @@ func (c *Coverage) Add(other Coverage) {
 // run is one seed. The driver is the goroutine that performs its episodes.
 type run struct {
 	Config
-	root string // the real directory
+	defaultWorkload bool
+	root            string // the real directory
 	// ctx is cancelled at the first failure, or at the end.
 	ctx    context.Context
 	cancel context.CancelFunc
@@ -130,8 +133,8 @@ type run struct {
 
 func newRun(cfg Config, root string) *run {
 	cfg.Members = cmp.Or(cfg.Members, 3)
-	cfg.Workload = cluster.CompleteWorkload(cfg.Workload, false)
-	r := &run{Config: cfg, root: root, stopClients: func() {}}
+	r := &run{Config: cfg, root: root, defaultWorkload: cfg.Workload == nil, stopClients: func() {}}
+	r.Workload = cluster.CompleteWorkload(cfg.Workload, false)
 	r.watch = watch.New(func(f rule.Finding) { r.fail(f) })
 	return r
 }

@@ -59,9 +59,11 @@ func TestProgramFindsBugs(t *testing.T) {
 		{"ignores Ready.Snapshot", rule.ApplyInOrder},
 		{"waits for a full queue", rule.KeepRunning},
 		{"proposes again", rule.ProposeOnce},
+		{"calls a timeout a drop", rule.ProposeOnce},
 		{"answers at once", rule.AnswerAfterApply},
 		{"no WaitApplied", rule.ReadAfterIndex},
 		{"no ReadIndex, only the leader serves", rule.ReadAfterIndex},
+		{"expects whole messages", rule.DeliverEventually},
 		{"never reconnects", rule.DeliverEventually},
 	} {
 		t.Run(tt.quirks, func(t *testing.T) { requireFound(t, callerWith(nil, quirks(tt.quirks)...), tt.want) })

@@ -107,10 +107,19 @@ func (r *run) requireProgress(broken rule.Rule, when string, absent *server) {
 			r.watch.ForgetLosses()
 		case waited > r.clock.patience():
 			suspects := slices.Concat(r.watch.SuspectsInLoops(halfway), r.net.suspects(len(present)), r.watch.SuspectsInLinks(halfway))
-			r.fail(broken.Findingf("for %v %s, %.300v", r.clock.patience(), when, problem), suspects...)
+			r.fail(broken.Findingf("for %v %s, %.300v%s", r.clock.patience(), when, problem, describeMembers(present)), suspects...)
 		}
 		r.pause(pause)
 	}
+}
+
+func describeMembers(servers []*server) (text string) {
+	for _, s := range servers {
+		if status := s.status(); status.Watched() {
+			text += fmt.Sprintf("\n    member %d: leads %t, term %d, last index %d, applied %d", s.id, status.Leads, status.Term, status.Last, status.Applied)
+		}
+	}
+	return text
 }
 
 // present returns the members that should work.

@@ -2,17 +2,12 @@ package program
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
-	"github.com/anishathalye/porcupine"
-
-	"github.com/raft/raft/rafttest/internal/cluster"
 	"github.com/raft/raft/rafttest/internal/rule"
-	"github.com/raft/raft/rafttest/internal/watch"
 )
 
 // These limits keep a failure within one screen.
@@ -89,57 +84,4 @@ func (j *journal) result() Result {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	return j.Result
-}
-
-// judge completes the result of a run that has ended, by checking the answers.
-func (r *run) judge() Result {
-	result := r.journal.result()
-	if result.Failure != nil {
-		return result
-	}
-	for _, op := range r.history.ops {
-		if op.Input.(cluster.Operation).Read {
-			result.Reads++
-		} else if op.Return != math.MaxInt64 {
-			result.Writes++
-		}
-	}
-	if r.Workload.Model.Step == nil {
-		return result
-	}
-	switch verdict := cluster.Judge(r.Workload.Model, r.history.ops, describeOperation); verdict.Result {
-	case porcupine.Ok:
-		result.Linearizable = 1
-	case porcupine.Illegal:
-		result.Failure = r.explain(verdict)
-	}
-	return result
-}
-
-func (r *run) explain(verdict cluster.Verdict) *Failure {
-	f := rule.Linearizability.Findingf("a single server could not have given these answers.%s", verdict.Explanation)
-	if verdict.Wrong == nil {
-		return newFailure(f, nil, nil)
-	}
-	when := verdict.Wrong.Metadata.(*circumstances)
-	isRead := verdict.Wrong.Input.(cluster.Operation).Read
-	suspects := slices.Concat(r.suspectEarlyAnswer(when.at), watch.SuspectsOfAnswer(when.member, isRead, when.call, when.answer))
-	if when.at < r.habits.learnedAt {
-		suspects = append(suspects, rule.Setup.Findingf("this was before any fault: does the Workload's Model fit your commands and answers?"))
-	}
-	earlier := slices.DeleteFunc(slices.Clone(r.journal.events), func(e event) bool { return e.at > when.at })
-	return newFailure(f, suspects, earlier)
-}
-
-// suspectEarlyAnswer looks for a write that was acknowledged although nothing was committed meanwhile.
-func (r *run) suspectEarlyAnswer(before time.Duration) []rule.Finding {
-	for _, op := range slices.Backward(r.history.ops) {
-		in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
-		isAcknowledged := !in.Read && op.Return != math.MaxInt64
-		if isAcknowledged && when.at <= before && when.call.Watched() && when.answer.Committed == when.call.Committed {
-			return []rule.Finding{rule.AnswerAfterApply.Findingf(
-				"member %d answered Do(%.40q) at %.3fs, but no entry was committed during that call", when.member, in.Data, when.at.Seconds())}
-		}
-	}
-	return nil
 }

@@ -116,7 +116,7 @@ func (s *server) status() watch.Status { return s.run.watch.Status(s.id) }
 
 // crash returns when the process has crashed.
 func (s *server) crash(how ending) {
-	if p := s.process.Load(); p != nil {
+	if p := s.process.Load(); p != nil && !p.Crashed() {
 		p.crash(how, "")
 		<-p.ctx.Done()
 	}

@@ -75,13 +75,13 @@ var Fixes = map[Rule]string{
 	ApplyConfChanges: "Call ApplyConfChange once for each committed EntryConfChange and EntryConfChangeV2, before you acknowledge it, also after a restart.",
 	ReadOnlyData:     "Use a new buffer for each proposal and each received message. Copy the contents of a Ready before you change them. In a Storage, copy the bytes that a database only lends.",
 	KeepRunning:      "Keep calling Tick and receiving Readys. Never wait for a peer or a client in the loop: drop a message if its queue is full.",
-	ProposeOnce:      "Propose a command again only after ErrProposalDropped, or use ProposeIn, or let the state machine skip ids that it has seen.",
+	ProposeOnce:      "After Propose has returned nil, neither repeat a command nor report it as dropped, unless ProposeIn proves its loss, or the state machine skips duplicates.",
 	AnswerAfterApply: "Answer a write when its own entry is applied. Recognize it by an id that is unique across members and restarts.",
 	ReadAfterIndex:   "Call ReadIndex for each read, and wait until the state machine has applied that index, as Node.WaitApplied does.",
 
 	DeliverUnchanged:     "Encode all fields, as proto.Marshal does, and decode each message into new memory.",
 	DeliverProposalsOnce: "Never resend a MsgProp that may have arrived. Drop it instead.",
-	DeliverEventually:    "Reconnect after errors and timeouts, learn the addresses of new members, and carry messages of every type and size.",
+	DeliverEventually:    "Give each peer its own queue, reconnect after errors, read with io.ReadFull, learn the addresses of new members, and carry messages of every type and size.",
 	ReportSnapshots:      "Call ReportSnapshot for each MsgSnap, also if you drop it or cannot connect.",
 
 	SameCommittedEntries: "Check that no member has lost or edited its log. Another group, a restored backup or a forced cluster needs a new Watch.",

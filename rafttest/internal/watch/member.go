@@ -112,6 +112,7 @@ func (m *member) seeAll(entries []*raftpb.Entry, origin string) []digest {
 func (m *member) Proposed(data []byte) {
 	m.lock()
 	defer m.unlock()
+	m.signs.proposals++
 	m.see(&raftpb.Entry{Data: data}, byPropose)
 }
 

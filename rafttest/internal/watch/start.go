@@ -140,7 +140,7 @@ func (m *member) Resumed(applied uint64) {
 	case m.counts() && (applied > 0 || len(m.conf.Voters) > 0):
 		m.checkFirstConf()
 	}
-	if m.start.commit > 0 {
+	if applied > 0 {
 		m.signs.origin = new(m.finding(rule.ResumeAtApplied, "had restarted with Applied %d: did its state machine have exactly the entries up to there?", applied))
 	}
 	m.notice(Event{Kind: Starts, Number: applied})

@@ -13,8 +13,8 @@ import (
 
 // signs are observations of a member that break no rule, but may explain a failure.
 type signs struct {
-	leads        bool
-	ticks, taken int
+	leads                   bool
+	ticks, taken, proposals int
 	// origin says from where the state machine last got its whole state. It is nil for a new member.
 	origin *rule.Finding
 	// unreported has the receivers of the snapshots that wait for ReportSnapshot.
@@ -47,6 +47,8 @@ type Status struct {
 	Committed           uint64
 	Conf                confchange.Config
 	Ticks, ElectionTick int
+	// Proposals counts the calls of Propose that have returned nil.
+	Proposals int
 	// Stopped is the core's fatal error, or nil.
 	Stopped error
 
@@ -73,7 +75,7 @@ func (c *Cluster) Status(id uint64) Status {
 		Leads: m.signs.leads && m.counts(), Term: latest.term, First: m.first, Last: latest.last,
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
-		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Stopped: m.signs.stopped,
+		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Stopped: m.signs.stopped,
 		taken: m.signs.taken, ackedMark: m.writes.promisedMark,
 		origin: m.signs.origin, oddStart: c.oddStart, repeated: c.committed.repeated,
 	}
@@ -116,7 +118,7 @@ func SuspectsOfAnswer(id uint64, read bool, call, answer Status) (suspects []rul
 	if answer.oddStart != nil {
 		suspects = append(suspects, *answer.oddStart)
 	}
-	if answer.origin != nil {
+	if answer.origin != nil && answer.oddStart == nil {
 		suspects = append(suspects, *answer.origin)
 	}
 	return suspects

@@ -1,0 +1,107 @@
+package program
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"github.com/raft/raft/rafttest/internal/cluster"
+	"github.com/raft/raft/rafttest/internal/rule"
+	"github.com/raft/raft/rafttest/internal/watch"
+)
+
+// judge completes the result of a run that has ended, by checking the answers.
+func (r *run) judge() Result {
+	result := r.journal.result()
+	if result.Failure != nil {
+		return result
+	}
+	for _, op := range r.history.ops {
+		if op.Input.(cluster.Operation).Read {
+			result.Reads++
+		} else if op.Return != math.MaxInt64 {
+			result.Writes++
+		}
+	}
+	if r.Workload.Model.Step == nil {
+		return result
+	}
+	r.history.ops = simplify(r.history.ops, r.defaultWorkload)
+	switch verdict := cluster.Judge(r.Workload.Model, r.history.ops, describeOperation); verdict.Result {
+	case porcupine.Ok:
+		result.Linearizable = 1
+	case porcupine.Illegal:
+		result.Failure = r.explain(verdict)
+	}
+	return result
+}
+
+func (r *run) explain(verdict cluster.Verdict) *Failure {
+	f := rule.Linearizability.Findingf("a single server could not have given these answers.%s", verdict.Explanation)
+	if verdict.Wrong == nil {
+		return newFailure(f, nil, nil)
+	}
+	when := verdict.Wrong.Metadata.(*circumstances)
+	isRead := verdict.Wrong.Input.(cluster.Operation).Read
+	suspects := slices.Concat(r.suspectEarlyAnswer(when.at), r.suspectFalseDrop(verdict.Wrong),
+		watch.SuspectsOfAnswer(when.member, isRead, when.call, when.answer))
+	if when.at < r.habits.learnedAt {
+		suspects = append(suspects, rule.Setup.Findingf("this was before any fault: does the Workload's Model fit your commands and answers?"))
+	}
+	earlier := slices.DeleteFunc(slices.Clone(r.journal.events), func(e event) bool { return e.at > when.at })
+	return newFailure(f, suspects, earlier)
+}
+
+// suspectEarlyAnswer looks for a write that was acknowledged although nothing was committed meanwhile.
+func (r *run) suspectEarlyAnswer(before time.Duration) []rule.Finding {
+	for _, op := range slices.Backward(r.history.ops) {
+		in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
+		isAcknowledged := !in.Read && op.Return != math.MaxInt64
+		if isAcknowledged && when.at <= before && when.call.Watched() && when.answer.Committed == when.call.Committed {
+			return []rule.Finding{rule.AnswerAfterApply.Findingf(
+				"member %d answered Do(%.40q) at %.3fs, but no entry was committed during that call", when.member, in.Data, when.at.Seconds())}
+		}
+	}
+	return nil
+}
+
+// suspectFalseDrop looks for a write that was reported as dropped, but would explain the wrong answer.
+func (r *run) suspectFalseDrop(wrong *porcupine.Operation) []rule.Finding {
+	const maxTries = 20
+	earlier := slices.DeleteFunc(slices.Clone(r.history.doubtful), func(op porcupine.Operation) bool { return op.Call > wrong.Return })
+	for _, op := range earlier[max(0, len(earlier)-maxTries):] {
+		if cluster.Fits(r.Workload.Model, append(slices.Clip(r.history.ops), op), wrong.Return) {
+			return []rule.Finding{rule.ProposeOnce.Findingf("member %d returned ErrProposalDropped for Do(%.40q), but the answers would fit if it was applied",
+				op.Metadata.(*circumstances).member, op.Input.(cluster.Operation).Data)}
+		}
+	}
+	return nil
+}
+
+// simplify removes operations that cannot change the verdict. Each concurrent one can double the time of the check.
+//
+//   - A read that encloses an equal one can take effect right after it.
+//   - In a map, an unanswered write of a value that was never read can take effect at the very end.
+func simplify(ops []porcupine.Operation, isMap bool) []porcupine.Operation {
+	type read struct{ question, answer string }
+	lastCall := map[read]int64{}
+	seen := map[string]bool{}
+	var kept []porcupine.Operation
+	for _, op := range ops { // in the order of their returns
+		if in := op.Input.(cluster.Operation); in.Read {
+			key := read{question: string(in.Data), answer: string(op.Output.([]byte))}
+			if op.Call < lastCall[key] {
+				continue
+			}
+			lastCall[key] = op.Call
+			seen[fmt.Sprintf("%s=%s", key.question, key.answer)] = true
+		}
+		kept = append(kept, op)
+	}
+	return slices.DeleteFunc(kept, func(op porcupine.Operation) bool {
+		return isMap && op.Return == math.MaxInt64 && !seen[string(op.Input.(cluster.Operation).Data)]
+	})
+}
