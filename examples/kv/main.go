@@ -71,11 +71,11 @@ func serve(id uint64, cfg config) error {
 	cfg.listener = listener
 	cfg.dial = dialTCP
 	cfg.logger = slog.Default()
+	log.Printf("member %d runs; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
 	n, err := start(context.Background(), cfg)
 	if err != nil {
 		return err
 	}
-	log.Printf("member %d runs; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
 	return n.wait()
 }
 
