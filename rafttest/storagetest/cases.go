@@ -39,10 +39,37 @@ func snapshot(index, term uint64) *raftpb.Snapshot {
 	}}
 }
 
+func mustSave(t tester, s Store, snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) {
+	t.Helper()
+	w := write{snap: snap, entries: entries, hs: hs}
+	require.NoError(t, w.invoke(s), "%v", w)
+}
+
+func mustCreateSnapshot(t tester, s Store, index uint64, cs *raftpb.ConfState) {
+	t.Helper()
+	require.NoError(t, s.CreateSnapshot(index, cs), "CreateSnapshot(%d, {%v})", index, cs)
+}
+
+func mustCompact(t tester, s Store, index uint64) {
+	t.Helper()
+	require.NoError(t, s.Compact(index), "Compact(%d)", index)
+}
+
+func requireGapRefused(t tester, s Store, entries []*raftpb.Entry, hs *raftpb.HardState) {
+	t.Helper()
+	last, err := s.LastIndex()
+	require.NoError(t, err, "LastIndex()")
+	var indexes []uint64
+	for _, e := range entries {
+		indexes = append(indexes, e.Index)
+	}
+	require.Error(t, s.Save(nil, entries, hs), "Save must refuse entries with the indexes %v: the log ends at %d, so they leave a gap", indexes, last)
+}
+
 // saveLog saves entries, and a hard state with the term of the last entry.
 func saveLog(t tester, s Store, entries []*raftpb.Entry, commit uint64) {
 	t.Helper()
-	require.NoError(t, s.Save(nil, entries, hardState(entries[len(entries)-1].GetTerm(), commit)))
+	mustSave(t, s, nil, entries, hardState(entries[len(entries)-1].GetTerm(), commit))
 }
 
 // requireLog checks that the log has exactly these entries. The parameters before and term are the
@@ -50,25 +77,25 @@ func saveLog(t tester, s Store, entries []*raftpb.Entry, commit uint64) {
 func requireLog(t tester, s Store, before, term uint64, entries []*raftpb.Entry) {
 	last := before + uint64(len(entries))
 	first, err := s.FirstIndex()
-	require.NoError(t, err)
-	require.Equal(t, before+1, first, "first index")
+	require.NoError(t, err, "FirstIndex()")
+	require.Equal(t, before+1, first, "FirstIndex() returns %d, want %d", first, before+1)
 	got, err := s.LastIndex()
-	require.NoError(t, err)
-	require.Equal(t, last, got, "last index")
+	require.NoError(t, err, "LastIndex()")
+	require.Equal(t, last, got, "LastIndex() returns %d, want %d", got, last)
 	requireTerm(t, s, before, term)
 	for _, e := range entries {
 		requireTerm(t, s, e.GetIndex(), e.GetTerm())
 	}
 	if before > 0 {
 		_, err = s.Term(before - 1)
-		require.ErrorIs(t, err, raft.ErrCompacted, "term of %d", before-1)
+		require.ErrorIs(t, err, raft.ErrCompacted, "Term(%d)", before-1)
 	}
 	_, err = s.Term(last + 1)
-	require.ErrorIs(t, err, raft.ErrUnavailable, "term of %d", last+1)
+	require.ErrorIs(t, err, raft.ErrUnavailable, "Term(%d)", last+1)
 	_, err = s.Entries(before, last+1, math.MaxUint64)
-	require.ErrorIs(t, err, raft.ErrCompacted, "entries in [%d, %d)", before, last+1)
+	require.ErrorIs(t, err, raft.ErrCompacted, "Entries(%d, %d, no limit)", before, last+1)
 	_, err = s.Entries(last+1, last+2, math.MaxUint64)
-	require.ErrorIs(t, err, raft.ErrUnavailable, "entries in [%d, %d)", last+1, last+2)
+	require.ErrorIs(t, err, raft.ErrUnavailable, "Entries(%d, %d, no limit)", last+1, last+2)
 	if len(entries) > 0 {
 		requireEntries(t, s, before+1, last+1, math.MaxUint64, entries)
 	}
@@ -76,22 +103,26 @@ func requireLog(t tester, s Store, before, term uint64, entries []*raftpb.Entry)
 
 func requireTerm(t tester, s Store, index, term uint64) {
 	got, err := s.Term(index)
-	require.NoError(t, err, "term of %d", index)
-	require.Equal(t, term, got, "term of %d", index)
+	require.NoError(t, err, "Term(%d)", index)
+	require.Equal(t, term, got, "Term(%d) returns %d, want %d", index, got, term)
 }
 
 func requireEntries(t tester, s Store, lo, hi, maxBytes uint64, want []*raftpb.Entry) {
 	got, err := s.Entries(lo, hi, maxBytes)
-	require.NoError(t, err, "entries in [%d, %d)", lo, hi)
-	requireSame(t, want, got)
+	source := fmt.Sprintf("Entries(%d, %d, %d)", lo, hi, maxBytes)
+	require.NoError(t, err, source)
+	requireSame(t, source, want, got)
 }
 
-func requireSame(t tester, want, got []*raftpb.Entry) {
-	require.Len(t, got, len(want))
+// requireSame compares entries. source names the call that has returned got.
+func requireSame(t tester, source string, want, got []*raftpb.Entry) {
+	if len(got) != len(want) {
+		require.Failf(t, "entries differ", "%s: want %s, got %s", source, describeEntries(want), describeEntries(got))
+	}
 	for i := range want {
 		// Entries may be large, so the message is only formatted if it is needed.
 		if !proto.Equal(want[i], got[i]) {
-			require.Failf(t, "entries differ", "want %v, got %v", brief(want[i]), brief(got[i]))
+			require.Failf(t, "entries differ", "%s: want %v, got %v", source, brief(want[i]), brief(got[i]))
 		}
 	}
 }
@@ -104,11 +135,11 @@ func brief(e *raftpb.Entry) string {
 func testEmpty(t tester, s Store) {
 	requireLog(t, s, 0, 0, nil)
 	_, err := s.Snapshot()
-	require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable)
+	require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable, "Snapshot() of a store without one")
 	hs, cs, err := s.InitialState()
-	require.NoError(t, err)
-	require.Zero(t, proto.Size(hs), "hard state: %v", hs)
-	require.Zero(t, proto.Size(cs), "configuration: %v", cs)
+	require.NoError(t, err, "InitialState()")
+	require.Zero(t, proto.Size(hs), "InitialState() of an empty store returns the hard state %v", hs)
+	require.Zero(t, proto.Size(cs), "InitialState() of an empty store returns the configuration %v", cs)
 }
 
 func testHalfOpen(t tester, s Store) {
@@ -146,8 +177,8 @@ func testLimit(t tester, s Store) {
 func testBounds(t tester, s Store) {
 	log := run(1, 1, 1, 2, 2, 3, 3)
 	saveLog(t, s, log, 4)
-	require.NoError(t, s.CreateSnapshot(3, snapshot(3, 2).Metadata.ConfState))
-	require.NoError(t, s.Compact(3))
+	mustCreateSnapshot(t, s, 3, snapshot(3, 2).Metadata.ConfState)
+	mustCompact(t, s, 3)
 	for _, c := range []struct {
 		lo, hi uint64
 		err    error
@@ -162,7 +193,7 @@ func testBounds(t tester, s Store) {
 		{8, 9, raft.ErrUnavailable},
 	} {
 		_, err := s.Entries(c.lo, c.hi, math.MaxUint64)
-		require.ErrorIs(t, err, c.err, "entries in [%d, %d)", c.lo, c.hi)
+		require.ErrorIs(t, err, c.err, "Entries(%d, %d, no limit)", c.lo, c.hi)
 	}
 	requireLog(t, s, 3, 2, log[3:])
 }
@@ -211,8 +242,8 @@ func testOverlap(t tester, s Store) {
 func testGap(t tester, s Store) {
 	log := run(1, 1, 1)
 	saveLog(t, s, log, 0)
-	require.Error(t, s.Save(nil, run(4, 1), hardState(1, 0)))
-	require.Error(t, s.Save(nil, append(run(3, 1), run(5, 1)...), hardState(1, 0)))
+	requireGapRefused(t, s, run(4, 1), hardState(1, 0))
+	requireGapRefused(t, s, append(run(3, 1), run(5, 1)...), hardState(1, 0))
 	requireLog(t, s, 0, 0, log)
 }
 
@@ -226,17 +257,18 @@ func testHardState(t tester, s Store) {
 		{Term: math.MaxUint64, Vote: math.MaxUint64, Commit: 3, Incarnation: math.MaxUint64, CatchUp: math.MaxUint64},
 	}
 	for _, want := range states {
-		require.NoError(t, s.Save(nil, nil, want))
+		mustSave(t, s, nil, nil, want)
 		requireHardState(t, s, want)
 	}
-	require.NoError(t, s.Save(nil, run(4, 1<<62), nil), "without a hard state, Save keeps the old one")
+	// Without a hard state, Save keeps the old one.
+	mustSave(t, s, nil, run(4, 1<<62), nil)
 	requireHardState(t, s, states[len(states)-1])
 }
 
 func requireHardState(t tester, s Store, want *raftpb.HardState) {
 	got, _, err := s.InitialState()
-	require.NoError(t, err)
-	require.True(t, equalOrEmpty(want, got), "want hard state %v, got %v", want, got)
+	require.NoError(t, err, "InitialState()")
+	require.True(t, equalOrEmpty(want, got), "InitialState(): want hard state %v, got %v", want, got)
 }
 
 // equalOrEmpty compares messages. nil equals an empty message.
@@ -246,12 +278,12 @@ func equalOrEmpty(a, b proto.Message) bool {
 
 func requireConfState(t tester, s Store, want *raftpb.ConfState) {
 	_, got, err := s.InitialState()
-	require.NoError(t, err)
-	require.True(t, equalOrEmpty(want, got), "want configuration %v, got %v", want, got)
+	require.NoError(t, err, "InitialState()")
+	require.True(t, equalOrEmpty(want, got), "InitialState(): want configuration %v, got %v", want, got)
 }
 
 func requireSnapshot(t tester, s Store, want *raftpb.SnapshotMetadata) {
 	got, err := s.Snapshot()
-	require.NoError(t, err)
-	require.True(t, proto.Equal(want, got.GetMetadata()), "want snapshot %v, got %v", want, got.GetMetadata())
+	require.NoError(t, err, "Snapshot()")
+	require.True(t, proto.Equal(want, got.GetMetadata()), "Snapshot(): want snapshot %v, got %v", want, got.GetMetadata())
 }

@@ -108,7 +108,7 @@ func testCrashes(t *testing.T, open func(*testing.T) Store) {
 		failed := t.Failed()
 		t.Run(c.name, func(t *testing.T) {
 			if failed {
-				t.Skip("not checked: fix the failure above first")
+				t.Skip(earlierFailure)
 			}
 			sub.run(t, c)
 		})

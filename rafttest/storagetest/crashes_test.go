@@ -133,3 +133,18 @@ func TestTornReplacement(t *testing.T) {
 		require.Equal(t, c.safe, finding == nil, "%s: %v", c.name, finding)
 	}
 }
+
+func TestCaseFailureNamesCallAndValues(t *testing.T) {
+	for _, c := range []struct {
+		run   func(tester, Store)
+		store Store
+		want  string
+	}{
+		{testGap, acceptsGap{newSound()}, "Save must refuse entries with the indexes [4]: the log ends at 2"},
+		{testReplace, keepsSuffix{newSound()}, "LastIndex() returns 6, want 4"},
+		{testAtLeastOne, returnsNone{newSound()}, "Entries(1, 4, 0): want entries 1-1 of terms [1], got no entries"},
+		{testCompactRefused, compactsNothing{newSound()}, "Compact(0)"},
+	} {
+		require.Contains(t, simtest.FailureOf(t, func(t testing.TB) { c.run(t, c.store) }), c.want)
+	}
+}

@@ -69,7 +69,7 @@ func (m *model) append(rt *rapid.T) {
 		hard.Vote = raft.None
 	}
 	entries := entries(rt, from, max(m.term(from-1), 1), hard.Term, 1)
-	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, entries, hard))
+	mustSave(ruled{rt, rule.ReadBack}, m.store, nil, entries, hard)
 	m.log = append(m.log[:from-m.start-1:from-m.start-1], entries...)
 	m.hard = hard
 }
@@ -91,7 +91,7 @@ func (m *model) vote(rt *rapid.T) {
 }
 
 func (m *model) saveHard(rt *rapid.T, hard *raftpb.HardState) {
-	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, nil, hard))
+	mustSave(ruled{rt, rule.ReadBack}, m.store, nil, nil, hard)
 	m.hard = hard
 }
 
@@ -102,7 +102,7 @@ func (m *model) createSnapshot(rt *rapid.T) {
 	}
 	i := index(rt, "index", low, m.hard.GetCommit())
 	cs := &raftpb.ConfState{Voters: []uint64{1, index(rt, "voter", 2, 9)}}
-	require.NoError(ruled{rt, rule.ReadBack}, m.store.CreateSnapshot(i, cs))
+	mustCreateSnapshot(ruled{rt, rule.ReadBack}, m.store, i, cs)
 	m.snap = &raftpb.SnapshotMetadata{Index: i, Term: m.term(i), ConfState: cs}
 }
 
@@ -111,7 +111,7 @@ func (m *model) compact(rt *rapid.T) {
 		rt.Skip("nothing to compact")
 	}
 	i := index(rt, "index", m.start+1, m.snap.GetIndex())
-	require.NoError(ruled{rt, rule.ReadBack}, m.store.Compact(i))
+	mustCompact(ruled{rt, rule.ReadBack}, m.store, i)
 	m.startTerm = m.term(i)
 	m.log = m.log[i-m.start:]
 	m.start = i
@@ -130,7 +130,7 @@ func (m *model) install(rt *rapid.T) {
 	}
 	hard.Commit = snap.Index
 	entries := entries(rt, snap.Index+1, snap.Term, snap.Term, 0)
-	require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(&raftpb.Snapshot{Metadata: snap}, entries, hard))
+	mustSave(ruled{rt, rule.ReadBack}, m.store, &raftpb.Snapshot{Metadata: snap}, entries, hard)
 	m.start = snap.Index
 	m.startTerm = snap.Term
 	m.log = entries
@@ -144,11 +144,11 @@ func (m *model) reopen(rt *rapid.T) {
 		m.vote(rt)
 	} else {
 		next := entries(rt, m.last()+1, max(m.term(m.last()), 1), m.hard.GetTerm(), 1)
-		require.NoError(ruled{rt, rule.ReadBack}, m.store.Save(nil, next, nil))
+		mustSave(ruled{rt, rule.ReadBack}, m.store, nil, next, nil)
 		m.log = append(m.log[:len(m.log):len(m.log)], next...)
 	}
 	s, err := m.store.(Reopener).Reopen()
-	require.NoError(ruled{rt, rule.KeepAcknowledged}, err)
+	require.NoError(ruled{rt, rule.KeepAcknowledged}, err, "Reopen()")
 	m.store = s
 	m.compare(ruled{rt, rule.KeepAcknowledged})
 }
@@ -159,7 +159,7 @@ func (m *model) compare(t tester) {
 	requireConfState(t, m.store, m.snap.GetConfState())
 	if m.snap == nil {
 		_, err := m.store.Snapshot()
-		require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable)
+		require.ErrorIs(t, err, raft.ErrSnapshotTemporarilyUnavailable, "Snapshot() of a store without one")
 	} else {
 		requireSnapshot(t, m.store, m.snap)
 	}

@@ -26,7 +26,7 @@ type returned struct {
 func keep(t tester, s Store, lo, hi uint64) returned {
 	t.Helper()
 	got, err := s.Entries(lo, hi, math.MaxUint64)
-	require.NoError(t, err)
+	require.NoError(t, err, "Entries(%d, %d, no limit)", lo, hi)
 	r := returned{got: got}
 	for _, e := range got {
 		r.copy = append(r.copy, proto.CloneOf(e))
@@ -37,25 +37,25 @@ func keep(t tester, s Store, lo, hi uint64) returned {
 func testReturnedStays(t tester, s Store) {
 	saveLog(t, s, run(1, 1, 1, 1, 1, 1), 2)
 	kept := []returned{keep(t, s, 1, 6), keep(t, s, 2, 4), keep(t, s, 5, 6)}
-	for _, change := range []func() error{
-		func() error { return s.Save(nil, run(6, 1, 1), hardState(1, 2)) },
-		func() error { return s.Save(nil, run(4, 2, 2), hardState(2, 2)) },
-		func() error { return s.Save(nil, run(6, 2, 2, 2), hardState(2, 5)) },
-		func() error { return s.Save(nil, run(7, 3), hardState(3, 5)) },
-		func() error { return s.CreateSnapshot(4, joint) },
-		func() error { return s.Compact(4) },
-		func() error { return s.Save(nil, run(6, 4, 4), hardState(4, 5)) },
-		func() error { return s.Save(snapshot(20, 4), run(21, 4), hardState(4, 20)) },
-		func() error { return s.Save(nil, run(22, 5), hardState(5, 20)) },
+	for _, change := range []call{
+		write{entries: run(6, 1, 1), hs: hardState(1, 2)},
+		write{entries: run(4, 2, 2), hs: hardState(2, 2)},
+		write{entries: run(6, 2, 2, 2), hs: hardState(2, 5)},
+		write{entries: run(7, 3), hs: hardState(3, 5)},
+		createSnapshot{4},
+		compact{4},
+		write{entries: run(6, 4, 4), hs: hardState(4, 5)},
+		write{snap: snapshot(20, 4), entries: run(21, 4), hs: hardState(4, 20)},
+		write{entries: run(22, 5), hs: hardState(5, 20)},
 	} {
-		require.NoError(t, change())
+		require.NoError(t, change.invoke(s), "%v", change)
 		for _, k := range kept {
-			requireSame(t, k.copy, k.got)
+			requireSame(t, fmt.Sprintf("an earlier result of Entries, after %v", change), k.copy, k.got)
 		}
 		first, err := s.FirstIndex()
-		require.NoError(t, err)
+		require.NoError(t, err, "FirstIndex()")
 		last, err := s.LastIndex()
-		require.NoError(t, err)
+		require.NoError(t, err, "LastIndex()")
 		kept = append(kept, keep(t, s, first, last+1), keep(t, s, last, last+1))
 	}
 }
@@ -65,12 +65,12 @@ func testAppendToReturned(t tester, s Store) {
 	saveLog(t, s, log, 0)
 	for hi := uint64(2); hi <= 4; hi++ {
 		got, err := s.Entries(1, hi, math.MaxUint64)
-		require.NoError(t, err)
+		require.NoError(t, err, "Entries(%d, %d, no limit)", 1, hi)
 		_ = append(got, run(hi, 9, 9, 9)...)
 		requireLog(t, s, 0, 0, log)
 	}
 	got, err := s.Entries(1, 4, uint64(raftpb.EntrySize(log[0])))
-	require.NoError(t, err)
+	require.NoError(t, err, "Entries(1, 4, %d)", raftpb.EntrySize(log[0]))
 	_ = append(got, run(2, 9, 9)...)
 	requireLog(t, s, 0, 0, log)
 	saveLog(t, s, run(4, 1), 0)
@@ -115,11 +115,14 @@ func testConcurrent(t tester, s Store) {
 func readSome(s Store, rng *rand.Rand) error {
 	first, err := s.FirstIndex()
 	if err != nil {
-		return err
+		return fmt.Errorf("FirstIndex(): %w", err)
 	}
 	last, err := s.LastIndex()
-	if err != nil || last < first {
-		return err
+	if err != nil {
+		return fmt.Errorf("LastIndex(): %w", err)
+	}
+	if last < first {
+		return nil
 	}
 	lo := first + rng.Uint64N(last-first+1)
 	hi := lo + 1 + rng.Uint64N(last-lo+1)
@@ -164,15 +167,19 @@ func (w *growingLog) write(s Store) error {
 	terms := slices.Repeat([]uint64{w.term}, 1+w.rng.IntN(8))
 	w.last = from + uint64(len(terms)) - 1
 	w.committed += w.rng.Uint64N(w.last - w.committed + 1)
-	if err := s.Save(nil, run(from, terms...), hardState(w.term, w.committed)); err != nil {
-		return err
+	save := write{entries: run(from, terms...), hs: hardState(w.term, w.committed)}
+	if err := save.invoke(s); err != nil {
+		return fmt.Errorf("%v: %w", save, err)
 	}
 	if w.committed < w.first+20 {
 		return nil
 	}
 	if err := s.CreateSnapshot(w.committed, joint); err != nil {
-		return err
+		return fmt.Errorf("CreateSnapshot(%d): %w", w.committed, err)
 	}
 	w.first = w.committed - 5
-	return s.Compact(w.first)
+	if err := s.Compact(w.first); err != nil {
+		return fmt.Errorf("Compact(%d): %w", w.first, err)
+	}
+	return nil
 }

@@ -121,9 +121,10 @@ type Interrupter interface {
 
 // The reasons for skipped checks.
 const (
-	noReopener    = "not checked: the store is no storagetest.Reopener, so it may lose any data in a crash"
-	noPowerLoser  = "not checked: the store is no storagetest.PowerLoser; unless Reopen drops unsynced data, a missing sync goes unnoticed"
-	noInterrupter = "not checked: the store is no storagetest.Interrupter, so torn writes and a wrong order of writes go unnoticed"
+	earlierFailure = "not checked: fix the failure above first"
+	noReopener     = "not checked: the store is no storagetest.Reopener, so it may lose any data in a crash"
+	noPowerLoser   = "not checked: the store is no storagetest.PowerLoser; unless Reopen drops unsynced data, a missing sync goes unnoticed"
+	noInterrupter  = "not checked: the store is no storagetest.Interrupter, so torn writes and a wrong order of writes go unnoticed"
 )
 
 // Run tests an implementation of Store, in subtests. Each call of open must return a new, empty
@@ -150,7 +151,11 @@ func Run(t *testing.T, open func(t *testing.T) Store) {
 		})
 	}
 	t.Run("crashes", func(t *testing.T) { testCrashes(t, open) })
+	failed := t.Failed()
 	t.Run("random writes have the same result as in a simple model", func(t *testing.T) {
+		if failed {
+			t.Skip(earlierFailure) // a long list of random draws would bury it
+		}
 		rapid.Check(t, func(rt *rapid.T) { testModel(rt, open(t)) })
 	})
 }
@@ -190,7 +195,7 @@ type tester interface {
 func closeStore(t tester, s Store) {
 	t.Helper()
 	if c, ok := s.(io.Closer); ok {
-		require.NoError(t, c.Close())
+		require.NoError(t, c.Close(), "Close()")
 	}
 }
 
