@@ -96,9 +96,11 @@ var crashTests = []crashTest{
 	{"a crash after each kind of call", kill, (*subject).testAfterCalls},
 	{"a power failure after each kind of call", powerFailure, (*subject).testAfterCalls},
 	{"a snapshot keeps its data", kill, (*subject).testSnapshotData},
+	{"a crash after an overwrite at each index", kill, (*subject).testOverwriteAtEachIndex},
 	{"a long log", kill, (*subject).testLongLog},
 	{"a crash at each step of a call", kill, (*subject).testInsideCalls},
 	{"a power failure at each step of a call", powerFailure, (*subject).testInsideCalls},
+	{"an overwrite of a long suffix", kill, (*subject).testLongOverwrite},
 	{"random calls and crashes", kill, (*subject).testRandom},
 }
 

@@ -42,6 +42,9 @@ func runCrashTests(t *testing.T, open func() Store) (failure string, skips []str
 func TestPlantedBugBreaksItsRule(t *testing.T) {
 	for bug, want := range map[quirk]rule.Rule{
 		ignoresLoneVote:      rule.ReadBack,
+		keepsOldSuffix:       rule.ReadBack,
+		keepsOffset:          rule.KeepAcknowledged,
+		cutsBeforeRemoval:    rule.Recovery,
 		hardStateFirst:       rule.WriteOrder,
 		wipesFirst:           rule.WriteOrder,
 		ignoresErrors:        rule.KeepAcknowledged,

@@ -34,6 +34,10 @@ const (
 	unsyncedRepair       quirk = "a torn tail is cut by an unsynced rewrite"
 	keepsTornTail        quirk = "torn tail kept"
 	refusesTornTail      quirk = "torn tail refused"
+	cutsBeforeRemoval    quirk = "a segment is cut before later ones are removed"
+	unsyncedRemoval      quirk = "segments are removed without a sync"
+	keepsOffset          quirk = "an emptied segment keeps its write offset"
+	keepsOldSuffix       quirk = "entries beyond a received snapshot stay on disk"
 )
 
 // record replays one write. A nil record is torn.
@@ -46,9 +50,11 @@ type journal struct {
 	records []record
 	synced  int // the number of durable records
 	// stuck is set after a failed sync. As on Linux, later syncs cannot make up for it.
-	stuck        bool
-	stepsLeft    int // negative if there is no limit
-	snapshotLost bool
+	stuck           bool
+	stepsLeft       int // negative if there is no limit
+	snapshotLost    bool
+	gap             bool // between the segments on disk
+	removalUnsynced bool
 }
 
 func newJournal(q quirk) *journal { return &journal{sound: newSound(), quirk: q, stepsLeft: -1} }
@@ -88,6 +94,14 @@ func (j *journal) sync() error {
 
 func saving(w write) record { return func(j *journal) error { return w.invoke(j.sound) } }
 
+// wiping returns a record that leaves only a hard state.
+func wiping(hs *raftpb.HardState) record {
+	return func(j *journal) error {
+		j.sound = newSound()
+		return j.sound.Save(nil, nil, hs)
+	}
+}
+
 func withoutData(snap *raftpb.Snapshot) *raftpb.Snapshot {
 	if snap == nil {
 		return nil
@@ -97,6 +111,7 @@ func withoutData(snap *raftpb.Snapshot) *raftpb.Snapshot {
 
 func (j *journal) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, hs *raftpb.HardState) error {
 	old, _, _ := j.InitialState()
+	last, _ := j.LastIndex()
 	w := write{snap: snap, entries: entries, hs: hs}
 	switch {
 	case j.quirk == dataElsewhere:
@@ -108,6 +123,11 @@ func (j *journal) SaveUnsynced(snap *raftpb.Snapshot, entries []*raftpb.Entry, h
 	}
 	if err := w.invoke(j.sound); err != nil {
 		return err
+	}
+	if snap == nil && len(entries) > 0 && entries[0].Index <= last {
+		if records := j.encodeOverwrite(w, last); records != nil {
+			return j.append(records...)
+		}
 	}
 	return j.append(j.encode(w, old)...)
 }
@@ -123,11 +143,9 @@ func (j *journal) encode(w write, old *raftpb.HardState) []record {
 		vote.Commit = old.GetCommit()
 		return []record{saving(write{hs: vote}), saving(w)}
 	case j.quirk == wipesFirst && w.snap != nil:
-		wipe := func(j *journal) error {
-			j.sound = newSound()
-			return j.sound.Save(nil, nil, old)
-		}
-		return []record{wipe, saving(w)}
+		return []record{wiping(old), saving(w)}
+	case j.quirk == keepsOldSuffix:
+		return []record{func(j *journal) error { return w.invoke(keepsLogBehindSnapshot{j.sound}) }}
 	case j.quirk == losesData:
 		w.snap = withoutData(w.snap)
 	case j.quirk == losesLearners && w.snap != nil:
@@ -200,6 +218,9 @@ func (j *journal) Reopen() (Store, error) {
 }
 
 func (j *journal) repair() error {
+	if j.gap {
+		return errSegmentGap
+	}
 	if j.quirk != keepsTornTail {
 		j.records = slices.DeleteFunc(j.records, func(r record) bool { return r == nil })
 	}
@@ -216,6 +237,9 @@ func (j *journal) repair() error {
 func (j *journal) Restart() (Store, error) { return j.Reopen() }
 
 func (j *journal) LosePower() (Store, error) {
+	if j.removalUnsynced {
+		return nil, errSegmentGap
+	}
 	j.records = j.records[:j.synced]
 	j.stuck = false
 	return j.Reopen()

@@ -42,6 +42,12 @@ func (s saved) with(w write) saved {
 	return s
 }
 
+// isOverwrite reports whether c replaces saved entries by others.
+func (s saved) isOverwrite(c call) bool {
+	w, ok := c.(write)
+	return ok && w.snap == nil && len(w.entries) > 0 && w.entries[0].Index <= s.last()
+}
+
 // check requires that got has all the data. A loss breaks the rule lost.
 func (s saved) check(got state, lost rule.Rule) *rule.Finding {
 	if got.last() < s.last() {

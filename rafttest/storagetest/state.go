@@ -53,6 +53,11 @@ func (l entryLog) within(whole entryLog) error {
 	return nil
 }
 
+// extends reports whether l agrees with short, but has more entries at the end.
+func (l entryLog) extends(short entryLog) bool {
+	return l.start <= short.last() && short.last() < l.last() && l.upTo(short.last()).within(short) == nil
+}
+
 // state is everything that a store returns.
 type state struct {
 	entryLog
@@ -126,11 +131,16 @@ func describeEntries(entries []*raftpb.Entry) string {
 	if len(entries) == 0 {
 		return "no entries"
 	}
+	first := entries[0]
+	last := entries[len(entries)-1]
+	if len(entries) > 20 {
+		return fmt.Sprintf("entries %d-%d of terms [%d ... %d]", first.GetIndex(), last.GetIndex(), first.GetTerm(), last.GetTerm())
+	}
 	var terms []uint64
 	for _, e := range entries {
 		terms = append(terms, e.GetTerm())
 	}
-	return fmt.Sprintf("entries %d-%d of terms %v", entries[0].GetIndex(), entries[len(entries)-1].GetIndex(), terms)
+	return fmt.Sprintf("entries %d-%d of terms %v", first.GetIndex(), last.GetIndex(), terms)
 }
 
 func describeHardState(hs *raftpb.HardState) string {

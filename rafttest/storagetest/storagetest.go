@@ -20,6 +20,10 @@
 // a rule of https://github.com/raft/raft/blob/main/docs/core/contract.md, the values and the fix.
 // Run opens an Interrupter some thousand times, so prefer a disk in memory, such as raftlog/memfs.
 //
+// Shrink the store's segments and caches for the test, to about 8 entries or a few KiB. Most of Run's
+// logs are short, and none exceeds a few thousand entries or a few MiB. With production sizes, the code
+// that removes a segment or evicts an entry may never run.
+//
 // Apart from a few writes that every store must refuse, Run makes only writes that raft would make.
 // These follow the rules below, so a store is free to refuse any write that breaks a rule:
 //
@@ -214,6 +218,7 @@ var cases = []testCase{
 	{"entries keep all fields", testFields, rule.ReadBack},
 	{"large entries are stored completely", testLarge, rule.ReadBack},
 	{"a new entry replaces the old one and all that follow it", testReplace, rule.ReadBack},
+	{"a large batch replaces small entries, also in a cache", testLargeOverwrite, rule.ReadBack},
 	{"entries that overlap the log replace only its end", testOverlap, rule.ReadBack},
 	{"entries that leave a gap are refused", testGap, rule.ReadBack},
 	{"the hard state keeps all fields", testHardState, rule.ReadBack},

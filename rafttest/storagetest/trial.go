@@ -46,12 +46,17 @@ type trial struct {
 	lost rule.Rule
 	// keepPower turns power failures into plain crashes. See mayHaveFailedSync.
 	keepPower bool
-	timeline  []string
+	// overwrote is set if the last call was an overwrite.
+	overwrote bool
+	// hint names a likely cause of a failure, if the test aims at one.
+	hint     string
+	timeline []string
 }
 
 // do makes a call that must succeed.
 func (tr *trial) do(c call) {
 	tr.timeline = append(tr.timeline, c.String())
+	tr.overwrote = tr.saved.isOverwrite(c)
 	if err := c.invoke(tr.store); err != nil {
 		tr.require(breach(tr.lost, "a valid call fails: %v", err))
 	}
@@ -66,6 +71,11 @@ func (tr *trial) do(c call) {
 // crash crashes the store between two calls.
 func (tr *trial) crash(kind crashKind) {
 	got := tr.reopen(kind, tr.lost)
+	// After a power failure or a torn write, surplus entries point to a missing sync or repair instead.
+	if kind == kill && tr.lost == rule.KeepAcknowledged && got.extends(tr.saved.entryLog) {
+		tr.require(breach(rule.ReadBack, "the log ends at %d, but the saved log ends at %d: remove replaced entries from the disk too",
+			got.last(), tr.saved.last()))
+	}
 	tr.require(tr.saved.check(got, tr.lost))
 	tr.checkStateMachine(got)
 }
@@ -77,6 +87,7 @@ func (tr *trial) crashInside(c call, steps int, kind crashKind) (interrupted boo
 		tr.t.Skipf("not checked: the reopened store, a %T, is no Interrupter", tr.store)
 	}
 	before := tr.read(rule.ReadBack).String()
+	tr.overwrote = tr.saved.isOverwrite(c)
 	s.FailAfter(steps)
 	err := catch(func() error { return c.invoke(s) })
 	tr.timeline = append(tr.timeline, fmt.Sprintf("FailAfter(%d)", steps), fmt.Sprintf("%v = %v", c, err))
@@ -119,8 +130,7 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 		return err
 	})
 	if err != nil {
-		tr.require(breach(rule.Recovery, "the store does not open after %s: %v\n"+
-			"  Fix: Cut off a torn last write, and ignore unfinished files. Sync a file before you rename it or refer to it.", kind, err))
+		tr.require(breach(rule.Recovery, "the store does not open after %s: %v\n  Fix: %s", kind, err, tr.recoveryFix()))
 	}
 	tr.store = next
 	got := tr.read(unreadable)
@@ -128,6 +138,15 @@ func (tr *trial) reopen(kind crashKind, unreadable rule.Rule) state {
 	tr.snapIndex = got.snapIndex()
 	tr.compacted = got.start
 	return got
+}
+
+// recoveryFix returns the advice for a store that does not open after its last call.
+func (tr *trial) recoveryFix() string {
+	if tr.overwrote {
+		return "Remove replaced entries from the end: delete later segments, newest first, and sync the directory after each. " +
+			"Then truncate and sync the file that remains, and only then append."
+	}
+	return "Cut off a torn last write, and ignore unfinished files. Sync a file before you rename it or refer to it."
 }
 
 func (tr *trial) read(unreadable rule.Rule) (got state) {
@@ -169,6 +188,9 @@ const shownCalls = 10
 // require fails the test if there is a finding.
 func (tr *trial) require(f *rule.Finding) {
 	if f != nil {
+		if tr.hint != "" {
+			f.Text += "\n  " + tr.hint
+		}
 		calls := tr.timeline[max(0, len(tr.timeline)-shownCalls):]
 		tr.t.Fatalf("%v\n  The last calls:\n    %s\n  See %s", f, strings.Join(calls, "\n    "), rule.Manual)
 	}
