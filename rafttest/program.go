@@ -30,6 +30,7 @@ import (
 // [The manual]: https://github.com/raft/raft/blob/main/docs/core/testing.md
 type Program struct {
 	// Start starts a member from the data on its server. It is called again after each crash.
+	// If it waits for other members, it needs a timeout, because a crash during Start cuts it off for good.
 	// Let the member compact its log about every 20 entries, so that snapshots are tested.
 	Start func(Server) (Process, error)
 	// Members is the number of initial members, at most 9. Their ids begin at 1. Default 3.
