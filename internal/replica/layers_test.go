@@ -80,7 +80,7 @@ func TestEveryPackageHasALayer(t *testing.T) {
 // lists the only names that they may use.
 var pure = map[string][]string{
 	"bufio": nil, "bytes": nil, "cmp": nil, "crypto/sha256": nil, "encoding/binary": nil, "encoding/json": nil, "errors": nil,
-	"io": nil, "maps": nil, "math": nil, "slices": nil, "strings": nil, "sync/atomic": nil, "unsafe": nil,
+	"hash/crc32": nil, "io": nil, "maps": nil, "math": nil, "slices": nil, "strings": nil, "sync/atomic": nil, "unsafe": nil,
 	"fmt":          {"Appendln", "Errorf", "Sprintf"},
 	"log/slog":     {"Level", "LevelDebug", "LevelError", "LevelInfo", "LevelWarn", "Logger"},
 	"context":      {"Background", "Canceled", "Context"},
