@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/raft/raft"
@@ -29,12 +30,13 @@ type caller struct {
 	disk   *raftlog.Log
 	log    *raftlog.Group
 	// syncs lets quirks drop the syncs of the log.
-	syncs   *syncFilter
-	queues  map[uint64]chan *raftpb.Message
-	ctx     context.Context
-	cancel  context.CancelFunc
-	running sync.WaitGroup
-	waiting sync.Map
+	syncs    *syncFilter
+	queues   map[uint64]chan *raftpb.Message
+	ctx      context.Context
+	cancel   context.CancelFunc
+	running  sync.WaitGroup
+	waiting  sync.Map
+	requests atomic.Int64
 
 	conf                *raftpb.ConfState
 	applied, snapshotAt uint64
@@ -191,6 +193,7 @@ func (c *caller) apply(e *raftpb.Entry) {
 		}
 	}
 	id, key, isCommand := strings.Cut(string(e.Data), " ")
+	key, _, _ = strings.Cut(key, " ")
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !isCommand || e.Type != raftpb.EntryNormal || c.counts[id] > 0 {
@@ -214,9 +217,12 @@ func (c *caller) do(ctx context.Context, key []byte) ([]byte, error) {
 		return nil, raft.ErrProposalDropped
 	}
 	id, answer := rand.Text(), make(chan int, 1)
+	if c.has("numbers its requests") {
+		id = fmt.Sprint(c.ID, "-", c.requests.Add(1))
+	}
 	c.waiting.Store(id, answer)
 	defer c.waiting.Delete(id)
-	data := []byte(id + " " + string(key))
+	data := []byte(id + " " + string(key) + " " + rand.Text()) // no two commands are equal
 	if err := c.node.Propose(ctx, data); err != nil || c.has("answers at once") {
 		return nil, err
 	}

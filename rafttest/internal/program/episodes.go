@@ -16,6 +16,7 @@ import (
 var episodes = []func(*run){
 	(*run).crashAll,
 	(*run).crashVoter,
+	(*run).orphanProposals,
 	(*run).interruptWrites,
 	(*run).interruptCompaction,
 	(*run).deposeLeader,
@@ -131,6 +132,25 @@ func (r *run) crashVoter() {
 	r.traps.set(onEvent(watch.AcksVote), crashing(powerLost))
 	r.leader().crash(pick(r.rand, killed, powerLost, shutDown))
 	r.await(4, r.traps.isSprung)
+}
+
+// orphanProposals kills a member before it sees its first proposals again. The next process applies
+// them while its own first ones are under way, and must not confuse the two.
+func (r *run) orphanProposals() {
+	const proposals = 8
+	r.stopClients()
+	s, all := r.follower(), slices.Clone(r.servers)
+	s.crash(shutDown)
+	r.pause(1)
+	r.delayTo(s, 0.5)
+	r.burst(s, proposals, r.clock.units(0.1))
+	s.crash(killed)
+	r.delayFrom(s, 0.2)
+	r.await(2, s.isUp)
+	for range proposals {
+		r.pause(0.12)
+		r.goroutines.Go(func() { r.writeAndReadBack(s, all, r.timeout()) })
+	}
 }
 
 // interruptWrites crashes a member in the middle of its writes, and of its next start.

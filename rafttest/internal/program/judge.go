@@ -55,14 +55,15 @@ func (r *run) explain(verdict cluster.Verdict) *Failure {
 	return newFailure(f, suspects, earlier)
 }
 
-// suspectEarlyAnswer looks for a write that was acknowledged although nothing was committed meanwhile.
+// suspectEarlyAnswer looks for a write that was acknowledged although none of the member's proposals came back meanwhile.
 func (r *run) suspectEarlyAnswer(before time.Duration) []rule.Finding {
 	for _, op := range slices.Backward(r.history.ops) {
 		in, when := op.Input.(cluster.Operation), op.Metadata.(*circumstances)
 		isAcknowledged := !in.Read && op.Return != math.MaxInt64
-		if isAcknowledged && when.at <= before && when.call.Watched() && when.answer.Committed == when.call.Committed {
+		isEarly := when.answer.Proposals > when.call.Proposals && when.answer.Returned == when.call.Returned
+		if isAcknowledged && isEarly && when.at <= before {
 			return []rule.Finding{rule.AnswerAfterApply.Findingf(
-				"member %d answered Do(%.40q) at %.3fs, but no entry was committed during that call", when.member, in.Data, when.at.Seconds())}
+				"member %d answered Do(%.40q) at %.3fs, before any Ready had that command as committed", when.member, in.Data, when.at.Seconds())}
 		}
 	}
 	return nil

@@ -61,6 +61,7 @@ func TestProgramFindsBugs(t *testing.T) {
 		{"proposes again", rule.ProposeOnce},
 		{"calls a timeout a drop", rule.ProposeOnce},
 		{"answers at once", rule.AnswerAfterApply},
+		{"numbers its requests", rule.AnswerAfterApply},
 		{"no WaitApplied", rule.ReadAfterIndex},
 		{"no ReadIndex, only the leader serves", rule.ReadAfterIndex},
 		{"expects whole messages", rule.DeliverEventually},

@@ -1,6 +1,10 @@
 package program
 
-import "github.com/raft/raft/rafttest/internal/watch"
+import (
+	"time"
+
+	"github.com/raft/raft/rafttest/internal/watch"
+)
 
 // maxLag is the number of writes within which a leader must compact its log, or no member will need a snapshot.
 const maxLag = 300
@@ -59,14 +63,8 @@ func (r *run) interruptSnapshots() {
 		return
 	}
 	r.stopClients()
-	reachesIt := func(m moment) bool { return m.event.Kind == watch.SendsSnapshot && m.event.Peer == s.id && s.isUp() }
-	r.traps.set(reachesIt, func(moment) {
-		s.off.Store(true)
-		s.process.Load().crash(killed, ", while a snapshot is sent to it")
-	})
-	r.repair()
-	r.await(10, r.traps.isSprung)
-	r.pause(2)
+	r.loseSnapshot(s, 0)
+	r.loseSnapshot(s, r.clock.units(0.001)) // it has been written, but has not arrived
 
 	acked := onEvent(watch.AcksSnapshot).on(s)
 	for ops := range 16 {
@@ -78,4 +76,22 @@ func (r *run) interruptSnapshots() {
 			return
 		}
 	}
+}
+
+// loseSnapshot kills the receiver of a snapshot, some time after the leader's Ready.
+func (r *run) loseSnapshot(s *server, after time.Duration) {
+	isSent := func(m moment) bool { return m.event.Kind == watch.SendsSnapshot && m.event.Peer == s.id && s.isUp() }
+	kill := func() { s.process.Load().crash(killed, ", while a snapshot is sent to it") }
+	r.traps.set(isSent, func(moment) {
+		s.off.Store(true)
+		if after > 0 {
+			time.AfterFunc(after, kill)
+		} else {
+			kill()
+			r.net.Reset(s.id) // so that the write fails
+		}
+	})
+	r.repair()
+	r.await(10, r.traps.isSprung)
+	r.pause(1)
 }

@@ -113,7 +113,8 @@ func (m *member) Proposed(data []byte) {
 	m.lock()
 	defer m.unlock()
 	m.signs.proposals++
-	m.see(&raftpb.Entry{Data: data}, byPropose)
+	sum := m.see(&raftpb.Entry{Data: data}, byPropose).sum
+	m.signs.proposed.put(sum, true, len(m.signs.proposed.newer) >= keptEntries)
 }
 
 func (m *member) Offered(rd corehooks.Ready) {
@@ -167,6 +168,11 @@ func (m *member) offerSnapshot(index uint64) {
 func (m *member) offerCommitted(d digest) {
 	m.applying = d.index
 	m.reached = max(m.reached, d.index)
+	if own, _ := m.signs.proposed.get(d.sum); own {
+		m.signs.returned++
+	} else if orphan, _ := m.signs.proposedBefore.get(d.sum); orphan {
+		m.signs.orphans++
+	}
 	if !m.counts() {
 		return
 	}

@@ -58,6 +58,7 @@ func (c *Cluster) start(s corehooks.Start, server Server) *member {
 		m.log = promised.through(got.last)
 		m.reached = max(before.reached, got.first-1)
 		m.start.watchedFrom = before.start.watchedFrom
+		m.signs.proposedBefore = before.signs.proposed
 		m.checkPromises(&before.writes, hs, got)
 	}
 	switch {

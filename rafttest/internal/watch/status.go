@@ -15,6 +15,12 @@ import (
 type signs struct {
 	leads                   bool
 	ticks, taken, proposals int
+	// proposed has the checksums of this run's proposals. returned counts those that it has got as committed entries.
+	proposed recent[uint64, bool]
+	returned int
+	// These two are the same for the proposals of the last run.
+	proposedBefore recent[uint64, bool]
+	orphans        int
 	// origin says from where the state machine last got its whole state. It is nil for a new member.
 	origin *rule.Finding
 	// unreported has the receivers of the snapshots that wait for ReportSnapshot.
@@ -47,12 +53,13 @@ type Status struct {
 	Committed           uint64
 	Conf                confchange.Config
 	Ticks, ElectionTick int
-	// Proposals counts the calls of Propose that have returned nil.
-	Proposals int
+	// Proposals counts the calls of Propose that have returned nil, and Returned those that were offered as committed.
+	Proposals, Returned int
 	// Stopped is the core's fatal error, or nil.
 	Stopped error
 
 	taken     int
+	orphans   int
 	ackedMark uint64
 	origin    *rule.Finding
 	oddStart  *rule.Finding
@@ -75,8 +82,8 @@ func (c *Cluster) Status(id uint64) Status {
 		Leads: m.signs.leads && m.counts(), Term: latest.term, First: m.first, Last: latest.last,
 		Writing:  m.writes.count(m.writes.promisedMark) < len(m.writes.pending),
 		Applying: m.applying, Applied: m.applied, Committed: c.committed.last(), Conf: m.inForce.Config,
-		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Stopped: m.signs.stopped,
-		taken: m.signs.taken, ackedMark: m.writes.promisedMark,
+		Ticks: m.signs.ticks, ElectionTick: m.start.electionTick, Proposals: m.signs.proposals, Returned: m.signs.returned, Stopped: m.signs.stopped,
+		taken: m.signs.taken, orphans: m.signs.orphans, ackedMark: m.writes.promisedMark,
 		origin: m.signs.origin, oddStart: c.oddStart, repeated: c.committed.repeated,
 	}
 }
@@ -117,6 +124,9 @@ func SuspectsOfAnswer(id uint64, read bool, call, answer Status) (suspects []rul
 	}
 	if answer.oddStart != nil {
 		suspects = append(suspects, *answer.oddStart)
+	}
+	if !read && answer.orphans > call.orphans {
+		suspects = append(suspects, rule.AnswerAfterApply.Findingf("during that call, member %d applied a proposal from before its restart", id))
 	}
 	if answer.origin != nil && answer.oddStart == nil {
 		suspects = append(suspects, *answer.origin)
