@@ -89,6 +89,13 @@ func (s scenario) against(figure, text string, libraries ...string) scenario {
 	return s
 }
 
+// andLimitAndMemory adds the headlines that put a bandwidth in proportion.
+func (s scenario) andLimitAndMemory() scenario {
+	return s.against(bandwidth, "beside only writing, syncing and sending the bytes", bareLimit).
+		against(leaderPeak, leaderPeak+", beside dragonboat", Dragonboat).
+		against(leaderPeak, "the same beside hashicorp/raft", Hashicorp)
+}
+
 // rounds sets the least number of rounds for the manual.
 func (s scenario) rounds(n int) scenario {
 	s.ManualRounds = n
@@ -160,7 +167,7 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 				describe("ordered-0s", "writes of one goroutine, in order", measure.Throughput, all, ordered(0)).inTurns(),
 				describe("ordered-40ms", "the same with round trips of 40 ms", measure.Throughput, all, ordered(far)).unlisted(),
 				describe("size-64k", "commands of 64 KiB", bandwidth, withLimit, large(64<<10, 64)).inTurns().unlisted(),
-				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns(),
+				describe("size-1024k", "commands of 1 MiB", bandwidth, withLimit, large(1<<20, 16)).inTurns().andLimitAndMemory(),
 				describe("persistent-2ms", "writes of 64 clients to a database whose commits take 2 ms", measure.Throughput, all, onDisk(2*ms)).inTurns(),
 				describe("latency-40ms", "a read on a follower, with round trips of 40 ms", followerRead, all, latency(far)).
 					and(leaderWrite, "a write on the leader").

@@ -56,7 +56,7 @@ func stackWrites(clients int) scenario {
 		s.libraries = append(s.libraries, etcdBatched, etcdAsyncBatched)
 		s = s.against(measure.Throughput, "if etcd's caller does not batch proposals", unbatched...)
 	}
-	return s.against(measure.Throughput, "beside package `replica`", ourReplica).unlisted()
+	return s.against(measure.Throughput, "beside package `replica`", ourReplica)
 }
 
 // burstOnFollower offers a follower twice as many bytes at once as a leader accepts by default. A lost proposal fails it.

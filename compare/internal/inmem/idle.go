@@ -35,7 +35,8 @@ func Idle(scale measure.Scale) []measure.Case {
 		},
 		{
 			Group: idleGroup, Name: "round of heartbeats",
-			Sides: sides(options{members: 3}, func(g *group) (measure.Sample, error) { return tick(g, 0, rounds, true) }),
+			Sides:     sides(options{members: 3}, func(g *group) (measure.Sample, error) { return tick(g, 0, rounds, true) }),
+			Headlines: []measure.Headline{{Figure: measure.Time, Text: "… round of heartbeats, which each tick begins by default"}},
 		},
 	}
 }
