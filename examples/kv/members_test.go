@@ -1,6 +1,7 @@
 package main
 
 import (
+	"net/http"
 	"testing"
 	"time"
 
@@ -28,7 +29,9 @@ func TestRemovalKeepsAMajority(t *testing.T) {
 	inBubble(t, func(t *testing.T, b *bubble) {
 		leader := b.startAll()
 		b.stop(3)
-		require.Error(t, leader.removeMember(b.request(), 2))
+		err := leader.removeMember(b.request(), 2)
+		require.Error(t, err)
+		assert.Equal(t, http.StatusServiceUnavailable, statusCode(err), "%v", err)
 		require.NoError(t, leader.removeMember(b.request(), 3))
 	})
 }
