@@ -155,7 +155,7 @@ func OneGroup(dir string) func(measure.Scale) []measure.Case {
 				describe("state-1k", "commands of 1 KiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<10, 512)).
 					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
 				describe("state-1024k", "commands of 1 MiB, with a state of 256 MiB", bandwidth, withLimit, withState(1<<20, 16)).
-					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte),
+					and(writtenPerByte, writtenPerByte).and(loggedPerByte, loggedPerByte).andLimitAndMemory(),
 			),
 			cases(dir, scale, "Failover: 3 members with a process each, elections after 500 ms", failovers()...),
 			cases(dir, scale, "Durable: writes of 256 B, 3 members with a process each, synced",
