@@ -166,7 +166,7 @@ func TestOverloadTearsNoGapIntoARequest(t *testing.T) {
 }
 
 func TestStatusSaysIfWorkIsInVain(t *testing.T) {
-	const warning = "after their callers have left"
+	const warning = "after their callers have timed out or cancelled"
 	servers{RoundTrip: 100 * ms}.test(t, "clients leave within the round trip", func(t *testing.T, c *cluster) {
 		m := c.member(1)
 		got := load{Cost: times{Mean: each}, Rate: 20, Cancel: 50 * ms, Lasts: 5 * time.Second}.Offer(c.call).Wait()

@@ -103,7 +103,7 @@ func (c *classic) fields(s reflect.Value) *fault {
 func (c *classic) field(s reflect.Value, f *field) *fault {
 	v := f.reach(s)
 	if v.Kind() == reflect.Pointer && !v.CanSet() {
-		return faultf("lies behind an embedded pointer to an unexported type: export that type")
+		return faultf("cannot be decoded, because it is reached through an embedded pointer to an unexported type: export that type")
 	}
 	if !f.quoted || c.in.next() == 'n' {
 		return c.value(placeOf(v))

@@ -82,7 +82,7 @@ func chooseFormat[C any](typ reflect.Type) (*format[C], error) {
 	case unmarshals && implements[encoding.BinaryMarshaler](reflect.PointerTo(typ)):
 		return nil, fmt.Errorf("MarshalBinary of %v has a pointer receiver: give it a value receiver, or use *%[1]v as the type of the commands", typ)
 	case marshals || unmarshals:
-		return nil, fmt.Errorf("commands of type %v have only one of MarshalBinary and UnmarshalBinary", typ)
+		return nil, fmt.Errorf("commands of type %v have only one of MarshalBinary and UnmarshalBinary: implement both, or neither", typ)
 	}
 	if field := lostField(typ, map[reflect.Type]bool{}); field != "" {
 		return nil, fmt.Errorf("commands of type %v are encoded as JSON, which leaves out %s: "+
@@ -117,7 +117,7 @@ func (c Codec[C]) SharesData() bool { return c.format == nil || c.format.binary 
 func (f *format[C]) encode(room int, c C) (data []byte, err error) {
 	defer func() {
 		if reason := recover(); reason != nil {
-			data, err = nil, fmt.Errorf("encoding or decoding a %T panics: %v", c, reason)
+			data, err = nil, fmt.Errorf("encoding or decoding a command of type %T panics: %v", c, reason)
 		}
 	}()
 	data, safe, err := f.marshal(room, c)
@@ -134,7 +134,7 @@ func (f *format[C]) encode(room int, c C) (data []byte, err error) {
 func (f *format[C]) check(given C, data []byte) error {
 	arrived, err := f.decode(bytes.Clone(data), true) // a copy, in case UnmarshalBinary writes to it
 	if err != nil {
-		return fmt.Errorf("no member could decode it: %w: change the value, or carry it in a []byte", err)
+		return fmt.Errorf("the command was encoded, but no member could decode it: %w: change the value, or carry it in a []byte", err)
 	}
 	if diff := compare(reflect.ValueOf(&given).Elem(), reflect.ValueOf(&arrived).Elem(), f.binary); diff != nil {
 		return diff

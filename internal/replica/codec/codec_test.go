@@ -80,18 +80,18 @@ func TestEncodeRefusesChangedCommands(t *testing.T) {
 		err  error
 		want string
 	}{
-		"ambiguous field":       {try(either{Put: &Put{"k", "v"}}), `command.Put.Key is "k", but would arrive as ""`},
+		"ambiguous field":       {try(either{Put: &Put{"k", "v"}}), `command.Put.Key is "k", but would be decoded as ""`},
 		"shadowed field":        {try(shadow{Put: Put{Key: "k"}}), "command.Put.Key"},
-		"embedded empty struct": {try(struct{ *Clear }{&Clear{}}), "command.Clear is a *codec.Clear, but would arrive as nil"},
+		"embedded empty struct": {try(struct{ *Clear }{&Clear{}}), "command.Clear is a *codec.Clear, but would be decoded as nil"},
 		"embedded time":         {try(stamped{now, "k"}), "make it a named field"},
 		"embedded time in JSON": {try(of([]stamped{{now, "k"}})), "command.V[0].Key"},
 		"unexported sibling":    {try(private{now, "k"}), "command.key"},
 		"embedded message":      {try(&wrapper{Key: "k"}), "command.Key"},
-		"integer in any":        {try(of[any](1)), "is int(1), but would arrive as float64(1): give the field a concrete type"},
+		"integer in any":        {try(of[any](1)), "is int(1), but would be decoded as float64(1): give the field a concrete type"},
 		"struct in any":         {try(map[string]any{"k": Put{}}), `command["k"] is a codec.Put`},
 		"invalid text":          {try(of("a\xff")), "use a []byte"},
 		"invalid key":           {try(map[string]int{"\xff": 1}), `without the key "\xff"`},
-		"pointer to nil":        {try(of(new([]int))), "would arrive as nil"},
+		"pointer to nil":        {try(of(new([]int))), "would be decoded as nil"},
 		"seconds in an offset":  {try(of(now.In(time.FixedZone("", 61)))), "command.V is 2"},
 		"truncated time":        {try(of(seconds(time.Unix(5, 5)))), "command.V is 1970"},
 		"rounded number":        {try(of(price{0.125})), "command.V.amount is float64(0.125)"},
@@ -115,7 +115,7 @@ func TestEncodeRefusesUndecodableCommands(t *testing.T) {
 		want string
 	}{
 		"deep raw JSON":         {try(of(brackets(10_000))), "exceeded max depth"},
-		"nil raw JSON in a map": {try(map[string]json.RawMessage{"k": nil}), "would arrive as null"},
+		"nil raw JSON in a map": {try(map[string]json.RawMessage{"k": nil}), "would be decoded as the JSON text null"},
 		"invalid raw JSON":      {try(of(json.RawMessage("{"))), "command.V cannot be encoded"},
 		"long list":             {try(chain(10_001)), "exceeded max depth"},
 		"huge number":           {try(of[any](json.Number("1e999"))), "no member could decode it"},

@@ -52,14 +52,14 @@ type doubts struct {
 }
 
 func changed(a, b reflect.Value) *fault {
-	remedy := "give it a value that its encoding keeps, or correct the encoding"
+	remedy := "use a value that survives encoding and decoding, or fix the type's encoding"
 	switch {
 	case a.Kind() == reflect.Interface:
 		remedy = "give the field a concrete type"
 	case a.Kind() == reflect.String && !utf8.ValidString(a.String()):
 		remedy = "use a []byte for text that is not valid UTF-8"
 	}
-	return faultf("is %s, but would arrive as %s: %s", describe(a), describe(b), remedy)
+	return faultf("is %s, but would be decoded as %s: %s", describe(a), describe(b), remedy)
 }
 
 func (c *comparer) values(a, b reflect.Value) *fault {
@@ -258,7 +258,7 @@ func (c *comparer) entries(a, b reflect.Value) *fault {
 			arrived = c.takeStray(strays, addressable(key))
 		}
 		if !arrived.IsValid() {
-			return faultf("would arrive without the key %s: use keys that the encoding keeps, such as valid UTF-8",
+			return faultf("would be decoded without the key %s: use map keys that survive encoding, such as valid UTF-8",
 				describe(addressable(key)))
 		}
 		if diff := c.values(addressable(value), addressable(arrived)); diff != nil {

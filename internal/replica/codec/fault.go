@@ -41,7 +41,7 @@ func (f *fault) inElement(key any) *fault {
 }
 
 func unknownField() *fault {
-	return faultf("is set, but this version of the program does not know that field: run a version that has it")
+	return faultf("is set, but this version of the application does not know that field: run a version that has it")
 }
 
 // describe returns a short text for an addressable value. It does not follow pointers, which may

@@ -57,7 +57,7 @@ func (s *scanner) array(l *layout) *fault {
 	s.at++
 	for i := 0; s.next() != ']'; i++ {
 		if l.form == formArray && i == l.typ.Len() {
-			return faultf("has more than the %d elements that this version of the program knows: "+
+			return faultf("has more than the %d elements that the array holds in this version of the application: "+
 				"run a version with a longer array", l.typ.Len())
 		}
 		if bad := s.value(l.elem); bad != nil {

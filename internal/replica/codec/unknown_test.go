@@ -79,7 +79,7 @@ func TestUsedFieldStopsOldMember(t *testing.T) {
 		err  error
 		want string
 	}{
-		"number":            {added(1), "command.Added is set, but this version of the program does not know"},
+		"number":            {added(1), "command.Added is set, but this version of the application does not know"},
 		"pointer to zero":   {added(new(0)), "command.Added"},
 		"empty struct":      {added(&Clear{}), "command.Added"},
 		"slice of zeros":    {added([]int{0}), "command.Added"},
@@ -104,7 +104,7 @@ func TestUnknownFieldInNestedMessage(t *testing.T) {
 	const path = "command.fields[k].list_value.values[0].(field 15 of google.protobuf.Value)"
 
 	_, err := encode(m)
-	assert.ErrorContains(t, err, path+" is a field that this program does not know")
+	assert.ErrorContains(t, err, path+" is a protobuf field that this application does not know")
 	data := must(proto.Marshal(m))
 	_, err = decode[*structpb.Struct](data)
 	assert.ErrorContains(t, err, path+" is set")

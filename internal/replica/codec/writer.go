@@ -73,7 +73,7 @@ func (w *writer) value(v reflect.Value, l *layout) *fault {
 	case w.depth > maxDepth:
 		return tooDeep()
 	case len(w.out) > maxBytes:
-		return faultf("lies beyond the first %d bytes: the command is too large or contains itself", maxBytes)
+		return faultf("exceeds the encoded size limit of %d bytes: the command is too large or contains itself", maxBytes)
 	}
 	w.unsure = w.unsure || l.lossy || w.depth > safeDepth
 	w.depth++
@@ -164,7 +164,7 @@ func (w *writer) time(v reflect.Value) *fault {
 func (w *writer) raw(v reflect.Value) *fault {
 	text := v.Bytes()
 	if text == nil {
-		return faultf("is nil, but would arrive as null: leave it out, or pass null")
+		return faultf("is nil, but would be decoded as the JSON text null: leave it out, or pass null")
 	}
 	if !json.Valid(text) {
 		return w.delegate(v) // explains what is wrong

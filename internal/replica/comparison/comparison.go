@@ -163,9 +163,10 @@ func (c *Comparison) Advance(v View) (out Output) {
 func (c *Comparison) Explain(v View) string {
 	switch {
 	case c.InRound():
-		return fmt.Sprintf("the comparison waits for members %v to read their states", c.rounds[len(c.rounds)-1].awaited(v))
+		return fmt.Sprintf("the consistency check is waiting for members %v to compute the checksums "+
+			"of their states", c.rounds[len(c.rounds)-1].awaited(v))
 	case c.hashing > 0:
-		return "this member still reads its state for an earlier comparison"
+		return "this member is still computing the checksum of its state for an earlier consistency check"
 	}
 	return ""
 }

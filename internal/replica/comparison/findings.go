@@ -125,7 +125,7 @@ func (c *Comparison) judge(v View, r *round) Result {
 	for _, m := range v.Members {
 		switch report := r.reports[m.ID]; {
 		case report.Outcome == Unreadable:
-			problems = append(problems, fmt.Errorf("replica: member %d cannot read its state: %s", m.ID, cmp.Or(report.Cause, "its log names the cause")))
+			problems = append(problems, fmt.Errorf("replica: member %d cannot read its state: %s", m.ID, cmp.Or(report.Cause, "see that member's logging output for the cause")))
 		case report.Outcome == OfDigest, report.hasSum() && r.marker == wire.MarkDigests:
 			summed = append(summed, m.ID)
 		default:
@@ -136,7 +136,8 @@ func (c *Comparison) judge(v View, r *round) Result {
 	result.Compared = len(summed) >= min(2, len(v.Members))
 	if !result.Compared && len(problems) == 0 {
 		result.Again = skipped
-		problems = append(problems, fmt.Errorf("replica: no states were compared, because members %v are down, lag or are too slow", result.LeftOut))
+		problems = append(problems, fmt.Errorf("replica: no states were compared, because members %v are down, "+
+			"lagging or too slow", result.LeftOut))
 	}
 	kinds := r.byKind(summed)
 	for _, ids := range kinds {
@@ -145,8 +146,8 @@ func (c *Comparison) judge(v View, r *round) Result {
 		problems = append(problems, err)
 	}
 	if len(kinds) > 1 {
-		problems = append(problems, fmt.Errorf("replica: members %v have a replica.Digester and members %v have none, so their states cannot be compared "+
-			"until all run the same program", kinds[0], kinds[1]))
+		problems = append(problems, fmt.Errorf("replica: the state machines of members %v implement replica.Digester and those of "+
+			"members %v do not, so their states cannot be compared until all run the same version of the application", kinds[0], kinds[1]))
 	}
 	result.Err = errors.Join(problems...)
 	return result
@@ -236,12 +237,12 @@ func (d difference) Error() string {
 	}
 	who := fmt.Sprintf("members %v have %s than members %v", slices.Concat(d.camps[1:]...), what, d.camps[0])
 	if d.tie {
-		who = fmt.Sprintf("each of these groups of members has %s: %v", what, d.camps)
+		who = fmt.Sprintf("each of these sets of members has %s than the other sets: %v", what, d.camps)
 	}
 	if d.proven {
 		return fmt.Sprintf("%v: at index %d, %s", ErrDiverged, d.index, who)
 	}
-	return fmt.Sprintf("replica: at index %d, %s. Either the states differ, because Apply depends on more than the state and the command. "+
-		"Or equal states give different bytes, as with maps, compression, database pages or another version. "+
-		"A replica.Digester on all members tells which", d.index, who)
+	return fmt.Sprintf("replica: at index %d, %s. Either the states differ because Apply is not deterministic, "+
+		"or equal states are serialized differently (map order, compression, database pages, different versions). "+
+		"Implement replica.Digester on all members to tell which", d.index, who)
 }

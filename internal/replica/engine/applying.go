@@ -232,7 +232,7 @@ func (g *Group) applyChange(e *raftpb.Entry) (*raftpb.ConfChangeV2, error) {
 	conf, err := g.rn.ApplyConfChange(cc)
 	switch {
 	case errors.Is(err, raft.ErrConfChangeRefused):
-		g.logger.Warn("a change of the members has no effect", "index", e.Index, "err", err)
+		g.logger.Warn("skipping a committed membership change that is invalid for the current configuration", "index", e.Index, "err", err)
 		return change, nil
 	case err != nil:
 		return nil, err
@@ -303,6 +303,6 @@ func (a *applying) noteReplay(n *node, entries []*raftpb.Entry) {
 	}
 	if r.bytes >= replayLogBytes {
 		r.bytes = 0
-		n.logger.Info("applying the log", "done", a.index, "of", r.last)
+		n.logger.Info("replaying the Raft log", "done", a.index, "of", r.last)
 	}
 }

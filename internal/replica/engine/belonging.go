@@ -205,7 +205,7 @@ func ReadRecord(log *raftlog.Group) (*belonging.Record, error) {
 	}
 	r, err := belonging.DecodeRecord(note)
 	if err != nil {
-		return nil, fmt.Errorf("replica: the record of group %d: %w", log.ID(), err)
+		return nil, fmt.Errorf("replica: decoding the stored metadata of group %d: %w", log.ID(), err)
 	}
 	return &r, nil
 }
@@ -216,7 +216,7 @@ func addRecord(b *raftlog.Batch, log *raftlog.Group, r *belonging.Record) error 
 		err = b.SetNote(log, note)
 	}
 	if err != nil {
-		return fmt.Errorf("replica: storing the record of group %d: %w", log.ID(), err)
+		return fmt.Errorf("replica: storing the metadata of group %d: %w", log.ID(), err)
 	}
 	return nil
 }

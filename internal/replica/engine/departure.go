@@ -79,5 +79,6 @@ func (g *Group) describeDepartures(v *health.View) string {
 	if len(names) == 0 {
 		return ""
 	}
-	return "A stop is reserved for " + strings.Join(names, " and ") + ", until the restart or for a minute"
+	return "Permission to stop (ok-to-stop) is reserved for " + strings.Join(names, " and ") +
+		"; it expires at the restart, or after a minute"
 }

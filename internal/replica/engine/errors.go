@@ -12,12 +12,12 @@ import (
 
 // Package replica exports these errors, and says what they mean.
 var (
-	ErrNoEffect       = errors.New("replica: the command has no effect")
+	ErrNoEffect       = errors.New("replica: the command was not applied")
 	ErrUnknownOutcome = errors.New("replica: the outcome of the command is unknown")
 	ErrRemoved        = belonging.ErrRemoved
 	ErrIdentity       = belonging.ErrIdentity
 	ErrFull           = raftlog.ErrFull
-	ErrDeposed        = errors.New("replica: the leadership of this member has ended")
+	ErrDeposed        = errors.New("replica: this member has lost leadership")
 	ErrDiverged       = comparison.ErrDiverged
 	ErrOverloaded     = errors.New("replica: overloaded")
 	ErrClosed         = errors.New("replica: closed")
@@ -25,13 +25,13 @@ var (
 )
 
 // ErrSnapshotDamaged says that a snapshot file cannot be used.
-var ErrSnapshotDamaged = errors.New("replica: the snapshot is damaged")
+var ErrSnapshotDamaged = errors.New("replica: the snapshot is corrupt")
 
 // ErrReplaced says that a copy of the state was given up for a restore, or for a snapshot from the leader.
 var ErrReplaced = errors.New("replica: the state of this member is being replaced, by a restore or by a snapshot from the leader")
 
 // ErrSnapshotNotStored says that the own disk has failed to take a received snapshot.
-var ErrSnapshotNotStored = errors.New("replica: storing a received snapshot")
+var ErrSnapshotNotStored = errors.New("replica: cannot store a received snapshot")
 
 // If err says that data in the log are damaged, ExplainLoss adds advice on what to do. `who` is the
 // word for the owner of the data: "member" or "host".
@@ -39,8 +39,8 @@ func ExplainLoss(who string, err error) error {
 	if !errors.Is(err, raftlog.ErrDamaged) {
 		return err
 	}
-	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w. "+
-		"If no majority is left, keep all directories, and use Recover on an undamaged member; if none is whole, then %s", who, err, salvage)
+	return fmt.Errorf("replica: this %s has lost data and must be replaced: %w. If no majority is left, "+
+		"keep all data directories, and use Recover on a member whose data is intact; if there is none, then %s", who, err, salvage)
 }
 
 // AsDataLoss returns an error with the text of err that matches raft.ErrDataLoss, too. Use it only for bytes that were

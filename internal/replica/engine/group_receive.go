@@ -160,7 +160,7 @@ func (g *Group) step(f *wire.Frame) {
 	}
 	g.spares.noteSpare(&g.node, f)
 	if err := g.rn.Step(m); err != nil {
-		g.logger.Debug("a message had no effect", "from", f.From, "type", m.Type, "err", err)
+		g.logger.Debug("ignoring a Raft message that could not be processed", "from", f.From, "type", m.Type, "err", err)
 	}
 }
 

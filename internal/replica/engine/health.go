@@ -159,7 +159,7 @@ func (g *Group) observe() {
 		cause, remedy := r.Signs.Describe()
 		g.logFor(belonging.Log{
 			Level: slog.LevelWarn,
-			Text:  "a member only half works",
+			Text:  "a member is running but unhealthy",
 			Args:  []any{"id", r.About, "cause", cause, "remedy", remedy},
 			Rare:  e.cfg.Many,
 		})
@@ -169,7 +169,7 @@ func (g *Group) observe() {
 	}
 	switch {
 	case a.StepDown:
-		g.logger.Warn("this leader steps down", "cause", a.Because, "remedy", a.Remedy)
+		g.logger.Warn("stepping down as leader, because this member is unhealthy", "cause", a.Because, "remedy", a.Remedy)
 		corehooks.Of(g.rn).StepDown()
 		if a.HandTo != raft.None {
 			// Until a new term begins, the appends that are still on their way keep the others from an election.

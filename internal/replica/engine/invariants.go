@@ -42,7 +42,7 @@ type ticket struct {
 
 func (t *ticket) end() {
 	if again := t.ended.Swap(true); again {
-		broken("a call ends twice")
+		broken("a call was completed twice")
 	}
 }
 
@@ -167,7 +167,8 @@ func (e *Engine) checkCalls() {
 	e.checks.tickets = slices.DeleteFunc(e.checks.tickets, func(t *ticket) bool {
 		ended := t.ended.Load()
 		if ended && t.places != 0 || !ended && t.places != 1 {
-			broken("member %d holds a call in %d places (ended: %t)", e.self, t.places, ended)
+			broken("member %d tracks a call in %d places (completed: %t); want 1 for a pending call, "+
+				"and 0 for a completed one", e.self, t.places, ended)
 		}
 		t.places = 0
 		return ended || t.handed
@@ -208,7 +209,8 @@ func (e *Engine) checkCounts() {
 			}
 		}
 		if q := &g.calls; q.unsettled != calls || q.bytes != size {
-			broken("member %d counts %d proposals with %d bytes, but has %d with %d", e.self, q.unsettled, q.bytes, calls, size)
+			broken("member %d has counted %d pending proposals of %d bytes, "+
+				"but actually holds %d proposals of %d bytes", e.self, q.unsettled, q.bytes, calls, size)
 		}
 		counted += g.calls.counted
 	}
@@ -238,7 +240,8 @@ func (e *Engine) checkModes() {
 			useState:        slices.ContainsFunc(e.out.Tasks, func(t Task) bool { return t.Group == g && t.Save != nil }),
 		} {
 			if happened && held&forbiddenIn[a] != 0 {
-				broken("member %d takes action %d in mode %07b (see mode.go), which forbids it: from %+v to %+v", e.self, a, held, before, after)
+				broken("member %d took action %d, which is forbidden in mode %07b (see mode.go): "+
+					"its state changed from %+v to %+v", e.self, a, held, before, after)
 			}
 		}
 	}

@@ -43,22 +43,27 @@ const (
 )
 
 var refusalTexts = map[refusal]string{
-	refusedMajority:  "after this change, the leader would not hear from a majority of the voters, or too few of them store and apply commands: the status names them",
-	refusedDeparting: "after this change, the majority would need a member that ok-to-stop has allowed to stop, which the status names: try again when it has restarted, or in a minute",
-	RefusedSpent:     "the member with this id was removed, and ids are never used again; only a group of a Host can return, once all its hosts run version 0.5 or later",
-	refusedReturn:    "all hosts of a group that returns to a host need version 0.5 or later, and one runs an earlier version, or has not been heard: upgrade, start or replace that one",
-	RefusedKnown:     "there is a member with this id; Move changes its address",
-	RefusedUnknown:   "there is no such member",
-	tryAgain:         "the leader may accept this change later",
-	refusedSender:    ErrRemoved.Error(),
-	refusedFull:      ErrFull.Error(),
-	refusedLast:      "this is the last voter of the cluster; to give the cluster up, close this member",
-	refusedNonVoter:  "a member runs an earlier version, which has no non-voters: upgrade it first",
-	refusedAddress:   "another member has this address; Replace puts the new member in its place",
+	refusedMajority: "after this membership change, the leader would not hear from a majority of the voters, " +
+		"or too few voters could store and apply commands: see the cluster status for the unhealthy members",
+	refusedDeparting: "after this membership change, the majority would depend on a member that ok-to-stop has allowed to stop " +
+		"(see the cluster status): try again when that member has restarted, or in a minute",
+	RefusedSpent: "the member with this id was removed, and ids are never used again: choose a new id (exception: " +
+		"a Host can rejoin a group that it was removed from, once all hosts of the group run version 0.5 or later)",
+	refusedReturn: "adding a host back to a group requires version 0.5 or later on all hosts of the group, " +
+		"but one runs an older version or has not been reachable: upgrade, start or replace that host",
+	RefusedKnown:   "a member with this id already exists; calling Move changes its address",
+	RefusedUnknown: "there is no such member",
+	tryAgain:       "the leader cannot accept this change right now: try again later",
+	refusedSender:  ErrRemoved.Error(),
+	refusedFull:    ErrFull.Error(),
+	refusedLast: "this is the last voter of the cluster, so it cannot be removed or demoted; " +
+		"to shut the cluster down for good, close this member",
+	refusedNonVoter: "a member runs an older version that does not support non-voters: upgrade it first",
+	refusedAddress:  "another member has this address; Replace puts the new member in its place",
 }
 
 func (r refusal) Error() string {
-	return cmp.Or(refusalTexts[r], "the members do not allow this change")
+	return cmp.Or(refusalTexts[r], "this membership change is not valid for the current membership")
 }
 
 // Is makes errors.Is(refusedSender, ErrRemoved) true.

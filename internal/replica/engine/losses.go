@@ -52,7 +52,8 @@ func (e *Engine) WentBack(proof error) {
 func (e *Engine) LossStored(loss StoreLoss, err error) {
 	why, ending := loss.Why, []*Group{loss.Group}
 	if err != nil {
-		why = fmt.Errorf("%w. Do not start it again with this directory, although storing this error has failed: %w", why, err)
+		why = fmt.Errorf("%w. Do not restart the member with this data directory. "+
+			"The directory could not be marked as unusable: %w", why, err)
 	}
 	if loss.Group == nil {
 		e.losses.stored = true
@@ -67,15 +68,16 @@ func (e *Engine) LossStored(loss StoreLoss, err error) {
 }
 
 const (
-	replaceAdvice = "move its directory aside, and replace it by a new member"
-	olderAdvice   = "If the newer directory still exists, put that back. Otherwise " + replaceAdvice + ". If no majority is left without it, see Recover"
+	replaceAdvice = "move the member's data directory aside, and replace the member with a new one"
+	olderAdvice   = "If the up-to-date data directory still exists, put it back. Otherwise " + replaceAdvice +
+		". If no majority is left without this member, see Recover"
 )
 
 // StoredLoss is the error with which a member has ended in an earlier run.
 type StoredLoss string
 
 func (l StoredLoss) Error() string {
-	return "replica: this directory has ended a member before, and cannot be used: " + string(l)
+	return "replica: this data directory cannot be used, because an earlier run stopped with data loss: " + string(l)
 }
 
 // Is matches raft.ErrDataLoss.

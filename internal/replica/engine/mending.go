@@ -27,7 +27,7 @@ type Damage struct {
 }
 
 func (d *Damage) Error() string {
-	return fmt.Sprintf("replica: the state of this member is damaged: %v", d.Cause)
+	return fmt.Sprintf("replica: the state of this member is corrupt: %v", d.Cause)
 }
 
 // Unwrap returns the cause and raft.ErrDataLoss.
@@ -112,7 +112,8 @@ func (e *Engine) StateDamaged(g *Group, d *Damage) {
 		return
 	}
 	g.logger.ErrorContext(DamageContext{context.Background()},
-		"the state of this member is damaged, so it serves nothing until it has that of another member: check the disk", "err", d.Cause)
+		"the state of this member is corrupt; it serves no requests until it is repaired with a snapshot from another "+
+			"member: check the disk", "err", d.Cause)
 	former := g.mending.work
 	g.mending.work = newMendWork(d)
 	g.mending.flaw = nil
@@ -160,7 +161,8 @@ func (e *Engine) DamageStored(g *Group, err error) {
 	if err != nil {
 		w.storeAt = e.now + ElectionTicks
 		if !w.triedStoring {
-			g.logger.Error("a restart would forget the damage, until another attempt to store it succeeds", "err", err)
+			g.logger.Error("failed to record on disk that this member's state is corrupt; retrying (until that succeeds, "+
+				"a restart would lose track of the corruption)", "err", err)
 		}
 	}
 	w.triedStoring = true
@@ -283,7 +285,7 @@ func (e *Engine) Mended(g *Group, index uint64) {
 	if g.in(modeEnded) {
 		return
 	}
-	g.logger.Info("this member has a good state again", "index", index)
+	g.logger.Info("this member's corrupt state has been repaired", "index", index)
 	g.snapshots.restored(index)
 	g.endMending()
 }

@@ -32,11 +32,11 @@ func (e *Engine) StateFlawed(g *Group, cause error) {
 	case cause != nil && m.flaw != nil:
 		m.flaw.cause = cause
 	case cause != nil:
-		g.logger.Error("calls that need a certain part of the state fail: check the disk", "err", cause)
+		g.logger.Error("part of the state machine's data cannot be read, so requests that need it fail: check the disk", "err", cause)
 		m.flaw = &flaw{cause: cause}
 		g.announceHealth()
 	case m.flaw != nil:
-		g.logger.Info("this member can read its state again")
+		g.logger.Info("the state machine's data is readable again")
 		m.flaw = nil
 		g.forgetFailedReads()
 		g.announceHealth()

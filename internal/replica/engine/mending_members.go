@@ -68,7 +68,7 @@ func (g *Group) logMembers() error {
 	g.mending.membersAt = info.Index
 	err := g.engine.batch().CreateSnapshot(g.log, info.Index, info.Members.Conf, g.snapshots.encodeMembers(*info.Members))
 	if err != nil && !errors.Is(err, raft.ErrSnapOutOfDate) { // an earlier version has received this snapshot
-		return fmt.Errorf("replica: storing the members: %w", err)
+		return fmt.Errorf("replica: storing the cluster membership: %w", err)
 	}
 	return nil
 }

@@ -39,7 +39,8 @@ func (e *Engine) Resumed(g *Group, index uint64) {
 	if g.in(modeEnded) {
 		return
 	}
-	g.logger.Warn("no member can give a good state, so this one goes on with its own", "index", index)
+	g.logger.Warn("no member can supply a snapshot to repair this member's corrupt state; "+
+		"resuming from the last state that it committed to disk", "index", index)
 	if g.mending.discards() { // otherwise a snapshot of the leader follows
 		g.snapshots.resumedAt(index)
 	}
@@ -52,7 +53,7 @@ func (e *Engine) NotResumed(g *Group, err error) {
 	if g.in(modeEnded) || w == nil {
 		return
 	}
-	g.logger.Debug("this member cannot go on with its own state", "err", err)
+	g.logger.Debug("failed to resume from this member's own state after corruption was detected", "err", err)
 	w.resuming = false
 	w.resumeAt = e.now + resumeTicks
 	w.dismiss()

@@ -183,6 +183,6 @@ func (w *search) commitFile(n *node) {
 		Snapshot: &raftpb.Snapshot{Metadata: meta},
 	}
 	if err := n.rn.Step(m); err != nil {
-		n.logger.Debug("a received snapshot had no effect", "index", file.Index, "err", err)
+		n.logger.Debug("ignoring a received snapshot that Raft did not accept", "index", file.Index, "err", err)
 	}
 }

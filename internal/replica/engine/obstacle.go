@@ -64,7 +64,7 @@ func (g *Group) ObstacleOf(id uint64, mayBeDown bool) error {
 	case !signs.Unfit(), down && mayBeDown, g.getsSnapshot(v, signs):
 		return nil
 	case signs.Has(health.Full) && !down:
-		return fmt.Errorf("%w on member %d: make room", ErrFull, id)
+		return fmt.Errorf("%w on member %d: make room on that member's disk", ErrFull, id)
 	case v.Member(id).Host.Receives && !(signs &^ health.NotStoring).Unfit():
 		return nil
 	}

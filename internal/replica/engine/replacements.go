@@ -14,7 +14,8 @@ import (
 
 const (
 	replacementShown  = 24 * 60 * 60 * time.Second
-	replacementAdvice = "If that was not intended, check that Config.Dir is the same at each start, and on a disk that lasts"
+	replacementAdvice = "If the replacement was not intended, check that Config.Dir is the same at each start, " +
+		"and is on persistent storage"
 )
 
 // replacements holds the tick of the latest replacement at each address.

@@ -113,7 +113,7 @@ func (e *Engine) Assembled(g *Group, wanted, file *SnapshotInfo, err error) {
 		return
 	}
 	w.assembler.Failed(g.snapshots.failure.retryAt)
-	g.logger.Error("storing a restored state failed, so this member applies nothing until another attempt succeeds",
+	g.logger.Error("failed to write the restored backup to disk; this member applies no commands until a retry succeeds",
 		"index", wanted.Index, "bytes", w.assembler.Bytes(), "err", err)
 }
 
@@ -214,7 +214,8 @@ func (r *restores) explain() string {
 	}
 	a := &r.work.assembler
 	if a.Due() != restore.Never {
-		return fmt.Sprintf("this member cannot store a restored state of %d bytes: its log names the cause", a.Bytes())
+		return fmt.Sprintf("this member cannot write the restored backup (%d bytes) to disk: "+
+			"see its logging output for the cause", a.Bytes())
 	}
 	return fmt.Sprintf("a backup is being restored, of which %d bytes have arrived", a.Bytes())
 }

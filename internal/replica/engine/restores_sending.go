@@ -167,7 +167,8 @@ func (r *restores) tickHold(n *node, anyFull bool) {
 	h, v := &r.work.hold, n.restoreView()
 	h.Tick(v)
 	if v.Now >= h.Due(v) || h.Open(v) && anyFull {
-		n.logger.Warn("cancelling a restore, because its member sends no more, or a disk is full", "id", h.Origin())
+		n.logger.Warn("cancelling a restore, because the member that started it has stopped sending the backup, "+
+			"or a disk is full", "id", h.Origin())
 		r.appendPiece(n, n.engine.self, h.Cancellation().Encode(), anyFull)
 	}
 }

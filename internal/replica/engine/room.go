@@ -68,7 +68,7 @@ func (g *Group) refuseCommands() error {
 // fullDisks returns an error that names the members with a full disk.
 func (g *Group) fullDisks() error {
 	ids, _ := g.facts().FullDisks()
-	return fmt.Errorf("%w on members %v, or they lack file descriptors", ErrFull, ids)
+	return fmt.Errorf("%w on members %v, or they have run out of file descriptors", ErrFull, ids)
 }
 
 // anyFull reports whether the disk of a member is full.

@@ -35,7 +35,8 @@ func Unsettled(err error) error {
 	if failed, is := errors.AsType[*outcomeError](err); is {
 		err = failed.cause
 	}
-	return UnknownOutcome(fmt.Errorf("the change is made, but a majority may not know that yet, so stop no member: %w", err))
+	return UnknownOutcome(fmt.Errorf("the membership change is committed, but a majority may not know that yet, "+
+		"so do not stop any member: %w", err))
 }
 
 // RemovalIsSettled reports whether this member was removed, and the voters no longer need it.

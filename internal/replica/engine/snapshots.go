@@ -204,7 +204,7 @@ func (g *Group) saveAsked() {
 func (g *Group) explainSnapshot(tick time.Duration, activity string) string {
 	why := "the snapshot of this member is still being written or synced"
 	if g.snapshots.queued && !g.snapshots.saving {
-		why = "the snapshot waits for those of other groups on this host"
+		why = "the snapshot is queued behind the snapshots of other groups on this host"
 	}
 	if stall := g.explainStall(tick, activity); stall != "" {
 		return why + ", and " + stall
@@ -267,7 +267,8 @@ func (e *Engine) Saved(g *Group, info *SnapshotInfo, err error) {
 	if err != nil {
 		g.wakeAll()
 		g.observe() // otherwise the group might rest before it has reported that
-		g.logger.Error("saving a snapshot failed; the log is kept until the next one", "index", info.Index, "err", err)
+		g.logger.Error("saving a snapshot failed; the Raft log is not compacted until a later "+
+			"snapshot succeeds", "index", info.Index, "err", err)
 		g.snapshots.answer(info.Index, err)
 		return
 	}

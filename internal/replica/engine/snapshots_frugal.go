@@ -164,7 +164,7 @@ func (s *snapshots) endShedding(n *node, saved *SnapshotInfo, err error) (shed b
 	case err == nil:
 		s.kept[i] = saved
 	default:
-		n.logger.Debug("freeing the room of a snapshot has failed", "index", whole.Index, "err", err)
+		n.logger.Debug("failed to free the disk space of a snapshot; will retry", "index", whole.Index, "err", err)
 		f.retryAt = now + ElectionTicks
 	}
 	return whole != nil

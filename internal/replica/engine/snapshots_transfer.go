@@ -52,7 +52,8 @@ func (s *snapshots) endTransfer(to uint64) bool {
 // fetchFailed handles a FrameFetchFailed. refused says that the receiver found the file damaged, missing or unreadable.
 func (s *snapshots) fetchFailed(n *node, receiver, index uint64, refused bool) {
 	if refused && !s.wasShed(index) {
-		n.logger.Error("the receiver of a snapshot cannot get it intact, so it is not offered again", "index", index, "receiver", receiver)
+		n.logger.Error("another member could not fetch a snapshot because it is corrupt, missing or unreadable; "+
+			"that snapshot will not be offered again", "index", index, "receiver", receiver)
 		s.refused = append(s.refused, index)
 		s.unread.tried(health.NoSnapshot, n.engine.now, ErrSnapshotDamaged)
 	}
@@ -145,7 +146,8 @@ func (e *Engine) Fetched(g *Group, wanted, info *SnapshotInfo, err error) {
 func (g *Group) receivedSnapshot(meta *raftpb.SnapshotMetadata) (*SnapshotInfo, error) {
 	info := g.snapshots.find(meta)
 	if info == nil {
-		return nil, fmt.Errorf("replica: the core installs the snapshot at %d, which was not received", meta.GetIndex())
+		return nil, fmt.Errorf("replica: Raft asked to install the snapshot at index %d, "+
+			"but no such snapshot was received", meta.GetIndex())
 	}
 	g.retention.replaced(info) // from this batch on, the log begins after the snapshot
 	return info, nil

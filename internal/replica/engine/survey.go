@@ -104,7 +104,7 @@ func (e *Engine) withUsage(s Status) Status {
 func (g *Group) askedForStatus(f *wire.Frame) {
 	answer := statusAnswer{Survey: f.Numbers[0], Status: g.engine.withUsage(g.engine.Status(g))}
 	if a := answer.Status.Answer; a != nil && g.engine.departs() {
-		a.Lags = "this member has been allowed to stop"
+		a.Lags = "this member has been allowed to stop by ok-to-stop"
 	}
 	if data, err := json.Marshal(answer); err == nil && len(data) <= wire.MaxData {
 		g.sendData(f.From, wire.FrameStatus, data)
@@ -153,7 +153,7 @@ func (s *Status) guessHealth(commit uint64) {
 		s.Unready = "this member knows no leader, or is catching up"
 	}
 	s.Answer = &health.Answer{Lags: s.Unready, Stored: s.LastIndex}
-	s.MustStay = "this member runs an earlier version, which cannot tell"
+	s.MustStay = "this member runs an older version, which cannot report whether it is safe to stop"
 	for _, m := range s.Members {
 		if m.LastError != "" || m.Silent > 0 {
 			s.Answer.Misses = append(s.Answer.Misses, m.ID)

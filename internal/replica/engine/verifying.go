@@ -297,11 +297,12 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 		v.work.askAt = n.engine.now + ElectionTicks
 		return
 	case r.Proven:
-		n.logger.Error("members have diverged: mend the machine, keep a copy of their directories, and replace them", "err", r.Err)
+		n.logger.Error("members have diverged: back up the diverged members' data directories, fix the state machine's code, "+
+			"then replace those members", "err", r.Err)
 	case r.Err != nil:
-		n.logger.Warn("a comparison could not show that the states are equal", "err", r.Err)
+		n.logger.Warn("the consistency check could not confirm that all members have the same state", "err", r.Err)
 	case len(r.LeftOut) > 0:
-		n.logger.Info("the states are equal, but some members were left out", "index", r.Index, "absent", r.LeftOut)
+		n.logger.Info("the consistency check found equal states, but some members were left out", "index", r.Index, "absent", r.LeftOut)
 	}
 	if r.Compared {
 		v.endAttempt(n)
@@ -312,8 +313,9 @@ func (v *verifying) statesCompared(n *node, r comparison.Result) {
 // additionCompared lets the promotions go on, whatever the result.
 func (v *verifying) additionCompared(n *node, r comparison.Result, promote func(id uint64)) {
 	if r.Proven {
-		n.logger.Error("members have different states after the same commands. A machine may have had state before Open, "+
-			"which no other member gets: take a Backup on a member that has all data, and Restore it", "err", r.Err)
+		n.logger.Error("members have different states after the same commands. "+
+			"A state machine may have contained data before Open, and such data is not replicated: "+
+			"take a Backup on a member that has all data, and Restore it", "err", r.Err)
 	}
 	w := v.work
 	waiting := w.unvetted

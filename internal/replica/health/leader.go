@@ -255,9 +255,9 @@ func (s *State) considerHandover(v *View, a *Actions) {
 	o.pauseUntil = v.Now + SilentTicks
 	if s.ownRank(v, self) < rankFit {
 		a.Tell = append(a.Tell, s.Relieve(v, Full.when(self.Host.Full)|slow))
-		a.Because = cmp.Or(s.Signs(v, self).Cause(), "commands do not pass between it and another member")
+		a.Because = cmp.Or(s.Signs(v, self).Cause(), "commands or log entries do not get through between this leader and another member")
 		if self.Outvoted {
-			a.Because = "the last comparison has found it to differ from most members"
+			a.Because = "the last consistency check found that this member differs from most members"
 		}
 	}
 }

@@ -204,7 +204,7 @@ func (v *View) team(chosen func(*Member) bool) (team []*Member) {
 func (s *State) MustStay(v *View, name func(id uint64) string) string {
 	self := v.Member(v.Self)
 	if len(v.Voters) == 0 {
-		return "this member does not know the others yet"
+		return "this member does not know the cluster's membership yet"
 	}
 	team := v.team(func(m *Member) bool { return m != self && s.obstacle(v, m) == "" })
 	inTeam := func(m *Member) bool { return slices.Contains(team, m) }
@@ -222,10 +222,10 @@ func (s *State) MustStay(v *View, name func(id uint64) string) string {
 		}
 	}
 	if s.hasOnlyGoodState(v) {
-		return "other members are damaged, and need the state of this one"
+		return "other members have a corrupt state, and need this member to repair it"
 	}
 	if v.Surveyed && (v.votes(v.Self) || self == nil || self.Joining) && s.isChanging(v) {
-		return "a change of the members or of the leader is under way: ask again in a moment"
+		return "a membership change or leader change is in progress: try again in a moment"
 	}
 	return ""
 }
@@ -262,9 +262,9 @@ func (s *State) obstacle(v *View, m *Member) string {
 	case signs.Has(unfit | Behind):
 		return signs.Cause()
 	case m.Host.Closing:
-		return "it is stopping"
+		return "it is shutting down"
 	case m.Joining:
-		return "it is being added"
+		return "it is still being added to the cluster"
 	case m.Answer != nil && m.Answer.Unproven:
 		return "it has not stored the latest commands yet"
 	case m.Answer != nil:
@@ -272,21 +272,21 @@ func (s *State) obstacle(v *View, m *Member) string {
 	case v.Surveyed:
 		return Silent.Cause()
 	case m.Host.Departs():
-		return "it has been allowed to stop"
+		return "it has been allowed to stop by ok-to-stop"
 	}
 	return ""
 }
 
 func (s *State) explainShortage(v *View, voters []uint64, margin int, inTeam func(*Member) bool, name func(uint64) string) string {
 	needed := len(voters)/2 + 1
-	why := fmt.Sprintf("without this member, %d of %d voters work, and a majority is %d", needed+margin, len(voters), needed)
+	why := fmt.Sprintf("without this member, %d of %d voters are healthy, but a majority needs %d", needed+margin, len(voters), needed)
 	for _, id := range voters {
 		switch m := v.Member(id); {
 		case id == v.Self || inTeam(m):
 		case !v.votes(id):
-			why += fmt.Sprintf("; member %s: its role is changing", name(id))
+			why += fmt.Sprintf("; member %s: it is being promoted, demoted or removed", name(id))
 		case s.obstacle(v, m) == "":
-			why += fmt.Sprintf("; member %s: it has no connection with some of the others", name(id))
+			why += fmt.Sprintf("; member %s: it has no connection with some of the other members", name(id))
 		default:
 			why += fmt.Sprintf("; member %s: %s", name(id), s.obstacle(v, m))
 		}
@@ -302,9 +302,9 @@ func (s *State) Explain(v *View) (reasons []string) {
 		switch {
 		case signs.Has(Silent|Full) || signs.Cause() == "":
 		case m.ID == v.Self && !signs.Has(Writing|SlowMachine):
-			reasons = append(reasons, fmt.Sprintf("this member only half works (%s)", signs.Cause()))
+			reasons = append(reasons, fmt.Sprintf("this member is unhealthy (%s)", signs.Cause()))
 		case m.ID != v.Self && (m.ID == v.Leader || s.Spare(v) < 0):
-			reasons = append(reasons, fmt.Sprintf("member %d only half works (%s)", m.ID, signs.Cause()))
+			reasons = append(reasons, fmt.Sprintf("member %d is unhealthy (%s)", m.ID, signs.Cause()))
 		}
 	}
 	return reasons

@@ -70,7 +70,8 @@ func (s *State) Unready(v *View, name func(id uint64) string) string {
 		switch {
 		case !v.votes(m.ID) || m.Joining || v.isMissedByMost(m):
 		case hearsInstead(v.Member(v.Leader), m), !m.Host.met && v.mayRun(m):
-			return fmt.Sprintf("member %s runs, but nothing arrives from it: it may still have a former address of this member", name(m.ID))
+			return fmt.Sprintf("member %s is running, but nothing arrives from it: "+
+				"it may still be using an old address of this member", name(m.ID))
 		case m.Undialed && m.Host.met && !m.Host.probation.lasts(v.Now): // not if it is silent, or has just returned
 			return fmt.Sprintf("this member has not been able to connect to member %s", name(m.ID))
 		}
@@ -117,7 +118,7 @@ func (s *State) lags(v *View, excused Signs) string {
 	}
 	switch signs := s.Signs(v, self) &^ excused; {
 	case signs.Has(Silent):
-		return "the leader does not hear this member"
+		return "the leader receives no messages from this member"
 	case signs.Has(unfit | SlowMachine | Behind):
 		return "this member does not keep up: " + (signs &^ (NoSnapshot | SlowDisk.when(!signs.Has(NotStoring)))).Cause()
 	case v.Leader == 0 && v.Now >= v.LeaderSince+forgetTicks:
@@ -125,11 +126,11 @@ func (s *State) lags(v *View, excused Signs) string {
 	case v.Leader == 0 && (!s.arrival.arrived || v.Now >= v.LeaderSince+stallTicks || !v.mayElect()):
 		return "this member knows no leader"
 	case !v.reachesLeader() && !v.mayElect():
-		return "this member reaches no majority"
+		return "this member cannot reach a majority of the voters"
 	case s.arrival.goal != 0:
 		return fmt.Sprintf("this member is catching up: it has applied %d of %d entries", s.machine.index, s.arrival.goal)
 	case !s.arrival.arrived:
-		return "this member is catching up: it does not know yet how far the leader is"
+		return "this member is catching up: it does not know the leader's last log index yet"
 	}
 	return ""
 }

@@ -41,7 +41,7 @@ func WriteBackup(w io.Writer, b Backup, write func(io.Writer) error) error {
 }
 
 // ErrBackupDamaged says that a backup cannot be used.
-var ErrBackupDamaged = errors.New("the backup is damaged")
+var ErrBackupDamaged = errors.New("the backup is corrupt")
 
 // ReadBackup copies the state from a backup or a snapshot file to w, and describes its source. Any other input is
 // taken for a bare state, and copied as it is; then the description is nil. A backup that has lost its
@@ -54,12 +54,12 @@ func ReadBackup(w io.Writer, r io.Reader) (*Backup, error) {
 	case err != nil && err != io.EOF:
 		return nil, err
 	case magic == "":
-		return nil, fmt.Errorf("%w: it is empty", ErrBackupDamaged)
+		return nil, fmt.Errorf("%w: the file is empty", ErrBackupDamaged)
 	case magic == backupMagic || magic == snapshotMagic:
 	case strings.HasPrefix(backupMagic, magic):
-		return nil, fmt.Errorf("%w: it ends too early", ErrBackupDamaged)
+		return nil, fmt.Errorf("%w: the file is truncated", ErrBackupDamaged)
 	case resembles(magic, backupMagic):
-		return nil, fmt.Errorf("%w, or a later version has written it: it begins with %q", ErrBackupDamaged, magic)
+		return nil, fmt.Errorf("%w, or was written by a newer version: the file begins with %q", ErrBackupDamaged, magic)
 	default:
 		return nil, copyBare(w, in)
 	}
@@ -83,13 +83,14 @@ func copyState(w io.Writer, in *bufio.Reader, magic string) (*Backup, error) {
 		return nil, err
 	}
 	if s.header.Stateless {
-		return nil, errors.New("this snapshot file holds no state, because the machine has it on disk: use a backup")
+		return nil, errors.New("this snapshot file holds no state, because the state machine keeps its data in its own files: " +
+			"restore from a backup instead")
 	}
 	if _, err := io.Copy(w, s); err != nil {
 		return nil, err
 	}
 	if _, err := in.ReadByte(); err == nil {
-		return nil, fmt.Errorf("%w: further bytes follow its end", ErrBackupDamaged)
+		return nil, fmt.Errorf("%w: further bytes follow the end of the backup", ErrBackupDamaged)
 	} else if err != io.EOF {
 		return nil, err
 	}
@@ -148,7 +149,7 @@ func (r *spoolReader) Read(b []byte) (int, error) {
 	n, err := r.r.Read(b)
 	r.sum = crc32.Update(r.sum, castagnoli, b[:n])
 	if err == io.EOF && r.sum != r.want {
-		err = errors.New("the disk has damaged the copy of the backup")
+		err = errors.New("the temporary copy of the backup was corrupted on disk: checksum mismatch")
 	}
 	return n, err
 }

@@ -45,7 +45,7 @@ func copyBare(w io.Writer, r io.Reader) error {
 	}
 	fitsInTail := size == int64(len(end))
 	if endsWithBlocks(end) || fitsInTail && isZeroedBackup(end) {
-		return fmt.Errorf("%w: it ends like a backup, but does not begin like one", ErrBackupDamaged)
+		return fmt.Errorf("%w: the file ends in the backup format, but has no valid backup header", ErrBackupDamaged)
 	}
 	return nil
 }

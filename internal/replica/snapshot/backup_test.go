@@ -42,7 +42,7 @@ func TestSpoolNoticesDamage(t *testing.T) {
 	_, err = s.file.WriteAt([]byte("l"), 1)
 	require.NoError(t, err)
 	_, err = io.ReadAll(s.Open())
-	require.ErrorContains(t, err, "damaged")
+	require.ErrorContains(t, err, "corrupted")
 }
 
 func TestMalformedBackupIsRefused(t *testing.T) {
@@ -51,11 +51,11 @@ func TestMalformedBackupIsRefused(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, w.finish())
 	for want, input := range map[string]string{
-		"it is empty":       "",
-		"it ends too early": backupMagic[:3],
-		"a later version":   "rbackup2, in another format",
-		"holds no state":    stateless.String(),
-		"further bytes":     string(backupOf(t, []byte("state"))) + "x",
+		"the file is empty":     "",
+		"the file is truncated": backupMagic[:3],
+		"a newer version":       "rbackup2, in another format",
+		"holds no state":        stateless.String(),
+		"further bytes":         string(backupOf(t, []byte("state"))) + "x",
 	} {
 		_, err := ReadBackup(io.Discard, strings.NewReader(input))
 		require.ErrorContains(t, err, want)

@@ -57,7 +57,7 @@ type snapshotHeader struct {
 func (h *snapshotHeader) info(size int64) (*engine.SnapshotInfo, error) {
 	conf := &raftpb.ConfState{}
 	if err := proto.Unmarshal(h.Configuration, conf); err != nil {
-		return nil, fmt.Errorf("%w: its configuration: %w", engine.ErrSnapshotDamaged, err)
+		return nil, fmt.Errorf("%w: cannot decode its membership configuration: %w", engine.ErrSnapshotDamaged, err)
 	}
 	members := &belonging.Membership{
 		Conf:       conf,
@@ -100,7 +100,7 @@ func newSnapshotWriter(w io.Writer, magic string, header *snapshotHeader) (*snap
 		data = padBackupHeader(data)
 	}
 	if len(data) > maxHeader {
-		return nil, fmt.Errorf("replica: the header of a snapshot has %d bytes, more than %d", len(data), maxHeader)
+		return nil, fmt.Errorf("replica: the snapshot header has %d bytes, more than the limit of %d", len(data), maxHeader)
 	}
 	s := &snapshotWriter{w: w, buf: make([]byte, blockHeader, blockHeader+snapshotBlock)}
 	s.write([]byte(magic))
@@ -175,7 +175,7 @@ func newReader(r io.Reader, wantedMagic string, damage error) (*snapshotReader, 
 		return nil, s.damaged(err)
 	}
 	if string(magic) != wantedMagic {
-		return nil, fmt.Errorf("%w: it does not begin with %q", s.damage, wantedMagic)
+		return nil, fmt.Errorf("%w: the file does not begin with %q", s.damage, wantedMagic)
 	}
 	var header []byte
 	for more := true; more; more = len(s.data) == snapshotBlock && len(header) < maxHeader && !json.Valid(header) {
@@ -185,7 +185,7 @@ func newReader(r io.Reader, wantedMagic string, damage error) (*snapshotReader, 
 		header = append(header, s.data...)
 	}
 	if err := json.Unmarshal(header, &s.header); err != nil {
-		return nil, fmt.Errorf("%w: its header: %w", s.damage, err)
+		return nil, fmt.Errorf("%w: cannot decode the file header: %w", s.damage, err)
 	}
 	s.data = nil
 	return s, nil
@@ -194,7 +194,7 @@ func newReader(r io.Reader, wantedMagic string, damage error) (*snapshotReader, 
 // damaged turns an end-of-file error into s.damage. It returns other errors unchanged.
 func (s *snapshotReader) damaged(err error) error {
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
-		return fmt.Errorf("%w: it ends too early", s.damage)
+		return fmt.Errorf("%w: the file is truncated", s.damage)
 	}
 	return err
 }
@@ -208,7 +208,7 @@ func (s *snapshotReader) next() error {
 	size := binary.LittleEndian.Uint32(head)
 	crc := binary.LittleEndian.Uint32(head[4:])
 	if size > snapshotBlock {
-		return fmt.Errorf("%w: a block of %d bytes", s.damage, size)
+		return fmt.Errorf("%w: a block of %d bytes exceeds the maximum block size", s.damage, size)
 	}
 	data := s.buf[blockHeader : blockHeader+size]
 	if _, err := io.ReadFull(s.r, data); err != nil {
@@ -216,7 +216,7 @@ func (s *snapshotReader) next() error {
 	}
 	s.crc = crc32.Update(s.crc, castagnoli, data)
 	if s.crc != crc {
-		return fmt.Errorf("%w: a checksum is wrong", s.damage)
+		return fmt.Errorf("%w: checksum mismatch", s.damage)
 	}
 	if size == 0 {
 		return io.EOF

@@ -75,7 +75,8 @@ func (p *pinned) ReadAt(b []byte, at int64) (n int, _ error) {
 	for n < len(b) {
 		got, err := p.pieceAt(at + int64(n)).Read(b[n:])
 		if got == 0 {
-			return n, fmt.Errorf("replica: reading a pinned state: %w", cmp.Or(err, io.ErrNoProgress))
+			return n, fmt.Errorf("replica: reading the state machine's pinned (point-in-time) state "+
+				"for a snapshot: %w", cmp.Or(err, io.ErrNoProgress))
 		}
 		n += got
 	}

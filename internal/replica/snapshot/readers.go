@@ -61,7 +61,7 @@ func (d *Dir) openPatiently(name string, stopped func() error) (*File, error) {
 			return nil, errors.Join(why, err)
 		}
 		if first && d.logger != nil {
-			d.logger.Error("restoring a snapshot waits for a free file descriptor", "err", err)
+			d.logger.Error("out of file descriptors: waiting for a free file descriptor to restore a snapshot", "err", err)
 		}
 		time.Sleep(descriptorPause)
 	}

@@ -87,14 +87,14 @@ func (d *Dir) Serve(conn net.Conn, req *wire.SnapshotRequest, checks bool) error
 // refuse answers a request for a file that cannot be sent. After a refusal, the member offers another snapshot.
 // Without an answer, the receiver tries again.
 func refuse(conn net.Conn, req *wire.SnapshotRequest, err error) error {
-	why := fmt.Sprintf("the snapshot at %d cannot be read", req.Index)
+	why := fmt.Sprintf("the snapshot at index %d cannot be read", req.Index)
 	switch {
 	case oserr.NoDescriptors(err), errors.Is(err, fs.ErrClosed): // a closed file was just replaced
 		return err
 	case errors.Is(err, fs.ErrNotExist):
-		why = fmt.Sprintf("no snapshot at %d", req.Index)
+		why = fmt.Sprintf("no snapshot at index %d", req.Index)
 	case errors.Is(err, engine.ErrSnapshotDamaged):
-		why = "the snapshot is damaged"
+		why = "the snapshot is corrupt"
 	}
 	return errors.Join(err, wire.WriteGreeting(conn, wire.Answer{Refused: why}))
 }
@@ -156,7 +156,7 @@ func (f *fetcher) receive(ctx context.Context, partial *partialFile) error {
 		if partial.err != nil || errors.Is(err, wire.ErrRefused) || attempt >= fetchAttempts {
 			return err
 		}
-		f.logger.Debug("receiving a snapshot again", "index", f.wanted.Index, "err", err)
+		f.logger.Debug("retrying a failed snapshot download", "index", f.wanted.Index, "err", err)
 		if notify.Sleep(ctx, pause) != nil {
 			return context.Cause(ctx)
 		}
@@ -172,10 +172,11 @@ func (d *Dir) Accept(partial string, wanted *engine.SnapshotInfo) (*engine.Snaps
 		return nil, fmt.Errorf("%w: %w", engine.ErrSnapshotNotStored, err) // the next transfer resumes the file
 	}
 	if err == nil && (info.Index != wanted.Index || info.Term != wanted.Term) {
-		err = fmt.Errorf("%w: it is the snapshot at %d", engine.ErrSnapshotDamaged, info.Index)
+		err = fmt.Errorf("%w: the received snapshot (index %d) does not have the "+
+			"requested index and term", engine.ErrSnapshotDamaged, info.Index)
 	}
 	if err == nil && info.Stateless {
-		err = fmt.Errorf("%w: it holds no state", engine.ErrSnapshotDamaged)
+		err = fmt.Errorf("%w: the received file holds no state machine data", engine.ErrSnapshotDamaged)
 	}
 	if err != nil {
 		return nil, errors.Join(err, d.fs.Remove(partial))
@@ -200,7 +201,7 @@ func (f *fetcher) try(ctx context.Context, partial *partialFile) (got int64, err
 	offer := answer.Snapshot
 	usable := offer != nil && (offer.Offset == 0 || offer.Offset == req.Offset)
 	if !usable {
-		return 0, fmt.Errorf("replica: member %d offers no snapshot, or another part than requested", f.from)
+		return 0, fmt.Errorf("replica: member %d offers no snapshot, or offers it from a different offset than requested", f.from)
 	}
 	if offer.Offset == 0 {
 		if err := partial.restart(); err != nil {

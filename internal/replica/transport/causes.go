@@ -25,13 +25,14 @@ type cause struct {
 
 func (c cause) String() string {
 	if c.ended != nil {
-		return fmt.Sprintf("nothing answers there (%v) since this refusal: %v; %s", c.err, c.ended, remedyAfter(c.ended))
+		return fmt.Sprintf("nothing answers at that address (%v) since the member there refused a "+
+			"connection: %v; %s", c.err, c.ended, remedyAfter(c.ended))
 	}
 	switch c.remedy {
 	case "":
 		return c.err.Error()
 	case remedyAbsent, remedyOneWay:
-		return fmt.Sprintf("nothing answers there (%v); %s", c.err, c.remedy)
+		return fmt.Sprintf("nothing answers at that address (%v); %s", c.err, c.remedy)
 	}
 	return fmt.Sprintf("%v; %s", c.err, c.remedy)
 }
@@ -70,15 +71,20 @@ func remedyAfter(err error) string {
 }
 
 const (
-	remedyRecovered = "with that directory, it would be a second cluster: keep it stopped, and replace the member"
-	remedyOlder     = "it cannot start with that directory: put the newer one back, or move the copy aside and replace the member"
-	remedyAbsent    = "start that member, or correct its address"
-	remedyOneWay    = "yet that member runs, and has connected to this one: check its address, its Listen, and firewalls"
-	remedySilent    = "check that its machine runs, its address, name servers, and firewalls"
-	remedyClosed    = "the other end closes the connection: check that it is a member, and that all members have TLS or none. Its log may say more"
-	remedySuccessor = "with Peers, a leader replaces it, but only while a majority of the voters works"
-	remedyGarbled   = "if this repeats, check the network between the two servers, its proxies, and their memory"
-	remedyMixedTLS  = "set TLS on all members, or on none"
+	remedyRecovered = "if that member restarts with its recovered data directory, it forms a second cluster: keep it stopped, " +
+		"and replace the member"
+	remedyOlder = "that member cannot start with an outdated copy of its data directory: put the newer one back, " +
+		"or move the copy aside and replace the member"
+	remedyAbsent = "start that member, or correct its address"
+	remedyOneWay = "that member is running, and can connect to this one, but not the reverse: check its address, " +
+		"its Config.Listen, and firewalls"
+	remedySilent = "check that the member's server is running, and check its address, DNS, and firewalls"
+	remedyClosed = "the other end closed the connection: check that it is a cluster member, " +
+		"and that TLS is set on all members or on none. Its logging output may say more"
+	remedySuccessor = "with Config.Peers, the leader replaces the old member automatically, " +
+		"but only while a majority of the voters is healthy"
+	remedyGarbled  = "if this repeats, check the network and any proxies between the two servers, and check both servers for faulty RAM"
+	remedyMixedTLS = "set TLS on all members, or on none"
 )
 
 // remedyOfConnecting says what to do if no connection comes about. runs is set if the other host is
@@ -89,7 +95,7 @@ func remedyOfConnecting(err error, runs bool) string {
 	case errors.As(err, &name) && name.IsNotFound:
 		return "the name does not resolve: correct the address, or add the name to DNS"
 	case name != nil:
-		return "the name does not resolve: check the name servers of this machine, and the address"
+		return "the name does not resolve: check this server's DNS settings, and the address"
 	case errors.Is(err, syscall.EMFILE):
 		return "this process needs more file descriptors"
 	case runs:
@@ -114,14 +120,16 @@ func remedyOfGreeting(err error) string {
 	case errors.As(err, &plain):
 		return "the other end has no TLS: " + remedyMixedTLS + ", and check the address"
 	case errors.Is(err, wire.ErrNoGreeting):
-		return "another program listens there: correct the address"
+		return "something other than a cluster member is listening at that address: correct the address"
 	case errors.As(err, &remote) && remote.Op == "remote error": // an alert of TLS, whose type is not exported
 		if strings.Contains(err.Error(), "certificate") {
-			return "that member rejects the certificate of this one, which must be valid now, allow client authentication, and come from an authority in its ClientCAs; check the clocks of both, too"
+			return "that member rejects the certificate of this one, which must be currently valid, allow client authentication, " +
+				"and be signed by a CA in that member's ClientCAs; also check both servers' clocks"
 		}
-		return "that member ends the handshake: check its certificate and its TLS settings"
+		return "the other member aborted the TLS handshake: check its certificate and its TLS settings"
 	case isTimeout(err):
-		return "the other end accepts connections, but does not answer: check that it is a member, and that its process does not hang"
+		return "the other end accepts connections, but does not respond: check that it is a cluster member, " +
+			"and that its process is not hung"
 	case strings.Contains(err.Error(), "certificate") || strings.Contains(err.Error(), "x509"): // callbacks return errors of any type
 		return remedyOfCertificate(err)
 	}
@@ -133,13 +141,13 @@ func remedyOfCertificate(err error) string {
 	var invalid x509.CertificateInvalidError
 	switch isInvalid := errors.As(err, &invalid); {
 	case isInvalid && invalid.Reason == x509.Expired:
-		return "renew the certificate of that member or of its authority, or correct the clocks"
+		return "renew the certificate of that member or of its CA, or correct the servers' clocks"
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
 		return "the certificate of that member must allow both server and client authentication"
 	case errors.As(err, &x509.HostnameError{}):
 		return "the certificate of that member must name the host in its address"
 	case errors.As(err, &x509.UnknownAuthorityError{}):
-		return "put the authority of that member into RootCAs and ClientCAs, or give it a certificate of the right one"
+		return "add that member's CA to RootCAs and ClientCAs, or give that member a certificate signed by a CA that they contain"
 	}
 	return "check the certificate of that member"
 }

@@ -22,7 +22,7 @@ const (
 	keepResult = 2 * maxPause
 )
 
-var errSlow = errors.New("connecting takes long")
+var errSlow = errors.New("the connection attempt is taking too long")
 
 // connector opens connections to one host, without TLS and greetings. Only one goroutine may use it.
 type connector struct {

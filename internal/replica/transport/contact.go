@@ -170,7 +170,7 @@ func (c *contact) disconnected(err error) {
 	c.refuses = false
 	c.mu.Unlock()
 	if isTimeout(err) {
-		c.failed(cause{address: address, err: fmt.Errorf("it has been silent for %v", wire.SilenceTimeout), remedy: remedySilent})
+		c.failed(cause{address: address, err: fmt.Errorf("the member has been silent for %v", wire.SilenceTimeout), remedy: remedySilent})
 	}
 }
 
@@ -216,7 +216,8 @@ func (c *contact) failed(why cause) {
 	}
 	c.mu.Unlock()
 	if warns && why.remedy == remedySuccessor {
-		c.logger.Info("a new member has the address of another one", "peer", c.id, "address", why.address)
+		c.logger.Info("a new member is running at the address of an existing member, "+
+			"which has probably lost its data", "peer", c.id, "address", why.address)
 	} else if warns {
 		c.logger.Warn("a member cannot be reached", "peer", c.id, "address", why.address, "why", why.String())
 	}
@@ -252,7 +253,8 @@ func (c *contact) compareAddress() {
 	unknown := !c.addresses.claimed && address == c.addresses.announced && !slices.Contains(c.addresses.list, address)
 	c.mu.Unlock()
 	if unknown {
-		c.logger.Warn("a member answers at another address than the cluster knows, so new members may not reach it: if it has moved, call Move",
+		c.logger.Warn("a member responds at an address other than its registered one, so new members may not reach it: "+
+			"if it has moved, call Move to update its address",
 			"peer", c.id, "address", address, "known", named)
 		c.unlessAt(named, c.id, func() { // otherwise the two are only different names
 			c.mu.Lock()
@@ -299,7 +301,7 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if a.OtherDir && c.answer != nil {
-		a.Refused += fmt.Sprintf(", which has just answered at %s: %s", c.address, phrase.BothRun)
+		a.Refused += fmt.Sprintf(", and a member with that id has just responded at %s: %s", c.address, phrase.BothRun)
 	}
 	if a.Refused != "" {
 		return
@@ -314,10 +316,12 @@ func (c *contact) amend(g *wire.Greeting, a *wire.Answer, stored bool) {
 		c.copies.refused = g.Run
 		c.addresses.retract(g.Address)
 		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
-			"two processes run as member %d, with copies of one directory: keep the one at %s, stop the other, and move its copy aside", c.id, c.address)}
+			"two processes run as member %d, with copies of the same data directory: keep the one at %s, stop the other, "+
+				"and move its copy aside", c.id, c.address)}
 	case stored && refusedBefore && !slices.Contains(c.addresses.list, g.Address):
 		*a = wire.Answer{Version: a.Version, Refused: fmt.Sprintf(
-			"two processes have run as member %d, and this one has an outdated copy of the directory: stop it, and start the other again", c.id)}
+			"two processes have run as member %d, and the connecting one has an outdated copy of the data directory: stop it, "+
+				"and start the other again", c.id)}
 	case c.addresses.claimed:
 	case slices.Contains(c.addresses.list, g.Address):
 		a.KnownAs = g.Address

@@ -97,7 +97,7 @@ func Reconfirm(greeter *wire.Greeter, there *wire.Remote) (ok bool) {
 func IdentityOf(answer *wire.Answer, err error) belonging.Identity {
 	switch {
 	case answer != nil && answer.Refused != "":
-		return unidentified(errors.New("it refuses the connection: "+answer.Refused), "")
+		return unidentified(errors.New("the host at that address refuses the connection: "+answer.Refused), "")
 	case err != nil:
 		return unidentified(err, remedyOfGreeting(err))
 	case answer.ID == 0:

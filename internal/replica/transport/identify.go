@@ -55,7 +55,8 @@ func (t *Transport) Ask(ctx context.Context, address string, slow func(belonging
 	defer cancel()
 	defer context.AfterFunc(t.ctx, cancel)()
 	if !t.cfg.Usable(address) {
-		return unidentified(fmt.Errorf("this member may not connect to %q", address), "check that address, and set TLS or Plaintext on all members")
+		return unidentified(fmt.Errorf("this member's configuration does not allow "+
+			"connecting to %q", address), "check that address, and set TLS or Plaintext on all members")
 	}
 	if err := t.ctx.Err(); err != nil {
 		return unidentified(err, "")

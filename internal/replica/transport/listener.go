@@ -91,7 +91,7 @@ func (l *listener) accept(ctx context.Context, failed func(error)) {
 				defer stop()
 				err := l.handle(ctx, conn)
 				hangUp(conn)
-				l.logger.Debug("a connection has ended", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
+				l.logger.Debug("an incoming connection was closed", "remote", fmt.Sprint(conn.RemoteAddr()), "err", err)
 			})
 		case !mayPass(err):
 			failed(fmt.Errorf("replica: Config.Listener accepts no more connections: %w", err))
@@ -187,9 +187,11 @@ func (l *listener) notGreeted(conn net.Conn, err error) error {
 	case errors.As(err, &certificate):
 		l.transport.rejected(conn.RemoteAddr(), err)
 	case errors.As(err, &plain) && plain.Conn != nil && wire.BeginsGreeting(plain.RecordHeader):
-		return wire.WriteGreeting(plain.Conn, wire.Answer{Refused: "it has no TLS, which this member needs: " + remedyMixedTLS})
+		return wire.WriteGreeting(plain.Conn, wire.Answer{Refused: "the connecting member has no TLS, " +
+			"but the receiving member requires it: " + remedyMixedTLS})
 	case errors.Is(err, wire.ErrTLS):
-		return wire.WriteGreeting(conn, wire.Answer{Refused: "this member has no TLS"}) // the handshake then fails with a clear error
+		return wire.WriteGreeting(conn, wire.Answer{Refused: "this member has no TLS configured, " +
+			"but received a TLS connection"}) // the handshake then fails with a clear error
 	}
 	return nil
 }

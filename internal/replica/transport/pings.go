@@ -20,7 +20,7 @@ import (
 // A ping is a uvarint: that number plus one, or noCount. Commit 127d18f5 always sends noCount, and ignores the content.
 const noCount = 0
 
-var errStuck = errors.New("replica: the data of a connection do not arrive, although the host answers")
+var errStuck = errors.New("replica: the remote host responds to pings, but data sent on this connection does not reach it")
 
 // arrivals is an incoming connection that counts the bytes after the greeting.
 type arrivals struct {

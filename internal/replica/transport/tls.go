@@ -36,9 +36,11 @@ func checkClientAuth(c *tls.Config) string {
 	switch {
 	case c.ClientAuth == tls.RequireAnyClientCert && verifiesByCallback(c):
 	case c.ClientAuth != tls.RequireAndVerifyClientCert:
-		return "without ClientAuth: tls.RequireAndVerifyClientCert, or tls.RequireAnyClientCert with VerifyPeerCertificate, anybody could connect"
+		return "anybody could connect as a member: set ClientAuth to tls.RequireAndVerifyClientCert, " +
+			"or to tls.RequireAnyClientCert with VerifyPeerCertificate"
 	case c.ClientCAs == nil && !verifiesByCallback(c):
-		return "without ClientCAs, anybody with a certificate of a public authority could connect: set it to the authority of the members"
+		return "without ClientCAs, anybody with a certificate from a public CA could connect: " +
+			"set ClientCAs to the CA that signs the members' certificates"
 	}
 	return ""
 }
@@ -144,7 +146,7 @@ func (v verifyMember) check(conn net.Conn, id uint64) (err error) {
 	if v == nil {
 		return nil
 	}
-	err = errors.New("there is none")
+	err = errors.New("the peer presented no certificate")
 	if secured, ok := conn.(*tls.Conn); ok {
 		if certificates := secured.ConnectionState().PeerCertificates; len(certificates) > 0 {
 			err = v(id, certificates[0])

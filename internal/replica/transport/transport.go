@@ -91,7 +91,8 @@ func New(ctx context.Context, cfg Config) *Transport {
 	l := cfg.Listener
 	if cfg.TLS != nil {
 		l = tls.NewListener(l, serverTLS(cfg.TLS, cfg.Greeter.Self.Address, func(problem string) {
-			t.Warn("refusing a connection, because the result of GetConfigForClient is not safe", "why", problem)
+			t.Warn("refusing a connection, because the TLS config returned by GetConfigForClient is not safe: "+
+				"it would accept non-members", "why", problem)
 		}))
 	}
 	t.peers.Store(&map[wire.Route]*peer{})
@@ -108,8 +109,8 @@ func (t *Transport) Run() {
 	t.closed = true
 	t.mu.Unlock()
 	if left := t.crew.wait(); len(left) > 0 {
-		t.cfg.Logger.Warn("this member ends without waiting any longer for its network: "+
-			"Close of a listener or a connection must end their calls, and Dial must end with its context", "running", left)
+		t.cfg.Logger.Warn("shutdown timed out waiting for network calls: closing a listener or connection must unblock its pending "+
+			"calls, and Config.Dial must return when its context is cancelled", "running", left)
 	}
 }
 
@@ -176,7 +177,7 @@ func (t *Transport) DialSnapshot(ctx context.Context, host uint64, cluster wire.
 // that host have failed, this host retries at once. Call the result when the connection has ended.
 func (t *Transport) heard(g *wire.Greeting) (ended func()) {
 	if own := t.cfg.Greeter.Settings; g.Settings != nil && *g.Settings != own {
-		t.Warn("Tick and Quiesce must be the same on all members, or leaders are deposed without need",
+		t.Warn("another member has different Tick or Quiesce settings: they must be the same on all members, or needless elections occur",
 			"peer", g.From, "address", g.Address, "tick", own.Tick, "peer_tick", g.Settings.Tick, "quiesce", own.Quiesce, "peer_quiesce", g.Settings.Quiesce)
 	}
 	t.cfg.Accepted(g, t)
@@ -226,12 +227,12 @@ func (t *Transport) refused(g *wire.Greeting, a *wire.Answer, mistaken error) {
 	t.cfg.Events.Refusing(g, a, mistaken)
 	why := a.Refused
 	if a.Recovered {
-		why = fmt.Sprintf("this member was recovered, and goes on without member %d", g.From)
+		why = fmt.Sprintf("Recover was run on this member, and removed member %d from its cluster", g.From)
 	}
 	text := "refusing a connection"
 	if mistaken != nil {
-		text = "another cluster has a member with this id and address. If this member has lost its disk, or has been recovered, " +
-			"two clusters may be answering commands: stop one of them"
+		text = "another cluster has a member with this id and address. If this member has lost its disk, or Recover was run on it, " +
+			"two clusters may be accepting commands (split brain): stop one of them"
 	}
 	if t.cfg.Greeter.ForPredecessor(g) {
 		t.cfg.Logger.Debug("refusing a connection for a former member at this address", "peer", g.From, "former", g.To)

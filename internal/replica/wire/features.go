@@ -17,11 +17,11 @@ func namesBase(names []string) bool {
 	return !slices.ContainsFunc(baseFeatures, func(name string) bool { return !slices.Contains(names, name) })
 }
 
-const tooOldText = "runs an earlier version than 0.3, and is refused: " +
-	"upgrade it through 0.3 first, or stop all members and start all with this version"
+const tooOldText = "runs a version older than 0.3, which is not supported: upgrade it through 0.3 first, " +
+	"or stop all members and start all with this version"
 
 // ErrTooOld: the host that has answered a greeting lacks one of the features that all hosts need.
-var ErrTooOld = errors.New("it " + tooOldText)
+var ErrTooOld = errors.New("the other member " + tooOldText)
 
 // IsTooOld reports whether an answer shows that its host lacks one of the features that all hosts need.
 func (a *Answer) IsTooOld() bool {

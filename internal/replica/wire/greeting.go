@@ -178,7 +178,7 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 	a = Answer{Version: ProtocolVersion, Features: h.Self.Features.Names(), Refused: h.refuse(g), Successor: h.ForPredecessor(g)}
 	switch {
 	case a.Successor && g.ToDirID != "" && g.From != h.Self.ID:
-		return a, fmt.Errorf("member %d at %s knows a member with another directory at this address", g.From, g.Address)
+		return a, fmt.Errorf("member %d at %s expects a member with a different data directory at this address", g.From, g.Address)
 	case a.Refused != "":
 		return a, nil
 	case g.Purpose == PurposeIdentify:
@@ -187,8 +187,9 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 		return a, nil
 	}
 	if g.ToDirID != "" && g.ToDirID != h.Self.DirID {
-		mistaken = fmt.Errorf("member %d at %s knows member %d by the data of another directory", g.From, g.Address, g.To)
-		a.Refused = "it is for another directory than the one at this address"
+		mistaken = fmt.Errorf("member %d at %s has member %d registered with a different data directory than the "+
+			"one in use here", g.From, g.Address, g.To)
+		a.Refused = "the connection is meant for a member with a different data directory than the one at this address"
 	}
 	if stored := h.DirOf(g.From); stored != "" && stored != g.DirID {
 		a.Refused = fmt.Sprintf("member %d %s", g.From, phrase.OtherDir)
@@ -216,14 +217,14 @@ func (h *Greeter) Answer(g *Greeting) (a Answer, mistaken error) {
 }
 
 func (h *Greeter) strayText(g *Greeting) string {
-	return fmt.Sprintf(" (%s leads to a host with the address %s: check that name)", g.Dialed, h.Self.Address)
+	return fmt.Sprintf(" (%s leads to a host whose own address is %s: check how that name resolves)", g.Dialed, h.Self.Address)
 }
 
 // refuse returns why a greeting is not valid on this host, or "".
 func (h *Greeter) refuse(g *Greeting) string {
 	switch {
 	case g.Version != ProtocolVersion:
-		return fmt.Sprintf("version %d of the protocol, want %d", g.Version, ProtocolVersion)
+		return fmt.Sprintf("unsupported protocol version %d, want %d", g.Version, ProtocolVersion)
 	case !namesBase(g.Features):
 		return fmt.Sprintf("member %d %s", g.From, tooOldText)
 	case g.Purpose == PurposeIdentify && g.To == 0:
@@ -231,19 +232,22 @@ func (h *Greeter) refuse(g *Greeting) string {
 	case h.ForPredecessor(g):
 		return fmt.Sprintf("the address belongs to member %d now, so member %d %s", h.Self.ID, g.To, phrase.Successor)
 	case g.To != h.Self.ID && h.Peers:
-		return fmt.Sprintf("%s %d, this is %d%s", phrase.OtherID, g.To, h.Self.ID, h.strayText(g))
+		return fmt.Sprintf("%s %d, but the connection reached member %d%s", phrase.OtherID, g.To, h.Self.ID, h.strayText(g))
 	case g.To != h.Self.ID && g.Run != "" && g.Run == h.Run:
-		return fmt.Sprintf("%s %d, but leads back to member %d itself: give each member its own ID, and its own address in Members and Listen", phrase.OtherID, g.To, h.Self.ID)
+		return fmt.Sprintf("%s %d, but the address leads back to member %d itself: give each member its own ID, "+
+			"and its own address in Members and Listen", phrase.OtherID, g.To, h.Self.ID)
 	case g.To != h.Self.ID:
-		return fmt.Sprintf("%s %d, this is %d: give each member its own ID, and check which address belongs to which id in Members", phrase.OtherID, g.To, h.Self.ID)
+		return fmt.Sprintf("%s %d, but the connection reached member %d: give each member its own ID, "+
+			"and check which address belongs to which id in Members", phrase.OtherID, g.To, h.Self.ID)
 	case g.From == h.Self.ID || g.From == 0:
-		return fmt.Sprintf("it is from member %d, this is %d", g.From, h.Self.ID)
+		return fmt.Sprintf("the handshake has the invalid sender id %d: "+
+			"it must be neither 0 nor the receiver's own id, %d", g.From, h.Self.ID)
 	case g.DirID == "":
-		return "it names no directory id"
+		return "the handshake contains no data directory id"
 	case g.Purpose == PurposeFrames && g.Lane < Lanes, g.Purpose == PurposeSnapshot && g.Snapshot != nil:
 		return ""
 	}
-	return fmt.Sprintf("malformed greeting for %q", g.Purpose)
+	return fmt.Sprintf("malformed handshake for a connection of type %q", g.Purpose)
 }
 
 // Remote describes the host at the other end of a connection. It is never changed.

@@ -24,8 +24,8 @@ const (
 
 // Errors of ReadGreeting, for bytes that are no greeting.
 var (
-	ErrTLS        = errors.New("replica: the other end speaks TLS")
-	ErrNoGreeting = errors.New("replica: the other end does not speak the protocol of the members")
+	ErrTLS        = errors.New("replica: the other end speaks TLS, but this member is not configured for TLS")
+	ErrNoGreeting = errors.New("replica: the other end does not speak the protocol used between cluster members")
 )
 
 // BeginsGreeting reports whether these first bytes of a connection look like a greeting.
@@ -37,7 +37,7 @@ func BeginsGreeting(first [5]byte) bool {
 func WriteGreeting(w io.Writer, v any) error {
 	object, err := json.Marshal(v)
 	if err != nil {
-		return fmt.Errorf("replica: encoding a greeting: %w", err)
+		return fmt.Errorf("replica: encoding a handshake message: %w", err)
 	}
 	data := []byte(firstField)
 	if fields := object[1 : len(object)-1]; len(fields) > 0 {
@@ -66,11 +66,11 @@ func ReadGreeting(r io.Reader, v any) error {
 	const alert, handshake, major = 21, 22, 3 // the first two bytes of a TLS record
 	switch {
 	case size > maxGreeting && begin == `{"`:
-		return fmt.Errorf("%w: a greeting has %d bytes, more than %d", checked.ErrGarbled, size, maxGreeting)
+		return fmt.Errorf("%w: a handshake message has %d bytes, more than the limit of %d", checked.ErrGarbled, size, maxGreeting)
 	case size > maxGreeting && (head[0] == alert || head[0] == handshake) && head[1] == major:
 		return ErrTLS
 	case size > maxGreeting, begin[0] != '{' && begin[1] != '"':
-		return fmt.Errorf("%w: it begins with %q", ErrNoGreeting, head)
+		return fmt.Errorf("%w: the received data begins with %q", ErrNoGreeting, head)
 	}
 	// The decoder stops at the end of the object, so a wrong length does not make it wait.
 	rest := &io.LimitedReader{R: io.MultiReader(strings.NewReader(begin), r), N: int64(size)}
@@ -83,7 +83,7 @@ func ReadGreeting(r io.Reader, v any) error {
 		return checked.ErrGarbled
 	}
 	if err := json.Unmarshal(data, v); err != nil {
-		return fmt.Errorf("replica: decoding a greeting: %w", err)
+		return fmt.Errorf("replica: decoding a handshake message: %w", err)
 	}
 	return nil
 }

@@ -37,7 +37,7 @@ func (ms *messages) next(size int) *raftpb.Message {
 // kind, it leaves f.kind at 0.
 func (f *Frame) decodeHead(b []byte) (content []byte, err error) {
 	if len(b) == 0 {
-		return nil, fmt.Errorf("%w: it is empty", errFrame)
+		return nil, fmt.Errorf("%w: the frame is empty", errFrame)
 	}
 	kind := Kind(b[0] &^ withCluster)
 	if kind == 0 || kind > LastFrameKind {
@@ -45,7 +45,7 @@ func (f *Frame) decodeHead(b []byte) (content []byte, err error) {
 	}
 	group, n := binary.Uvarint(b[1:])
 	if n <= 0 {
-		return nil, fmt.Errorf("%w: no group number", errFrame)
+		return nil, fmt.Errorf("%w: the frame header has no group number", errFrame)
 	}
 	f.Kind = kind
 	f.Group = group
@@ -54,7 +54,7 @@ func (f *Frame) decodeHead(b []byte) (content []byte, err error) {
 		return content, nil
 	}
 	if len(content) < 8 {
-		return nil, fmt.Errorf("%w: no cluster id", errFrame)
+		return nil, fmt.Errorf("%w: the frame header has no cluster id", errFrame)
 	}
 	f.Cluster = ClusterID(binary.LittleEndian.Uint64(content))
 	return content[8:], nil
@@ -66,7 +66,7 @@ func (f *Frame) decodeContent(b []byte, ms *messages) error {
 	case f.Kind.hasMessage():
 		const minFieldSize, mostOtherFields = 2, 32
 		if len(b) > minFieldSize*maxEntries && countFields(b) > maxEntries+mostOtherFields {
-			return fmt.Errorf("%w: more than %d entries", errFrame, maxEntries)
+			return fmt.Errorf("%w: the message has more than %d entries", errFrame, maxEntries)
 		}
 		f.Message = ms.next(len(b))
 		if err := raftpb.UnmarshalMessage(b, f.Message); err != nil {
@@ -78,7 +78,7 @@ func (f *Frame) decodeContent(b []byte, ms *messages) error {
 		for i := range f.Numbers {
 			v, n := binary.Uvarint(b)
 			if n <= 0 {
-				return fmt.Errorf("%w: kind %d has too few numbers", errFrame, f.Kind)
+				return fmt.Errorf("%w: a frame of kind %d has too few numeric fields", errFrame, f.Kind)
 			}
 			f.Numbers[i], b = v, b[n:]
 		}
@@ -127,7 +127,7 @@ func (c *Reader) Next() (Frame, error) {
 		return Frame{}, err
 	}
 	if size > maxFrame {
-		return Frame{}, fmt.Errorf("%w: %d bytes", errFrame, size)
+		return Frame{}, fmt.Errorf("%w: %d bytes exceed the maximum frame size", errFrame, size)
 	}
 	if !c.known {
 		dir := c.dirOf(c.from.ID)
@@ -149,12 +149,13 @@ func (c *Reader) Next() (Frame, error) {
 		_, err := c.r.Discard(int(size))
 		return f, err
 	case !f.Kind.hasMessage() && size > maxSmallFrame:
-		return f, fmt.Errorf("%w: kind %d has %d bytes", errFrame, f.Kind, size)
+		return f, fmt.Errorf("%w: a frame of kind %d has %d bytes, more than that kind allows", errFrame, f.Kind, size)
 	}
 	err = c.content(&f, int(size), len(head)-len(rest))
 	// m.From must be the connected host, except in a MsgTransferLeader, where it is the target.
 	if m := f.Message; err == nil && m != nil && (m.From != f.From && m.Type != raftpb.MsgTransferLeader || m.To != c.self) {
-		err = fmt.Errorf("%w: a message from %d to %d", errFrame, m.From, m.To)
+		err = fmt.Errorf("%w: a message from member %d to member %d arrived on a connection between a different "+
+			"pair of members", errFrame, m.From, m.To)
 	}
 	return f, err
 }
