@@ -6,10 +6,10 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Clone returns a second member in the same state, for tools that try several continuations.
-// Afterwards, the two members are independent, and may run on different goroutines. If both get
-// equal inputs, they give equal outputs. Work that was handed out before the call must be
-// acknowledged to both.
+// Clone returns a copy of this member, for tools such as model checkers that explore several executions
+// from one state. Afterwards, the two members are independent, and may run on different goroutines. If both
+// get equal inputs, they give equal outputs. A Ready that is still unacknowledged at the time of the call
+// must be acknowledged to both.
 //
 // In the clone, the arguments replace Config.Storage and Config.Rand. Both storages must have the
 // same content. If storage is nil, both members read the same Storage, so nothing may be written to

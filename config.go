@@ -13,10 +13,10 @@ import (
 // None is not the id of any member. It stands for "no member".
 const None uint64 = 0
 
-// NoLimit turns off a limit of Config.
+// NoLimit disables a limit when it is used as the value of a size limit in Config, such as MaxProposalSize.
 const NoLimit uint64 = math.MaxUint64
 
-// DefaultMaxProposalSize is the default of Config.MaxProposalSize. It is the largest message of
+// DefaultMaxProposalSize is the default of Config.MaxProposalSize. It is the maximum message size of
 // rafthttp (64 MiB by default), less 64 KiB for everything besides the data.
 const DefaultMaxProposalSize uint64 = 64<<20 - 64<<10
 
@@ -29,7 +29,8 @@ type Rand interface {
 }
 
 // Config configures a member. A new member needs only ID and Storage, and the defaults are safe in
-// production. A restart also needs Applied. Set a Logger, or you will not see the errors that only the log reports.
+// production. A restart also needs Applied. Set a Logger too, because some errors are only logged, not
+// returned.
 type Config struct {
 	// ID identifies this member, and must not be None. A member that lost its disk needs a new id.
 	ID uint64
@@ -37,8 +38,9 @@ type Config struct {
 	// Storage gives access to the log and the HardState that the caller has saved.
 	Storage Storage
 
-	// Applied is the last index that the state machine has applied. Later entries are handed out
-	// again. Applied must lie between FirstIndex()-1 and the commit index of the Storage.
+	// Applied is the last index that the state machine has applied. After a restart, the committed entries
+	// after it are delivered in Ready.CommittedEntries again. Applied must lie between FirstIndex()-1 and
+	// the commit index of the Storage.
 	//
 	// If the Storage is an AppliedStorage, the default is the index that it reports. For any other
 	// Storage it is FirstIndex()-1, so the whole log is applied again. If the state machine starts
@@ -65,10 +67,10 @@ type Config struct {
 	// its size. Default 1 MiB.
 	MaxSizePerMsg uint64
 
-	// MaxCommittedSizePerReady limits the bytes of entries that were handed out to be applied, and
-	// are not acknowledged yet. One entry is always allowed, whatever its size. The number of
-	// entries is limited too: to MaxCommittedSizePerReady/96 or 1024, whichever is greater. Default
-	// 16 MiB.
+	// MaxCommittedSizePerReady limits the total size in bytes of the entries that were delivered in
+	// Ready.CommittedEntries, but not yet acknowledged with Advance or AckApply. One entry is always
+	// allowed, whatever its size. Each entry needs memory besides its data, so their number is limited too:
+	// to MaxCommittedSizePerReady/96 or 1024, whichever is greater. Default 16 MiB.
 	MaxCommittedSizePerReady uint64
 
 	// MaxUncommittedSize limits the bytes of uncommitted proposals in the leader's log. A proposal
@@ -88,16 +90,18 @@ type Config struct {
 	// check the size.
 	MaxProposalSize uint64
 
-	// MaxInflightMsgs limits the unanswered appends to one follower. Default 256.
+	// MaxInflightMsgs limits the number of append messages that the leader has sent to one follower, and
+	// that the follower has not acknowledged yet. Default 256.
 	MaxInflightMsgs int
 
-	// MaxInflightBytes limits the bytes of entries in unanswered appends to one follower. One
+	// MaxInflightBytes limits the bytes of entries in unacknowledged appends to one follower. One
 	// append is always allowed. The number of entries is limited too: to MaxInflightBytes/96 or
 	// 1024, whichever is greater. MaxInflightBytes must be at least MaxSizePerMsg. Default 16 MiB,
 	// or MaxSizePerMsg if that is greater.
 	MaxInflightBytes uint64
 
-	// MaxPendingReads limits the reads that wait on this member. More are refused. Default 8192.
+	// MaxPendingReads limits the number of ReadIndex requests that can be pending on this member. Further
+	// requests fail with ErrReadDropped. Default 8192.
 	MaxPendingReads int
 
 	// LeaseReads lets a leader with a lease answer reads without a round of messages. It is off by
@@ -122,8 +126,9 @@ type Config struct {
 	// whether it could win. Thesis §9.6 explains the danger.
 	DisablePreVote bool
 
-	// DisableCheckQuorum lets a leader continue without hearing from a quorum, and lets members
-	// vote while they hear from a leader (thesis §6.2). It cannot be set together with LeaseReads.
+	// DisableCheckQuorum turns off check-quorum (thesis §6.2). A leader then does not step down when it
+	// loses contact with a quorum, and members grant votes even while they are in contact with a leader. It
+	// cannot be set together with LeaseReads.
 	DisableCheckQuorum bool
 
 	// DisableStepDownOnRemoval lets a leader keep leading after it was removed or made a learner.
@@ -139,9 +144,9 @@ type Config struct {
 	// of them. So give each group its own source, such as rand.New(rand.NewPCG(group, ID)).
 	Rand Rand
 
-	// Yield lets other goroutines run before a Node begins to work. The Node's goroutine calls
-	// Yield after it was woken by a method call. A RawNode never calls Yield. Default: the Node
-	// does not wait.
+	// Yield is an optional hook that improves batching: it lets other goroutines run before a Node
+	// processes its queued calls. The Node's goroutine calls Yield after it was woken by a method call. A
+	// RawNode never calls Yield. Default: the Node does not wait.
 	//
 	// Clients often propose at the same moment, because one commit has completed their previous
 	// proposals. If Yield lets these clients run first, their proposals share one Ready, one

@@ -12,7 +12,8 @@
 //
 //   - [Node.Propose], [Node.Step] and [Node.Tick] pass in commands, messages and time.
 //   - [Node.Ready] delivers a [Ready], which says what to store, send and apply. [Node.Advance] says that this is done.
-//   - [Node.ReadIndex] and [Node.WaitApplied] serve linearizable reads, and [Node.ProposeConfChange] changes the members.
+//   - [Node.ReadIndex] and [Node.WaitApplied] serve linearizable reads, and [Node.ProposeConfChange]
+//     proposes a membership change.
 //
 // [github.com/raft/raft/raftlog] is a storage, [github.com/raft/raft/rafthttp] a transport, and
 // [github.com/raft/raft/rafttest] a simulator. The rest of this comment is the contract between caller and library.
@@ -30,7 +31,7 @@
 //		for rn.HasReady() {
 //			rd, err := rn.Ready()
 //			if err != nil {
-//				return err // this member has stopped for good
+//				return err // this member has stopped permanently
 //			}
 //			send(rd.Messages) // no need to wait for the write below
 //			if err := save(rd.Snapshot, rd.Entries, rd.HardState, rd.MustSync); err != nil {
@@ -64,7 +65,7 @@
 //
 // # Acknowledgement
 //
-// Advance acknowledges that everything that was handed out is durable and applied. To write and
+// Advance acknowledges that the contents of all Readys so far are durable and applied. To write and
 // apply in parallel, call the two methods below instead. You may ask for the next Ready before you
 // call them.
 //
@@ -96,10 +97,10 @@
 //
 // If a caller or a peer makes a mistake, a method returns an error with the reason. Use errors.Is
 // with the Err values of this package, and errors.As with the Error types. An error of the Storage,
-// or ErrDataLoss, stops the member for good: every later call returns this error.
+// or ErrDataLoss, stops the member permanently: every later call returns this error.
 // [ErrSnapshotTemporarilyUnavailable] only delays a snapshot.
 //
-// A panic means a bug in this package. It prints the state. Messages of a peer cannot cause a
+// A panic means a bug in this package. It prints the state. Messages from a peer cannot cause a
 // panic. They can stop this member only with ErrDataLoss: if a leader relies on entries that this
 // member has lost, or if the leader's log contradicts entries that are committed here.
 //

@@ -10,12 +10,13 @@ import (
 
 // AppendState appends an encoding of this member's state to b, and returns the longer slice. If two
 // members have equal Configs, equal Storages and equal encodings, they behave equally from then on.
-// Programs that explore states use this to recognize a state that they have seen. Encodings of
+// Tools such as model checkers use this to recognize a state that they have seen. Encodings of
 // different versions of the library cannot be compared.
 //
-// rename returns the name of a member in the encoding. Different members need different names. If
-// rename is nil, the ids are used. Sets of members are sorted by their new names. So if two states
-// differ only in the ids of the members, a suitable rename makes their encodings equal.
+// rename supports symmetry reduction: it maps a member's id to the name that stands for it in the encoding.
+// Different members need different names. If rename is nil, the ids are used. Sets of members are sorted by
+// their new names. So if two states differ only in the ids of the members, a suitable rename makes their
+// encodings equal.
 //
 // The encoding replaces some things, or leaves them out:
 //

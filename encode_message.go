@@ -6,9 +6,12 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// AppendCanonicalMessage appends an encoding of m to b. As in RawNode.AppendState, rename gives the
-// members their names. That includes members in the configuration of a snapshot, in a configuration
-// change, and in the key of a read. Data of the application are encoded as they are.
+// AppendCanonicalMessage appends a canonical encoding of m to b. Tools such as model checkers use it
+// together with RawNode.AppendState, to recognize cluster states that they have already visited.
+//
+// As in AppendState, rename maps each member id to the value that stands for it in the encoding. That
+// includes the ids in a snapshot's configuration, in a configuration change, and in the key that identifies
+// a ReadIndex request. Application data is encoded unchanged.
 func AppendCanonicalMessage(b []byte, m *raftpb.Message, rename func(id uint64) uint64) []byte {
 	e := encoder{b: b, rename: rename}
 	e.message(m)

@@ -34,7 +34,8 @@ var (
 	// refused, or the change is in the log but ApplyConfChange found it illegal. A *ConfChangeError
 	// holds the reason.
 	ErrConfChangeRefused = errors.New("raft: configuration change refused")
-	// ErrReadDropped: the read got no index. Try again. A *ReadDroppedError holds the reason.
+	// ErrReadDropped: a ReadIndex request failed, for example because the leader changed. Try again. A
+	// *ReadDroppedError holds the reason.
 	ErrReadDropped = errors.New("raft: read dropped")
 	// ErrTransferFailed: the target did not become the leader. A *TransferError holds the reason.
 	ErrTransferFailed = errors.New("raft: leadership transfer failed")
@@ -42,21 +43,22 @@ var (
 	ErrCampaignRefused = errors.New("raft: campaign refused")
 	// ErrMalformed: a message breaks the protocol, and was ignored. The error is a *MalformedError.
 	ErrMalformed = errors.New("raft: malformed message")
-	// ErrStepLocalMsg: a received message has a type that members never send. It was ignored.
+	// ErrStepLocalMsg: Step was given a message of a local type, such as MsgHup, which members never send
+	// to each other. The message was ignored.
 	ErrStepLocalMsg = errors.New("raft: local message from the network")
-	// ErrStepPeerNotFound: a response of a member outside the configuration was ignored.
+	// ErrStepPeerNotFound: a response from a member outside the configuration was ignored.
 	ErrStepPeerNotFound = errors.New("raft: response from an unknown member")
 	// ErrNotLeader: only the leader can serve the request. This package never returns this error.
 	// Applications may use it.
 	ErrNotLeader = errors.New("raft: not the leader")
-	// ErrLeaseReads: with Config.LeaseReads, a follower must not forget its leader. The leader
-	// relies on the follower's promise to grant no votes.
+	// ErrLeaseReads: ForgetLeader was called although Config.LeaseReads is set. That is not allowed,
+	// because the leader's lease relies on the follower not voting for another member.
 	ErrLeaseReads = errors.New("raft: lease reads rely on the leader that would be forgotten")
-	// ErrAck: a call acknowledged a write or an entry that was never handed out. The call was
-	// ignored.
+	// ErrAck: AckAppend or AckApply was called with a mark or an index that no Ready has delivered yet. The
+	// call was ignored.
 	ErrAck = errors.New("raft: acknowledgement of what was not handed out")
-	// ErrDataLoss: this member lost durable data, or its log contradicts committed entries. It has
-	// stopped for good. Replace it by an empty member with a new id. See DataLossError.
+	// ErrDataLoss: this member lost durable data, or its log contradicts committed entries. It has stopped
+	// permanently. Replace it with an empty member with a new id. See DataLossError.
 	ErrDataLoss = errors.New("raft: data loss")
 )
 
@@ -83,9 +85,9 @@ const (
 	DropNotMember
 	// DropForwardingDisabled: Config.DisableProposalForwarding is set, and this is not the leader.
 	DropForwardingDisabled
-	// DropOtherTerm: the proposal is bound to a term that is not the current one (see ProposeIn).
+	// DropOtherTerm: the term that was passed to ProposeIn or ProposeConfChangeIn is not the current term.
 	DropOtherTerm
-	// DropTooLarge: the data exceed Config.MaxProposalSize. The proposal will never be accepted.
+	// DropTooLarge: the data exceeds Config.MaxProposalSize. The proposal will never be accepted.
 	DropTooLarge
 )
 
@@ -122,7 +124,7 @@ func (e *ProposalDroppedError) Is(target error) bool { return target == ErrPropo
 
 // ConfChangeError says why a configuration change was refused.
 type ConfChangeError struct {
-	// Reason says in words what is wrong.
+	// Reason is a human-readable explanation of why the change was refused.
 	Reason string
 	// PendingIndex, if not 0, is the index up to which the leader must apply its log before it
 	// accepts another change.
@@ -136,9 +138,9 @@ func (e *ConfChangeError) Error() string {
 // Is matches ErrConfChangeRefused.
 func (e *ConfChangeError) Is(target error) bool { return target == ErrConfChangeRefused }
 
-// ReadDroppedError says why a read got no index.
+// ReadDroppedError says why a ReadIndex request failed.
 type ReadDroppedError struct {
-	// Reason says in words what is wrong.
+	// Reason is a human-readable explanation of why the request failed.
 	Reason string
 }
 
@@ -147,10 +149,10 @@ func (e *ReadDroppedError) Error() string { return fmt.Sprintf("%v: %s", ErrRead
 // Is matches ErrReadDropped.
 func (e *ReadDroppedError) Is(target error) bool { return target == ErrReadDropped }
 
-// TransferError says why leadership was not handed over.
+// TransferError says why a leadership transfer failed.
 type TransferError struct {
 	Target uint64
-	// Reason says in words what is wrong.
+	// Reason is a human-readable explanation of why the transfer failed.
 	Reason string
 }
 
@@ -163,7 +165,7 @@ func (e *TransferError) Is(target error) bool { return target == ErrTransferFail
 
 // CampaignError says why this member may not campaign.
 type CampaignError struct {
-	// Reason says in words what is wrong.
+	// Reason is a human-readable explanation of why the member may not start an election.
 	Reason string
 }
 
@@ -176,7 +178,7 @@ func (e *CampaignError) Is(target error) bool { return target == ErrCampaignRefu
 type MalformedError struct {
 	Type raftpb.MessageType
 	From uint64
-	// Reason says in words what is wrong.
+	// Reason is a human-readable explanation of how the message violates the protocol.
 	Reason string
 }
 
@@ -189,7 +191,7 @@ func (e *MalformedError) Is(target error) bool { return target == ErrMalformed }
 
 // DataLossError says what this member has lost.
 type DataLossError struct {
-	// Reason says in words what is wrong.
+	// Reason is a human-readable description of the data loss.
 	Reason string
 }
 

@@ -218,7 +218,7 @@ func (r *raft) timeoutNow(m *raftpb.Message) error {
 	if err == nil || r.failed != nil {
 		return err
 	}
-	r.logger().Debug("transfer refused", "err", err)
+	r.logger().Debug("leadership transfer refused", "err", err)
 	if m.Epoch != 0 { // without an epoch, the leader runs etcd's raft, which lacks this response
 		resp := r.newMessage(raftpb.MsgTimeoutNowRefused, m.From)
 		resp.Epoch = m.Epoch

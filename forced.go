@@ -44,7 +44,7 @@ func (r *raft) endCatchUpIfForced() error {
 		return r.fail(err)
 	}
 	if pending == 0 {
-		r.logger().Error("forced to continue alone: committed entries are lost", "term", r.term,
+		r.logger().Error("forced to continue as a single-member cluster: committed entries are lost", "term", r.term,
 			"last", r.log.last(), "committed_up_to", r.catchUp)
 		r.forced, r.catchUp = false, 0
 		r.out.handedCommit = NoLimit

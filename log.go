@@ -263,7 +263,7 @@ func (l *raftLog) matches(id entryID) (bool, error) {
 // return fewer if some are in the storage and the rest in memory.
 func (l *raftLog) slice(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo >= hi || hi > l.last()+1 {
-		panic(fmt.Sprintf("raft: slice [%d, %d) of a log that ends at %d", lo, hi, l.last()))
+		panic(fmt.Sprintf("raft: invalid entry range [%d, %d) for a log that ends at index %d", lo, hi, l.last()))
 	}
 	if lo >= l.offset {
 		ents := l.unstable.slice(lo, hi)
@@ -339,7 +339,7 @@ func (l *raftLog) conflict(s logSlice) (uint64, error) {
 // replace replaces the log's entries at index and above with the corresponding entries of s.
 func (l *raftLog) replace(s logSlice, index uint64) {
 	if index <= l.committed {
-		panic(fmt.Sprintf("raft: entry %d would be replaced, and %d is committed", index, l.committed))
+		panic(fmt.Sprintf("raft: cannot overwrite entry %d: the log is committed up to index %d", index, l.committed))
 	}
 	if index <= l.last() {
 		prev := s.prev.term

@@ -200,7 +200,7 @@ func TestLogCompactionByCaller(t *testing.T) {
 
 func TestLogKeepsCommittedEntries(t *testing.T) {
 	l, _ := compactedLog(t)
-	require.PanicsWithValue(t, "raft: entry 4 would be replaced, and 4 is committed", func() {
+	require.PanicsWithValue(t, "raft: cannot overwrite entry 4: the log is committed up to index 4", func() {
 		l.replace(logSlice{prev: entryID{1, 3}, entries: run(4, 9)}, 4)
 	})
 }

@@ -150,7 +150,7 @@ func (s *MemoryStorage) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error
 	defer s.mu.Unlock()
 	switch {
 	case lo > hi:
-		return nil, fmt.Errorf("raft: entries in [%d, %d)", lo, hi)
+		return nil, fmt.Errorf("raft: invalid entry range [%d, %d)", lo, hi)
 	case lo <= s.start.index:
 		return nil, ErrCompacted
 	case hi > s.last()+1:

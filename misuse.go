@@ -136,7 +136,8 @@ func (r *raft) checkFirstWrite(err error) {
 	r.setMisuse(m)
 	if due {
 		r.logOnce(missingAdvance, "this member cannot campaign, because its first Ready has not been acknowledged",
-			"remedy", "save each Ready, and then call Advance, or AckAppend with its Mark; if you do, check whether the disk hangs",
+			"remedy", "save each Ready, and then call Advance, or AckAppend with its Mark; "+
+				"if the application already does, check whether the disk hangs",
 			"ticks", r.clock.now)
 	}
 }

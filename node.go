@@ -14,9 +14,10 @@ import (
 // Node runs a RawNode in a goroutine. Its methods may be called from any goroutine, except for
 // Advance.
 //
-// Many methods wait for a result. If their context ends first, they return the error of the
-// context, and the call may still have an effect. If the node has stopped, they return ErrStopped,
-// and the call has no effect. Only TransferLeadership may have begun its work despite ErrStopped.
+// Many methods wait for a result. If their context is cancelled or its deadline passes first, they return
+// the context's error, and the call may still have an effect. If the node has stopped, they return
+// ErrStopped, and the call has no effect. Only TransferLeadership may have begun its work despite
+// ErrStopped.
 //
 // One goroutine must receive from Ready and acknowledge each Ready:
 //
@@ -225,7 +226,7 @@ func (n *Node) handle(t task) {
 		err = n.rn.propose(t.term, t.data)
 	case taskStep:
 		if err = n.rn.Step(t.msg); err != nil {
-			n.rn.raft.logger().Debug("message had no effect", "err", err)
+			n.rn.raft.logger().Debug("ignored a Raft message that could not be processed", "err", err)
 		}
 	case taskRead:
 		n.reads.add(t.read)
@@ -320,10 +321,12 @@ func (n *Node) stopped() error {
 	return ErrStopped
 }
 
-// Tick reports one tick. It never waits: a busy node counts the tick later. See RawNode.Tick.
+// Tick advances the member's logical clock by one tick. It never blocks: a busy node processes the tick
+// later. See RawNode.Tick.
 func (n *Node) Tick() { n.TickN(1) }
 
-// TickN reports k ticks at once, for a caller that was late. It never waits. See RawNode.TickN.
+// TickN advances the member's logical clock by k ticks at once, for a caller that has missed ticks, for
+// example during a pause. It never blocks. See RawNode.TickN.
 func (n *Node) TickN(k int) {
 	if k < 1 {
 		return
@@ -382,8 +385,9 @@ func (n *Node) ApplyConfChange(cc raftpb.ConfChangeI) (cs *raftpb.ConfState, err
 }
 
 // Step queues a message from another member. It waits only while the queue is full. It returns
-// ErrStepLocalMsg for types that members never send. Errors in handling the queued message are not
-// returned, but logged at level Debug. Status.RefusesLeader shows those that recur.
+// ErrStepLocalMsg for local message types, such as MsgHup, which members never send to each other. Errors
+// in handling the queued message are not returned, but logged at level Debug. If messages from a leader
+// keep failing, Status.RefusesLeader shows the error.
 func (n *Node) Step(ctx context.Context, m *raftpb.Message) error {
 	if raftpb.IsLocalMsg(m.GetType()) {
 		return fmt.Errorf("%w: %v from %d", ErrStepLocalMsg, m.GetType(), m.GetFrom())
@@ -405,7 +409,9 @@ func (n *Node) Advance() {
 	}
 }
 
-// AckAppend is like RawNode.AckAppend, but a mark that no Ready had is logged and ignored.
+// AckAppend acknowledges that the writes of the Ready with this Mark, and of all earlier Readys, are
+// durable. Unlike RawNode.AckAppend, it returns no error: a mark that no Ready has delivered is logged and
+// ignored.
 func (n *Node) AckAppend(mark uint64) {
 	n.callAsync(func(rn *RawNode) { rn.raft.logMisuse(rn.AckAppend(mark)) })
 	n.observeAck(mark)
@@ -427,21 +433,22 @@ func (n *Node) isDone() bool {
 	}
 }
 
-// AckApply is like RawNode.AckApply, but an index that no Ready had is logged and ignored.
+// AckApply acknowledges that the state machine has applied all entries up to index. Unlike
+// RawNode.AckApply, it returns no error: an index that no Ready has delivered is logged and ignored.
 func (n *Node) AckApply(index uint64) {
 	n.callAsync(func(rn *RawNode) { rn.raft.logMisuse(rn.AckApply(index)) })
 }
 
 func (r *raft) logMisuse(err error) {
 	if err != nil {
-		r.logger().Error("wrong acknowledgement", "err", err)
+		r.logger().Error("wrong acknowledgement: ignored an invalid call of AckAppend or AckApply", "err", err)
 	}
 }
 
 // ReadIndex returns an index for a linearizable read (thesis §6.4): pass it to WaitApplied, and then
-// read the state machine. ReadIndex waits, and tries again after elections. If ctx ends first, the
-// error matches that of ctx, and says what the read was waiting for. The error matches
-// ErrReadDropped only if Config.MaxPendingReads calls are already waiting.
+// read the state machine. ReadIndex waits, and tries again after elections. If ctx is done first, the error
+// matches ctx.Err(), and says what the read was waiting for. The error matches ErrReadDropped only if
+// Config.MaxPendingReads calls are already waiting.
 func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 	w := &readWaiter{done: make(chan struct{})}
 	if err := n.post(ctx, task{kind: taskRead, read: w}); err != nil {
@@ -452,7 +459,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 		return w.index, w.err
 	case <-ctx.Done():
 		w.abandoned.Store(true)
-		return 0, fmt.Errorf("raft: no index for a read: %s: %w", n.readsWaitFor(), ctx.Err())
+		return 0, fmt.Errorf("raft: ReadIndex did not complete: %s: %w", n.readsWaitFor(), ctx.Err())
 	case <-n.done:
 		return 0, n.stopped()
 	}
@@ -460,7 +467,7 @@ func (n *Node) ReadIndex(ctx context.Context) (uint64, error) {
 
 // TransferLeadership hands leadership to target, and waits until target leads. If another member
 // leads instead, the error matches ErrTransferFailed. A follower does not learn when the leader
-// gives up the transfer. So on a follower, the call waits until another member leads or ctx ends.
+// gives up the transfer. So on a follower, the call waits until another member leads or ctx is done.
 // After ErrStopped, target may still become the leader.
 func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 	w := &transferWaiter{target: target, result: make(chan error, 1)}
@@ -482,7 +489,7 @@ func (n *Node) TransferLeadership(ctx context.Context, target uint64) error {
 		return err
 	case <-ctx.Done():
 		w.abandoned.Store(true)
-		return fmt.Errorf("raft: %d does not lead yet: %s: %w", target, n.transferWaitsFor(), ctx.Err())
+		return fmt.Errorf("raft: leadership transfer to member %d has not completed: %s: %w", target, n.transferWaitsFor(), ctx.Err())
 	case <-n.done:
 		return n.stopped()
 	}

@@ -11,7 +11,7 @@ import (
 // WaitApplied waits until the state machine has applied an index, and Advance or AckApply has acknowledged that.
 // A linearizable read is ReadIndex, then WaitApplied with its result, then the read of the state machine.
 //
-// Do not call it from the goroutine that acknowledges. The error matches that of ctx, or ErrStopped.
+// Do not call it from the goroutine that calls Advance or AckApply. The error matches ctx.Err() or ErrStopped.
 func (n *Node) WaitApplied(ctx context.Context, index uint64) error {
 	if n.hasApplied(index) {
 		return nil

@@ -80,17 +80,19 @@ func (nr *nodeReads) retry(rn *RawNode) {
 
 // readsWaitFor returns the reason why reads cannot be answered at the moment.
 func (n *Node) readsWaitFor() string {
-	return n.waitsFor("leader %d does not answer", func(r *raft) string {
+	return n.waitsFor("leader %d is not responding", func(r *raft) string {
 		if !r.committedInTerm() {
 			return "no entry of this leader's term is committed yet"
 		}
-		return "no majority answers this leader"
+		return "this leader is not getting responses from a majority"
 	})
 }
 
 // transferWaitsFor returns the reason why a transfer of the leadership has not ended.
 func (n *Node) transferWaitsFor() string {
-	return n.waitsFor("%d still leads", func(*raft) string { return "it has not caught up, or does not answer" })
+	return n.waitsFor("member %d is still the leader", func(*raft) string {
+		return "the target has not caught up, or is not responding"
+	})
 }
 
 // waitsFor says why a call has not ended. On a follower, the parameter other is the format of the

@@ -465,7 +465,7 @@ func (r *raft) setLeader(lead uint64) {
 	r.lead = lead
 	if lead != None {
 		if lead != r.id {
-			r.logger().Info("follows a leader", "term", r.term, "leader", lead)
+			r.logger().Info("following a leader", "term", r.term, "leader", lead)
 		}
 		r.settleTransfer(lead)
 		r.endCampaignStall()

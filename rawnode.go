@@ -6,10 +6,11 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Peer is a member of a new cluster.
+// Peer is an initial member of a new cluster, as passed to StartNode or Bootstrap.
 type Peer struct {
 	ID uint64
-	// Context is stored with the change that adds the member. It may be an address, for example.
+	// Context is application data, such as the member's address. It is stored in the configuration change
+	// that adds the member.
 	Context []byte
 }
 
@@ -25,7 +26,7 @@ const (
 
 // RawNode is one member of a cluster. The caller gives it inputs by calling its methods, and gets
 // work to do from Ready. Only one goroutine at a time may use it. It never changes data that it has
-// handed out. The caller must not change data that it has passed to a RawNode.
+// returned. The caller must not change data that it has passed to a RawNode.
 //
 // After a fatal error (from the Storage, or ErrDataLoss), the member has stopped: its methods do
 // nothing, and return this error.
@@ -34,7 +35,7 @@ type RawNode struct {
 }
 
 // NewRawNode returns a member that continues from cfg.Storage. If the Storage is empty, call
-// Bootstrap to begin a new cluster, or wait for a message from the leader of an existing one.
+// Bootstrap to create a new cluster, or wait for a message from the leader of an existing one.
 //
 // The error matches ErrConfig if cfg cannot be used, and ErrDataLoss if the Storage has lost
 // data. Other errors come from the Storage.
@@ -64,14 +65,14 @@ func rawNode(r *raft) *RawNode {
 // Tick advances the member's clock for elections and heartbeats. Call it at regular intervals.
 func (rn *RawNode) Tick() { rn.raft.tick() }
 
-// TickN counts n ticks at once, for a caller that was late. Call it before you pass waiting
-// messages to Step. If a timeout expires during these ticks, the member acts on it only at the next
-// tick. Until then, a waiting message from the leader can still prevent an election. If n is less
-// than 1, TickN does nothing.
+// TickN advances the member's clock by n ticks at once, for a caller that has missed ticks, for example
+// during a pause. Call it before you pass waiting messages to Step. If a timeout expires during these
+// ticks, the member acts on it only at the next tick. Until then, a waiting message from the leader can
+// still prevent an election. If n is less than 1, TickN does nothing.
 func (rn *RawNode) TickN(n int) { rn.raft.tickN(n) }
 
-// Skip lets a program with many groups leave out the ticks of idle members. It advances the
-// member's clock by the ticks that were left out, but brings no election or heartbeat closer. Call
+// Skip is for applications that run many Raft groups, and stop calling Tick on the idle ones. It advances
+// the member's clock by the omitted ticks, but does not advance the election and heartbeat timers. Call
 // Skip before these methods:
 //   - ReadIndex, because a lease (Config.LeaseReads) may have expired during those ticks.
 //   - TransferLeader, or those ticks would later count against the transfer's time limit.
@@ -191,7 +192,7 @@ func (rn *RawNode) Ready() (rd Ready, err error) {
 	return rd, err
 }
 
-// Advance acknowledges that everything handed out so far is durable and applied.
+// Advance acknowledges that the contents of all Readys returned so far are durable and applied.
 func (rn *RawNode) Advance() {
 	// Both calls acknowledge exactly what was handed out, so they cannot return ErrAck. They can only
 	// return the fatal error of a stopped member. It is safe to ignore: later calls return it, too.
@@ -199,36 +200,40 @@ func (rn *RawNode) Advance() {
 	_ = rn.raft.ackApply(rn.raft.log.applyingIndex)
 }
 
-// AckAppend acknowledges that the write with this Mark and all earlier ones are durable. The same
-// mark may be acknowledged twice. The error matches ErrAck if the mark was never handed out.
+// AckAppend acknowledges that the snapshot, entries and HardState of the Ready with this Mark, and of all
+// earlier Readys, are durable. Together with AckApply, it replaces Advance for callers that write and apply
+// in parallel. The same mark may be acknowledged twice. The error matches ErrAck if no Ready has delivered
+// the mark yet.
 func (rn *RawNode) AckAppend(mark uint64) error { return rn.raft.ackAppend(mark) }
 
-// NeedsAckAppend reports whether anything waits for the next AckAppend: messages, or entries that
-// AckAppend would commit or allow to be applied. If not, the caller may delay AckAppend until this
-// RawNode has other work.
+// NeedsAckAppend reports whether the next AckAppend would unblock any work: messages that are held back
+// until a write is durable, or entries that could then be committed or applied. If not, the caller may
+// delay AckAppend until this RawNode has other work.
 func (rn *RawNode) NeedsAckAppend() bool { return rn.raft.needsAckAppend() }
 
-// TakeAcks lets a program with many groups acknowledge entries to the leader without first calling
-// AckAppend and Ready for each group. It returns the held-back acknowledgements that wait only for
-// writes which were already handed out. Send them when all these writes are durable, and never
-// before. No later Ready contains these messages.
+// TakeAcks is an optimization for applications that run many Raft groups. Normally, a follower holds back
+// its acknowledgements of the leader's entries until AckAppend reports that the entries are durable, and
+// then delivers them in another Ready. TakeAcks returns these messages early, so that the caller can send
+// them right after the write, without first calling AckAppend and Ready for each group.
+//
+// The returned messages depend only on the writes of Readys that the caller has already received. Send them
+// when all these writes are durable, and never before. No later Ready contains these messages.
 func (rn *RawNode) TakeAcks() []*raftpb.Message { return rn.raft.takeAcks() }
 
 // AckApply acknowledges that the state machine has applied all entries up to index. The same index
-// may be acknowledged twice. The error matches ErrAck if the index was never handed out.
+// may be acknowledged twice. The error matches ErrAck if no Ready has delivered the index yet.
 func (rn *RawNode) AckApply(index uint64) error { return rn.raft.ackApply(index) }
 
-// ReadIndex asks for a linearizable read (thesis §6.4). The answer is a ReadState with the returned
+// ReadIndex asks for a linearizable read (thesis §6.4). The result is a ReadState with the returned
 // id, in a later Ready. The ReadState holds an error, or the index that the state machine must have
 // applied before it is read. No two reads of this RawNode have the same id. ReadIndex returns an
 // error that matches ErrReadDropped when no leader is known or Config.MaxPendingReads is reached.
 func (rn *RawNode) ReadIndex() (id uint64, err error) { return rn.raft.readIndex() }
 
 // TransferLeader asks the leader, which may be this member, to hand over leadership to the target
-// (thesis §3.10). The leader drops proposals until the transfer ends, and then hands out a
-// TransferResult in a Ready. TransferLeader returns an error that matches ErrTransferFailed when
-// the target cannot lead or no leader is known. If the target is the leader itself, a transfer that
-// has begun is cancelled.
+// (thesis §3.10). The leader drops proposals until the transfer ends, and then delivers a TransferResult in
+// a Ready. TransferLeader returns an error that matches ErrTransferFailed when the target cannot lead or no
+// leader is known. If the target is the leader itself, a transfer that has begun is cancelled.
 func (rn *RawNode) TransferLeader(target uint64) error {
 	if target == None {
 		return &TransferError{Target: target, Reason: "no member has this id"}
@@ -244,9 +249,9 @@ func (rn *RawNode) ForgetLeader() error { return rn.raft.forgetLeader() }
 // ReportUnreachable reports that messages to a member may have been lost.
 func (rn *RawNode) ReportUnreachable(id uint64) { rn.raft.reportUnreachable(id) }
 
-// ReportSnapshot reports how the transfer of a snapshot to a member ended. Call it once for each
-// MsgSnap that was handed out. Until then, the leader sends no entries to that member, unless the
-// member itself acknowledges the snapshot.
+// ReportSnapshot reports how the transfer of a snapshot to a member ended. Call it once for each MsgSnap in
+// Ready.Messages. Until then, the leader sends no entries to that member, unless the member itself
+// acknowledges the snapshot.
 func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	rn.raft.reportSnapshot(id, status)
 	if o := rn.raft.cfg.observer; o != nil {
@@ -254,14 +259,16 @@ func (rn *RawNode) ReportSnapshot(id uint64, status SnapshotStatus) {
 	}
 }
 
-// ReleaseMemory frees the memory that is reserved for the next messages. Call it if you stop the
-// ticks of an idle group. Other groups do not need it: Tick frees this memory from time to time.
+// ReleaseMemory frees the memory that this member has preallocated for future messages. Call it if you stop
+// calling Tick on an idle Raft group. Otherwise it is not needed, because Tick frees this memory
+// periodically.
 func (rn *RawNode) ReleaseMemory() { rn.raft.freeSpareMemory() }
 
 // Status returns a copy of this member's state.
 func (rn *RawNode) Status() Status { return rn.raft.status() }
 
-// BasicStatus returns a part of Status. It allocates no memory.
+// BasicStatus returns the scalar fields of Status, such as the role, term and commit index. It allocates no
+// memory.
 func (rn *RawNode) BasicStatus() BasicStatus { return rn.raft.basicStatus() }
 
 // WithProgress calls visit for each member, the leader included, by ascending id. It does nothing
@@ -278,6 +285,6 @@ func (rn *RawNode) Term(index uint64) (term uint64, err error) {
 	return rn.raft.log.term(index)
 }
 
-// CheckInvariants checks the whole state of this member, and names the first broken rule. Tests and
-// simulators can call it after every step. The cost grows with the size of the state.
+// CheckInvariants checks the whole state of this member, and returns an error for the first violated
+// invariant. Tests and simulators can call it after every step. The cost grows with the size of the state.
 func (rn *RawNode) CheckInvariants() error { return rn.raft.checkInvariants() }

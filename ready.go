@@ -25,7 +25,8 @@ type Ready struct {
 	// CommittedEntries must be applied, in order, after Snapshot. All are durable on this member.
 	CommittedEntries []*raftpb.Entry
 
-	// Messages may be sent at once, before anything above is durable.
+	// Messages must be sent to the other members. They may be sent immediately, before this Ready's
+	// HardState, Entries and Snapshot are durable.
 	Messages []*raftpb.Message
 
 	// ReadStates are the results of RawNode.ReadIndex.
@@ -37,15 +38,16 @@ type Ready struct {
 	// MustSync is true if the write must be synced before it is acknowledged. That is the case if
 	// the write has any of these:
 	//   - a snapshot or entries;
-	//   - a new term, vote or incarnation;
+	//   - a new term, vote or HardState.Incarnation;
 	//   - a commit index that allows a configuration change to be applied.
 	//
 	// If MustSync is false, at most HardState.Commit and CatchUp have changed, and it is safe to
 	// lose these changes in a crash.
 	MustSync bool
 
-	// Mark is the number of this write, for AckAppend. If there is nothing to write, Mark is the
-	// number of the last write.
+	// Mark is the sequence number of this Ready's write (Snapshot, Entries and HardState). Pass it to
+	// AckAppend once the write is durable. If there is nothing to write, Mark is the number of the previous
+	// write.
 	Mark uint64
 }
 

@@ -79,12 +79,12 @@ func (r *raft) campaignRefused(err error) {
 	}
 	s := r.stalls()
 	if s.campaign.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
-		remedy := "check that this member's writes and committed entries are handled and acknowledged"
+		remedy := "check that the application saves and applies each Ready, and calls Advance, or AckAppend and AckApply"
 		if r.log.last() < r.catchUp {
 			remedy = "connect a member that has the missing entries; if the cluster was forced to continue " +
 				"without them, store this member's HardState with CatchUp 0"
 		}
-		r.logger().Error("this voter hears no leader, and may not campaign", "err", err, "remedy", remedy,
+		r.logger().Error("this voter has no contact with a leader, and may not campaign", "err", err, "remedy", remedy,
 			"term", r.term, "applied", r.log.applied, "last", r.log.last(), "catch_up", r.hardState().catchUp)
 	}
 	r.setStalls(&s)
@@ -107,7 +107,7 @@ func (r *raft) messageRefused(m *raftpb.Message, err error) {
 	}
 	s := r.stalls()
 	if s.leader.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), stallReportedAfter) {
-		r.logger().Error("this member keeps refusing messages of a leader", "err", err,
+		r.logger().Error("this member keeps refusing messages from a leader", "err", err,
 			"remedy", "check that the transport delivers each message unchanged, and to the right member and cluster",
 			"term", r.term, "leader", r.lead)
 	}
@@ -118,7 +118,8 @@ func (r *raft) messageRefused(m *raftpb.Message, err error) {
 func (r *raft) rivalHeard(m *raftpb.Message, err error) {
 	s := r.stalls()
 	if s.rival.recur(err, r.clock.now, uint64(r.cfg.ElectionTick), 0) {
-		r.logger().Error("two leaders in one term: the cluster was begun with different peers, or a member lost its vote",
+		r.logger().Error("two leaders in one term: the cluster was bootstrapped with different peer lists, "+
+			"or a member lost its stored vote",
 			"term", r.term, "leader", r.lead, "other", m.From)
 	}
 	r.setStalls(&s)

@@ -25,15 +25,16 @@ type BasicStatus struct {
 	// ConfigVersion counts how often the configuration was set since this member was started.
 	// If it has not changed, Status.Config has not changed either.
 	ConfigVersion uint64
-	// ConfigSettled is true if this member leads, and a majority of the current configuration has
-	// stored the fact that this configuration is committed. Then removed members can be stopped.
-	// ConfigSettled is false in a joint configuration, and becomes false when this leader accepts
-	// another change.
+	// ConfigSettled tells when it is safe to shut down removed members. It is true if this member is the
+	// leader, and a majority of the current configuration has durably recorded that this configuration is
+	// committed. It is false in a joint configuration, and becomes false when this leader accepts another
+	// membership change.
 	ConfigSettled bool
 	// PendingConfIndex is, on a leader, the highest index that may hold a configuration change. Until
 	// that index is applied, the configuration may be out of date, and the leader accepts no change.
 	PendingConfIndex uint64
-	// Lease is true if this leader would answer a read at once, by its lease (Config.LeaseReads).
+	// Lease is true if this member is the leader and holds a valid lease, so that it can serve a read
+	// without contacting a quorum (see Config.LeaseReads).
 	Lease bool
 }
 
@@ -44,12 +45,12 @@ type Status struct {
 	Config *raftpb.ConfState
 	// Progress describes all members, by ascending id. It is nil if this member does not lead.
 	Progress []PeerStatus
-	// CannotCampaign says why this voter may not campaign, if it has heard no leader for more than
-	// five election timeouts. Otherwise it is empty.
+	// CannotCampaign is the reason why this voter is not allowed to start an election. It is set only after
+	// more than five election timeouts without contact with a leader, and is empty otherwise.
 	CannotCampaign string
-	// RefusesLeader is the last error for an append, a heartbeat or a snapshot, if this member has
-	// kept refusing such messages for five election timeouts. It is empty again three election
-	// timeouts after the last refusal.
+	// RefusesLeader is set if this member has kept rejecting a leader's appends, heartbeats or snapshots
+	// with an error for five election timeouts. It holds the most recent error, and is cleared three
+	// election timeouts after the last one.
 	RefusesLeader string
 }
 
@@ -65,12 +66,13 @@ type PeerStatus struct {
 	State progress.State
 	// RecentActive is true if the leader heard from the member since the last quorum check.
 	RecentActive bool
-	// Inflight is the number of unanswered appends, and InflightBytes the bytes of their entries.
+	// Inflight is the number of unacknowledged appends, and InflightBytes the bytes of their entries.
 	Inflight      int
 	InflightBytes uint64
 	// PendingSnapshot is the index of the snapshot that is being sent, or 0.
 	PendingSnapshot uint64
-	// Epoch changes when the member is removed and added again under this leader.
+	// Epoch is a number that this leader assigns to the member. It changes if the member is removed and
+	// added again, so that the leader can ignore responses from before the removal.
 	Epoch uint64
 }
 

@@ -47,9 +47,9 @@ type Storage interface {
 // AppliedStorage is a Storage for a state machine that keeps its state on disk. NewRawNode asks
 // it how far the state machine has applied the log, unless Config.Applied is set.
 //
-// Some programs edit a change before they pass it to ApplyConfChange, so their configurations never fit the log. Such
-// a program must implement AppliedStorage, and leave Config.Applied at 0. NewRawNode then does not compare the
-// stored configuration with the log.
+// Some applications modify a configuration change before they pass it to ApplyConfChange, so their stored
+// configuration does not match the changes in the log. Such an application must implement AppliedStorage,
+// and leave Config.Applied at 0. NewRawNode then does not compare the stored configuration with the log.
 type AppliedStorage interface {
 	Storage
 

@@ -108,7 +108,7 @@ func (r *raft) transferTimedOut() {
 
 func (r *raft) endTransfer(reason string) {
 	err := &TransferError{Target: r.transfer.target, Reason: reason}
-	r.logger().Info("transfer ended", "term", r.term, "err", err)
+	r.logger().Info("leadership transfer ended", "term", r.term, "err", err)
 	r.transfer.results.add(TransferResult{Target: r.transfer.target, Err: err})
 	r.transfer.target = None
 	// settleRemoval appends no entry while a transfer runs. With this flag set, the next flush

@@ -2,8 +2,9 @@ package progress
 
 import "slices"
 
-// Inflights is the window of appends that were sent to one follower and not answered yet, oldest
-// first. Limits bounds their number and bytes. The window's memory is freed only by Rest.
+// Inflights is the flow-control window for one follower: the appends that were sent to it and are not
+// acknowledged yet, oldest first. [Limits] bounds their number and total size. The window keeps its buffer
+// until [Inflights.Rest] frees it.
 type Inflights struct {
 	// w is nil until an append is added. The method Rest resets w to nil if the window is empty.
 	w *window
@@ -21,14 +22,14 @@ type inflight struct {
 	bytes uint64
 }
 
-// Limits holds the maximum size of one follower's window: the number of appends, and the bytes of
-// their entries.
+// Limits bounds the unacknowledged appends to one follower (see [Inflights]): their number, and the total
+// size of their entries in bytes.
 type Limits struct {
 	Msgs  int
 	Bytes uint64
 }
 
-// Count returns the number of unanswered appends.
+// Count returns the number of unacknowledged appends.
 func (in *Inflights) Count() int {
 	if in.w == nil {
 		return 0
@@ -36,7 +37,7 @@ func (in *Inflights) Count() int {
 	return in.w.count
 }
 
-// Bytes returns the total size of the entries in unanswered appends.
+// Bytes returns the total size of the entries in unacknowledged appends.
 func (in *Inflights) Bytes() uint64 {
 	if in.w == nil {
 		return 0
@@ -44,7 +45,7 @@ func (in *Inflights) Bytes() uint64 {
 	return in.w.bytes
 }
 
-// Full reports whether the window has reached one of the limits.
+// Full reports whether the unacknowledged appends have reached the limit on their number or on their size.
 func (in *Inflights) Full(lim Limits) bool {
 	n := in.Count()
 	return n >= lim.Msgs || (n > 0 && in.w.bytes >= lim.Bytes)
@@ -79,14 +80,14 @@ func (in *Inflights) FreeTo(index uint64) {
 	}
 }
 
-// Reset empties the window.
+// Reset forgets all in-flight appends.
 func (in *Inflights) Reset() {
 	if in.w != nil {
 		in.w.start, in.w.count, in.w.bytes = 0, 0, 0
 	}
 }
 
-// Rest frees the memory of an empty window.
+// Rest frees the buffer if no appends are in flight, so that an idle Raft group uses less memory.
 func (in *Inflights) Rest() {
 	if in.Count() == 0 {
 		in.w = nil
@@ -101,7 +102,7 @@ func (w *window) grow() {
 	w.ring, w.start = ring, 0
 }
 
-// At returns the last index and the bytes of the i-th oldest unanswered append, with i < Count.
+// At returns the last index and the bytes of the i-th oldest unacknowledged append, with i < Count.
 func (in *Inflights) At(i int) (last, bytes uint64) {
 	f := in.w.ring[(in.w.start+i)%len(in.w.ring)]
 	return f.last, f.bytes
@@ -116,8 +117,8 @@ func (in Inflights) clone() Inflights {
 	return Inflights{w: &w}
 }
 
-// Sound checks that the appends end at ascending indexes after match and before next, and that
-// Bytes returns their correct total size.
+// Sound is a consistency check. It verifies that the last indexes of the in-flight appends ascend and lie
+// strictly between match and next, and that their sizes add up to Bytes.
 func (in *Inflights) Sound(match, next uint64) bool {
 	var sum uint64
 	for i := range in.Count() {

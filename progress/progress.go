@@ -1,5 +1,5 @@
 // Package progress holds what a leader knows of its followers: up to which index their logs match
-// the leader's, what was sent and not answered yet, and which indexes a quorum has reached. It
+// the leader's, what was sent and not acknowledged yet, and which indexes a quorum has reached. It
 // sends nothing and reads no clock.
 package progress
 
@@ -15,7 +15,7 @@ type State uint8
 const (
 	// Probe: the leader searches for the last entry that both logs share, one append at a time.
 	Probe State = iota
-	// Replicate: the logs match up to Match. The leader sends appends without waiting for answers.
+	// Replicate: the logs match up to Match. The leader sends appends without waiting for responses.
 	Replicate
 	// Snapshot: the follower needs entries that are compacted. A snapshot was sent, and the leader
 	// sends no entries until the transfer has succeeded or failed.
@@ -54,34 +54,38 @@ type Progress struct {
 
 	// RecentActive: the member sent a message since the last quorum check.
 	RecentActive bool
-	// ProbeSent: in state Probe, an append was sent and is not answered yet.
+	// ProbeSent is true if, in state Probe, the leader has sent an append and is waiting for the response.
 	ProbeSent bool
-	// LargeProbe: that append has more than a few bytes of entries, which may still be on their way.
-	// So the probe is repeated without entries.
+	// LargeProbe is true if the append that was sent in state Probe carries more than a few bytes of
+	// entries. They may still be in transit, so the leader leaves them out when it resends the probe.
 	LargeProbe bool
 	// Due: the leader must send an append, perhaps empty, to learn where the follower's log ends.
 	Due bool
 
-	// RepeatAt is a tick of the leader's clock. Until then, a heartbeat response does not make the
-	// leader repeat an append. So the leader repeats at most one append per heartbeat interval.
+	// RepeatAt is the earliest tick of the leader's clock at which a heartbeat response may make the leader
+	// resend an append to this follower. It limits such retransmissions to one per heartbeat interval.
 	RepeatAt uint64
-	// SentCommit is the highest commit index that the appends sent so far let the follower learn.
+	// SentCommit is the highest commit index that the follower can learn from the appends sent to it so
+	// far.
 	SentCommit uint64
-	// With raft.Config.FollowerCommit, Awaited is the highest index for whose commit the follower waits.
-	// Permitted is the highest index that it may commit by itself. UnusedRound is the last round of heartbeats in
-	// which it has shown that it had not done so.
+	// These fields are used only with raft.Config.FollowerCommit, with which the leader may permit a
+	// follower to commit entries on its own. Awaited is the highest index that the follower is waiting to
+	// see committed. Permitted is the highest index that the leader has permitted it to commit. UnusedRound
+	// is the last heartbeat round in which the follower's response showed that it had not used this
+	// permission yet.
 	Awaited, Permitted, UnusedRound uint64
-	// SearchedFrom is where the search in state Probe began: the value of Next after the first
-	// rejection, and 0 before that.
+	// SearchedFrom is the index at which the leader, in state Probe, began to search backwards for the last
+	// entry that both logs share. It is the value of Next after the first rejected append, and 0 before
+	// that.
 	SearchedFrom uint64
 	// PendingSnapshot is the index of the snapshot that was sent. It is 0 outside state Snapshot.
 	PendingSnapshot uint64
 	// Epoch is a number that the leader gives to each member that it adds. If a member is removed
-	// and added again, it gets a new Epoch. So the leader can ignore answers from before the
+	// and added again, it gets a new Epoch. So the leader can ignore responses from before the
 	// removal.
 	Epoch uint64
-	// AckedRound is the number of the last round of heartbeats that the member has answered. A
-	// linearizable read waits until a quorum has answered a new round.
+	// AckedRound is the number of the last heartbeat round that the member has acknowledged. A linearizable
+	// read waits until a quorum has acknowledged a new round.
 	AckedRound uint64
 	// LastHeartbeat is the last heartbeat sent. If the next one has the same contents, the leader
 	// sends this message again instead of creating another.
@@ -142,8 +146,9 @@ func (p *Progress) Acked(index uint64) (advanced bool) {
 //   - hint: the last index at which they may match.
 //   - first: the leader's first entry that is not compacted.
 //
-// Next moves back to hint+1. From the second rejection of a search on, Next may move back further:
-// see leap. If the answer is outdated, Rejected changes nothing and returns false.
+// Next moves back to hint+1. After repeated rejections, Next may move back further, in exponentially
+// growing steps, to save round trips. If the rejection is stale, Rejected changes nothing and returns
+// false.
 func (p *Progress) Rejected(rejected, hint, first uint64) (moved bool) {
 	switch {
 	case rejected <= p.Match:
@@ -187,7 +192,8 @@ func (p *Progress) BecomeProbe() {
 	p.enter(Probe)
 }
 
-// BecomeReplicate starts to send appends without waiting for answers.
+// BecomeReplicate switches to state Replicate, in which the leader sends appends without waiting for
+// responses.
 func (p *Progress) BecomeReplicate() {
 	p.Next = p.Match + 1
 	p.enter(Replicate)

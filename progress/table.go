@@ -47,7 +47,8 @@ func (t Table) Clone() Table {
 	return out
 }
 
-// Rest frees the memory of each member's LastHeartbeat, and of its Inflights if that is empty.
+// Rest reduces the memory of an idle leader. For each member, it frees the cached heartbeat message
+// (LastHeartbeat), and the Inflights buffer if no appends are in flight.
 func (t Table) Rest() {
 	for i := range t {
 		t[i].Inflights.Rest()
@@ -73,7 +74,7 @@ func (t Table) CommittedIndex() uint64 {
 	return min(quorum.Committed(incoming), quorum.Committed(outgoing))
 }
 
-// AckedRound returns the last heartbeat round that a quorum has answered.
+// AckedRound returns the last heartbeat round that a quorum has acknowledged.
 func (t Table) AckedRound() uint64 {
 	return t.quorumOf(func(p *Progress) uint64 { return p.AckedRound })
 }

@@ -302,7 +302,7 @@ func TestNodeTransferTimeoutNamesReason(t *testing.T) {
 		defer cancel()
 		err := leader.TransferLeadership(ctx, 2)
 		require.ErrorIs(t, err, context.DeadlineExceeded)
-		require.ErrorContains(t, err, "2 does not lead yet: it has not caught up, or does not answer")
+		require.ErrorContains(t, err, "to member 2 has not completed: the target has not caught up, or is not responding")
 	})
 }
 
@@ -340,7 +340,7 @@ func TestNodeReadIndexTimeoutNamesReason(t *testing.T) {
 		want string
 	}{
 		{"there is no leader", nil, "no leader is known"},
-		{"the leader does not answer", &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 3}, "leader 2 does not answer"},
+		{"the leader does not answer", &raftpb.Message{Type: raftpb.MsgHeartbeat, From: 2, To: 1, Term: 3}, "leader 2 is not responding"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

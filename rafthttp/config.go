@@ -22,11 +22,11 @@ import (
 // these methods need. Several calls may run at the same time, but none after Stop has returned.
 type Raft interface {
 	// Process passes a message from a peer to the member, as Node.Step does. Process may keep and
-	// change the message. It may wait for room in a queue, because this delays only the stream that
-	// carried the message. It must not wait for a leader, and must return when ctx ends.
+	// change the message. It may block on a full queue, because this delays only the stream that
+	// carried the message. It must not wait for a leader, and must return when ctx is cancelled.
 	//
 	// The Transport counts and logs an error of Process. If the message was a snapshot, its
-	// transfer fails. For any other message, the stream goes on.
+	// transfer fails. For any other message, the stream stays open.
 	Process(ctx context.Context, m *raftpb.Message) error
 	// ReportUnreachable reports that messages to a peer may have been lost. One call can stand for
 	// many messages. It must return soon.
@@ -40,7 +40,8 @@ type Raft interface {
 	IsIDRemoved(id uint64) bool
 }
 
-// SnapshotSink stores the bodies of snapshots that peers send.
+// SnapshotSink stores the bodies of snapshots that peers send. A body is the state machine data that
+// Transport.SendSnapshot streams separately from the Raft message.
 type SnapshotSink interface {
 	// ReceiveSnapshot stores body durably, so that the application finds it when m.Snapshot arrives
 	// in a Ready. ReceiveSnapshot may change m. If it returns nil, the Transport passes m to
@@ -49,7 +50,7 @@ type SnapshotSink interface {
 	// Reading body returns io.EOF only after the last byte, and only if length and checksum are right.
 	// After any other error, ReceiveSnapshot must discard what it has stored and return the error.
 	//
-	// Calls for different senders may run at the same time, but only one for each sender. ctx ends
+	// Calls for different senders may run at the same time, but only one for each sender. ctx is cancelled
 	// when the connection is lost or replaced, the sender is removed, or the Transport stops.
 	ReceiveSnapshot(ctx context.Context, m *raftpb.Message, body io.Reader) error
 }
@@ -86,12 +87,13 @@ type Config struct {
 	// snapshot transfers.
 	Raft Raft
 
-	// Snapshots stores the bodies of incoming snapshots. Default: refuse snapshots with a body.
+	// Snapshots stores the bodies of incoming snapshots: the data that a peer streams with SendSnapshot,
+	// separately from the Raft message. If it is nil, snapshots with a body are refused.
 	Snapshots SnapshotSink
 
-	// AdvertiseURL is the URL at which peers reach this member, in the form that AddPeer takes.
-	// Peers pass it to their AdmitPeer, and try it if the URL that they have fails. Set it if
-	// members may move. Default: none.
+	// AdvertiseURL is the URL at which peers reach this member, in the form that AddPeer accepts.
+	// Peers pass it to their AdmitPeer, and try it if the URL that they have fails. Set it if members'
+	// addresses may change. Default: none.
 	AdvertiseURL string
 
 	// AdmitPeer decides whether to accept a connection from an unknown member: one that is not a
@@ -110,14 +112,14 @@ type Config struct {
 	// certificate (tls.RequireAndVerifyClientCert). Default: plain TCP.
 	TLS *tls.Config
 
-	// OnRemoved is called when a peer answers that this member was removed from the cluster. This
-	// member should then keep running for some more election timeouts before it stops for good: if
+	// OnRemoved is called when a peer reports that this member was removed from the cluster. This
+	// member should then keep running for some more election timeouts before it shuts down: if
 	// the leader fails in that time, the others may still need this member's vote
 	// (docs/core/configuration-changes.md).
 	//
 	// OnRemoved is called once for each peer, and again only if that peer has accepted a connection
-	// since. It must return soon and must not call Stop; it may start a timer, close a channel or
-	// end a context. Default: the refusal only appears in the log and in the Stats.
+	// since. It must return soon and must not call Stop; it may start a timer, close a channel or cancel a
+	// context. Default: the refusal is only logged and shown in Stats.
 	OnRemoved func(by uint64)
 
 	// VerifyPeer checks that the certificate of a connection belongs to the member with that id.
@@ -144,7 +146,7 @@ type Config struct {
 	// snapshots may be larger. Other messages over the limit are dropped, logged, and reported in
 	// StreamStats.LastTooLarge. Default 64 MiB, at most 1 GiB.
 	//
-	// A frame must have room for the largest proposal: set raft.Config.MaxProposalSize to the
+	// MaxFrameSize must be large enough for the largest proposal: set raft.Config.MaxProposalSize to the
 	// result of the method MaxProposalSize.
 	//
 	// MaxFrameSize must also be at least seven times raft.Config.MaxSizePerMsg. The reason is that
@@ -159,11 +161,13 @@ type Config struct {
 	// MaxSnapshotData limits the size of Snapshot.Data in bytes, for sending and receiving. Send
 	// larger state as a body, with SendSnapshot. Default 1 GiB.
 	//
-	// Both sides hold Snapshot.Data in memory. While the data arrive, the receiver may need up to
-	// twice their size. It may receive one snapshot from each peer at the same time.
+	// Both sides hold Snapshot.Data in memory. While the data arrives, the receiver may need up to twice
+	// its size. It may receive one snapshot from each peer at the same time.
 	MaxSnapshotData int
 
-	// QueueLength limits the messages in the queue of each stream, except proposals. Default 4096.
+	// QueueLength limits the number of messages in each send queue. A peer has two: one for appends and
+	// proposals, and one for control messages such as heartbeats. Proposals do not count towards the limit.
+	// Default 4096.
 	QueueLength int
 
 	// QueueBytes limits the memory that entries use in the queue of each stream, in bytes. An empty
@@ -185,8 +189,9 @@ type Config struct {
 	// PingInterval is the time between the pings that each side of a connection sends. Default 1 s.
 	PingInterval time.Duration
 
-	// IdleTimeout is how long a connection stays open if no byte arrives. From version 0.7 or earlier,
-	// each 64 KiB of a message must also arrive within that time. At least 2*PingInterval. Default 5 s.
+	// IdleTimeout is how long a connection stays open if no byte arrives. If the peer runs version 0.7 or
+	// older of this library, each 64 KiB of a message must also arrive within that time. At least
+	// 2*PingInterval. Default 5 s.
 	IdleTimeout time.Duration
 
 	// SnapshotTimeout is how long a receiver waits for the next bytes of a snapshot. Default 1
@@ -278,7 +283,7 @@ func (c *Config) checkIdentity() error {
 func (c *Config) checkLimits() error {
 	switch {
 	case c.MaxFrameSize > maxMaxFrameSize:
-		return fmt.Errorf("%w: MaxFrameSize is %d, more than %d", ErrConfig, c.MaxFrameSize, maxMaxFrameSize)
+		return fmt.Errorf("%w: MaxFrameSize is %d, but must be at most %d", ErrConfig, c.MaxFrameSize, maxMaxFrameSize)
 	case c.IdleTimeout < 2*c.PingInterval:
 		return fmt.Errorf("%w: IdleTimeout %v is less than twice PingInterval %v", ErrConfig, c.IdleTimeout, c.PingInterval)
 	case c.BackoffMax < c.BackoffMin:

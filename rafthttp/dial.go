@@ -16,7 +16,7 @@ import (
 	"github.com/raft/raft/internal/checked"
 )
 
-var errDialTimeout = errors.New("rafthttp: no connection within the time for dialling")
+var errDialTimeout = errors.New("rafthttp: timed out connecting to the peer (Config.DialTimeout)")
 
 // dialAt opens a stream to p at the URL base, within DialTimeout.
 func (t *Transport) dialAt(ctx context.Context, p *peer, base *url.URL, h hello) (*conn, error) {
@@ -120,7 +120,7 @@ func (h hello) exchange(w io.Writer, r *bufio.Reader, base *url.URL) (maxFrame i
 	}
 	resp, err := http.ReadResponse(r, req)
 	if err != nil {
-		return 0, false, fmt.Errorf("reading the answer to the handshake: %w", err)
+		return 0, false, fmt.Errorf("reading the handshake response: %w", err)
 	}
 	defer resp.Body.Close()
 	maxFrame, err = h.checkAnswer(resp)

@@ -69,16 +69,16 @@
 //
 // # Peers that have moved
 //
-// A member that catches up may have an old URL of its leader, and learns the new one only if its
-// answers arrive. So if a peer is connected to this member and its URL fails, the Transport tries
-// the peer's Config.AdvertiseURL, and then the URL at which the peer last answered. The checks of
-// the handshake and of TLS apply there, too. Each new connection begins with the URL from AddPeer.
-// PeerStats.URL shows the one in use. The Transport logs a warning if it uses another URL, or if none has
-// worked for Config.IdleTimeout.
+// A member that catches up may have an old URL of its leader, and learns the new one only if its responses
+// reach the leader. So if a peer is connected to this member and its URL fails, the Transport tries the
+// peer's Config.AdvertiseURL, and then the URL at which the peer last responded. The checks of the handshake
+// and of TLS apply there, too. Each new connection begins with the URL from AddPeer. PeerStats.URL shows
+// the one in use. The Transport logs a warning if it uses another URL, or if none has worked for
+// Config.IdleTimeout.
 //
 // # Handshake
 //
-// The sender sends this request, and waits for the answer:
+// The sender sends this request, and waits for the response:
 //
 //	GET <base path>/raft/v1/stream HTTP/1.1
 //	Connection: Upgrade
@@ -92,13 +92,13 @@
 //	Raft-Checks: crc32c    see Checksums
 //	Raft-Sum: 0123abcd
 //
-// The answer is 101, with Upgrade and the same Raft-Version and Raft-Cluster. In the answer,
-// Raft-From is the member that answers, and Raft-To the one that asked. Raft-Max-Frame is the
-// largest frame that the answering member accepts; members of older versions leave it out. The
-// sender checks all these headers. Any other answer is a refusal: its header Raft-Refused holds the
-// Reason, its body a sentence.
+// The response has status 101, with Upgrade and the same Raft-Version and Raft-Cluster. In the response,
+// Raft-From is the member that responds, and Raft-To the one that asked. Raft-Max-Frame is the largest
+// frame that the responding member accepts; members of older versions leave it out. The sender checks all
+// these headers. Any other response is a refusal: its header Raft-Refused holds the Reason, its body an
+// explanation.
 //
-// A receiver checks Raft-Sum, and then the version, because a later version may give other headers
+// A receiver checks Raft-Sum, and then the version, because a newer version may give other headers
 // another meaning. A sender asks for the lowest version that supports the stream. With TLS, both
 // sides check certificates and call Config.VerifyPeer. A sender opens a second connection for a
 // stream only after it has lost the first. So the receiver then ends the first connection, too.
@@ -112,10 +112,10 @@
 // close the connection after Config.IdleTimeout without a byte. So a broken link is noticed even if
 // there is nothing to send.
 //
-// The receiver sends only pings, until it refuses to go on. Then it says why in a last frame: the
-// Reason, a line feed and a sentence. A length over Config.MaxFrameSize, or a payload that is not a
+// The receiver sends only pings, unless it rejects the stream. Then it says why in a last frame: the
+// Reason, a line feed and an explanation. A length over Config.MaxFrameSize, or a payload that is not a
 // message, ends the connection. A message whose From or To differs from the handshake is refused,
-// but the stream goes on. Only MsgTransferLeader may have another From: the target of the transfer.
+// but the stream stays open. Only MsgTransferLeader may have another From: the target of the transfer.
 //
 // The receiver reads a frame in pieces of 64 KiB, and allocates memory only as they arrive. Without
 // checksums, each piece must arrive within Config.IdleTimeout. A message that would take more than four times
@@ -124,10 +124,10 @@
 // # Checksums
 //
 // Raft-Sum is a CRC-32C of the other Raft- headers, so a proxy must pass all of them unchanged. If the
-// request has it, so does the answer. All later bytes then travel in blocks with checksums, which package
+// request has it, so does the response. All later bytes then travel in blocks with checksums, which package
 // internal/checked describes. Changed, repeated or missing bytes end the connection before Raft sees them.
 // The Transport logs that, and counts it in Stats.Refused, as ReasonGarbage or ReasonSnapshotCorrupt.
-// Connections with version 0.7 or earlier work, but have no checksums.
+// Connections with version 0.7 or older work, but have no checksums.
 //
 // # Snapshots
 //

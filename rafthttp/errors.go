@@ -19,13 +19,13 @@ var (
 	ErrStopped = errors.New("rafthttp: stopped")
 	// ErrTooLarge: a message or a snapshot is over a limit of the Config, here or on the peer.
 	// Sending it again does not help. The error text names the limit.
-	ErrTooLarge = errors.New("rafthttp: too large")
+	ErrTooLarge = errors.New("rafthttp: message or snapshot too large")
 	// ErrRefused: a connection or a message was refused, by this member or by
 	// a peer. The error is a *RefusedError, which holds the reason.
 	ErrRefused = errors.New("rafthttp: refused")
 )
 
-// Reason says why a connection or a message was refused. The answer to a refused handshake carries
+// Reason says why a connection or a message was refused. The response to a refused handshake carries
 // it in the header Raft-Refused.
 type Reason string
 
@@ -38,7 +38,7 @@ const (
 	ReasonVersion Reason = "version"
 	// ReasonWrongCluster: the sender is in another cluster (412).
 	ReasonWrongCluster Reason = "wrong-cluster"
-	// ReasonWrongReceiver: the sender wants to reach another member than this one (421).
+	// ReasonWrongReceiver: the sender addressed its handshake to a different member id (421).
 	ReasonWrongReceiver Reason = "wrong-receiver"
 	// ReasonUnverified: TLS or a certificate is missing, or VerifyPeer refused the sender (401).
 	ReasonUnverified Reason = "unverified"
@@ -60,7 +60,7 @@ const (
 	ReasonForged Reason = "forged-sender"
 	// ReasonMisdirected: a message names another receiver.
 	ReasonMisdirected Reason = "misdirected"
-	// ReasonWrongStream: a message of a type that does not belong on the connection.
+	// ReasonWrongStream: a snapshot arrived on a connection for other messages, or the reverse.
 	ReasonWrongStream Reason = "wrong-stream"
 	// ReasonProcess: Raft.Process returned an error.
 	ReasonProcess Reason = "process"
@@ -82,7 +82,7 @@ type RefusedError struct {
 	By uint64
 	// Status is the HTTP status of a refused handshake, else 0.
 	Status int
-	// Message is a sentence for people.
+	// Message is a human-readable explanation of the refusal.
 	Message string
 }
 

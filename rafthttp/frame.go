@@ -103,7 +103,7 @@ func (f *frameReader) length() (int, error) {
 		return 0, err
 	}
 	if size > uint64(f.max) {
-		return 0, refusal(ReasonFrameTooLarge, "%d bytes are announced, %d is the limit", size, f.max)
+		return 0, refusal(ReasonFrameTooLarge, "an incoming frame of %d bytes exceeds the limit of %d", size, f.max)
 	}
 	return int(size), nil
 }
@@ -127,7 +127,7 @@ func (f *frameReader) uvarint() (uint64, error) {
 			return v, nil
 		}
 	}
-	return 0, refusal(ReasonGarbage, "a length of more than 64 bits")
+	return 0, refusal(ReasonGarbage, "the frame's length prefix overflows 64 bits")
 }
 
 func (f *frameReader) readLarge(size int) ([]byte, error) {
@@ -171,7 +171,8 @@ func decodeMessage(payload []byte, limit int) (*raftpb.Message, error) {
 		return nil, refusal(ReasonGarbage, "%v", err)
 	}
 	if cost > costLimit(limit) {
-		return nil, refusal(ReasonFrameTooLarge, "%d bytes would take %d in memory, %d is the limit", len(payload), cost, costLimit(limit))
+		return nil, refusal(ReasonFrameTooLarge,
+			"decoding a message of %d bytes would take %d bytes in memory, over the limit of %d", len(payload), cost, costLimit(limit))
 	}
 	m := new(raftpb.Message)
 	if err := raftpb.UnmarshalMessage(payload, m); err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/raft/raft/internal/checked"
 )
 
-var errReplaced = errors.New("rafthttp: the sender made a newer connection")
+var errReplaced = errors.New("rafthttp: the sender replaced this connection with a newer one")
 
 // unreadBodyTimeout limits how long the server waits for the body of a refused request. A valid
 // handshake has no body. But if a request announces one, the server tries to read it before closing
@@ -56,7 +56,7 @@ func (t *Transport) serveHandshake(w http.ResponseWriter, r *http.Request) {
 	defer t.release(in)
 	raw, buffered, err := rc.Hijack()
 	if err != nil {
-		err = refusal(ReasonBadRequest, "the server cannot hand over the connection (HTTP/1.1 is needed): %v", err)
+		err = refusal(ReasonBadRequest, "cannot hijack the HTTP connection (HTTP/1.1 is needed): %v", err)
 		t.answerRefusal(w, rc, t.refuse(err, in.from, r.RemoteAddr))
 		return
 	}
@@ -183,7 +183,7 @@ func (t *Transport) acquire(ctx context.Context, h hello) (*inbound, error) {
 		case <-timeout.C:
 			return nil, refusal(ReasonBusy, "an earlier %v connection of member %d has not ended yet", h.kind, h.from)
 		case <-ctx.Done():
-			return nil, refusal(ReasonBusy, "the sender has gone")
+			return nil, refusal(ReasonBusy, "the sender disconnected during the handshake")
 		case <-t.ctx.Done():
 			return nil, refusal(ReasonStopped, "this member is stopping")
 		}
@@ -227,7 +227,7 @@ func (t *Transport) hasInbound(key inboundKey) bool {
 // greet answers the handshake on a connection that was taken over from the server.
 func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn, error) {
 	if early.Buffered() > 0 {
-		return nil, refusal(ReasonBadRequest, "the sender did not wait for the answer to the handshake")
+		return nil, refusal(ReasonBadRequest, "the sender sent data before it received the handshake response")
 	}
 	idle := t.cfg.IdleTimeout
 	if in.kind == kindSnapshot {
@@ -236,7 +236,7 @@ func (t *Transport) greet(raw net.Conn, early *bufio.Reader, in *inbound) (*conn
 	// The first read and write replace the deadlines that the server has set.
 	c := newConn(raw, raw, t.cfg.MaxFrameSize, idle, t.cfg.WriteTimeout)
 	if _, err := c.Write(in.accepted(t.cfg.MaxFrameSize)); err != nil {
-		return nil, fmt.Errorf("answering the handshake: %w", err)
+		return nil, fmt.Errorf("writing the handshake response: %w", err)
 	}
 	if in.checks {
 		c.beginChecks(raw, func() {}) // the error of the read becomes a refusal

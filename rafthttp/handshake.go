@@ -152,7 +152,8 @@ func parseVersion(header http.Header) (int, error) {
 	case err != nil || version == 0:
 		return 0, refusal(ReasonBadRequest, "header %s is %.20q, not a version", headerVersion, text)
 	case version > newestVersion:
-		return 0, refusal(ReasonVersion, "the sender asks for version %d of the protocol, this member speaks version %d: update it first", version, newestVersion)
+		return 0, refusal(ReasonVersion, "the sender asks for version %d of the protocol, "+
+			"this member speaks version %d: upgrade this member first", version, newestVersion)
 	}
 	return int(version), nil
 }
@@ -170,7 +171,7 @@ func parseHello(r *http.Request) (hello, error) {
 		return hello{}, refusal(ReasonBadRequest, "the request does not upgrade to %s", upgradeToken)
 	}
 	if r.ContentLength != 0 {
-		return hello{}, refusal(ReasonBadRequest, "the request has a body")
+		return hello{}, refusal(ReasonBadRequest, "the handshake request must not have a body")
 	}
 	h := hello{bodyIsData: version >= dataVersion, url: r.Header.Get(headerAdvertise), checks: hasChecks(r.Header)}
 	if len(h.url) > maxURLBytes {
@@ -190,7 +191,7 @@ func parseHello(r *http.Request) (hello, error) {
 	}
 	kind := slices.Index(kindNames[:], r.Header.Get(headerStream))
 	if kind < 0 {
-		return hello{}, refusal(ReasonBadRequest, "header %s is %.20q, not a kind of stream", headerStream, r.Header.Get(headerStream))
+		return hello{}, refusal(ReasonBadRequest, "header %s is %.20q, not a known stream type", headerStream, r.Header.Get(headerStream))
 	}
 	h.kind = streamKind(kind)
 	return h, nil
@@ -230,7 +231,7 @@ func (h hello) checkAnswer(resp *http.Response) (maxFrame int, err error) {
 		return 0, checked.ErrGarbled
 	}
 	wrong := func(header, want string) error {
-		return fmt.Errorf("the answer to a handshake has %s %.20q, not %s", header, resp.Header.Get(header), want)
+		return fmt.Errorf("the handshake response has the header %s %.20q, expected %s", header, resp.Header.Get(header), want)
 	}
 	want := h.commonHeader(h.to, h.from)
 	for _, name := range []string{headerVersion, headerCluster, headerFrom, headerTo, "Upgrade"} {
@@ -256,7 +257,7 @@ func (h hello) refusedBy(resp *http.Response) error {
 	}
 	reason := Reason(resp.Header.Get(headerRefused))
 	if reason == "" {
-		return fmt.Errorf("the answer to a handshake is %q, so this is no member: %.200q", resp.Status, text)
+		return fmt.Errorf("the peer's URL does not lead to a Raft member: the handshake response is %q: %.200q", resp.Status, text)
 	}
 	return &RefusedError{Reason: reason, By: h.to, Status: resp.StatusCode, Message: strings.TrimSpace(string(text))}
 }

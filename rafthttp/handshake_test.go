@@ -312,9 +312,9 @@ func TestHandshakeInvalidAnswers(t *testing.T) {
 		{"an invalid limit", strings.Replace(valid, "Raft-Max-Frame: 1000", "Raft-Max-Frame: 0", 1), headerMaxFrame},
 		{"another protocol", strings.Replace(valid, "raft-stream", "websocket", 1), "Upgrade"},
 		{"a web server", "HTTP/1.1 200 OK\r\nContent-Length: 5\r\n\r\nhello", "200 OK"},
-		{"no HTTP", "220 mail.example ESMTP\r\n", "reading the answer"},
-		{"no answer", "", "reading the answer"},
-		{"an answer that is too long", "HTTP/1.1 101 Switching Protocols\r\nX: " + strings.Repeat("x", 2*maxAnswerBytes), "reading the answer"},
+		{"no HTTP", "220 mail.example ESMTP\r\n", "reading the handshake response"},
+		{"no answer", "", "reading the handshake response"},
+		{"an answer that is too long", "HTTP/1.1 101 Switching Protocols\r\nX: " + strings.Repeat("x", 2*maxAnswerBytes), "reading the handshake response"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := newCluster(t, false).start(1, "")

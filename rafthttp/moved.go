@@ -27,7 +27,8 @@ func (t *Transport) dial(ctx context.Context, p *peer, h hello) (*conn, error) {
 	for _, other := range t.otherURLs(p, base) {
 		if c, otherErr := t.dialAt(ctx, p, other, h); otherErr == nil {
 			t.log.logByKey(slog.LevelWarn, fmt.Sprintf("moved %d", p.id),
-				"a peer answers only at another URL; unless this member is catching up, correct the URL",
+				"a peer is unreachable at its configured URL, but responds at another URL; "+
+					"unless this member is still catching up on the log, correct the URL",
 				"peer", p.id, "url", base.String(), "answers_at", other.String(), "err", err)
 			p.detour.Store(&detour{failed: base.String(), used: other.String()})
 			return c, nil
@@ -73,7 +74,8 @@ func (w *streamWriter) warnIfOneWay(wasConnected bool, err error) {
 		w.oneWaySince = time.Now()
 	case time.Since(w.oneWaySince) > w.t.cfg.IdleTimeout:
 		w.t.log.logByKey(slog.LevelWarn, fmt.Sprintf("one way %d", w.p.id),
-			"a peer reaches this member, but gets no answers: check the peer's URL, its AdvertiseURL and the firewall",
+			"a peer can connect to this member, but this member cannot connect back: "+
+				"check the peer's URL, its AdvertiseURL and the firewall",
 			"peer", w.p.id, "url", w.p.base().String(), "err", err)
 	}
 }

@@ -64,7 +64,7 @@ func TestOldURLOfConnectedPeer(t *testing.T) {
 				}
 				require.Equal(t, tt.reached, a.Connected(2))
 				if !tt.reached {
-					require.Contains(t, log.String(), "gets no answers")
+					require.Contains(t, log.String(), "cannot connect back")
 					return
 				}
 				a.Send([]*raftpb.Message{heartbeat(1), snapshotOf(5)})

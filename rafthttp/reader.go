@@ -90,11 +90,11 @@ func (t *Transport) process(in *inbound, m *raftpb.Message) error {
 func (t *Transport) checkMessage(in *inbound, m *raftpb.Message) error {
 	switch {
 	case m.To != t.cfg.ID:
-		return refusal(ReasonMisdirected, "%v is for member %d", m.Type, m.To)
+		return refusal(ReasonMisdirected, "message %v is for member %d, not for this member", m.Type, m.To)
 	case m.From != in.from && m.Type != raftpb.MsgTransferLeader: // in MsgTransferLeader, From names the target
-		return refusal(ReasonForged, "%v is from member %d", m.Type, m.From)
+		return refusal(ReasonForged, "message %v claims to be from member %d, which did not open this connection", m.Type, m.From)
 	case (m.Type == raftpb.MsgSnap) != (in.kind == kindSnapshot):
-		return refusal(ReasonWrongStream, "%v came on a %v stream", m.Type, in.kind)
+		return refusal(ReasonWrongStream, "message %v is not allowed on a %v stream", m.Type, in.kind)
 	}
 	return nil
 }

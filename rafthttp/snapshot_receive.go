@@ -66,9 +66,10 @@ func (t *Transport) checkSnapshot(in *inbound, h snapshotHeader) error {
 	case size > t.cfg.MaxSnapshotData:
 		return refusal(ReasonSnapshotTooLarge, "the snapshot's Data has %d bytes, %d is the limit (MaxSnapshotData)", size, t.cfg.MaxSnapshotData)
 	case h.size > t.cfg.MaxSnapshotSize:
-		return refusal(ReasonSnapshotTooLarge, "a body of %d bytes is announced, %d is the limit", h.size, t.cfg.MaxSnapshotSize)
+		return refusal(ReasonSnapshotTooLarge,
+			"a snapshot body of %d bytes is announced, but the limit is %d (MaxSnapshotSize)", h.size, t.cfg.MaxSnapshotSize)
 	case h.hasBody && t.cfg.Snapshots == nil:
-		return refusal(ReasonSnapshotSink, "this member has no sink for the bodies of snapshots")
+		return refusal(ReasonSnapshotSink, "this member has no sink to store the snapshot's body: Config.Snapshots is not set")
 	}
 	return nil
 }
@@ -77,7 +78,8 @@ func (t *Transport) checkSnapshot(in *inbound, h snapshotHeader) error {
 func (t *Transport) checkData(h snapshotHeader) error {
 	switch {
 	case h.msg.Snapshot == nil || len(h.msg.Snapshot.Data) > 0 || !h.hasBody || h.size < 0:
-		return refusal(ReasonGarbage, "a snapshot whose Data is the body must name its size, and have no other Data")
+		return refusal(ReasonGarbage, "invalid snapshot header: if Snapshot.Data is streamed separately, "+
+			"the header must declare its size, and the message must hold a snapshot without Data")
 	case h.size > int64(t.cfg.MaxSnapshotData):
 		return refusal(ReasonSnapshotTooLarge, "the snapshot's Data has %d bytes, %d is the limit (MaxSnapshotData)", h.size, t.cfg.MaxSnapshotData)
 	}
@@ -90,5 +92,5 @@ func sinkError(body *snapshotBody, err error) error {
 	if refused, ok := errors.AsType[*RefusedError](body.err); ok {
 		return refused
 	}
-	return refusal(ReasonSnapshotSink, "storing the body failed: %v", err)
+	return refusal(ReasonSnapshotSink, "storing the snapshot's body failed: %v", err)
 }

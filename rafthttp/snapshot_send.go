@@ -151,7 +151,7 @@ func (t *Transport) sendSnapshot(ctx context.Context, p *peer, out outgoingSnaps
 	}
 	p.snapshots.pause(ctx)
 	if out.size > t.cfg.MaxSnapshotSize {
-		return fmt.Errorf("%w: a body of %d bytes is over the limit of %d (MaxSnapshotSize)", ErrTooLarge, out.size, t.cfg.MaxSnapshotSize)
+		return fmt.Errorf("%w: a snapshot body of %d bytes is over the limit of %d (MaxSnapshotSize)", ErrTooLarge, out.size, t.cfg.MaxSnapshotSize)
 	}
 	if size := len(out.msg.GetSnapshot().GetData()); size > t.cfg.MaxSnapshotData {
 		return fmt.Errorf("%w: Snapshot.Data of %d bytes is over the limit of %d (MaxSnapshotData)", ErrTooLarge, size, t.cfg.MaxSnapshotData)
@@ -208,7 +208,7 @@ func (s *snapshotSender) send(h snapshotHeader, body io.Reader) error {
 			return err
 		}
 		if h.size >= 0 && size != h.size {
-			return fmt.Errorf("rafthttp: the snapshot's body has %d bytes, not %d", size, h.size)
+			return fmt.Errorf("rafthttp: the snapshot's body has %d bytes, not %d as declared", size, h.size)
 		}
 	}
 	return s.write(appendPayload([]byte{0}, snapshotTrailer(size, s.sum)))

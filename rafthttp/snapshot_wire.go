@@ -126,15 +126,15 @@ func (b *snapshotBody) nextChunk() ([]byte, error) {
 	case len(chunk) == 0:
 		return nil, b.finish()
 	case b.sawShortChunk:
-		return nil, refusal(ReasonSnapshotCorrupt, "a chunk follows a short one")
+		return nil, refusal(ReasonSnapshotCorrupt, "the snapshot's body continues after a partial chunk, which must be the last one")
 	}
 	b.sawShortChunk = len(chunk) < chunkBytes
 	b.size += int64(len(chunk))
 	switch {
 	case b.size > b.limit:
-		return nil, refusal(ReasonSnapshotTooLarge, "the body is larger than %d bytes", b.limit)
+		return nil, refusal(ReasonSnapshotTooLarge, "the snapshot's body is larger than the limit of %d bytes", b.limit)
 	case b.announced >= 0 && b.size > b.announced:
-		return nil, refusal(ReasonSnapshotCorrupt, "the body is larger than the %d bytes announced", b.announced)
+		return nil, refusal(ReasonSnapshotCorrupt, "the snapshot's body is larger than the %d bytes announced", b.announced)
 	}
 	b.sum.Write(chunk)
 	return chunk, nil
@@ -147,9 +147,10 @@ func (b *snapshotBody) finish() error {
 	case err != nil:
 		return snapshotCut(b.size, err)
 	case !bytes.Equal(trailer, snapshotTrailer(b.size, b.sum)):
-		return refusal(ReasonSnapshotCorrupt, "size or checksum of the body, %d bytes, differ from those that the sender has announced", b.size)
+		return refusal(ReasonSnapshotCorrupt,
+			"the received snapshot body (%d bytes) does not match the sender's size or checksum", b.size)
 	case b.announced >= 0 && b.size != b.announced:
-		return refusal(ReasonSnapshotCorrupt, "the body has %d bytes, %d are announced", b.size, b.announced)
+		return refusal(ReasonSnapshotCorrupt, "the snapshot's body has %d bytes, but the sender announced %d", b.size, b.announced)
 	}
 	return io.EOF
 }

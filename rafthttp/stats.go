@@ -69,7 +69,8 @@ type StreamStats struct {
 
 // SnapshotStats counts the snapshot transfers between this member and one peer.
 type SnapshotStats struct {
-	// Sending and Receiving report whether there is a transfer now.
+	// Sending and Receiving report whether a snapshot is currently being sent to the peer, or received from
+	// it.
 	Sending, Receiving bool
 	// Sent counts the successful transfers to the peer, and SendFailed the failed ones. SendBusy
 	// counts those failures that occurred because another transfer was running. SentBytes counts

@@ -17,7 +17,7 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Path is the path of the handshake below a peer's base URL.
+// Path is the HTTP path, relative to a peer's base URL, at which the peer accepts Raft connections.
 const Path = "/raft/v1/stream"
 
 // Transport carries messages between this member and its peers. All methods can run concurrently.
@@ -44,7 +44,7 @@ type Transport struct {
 }
 
 // New returns a Transport without peers. The caller serves Handler at the address that the
-// peers know, and finally calls Stop. An error matches ErrConfig.
+// peers know, and calls Stop when it is done. If the Config is invalid, the error matches ErrConfig.
 func New(cfg Config) (*Transport, error) {
 	cfg, err := cfg.withDefaults()
 	if err != nil {
@@ -94,7 +94,7 @@ func (t *Transport) AddPeer(id uint64, url string) error {
 }
 
 // UpdatePeer changes the URL of a peer. If the URL differs from the old one, the Transport connects
-// to the peer again. A snapshot transfer goes on over the old connection. An error matches
+// to the peer again. A snapshot transfer in progress continues over the old connection. An error matches
 // ErrUnknownPeer, ErrURL or ErrStopped.
 func (t *Transport) UpdatePeer(id uint64, url string) error {
 	u, err := parseURL(url, t.cfg.TLS != nil)
@@ -136,7 +136,7 @@ func (t *Transport) RemovePeer(id uint64) {
 // Send queues messages for the members named in To, in order, and returns at once. Do not change
 // the messages afterwards, because the Transport reads them until they are written. If Send cannot
 // queue a message, it drops and counts it, and Raft.ReportUnreachable reports the loss.
-// Appends may overtake a backlog of proposals. Dropped proposals also cause a warning in the log.
+// Appends may overtake a backlog of proposals. Dropped proposals are also logged as a warning.
 //
 // For a MsgSnap, Send acts like SendSnapshot without a body. Snapshot.Data may exceed
 // Config.MaxFrameSize, but not Config.MaxSnapshotData.
@@ -219,8 +219,9 @@ func (t *Transport) Handler() http.Handler {
 	return mux
 }
 
-// Connected reports whether Send queues messages for the peer instead of dropping them. This is so
-// while both permanent streams are connected, and also during the first attempt to connect.
+// Connected reports whether Send queues messages for the peer instead of dropping them. That is the case
+// while both long-lived connections to the peer (for appends, and for control messages) are up, and also
+// during the first attempt to connect.
 func (t *Transport) Connected(id uint64) bool {
 	p, ok := t.known(id)
 	return ok && p.writers[kindControl].is(queueOpen) && p.writers[kindBulk].is(queueOpen)

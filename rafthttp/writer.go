@@ -339,7 +339,7 @@ func logFailure(log *slog.Logger, err error) {
 	case ok && refused.Reason == ReasonRemoved:
 		log.Error("this member was removed from the cluster, the peer refuses it", "detail", refused.Message)
 	case ok && refused.Reason == ReasonFrameTooLarge:
-		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than here", "detail", refused.Message)
+		log.Error("the peer refuses a message that is too large: its MaxFrameSize is smaller than this member's", "detail", refused.Message)
 	case ok:
 		log.Warn("the peer refuses this member", "reason", refused.Reason, "detail", refused.Message)
 	default:

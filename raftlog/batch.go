@@ -10,9 +10,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Batch collects records of any number of groups. The log writes these records together. The zero
-// value is empty and ready for use. Do not change a batch while it is being written. Afterwards,
-// Reset empties it, so that its memory can be used again.
+// Batch collects updates (records), such as entries and hard states, for any number of Raft groups.
+// Log.Write writes them atomically. The zero value is empty and ready for use. Do not change a batch while
+// it is being written. Afterwards, Reset empties it, so that its memory can be used again.
 //
 // If a method returns an error, the batch stays as it was.
 type Batch struct {
@@ -89,7 +89,8 @@ func (t groupTail) after(snap *raftpb.Snapshot, entries []*raftpb.Entry) (groupT
 	if snap != nil {
 		index := snap.GetMetadata().GetIndex()
 		if have := max(t.snapshot, t.start); have > 0 && index <= have {
-			return t, fmt.Errorf("install a snapshot at %d, have %d: %w", index, have, raft.ErrSnapOutOfDate)
+			return t, fmt.Errorf("cannot install a snapshot at index %d: the log is snapshotted or compacted up to %d: %w",
+				index, have, raft.ErrSnapOutOfDate)
 		}
 		t.start = index
 		t.last = index
@@ -100,11 +101,12 @@ func (t groupTail) after(snap *raftpb.Snapshot, entries []*raftpb.Entry) (groupT
 	}
 	first := entries[0].GetIndex()
 	if first > t.last+1 || first <= t.start {
-		return t, fmt.Errorf("entries from %d do not fit to the log [%d, %d]", first, t.start+1, t.last)
+		return t, fmt.Errorf("entries from index %d would leave a gap or overwrite compacted entries: "+
+			"the log holds [%d, %d]", first, t.start+1, t.last)
 	}
 	for i, e := range entries {
 		if e.GetIndex() != first+uint64(i) {
-			return t, fmt.Errorf("entry %d where entry %d belongs", e.GetIndex(), first+uint64(i))
+			return t, fmt.Errorf("entries are not consecutive: got index %d, want %d", e.GetIndex(), first+uint64(i))
 		}
 	}
 	t.last = first + uint64(len(entries)) - 1
@@ -127,12 +129,12 @@ func inOneRecord(entries []*raftpb.Entry) int {
 // CreateSnapshot adds a snapshot of the state after the entry with this index. That entry must be
 // durable. Once the batch is written, Group.Snapshot returns the snapshot with its data, and
 // InitialState returns its configuration. The data should be small, such as a file name, because
-// the log stores them. The entries stay in the log until Compact removes them.
+// the log stores it. The entries stay in the log until Compact removes them.
 //
-// cs is the configuration after that entry, as returned by ApplyConfChange. nil or an empty one means
-// that it is unchanged since the last snapshot or SetConfState, written or not. A member cannot
-// restart without a configuration, unless the program supplies it in an InitialState of its own.
-// So Log.Write logs a warning for a first snapshot that has none, unless SetConfState or
+// cs is the configuration after that entry, as returned by ApplyConfChange. If cs is nil or empty, the
+// configuration of the last snapshot or SetConfState call is used, even if its batch is not written yet. A
+// member cannot restart without a configuration, unless the application supplies it by overriding
+// InitialState. So Log.Write logs a warning for a first snapshot that has none, unless SetConfState or
 // Group.SetApplied was called before the write.
 //
 // The error is:
@@ -141,11 +143,12 @@ func inOneRecord(entries []*raftpb.Entry) int {
 //   - raft.ErrUnavailable if the index lies after LastIndex.
 func (b *Batch) CreateSnapshot(g *Group, index uint64, cs *raftpb.ConfState, data []byte) error {
 	if index <= g.tail.snapshot {
-		return fmt.Errorf("raftlog: group %d: create a snapshot at %d, have %d: %w", g.id, index, g.tail.snapshot, raft.ErrSnapOutOfDate)
+		return fmt.Errorf("raftlog: group %d: cannot create a snapshot at index %d, the latest is at %d: %w",
+			g.id, index, g.tail.snapshot, raft.ErrSnapOutOfDate)
 	}
 	term, err := g.Term(index)
 	if err != nil {
-		return fmt.Errorf("raftlog: group %d: create a snapshot at %d: %w", g.id, index, err)
+		return fmt.Errorf("raftlog: group %d: cannot create a snapshot at index %d: %w", g.id, index, err)
 	}
 	inherits := isEmptyConf(cs)
 	conf := confState{index: index, conf: proto.CloneOf(cs)}
@@ -186,7 +189,7 @@ func (b *Batch) Compact(g *Group, index uint64) error {
 		err = raft.ErrCompacted
 	}
 	if err != nil {
-		return fmt.Errorf("raftlog: group %d: compact up to %d: %w", g.id, index, err)
+		return fmt.Errorf("raftlog: group %d: cannot compact up to index %d: %w", g.id, index, err)
 	}
 	b.mustAdd(g, &record{kind: kindCompact, at: entryID{term: term, index: index}})
 	g.tail.start = index
@@ -214,15 +217,15 @@ func (b *Batch) SetConfState(g *Group, index uint64, cs *raftpb.ConfState) error
 	return b.addSnapshot(g, entryID{term: meta.Term, index: meta.Index}, added.inheritor.Data, conf, true)
 }
 
-// SetNote stores any data as the group's note. The new note replaces the last one. A received
-// snapshot does not remove the note. The log keeps the data in memory, so they should be small, and
-// must not be changed.
+// SetNote stores the group's note: arbitrary application metadata, which Group.Note returns. It replaces
+// the previous note. Installing a snapshot does not remove the note. The log keeps the data in memory, so
+// it should be small, and must not be modified.
 func (b *Batch) SetNote(g *Group, data []byte) error {
 	return b.add(g, &record{kind: kindNote, note: data})
 }
 
 // Remove removes the group with all its data. Do not use the Group afterwards. After the write,
-// Log.Group returns a new, empty group for the same number.
+// Log.Group returns a new, empty group for the same id.
 func (b *Batch) Remove(g *Group) {
 	if !g.removed {
 		b.mustAdd(g, &record{kind: kindRemove})

@@ -32,13 +32,13 @@
 // # Errors
 //
 // After a failed write or sync, the log writes nothing more, and every later write returns the same
-// error. Close the log, and open it again. But a lack of room or of file descriptors only makes it
-// refuse writes for a while: see ErrFull.
+// error. Close the log, and open it again. But if it runs out of disk space or file descriptors, it only
+// refuses writes temporarily: see ErrFull.
 //
 // # Files
 //
 // frame.go, record.go and entries.go define the format, which format.go describes. recover.go
 // reads the log's files at start, room.go makes and recycles them, move.go empties old ones, and mark.go
-// notices missing and shortened ones. stall.go and reserve.go get the log through failures that pass.
+// notices missing and shortened ones. stall.go and reserve.go handle transient failures.
 // parts.go writes large frames, and confs.go finds the configuration for an index.
 package raftlog

@@ -10,9 +10,9 @@ import (
 	"github.com/raft/raft/raftpb"
 )
 
-// Dump writes the content of a log's files to w, as text for people. It changes nothing and
-// takes no lock. It reports damage, and continues after it. It returns ErrDamaged if there was
-// damage, or the error of a failed read or write.
+// Dump writes the content of a log's files to w, as human-readable text. It changes nothing and takes no
+// lock. It reports corrupt data, and continues after it. It returns ErrDamaged if it found corruption, or
+// the error of a failed read or write.
 func Dump(w io.Writer, dir string, opts Options) error {
 	opts.FS = cmp.Or[FS](opts.FS, osFS{readOnly: true})
 	opts, err := opts.withDefaults()
@@ -183,9 +183,9 @@ func (d *dump) frames(f *file, content []byte, end int64, last bool) {
 		case later == 0 && last:
 			d.print("%10d  end", stop)
 		case later == 0:
-			d.damage(stop, "no frame up to the end of the file, at %d", end)
+			d.damage(stop, "no valid data from here to the end of the file, at offset %d", end)
 		default:
-			d.damage(stop, "no frame, but another one follows at %d", later)
+			d.damage(stop, "invalid data here; the next frame begins at offset %d", later)
 		}
 		at = later
 		if at == 0 {
@@ -221,7 +221,7 @@ func (d *dump) record(r *record, at position) {
 			text = fmt.Sprintf("in file %d: %d groups", c.file, len(c.groups))
 		}
 	case kindLost:
-		text = "because of damage: " + decodeDamage(d.log.dir, r.note).Error()
+		text = "because of corruption: " + decodeDamage(d.log.dir, r.note).Error()
 	}
 	d.print("%10d  group %d: %s", at.offset, r.group, strings.TrimSpace(r.kind.String()+" "+text))
 }

@@ -62,7 +62,7 @@ func TestDump(t *testing.T) {
 	fs.Flip(name, 4200, 1)
 	text.Reset()
 	require.ErrorIs(t, raftlog.Dump(&text, dir, options(fs)), raftlog.ErrDamaged)
-	require.Contains(t, text.String(), "      4192  DAMAGED: no frame, but another one follows at 4240\n      4256  group 1: compact")
+	require.Contains(t, text.String(), "      4192  DAMAGED: invalid data here; the next frame begins at offset 4240\n      4256  group 1: compact")
 	require.ErrorIs(t, raftlog.Dump(&text, "elsewhere", options(fs)), raftlog.ErrNotLog)
 }
 

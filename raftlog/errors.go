@@ -12,31 +12,31 @@ var (
 	ErrClosed = errors.New("raftlog: the log is closed")
 	// ErrNotLog: the directory holds something other than a log.
 	ErrNotLog = errors.New("raftlog: not the directory of a log")
-	// ErrFull: there is no room for new entries. Nothing was written; write the same batches again
+	// ErrFull: there is no disk space for new entries. Nothing was written; write the same batches again
 	// later. Batches without entries may still fit, so that groups can be compacted. The error also
 	// matches ErrFull if the log cannot open its next file; its text then names the cause.
 	ErrFull = errors.New("raftlog: the disk is full")
-	// ErrOrder: the call has written nothing, for one of these reasons:
+	// ErrOrder: batches were passed to Log.Write out of order. Nothing was written, for one of these reasons:
 	//   - a batch was already written;
 	//   - a batch has records of a group whose earlier batch is not written yet;
 	//   - a batch has records of a removed group.
 	ErrOrder = errors.New("raftlog: batches out of order")
-	// ErrRemoved: the group was removed. Log.Group returns a new Group for the same number.
+	// ErrRemoved: the group was removed. Log.Group returns a new Group for the same id.
 	ErrRemoved = errors.New("raftlog: the group was removed")
 	// ErrTooLarge: the batches hold more than 1 GiB together. Nothing was written.
-	ErrTooLarge = errors.New("raftlog: too much for one write")
-	// ErrDamaged: the log has lost durable data. Each *DamageError matches this error and
+	ErrTooLarge = errors.New("raftlog: the batches exceed the limit of 1 GiB for one write")
+	// ErrDamaged: the log is corrupt, or has lost durable data. Each *DamageError matches this error and
 	// raft.ErrDataLoss.
-	ErrDamaged = errors.New("raftlog: damaged")
+	ErrDamaged = errors.New("raftlog: the log is corrupt")
 )
 
-// DamageError says where a log is damaged.
+// DamageError says where a log is corrupt or is missing data.
 type DamageError struct {
 	// File is the path of the file.
 	File string
-	// Offset is the position in the file where the damage begins.
+	// Offset is the byte offset in the file at which the corruption begins.
 	Offset int64
-	// Reason says in words what is wrong.
+	// Reason is a human-readable description of the corruption.
 	Reason string
 }
 

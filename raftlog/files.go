@@ -67,7 +67,7 @@ func (fs *files) drop(number uint32) {
 	f.references--
 	fs.references--
 	if f.references < 0 {
-		panic(fmt.Sprintf("raftlog: file %d has %d references", number, f.references))
+		panic(fmt.Sprintf("raftlog: log file %d has a negative reference count: %d", number, f.references))
 	}
 }
 

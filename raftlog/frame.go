@@ -50,9 +50,9 @@ func appendFileHeader(b []byte, h fileHeader) []byte {
 }
 
 // ErrVersion: the log was written by a newer version of this package.
-var ErrVersion = errors.New("raftlog: the format is newer than this program")
+var ErrVersion = errors.New("raftlog: the log's format is newer than this binary supports")
 
-var errFileHeader = errors.New("the header of the file is damaged")
+var errFileHeader = errors.New("the file header is corrupt")
 
 func decodeFileHeader(b []byte) (fileHeader, error) {
 	if len(b) < fileHeaderSize || !bytes.HasPrefix(b, []byte(magic)) {

@@ -9,12 +9,12 @@ import (
 
 // FS is the file system that a Log uses. Tests and simulators can use their own. All names begin
 // with the directory passed to Open. Only SyncDir is also called for the parent of that directory.
-// If List says that the directory is missing, Open also lists, makes and syncs those above it.
+// If List says that the directory is missing, Open also lists, creates and syncs its ancestors.
 //
 // The log relies on these rules. When Sync or SyncDir succeeds, all earlier changes of that file or
 // directory are durable. Until then, a power failure may undo any of these changes, even a part of
 // one. A write changes only its own bytes. A rename is done completely or not at all. SyncDir returns
-// syscall.EMFILE or ENFILE only if it could not begin.
+// syscall.EMFILE or ENFILE only if it failed before it started to sync.
 type FS interface {
 	// MkdirAll makes the directory and its parents, if they are missing.
 	MkdirAll(dir string) error
@@ -58,8 +58,8 @@ type lockedError struct {
 func (e *lockedError) Error() string {
 	who, remedy := "another process", "stop it first"
 	if e.readers {
-		who = "a reader, such as an export"
-		remedy = "wait until that has ended"
+		who = "a read-only user, such as an export"
+		remedy = "wait for it to finish"
 	} else if e.pid == os.Getpid() {
 		who, remedy = "this process", "close it first"
 	} else if e.pid != 0 {

@@ -45,7 +45,7 @@ type groupTail struct {
 	snapshot uint64 // the index of the last snapshot, or 0 if there is none
 }
 
-// ID returns the number of the group.
+// ID returns the group's id, as passed to Log.Group.
 func (g *Group) ID() uint64 { return g.id }
 
 // SetApplied says that a state machine with its own storage on disk has applied all entries up to
@@ -59,7 +59,8 @@ func (g *Group) SetApplied(i uint64) error {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	if err := g.check(i); err != nil {
-		return fmt.Errorf("raftlog: group %d: applied up to %d, the log is [%d, %d]: %w", g.id, i, g.start.index+1, g.index.last, err)
+		return fmt.Errorf("raftlog: group %d: the applied index %d is outside the log's range [%d, %d]: %w",
+			g.id, i, g.start.index+1, g.index.last, err)
 	}
 	g.applied = i
 	g.setsConfs.Store(true)
@@ -136,8 +137,8 @@ func (g *Group) Term(i uint64) (uint64, error) {
 
 // Snapshot implements raft.Storage. It returns the last snapshot that was received or created, with
 // its data. The error is raft.ErrSnapshotTemporarilyUnavailable if there is no snapshot, or if
-// Compact has removed entries after it. Tell these apart before a restart: after that error, the
-// log holds all commands only if FirstIndex is 1.
+// Compact has removed entries after it. If you get this error at a restart, check FirstIndex: the state
+// machine can be rebuilt from the log alone only if FirstIndex is 1.
 func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -151,13 +152,12 @@ func (g *Group) Snapshot() (*raftpb.Snapshot, error) {
 }
 
 // Entries implements raft.Storage. Recent entries come from memory, and older ones from the
-// files. The error is a *DamageError if a file holds wrong bytes. After a read that has only
-// failed, a later call may succeed.
+// files. The error is a *DamageError if a file is corrupt. After an I/O error, a later call may succeed.
 //
 // The log cannot reuse a file while entries in it are needed but unreadable, so it may grow meanwhile.
 func (g *Group) Entries(lo, hi, maxBytes uint64) ([]*raftpb.Entry, error) {
 	if lo > hi {
-		return nil, fmt.Errorf("raftlog: group %d: entries in [%d, %d)", g.id, lo, hi)
+		return nil, fmt.Errorf("raftlog: group %d: invalid entry range [%d, %d)", g.id, lo, hi)
 	}
 	for {
 		entries, whole, err := g.read(lo, hi, maxBytes)
@@ -317,7 +317,7 @@ func (s *groupState) apply(files *files, r *record, at position) {
 		s.note = r.note
 		s.hold(files, stateNote, at.file)
 	default:
-		panic(fmt.Sprintf("raftlog: apply a record of %v", r.kind))
+		panic(fmt.Sprintf("raftlog: cannot apply a record of unexpected type %v", r.kind))
 	}
 }
 

@@ -18,27 +18,29 @@ import (
 
 // Options configure a Log. The zero value is a safe choice.
 type Options struct {
-	// FileSize is the size of a file in bytes, from 64 KiB to 1 GiB. 0 means 16 MiB. The first
+	// FileSize is the size of each log file (segment) in bytes, from 64 KiB to 1 GiB. 0 means 16 MiB. The first
 	// files of a log are smaller. FileSize may be different at each Open.
 	FileSize int64
-	// OnWrite, if set, gets the duration of each write and its sync. It must return quickly, and not use the log.
+	// OnWrite, if set, is called with the duration of each write, including its sync. It must return
+	// quickly, and not use the log.
 	OnWrite func(time.Duration)
 	// CacheSize is the number of bytes of entries that all groups together keep in memory for
 	// reading. 0 means 64 MiB. Older entries are read from the files.
 	CacheSize int64
-	// Logger logs damage, failures, and the progress of Open. nil means slog.Default().
+	// Logger logs corruption, failures, and the progress of Open. nil means slog.Default().
 	Logger *slog.Logger
-	// OnDamage is called if the log finds during a write that a group has lost data. It must return
-	// soon, and must not use the log.
+	// OnDamage is called if the log finds during a write that a group has lost data to corruption. It must
+	// return quickly, and must not use the log.
 	//
-	// If OnDamage is nil, Open returns a *DamageError for any damage that it finds. If OnDamage is
+	// If OnDamage is nil, Open returns a *DamageError for any corruption that it finds. If OnDamage is
 	// set, only the groups that have lost data become unusable, and Group.Err returns the reason.
 	// But Open still returns a *DamageError if it cannot tell which groups have lost data.
 	OnDamage func(*Group)
 
 	// FS is the file system; nil means that of the operating system.
 	FS FS
-	// ID is the id of a new log. It never changes. 0 means a random id.
+	// ID is the identifier that Open stores in the log if it creates one; Log.ID returns it. The id of an
+	// existing log never changes. 0 means a random id.
 	ID uint64
 	// Synchronous makes writes wait while the log prepares its next file. By default, a goroutine
 	// prepares the file in the background. Simulators set Synchronous to repeat a run exactly.
@@ -69,7 +71,7 @@ func (o Options) withDefaults() (Options, error) {
 	return o, nil
 }
 
-// Log is the log of all groups in one directory.
+// Log is a write-ahead log that stores the Raft logs of any number of groups in one directory.
 type Log struct {
 	opts  Options
 	dir   string
@@ -99,7 +101,7 @@ type Log struct {
 // ID returns the id of the log, which it got when it was created: see Options.ID.
 func (l *Log) ID() uint64 { return l.id }
 
-// Groups returns the numbers of all groups that have data, in ascending order.
+// Groups returns the ids of all groups that have data, in ascending order.
 func (l *Log) Groups() []uint64 {
 	l.mu.Lock()
 	groups := slices.Collect(maps.Values(l.groups))
@@ -114,8 +116,8 @@ func (l *Log) Groups() []uint64 {
 	return ids
 }
 
-// Has reports whether the group with this number has data, even if the data are damaged. Unlike
-// Log.Group, Has never adds a group.
+// Has reports whether the group with this id has data, even if the data is corrupt. Unlike Log.Group, Has
+// never adds a group.
 func (l *Log) Has(id uint64) bool {
 	l.mu.Lock()
 	g := l.groups[id]
@@ -123,7 +125,7 @@ func (l *Log) Has(id uint64) bool {
 	return g != nil && !g.empty()
 }
 
-// Group returns the group with this number. If there is none, it adds a new, empty one. Further
+// Group returns the Raft group with this id. If there is none, it adds a new, empty one. Further
 // calls return the same *Group until the group is removed.
 func (l *Log) Group(id uint64) *Group {
 	l.mu.Lock()
@@ -136,12 +138,12 @@ func (l *Log) Group(id uint64) *Group {
 	return g
 }
 
-// Settled reports whether the log has written all of the group's records that were added to
-// batches. It ignores the records of CreateSnapshot and SetConfState. Records in a batch that the
-// log has refused count as unwritten.
+// Settled reports whether the group has no pending writes: every record that was added to a Batch for it
+// has been written. Records from CreateSnapshot and SetConfState are ignored. Records in a batch that
+// Log.Write has rejected, for example with ErrFull, are still pending.
 //
-// Do not start another raft.RawNode with the group before Settled returns true. No other goroutine
-// may use the group during the call.
+// Do not start another raft.RawNode on the group before Settled returns true. No other goroutine may use
+// the group during the call.
 func (l *Log) Settled(g *Group) bool {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -150,10 +152,10 @@ func (l *Log) Settled(g *Group) bool {
 	return g.added == g.written && (g.lost || g.tail.start == g.start.index)
 }
 
-// Withdraw deletes a group's records from batches that the log has refused, so that the group can
-// be removed. It returns true if no other records of the group wait to be written. No other
-// goroutine may use the group or the batches during the call. Afterwards, use the group only for
-// Batch.Remove.
+// Withdraw deletes a group's records from batches that Write has rejected, for example with ErrFull, so
+// that the group can be removed without writing them first. It returns true if no other records of the
+// group wait to be written. No other goroutine may use the group or the batches during the call.
+// Afterwards, use the group only for Batch.Remove.
 func (l *Log) Withdraw(g *Group, batches ...*Batch) bool {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -176,7 +178,7 @@ func (l *Log) fail(err error) error {
 	defer l.mu.Unlock()
 	if l.err == nil {
 		l.err = fmt.Errorf("raftlog: the log has stopped: %w", err)
-		l.opts.Logger.Error("The log has stopped", "dir", l.dir, "error", err)
+		l.opts.Logger.Error("The Raft log has stopped accepting writes after an error", "dir", l.dir, "error", err)
 	}
 	return l.err
 }
@@ -255,7 +257,8 @@ func claim(batches []*Batch) error {
 			}
 			if r.sequence != r.owner.written+1 {
 				unclaim(batches, done)
-				return fmt.Errorf("%w: group %d: a record is number %d, want %d", ErrOrder, r.group, r.sequence, r.owner.written+1)
+				return fmt.Errorf("%w: group %d: a record has sequence number %d, want %d",
+					ErrOrder, r.group, r.sequence, r.owner.written+1)
 			}
 			r.owner.written++
 			r.owner.removalWritten = r.kind == kindRemove
@@ -283,7 +286,7 @@ func unclaim(batches []*Batch, n int) {
 func (l *Log) writeFrame(batches []*Batch) error {
 	f := l.files.current()
 	if l.stall.named != nil {
-		panic(fmt.Sprintf("raftlog: file %d gets a frame after the next file has got its name", f.number))
+		panic(fmt.Sprintf("raftlog: write to log file %d after the rotation to the next file has begun", f.number))
 	}
 	var header [frameHeaderSize]byte
 	all := append([]*Batch{&l.ownBatch}, batches...)
@@ -373,7 +376,7 @@ func severalGroups(batches []*Batch) bool {
 	return false
 }
 
-// ReleaseMemory releases the memory that is kept for the next write. Call it now and then, so that
+// ReleaseMemory releases the memory that is kept for the next write. Call it periodically, so that
 // an idle log takes little memory. During a write it does nothing, so it never waits for the disk.
 // Group.ReleaseMemory releases the entries of a group.
 func (l *Log) ReleaseMemory() {
@@ -433,7 +436,7 @@ func (l *Log) publish(b *Batch, at position) (end position) {
 			found := r.kind == kindLost && r.owner.Err() == nil
 			l.apply(r.owner, &r.record, at)
 			if found {
-				l.opts.Logger.Error("A group has lost data", "group", r.group, "error", r.owner.Err())
+				l.opts.Logger.Error("A group has lost data because the Raft log is corrupt", "group", r.group, "error", r.owner.Err())
 				l.opts.OnDamage(r.owner)
 			}
 			if r.lacksConf && !r.owner.setsConfs.Load() {

@@ -75,11 +75,11 @@ func (f *file) checkSize(content []byte, stop int64) *DamageError {
 	damage := &DamageError{File: f.name, Offset: f.size}
 	switch {
 	case f.size < f.mark.size:
-		damage.Reason = fmt.Sprintf("the file is cut short: it had %d bytes", f.mark.size)
+		damage.Reason = fmt.Sprintf("the file is truncated: it previously had %d bytes", f.mark.size)
 	case f.size < firstFrame:
-		damage.Reason = "the file is cut short within its first page"
+		damage.Reason = "the file is truncated within its first page"
 	case f.mark.size == 0 && content != nil && f.seal.framesAreCut(content, stop):
-		damage.Reason = fmt.Sprintf("the file is cut short: the frame at %d is incomplete", stop)
+		damage.Reason = fmt.Sprintf("the file is truncated: the frame at offset %d is incomplete", stop)
 	default:
 		return nil
 	}
@@ -158,7 +158,8 @@ func (l *Log) markDirectory() error {
 	f, err := l.opts.FS.Open(filepath.Join(l.dir, createdName), true)
 	if err != nil {
 		// Open must work on a full disk. The next Open tries again.
-		l.opts.Logger.Warn("The log cannot mark its directory", "dir", l.dir, "error", err)
+		l.opts.Logger.Warn("Cannot create the marker file that is used to detect deleted Raft log files; the next Open tries again",
+			"dir", l.dir, "error", err)
 		return nil
 	}
 	if err := errors.Join(f.Sync(), f.Close()); err != nil {

@@ -255,7 +255,7 @@ func TestCutOlderFile(t *testing.T) {
 			fs.Truncate(filesOf(t, fs, ".log")[0], tt.length)
 
 			_, err = raftlog.Open(dir, options(fs))
-			require.ErrorContains(t, err, "cut short")
+			require.ErrorContains(t, err, "truncated")
 			log, err = raftlog.Open(dir, withOnDamage(fs))
 			require.NoError(t, err)
 			require.Equal(t, tt.lost, log.Group(1).Err() != nil)

@@ -19,8 +19,8 @@ import (
 //
 // The error is ErrLocked if the log is already open, ErrNotLog if the directory holds something
 // else, and ErrVersion if a newer version of this package wrote the log. It is a *DamageError
-// if durable data are lost, or if a file is missing or cut short. A read that fails is no
-// damage: Open returns its error, and a later Open finds all data.
+// if durable data is corrupt or lost, or if a file is missing or truncated. An I/O error during a read is
+// not treated as corruption: Open returns that error, and a later Open finds all data.
 func Open(dir string, opts Options) (*Log, error) {
 	opts, err := opts.withDefaults()
 	if err != nil {

@@ -44,7 +44,7 @@ type missingLock string
 // Close fails if a writer has come.
 func (name missingLock) Close() error {
 	if _, err := os.Stat(string(name)); err == nil {
-		return fmt.Errorf("%w: it was opened for writing while it was read: close it, and read it again (%s)", ErrLocked, name)
+		return fmt.Errorf("%w: a writer opened the log while it was being read: close the writer, and read the log again (%s)", ErrLocked, name)
 	}
 	return nil
 }

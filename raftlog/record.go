@@ -139,7 +139,7 @@ func appendRecord(b []byte, r *record) ([]byte, error) {
 	case kindNote, kindCount, kindLost, kindSums:
 		return append(binary.AppendUvarint(b, uint64(len(r.note))), r.note...), nil
 	default:
-		panic(fmt.Sprintf("raftlog: write a record of %v", r.kind))
+		panic(fmt.Sprintf("raftlog: cannot write a record of unexpected type %v", r.kind))
 	}
 }
 
@@ -168,7 +168,7 @@ func uvarintSize(n uint64) int {
 	return size
 }
 
-var errRecord = errors.New("not a record")
+var errRecord = errors.New("invalid log record")
 
 // recordHeader is the part of a record before its body.
 type recordHeader struct {
@@ -230,7 +230,7 @@ func decodeRecord(b []byte, r *record) (size int, err error) {
 	case kindSums: // the body is not copied, because no caller stores a record of kindSums
 		r.note = body
 	default:
-		err = fmt.Errorf("unknown record: %v", h.kind)
+		err = fmt.Errorf("unknown record type: %v", h.kind)
 	}
 	return h.size, err
 }

@@ -78,7 +78,8 @@ func (l *Log) readHeader(number uint32) (fileHeader, *file, error) {
 	case err != nil:
 		err = fmt.Errorf("raftlog: %s: %w", name, err)
 	case h.number != number || l.id != 0 && h.log != l.id:
-		err = &DamageError{File: name, Reason: fmt.Sprintf("it is file %d of log %016x", h.number, h.log)}
+		err = &DamageError{File: name, Reason: fmt.Sprintf("misplaced file: its header says that it is file %d of log %016x",
+			h.number, h.log)}
 	}
 	if err != nil {
 		return h, nil, errors.Join(err, f.file.Close())
@@ -138,7 +139,7 @@ func (l *Log) readFiles(retired []uint32) error {
 			l.opts.Logger.Info("Reading the log", "dir", l.dir, "done", done, "of", total)
 		}
 	}
-	panic("raftlog: no file is the current one")
+	panic("raftlog: recovery did not reach the active log file")
 }
 
 // reportEvery is the number of bytes after which Open logs its progress.
@@ -160,9 +161,9 @@ func (l *Log) readFrames(f *file, b []byte) (stop, last int64, err error) {
 		damage := &DamageError{File: f.name, Offset: stop}
 		at = f.seal.nextFrameHeader(b, stop)
 		if at > 0 {
-			damage.Reason = fmt.Sprintf("no valid frame is here, but there was a durable one before the frame at %d was written", at)
+			damage.Reason = fmt.Sprintf("invalid data that is not a torn final write: a later write follows at offset %d", at)
 		} else if f != l.files.current() && stop != f.end {
-			damage.Reason = fmt.Sprintf("the file ends at %d, and no frame is here", f.end)
+			damage.Reason = fmt.Sprintf("no valid data here, but the file's records should end at offset %d", f.end)
 		} else {
 			return stop, last, nil
 		}
@@ -276,7 +277,7 @@ func (l *Log) checkGroups() error {
 		g.setsConfs.Store(len(g.confs) > 0)
 	}
 	if damage != nil {
-		l.opts.Logger.Error("Some groups have lost data", "groups", lost, "error", damage)
+		l.opts.Logger.Error("Some groups have lost data because the Raft log is corrupt", "groups", lost, "error", damage)
 	}
 	return nil
 }

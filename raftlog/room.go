@@ -119,7 +119,7 @@ func (l *Log) makeRoom(size int, n need) error {
 // file; further copying would free no more room.
 func (l *Log) maxRoomSteps() int { return 3 * (len(l.files.list) + 2) }
 
-var errNoGain = errors.New("the disk is full, and moving records within the log frees no more room")
+var errNoGain = errors.New("the disk is full, and rewriting the log's files frees no more disk space")
 
 // findSpare gets a spare file. It takes a file that no group needs, or else makes a new one. If the
 // disk is full, it copies the needed records out of the oldest file, and takes that file.
@@ -157,8 +157,9 @@ func (l *Log) release() error {
 	return nil
 }
 
-// Shrink deletes the files that no group needs, except for two spare ones. Otherwise the log frees files only with its
-// next write, and keeps six, or about as many as it uses if the disk has much room.
+// Shrink frees disk space now: it deletes the log files that no group needs any more, except for two that
+// it keeps for reuse. Without Shrink, the log frees files only during its next write, and keeps more of
+// them for reuse: six, or about as many as are in use if there is plenty of free disk space.
 func (l *Log) Shrink() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -222,12 +223,13 @@ func (s *spares) clearFull() {
 	s.pause = 0
 }
 
-// Full returns nil as long as the log can grow. Otherwise, it returns an error that matches ErrFull
-// and names the directory. The caller must then accept no new entries. Full returns the error
-// before writes fail, so there is still room for entries that the caller has already accepted.
+// Full reports whether the log is running out of disk space. It returns nil as long as the log can grow.
+// Otherwise, it returns an error that matches ErrFull and names the directory, and the caller must stop
+// accepting new entries. Full returns the error before writes fail, so there is still space for the entries
+// that the caller has already accepted.
 //
-// Full returns nil again after a compaction has freed enough room, or after MakeRoom has found room
-// on the disk. A lack of file descriptors is reported in the same way, and also ends with MakeRoom.
+// Full returns nil again after a compaction has freed enough space, or after MakeRoom has found free disk
+// space. Running out of file descriptors is reported in the same way, and is also cleared by MakeRoom.
 func (l *Log) Full() error {
 	if full := l.spares.full.Load(); full != nil {
 		return full
@@ -235,7 +237,9 @@ func (l *Log) Full() error {
 	return nil
 }
 
-// MakeRoom tries to get room for the log to grow. It returns what Full would return afterwards.
+// MakeRoom tries to obtain disk space so that a full log can grow again. It returns what [Log.Full] would
+// return afterwards: nil, or an error that matches ErrFull. If the log has failed or is closed, it returns
+// that error.
 func (l *Log) MakeRoom() error {
 	l.writing.Lock()
 	defer l.writing.Unlock()
@@ -454,7 +458,7 @@ func (l *Log) prepareSpare() {
 	case made := <-l.spares.made: // never ready if no file is being made
 		if err := l.spares.take(made); err != nil {
 			if l.Full() == nil {
-				l.opts.Logger.Warn("The log cannot prepare a spare file", "dir", l.dir, "error", err)
+				l.opts.Logger.Warn("The Raft log cannot preallocate a file for future writes", "dir", l.dir, "error", err)
 			}
 			l.spares.pause = pauseAfterFailure
 			_ = l.spares.setFull(l.dir, err) // Full returns this error from now on

@@ -114,7 +114,7 @@ func (l *Log) takeBack(size int, cause error) error {
 	return withCause(f.file.Sync(), cause)
 }
 
-var errFrameStays = errors.New("the failed write cannot be undone")
+var errFrameStays = errors.New("the failed write to the log file cannot be undone")
 
 // withCause returns the passingError cause if err is nil, and otherwise an error that stops the log.
 func withCause(err, cause error) error {

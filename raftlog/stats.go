@@ -15,13 +15,14 @@ type Stats struct {
 	// Waiting is how long the current write has taken so far, or 0 if there is none. If the write
 	// needs a new file, Waiting begins at 0 again when that file is ready.
 	Waiting time.Duration
-	// Size is the size of the log's files in bytes, without spare files.
+	// Size is the size of the log's files in bytes, excluding the unused files that SpareSize counts.
 	Size int64
 	// SpareSize is the size in bytes of the files that the log keeps for reuse, or could not delete yet.
 	// See [Log.Shrink]. It is 0 with Options.ReadOnly.
 	SpareSize int64
-	// Synced says how far the durable records reach. It grows with each write, and no restart or crash lowers
-	// it. So a value that is lower than an earlier one shows an older copy of the log. It is no size.
+	// Synced is the position in the log up to which records are durable. It is only for comparisons, and is
+	// not a size. It increases with each write, and never decreases, even after a restart or crash. So if
+	// it is lower than a value seen before, the log's files were replaced with an older copy.
 	Synced uint64
 }
 

@@ -61,7 +61,7 @@ func (w *walk) next() (h recordHeader, encoded []byte, err error) {
 	}
 	h, ok := decodeRecordHeader(head)
 	if !ok {
-		return h, nil, w.damage("no record begins here, and entries are missing")
+		return h, nil, w.damage("invalid record header: log entries are missing")
 	}
 	if h.size > largePiece { // a damaged size must not make the walk allocate up to 1 GiB
 		size, err := w.file.file.Size()
@@ -88,7 +88,7 @@ func (w *walk) nextFrame() error {
 		return err
 	}
 	if size, ok := w.file.seal.frameSize(header, w.offset); !ok || size == 0 {
-		return w.damage("no frame begins here, and entries are missing")
+		return w.damage("invalid frame header: log entries are missing")
 	}
 	w.offset += frameHeaderSize
 	return nil
@@ -173,7 +173,7 @@ func (f *file) readOn(group uint64, s span, end uint64, rd *reading) error {
 			err = rd.take(&r, s.term, end)
 		}
 		if err != nil {
-			return &DamageError{File: f.name, Offset: start, Reason: "an entry is damaged"}
+			return &DamageError{File: f.name, Offset: start, Reason: "a log entry is corrupt"}
 		}
 	}
 	return nil

@@ -31,7 +31,7 @@ type submitted struct {
 	alone bool
 }
 
-// NewWriter starts the goroutine of a Writer. Close ends it.
+// NewWriter returns a Writer for the log, and starts its goroutine. Call Close to stop it.
 func NewWriter(log *Log) *Writer {
 	w := &Writer{log: log, done: make(chan struct{})}
 	w.wake.L = &w.mu
@@ -48,8 +48,9 @@ func (w *Writer) Submit(b *Batch, done func(error)) {
 	w.submit(submitted{batch: b, done: done}, true)
 }
 
-// SubmitAlone is like Submit, but the batch gets a write of its own. A write never spans two files. So large batches
-// that are written together can leave up to half of each file unused.
+// SubmitAlone is like Submit, but the batch is written by itself instead of being combined with other
+// queued batches. Use it for large batches, to save disk space: each write must fit into a single log file,
+// so combining large batches can leave up to half of each file unused.
 func (w *Writer) SubmitAlone(b *Batch, done func(error)) {
 	w.submit(submitted{batch: b, done: done, alone: true}, true)
 }
@@ -57,7 +58,8 @@ func (w *Writer) SubmitAlone(b *Batch, done func(error)) {
 // maxSubmitDelay is how long a batch from SubmitLater waits for other batches.
 const maxSubmitDelay = 2 * time.Millisecond
 
-// SubmitLater is like Submit, but the write is delayed until the next Submit, by at most 2 ms.
+// SubmitLater is like Submit, for a batch that is not urgent. The batch waits up to 2 ms for the next
+// Submit, so that both can share one write and sync.
 func (w *Writer) SubmitLater(b *Batch, done func(error)) {
 	w.submit(submitted{batch: b, done: done}, false)
 }
@@ -86,7 +88,7 @@ func (w *Writer) submitDelayEnds() {
 	w.wake.Signal()
 }
 
-// Close writes all submitted batches, and ends the goroutine. It does not close the log.
+// Close writes all submitted batches, and stops the Writer's goroutine. It does not close the log.
 func (w *Writer) Close() {
 	w.mu.Lock()
 	w.closed = true

@@ -16,8 +16,8 @@ const (
 )
 
 // AppendEntry appends the encoding of e to b, and returns the longer slice. It appends EntrySize
-// bytes, the same bytes as proto.MarshalOptions.MarshalAppend. Only fields of later versions need
-// reflection.
+// bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf reflection, except for
+// unknown fields written by newer versions.
 func AppendEntry(b []byte, e *Entry) []byte {
 	if e == nil {
 		return b
@@ -62,8 +62,8 @@ const (
 )
 
 // AppendMessage appends the encoding of m to b, and returns the longer slice. It appends
-// MessageSize bytes, the same bytes as proto.MarshalOptions.MarshalAppend. Only snapshots and
-// fields of later versions need reflection, and only they can cause an error.
+// MessageSize bytes, the same bytes as proto.MarshalOptions.MarshalAppend. It avoids protobuf reflection,
+// except for snapshots and for unknown fields written by newer versions. Only those can cause an error.
 func AppendMessage(b []byte, m *Message) ([]byte, error) {
 	if m.Snapshot != nil || m.unknownFields != nil {
 		return proto.MarshalOptions{}.MarshalAppend(b, m)

@@ -11,7 +11,7 @@ func IsLocalMsg(t MessageType) bool {
 	}
 }
 
-// IsResponseMsg reports whether messages of type t are answers to a message of the receiver.
+// IsResponseMsg reports whether messages of type t are responses, such as MsgAppResp.
 // For an unknown type, the result is false.
 func IsResponseMsg(t MessageType) bool {
 	switch t {

@@ -39,7 +39,7 @@ func (c *ConfChangeV2) LeavesJoint() bool {
 }
 
 // DecodeConfChange decodes the change in a committed entry. It returns an error if the entry
-// has another type or its data are malformed.
+// has another type or its data is malformed.
 func DecodeConfChange(e *Entry) (ConfChangeI, error) {
 	var cc ConfChangeI
 	switch e.GetType() {

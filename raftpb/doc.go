@@ -12,7 +12,9 @@
 // # Fields by message type
 //
 // Every message has type, from and to, and the sender's term, unless the table says otherwise. All
-// other fields are zero, and the receiver ignores them.
+// other fields are zero, and the receiver ignores them. Local messages are never sent over the network. A
+// permit is the leader's permission for a follower to commit entries on its own: see
+// raft.Config.FollowerCommit.
 //
 //	type                fields, and what they mean
 //	MsgHup              local; none
@@ -23,8 +25,8 @@
 //	MsgApp              index, logTerm: the entry before the first one sent;
 //	                    entries; commit: the leader's commit index; epoch;
 //	                    no_ack: the receiver is known to have stored the entries,
-//	                    and only answers to reject the append;
-//	                    follower_commit: a permit, without entries or an answer: the
+//	                    and only responds to reject the append;
+//	                    follower_commit: a permit, without entries or a response: the
 //	                    receiver may commit up to index, as far as its log is durable
 //	MsgAppResp          accepted: index: the last index that matches the leader's
 //	                    log and is durable;
@@ -65,7 +67,7 @@
 //	MsgTimeoutNowRefused  epoch
 //
 // etcd's raft does not know epoch, no_ack, follower_commit, MsgTimeoutNowRefused, the reject of MsgReadIndexResp,
-// and the committed change in votes. It does not send them, and it answers every append, even one
+// and the committed change in votes. It does not send them, and it responds to every append, even one
 // with no_ack. The field "vote" is only for messages that this library does not use.
 package raftpb
 

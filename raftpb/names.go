@@ -1,6 +1,6 @@
 package raftpb
 
-// These are the generated constants without their prefix.
+// These are short names for the generated enum constants, such as EntryNormal for EntryType_EntryNormal.
 const (
 	EntryNormal       = EntryType_EntryNormal
 	EntryConfChange   = EntryType_EntryConfChange

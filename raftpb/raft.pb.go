@@ -82,9 +82,9 @@ func (EntryType) EnumDescriptor() ([]byte, []int) {
 type MessageType int32
 
 const (
-	// Local: start an election.
+	// A local message, never sent over the network: start an election.
 	MessageType_MsgHup MessageType = 0
-	// Local: a heartbeat is due.
+	// A local message, never sent over the network: the leader's heartbeat is due.
 	MessageType_MsgBeat MessageType = 1
 	// Entries to append, from a client or forwarded to the leader.
 	MessageType_MsgProp MessageType = 2
@@ -98,26 +98,28 @@ const (
 	MessageType_MsgSnap          MessageType = 7
 	MessageType_MsgHeartbeat     MessageType = 8
 	MessageType_MsgHeartbeatResp MessageType = 9
-	// Local: the transport could not reach a member.
+	// A local message, never sent over the network: the transport could not reach a member.
 	MessageType_MsgUnreachable MessageType = 10
-	// Local: the transport reports whether a snapshot arrived.
+	// A local message, never sent over the network: the transport reports whether a snapshot arrived.
 	MessageType_MsgSnapStatus MessageType = 11
-	// Local: the leader checks that it still hears from a quorum (thesis §6.2).
+	// A local message, never sent over the network: the leader checks that a quorum is still active
+	// (thesis §6.2).
 	MessageType_MsgCheckQuorum MessageType = 12
-	// To the leader: hand leadership to the member named in from (thesis §3.10).
+	// Asks the leader to transfer leadership to the member in the From field (thesis §3.10).
 	MessageType_MsgTransferLeader MessageType = 13
-	// From the leader: campaign at once (thesis §3.10).
+	// Sent by the leader to the target of a leadership transfer: start an election now (thesis §3.10).
 	MessageType_MsgTimeoutNow MessageType = 14
-	// To the leader: asks for the index of a read (thesis §6.4).
+	// Asks the leader for the commit index that a linearizable read must wait for (thesis §6.4).
 	MessageType_MsgReadIndex     MessageType = 15
 	MessageType_MsgReadIndexResp MessageType = 16
 	// Asks whether the receiver would grant a vote (thesis §9.6).
 	MessageType_MsgPreVote     MessageType = 17
 	MessageType_MsgPreVoteResp MessageType = 18
-	// Local: the follower forgets its leader, so that it can grant votes.
+	// A local message, never sent over the network: the follower forgets its leader, so that it can
+	// grant votes.
 	MessageType_MsgForgetLeader MessageType = 23
-	// To the leader: the target of a transfer refuses to campaign. Only members of this
-	// library send it.
+	// Tells the leader that the target of a leadership transfer refuses to campaign. It is an extension
+	// of this library: etcd's raft does not send it.
 	MessageType_MsgTimeoutNowRefused MessageType = 100
 )
 
@@ -204,10 +206,10 @@ const (
 	// A single change takes effect directly. Several go through a joint configuration,
 	// which the leader leaves automatically.
 	ConfChangeTransition_ConfChangeTransitionAuto ConfChangeTransition = 0
-	// Always through a joint configuration, which the leader leaves automatically.
+	// The change always goes through a joint configuration, which the leader leaves automatically.
 	ConfChangeTransition_ConfChangeTransitionJointImplicit ConfChangeTransition = 1
-	// Always through a joint configuration. The application leaves it with an empty
-	// ConfChangeV2.
+	// The change always goes through a joint configuration. The application leaves it by proposing an
+	// empty ConfChangeV2.
 	ConfChangeTransition_ConfChangeTransitionJointExplicit ConfChangeTransition = 2
 )
 
@@ -497,7 +499,8 @@ type Message struct {
 	// The receiver of this append need not acknowledge it, because the leader knows that
 	// the logs match. It must still reject the append if they do not.
 	NoAck bool `protobuf:"varint,101,opt,name=no_ack,json=noAck,proto3" json:"no_ack,omitempty"`
-	// Set only with raft.Config.FollowerCommit. The table of messages has its meaning for each type.
+	// Set only if raft.Config.FollowerCommit is enabled, which lets a follower commit entries before
+	// the leader does. Its meaning depends on the message type: see the table in the package comment.
 	FollowerCommit bool      `protobuf:"varint,102,opt,name=follower_commit,json=followerCommit,proto3" json:"follower_commit,omitempty"`
 	To             uint64    `protobuf:"varint,2,opt,name=to,proto3" json:"to,omitempty"`
 	From           uint64    `protobuf:"varint,3,opt,name=from,proto3" json:"from,omitempty"`
@@ -510,8 +513,9 @@ type Message struct {
 	RejectHint     uint64    `protobuf:"varint,11,opt,name=reject_hint,json=rejectHint,proto3" json:"reject_hint,omitempty"`
 	Context        []byte    `protobuf:"bytes,12,opt,name=context,proto3" json:"context,omitempty"`
 	Vote           uint64    `protobuf:"varint,13,opt,name=vote,proto3" json:"vote,omitempty"`
-	// The number that the leader gave to this membership of the follower. Answers
-	// repeat it, so the leader can ignore those from before a removal. 0 if unknown.
+	// A number that the leader assigns to a follower. It changes if the follower is removed and added
+	// again. Responses echo it, so the leader can ignore responses that were sent before the removal. 0
+	// if unknown.
 	Epoch         uint64 `protobuf:"varint,100,opt,name=epoch,proto3" json:"epoch,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -659,17 +663,19 @@ func (x *Message) GetEpoch() uint64 {
 	return 0
 }
 
-// HardState must be durable before the messages that depend on it leave.
+// HardState is the state that a member persists besides its log, such as its term and vote. It must
+// be durable before the messages that depend on it are sent.
 type HardState struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Term   uint64                 `protobuf:"varint,1,opt,name=term,proto3" json:"term,omitempty"`
 	Vote   uint64                 `protobuf:"varint,2,opt,name=vote,proto3" json:"vote,omitempty"`
 	Commit uint64                 `protobuf:"varint,3,opt,name=commit,proto3" json:"commit,omitempty"`
-	// Grows after a restart, before the member's first read through its leader. So the
-	// ids of these reads never repeat.
+	// A counter that keeps the ids of ReadIndex requests unique across restarts. After a restart, the
+	// member increases it before it sends its first such request to the leader.
 	Incarnation uint64 `protobuf:"varint,100,opt,name=incarnation,proto3" json:"incarnation,omitempty"`
-	// A commit index that a leader sent while this log ended before it. Until the log
-	// reaches it, this member does not campaign, because its configuration may be outdated.
+	// The index up to which this member must catch up: a commit index, received from a leader, that was
+	// beyond the end of this member's log. Until the log reaches that index, this member does not
+	// campaign, because its configuration may be outdated.
 	CatchUp       uint64 `protobuf:"varint,101,opt,name=catch_up,json=catchUp,proto3" json:"catch_up,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache

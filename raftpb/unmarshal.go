@@ -10,8 +10,9 @@ import (
 )
 
 // UnmarshalMessage decodes b into m, which must be empty. The result is the same as that of
-// proto.Unmarshal. Only snapshots and fields of later versions need reflection. m does not refer
-// to b: the data of all small entries are copied into one new slice, and the others each into its own.
+// proto.Unmarshal, but it avoids protobuf reflection, except for snapshots and for unknown fields written
+// by newer versions. m shares no memory with b: the data of all small entries is copied into one new slice,
+// and each larger entry gets its own.
 func UnmarshalMessage(b []byte, m *Message) error {
 	var own []byte
 	var slab []Entry
@@ -121,9 +122,9 @@ func entryField(b []byte) int {
 	return 1 + n + int(length)
 }
 
-// UnmarshalEntry decodes b into e, which must be empty. The result is the same as that of
-// proto.Unmarshal. Only fields of later versions need reflection. The data of e are a part of b, so
-// do not change b afterwards.
+// UnmarshalEntry decodes b into e, which must be empty. The result is the same as that of proto.Unmarshal,
+// but it avoids protobuf reflection, except for unknown fields written by newer versions. e.Data points
+// into b, so do not modify b afterwards.
 func UnmarshalEntry(b []byte, e *Entry) error {
 	for rest := b; len(rest) > 0; {
 		tag := rest[0]

@@ -19,7 +19,7 @@ import (
 
 const usage = `usage: raftlog dump DIR
 
-Prints all records of the log in DIR, a line each, and says what is damaged and where.
+Prints all records of the log in DIR, one per line, and reports any corruption and its location.
 `
 
 func main() { os.Exit(run(os.Args[1:], os.Stdout, os.Stderr)) }

@@ -91,7 +91,7 @@ func runDemo(ctx context.Context, port int) error {
 func checkDemoFlags() (err error) {
 	flag.Visit(func(f *flag.Flag) {
 		if f.Name != "demo" && f.Name != "port" {
-			err = fmt.Errorf("-%s is for a single member: leave it out, or leave out -demo", f.Name)
+			err = fmt.Errorf("-%s is for a single member, and cannot be combined with -demo", f.Name)
 		}
 	})
 	return err

@@ -80,7 +80,8 @@ func (m *demoMember) start() error {
 
 func (m *demoMember) startError() error {
 	lines, _ := os.ReadFile(m.logPath()) // the error is of use without them, too
-	return fmt.Errorf("member %d has stopped while it started. If its port is taken, choose others with -port. Its log:\n%s", m.id, lines)
+	return fmt.Errorf("member %d exited during startup. If its port is in use, choose other ports with -port. "+
+		"Its output:\n%s", m.id, lines)
 }
 
 func (m *demoMember) hasExited() bool {

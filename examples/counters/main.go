@@ -74,14 +74,15 @@ func (c Counters) Restore(r io.Reader) error {
 func main() {
 	isDemo := flag.Bool("demo", false, "run three members with temporary data, and print what to try")
 	id := flag.Uint64("id", 1, "the `number` of this member: 1, 2 or 3, or a higher one for a member that joins later")
-	port := flag.Int("port", 7000, "member n listens for the other members on this `port` + n, and for clients on the port 1000 above")
+	port := flag.Int("port", 7000, "base `port`: member n listens on port+n for other members, and on port+n+1000 for clients")
 	dir := flag.String("dir", "counters-data", "the `directory` for the data of all members")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot whenever the log has grown by this many `bytes` (default: 8 MiB)")
-	address := flag.String("address", "", "on a machine of its own: the `address` at which the other members reach this one. -dir is then for this member alone")
-	peers := flag.String("peers", "", "with -address: the `addresses` of all members, with commas")
-	nonVoter := flag.Bool("non-voter", false, "join without a vote")
-	clients := flag.String("http", "", "the `address` for clients and operators (default: see -port)")
-	certificates := flag.String("tls", "", "the `directory` with the files of raftctl certs, for members and clients")
+	address := flag.String("address", "", "the `address` at which other members reach this one, if each runs on its own server; "+
+		"-dir is then the data directory of this member only")
+	peers := flag.String("peers", "", "with -address: the comma-separated `addresses` of all members")
+	nonVoter := flag.Bool("non-voter", false, "join the cluster as a non-voter")
+	clients := flag.String("http", "", "the HTTP listen `address` for clients and operators (default: see -port)")
+	certificates := flag.String("tls", "", "the `directory` with the TLS certificates created by 'raftctl certs', for members and clients")
 	flag.Parse()
 	cfg := replica.Config{
 		Dir:           *dir,
@@ -137,7 +138,7 @@ func run(ctx context.Context, cfg replica.Config, clients, certificates string) 
 		}
 		_ = server.Close()
 	}()
-	log.Printf("to count, type: curl -X POST '%s://%s/visits?by=2'", scheme, server.Addr)
+	log.Printf("to increment a counter, run: curl -X POST '%s://%s/visits?by=2'", scheme, server.Addr)
 	if err := serve(); !errors.Is(err, http.ErrServerClosed) {
 		return errors.Join(err, member.Close())
 	}
@@ -151,7 +152,8 @@ func handler(member *replica.Member[Counters, Add, int]) http.Handler {
 	mux.HandleFunc("POST /{key}", func(w http.ResponseWriter, r *http.Request) {
 		by, err := strconv.Atoi(r.FormValue("by"))
 		if err != nil || !utf8.ValidString(r.PathValue("key")) {
-			http.Error(w, "give a name in UTF-8 and an integer, as in /visits?by=1", http.StatusBadRequest)
+			http.Error(w, "the counter name must be UTF-8, and the parameter 'by' an integer, as in /visits?by=1",
+				http.StatusBadRequest)
 			return
 		}
 		value, err := member.Do(r.Context(), Add{Key: r.PathValue("key"), By: by})

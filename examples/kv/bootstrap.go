@@ -62,7 +62,8 @@ func (n *node) discover(ctx context.Context) (*identity, error) {
 			return self, err
 		}
 		if attempt%100 == 10 {
-			n.logger.Warn("the directory is empty: waiting for a member of a running cluster, or a majority with the same -members",
+			n.logger.Warn("the data directory is empty: waiting for a member of a running cluster, "+
+				"or for a majority started with the same -members to bootstrap a new one",
 				"id", n.id, "members", n.members)
 		}
 		if err := sleep(ctx, tick); err != nil {
@@ -78,7 +79,7 @@ func (n *node) decide(peers []peerStatus) (*identity, error) {
 	agreeing := 1 // this member
 	for _, peer := range peers {
 		if peer.knowsDataOf(n.id) {
-			return nil, fmt.Errorf("%w: the directory is empty, but member %d knows that member %d has run before: "+
+			return nil, fmt.Errorf("%w: the data directory is empty, but member %d knows that member %d has run before: "+
 				"check -dir, or remove this member and add one with a new id", raft.ErrDataLoss, peer.ID, n.id)
 		}
 		if peer.hasSeenElection() {

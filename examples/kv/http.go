@@ -22,7 +22,7 @@ const (
 
 var (
 	errBadKey    = errors.New("a key must be 1 to 1024 bytes of UTF-8, as in /keys/greeting")
-	errBadMember = errors.New("name an id above 0, and PUT an address such as 127.0.0.1:7204")
+	errBadMember = errors.New("the member id must be greater than 0, and the body of a PUT must be an address such as 127.0.0.1:7204")
 	errNoKey     = errors.New("no such key")
 	errMethod    = errors.New(http.StatusText(http.StatusMethodNotAllowed))
 )
@@ -48,7 +48,8 @@ func (a *api) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	// Requests wait for the start, except that the members of a new cluster need each other's status to start at all.
 	isDiscovery := a.wasEmpty && r.URL.Path == "/status"
 	if !isDiscovery && !a.awaitStart() {
-		http.Error(w, "this member has not started yet: does a majority run?", http.StatusServiceUnavailable)
+		http.Error(w, "this member has not started yet: check that a majority of the members is running",
+			http.StatusServiceUnavailable)
 		return
 	}
 	// Keys bypass the ServeMux, which would redirect a write of a//b to a/b.
@@ -76,7 +77,7 @@ type handler func(w http.ResponseWriter, r *http.Request, body []byte) error
 func (h handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	body, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
 	if err != nil {
-		http.Error(w, "send a whole body of at most 1 MiB: "+err.Error(), http.StatusBadRequest)
+		http.Error(w, "cannot read the request body (the limit is 1 MiB): "+err.Error(), http.StatusBadRequest)
 		return
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)

@@ -53,7 +53,7 @@ func (n *node) loadIdentity(note []byte) error {
 		return fmt.Errorf("reading the member's identity: %w", err)
 	}
 	if self.DataLoss != "" {
-		return fmt.Errorf("this member cannot start again after: %s", self.DataLoss)
+		return fmt.Errorf("this member cannot start again, because it stopped with a data loss error: %s", self.DataLoss)
 	}
 	n.identity.Store(&self)
 	return nil
@@ -120,8 +120,8 @@ func (n *node) admitPeer(id uint64, url string) bool {
 		return false // it will connect again
 	}
 	if name := peer.Directories[n.id]; name != "" && name != n.identity.Load().Directories[n.id] {
-		n.logger.Error("refusing a peer that knew this member with another directory: "+
-			"either it belongs to an earlier cluster, or this member has lost its data", "id", n.id, "peer", id, "url", url)
+		n.logger.Error("refusing a peer that remembers a different data directory for this member: "+
+			"either the peer belongs to an earlier cluster, or this member has lost its data", "id", n.id, "peer", id, "url", url)
 		return false
 	}
 	return true

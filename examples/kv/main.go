@@ -39,9 +39,10 @@ func main() {
 	var cfg config
 	only := flag.Uint64("id", 0, "run only the member with this id")
 	members := flag.String("members", "1=127.0.0.1:7201,2=127.0.0.1:7202,3=127.0.0.1:7203", "the ids and addresses of all members")
-	flag.StringVar(&cfg.dir, "dir", "kv-data", "holds a directory for each member")
+	flag.StringVar(&cfg.dir, "dir", "kv-data", "the parent directory of the members' data directories")
 	flag.BoolVar(&cfg.join, "join", false, "wait to be added to a running cluster")
-	flag.Uint64Var(&cfg.snapshotEvery, "snapshot-every", 1000, "the entries between two snapshots; more if the store is large, fewer if the entries are large")
+	flag.Uint64Var(&cfg.snapshotEvery, "snapshot-every", 1000,
+		"the number of log entries between snapshots; the interval grows if the store is large, and shrinks if entries are large")
 	flag.Parse()
 	var err error
 	cfg.members, err = parseMembers(*members)
@@ -49,7 +50,7 @@ func main() {
 	case err != nil:
 		log.Fatalf("-members: %v", err)
 	case flag.NArg() > 0:
-		log.Fatalf("%q is no flag: see -help", flag.Arg(0))
+		log.Fatalf("unexpected argument %q: see -help", flag.Arg(0))
 	case (*only != 0 || cfg.join) && cfg.members[*only] == "":
 		log.Fatal("-id must name one of -members")
 	}
@@ -71,7 +72,7 @@ func serve(id uint64, cfg config) error {
 	cfg.listener = listener
 	cfg.dial = dialTCP
 	cfg.logger = slog.Default()
-	log.Printf("member %d runs; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
+	log.Printf("member %d is running; try: curl -X PUT -d hello http://%s/keys/greeting", id, listener.Addr())
 	n, err := start(context.Background(), cfg)
 	if err != nil {
 		return err
@@ -90,7 +91,7 @@ func parseMembers(list string) (map[uint64]string, error) {
 		number, address, _ := strings.Cut(strings.TrimSpace(item), "=")
 		id, err := strconv.ParseUint(number, 10, 64)
 		if err != nil || id == 0 || members[id] != "" || !isAddress(address) {
-			return nil, fmt.Errorf("%q must look like 1=127.0.0.1:7201, with an id of its own above 0", item)
+			return nil, fmt.Errorf("%q must look like 1=127.0.0.1:7201, with a unique id greater than 0", item)
 		}
 		members[id] = address
 	}

@@ -15,7 +15,7 @@ var (
 	errNoMember   = errors.New("no such member")
 	errRemoveSelf = errors.New("a member cannot remove itself: ask another voter")
 	errNotLeader  = errors.New("this member no longer leads: repeat the request")
-	errIncomplete = errors.New("the change is not complete: check that the members run, and repeat the request")
+	errIncomplete = errors.New("the membership change is not complete: check that the members are running, and repeat the request")
 )
 
 // maxLag is the number of entries that a learner may lack when it becomes a voter.

@@ -103,7 +103,7 @@ func openDisk(cfg config) (*raftlog.Log, error) {
 		return nil, err
 	}
 	if owner := disk.ID(); owner != cfg.id {
-		return nil, errors.Join(fmt.Errorf("%s belongs to member %d", dir, owner), disk.Close())
+		return nil, errors.Join(fmt.Errorf("data directory %s belongs to member %d", dir, owner), disk.Close())
 	}
 	return disk, nil
 }

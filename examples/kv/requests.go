@@ -12,8 +12,9 @@ import (
 )
 
 var (
-	errNotApplied = fmt.Errorf("%w: no leader accepted the write in time, so it has no effect: does a majority run?", raft.ErrProposalDropped)
-	errUnknown    = errors.New("no answer in time, but the write may still take effect")
+	errNotApplied = fmt.Errorf("%w: no leader accepted the write in time, so it was not applied: "+
+		"check that a majority of the members is running", raft.ErrProposalDropped)
+	errUnknown = errors.New("the request timed out, but the write may still take effect")
 )
 
 // write returns nil once this member has applied a command. The error is errFull, errNotApplied or errUnknown.

@@ -113,7 +113,7 @@ func (l *Locks) Restore(r io.Reader) error {
 		return err
 	}
 	if l.Held == nil || l.Answers == nil {
-		return errors.New("the locks or the answers are null")
+		return errors.New("invalid snapshot: the field Held or Answers is null")
 	}
 	return nil
 }

@@ -45,11 +45,13 @@ import (
 
 func main() {
 	address := flag.String("address", "127.0.0.1:8001", "the `address` of this member, for clients and other members")
-	peers := flag.String("peers", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003", "the `addresses` of all members, the same on each")
-	nonVoter := flag.Bool("non-voter", false, "join without a vote")
+	peers := flag.String("peers", "127.0.0.1:8001,127.0.0.1:8002,127.0.0.1:8003",
+		"the comma-separated `addresses` of all members; use the same list on every member")
+	nonVoter := flag.Bool("non-voter", false, "join the cluster as a non-voter")
 	listen := flag.String("listen", "", "the `address` to listen on (default: -address)")
-	dir := flag.String("dir", "", "the `directory` for the data of this member (default: one below locks-data)")
-	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. Any holder of a certificate of ca.crt may do everything")
+	dir := flag.String("dir", "", "this member's data `directory` (default: a subdirectory of locks-data)")
+	certificates := flag.String("tls", "", "the `directory` with ca.crt, tls.crt and tls.key. "+
+		"Any client with a certificate signed by this CA has full access")
 	probes := flag.String("probes", "", "a second `address` to listen on, for /raft/health, /raft/ready and /raft/ok-to-stop without a certificate")
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
@@ -122,7 +124,7 @@ func openPort(address, certificates string) (net.Listener, *tls.Config, error) {
 	if certificates == "" {
 		local, err := net.ResolveTCPAddr("tcp", address)
 		if err != nil || !local.IP.IsLoopback() {
-			return nil, nil, cmp.Or(err, errors.New("beyond loopback, set -tls"))
+			return nil, nil, cmp.Or(err, errors.New("to listen on a non-loopback address, set -tls"))
 		}
 		l, err := net.Listen("tcp", local.String())
 		return l, nil, err

@@ -34,7 +34,7 @@ func newTunnel(addr net.Addr, config *tls.Config) *tunnel {
 
 func (t *tunnel) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if r.Header.Get("Upgrade") != "raft" {
-		http.Error(w, "this path is for members", http.StatusBadRequest)
+		http.Error(w, "this path is only for Raft connections between members", http.StatusBadRequest)
 		return
 	}
 	conn, _, err := http.NewResponseController(w).Hijack() // nothing is buffered: Dial waits for the answer
@@ -79,7 +79,8 @@ func (t *tunnel) Dial(ctx context.Context, address string) (net.Conn, error) {
 	}
 	if string(answer) != upgradeAnswer {
 		_ = conn.Close()
-		return nil, errors.Join(fmt.Errorf("%s is no member, or its -tls differs: it answers %q", address, bytes.TrimRight(answer, "\x00")), err)
+		return nil, errors.Join(fmt.Errorf("%s is not a cluster member, or its -tls differs from this member's: it responded with %q",
+			address, bytes.TrimRight(answer, "\x00")), err)
 	}
 	return conn, nil
 }

@@ -36,7 +36,7 @@ func (s service) keepTime(ctx context.Context) {
 		}
 		for lead.Err() == nil {
 			if _, err := s.member.Do(lead, Command{Op: "tick", Now: time.Now().UTC()}); err != nil && lead.Err() == nil {
-				log.Print("leases do not expire: ", err)
+				log.Print("lock leases cannot expire, because the tick command failed: ", err)
 			}
 			select {
 			case <-time.After(tickTime):
@@ -111,7 +111,7 @@ func parse(r *http.Request) (c Command, wait time.Duration, err error) {
 	case c.Op != "acquire" && c.Op != "renew" && c.Op != "release":
 		err = errors.New("the path must end with acquire, renew or release")
 	case !utf8.ValidString(c.Name) || len(c.Name)+len(c.ID) > maxNameBytes:
-		err = errors.New("the name must be UTF-8, and it and the Idempotency-Key must be short")
+		err = errors.New("the lock name is not valid UTF-8, or the name and the Idempotency-Key together are too long")
 	case !validTTL || !validWait:
 		err = errors.New("ttl and wait must be durations such as 10s, up to 1h")
 	case tokenErr != nil:
@@ -140,7 +140,8 @@ func (s service) restore(ctx context.Context, _ uint64, backup io.Reader) error 
 		return err
 	}
 	if _, err := s.member.Do(ctx, Command{Op: "skip", Token: uint64(time.Now().UnixMicro())}); err != nil {
-		return fmt.Errorf("restored, but tokens may repeat, so restore again (%v): %w", err, replica.ErrUnknownOutcome)
+		return fmt.Errorf("the backup was restored, but advancing the token counter failed, "+
+			"so lock tokens may repeat: restore again (%v): %w", err, replica.ErrUnknownOutcome)
 	}
 	return nil
 }

@@ -46,7 +46,7 @@ import (
 
 func main() {
 	id := flag.Uint64("id", 1, "the `number` of this host: 1, 2 or 3, or a higher one for a host that replaces another")
-	port := flag.Int("port", 7000, "host n listens for the other hosts on this `port` + n, and for clients on the port 1000 above")
+	port := flag.Int("port", 7000, "base `port`: host n listens on port+n for other hosts, and on port+n+1000 for clients")
 	dir := flag.String("dir", "shards-data", "the `directory` for the data of all hosts")
 	snapshot := flag.Int64("snapshot", 0, "take a snapshot of a group whenever its log has grown by this many `bytes` (default: 8 MiB)")
 	flag.Parse()

@@ -1,6 +1,6 @@
-// Package memfs is a file system in memory, for logs in tests and simulators. It knows which
-// data are durable. At a power failure, data that were not synced may be lost, in part and in
-// any order. Operations can be made to fail, and the disk can be full.
+// Package memfs is a file system in memory, for logs in tests and simulators. It knows which data is
+// durable. At a power failure, data that was not synced may be lost, in part and in any order. Operations
+// can be made to fail, and the disk can be full.
 package memfs
 
 import (
@@ -25,9 +25,9 @@ const sector = 512
 // gets the same results.
 type FS struct {
 	// Fault, if set, is called before each operation. If it returns an error, the operation fails;
-	// a failed write still stores the first half of its data. ErrPower switches the machine off
-	// during the operation. All later operations fail until PowerFailure is called. Do not change
-	// Fault while the FS is in use.
+	// a failed write still stores the first half of its data. Returning ErrPower simulates a power loss
+	// during the operation: all later operations fail until PowerFailure is called. Do not change Fault
+	// while the FS is in use.
 	Fault func(op Op) error
 	// Capacity is the number of bytes that all files together may have. 0 means no limit.
 	Capacity int64
@@ -58,8 +58,8 @@ type FS struct {
 	off        bool // Fault has returned ErrPower
 }
 
-// ErrPower is the error that Fault returns to switch the machine off.
-var ErrPower = errors.New("memfs: the power is off")
+// ErrPower is the error that an FS.Fault hook returns to simulate a power loss.
+var ErrPower = errors.New("memfs: simulated power failure")
 
 // Op is an operation that changes the disk.
 type Op struct {
@@ -131,8 +131,9 @@ func (s *FS) begin(kind OpKind, name string) (done bool, err error) {
 	return err == nil || s.off, err
 }
 
-// PowerFailure closes all open files and locks. Durable data survive. Each unsynced sector write
-// and name change survives with the given probability. If rng is nil, none of them survives.
+// PowerFailure simulates a power loss and a reboot. It closes all open files and locks. Durable data
+// survives. Each unsynced sector write and name change survives with the given probability. If rng is nil,
+// none of them survives.
 func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -166,7 +167,7 @@ func (s *FS) PowerFailure(rng *rand.Rand, survives float64) {
 	}
 }
 
-// Kill closes all open files and locks, as the end of a process does. No data are lost.
+// Kill simulates a process crash: it closes all open files and locks. No data is lost.
 func (s *FS) Kill() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -177,8 +178,8 @@ func (s *FS) Kill() {
 	}
 }
 
-// Clone returns a copy of the file system without its locks and its functions for faults. The same
-// data are durable in the copy.
+// Clone returns a copy of the file system, without its locks and its fault injection hooks. Synced data is
+// also synced in the copy, and unsynced data stays unsynced.
 func (s *FS) Clone() *FS {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -158,7 +158,7 @@ func (c *Cluster) Await(ctx context.Context, id int, path string) {
 	require.Eventually(c.t, func() bool {
 		status, _, err := c.Request(ctx, http.MethodGet, id, path)
 		return err == nil && status == http.StatusOK
-	}, time.Minute, 10*time.Millisecond, "member %d answers no reads", id)
+	}, time.Minute, 10*time.Millisecond, "member %d does not serve reads", id)
 }
 
 // Writers are clients that write until Stop is called.
