@@ -25,7 +25,7 @@ const stream = "-"
 
 func size(bytes int64) string { return advice.Size(uint64(bytes)) }
 
-var errNoBackup = errors.New("this is no backup of package replica. If it is compressed, unpack it")
+var errNoBackup = errors.New("the input is not a backup in a recognized format. If it is compressed, unpack it")
 
 // scan reads a backup to its end, checks it, and describes it. verb is for the report of its progress.
 func (s *session) scan(r io.Reader, verb string) (string, error) {
@@ -84,12 +84,12 @@ func (s *session) backup(ctx context.Context, args []string) error {
 	}
 	switch info, err := os.Stat(path); {
 	case path == stream && cmdline.IsTerminal(s.Out):
-		return cli.Usagef("a backup is not for a terminal: name a file, or redirect the output")
+		return cli.Usagef("refusing to write a backup to a terminal: specify a file, or redirect the output")
 	case path == stream || err != nil:
 	case !info.Mode().IsRegular():
-		return cli.Usagef("%s is no regular file: name a file, or - for the standard output", path)
+		return cli.Usagef("%s is not a regular file: specify a file, or - for standard output", path)
 	case !s.force:
-		return fmt.Errorf("%s exists: choose another name, or give --force", path)
+		return fmt.Errorf("%s exists: choose another name, or use --force to overwrite it", path)
 	}
 	a, err := s.Connect(ctx)
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *session) backup(ctx context.Context, args []string) error {
 		if a == nil {
 			return fmt.Errorf("%w%s", err, remote.AdviceOnOthers(failed))
 		}
-		s.Notef("There is %v\nTurning to %s.\n", err, a.URL)
+		s.Notef("Warning: %v\nTrying %s instead.\n", err, a.URL)
 	}
 }
 
@@ -127,7 +127,8 @@ func (t *target) Write(b []byte) (int, error) {
 // backupFrom asks one member. mayRepeat says that the member has failed, and that nothing is left of the attempt.
 func (s *session) backupFrom(ctx context.Context, a *remote.Answer, path string) (mayRepeat bool, err error) {
 	if a.Differs() {
-		s.Notef("The member at %s differed from others at the last comparison, so this backup may hold another state than theirs.\n", a.URL.Host)
+		s.Notef("The state of the member at %s differed from other members at the last comparison, "+
+			"so this backup may not match their state.\n", a.URL.Host)
 	}
 	var about string
 	download := func(w io.Writer) error {
@@ -143,7 +144,8 @@ func (s *session) backupFrom(ctx context.Context, a *remote.Answer, path string)
 		to := &target{w: w}
 		about, err = s.scan(io.TeeReader(body, to), "received")
 		if errors.Is(err, io.ErrUnexpectedEOF) {
-			err = fmt.Errorf(`the member or the network has broken it off (%w): see "raftctl status", and the log of that member`, err)
+			err = fmt.Errorf(`the download was interrupted by the member or the network (%w): see "raftctl status", `+
+				`and that member's logging output`, err)
 		}
 		partlyStreamed := path == stream && to.used
 		mayRepeat = err != nil && !to.failed && !partlyStreamed
@@ -157,7 +159,7 @@ func (s *session) backupFrom(ctx context.Context, a *remote.Answer, path string)
 		err = wholefile.Write(path, 0o600, download)
 	}
 	if err != nil {
-		return mayRepeat, fmt.Errorf("no backup from %s: %w", a.URL, err)
+		return mayRepeat, fmt.Errorf("backup from %s failed: %w", a.URL, err)
 	}
 	report("%s: %s\n", path, about)
 	return false, nil
@@ -177,11 +179,11 @@ func (s *session) checkBackup(path string) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", path, err)
 	}
-	s.Printf("%s is whole: %s\n", path, about)
+	s.Printf("%s is intact: %s\n", path, about)
 	return nil
 }
 
-var errNotBare = fmt.Errorf("%w. If it holds the bare state of the state machine, give --bare", errNoBackup)
+var errNotBare = fmt.Errorf("%w. If it is a raw snapshot of the state machine, use --bare", errNoBackup)
 
 // requireBackup checks that a stream begins like a backup. The member would take any other bytes for a bare state.
 func requireBackup(r io.Reader) (io.Reader, error) {
@@ -214,13 +216,13 @@ func (s *session) examine(f *os.File) (source, error) {
 	case err != nil:
 		return source{}, err
 	case info.IsDir():
-		return source{}, errors.New("this is a directory, and no backup")
+		return source{}, errors.New("this is a directory, not a backup file")
 	case !info.Mode().IsRegular():
 		return source{Reader: f, about: f.Name()}, nil
 	}
 	about, err := s.scan(namedLike(f, io.NewSectionReader(f, 0, info.Size())), "checked")
 	if errors.Is(err, errNoBackup) && s.bare {
-		about = "a bare state of " + size(info.Size())
+		about = "a raw snapshot of " + size(info.Size())
 		err = nil
 	} else if errors.Is(err, errNoBackup) {
 		err = errNotBare
@@ -240,7 +242,7 @@ func (s *session) restore(ctx context.Context, args []string) error {
 			return fmt.Errorf("%s: %w", path, err)
 		}
 	} else if !s.yes {
-		return cli.Usagef("the standard input holds the backup, so confirm with --yes")
+		return cli.Usagef("cannot ask for confirmation while reading the backup from standard input: confirm with --yes")
 	}
 	if from.size == 0 && !s.bare {
 		var err error
@@ -254,7 +256,7 @@ func (s *session) restore(ctx context.Context, args []string) error {
 	}
 	target := "cluster " + a.Cluster
 	if a.Totals != nil {
-		return cli.Usagef("this is a Host with many groups: choose one with --group")
+		return cli.Usagef("the server is a multi-group Host: choose a group with --group")
 	} else if a.Group != nil {
 		target = fmt.Sprintf("group %d, %s,", *a.Group, target)
 	}
@@ -274,5 +276,5 @@ func (from source) progress(n int64) string {
 	case n < from.size:
 		return fmt.Sprintf("sent %s of %s", size(n), size(from.size))
 	}
-	return fmt.Sprintf("sent %s; the members are taking the state", size(n))
+	return fmt.Sprintf("sent %s; the members are restoring the backup", size(n))
 }

@@ -55,7 +55,8 @@ func (c issued) hosts() []string {
 // existing returns the authority, which must exist, and its certificates.
 func (s *session) existing() (_ *certs.Authority, all []issued, _ error) {
 	if _, err := os.Stat(filepath.Join(s.dir, "ca.key")); err != nil {
-		return nil, nil, fmt.Errorf("%w: name the directory of the authority with --dir, or make one with \"raftctl certs issue HOST...\"", err)
+		return nil, nil, fmt.Errorf("%w: specify the CA's directory with --dir, "+
+			"or create a CA with \"raftctl certs issue HOST...\"", err)
 	}
 	entries, err := os.ReadDir(s.dir)
 	if err != nil {
@@ -88,7 +89,7 @@ func parseHosts(args []string) (hosts []string, _ error) {
 			if ip := net.ParseIP(strings.Trim(host, "[]")); ip != nil {
 				host = ip.String()
 			} else if host = strings.TrimSuffix(host, "."); !hostName.MatchString(host) {
-				return nil, cli.Usagef("%q is no host name, IP address or host:port", item)
+				return nil, cli.Usagef("%q is not a host name, IP address or host:port", item)
 			}
 			hosts = append(hosts, strings.ToLower(host))
 		}
@@ -124,7 +125,7 @@ func (s *session) issue(_ context.Context, args []string) error {
 		return err
 	}
 	if !isPlainName(s.name) {
-		return cli.Usagef("--name %q: this is no plain name for a directory", s.name)
+		return cli.Usagef("--name %q: must be a plain directory name, not a path", s.name)
 	}
 	dir := filepath.Join(s.dir, s.name)
 	// No member would accept a certificate of a new authority.
@@ -145,7 +146,8 @@ func (s *session) issue(_ context.Context, args []string) error {
 	if err := s.write(a, dir, hosts); err != nil {
 		return err
 	}
-	s.Printf("Copy %s to the servers, for certs.Load. Keep %s off them.\n", dir, filepath.Join(s.dir, "ca.key"))
+	s.Printf("Copy %s to the servers, and load it there with certs.Load. "+
+		"Do not copy the CA's private key, %s.\n", dir, filepath.Join(s.dir, "ca.key"))
 	return nil
 }
 
@@ -159,8 +161,9 @@ func (s *session) ensureAuthority() (*certs.Authority, error) {
 	a, err := s.openAuthority()
 	if err == nil && missing != nil {
 		whole, _ := filepath.Abs(s.dir) // only for people
-		s.Notef("Created a NEW authority in %s, because there was none.\n"+
-			"An existing cluster refuses its certificates: for that, name the cluster's authority with --dir.\n", cmp.Or(whole, s.dir))
+		s.Notef("Created a NEW certificate authority (CA) in %s, because there was none.\n"+
+			"An existing cluster will reject its certificates. To use that cluster's CA, "+
+			"specify its directory with --dir.\n", cmp.Or(whole, s.dir))
 	}
 	return a, err
 }
@@ -176,7 +179,7 @@ func (s *session) write(a *certs.Authority, dir string, hosts []string) error {
 	}
 	c, err := readIssued(dir)
 	if err == nil {
-		s.Printf("%s: until %s, for %s\n", dir, c.NotAfter.Format(time.DateOnly), strings.Join(c.hosts(), " "))
+		s.Printf("%s: valid until %s, for %s\n", dir, c.NotAfter.Format(time.DateOnly), strings.Join(c.hosts(), " "))
 	}
 	return err
 }
@@ -190,14 +193,14 @@ func (s *session) renew(context.Context, []string) error {
 		return err
 	}
 	if len(all) == 0 {
-		return fmt.Errorf("%s has no certificate: make one with \"raftctl certs issue HOST...\"", s.dir)
+		return fmt.Errorf("%s has no certificate: create one with \"raftctl certs issue HOST...\"", s.dir)
 	}
 	for _, c := range all {
 		if err := s.write(a, c.dir, c.hosts()); err != nil {
 			return err
 		}
 	}
-	s.Printf("Copy the files to the servers. The members need no restart.\n")
+	s.Printf("Copy the files to the servers. The members do not need a restart.\n")
 	return nil
 }
 
@@ -209,7 +212,8 @@ func (s *session) rotate(context.Context, []string) error {
 	if err != nil {
 		return err
 	}
-	return s.spreadTrust(a, all, `A new authority is trusted, beside the former one. Copy the files to all servers, and only then run "raftctl certs renew".`)
+	return s.spreadTrust(a, all, `Created a new CA; both it and the previous CA are now trusted. `+
+		`Copy the files to all servers, and only then run "raftctl certs renew".`)
 }
 
 func (s *session) dropFormer(context.Context, []string) error {
@@ -219,13 +223,14 @@ func (s *session) dropFormer(context.Context, []string) error {
 	}
 	for _, c := range all {
 		if c.CheckSignatureFrom(a.Trusted()[0]) != nil {
-			return fmt.Errorf("a former authority has signed %s: first run \"raftctl certs renew\", and copy the files to all servers", c.dir)
+			return fmt.Errorf("the certificate in %s is still signed by a previous CA: first run \"raftctl certs renew\", "+
+				"and copy the files to all servers", c.dir)
 		}
 	}
 	if err := a.DropFormer(); err != nil {
 		return err
 	}
-	return s.spreadTrust(a, all, "Only the newest authority is trusted. Copy the files to all servers.")
+	return s.spreadTrust(a, all, "Only the newest CA is trusted now. Copy the files to all servers.")
 }
 
 func (s *session) spreadTrust(a *certs.Authority, all []issued, done string) error {

@@ -61,7 +61,7 @@ func TestCertificates(t *testing.T) {
 func TestIssueAnnouncesANewAuthority(t *testing.T) {
 	t.Chdir(t.TempDir())
 	u := user{t: t}
-	u.expect(0, "certs issue a.example", "NEW authority in .+certs", "--dir")
+	u.expect(0, "certs issue a.example", "NEW certificate authority .CA. in .+certs", "--dir")
 	status, _, notes := u.run("certs issue b.example")
 	require.Zero(t, status)
 	require.Empty(t, notes)

@@ -30,7 +30,7 @@ func (s *session) remove(ctx context.Context, args []string) error {
 	}
 	// Unlike restore, this needs no --yes in a script.
 	if !s.yes && cmdline.IsTerminal(s.In) && cmdline.IsTerminal(s.Err) {
-		s.Notef("Member %s will be removed for good, and cannot return with its data.\n", nameOf(a, args[0]))
+		s.Notef("Member %s will be removed permanently, and cannot rejoin with its current data.\n", nameOf(a, args[0]))
 		if err := s.confirm(ctx); err != nil {
 			return err
 		}
@@ -70,11 +70,11 @@ func (s *session) admit(ctx context.Context, route, replaced string, args []stri
 	id, err := strconv.ParseUint(strings.TrimSpace(args[0]), 10, 64)
 	switch hasID := len(args) == 2; {
 	case hasID && (err != nil || id == 0):
-		return cli.Usagef("%q is no ID: give the Config.ID of the new member, a whole number above 0, or leave it out", args[0])
+		return cli.Usagef("%q is not a valid ID: specify the Config.ID of the new member (a positive integer), or omit it", args[0])
 	case hasID:
 		c.ID = admin.ID(id)
 	case err == nil:
-		return cli.Usagef("ADDRESS is missing: say where the others reach member %s", args[0])
+		return cli.Usagef("ADDRESS is missing: specify the address at which other members reach member %s", args[0])
 	}
 	return s.change(ctx, route, c)
 }

@@ -159,7 +159,7 @@ func TestURLsAndTokens(t *testing.T) {
 		{strings.TrimSuffix(url, "raft/") + "other/", token, "404 Not Found.*such as /raft/"},
 		{"https://" + bare, token, "use http://"},
 		{url + "," + startAlone(t, 9, false).url, token, "is in cluster .* but"},
-		{serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })), token, "no status"},
+		{serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, "{}") })), token, "not a cluster status"},
 		{serve(t, http.RedirectHandler(url+"status", http.StatusFound)), token, "302 Found"},
 	} {
 		save(t, "urls", tt.urls)
@@ -173,8 +173,8 @@ func TestURLsAndTokens(t *testing.T) {
 			require.Regexp(t, tt.says, said)
 		}
 	}
-	u.expect(cli.ExitFailed, "verify --url "+url, "give --token-file")
-	u.expect(cli.ExitFailed, "status --timeout 100ms --url "+frozen.Addr().String(), "no answer within 100ms")
+	u.expect(cli.ExitFailed, "verify --url "+url, "use --token-file")
+	u.expect(cli.ExitFailed, "status --timeout 100ms --url "+frozen.Addr().String(), "no response within 100ms")
 	u.env = map[string]string{"RAFTCTL_URL": "ftp://wrong", "RAFTCTL_TOKEN_FILE": "missing"}
 	u.expect(0, "verify --token "+token+" --url "+url)
 }
@@ -205,14 +205,14 @@ func TestBackupAndRestore(t *testing.T) {
 	u.expect(0, "backup seven", "of cluster "+n[1].Status().Cluster)
 	u.expect(cli.ExitFailed, "backup seven", "exists")
 	u.expect(0, "backup seven --force")
-	user{t: t}.expect(0, "backup --check seven", "is whole")
+	user{t: t}.expect(0, "backup --check seven", "is intact")
 	whole := u.expect(0, "backup -")
 	n[1].add(t, 1)
 
 	save(t, "short", whole[:len(whole)-1])
 	save(t, "changed", strings.Replace(whole, `"N":7`, `"N":9`, 1))
 	save(t, "bare", `{"N":3}`)
-	for file, says := range map[string]string{"short": "damaged", "changed": "damaged", "bare": "no backup", "missing": "no such file"} {
+	for file, says := range map[string]string{"short": "damaged", "changed": "damaged", "bare": "not a backup", "missing": "no such file"} {
 		u.expect(cli.ExitFailed, "backup --check "+file, says)
 		u.expect(cli.ExitFailed, "restore --yes "+file, says)
 	}
@@ -258,10 +258,10 @@ func TestRecoverChoosesTheNewestLog(t *testing.T) {
 	u.expect(cli.ExitFailed, "recover d1 two.json --yes", ":d2: run recover on that server")
 	save(t, "one.json", u.expect(0, "inspect d1 --json"))
 	require.NotContains(t, u.expect(0, "inspect d1 one.json two.json"), ":d1")
-	u.typing("\n").expect(cli.ExitFailed, "recover d2 d3", "is as new|d3 has the newest")
+	u.typing("\n").expect(cli.ExitFailed, "recover d2 d3", "equally up-to-date|d3 has the newest")
 	save(t, "empty.json", "[null]")
 	u.expect(cli.ExitFailed, "inspect empty.json", "neither a directory nor")
-	u.expect(0, "recover one.json d2 --yes", "No answer.* is lost", "2 of 3 voters", "d2 is now the only member")
+	u.expect(0, "recover one.json d2 --yes", "No acknowledged.* is lost", "2 of 3 voters", "d2 is now the only member")
 	u.expect(cli.ExitFailed, "recover d1 d2 --yes", "different clusters")
 	require.Equal(t, 7, startAlone(t, 2, true).add(t, 0))
 }
@@ -274,7 +274,7 @@ func TestRecoverBeforeDropsCommands(t *testing.T) {
 	require.NoError(t, n[1].Close())
 	u.expect(cli.ExitUsage, "recover d1 --before 0", "pass the index")
 	u.expect(cli.ExitFailed, "recover d1 --before 999", "before index 999")
-	u.expect(0, before+" --yes", "drops 1 command ", "The first is .*100", "no member got past it", "replica.dropped-0-")
+	u.expect(0, before+" --yes", "drops 1 command ", "The first command to be dropped is .*100", "no member got past it", "replica.dropped-0-")
 	require.Equal(t, 7, startAlone(t, 1, true).add(t, 0))
 }
 
@@ -359,6 +359,6 @@ func TestStatusOfBothSidesOfASplit(t *testing.T) {
 	urls := []string{side("old", "member 1 was recovered"), side("old", "member 1 was recovered"), side("new", "this member was recovered")}
 	status, _, stderr := user{t: t}.run("status --url " + strings.Join(urls, ","))
 	require.Equal(t, cli.ExitCritical, status)
-	require.Regexp(t, "(?s)member 1 was recovered.*this member was recovered.*one side at a time, with --url", stderr)
+	require.Regexp(t, "(?s)member 1 was recovered.*this member was recovered.*one cluster at a time, .* --url", stderr)
 	require.Equal(t, 2, strings.Count(stderr, "says:"))
 }

@@ -16,15 +16,22 @@ var commands = []*cli.Command[*session]{
 		Name:    "status",
 		Flags:   "json wait all" + remote.FlagNames,
 		Run:     (*session).status,
-		Summary: "who leads, who is in trouble, and what to do",
-		Details: "One member that answers is enough. For a Host, it lists the hosts and the groups,\nthose in trouble first; --group shows the members of one group.\nThe exit status is 0 if all is well, 4 for a warning or while a member joins,\nand 5 if it is critical.",
+		Summary: "show the leader, any problems, and how to fix them",
+		Details: "Only one member needs to be reachable. For a multi-group Host, the command lists the\n" +
+			"hosts and groups, unhealthy ones first; --group shows the members of one group.\n" +
+			"The exit status is 0 if the cluster is healthy, 4 for a warning or while a member\n" +
+			"is joining, and 5 for a critical problem.",
 	},
 	{
 		Name:    "ok-to-stop",
 		Flags:   "wait" + remote.FlagNames,
 		Run:     (*session).okToStop,
-		Summary: "ask whether a member may stop",
-		Details: "Give only the URL of that member. It may stop if the others are a working majority\nwithout it; for a Host, in all its groups. The exit status is 0 if so, 4 if not,\nand 1 if it does not answer. With --wait, an ok reserves the stop for a minute.\nWithout --wait, the answer reserves nothing.",
+		Summary: "check whether a member can be stopped safely",
+		Details: "Pass only the URL of the member to stop. Stopping it is safe if the other members\n" +
+			"form a healthy majority without it (for a multi-group Host, in all its groups).\n" +
+			"The exit status is 0 if it is safe, 4 if not, and 1 if the member does not respond.\n" +
+			"With --wait, success also reserves the stop: for one minute, checks on other members\n" +
+			"count this member as stopped. Without --wait, nothing is reserved.",
 	},
 	{Name: "members", Flags: "json" + remote.FlagNames, Run: (*session).members, Summary: "list the members"},
 	{Name: "members list", Flags: "json" + remote.FlagNames, Run: (*session).members},
@@ -34,7 +41,10 @@ var commands = []*cli.Command[*session]{
 		Flags:   "non-voter force" + remote.FlagNames,
 		Run:     (*session).add,
 		Summary: "add a member",
-		Details: "Start it with Join and a new directory. Without ID, the host at ADDRESS is asked\nfor its id, for up to a minute. The command ends when the member has caught up.\nA member with Peers adds itself, and needs no command.\nFor a present member, this gives it a vote, or takes it with --non-voter.",
+		Details: "Start the new member with Config.Join and an empty data directory. If ID is omitted,\n" +
+			"the host at ADDRESS is asked for its id, for up to a minute. The command returns when\n" +
+			"the member has caught up. A member with Config.Peers joins without this command.\n" +
+			"An existing member is promoted to a voter, or demoted if --non-voter is set.",
 	},
 	{
 		Name:    "members replace",
@@ -42,15 +52,17 @@ var commands = []*cli.Command[*session]{
 		Flags:   "non-voter force" + remote.FlagNames,
 		Run:     (*session).replace,
 		Summary: "add a member in place of another",
-		Details: aboutMember + " Start the new one as for add.\nOn a Host without --group, this applies to all groups of the host that is asked:\nrepeat it with the URL of each other host.",
+		Details: aboutMember + " Start the new member as for \"members add\".\n" +
+			"On a multi-group Host without --group, this applies to all groups of the host that\n" +
+			"receives the request: repeat the command with the URL of each other host.",
 	},
 	{
 		Name:    "members remove",
 		Args:    "MEMBER",
 		Flags:   "yes force" + remote.FlagNames,
 		Run:     (*session).remove,
-		Summary: "remove a member for good",
-		Details: aboutMember + " On a terminal, the command asks first.",
+		Summary: "remove a member permanently",
+		Details: aboutMember + "\nOn a terminal, the command asks for confirmation.",
 	},
 	{
 		Name:    "members move",
@@ -58,56 +70,73 @@ var commands = []*cli.Command[*session]{
 		Flags:   remote.FlagNames,
 		Run:     (*session).move,
 		Summary: "give a member a new address",
-		Details: aboutMember + " Then restart it with the new address.",
+		Details: aboutMember + "\nAfter this command, restart the member with the new address.",
 	},
-	{Name: "lead", Args: "[MEMBER]", Flags: remote.FlagNames, Run: (*session).lead, Summary: "hand leadership over", Details: aboutMember + " Default: the best follower."},
-	{Name: "verify", Flags: remote.FlagNames, Run: (*session).verify, Summary: "compare the states of the members", Details: "The exit status is 5 if they differ. Without a replica.Digester, the bytes of snapshots\nare compared, which may differ for equal states."},
-	{Name: "snapshot", Flags: remote.FlagNames, Run: (*session).snapshot, Summary: "let one member take a snapshot", Details: "Give only the URL of that member."},
+	{Name: "lead", Args: "[MEMBER]", Flags: remote.FlagNames, Run: (*session).lead, Summary: "transfer leadership to another member", Details: aboutMember + "\nIf MEMBER is omitted, the most suitable follower is chosen."},
+	{Name: "verify", Flags: remote.FlagNames, Run: (*session).verify, Summary: "compare the states of the members", Details: "The exit status is 5 if the members' states differ. Unless the state machine\n" +
+		"implements replica.Digester, snapshots are compared byte for byte, so equal states\n" +
+		"may be reported as different."},
+	{Name: "snapshot", Flags: remote.FlagNames, Run: (*session).snapshot, Summary: "make one member take a snapshot", Details: "Pass only the URL of the member that should take the snapshot."},
 	{
 		Name:    "backup",
 		Args:    "FILE",
 		Flags:   "check force" + remote.FlagNames,
 		Run:     (*session).backup,
-		Summary: "save the state, or --check a backup",
-		Details: "Commands go on meanwhile. FILE appears only when it is complete and checked.\nFILE - is the standard output, or with --check the standard input.",
+		Summary: "take a backup, or verify one with --check",
+		Details: "The cluster keeps serving during the backup. FILE is created only once the backup is\n" +
+			"complete and verified. If FILE is -, the backup is written to standard output, or\n" +
+			"with --check, read from standard input.",
 	},
 	{
 		Name:    "restore",
 		Args:    "FILE",
 		Flags:   "yes bare" + remote.FlagNames,
 		Run:     (*session).restore,
-		Summary: "replace the state of all members",
-		Details: "The members stay. A damaged backup changes nothing. FILE - is the standard input.",
+		Summary: "replace the state of all members with a backup",
+		Details: "The cluster's membership does not change. A corrupt backup is rejected without\n" +
+			"changing anything. If FILE is -, the backup is read from standard input.",
 	},
-	{Name: "certs", Flags: "dir", Run: (*session).listCerts, Summary: "list the certificates and their ends",
-		Details: "The exit status is 4 if one has less than a third of its life left, and 5 if one\nhas expired."},
+	{Name: "certs", Flags: "dir", Run: (*session).listCerts, Summary: "list the certificates and their expiry dates",
+		Details: "The exit status is 4 if a certificate has less than a third of its lifetime left,\n" +
+			"and 5 if one has expired."},
 	{
 		Name:    "certs issue",
 		Args:    "HOST...",
 		Flags:   "dir name days",
 		Run:     (*session).issue,
-		Summary: "make a certificate, and an authority",
-		Details: "Each HOST is a name, an IP address, host:port, *.domain, or a list of them. They\nare added to those that the certificate has. The authority is made if there is\nnone. Copy certs/members to each machine, for certs.Load. Keep certs/ca.key off\nthe servers. For a key that only one machine has, give --name.",
+		Summary: "issue a certificate, creating a CA if needed",
+		Details: "Each HOST is a name, an IP address, host:port, *.domain, or a list of them. If the\n" +
+			"certificate exists, the hosts are added to it. A CA is created if there is none.\n" +
+			"Copy certs/members to each server, and load it there with certs.Load. Do not copy\n" +
+			"certs/ca.key. To give a server its own certificate and key, use --name.",
 	},
-	{Name: "certs renew", Flags: "dir days", Run: (*session).renew, Summary: "renew all certificates", Details: "Copy the directories again. The members need no restart."},
-	{Name: "certs rotate", Flags: "dir", Run: (*session).rotate, Summary: "begin to replace the authority",
-		Details: "Run rotate, renew and drop-former, in this order. After each, copy the\ndirectories to all servers. The members need no restart."},
-	{Name: "certs drop-former", Flags: "dir", Run: (*session).dropFormer, Summary: "stop trusting former authorities", Details: "This is the last step after rotate and renew."},
+	{Name: "certs renew", Flags: "dir days", Run: (*session).renew, Summary: "renew all certificates", Details: "Afterwards, copy the certificate directories to the servers again.\n" +
+		"The members do not need a restart."},
+	{Name: "certs rotate", Flags: "dir", Run: (*session).rotate, Summary: "start replacing the certificate authority (CA)",
+		Details: "To replace the CA, run rotate, renew and drop-former, in this order. After each step,\n" +
+			"copy the certificate directories to all servers. The members do not need a restart."},
+	{Name: "certs drop-former", Flags: "dir", Run: (*session).dropFormer, Summary: "stop trusting previous CAs", Details: "This is the last step of replacing the CA, " +
+		"after rotate and renew."},
 	{
 		Name:    "inspect",
 		Args:    "DIR...",
 		Flags:   "json group",
 		Run:     (*session).inspect,
-		Summary: "show the logs of stopped members",
-		Details: "It marks the newest log. A DIR may also be a file with the output of\n\"inspect --json\" on another server.",
+		Summary: "summarize the Raft logs of stopped members",
+		Details: "The output marks the data directory with the newest log. A DIR may also be a file\n" +
+			"with the output of \"inspect --json\" from another server.",
 	},
 	{
 		Name:    "recover",
 		Args:    "DIR...",
 		Flags:   "yes group before",
 		Run:     (*session).recover,
-		Summary: "go on after a lost majority or a fatal command",
-		Details: "Stop all members that are left, and name all their directories. For those on\nother servers, name a file with the output of \"inspect --json\". The directory\nwith the newest log becomes a cluster of one member. The command first says what\nmay be lost. For a Host, name the groups that have lost their majority:\n--group 7,9. If a command stops all members, pass its index to --before.",
+		Summary: "recover from quorum loss or a command that crashes",
+		Details: "Stop all remaining members, and pass all their data directories. For a member on\n" +
+			"another server, pass a file with the output of \"inspect --json\". The directory with\n" +
+			"the newest log becomes a single-member cluster. raftctl first shows what may be lost.\n" +
+			"For a multi-group Host, list the groups that have lost their majority: --group 7,9.\n" +
+			"If applying a command crashes all members, pass its log index to --before.",
 	},
 	{Name: "version", Run: (*session).version, Summary: "print the version of raftctl"},
 }
@@ -126,28 +155,29 @@ type options struct {
 func (o *options) flags(getenv func(string) string) *flag.FlagSet {
 	set := flag.NewFlagSet("raftctl", flag.ContinueOnError)
 	o.Define(set, getenv)
-	set.Func("before", "drop the commands from this `INDEX` on", o.setBefore)
-	set.Func("wait", "wait for up to this `TIME` for the exit status 0", cli.Duration(&o.wait))
+	set.Func("before", "drop the commands at this log `INDEX` and later", o.setBefore)
+	set.Func("wait", "retry for up to this `TIME` until the check succeeds", cli.Duration(&o.wait))
 	set.BoolVar(&o.json, "json", false, "print JSON")
 	set.BoolVar(&o.all, "all", false, fmt.Sprintf("list all groups of a Host, not only the first %d", shownGroups))
-	set.BoolVar(&o.nonVoter, "non-voter", false, "the member never votes or leads")
-	set.BoolVar(&o.force, "force", false, "overwrite a backup; change members even if no majority remains")
-	set.BoolVar(&o.check, "check", false, "only read FILE, and say whether it is whole")
+	set.BoolVar(&o.nonVoter, "non-voter", false, "make the member a non-voter, which never votes or leads")
+	set.BoolVar(&o.force, "force", false, "overwrite a backup file, or allow a change that leaves no quorum")
+	set.BoolVar(&o.check, "check", false, "verify the existing backup in FILE instead of taking one")
 	set.BoolVar(&o.yes, "yes", false, "do not ask for confirmation")
-	set.BoolVar(&o.bare, "bare", false, "FILE is no backup, but what the state machine's Restore reads")
-	set.StringVar(&o.dir, "dir", "certs", "the `DIR` of the authority")
+	set.BoolVar(&o.bare, "bare", false, "FILE is a raw snapshot for the state machine's Restore, not a backup")
+	set.StringVar(&o.dir, "dir", "certs", "the `DIR` that holds the CA and its certificates")
 	set.StringVar(&o.name, "name", "members", "the `NAME` of the certificate's directory in DIR")
-	set.IntVar(&o.days, "days", 365, "certificates last this `NUMBER` of days")
+	set.IntVar(&o.days, "days", 365, "the `NUMBER` of days for which certificates are valid")
 	return set
 }
 
 const aboutAll = `
-Flags may stand anywhere. "raftctl help COMMAND" lists them. For example:
+Flags may appear anywhere. "raftctl help COMMAND" lists them. For example:
 
   export RAFTCTL_URL=https://a.example:8000/raft/,https://b.example:8000/raft/
   export RAFTCTL_CA=certs/ca.crt RAFTCTL_TOKEN_FILE=token
   raftctl status
 
-Exit status: 0 success, 1 failure, 2 wrong command line, 3 the call may have had
-an effect, 4 the cluster needs repair, 5 it is critical: no leader, or states differ.
+Exit status: 0 success, 1 failure, 2 usage error, 3 outcome unknown (the request may
+have taken effect), 4 the cluster needs repair, 5 critical (there is no leader, or
+the members' states differ).
 `

@@ -40,11 +40,11 @@ func TestBackupTurnsToAnotherMember(t *testing.T) {
 	half := make([]byte, 1<<20)
 	copy(half, sqlitefile.Magic)
 	half[16], half[30] = 0x10, 2 // 512 pages of 4 KiB
-	u.expect(cli.ExitFailed, "backup b --url "+serve(t, n[1].failingHandler(half)), "the log of that member")
+	u.expect(cli.ExitFailed, "backup b --url "+serve(t, n[1].failingHandler(half)), "that member's logging output")
 	u.expect(cli.ExitFailed, "backup - --url "+broken+","+n[2].url)
 	require.Equal(t, []string{"d1", "d2", "d3"}, must(filepath.Glob("*")))
 	for _, bad := range []string{full, broken} {
-		u.expect(0, "backup b --force --url "+bad+","+n[2].url, "Turning to "+n[2].url)
+		u.expect(0, "backup b --force --url "+bad+","+n[2].url, "Trying "+n[2].url)
 		u.expect(0, "backup --check b")
 	}
 }
@@ -64,5 +64,5 @@ func TestBackupFindsAnotherMember(t *testing.T) {
 	n1, n2 := startNode(t, config(1, l1, members)), startNode(t, config(2, l2, members))
 	go http.Serve(web1, n1.failingHandler(nil))
 	go http.Serve(web2, admin.Handler(n2.Member, admin.Options{Token: token, Logger: quiet}))
-	operator(t, []string{web1.Addr().String()}).expect(0, "backup b", "Turning to http://127.0.0.2")
+	operator(t, []string{web1.Addr().String()}).expect(0, "backup b", "Trying http://127.0.0.2")
 }

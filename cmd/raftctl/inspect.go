@@ -70,7 +70,7 @@ func readLogs(path string) (logs []*stored, _ error) {
 	groups, err := replica.Inspect(path)
 	switch {
 	case errors.Is(err, raftlog.ErrLocked):
-		return nil, fmt.Errorf("%s is in use: stop its member, or ask it with \"raftctl status\"", path)
+		return nil, fmt.Errorf("%s is in use: stop its member, or query the running member with \"raftctl status\"", path)
 	case errors.Is(err, os.ErrNotExist):
 		return nil, fmt.Errorf("%s is not the Config.Dir of a member: %w", path, err)
 	case err != nil:
@@ -109,7 +109,7 @@ func newStored(machine, path string, g replica.GroupStatus) *stored {
 		l.Members = append(l.Members, storedMember{admin.ID(m.ID), m.Address, m.Voter})
 	}
 	if !slices.ContainsFunc(l.Members, func(m storedMember) bool { return m.ID == l.ID }) {
-		l.Unusable = cmp.Or(l.Unusable, "it has never been added, or was removed")
+		l.Unusable = cmp.Or(l.Unusable, "the member has never been added to the cluster, or was removed")
 	}
 	return l
 }
@@ -122,7 +122,8 @@ func readReport(path string) (logs []*stored, _ error) {
 	err = json.Unmarshal(text, &logs)
 	lacksID := func(l *stored) bool { return l == nil || l.ID == 0 }
 	if err != nil || len(logs) == 0 || slices.ContainsFunc(logs, lacksID) {
-		return nil, errors.Join(fmt.Errorf("%s is neither a directory nor the output of \"raftctl inspect --json\" with a log", path), err)
+		return nil, errors.Join(fmt.Errorf("%s is neither a directory nor output of \"raftctl inspect --json\" that "+
+			"describes at least one log", path), err)
 	}
 	for _, l := range logs {
 		l.report = true
@@ -201,8 +202,9 @@ func (r rivals) best() (*stored, error) {
 		return nil, fmt.Errorf("%s cannot be recovered: %s", r[0].place(), r[0].Unusable)
 	}
 	if r[0].lacksState() {
-		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start it, and follow its status. "+
-			"Or leave it out, and lose the commands that only it has", r[0].place(), phrase.Damaged)
+		return nil, fmt.Errorf("%s has the newest log, but cannot be recovered, because %s. Start that member, "+
+			"and follow the advice in its status. Or omit its directory, "+
+			"and lose the commands that are stored only there", r[0].place(), phrase.Damaged)
 	}
 	return r[0], nil
 }
@@ -233,7 +235,7 @@ func (s *session) printLogs(all []rivals) {
 				note = "best"
 			}
 			if l.Incomplete {
-				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + "has ended with a loss of data"
+				note = strings.TrimPrefix(fmt.Sprint(note, ", "), "-, ") + "stopped after detecting data loss"
 			}
 			if l.Damage != "" {
 				notes = append(notes, l.place()+": "+l.Damage+".")

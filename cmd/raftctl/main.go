@@ -37,7 +37,7 @@ func (s *session) run(ctx context.Context, args []string) int {
 		Name:     "raftctl",
 		Commands: commands,
 		Flags:    s.flags(s.Env),
-		Intro:    "Raftctl watches and manages a cluster of package replica.",
+		Intro:    "Raftctl monitors and manages a Raft cluster built with the replica package.",
 		Outro:    aboutAll,
 		Notes:    map[string]string{"url": remote.AboutVariables},
 		Unknown:  `check with "raftctl status".`,
@@ -56,9 +56,9 @@ func (s *session) confirm(ctx context.Context) error {
 		return nil
 	}
 	if !cmdline.IsTerminal(s.In) {
-		return cli.Usagef("nothing was changed: confirm with --yes, or on a terminal")
+		return cli.Usagef("nothing was changed: confirm with --yes, or run the command on a terminal")
 	}
-	s.Notef("Type yes to go on: ")
+	s.Notef("Type yes to continue: ")
 	typed := make(chan string, 1)
 	go func() {
 		line, _ := bufio.NewReader(s.In).ReadString('\n') // an error is no yes
@@ -71,5 +71,5 @@ func (s *session) confirm(ctx context.Context) error {
 		}
 	case <-ctx.Done():
 	}
-	return errors.New("nothing was changed, because the answer was not yes. In a script, give --yes")
+	return errors.New("nothing was changed, because the answer was not yes. In a script, use --yes")
 }

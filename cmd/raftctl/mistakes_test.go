@@ -23,7 +23,7 @@ func TestRestoreFromPipeNeedsBackupOrBare(t *testing.T) {
 	n, u := startCluster(t, 1)
 	n[1].add(t, 7)
 	u.in = strings.NewReader(`{"error": "this needs the token", "code": "token"}`)
-	u.expect(cli.ExitFailed, "restore - --yes", "no backup", "--bare")
+	u.expect(cli.ExitFailed, "restore - --yes", "not a backup", "--bare")
 	require.Equal(t, 7, n[1].add(t, 0))
 	u.in = strings.NewReader(`{"N":3}`)
 	u.expect(0, "restore - --yes --bare")
@@ -36,7 +36,7 @@ func TestBackupAvoidsDivergedMember(t *testing.T) {
 	require.NoError(t, n[1].Read(t.Context(), func(s *sum) { s.N++ })) // a program's mistake
 	u.expect(cli.ExitCritical, "verify")
 	require.Contains(t, u.expect(0, "backup -"), `"N":7`)
-	require.Contains(t, u.expect(0, "backup - --url "+n[1].url, "another state"), `"N":8`)
+	require.Contains(t, u.expect(0, "backup - --url "+n[1].url, "may not match their state"), `"N":8`)
 }
 
 func TestAnswersCannotForgeRowsOrControlTheTerminalInJSON(t *testing.T) {
@@ -77,9 +77,9 @@ func TestExpiredAuthorityRenewsNothing(t *testing.T) {
 func TestRecoverCountsAnOlderCopyAsMissing(t *testing.T) {
 	members := []storedMember{{1, "a", true}, {2, "b", true}, {3, "c", true}}
 	logs := rivals{{ID: 1, Members: members}, {ID: 2, Members: members}}
-	require.Contains(t, logs.risks()[0], "No answered command is lost")
+	require.Contains(t, logs.risks()[0], "No acknowledged command is lost")
 	logs[1].Incomplete = true
-	require.Contains(t, logs.risks()[0], "are lost, even if they were answered")
+	require.Contains(t, logs.risks()[0], "are lost, even if they were acknowledged")
 	require.NotContains(t, strings.Join(logs.risks(), " "), "need no recovery")
 }
 
@@ -89,10 +89,10 @@ func TestRecoverNamesOnlyAbsentMembersAsMissing(t *testing.T) {
 		return &stored{ID: id, Dir: dir, Incomplete: true, Members: members}
 	}
 	for says, logs := range map[string]rivals{
-		"Only the missing members can have them: b (id 2), c (id 3).":   {{ID: 1, Members: members}},
-		"may have them: b (id 2), c (id 3). So may a newer copy of d1,": {older(1, "d1")},
-		"may have them: c (id 3). So may a newer copy of d1 or d2,":     {older(1, "d1"), older(2, "d2")},
-		"answered. They can only be in a newer copy of d2 or d3,":       {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
+		"Only the missing members can have the lost commands: b (id 2), c (id 3).":                        {{ID: 1, Members: members}},
+		"may have the lost commands: b (id 2), c (id 3). The commands may also be in a newer copy of d1,": {older(1, "d1")},
+		"may have the lost commands: c (id 3). The commands may also be in a newer copy of d1 or d2,":     {older(1, "d1"), older(2, "d2")},
+		"acknowledged. The lost commands can only be in a newer copy of d2 or d3,":                        {{ID: 1, Members: members}, older(2, "d2"), older(3, "d3")},
 	} {
 		require.Contains(t, logs.risks()[0], says)
 	}

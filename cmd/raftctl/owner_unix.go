@@ -22,7 +22,8 @@ func checkOwner(dir string) error {
 		stat, ok := info.Sys().(*syscall.Stat_t)
 		runsAsRoot := os.Geteuid() == 0
 		if ok && runsAsRoot && stat.Uid != 0 {
-			return fmt.Errorf("%s belongs to another user, who could not open files that root writes there: %s", path, asOwner(dir, stat.Uid, stat.Gid))
+			return fmt.Errorf("%s belongs to another user, who would be unable to open files that "+
+				"root writes there: %s", path, asOwner(dir, stat.Uid, stat.Gid))
 		}
 	}
 	return nil
@@ -38,7 +39,8 @@ func asOwner(dir string, uid, gid uint32) string {
 	if mayReach(dir, uid, gid) {
 		return "run raftctl with " + become
 	}
-	return fmt.Sprintf(`as root, change to %s, which that user cannot reach. There, run raftctl with %s, and name the directory as "."`, dir, become)
+	return fmt.Sprintf(`the owner cannot access the parent directories, so change to %s as root. From there, `+
+		`run raftctl with %s, and pass "." as the directory`, dir, become)
 }
 
 // mayReach reports whether the modes of the directories above dir let a user pass.

@@ -17,15 +17,16 @@ import (
 func (s *session) recover(ctx context.Context, paths []string) error {
 	all, err := s.gather(paths)
 	if err != nil {
-		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data are lost", err)
+		return fmt.Errorf("%w\nNothing was changed. Leave out a directory only if its data is lost", err)
 	}
 	ofHost := slices.ContainsFunc(all, func(r rivals) bool { return r[0].Group != 0 })
 	lacksGroup := ofHost && len(s.Groups) == 0
 	if s.before > 0 && (len(all) > 1 || lacksGroup) {
-		return cli.Usagef("an index belongs to one group of a Host: name that group with --group")
+		return cli.Usagef("--before applies to only one group of a multi-group Host: specify that group with --group")
 	}
 	if lacksGroup {
-		return cli.Usagef("these are directories of a Host: name the groups that have lost their majority with --group")
+		return cli.Usagef("these data directories belong to a multi-group Host: " +
+			"use --group to list the groups that have lost their majority")
 	}
 	s.printLogs(all)
 	var here []*stored
@@ -40,7 +41,7 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 			return err
 		}
 		if best.report {
-			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is %s: run recover on that server", ofGroup(best, ofHost), best.place()))
+			elsewhere = errors.Join(elsewhere, fmt.Errorf("the newest log%s is in %s: run recover on that server", ofGroup(best, ofHost), best.place()))
 		} else {
 			here = append(here, best)
 		}
@@ -48,7 +49,8 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 	if len(here) == 0 {
 		return elsewhere
 	}
-	s.Printf("\nNo other member can ever come back with its data. Make sure that all are stopped, or there will be two clusters.\n")
+	s.Printf("\nAfter the recovery, the other members can never rejoin with their current data. " +
+		"Make sure that all are stopped, or there will be two clusters.\n")
 	if err := s.confirm(ctx); err != nil {
 		return err
 	}
@@ -59,10 +61,12 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 		s.Printf("%s is now the only member%s, with the id %d.\n", l.Dir, ofGroup(l, ofHost), l.ID)
 	}
 	if ofHost {
-		s.Printf("Start it. On the other hosts, call Host.Remove for the group, and start it with Join. Then add them to it.\n")
+		s.Printf("Start the recovered host. On the other hosts, call Host.Remove for the group, and start the group with Join. " +
+			"Then add those hosts to the group.\n")
 		return elsewhere
 	}
-	s.Printf("Start it. Move the directories of the others aside, and start them; unless they have Peers, give them new ids and add them.\n")
+	s.Printf("Start the recovered member. Move the data directories of the other members aside, and start them; " +
+		"unless they use Config.Peers, give them new ids and add them to the cluster.\n")
 	return elsewhere
 }
 
@@ -70,7 +74,8 @@ func (s *session) recover(ctx context.Context, paths []string) error {
 func (s *session) printRisks(r rivals, best *stored) (err error) {
 	hasSecond := len(r) > 1 && r[1].Unusable == "" && (r[1].Damage == "") == (best.Damage == "")
 	if hasSecond && r[1].Log.LastTerm == best.Log.LastTerm && r[1].Log.LastIndex == best.Log.LastIndex {
-		s.Printf("%s is as new. The lower id wins, so that only one of them is recovered.\n", r[1].place())
+		s.Printf("%s has an equally up-to-date log. The lower member id wins the tie, "+
+			"so that only one member is recovered.\n", r[1].place())
 	}
 	risks := r.risks()
 	if s.before > 0 {
@@ -91,7 +96,7 @@ func ofGroup(l *stored, ofHost bool) string {
 
 func (o *options) setBefore(text string) (err error) {
 	if o.before, err = strconv.ParseUint(text, 10, 64); err != nil || o.before == 0 {
-		return errors.New("pass the index from the error with which the members have ended")
+		return errors.New("pass the index of the failed command, as shown in the error that stopped the members")
 	}
 	return nil
 }
@@ -103,12 +108,15 @@ func (l *stored) risksBefore(index uint64) ([]string, error) {
 	}
 	first, count, err := host.PreviewDrop(l.Dir, uint64(l.Group), index)
 	if err != nil || count == 0 {
-		return []string{fmt.Sprintf("The log has no command from index %d on. What was dropped before does not come back.", index)}, err
+		return []string{fmt.Sprintf("The log has no command from index %d on. "+
+			"Commands dropped by an earlier recovery are not restored.", index)}, err
 	}
 	return []string{
-		fmt.Sprintf("This drops %s from index %d on. A copy goes to %s.", advice.Count(count, "command"), index, host.DroppedPath(l.Dir, uint64(l.Group), index)),
-		fmt.Sprintf("The first is %.200q. Go on only if the error of the member shows the same command.", first),
-		"No answered command is lost if this member has failed at that index, and no member got past it. Otherwise the later answers are lost.",
+		fmt.Sprintf("This drops %s from index %d on. A copy is saved to %s.", advice.Count(count, "command"), index, host.DroppedPath(l.Dir, uint64(l.Group), index)),
+		fmt.Sprintf("The first command to be dropped is %.200q. Continue only if the error that stopped the member "+
+			"shows the same command.", first),
+		"No acknowledged command is lost if this member failed at that index, and no member got past it. Otherwise, " +
+			"acknowledged commands from that index on are lost.",
 	}, nil
 }
 
@@ -144,15 +152,19 @@ func (r rivals) risks() (risks []string) {
 	// An answered command is stored by a majority. So it is in the newest log, unless the missing voters are a majority.
 	majority := voters/2 + 1
 	if len(missing) >= majority {
-		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, even if they were answered. %s", best.Log.LastIndex, r.holders(missing)))
+		risks = append(risks, fmt.Sprintf("Commands after index %d are lost, "+
+			"even if they were acknowledged. %s", best.Log.LastIndex, r.holders(missing)))
 	} else {
-		risks = append(risks, "No answered command is lost, unless the members were being changed: each majority includes one of these logs.")
+		risks = append(risks, "No acknowledged command is lost, unless a membership change was in progress: "+
+			"every majority includes one of these logs.")
 	}
 	if voters-len(missing) >= majority {
-		risks = append(risks, fmt.Sprintf("These are %d of %d voters, and so a majority. If they can run at their addresses, start them: they need no recovery.", voters-len(missing), voters))
+		risks = append(risks, fmt.Sprintf("These directories belong to %d of %d voters, which is a majority. "+
+			"If those members can run at their addresses, start them: they need no recovery.", voters-len(missing), voters))
 	}
 	if best.Log.LastIndex > best.Log.Committed {
-		risks = append(risks, fmt.Sprintf("The commands that this log has after index %d take effect, even if their callers got no answer.", best.Log.Committed))
+		risks = append(risks, fmt.Sprintf("The commands in this log after index %d will be applied, "+
+			"even if they were never acknowledged to their callers.", best.Log.Committed))
 	}
 	return risks
 }
@@ -172,9 +184,9 @@ func (r rivals) holders(missing []storedMember) string {
 	newer := fmt.Sprintf("a newer copy of %s, if one exists", strings.Join(incomplete, " or "))
 	switch {
 	case len(incomplete) == 0:
-		return fmt.Sprintf("Only the missing members can have them: %s.", names(absent))
+		return fmt.Sprintf("Only the missing members can have the lost commands: %s.", names(absent))
 	case len(absent) == 0:
-		return fmt.Sprintf("They can only be in %s.", newer)
+		return fmt.Sprintf("The lost commands can only be in %s.", newer)
 	}
-	return fmt.Sprintf("The missing members may have them: %s. So may %s.", names(absent), newer)
+	return fmt.Sprintf("The missing members may have the lost commands: %s. The commands may also be in %s.", names(absent), newer)
 }

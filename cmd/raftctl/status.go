@@ -124,7 +124,7 @@ func (s *session) printGroups(st *admin.Groups) {
 	s.Printf("\n")
 	s.Table("GROUP\tLEVEL\tLEADER\tTERM\tVOTERS UP\tAPPLIED\tPROBLEM", rows)
 	if more := st.Totals.Groups - len(rows); more > 0 {
-		s.Printf("and %d more, which --all lists\n", more)
+		s.Printf("and %d more groups; use --all to list them\n", more)
 	}
 }
 
@@ -179,7 +179,7 @@ func (s *session) members(ctx context.Context, _ []string) error {
 	case err != nil:
 		return err
 	case len(a.Members) == 0:
-		return fmt.Errorf("%s knows no members: %s", a.URL, a.Summary)
+		return fmt.Errorf("the member at %s does not know the cluster's membership: %s", a.URL, a.Summary)
 	case s.json:
 		return s.PrintJSON(a.Members)
 	}

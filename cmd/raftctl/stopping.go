@@ -23,14 +23,14 @@ func (s *session) okToStop(ctx context.Context, _ []string) error {
 		return err
 	}
 	if len(all) > 1 {
-		return cli.Usagef("give only the URL of the member that is to stop, with --url")
+		return cli.Usagef("use --url to pass only the URL of the member to be stopped")
 	}
 	why, err := s.awaitLeave(ctx, all[0])
 	switch {
 	case err != nil:
 		return fmt.Errorf("%s: %w", all[0].URL, err)
 	case why != "":
-		return &cli.Exit{Status: cli.ExitWarning, Text: "do not stop it: " + why}
+		return &cli.Exit{Status: cli.ExitWarning, Text: "the member is still needed, so do not stop it: " + why}
 	}
 	s.Printf("ok\n")
 	return nil
@@ -43,7 +43,7 @@ const stopGrace = 5 * time.Second
 func (s *session) awaitLeave(ctx context.Context, e *remote.Endpoint) (why string, err error) {
 	if s.wait > 0 && s.Timeout == 0 {
 		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeoutCause(ctx, s.wait+stopGrace, fmt.Errorf("no answer within %v", s.wait+stopGrace))
+		ctx, cancel = context.WithTimeoutCause(ctx, s.wait+stopGrace, fmt.Errorf("no response within %v", s.wait+stopGrace))
 		defer cancel()
 	}
 	s.repeat(ctx, func() bool {
@@ -59,7 +59,7 @@ func (s *session) awaitLeave(ctx context.Context, e *remote.Endpoint) (why strin
 
 // mustStay returns why the member or host may not stop, or "". If it departs, the others count it as stopped after a success.
 func mustStay(ctx context.Context, e *remote.Endpoint, timeout time.Duration, departs bool) (string, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
 	if !e.HasUsualPath() {
 		_, _ = e.Locate(ctx) // the probe may be open although the status is not
@@ -81,7 +81,7 @@ func mustStay(ctx context.Context, e *remote.Endpoint, timeout time.Duration, de
 	defer body.Close()
 	text, err := io.ReadAll(io.LimitReader(body, 16))
 	if err == nil && string(text) != "ok\n" {
-		err = fmt.Errorf("the answer is not that of a member: %w", remote.ErrNoHandler)
+		err = fmt.Errorf("the response did not come from a cluster member: %w", remote.ErrNoHandler)
 	}
 	return "", err
 }
@@ -96,5 +96,6 @@ func mustStayByStatus(ctx context.Context, e *remote.Endpoint) (string, error) {
 	if settled(&a) && (a.Spare > 0 || !votes) {
 		return "", nil
 	}
-	return "it runs an earlier version, so all must be well, with no member joining and one to spare. Its status is " + string(a.Level) + ": " + a.Summary, nil
+	return "the member runs an older version without this check, so it may stop only if the cluster is healthy, " +
+		"can tolerate a failure, and has no member joining. Its status is " + string(a.Level) + ": " + a.Summary, nil
 }

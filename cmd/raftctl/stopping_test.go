@@ -27,7 +27,7 @@ func TestOKToStop(t *testing.T) {
 	}))
 	foreign := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, "welcome") }))
 	u.expect(cli.ExitUsage, "ok-to-stop", "only the URL")
-	u.expect(cli.ExitFailed, "ok-to-stop --url "+foreign, "not that of a member")
+	u.expect(cli.ExitFailed, "ok-to-stop --url "+foreign, "did not come from a cluster member")
 	u.expect(cli.ExitFailed, "ok-to-stop --group 7 --url "+n[1].url, "no group 7")
 	for _, url := range []string{earlier, n[1].url} { // the second one reserves the stop, which leaves no spare voter
 		u.expect(0, "ok-to-stop --wait 50s --url "+url, "^ok")
@@ -35,7 +35,7 @@ func TestOKToStop(t *testing.T) {
 	u.expect(cli.ExitWarning, "ok-to-stop --url "+n[2].url, "do not stop it")
 	require.NoError(t, n[3].Close())
 	u.expect(cli.ExitWarning, "ok-to-stop --wait 300ms --url "+n[1].url, "do not stop it", n[3].address)
-	u.expect(cli.ExitWarning, "ok-to-stop --url "+earlier, "do not stop it", "earlier version")
+	u.expect(cli.ExitWarning, "ok-to-stop --url "+earlier, "do not stop it", "older version")
 }
 
 // Commit 127d18f5 calls two voters "ok".

@@ -24,7 +24,7 @@ func CleanToken(text string) (string, error) {
 		return "", fmt.Errorf("the token has more than %d bytes", maxTokenBytes)
 	}
 	if !utf8.ValidString(text) || strings.Contains(text, "\x00") {
-		return "", errors.New("the token is no text in UTF-8, but perhaps in UTF-16: save it as UTF-8")
+		return "", errors.New("the token is not valid UTF-8 text (it may be UTF-16): save it as UTF-8")
 	}
 	token := strings.TrimSpace(strings.TrimPrefix(strings.TrimSpace(text), "\ufeff"))
 	for _, pair := range [][2]string{{`"`, `"`}, {"'", "'"}, {"“", "”"}, {"‘", "’"}} {

@@ -54,9 +54,9 @@ func (c Cluster) Summary() string {
 	case c.Leader == "":
 		return Line(slices.Insert(parts, 0, "no leader"))
 	case c.Spare() < 0 && len(c.Full) == 0:
-		outlook = "commands are refused, late or not answered"
+		outlook = "commands are refused, are delayed, or get no response"
 	case c.Spare() < 0:
-		outlook = "values are refused"
+		outlook = "writes that add data are refused"
 	}
 	return Line(append(parts, fmt.Sprintf("member %s leads in term %d", c.Leader, c.Term), outlook))
 }
@@ -71,7 +71,7 @@ func Troubles(noun string, silent, unfit, others []string) (parts []string) {
 		}
 	}
 	say(silent, " does not answer", " do not answer")
-	say(unfit, " is unfit", " are unfit")
+	say(unfit, " is unhealthy", " are unhealthy")
 	if len(parts) == 0 { // otherwise these may only suffer from the former
 		say(others, " needs attention", " need attention")
 	}
@@ -109,7 +109,7 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 		return []string{fmt.Sprintf("Writes cannot complete: %d of %d voters answer, and %d are needed. %s %s",
 			c.Working(), c.Voters, c.Needed(), c.regainMajority(), r.Recover)}
 	case c.Electing:
-		advice = append(advice, "Commands wait for the next leader. Ask again in a moment.")
+		advice = append(advice, "Commands are waiting for a new leader to be elected. Check again in a moment.")
 	case c.Leader == "" && c.Spare() >= 0:
 		advice = append(advice, "Writes cannot complete until a leader is elected. That takes a few seconds: if it takes longer, look at the network between the members, and at their logs.")
 	case len(c.Silent) > 0:
@@ -118,11 +118,14 @@ func (c Cluster) Advice(r Remedies) (advice []string) {
 	switch {
 	case c.Spare() >= 0:
 	case len(c.Unfit) > 0:
-		advice = append(advice, fmt.Sprintf("Commands may get no answer until the trouble of %s ends: the other voters are no majority.", Named("member", c.Unfit)))
+		advice = append(advice, fmt.Sprintf("Commands may get no response until the problems of %s are resolved: "+
+			"the other voters do not form a majority.", Named("member", c.Unfit)))
 	case len(c.Full) == 0:
-		advice = append(advice, "The member that was asked finds no working majority. Ask the others. If the members are being changed, the former voters need a majority, too.")
+		advice = append(advice, "The queried member sees no working majority. Check the status on the other members. "+
+			"During a membership change, a majority of the previous voters is also needed.")
 	default:
-		advice = append(advice, fmt.Sprintf("No member writes values: the disks of %s are nearly full, and the others are no majority.", Named("member", c.Full)))
+		advice = append(advice, fmt.Sprintf("All members refuse writes that add data: the disks of %s are nearly full, "+
+			"and the other voters do not form a majority.", Named("member", c.Full)))
 	}
 	return advice
 }
@@ -132,7 +135,8 @@ func (c Cluster) regainMajority() string {
 	if len(c.Older)+len(c.Recovered) > 0 {
 		return Restart("member", c.Silent, c.Older, c.Recovered)
 	}
-	return fmt.Sprintf("Start %s again with the data that they have: if they keep running, nothing is lost.", Named("member", c.Silent))
+	return fmt.Sprintf("Start %s again with the existing data directories: "+
+		"if they keep running after the restart, nothing is lost.", Named("member", c.Silent))
 }
 
 // Restart says how silent members or hosts come back. Those in `older` have ended on an older copy of their directory,
@@ -144,11 +148,13 @@ func Restart(noun string, silent, older, recovered []string) string {
 		steps = append(steps, fmt.Sprintf("Start %s again.", Named(noun, down)))
 	}
 	if len(older) > 0 {
-		steps = append(steps, fmt.Sprintf("An older copy of the directory has ended %s, and cannot be started. "+
-			"Put the newer directory back if it still exists. Otherwise keep the copy, and count that disk as gone.", Named(noun, older)))
+		steps = append(steps, fmt.Sprintf("An outdated copy of the data directory caused %s to stop, and cannot be used. "+
+			"Put the newer directory back if it still exists. Otherwise keep the copy, "+
+			"and proceed as for a lost disk.", Named(noun, older)))
 	}
 	if len(recovered) > 0 {
-		steps = append(steps, fmt.Sprintf("Keep %s stopped: since a recovery, that directory is a second cluster. Keep it, and count that disk as gone.", Named(noun, recovered)))
+		steps = append(steps, fmt.Sprintf("Keep %s stopped: a recovery turned that data directory into a second cluster. "+
+			"Keep the directory, and proceed as for a lost disk.", Named(noun, recovered)))
 	}
 	return strings.Join(steps, " ")
 }

@@ -36,7 +36,7 @@ const (
 const MaxPiece = 16 * (maxData - headSize)
 
 // ErrGarbled says that the bytes which have arrived are not those that were sent.
-var ErrGarbled = errors.New("a checksum is wrong, so bytes were changed on their way")
+var ErrGarbled = errors.New("checksum mismatch: data was corrupted in transit")
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 

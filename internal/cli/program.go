@@ -59,7 +59,7 @@ func (p *Program[S]) Run(ctx context.Context, s S, args []string) int {
 	case status == ExitUsage:
 		text += fmt.Sprintf("\nSee \"%s help\".", p.Name)
 	case status == ExitUnknown:
-		text += "\nThe call may have had an effect, or may still have one: " + p.Unknown
+		text += "\nThe request may have had an effect, or may still have one: " + p.Unknown
 	}
 	if text != "" {
 		p.Notef("%s: %s\n", p.Name, text)
@@ -134,7 +134,7 @@ func (p *Program[S]) checkCount(c *Command[S], args []string) error {
 func Duration(d *time.Duration) func(string) error {
 	return func(text string) (err error) {
 		if *d, err = time.ParseDuration(text); err != nil || *d <= 0 {
-			return errors.New("it needs a positive number and a unit, as 90s or 5m")
+			return errors.New("expected a positive number and a unit, such as 90s or 5m")
 		}
 		return nil
 	}

@@ -17,9 +17,9 @@ type File interface {
 }
 
 // ErrFailed says that a read has failed. The data may be intact.
-var ErrFailed = errors.New("a read has failed; check the disk, and try again")
+var ErrFailed = errors.New("reading a file failed; check the disk, and try again")
 
-var errShort = errors.New("the system has returned fewer bytes than the file has")
+var errShort = errors.New("short read: the operating system returned fewer bytes than the file contains")
 
 // attempts is the number of times that At tries a read. Unlike a sync, a read is safe to repeat.
 const attempts = 3

@@ -80,7 +80,7 @@ func (q *Queue) drain() {
 			write()
 		}
 		if dropped > 0 {
-			q.logger.Warn("the logger was too slow, and lines were dropped", "lines", dropped)
+			q.logger.Warn("dropped logging output, because the logger was too slow", "lines", dropped)
 		}
 	}
 }

@@ -69,7 +69,7 @@ func Choose(ctx context.Context, all []*Endpoint, timeout time.Duration) (*Answe
 
 func askAll(ctx context.Context, all []*Endpoint, timeout time.Duration) []*Answer {
 	timeout = cmp.Or(timeout, StatusTimeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no answer within %v", timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("no response within %v", timeout))
 	defer cancel()
 	answers := make([]*Answer, len(all))
 	arrived := make(chan *Answer)
@@ -119,11 +119,11 @@ func adviceOnClusters(answers []*Answer) string {
 	for _, a := range answers {
 		if a.err == nil && a.Split != "" && !slices.Contains(quoted, a.Cluster) {
 			quoted = append(quoted, a.Cluster)
-			says += fmt.Sprintf("\nThe side of %s says: %s.", a.URL, a.Split)
+			says += fmt.Sprintf("\nThe cluster at %s reports: %s.", a.URL, a.Split)
 		}
 	}
 	if says == "" {
 		return ": correct the URLs, or stop the members of the cluster that should not run"
 	}
-	return "." + says + "\nGive " + answers[0].program + " one side at a time, with --url"
+	return "." + says + "\nRun " + answers[0].program + " against one cluster at a time, by passing only its URLs to --url"
 }

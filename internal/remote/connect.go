@@ -35,7 +35,7 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 		return nil, err
 	}
 	if len(f.Groups) > 1 {
-		return nil, cli.Usagef("give only one group")
+		return nil, cli.Usagef("this command accepts only one group in --group")
 	}
 	client := &http.Client{
 		Transport: &http.Transport{
@@ -55,7 +55,8 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 				return nil, err
 			}
 			if f.exposes(token, u) {
-				return nil, cli.Usagef("others could read the token on its way to %s: use https, or give --insecure-token", u.Host)
+				return nil, cli.Usagef("the token would be sent unencrypted to %s: use https, "+
+					"or allow this with --insecure-token", u.Host)
 			}
 			if len(f.Groups) > 0 {
 				u.RawQuery = fmt.Sprintf("group=%d", f.Groups[0])
@@ -64,7 +65,8 @@ func (f *Flags) Endpoints() (all []*Endpoint, _ error) {
 		}
 	}
 	if len(all) == 0 {
-		return nil, cli.Usagef("there is no URL: give --url or RAFTCTL_URL, such as https://host:8000/raft/, where the program serves admin.Handler")
+		return nil, cli.Usagef("no URL specified: set --url or RAFTCTL_URL to where your application serves admin.Handler, " +
+			"such as https://host:8000/raft/")
 	}
 	return all, nil
 }
@@ -110,7 +112,7 @@ func (f *Flags) clientTLS() (_ *tls.Config, err error) {
 		Key:  cmp.Or(f.key, f.getenv("RAFTCTL_KEY")),
 	}
 	if (files.Cert == "") != (files.Key == "") {
-		return nil, cli.Usagef("--cert and --key: one needs the other")
+		return nil, cli.Usagef("--cert and --key must be used together")
 	}
 	return files.ClientConfig()
 }
@@ -125,16 +127,16 @@ func parseURL(text string, secure bool) (*url.URL, error) {
 	u, err := url.Parse(full)
 	switch {
 	case strings.Contains(text, "@"):
-		return nil, cli.Usagef("a URL must not hold a user or password: give the token with --token-file")
+		return nil, cli.Usagef("a URL must not contain a user or password: pass the token with --token-file")
 	case err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https":
-		return nil, cli.Usagef("%q is no URL such as https://host:8000/raft/", text)
+		return nil, cli.Usagef("%q is not a valid URL: expected a form such as https://host:8000/raft/", text)
 	}
 	group := u.Query().Get("group")
 	u.RawQuery, u.Fragment = "", ""
 	if _, err := strconv.ParseUint(group, 10, 64); err == nil {
 		u.RawQuery = "group=" + group
 	} else if group != "" {
-		return nil, cli.Usagef("%q: a group is a whole number", text)
+		return nil, cli.Usagef("%q: the group must be a whole number", text)
 	}
 	return u, nil
 }

@@ -55,13 +55,13 @@ func (e *Endpoint) Send(ctx context.Context, route string, parameters url.Values
 		return nil, e.explain(refusal)
 	}
 	if strings.Contains(string(text), "HTTP request to an HTTPS server") {
-		return nil, errors.New("the server has TLS: use https://, and give its authority with --ca")
+		return nil, errors.New("the server uses TLS: use https://, and pass its CA certificate with --ca")
 	}
 	if reason := strings.TrimSpace(string(text)); response.StatusCode == http.StatusServiceUnavailable && reason != "" &&
 		strings.HasPrefix(response.Header.Get("Content-Type"), "text/plain") {
 		return nil, &Unavailable{reason}
 	}
-	return nil, fmt.Errorf("the answer is %q: %w", response.Status, e.causeOf(response))
+	return nil, fmt.Errorf("unexpected HTTP status %q: %w", response.Status, e.causeOf(response))
 }
 
 // refusalIn returns the error of admin.Handler that a body holds, or nil.
@@ -72,7 +72,8 @@ func refusalIn(body []byte) *admin.Error {
 	return nil
 }
 
-var errTooLarge = errors.New("a proxy limits the size of requests: raise the limit (nginx: client_max_body_size), or give the URL of a member itself")
+var errTooLarge = errors.New("a proxy limits the size of requests: raise the limit (nginx: client_max_body_size), " +
+	"or connect directly to a member")
 
 // causeOf explains a failure that does not come from admin.Handler.
 func (e *Endpoint) causeOf(response *http.Response) error {
@@ -82,19 +83,20 @@ func (e *Endpoint) causeOf(response *http.Response) error {
 	case code == http.StatusBadGateway || code == http.StatusServiceUnavailable:
 		return errors.New("a proxy cannot reach the member, or has lost its connection: check that the member runs and is ready")
 	case code == http.StatusGatewayTimeout || code == http.StatusRequestTimeout:
-		return errors.New("a proxy has stopped waiting: raise its timeout (nginx: proxy_read_timeout, HAProxy: timeout server), or give the URL of a member itself")
+		return errors.New("a proxy timed out: raise its timeout (nginx: proxy_read_timeout, HAProxy: timeout server), " +
+			"or connect directly to a member")
 	case code/100 == 3:
-		return fmt.Errorf("%s follows no redirect, here to %q, and %w", e.program, response.Header.Get("Location"), ErrNoHandler)
+		return fmt.Errorf("%s does not follow redirects (this one points to %q), and %w", e.program, response.Header.Get("Location"), ErrNoHandler)
 	case response.Request.Method == http.MethodGet && (code < 300 || code == http.StatusBadRequest || code == http.StatusNotFound || code == http.StatusMethodNotAllowed):
 		return ErrNoHandler // a POST goes only to a URL that has given a status
 	}
-	return errors.New("it comes from a proxy or from the program, not from admin.Handler: see their logs")
+	return errors.New("the response came from a proxy or from the application, not from admin.Handler: see their logs")
 }
 
 // Unavailable is the status 503 with a text, as a probe gives it.
 type Unavailable struct{ Reason string }
 
-func (u *Unavailable) Error() string { return `the answer is "503 Service Unavailable": ` + u.Reason }
+func (u *Unavailable) Error() string { return `the response is "503 Service Unavailable": ` + u.Reason }
 
 // ErrNoHandler says that something else than admin.Handler has answered.
 var ErrNoHandler = errors.New("the URL must end with the path of admin.Handler, such as /raft/")
@@ -105,13 +107,14 @@ func remedy(err error) string {
 	_, wrongName := errors.AsType[x509.HostnameError](err)
 	switch text := err.Error(); {
 	case errors.Is(err, http.ErrSchemeMismatch):
-		return ": the server has no TLS, so use http://"
+		return ": the server does not use TLS, so use http://"
 	case unknown:
-		return ": give the authority of the server with --ca"
+		return ": pass the server's CA certificate with --ca"
 	case wrongName:
-		return ": use a name that the certificate has, or add this one with \"raftctl certs issue\""
+		return ": use a host name that the certificate lists, or add this name with \"raftctl certs issue\""
 	case strings.Contains(text, "remote error: tls: ") && strings.Contains(text, "certificate"):
-		return ": give --cert and --key, of an authority that the server knows. Or is this the port for the other members?"
+		return ": use --cert and --key to pass a client certificate from a CA that the server trusts. " +
+			"Also check that the URL has the admin port, not the Raft port"
 	}
 	return ""
 }
@@ -120,7 +123,7 @@ func remedy(err error) string {
 func (e *Endpoint) explain(refusal *admin.Error) *admin.Error {
 	switch {
 	case refusal.Code == admin.CodeToken && e.token == "":
-		refusal.Message = "this needs the token: give --token-file, or set RAFTCTL_TOKEN"
+		refusal.Message = "this request requires the admin token: use --token-file, or set RAFTCTL_TOKEN"
 	case refusal.Code == admin.CodeInvalid:
 		refusal.Message = strings.Replace(refusal.Message, "the parameter group=N", "--group N", 1)
 	}
@@ -139,17 +142,17 @@ func (e *Endpoint) Call(ctx context.Context, route string, parameters url.Values
 		return e.explain(refusal)
 	}
 	if err == nil && body != nil && len(bytes.TrimSpace(text)) == 0 || errors.Is(err, io.ErrUnexpectedEOF) {
-		return errors.New("the member or a proxy has closed the connection before the end of the answer")
+		return errors.New("the member or a proxy has closed the connection before the end of the response")
 	}
 	if err == nil && json.Unmarshal(text, result) != nil {
-		err = fmt.Errorf("the answer is not the expected JSON: %w", ErrNoHandler)
+		err = fmt.Errorf("the response is not the expected JSON: %w", ErrNoHandler)
 	}
 	return err
 }
 
 func (e *Endpoint) status(ctx context.Context) (status admin.Status, err error) {
 	if err = e.Call(ctx, "status", nil, nil, &status); err == nil && status.Level == "" {
-		err = fmt.Errorf("the answer is no status: %w", ErrNoHandler)
+		err = fmt.Errorf("the response is not a cluster status: %w", ErrNoHandler)
 	}
 	return status, err
 }

@@ -64,5 +64,5 @@ func AdviceOnOthers(failed []*Answer) string {
 	if len(up) == 0 {
 		return ""
 	}
-	return ". Give --url the URL of another member; these were up: " + strings.Join(up, ", ")
+	return ". Use --url to try another member; these were up: " + strings.Join(up, ", ")
 }

@@ -30,33 +30,33 @@ type Flags struct {
 func (f *Flags) Define(set *flag.FlagSet, getenv func(string) string) {
 	f.program = set.Name()
 	f.getenv = getenv
-	set.Func("url", "the `URLS` of the admin handlers, with commas", func(list string) error {
+	set.Func("url", "comma-separated `URLS` of the members' admin handlers", func(list string) error {
 		f.urls = append(f.urls, cmdline.Items(list)...)
 		if len(f.urls) == 0 {
 			return errors.New("the list is empty")
 		}
 		return nil
 	})
-	set.StringVar(&f.urlFile, "url-file", "", "a `FILE` that lists these URLs")
-	set.StringVar(&f.token, "token", "", "the `TOKEN` for changes; other users may see a command line")
+	set.StringVar(&f.urlFile, "url-file", "", "a `FILE` that lists the URLs of the admin handlers")
+	set.StringVar(&f.token, "token", "", "admin `TOKEN` for changes; other users may see it in the process list")
 	set.StringVar(&f.tokenFile, "token-file", "", "a `FILE` that holds the token")
-	set.StringVar(&f.ca, "ca", "", "a `FILE` with the authority of the servers, for https")
-	set.StringVar(&f.cert, "cert", "", "a `FILE` with a certificate, if the servers demand one")
-	set.StringVar(&f.key, "key", "", "a `FILE` with its key")
-	set.BoolVar(&f.insecureToken, "insecure-token", false, "send the token to other servers without https, too")
-	set.Func("group", "the `NUMBER` of a group of a Host", f.addGroups)
-	set.Func("timeout", "give up after this `TIME`; backups and restores have no default", cli.Duration(&f.Timeout))
+	set.StringVar(&f.ca, "ca", "", "a `FILE` with the servers' CA certificate, for https")
+	set.StringVar(&f.cert, "cert", "", "a `FILE` with a client certificate, if the servers require one")
+	set.StringVar(&f.key, "key", "", "a `FILE` with the private key of the client certificate")
+	set.BoolVar(&f.insecureToken, "insecure-token", false, "allow sending the token to remote servers over plain http")
+	set.Func("group", "the `NUMBER` of the Raft group, on a multi-group Host", f.addGroups)
+	set.Func("timeout", "give up after this `TIME`; no default limit for backups and restores", cli.Duration(&f.Timeout))
 }
 
 func (f *Flags) addGroups(list string) error {
 	items := cmdline.Items(list)
 	if len(items) == 0 {
-		return errors.New("it is empty")
+		return errors.New("the list of groups is empty")
 	}
 	for _, item := range items {
 		group, err := strconv.ParseUint(item, 10, 64)
 		if err != nil {
-			return errors.New("a group is a whole number")
+			return errors.New("the group must be a whole number")
 		}
 		f.Groups = append(f.Groups, group)
 	}
@@ -65,6 +65,7 @@ func (f *Flags) addGroups(list string) error {
 
 // AboutVariables is for the help.
 const AboutVariables = `
-RAFTCTL_URL, _URL_FILE, _TOKEN, _TOKEN_FILE, _CA, _CERT and _KEY stand in for the
-flags with these names. Of several URLs, the first whose member has a leader is used.
+The environment variables RAFTCTL_URL, RAFTCTL_URL_FILE, RAFTCTL_TOKEN,
+RAFTCTL_TOKEN_FILE, RAFTCTL_CA, RAFTCTL_CERT and RAFTCTL_KEY set defaults for the
+matching flags. Given several URLs, the first member that has a leader is used.
 `

@@ -37,6 +37,6 @@ func (f *Flags) Limit(ctx context.Context) (context.Context, context.CancelFunc,
 	if f.Timeout == 0 {
 		return ctx, func() {}, url.Values{}
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout+2*time.Second, fmt.Errorf("no answer within %v", f.Timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, f.Timeout+2*time.Second, fmt.Errorf("no response within %v", f.Timeout))
 	return ctx, cancel, url.Values{"timeout": {f.Timeout.String()}}
 }

@@ -30,6 +30,6 @@ func TestRefusalsOfTLSNameTheFlag(t *testing.T) {
 	if assert.NoError(t, err) {
 		defer conn.Close()
 		_, err = conn.Read(make([]byte, 1))
-		assert.Contains(t, remedy(err), "give --cert and --key")
+		assert.Contains(t, remedy(err), "use --cert and --key")
 	}
 }

@@ -58,10 +58,10 @@ func ToUTF8(data []byte) (_ []byte, err error) {
 		return nil, err
 	}
 	if bytes.IndexByte(data, 0) >= 0 {
-		return nil, errors.New("this is no text, or text in UTF-16 without a byte-order mark: save it as UTF-8")
+		return nil, errors.New("the input is binary data, or UTF-16 without a byte-order mark: save it as UTF-8 text")
 	}
 	if !utf8.Valid(data) {
-		return nil, errors.New("this is no text in UTF-8: save it as that")
+		return nil, errors.New("the input is not valid UTF-8 text: save it as UTF-8")
 	}
 	return data, nil
 }
@@ -73,7 +73,7 @@ func fromUTF16(data []byte, order binary.ByteOrder) ([]byte, error) {
 	}
 	characters := utf16.Decode(units)
 	if !slices.Equal(utf16.Encode(characters), units) {
-		return nil, errors.New("this text in UTF-16 has half a character: save it as UTF-8")
+		return nil, errors.New("the input is invalid UTF-16 (it has an unpaired surrogate): save it as UTF-8")
 	}
 	return []byte(string(characters)), nil
 }

@@ -29,8 +29,8 @@ func TestDecodeEncodings(t *testing.T) {
 func TestDecodeRefusesBinary(t *testing.T) {
 	for data, says := range map[string]string{
 		"a\x00b\x00":       "UTF-16 without a byte-order mark",
-		"\xff\xfe\x00\xd8": "half a character",
-		"\xe4":             "no text in UTF-8",
+		"\xff\xfe\x00\xd8": "unpaired surrogate",
+		"\xe4":             "not valid UTF-8",
 	} {
 		path := filepath.Join(t.TempDir(), "file")
 		require.NoError(t, os.WriteFile(path, []byte(data), 0o600))

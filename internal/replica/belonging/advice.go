@@ -14,20 +14,25 @@ import (
 
 const (
 	// ForeignAdvice says what to do about a member that is being added, but belongs to another cluster.
-	ForeignAdvice = "Remove it, and add one with a new id, a new directory, and Config.Join; for a group of a Host, choose another host, and set Group.Join"
+	ForeignAdvice = "Remove that member, and add one with a new id, an empty data directory, and Config.Join set; " +
+		"for a group of a multi-group Host, choose another host, and set Group.Join"
 
 	// SecondProcessAdvice is for a process that finds its directory, its port or its place in the cluster taken. It may be a
 	// maintenance command or a further member, and only its user knows which.
-	SecondProcessAdvice = "If this is a maintenance command beside a running server, do its work through that server. " +
-		"Or stop the server, run the command with the server's Dir and other settings, and start the server again. " +
+	SecondProcessAdvice = "If this is a maintenance command and your server is already running, " +
+		"do the work through that server. Or stop the server, " +
+		"run the command with the server's Dir and other settings, and start the server again. " +
 		"With different settings, the command may find no data, or join the cluster and leave a dead voter behind. " +
-		"Only a further member that keeps running gets a separate Dir and address"
+		"Use a separate Dir and address only for an additional, permanent member"
 
-	sameMembersAdvice = "Give all founders the same Members, letter for letter. To listen at another address, such as 0.0.0.0, set Listen"
-	recoverAdvice     = "Nothing changes until a majority is back. If their disks are lost for good, stop the members that have data, and call Recover " +
-		"on the one with the newest log. That loses the commands that only the others had stored, even if they were answered"
-	splitAdvice = "Each side may have answered commands that the other lacks. Decide which side goes on, stop all members of the other, " +
-		"and keep their directories. Take a Backup of each side that answers"
+	sameMembersAdvice = "Give all initial members exactly the same Config.Members. To listen on a different address, " +
+		"such as 0.0.0.0, set Listen"
+	recoverAdvice = "The cluster cannot make progress until a majority of voters is back. " +
+		"If their disks are permanently lost, stop the members that still have data, " +
+		"and call Recover on the one with the newest log. That loses the commands that were stored only on the lost " +
+		"disks, even if they were acknowledged"
+	splitAdvice = "Each of the two clusters may have acknowledged commands that the other lacks. Decide which cluster to keep, " +
+		"stop all members of the other, and keep their directories. Take a Backup of each cluster that still responds"
 )
 
 // WaitsFor returns what keeps a new member from taking part, or "".
@@ -43,7 +48,8 @@ func (s *State) WaitsFor() string {
 	}
 	why := a.evaluate().why
 	if c := s.world.Claim(); c.stands(s.world.Now()) && a.newest() == nil {
-		why = fmt.Sprintf("%v: if this member has lost its disk, replace it, and start no other founders. Otherwise: %s", c.why, why)
+		why = fmt.Sprintf("%v: if this member has lost its disk, replace it, "+
+			"and do not start the other initial members. Otherwise: %s", c.why, why)
 	}
 	return why
 }
@@ -85,24 +91,27 @@ func (s *State) Split() string {
 	case len(others) == 0:
 		return ""
 	case s.recovery.own:
-		return fmt.Sprintf("two clusters exist: this member was recovered, but members %v of its former cluster run. %s", others, splitAdvice)
+		return fmt.Sprintf("two clusters exist: this member was recovered, "+
+			"but members %v of its former cluster are still running. %s", others, splitAdvice)
 	default:
-		return fmt.Sprintf("two clusters exist: member %d was recovered, and goes on without this one. %s", others[0], splitAdvice)
+		return fmt.Sprintf("two clusters exist: member %d was recovered, "+
+			"and now runs a separate cluster without this member. %s", others[0], splitAdvice)
 	}
 }
 
 // reportForeign logs now and then that a host belongs to another cluster.
 func (s *State) reportForeign(id uint64, details ...any) {
-	text := "ignoring a member of another cluster: stop it, or give that cluster other addresses"
+	text := "ignoring a member of another cluster: stop it, or give that cluster different addresses"
 	if s.world.Members().isJoiner(id) {
-		text = "a member that is being added belongs to another cluster, or has begun one of its own: " + ForeignAdvice
+		text = "a member that is being added belongs to another cluster, or has bootstrapped one of its own: " + ForeignAdvice
 	}
 	s.do(Log{Level: slog.LevelError, Text: text, Args: append([]any{"id", id}, details...), Rare: true})
 }
 
 // MovedAdvice says what to do if the log and the Config name different addresses for this member.
 func MovedAdvice(logged, configured string) string {
-	return fmt.Sprintf("the cluster knows this member at %s, and its Members name %s: if it has moved, call Move", logged, configured)
+	return fmt.Sprintf("the cluster knows this member at %s, but its Config.Members lists %s: "+
+		"if it has moved, call Move", logged, configured)
 }
 
 // Moved returns advice if the cluster knows this member by another address than the one in its Config, and
@@ -117,7 +126,8 @@ func (s *State) Moved() string {
 	if !slices.ContainsFunc(s.Silent(), func(id uint64) bool { return s.world.Contact(id).Trouble == "" }) {
 		return ""
 	}
-	return fmt.Sprintf("the others know this member at %s, and its Members name %s: if it has moved, call Move on another member", known, here)
+	return fmt.Sprintf("the other members know this member at %s, but its Config.Members lists %s: if it has moved, "+
+		"call Move on another member", known, here)
 }
 
 // movedTicks is how long a member has no leader before it logs that it may have moved.
@@ -128,7 +138,7 @@ func (s *State) reportMoved() {
 		return
 	}
 	if why := s.Moved(); why != "" {
-		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true})
+		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part in the cluster yet", Args: []any{"why", why}, Rare: true})
 	}
 }
 
@@ -142,12 +152,13 @@ func (s *State) compareConfig() {
 	strangers := maps.Clone(s.configured)
 	maps.DeleteFunc(strangers, func(id uint64, _ string) bool { return m.knows(id) })
 	if len(strangers) > 0 && !s.ofHost && s.peers == nil {
-		s.log(slog.LevelWarn, "Members in the Config names members that the cluster does not have. This has no effect, because the log counts: "+
-			"add them with Add, or move the directories of all members aside to begin a new cluster",
+		s.log(slog.LevelWarn, "Config.Members lists members that are not in the cluster. They are ignored, "+
+			"because the membership in the Raft log takes precedence: add them with Add, "+
+			"or move the data directories of all members aside to bootstrap a new cluster",
 			"unknown", ids(strangers), "members", ids(m.Addresses))
 	}
 	if own, logged := s.configured[s.self()], m.Addresses[s.self()]; own != logged && !s.misplaced && s.world.Dialable(own) {
-		s.log(slog.LevelWarn, "new members may not reach this one", "why", MovedAdvice(logged, own))
+		s.log(slog.LevelWarn, "new members may be unable to reach this member", "why", MovedAdvice(logged, own))
 	}
 }
 
@@ -166,14 +177,15 @@ func (s *State) LostMajority() string {
 	if len(lost) == 0 || 2*len(lost) < len(voters) {
 		return ""
 	}
-	return fmt.Sprintf("the cluster has no majority, because new members wait at the addresses of %d of its %d voters. %s", len(lost), len(voters), recoverAdvice)
+	return fmt.Sprintf("the cluster has no majority, because %d of its %d voters seem to have lost their data: "+
+		"new members are waiting to join at their addresses. %s", len(lost), len(voters), recoverAdvice)
 }
 
 // explainRejection returns the error of a new member whose id belongs to another directory.
 func explainRejection(why error) error {
 	err := fmt.Errorf("%w: %w", ErrIdentity, why)
 	if phrase.BothRun.In(err.Error()) {
-		return fmt.Errorf("%w, and replace no member. %s", err, SecondProcessAdvice)
+		return fmt.Errorf("%w, and do not replace any member. %s", err, SecondProcessAdvice)
 	}
 	return err
 }
@@ -184,7 +196,7 @@ func (a *enrolment) notAdded() string {
 
 func began(founders map[uint64]string) string {
 	named := slices.DeleteFunc(ids(founders), func(id uint64) bool { return founders[id] == "" }) // omit the dummy founder that Recover adds
-	return fmt.Sprintf("The cluster began with members %v", named)
+	return fmt.Sprintf("The cluster was bootstrapped with members %v", named)
 }
 
 // unanswered names the given members that have not answered, and why. It returns "" if all have.
@@ -205,7 +217,7 @@ func (a *enrolment) unanswered(members map[uint64]string) string {
 		case c.KnownAs == own:
 			rightly++
 		case c.KnownAs != "":
-			text += fmt.Sprintf(" (it knows this member at %s, not at %s: check Members on both)", c.KnownAs, own)
+			text += fmt.Sprintf(" (it knows this member at %s, not at %s: check Config.Members on both)", c.KnownAs, own)
 			fallthrough
 		default:
 			unexplained++
@@ -215,18 +227,22 @@ func (a *enrolment) unanswered(members map[uint64]string) string {
 	if len(missing) == 0 {
 		return ""
 	}
-	why := "no answer from " + strings.Join(missing, ", ")
+	why := "no response from " + strings.Join(missing, ", ")
 	switch {
 	case rightly > 0:
 		own = withCause(own, a.contact(a.self).Trouble)
-		why += fmt.Sprintf(". This member reaches them. If they run this group, they do not reach it at %s: check that address, Listen, and firewalls. Their logs name the cause", own)
+		why += fmt.Sprintf(". This member can reach those members. If they are running this group, "+
+			"they cannot connect back to it at %s: check that address, Listen, and firewalls. "+
+			"Their logging output shows the cause", own)
 	case unexplained > 0 && len(a.answers) == 0 && a.roster != nil:
-		why += fmt.Sprintf(". They answer to %s: check that this Address leads to this process, and not to another one", own)
+		why += fmt.Sprintf(". Those members send their responses to %s: check that this Address leads to this process, "+
+			"and not to another one", own)
 		if a.overdue {
 			why += ". " + SecondProcessAdvice
 		}
 	case unexplained > 0 && len(a.answers) == 0:
-		why += fmt.Sprintf(". Start them, too. If they run, this member may have been added with another address than %s: correct it with Move", own)
+		why += fmt.Sprintf(". Start those members too. If they are already running, "+
+			"this member may have been added with an address other than %s: correct it with Move", own)
 	}
 	return why
 }

@@ -13,19 +13,22 @@ import (
 // This file has the texts for operators of members with Config.Peers. It decides nothing.
 
 const (
-	samePeersAdvice = "Give all members the same Peers, and write each Address as it stands there. To listen at another address, such as 0.0.0.0, set Listen"
-	copiedDirectory = "the member there has the id of this one, so their directories are copies, as from one image of a machine. " +
-		"Each member needs a directory of its own: move the copies aside"
+	samePeersAdvice = "Give all members the same Peers, and write each Address exactly as it appears in Peers. " +
+		"To listen on a different address, such as 0.0.0.0, set Listen"
+	copiedDirectory = "the member at that address has the same id as this member, so their data directories are copies, " +
+		"for example from one server image. Each member needs a directory of its own: move the copies aside"
 )
 
-var errPredecessorRuns = errors.New("the member that it would replace runs, and has the address of another one: if it has moved, call Move for it")
+var errPredecessorRuns = errors.New("the member to be replaced is still running, " +
+	"and is registered with the same address as another member: if it has moved, call Move for it")
 
 // strayName describes a name that leads to a host with another address.
 func strayName(address string, there Identity, self uint64) string {
 	if there.ID == self {
 		return fmt.Sprintf("%s in Peers leads to this member itself, whose Address is %s. %s", address, there.Address, samePeersAdvice)
 	}
-	return fmt.Sprintf("the member at %s has the Address %s, so that name may be out of date. %s", address, there.Address, samePeersAdvice)
+	return fmt.Sprintf("the member at %s has the Address %s in its Config, "+
+		"so the name in Peers may be out of date. %s", address, there.Address, samePeersAdvice)
 }
 
 func withCause(text, cause string) string {
@@ -37,54 +40,59 @@ func withCause(text, cause string) string {
 
 func unheardOf(missing []string) string {
 	if len(missing) == 0 {
-		return "all peers are new"
+		return "none of the peers belongs to a cluster yet"
 	}
-	return "no answer from " + strings.Join(missing, ", ")
+	return "no response from " + strings.Join(missing, ", ")
 }
 
 // lacks says what a founding lacks: the answers of these Peers, or this member in the list.
 func (r *roster) lacks(missing []string) string {
 	why := unheardOf(missing)
 	if !r.listsSelf() {
-		return fmt.Sprintf("the Address %s is not in Peers, so this member founds no cluster, and waits for a running one: %s", r.own, why)
+		return fmt.Sprintf("the Address %s is not in Peers, so this member does not bootstrap a cluster, "+
+			"and is waiting to join a running one: %s", r.own, why)
 	}
-	return why + ". A new cluster needs all its Peers"
+	return why + ". A new cluster needs all its Peers to be running before it can bootstrap"
 }
 
 // seenCluster says why a member that has seen a cluster enters none. clusters answer now, and the Peers in missing do not.
 func seenCluster(clusters []*answer, own string, missing []string) string {
 	if len(clusters) == 0 {
-		return unheardOf(missing) + ". A cluster has answered there before, so this member founds none. Start the members of that cluster. " +
-			"If all their data are lost for good, restart this member"
+		return unheardOf(missing) + ". An existing cluster responded earlier, so this member will not bootstrap a new one. " +
+			"Start the members of that cluster. If all their data is permanently lost, restart this member"
 	}
 	var all []string
 	for _, w := range clusters {
-		all = append(all, fmt.Sprintf("%s at %s", cmp.Or(w.Cluster.String(), "one without an id"), w.from.Address))
+		all = append(all, fmt.Sprintf("%s at %s", cmp.Or(w.Cluster.String(), "a cluster without an id"), w.from.Address))
 	}
-	return fmt.Sprintf("its Peers lead to several clusters (%s), and the address %s does not tell which is its own: "+
-		"correct Peers, or stop the members of the other clusters", strings.Join(all, ", "), own)
+	return fmt.Sprintf("this member's Peers lead to several clusters (%s), "+
+		"and its address %s does not determine which one to join: correct Peers, "+
+		"or stop the members of the other clusters", strings.Join(all, ", "), own)
 }
 
 func addressInUse(id uint64, address string) string {
-	return fmt.Sprintf("member %d has the address %s, and has just been heard. If it runs elsewhere, call Move for it", id, address)
+	return fmt.Sprintf("member %d already has the address %s, and was recently active. "+
+		"If it now runs at a different address, call Move for it", id, address)
 }
 
 func addressContested(address string) string {
-	return fmt.Sprintf("several members have the address %s, and have just been heard. If one of them runs elsewhere, call Move for it", address)
+	return fmt.Sprintf("several members have the address %s, and were recently active. "+
+		"If one of them now runs at a different address, call Move for it", address)
 }
 
 // notFound says what the leader has found in place of an applicant.
 func notFound(address string, there Identity) string {
 	if there.ID == 0 {
-		return fmt.Sprintf("the leader cannot reach it at %s (%s)", address, there.Trouble)
+		return fmt.Sprintf("the leader cannot reach the new member at %s (%s)", address, there.Trouble)
 	}
-	return fmt.Sprintf("the leader finds member %d at %s: give each member its own Address", there.ID, address)
+	return fmt.Sprintf("the leader found member %d at %s instead of the new member: "+
+		"give each member its own Address", there.ID, address)
 }
 
 // notAccepted says why the running cluster that w describes has not added this member.
 func (a *enrolment) notAccepted(w *answer) string {
 	lead := a.leader(w)
-	why := "a cluster runs, and has not added this member yet"
+	why := "a cluster is running, but has not added this member yet"
 	switch heard := a.heardLeader(w); {
 	case a.roster.misspelled() != "":
 		return why + ": " + a.roster.misspelled()
@@ -96,24 +104,28 @@ func (a *enrolment) notAccepted(w *answer) string {
 		return why + a.whyNotAdding(w)
 	case heard != 0:
 		leader := withCause(fmt.Sprintf("member %d at %s", heard, w.Members[heard]), a.contact(heard).Trouble)
-		return fmt.Sprintf("%s: it has a leader, but this member has no answer from that one, %s. Check the network between the two", why, leader)
+		return fmt.Sprintf("%s: the cluster has a leader, %s, but it has not responded to this member. "+
+			"Check the network between the two", why, leader)
 	}
-	return why + ": " + cmp.Or(a.noMajority(w), "no leader has answered")
+	return why + ": " + cmp.Or(a.noMajority(w), "no leader has responded")
 }
 
 // whyNotAdding returns ", because" and the reason why a leader would not grant the request of this member, or "".
 func (a *enrolment) whyNotAdding(lead *answer) string {
-	byHand := fmt.Sprintf("call Add on one of its members, with the id %d and the address %s", a.self, a.roster.own)
+	byHand := fmt.Sprintf("call Add on one of the cluster's members, with the id %d and the address %s", a.self, a.roster.own)
 	if former := membersAt(lead.Members, a.roster.own); len(former) > 0 {
-		byHand = fmt.Sprintf("call Replace on one of its members, with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
+		byHand = fmt.Sprintf("call Replace on one of the cluster's members, "+
+			"with the ids %d and %d and the address %s", former[0], a.self, a.roster.own)
 	}
 	switch {
 	case lead.Cluster == 0:
-		return ", because it has no id before all its members have run together: start or upgrade them, or " + byHand
+		return ", because the cluster has no id yet, and gets one only once all its members are running at the same time: " +
+			"start or upgrade them, or " + byHand
 	case len(lead.Peers) == 0:
 		return ", because its leader has no Peers in its Config: " + byHand
 	case a.roster.nonVoter && !lead.from.Features.Has(wire.FeatureConverge):
-		return ", because its leader is too old for Config.NonVoter: upgrade it, or " + byHand + " and the option NonVoter"
+		return ", because its leader runs a version that is too old for " +
+			"Config.NonVoter: upgrade it, or " + byHand + " and the option NonVoter"
 	}
 	return ""
 }
@@ -145,7 +157,8 @@ func (a *enrolment) noMajority(w *answer) string {
 	if len(missing) == 0 || 2*len(missing) < len(voters) {
 		return ""
 	}
-	return fmt.Sprintf("it has no majority, because %d of its %d voters do not answer: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
+	return fmt.Sprintf("the cluster has no majority, "+
+		"because %d of its %d voters do not respond: %s. %s", len(missing), len(voters), strings.Join(missing, ", "), recoverAdvice)
 }
 
 // describeMissing names a voter that does not answer, with the reason if that is known.
@@ -154,7 +167,7 @@ func (a *enrolment) describeMissing(id uint64, address string) string {
 	there := a.roster.found[address].ID
 	otherAnswers := there != 0 && there != id
 	if address == a.roster.own || otherAnswers {
-		return text + " (another directory is there now)"
+		return text + " (a member with a different data directory now runs at that address)"
 	}
 	return withCause(text, a.contact(id).Trouble)
 }

@@ -54,8 +54,9 @@ func (s *State) disown(why error) {
 }
 
 func (r *Record) refusal() error {
-	return fmt.Errorf("%w: it has founded a cluster alone, but %s. If that member is left over from another cluster, stop it. "+
-		"Then move this directory aside, or call Recover on it to keep its commands", ErrIdentity, r.Refused)
+	return fmt.Errorf("%w: this member bootstrapped a single-member cluster, but %s. "+
+		"If that member is left over from another cluster, stop it. Then move this member's data directory aside, "+
+		"or call Recover on it to keep its commands", ErrIdentity, r.Refused)
 }
 
 // rejectedWithoutLog ends a new member that needs the answer of the host that rejects it.

@@ -72,7 +72,7 @@ func (s *State) dropCandidate() (proposed bool) {
 			continue
 		}
 		if there, fresh := s.look(m.Addresses[id]); fresh && there.ID != 0 && there.ID != id {
-			return s.remove(id, id, "giving up a member that was being added, because another one answers at its address")
+			return s.remove(id, id, "cancelling the addition of a member, because a different member responds at its address")
 		}
 	}
 	return false
@@ -107,7 +107,7 @@ func (s *State) addApplicant() (proposed bool) {
 		}
 		former := s.predecessor(there)
 		kind, details := m.Addition(r.id, r.address, former, r.nonVoter || m.NonVoter(former))
-		return s.propose(Change(kind, r.id, details), r.id, "adding a member that has asked for it", "id", r.id, "address", r.address, "replaces", former)
+		return s.propose(Change(kind, r.id, details), r.id, "adding a member that has asked to join", "id", r.id, "address", r.address, "replaces", former)
 	}
 	return false
 }
@@ -144,7 +144,8 @@ func (s *State) removeDisplaced() (proposed bool) {
 	if id == 0 || s.ticksAsSurplus(id) < displacedTicks {
 		return false
 	}
-	return s.remove(id, id, "removing a member, because other members run at all addresses in Peers")
+	return s.remove(id, id, "removing a member that no longer has an address in Config.Peers: "+
+		"other members are running at all of those addresses")
 }
 
 // surplus returns a displaced member if members run at all Peers, and otherwise 0.

@@ -139,11 +139,14 @@ func (a *enrolment) found() verdict {
 		switch w := a.answers[id]; {
 		case w == nil:
 		case w.Join && a.running != nil:
-			return verdict{why: fmt.Sprintf("a cluster has answered before, and now member %d waits to join one: it may have lost its disk", id)}
+			return verdict{why: fmt.Sprintf("an existing cluster responded earlier, "+
+				"but member %d is now waiting to join a cluster: that member may have lost its disk", id)}
 		case !w.agrees(a.members) && a.roster != nil:
-			return verdict{why: fmt.Sprintf("the member at %s has not found the same members at all Peers yet: its log says why", a.members[id])}
+			return verdict{why: fmt.Sprintf("the member at %s does not yet agree with this member on which members run at the "+
+				"addresses in Peers: see its logging output for the reason", a.members[id])}
 		case !w.agrees(a.members):
-			return verdict{why: fmt.Sprintf("member %d has other Members in its Config: %v instead of %v. %s", id, w.Founders, a.members, sameMembersAdvice)}
+			return verdict{why: fmt.Sprintf("member %d has different Members in its Config: "+
+				"%v instead of %v. %s", id, w.Founders, a.members, sameMembersAdvice)}
 		default:
 			dirs[id] = w.from.DirID
 		}
@@ -152,9 +155,11 @@ func (a *enrolment) found() verdict {
 	case len(dirs) < len(a.members):
 		return verdict{why: a.unanswered(a.members)}
 	case a.roster != nil && a.roster.nonVoter:
-		return verdict{why: "NonVoter is set, and no running cluster has answered. To found one, leave NonVoter unset on at least one member"}
+		return verdict{why: "NonVoter is set, and no running cluster has responded. To bootstrap a new cluster, " +
+			"leave NonVoter unset on at least one member"}
 	case a.join:
-		return verdict{why: "Join is set, and no running cluster has answered. To found one, leave Join unset on at least one member"}
+		return verdict{why: "Join is set, and no running cluster has responded. To bootstrap a new cluster, " +
+			"leave Join unset on at least one member"}
 	}
 	return a.propose(dirs)
 }
@@ -179,7 +184,8 @@ func (a *enrolment) propose(dirs map[uint64]string) verdict {
 		w := a.answers[id]
 		mustAgree := w != nil && !w.Join
 		if mustAgree && (w.Cluster != v.proposal || w.Key != v.key) {
-			v.why = fmt.Sprintf("member %d has not heard from all founders, or has heard from a running cluster", id)
+			v.why = fmt.Sprintf("the cluster cannot be bootstrapped yet: member %d has not heard from all initial members, "+
+				"or has heard from a running cluster", id)
 			return v
 		}
 	}
@@ -206,7 +212,8 @@ func (a *enrolment) enter(w *answer) verdict {
 	founder := w.Founders[a.self] != "" && w.Offered == 0 && !a.trace.tookPart()
 	switch {
 	case w.former:
-		return verdict{why: "the group still lists the member whose data this host has removed: call Remove with its id on another member, and then Add"}
+		return verdict{why: "the group still lists the member on this host, although Host.Remove has deleted its data: " +
+			"on another member, call Remove with this host's id, and then Add"}
 	case founder && w.Cluster != 0:
 		return a.enterAsFounder(w)
 	case !founder && w.Members[a.self] == "" && a.roster != nil:
@@ -237,7 +244,8 @@ func (a *enrolment) enter(w *answer) verdict {
 	} else if why := a.noMajority(w); why != "" {
 		v.why = "a cluster has begun to add this member, but " + why
 	} else {
-		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the members have not reached this one at %s yet", w.Members[a.self]))
+		v.why = cmp.Or(a.unanswered(voters), fmt.Sprintf("the cluster's members have not connected to "+
+			"this member at %s yet", w.Members[a.self]))
 	}
 	return v
 }
@@ -262,7 +270,8 @@ func (a *enrolment) enterAsFounder(w *answer) verdict {
 	case w.Cluster:
 		return verdict{admitted: &w.Lineage, dirs: dirs}
 	case 0:
-		return verdict{why: fmt.Sprintf("member %d does not know the directories of all founders", w.from.ID)}
+		return verdict{why: fmt.Sprintf("cannot verify that this member is one of the initial members: "+
+			"member %d does not know the ids of all their data directories", w.from.ID)}
 	}
 	return verdict{refusedBy: w.from.ID}
 }

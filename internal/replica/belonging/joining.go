@@ -90,7 +90,7 @@ func (s *State) tickWithoutLog() {
 	}
 	s.enrolment.overdue, s.enrolment.welcomed = true, nil
 	if why := s.WaitsFor(); why != "" && s.world.Now() >= s.world.Leader().Since+2*ElectionTicks {
-		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part yet", Args: []any{"why", why}, Rare: true, Reason: why})
+		s.do(Log{Level: slog.LevelWarn, Text: "this member cannot take part in the cluster yet", Args: []any{"why", why}, Rare: true, Reason: why})
 	}
 	s.identifyPeers()
 	s.introduceAgain()
@@ -128,7 +128,8 @@ func (s *State) decide() {
 	a := s.enrolment
 	v := a.evaluate()
 	if v.refusedBy != 0 {
-		s.end(fmt.Errorf("%w: member %d counts on its votes", ErrIdentity, v.refusedBy))
+		s.end(fmt.Errorf("%w: member %d already knows this member as a voter, "+
+			"but this data directory has no record of its votes or log", ErrIdentity, v.refusedBy))
 		return
 	}
 	s.phase = v.phase(a.self)

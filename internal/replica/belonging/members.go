@@ -115,7 +115,7 @@ func ReadDetails(context []byte) (d ChangeDetails, err error) {
 		return d, nil
 	}
 	if d, err = detailsCodec.Decode(context[wire.TagSize:], false); err != nil {
-		return d, fmt.Errorf("replica: decoding a change of the members: %w", err)
+		return d, fmt.Errorf("replica: decoding a membership change: %w", err)
 	}
 	return d, nil
 }

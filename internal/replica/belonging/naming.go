@@ -54,7 +54,7 @@ func (s *State) lacksID(member, appliedTerm uint64) {
 	named := &Lineage{Founders: r.Founders, Cluster: newClusterID("named", s.world.Group(), s.world.Self().DirID, term), Key: s.key}
 	s.do(Propose{
 		Change: Change(raftpb.ConfChangeUpdateNode, s.self(), ChangeDetails{Named: named}),
-		Line:   Log{Level: slog.LevelDebug, Text: "giving the cluster an id"},
+		Line:   Log{Level: slog.LevelDebug, Text: "assigning an id to the cluster"},
 	})
 }
 
@@ -71,5 +71,5 @@ func (s *State) adopt(l Lineage) {
 	s.key = l.Key
 	r.Lineage = l
 	s.do(Store{Record: r})
-	s.log(slog.LevelInfo, "the cluster has got its id", "cluster", s.cluster.String())
+	s.log(slog.LevelInfo, "the cluster was assigned an id", "cluster", s.cluster.String())
 }

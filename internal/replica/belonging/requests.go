@@ -170,7 +170,7 @@ func (s *State) ticksAsSurplus(id uint64) uint64 {
 // obstruct notes why a request is not granted, and logs that once.
 func (s *State) obstruct(r *request, why string) {
 	if why != r.obstacle {
-		s.log(slog.LevelInfo, "a new member is not added yet", "id", r.id, "address", r.address, "why", why)
+		s.log(slog.LevelInfo, "a new member cannot be added yet", "id", r.id, "address", r.address, "why", why)
 	}
 	r.obstacle = why
 }
@@ -181,5 +181,5 @@ func (s *State) declined(id uint64, why error) {
 		s.obstruct(r, why.Error())
 		return
 	}
-	s.do(Log{Text: "a change of the members has to wait", Args: []any{"id", id, "why", why}, Rare: true})
+	s.do(Log{Text: "a membership change has to wait", Args: []any{"id", id, "why", why}, Rare: true})
 }

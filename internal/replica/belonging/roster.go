@@ -207,11 +207,14 @@ func (a *enrolment) whyNoFounding() string {
 func (r *roster) whyNoFounder(address string, w *answer) string {
 	switch {
 	case r.former.Has(r.found[address].ID):
-		return fmt.Sprintf("the member at %s has had another directory or address for a while: restart this member", address)
+		return fmt.Sprintf("the member at %s changed its data directory or address while the cluster was bootstrapping: "+
+			"restart this member", address)
 	case w != nil && len(w.Peers) == 0:
-		return fmt.Sprintf("the member at %s has ID and Members in its Config, or no Peers: give all founders Address and Peers, or none", address)
+		return fmt.Sprintf("the member at %s has ID and Members in its Config, or no Peers: "+
+			"either all initial members must use Address and Peers, or none of them", address)
 	case w != nil && r.listsSelf() && !slices.Equal(w.Peers, r.peers):
-		return fmt.Sprintf("the member at %s has other Peers in its Config: %v instead of %v. %s", address, w.Peers, r.peers, samePeersAdvice)
+		return fmt.Sprintf("the member at %s has different Peers in its Config: "+
+			"%v instead of %v. %s", address, w.Peers, r.peers, samePeersAdvice)
 	}
 	return ""
 }

@@ -51,9 +51,9 @@ func TestNewMemberAsksOnlyItsOwnCluster(t *testing.T) {
 		{name: "the silent peer is a member", answers: map[uint64]welcome{2: leads(2, listOf(3))}, overdue: true, asks: 2},
 		{name: "one of two clusters has its address", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, here)}, asks: 3},
 		{name: "its former cluster was recovered", asks: 3, answers: map[uint64]welcome{2: former(0), 3: leads(3, nil)}},
-		{name: "the former cluster still has a leader", why: "it has a leader", answers: map[uint64]welcome{2: former(9), 3: leads(3, nil)}},
+		{name: "the former cluster still has a leader", why: "the cluster has a leader", answers: map[uint64]welcome{2: former(9), 3: leads(3, nil)}},
 		{name: "none of two has", answers: map[uint64]welcome{2: leads(2, nil), 3: leads(3, nil)}, why: "several clusters"},
-		{name: "only a follower answers", overdue: true, why: "it has a leader", answers: map[uint64]welcome{
+		{name: "only a follower answers", overdue: true, why: "the cluster has a leader", answers: map[uint64]welcome{
 			2: {Begun: true, Lineage: lineageOf(2, 3, 9), Members: merged(listOf(2, 3), here), Voters: []uint64{2, 3, 9}, Leader: 3},
 		}},
 	} {

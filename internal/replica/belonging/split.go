@@ -76,7 +76,8 @@ func (s *State) met(host uint64, recovered bool) {
 	}
 	r.met[host] = s.world.Now()
 	if !known {
-		s.log(slog.LevelError, "this member has met another cluster with the same origin", "why", s.Split())
+		s.log(slog.LevelError, "split brain detected: a recovered cluster and members of the original "+
+			"cluster are both running", "why", s.Split())
 	}
 }
 

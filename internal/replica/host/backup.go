@@ -121,7 +121,8 @@ func (m *Member) copyForBackup(ctx context.Context, about *snapshot.Backup) (j *
 		}
 	})
 	if failed != nil && ctx.Err() != nil {
-		return nil, &waitError{cause: m.whyStopped(ctx), why: "the backup has waited for a call of Snapshot or Digest"}
+		return nil, &waitError{cause: m.whyStopped(ctx), why: "the backup was waiting for the state machine's Snapshot or " +
+			"Digest method to return"}
 	} else if failed != nil {
 		return nil, cmp.Or(m.whyStopped(ctx), failed)
 	}
@@ -193,7 +194,8 @@ func copyBackup(ctx context.Context, w io.Writer, from io.Reader) error {
 	case ctx.Err() == nil || !errors.Is(err, ctx.Err()):
 		return err
 	case writing > time.Since(began)/2:
-		return &waitError{cause: err, why: "the backup has mostly waited for its writer"}
+		return &waitError{cause: err, why: "the backup spent most of its time waiting for its writer (the " +
+			"destination) to accept data"}
 	}
-	return &waitError{cause: err, why: "the backup has mostly waited for the state machine to write its snapshot"}
+	return &waitError{cause: err, why: "the backup spent most of its time waiting for the state machine to write its snapshot"}
 }

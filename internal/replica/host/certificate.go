@@ -43,13 +43,14 @@ func (v *validity) warning() string {
 	verb := "expires"
 	remedy := "renew it"
 	if first != v.chain[0] {
-		subject = "the authority of its certificate"
-		remedy = `replace the authority, as with "raftctl certs rotate"`
+		subject = "its CA certificate"
+		remedy = `replace the CA, for example with "raftctl certs rotate"`
 	}
 	if time.Until(first.NotAfter) < 0 {
 		verb = "has expired"
 	}
-	return fmt.Sprintf("%s %s on %s: %s, because no new connection works after that", subject, verb, first.NotAfter.UTC().Format(time.RFC3339), remedy)
+	return fmt.Sprintf("%s %s on %s: %s, because new TLS connections fail once the "+
+		"certificate has expired", subject, verb, first.NotAfter.UTC().Format(time.RFC3339), remedy)
 }
 
 // CertificateEnd returns when the certificate of this host or its authority expires, or the zero time if that is not known.

@@ -27,12 +27,12 @@ func (k *Kernel) storedAttempt(group uint64) (unixNano int64) {
 func (r *Runner) storeAttempt(unixNano int64) {
 	write := func(w io.Writer) error { return json.NewEncoder(w).Encode(unixNano) }
 	if err := writeFile(r.marks.me.fs, r.marks.path(markComparing), write); err != nil {
-		r.group.Logger().Debug("storing the start of a comparison has failed", "err", err)
+		r.group.Logger().Debug("failed to record on disk that a comparison of the members' states has started", "err", err)
 	}
 }
 
 func (r *Runner) clearAttempt() {
 	if err := r.marks.clear(markComparing); err != nil {
-		r.group.Logger().Debug("storing the end of a comparison has failed", "err", err)
+		r.group.Logger().Debug("failed to record on disk that a comparison of the members' states has finished", "err", err)
 	}
 }

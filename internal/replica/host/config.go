@@ -69,13 +69,13 @@ func (c Config) withDefaults() (Config, error) {
 func (c *Config) firstProblem(drawsID bool) (problem string) {
 	switch {
 	case c.ID == 0 && !drawsID && len(c.Members) == 0:
-		problem = "ID: 0 is the id of no member: set Address and Peers, or ID and Members"
+		problem = "ID: 0 is not a valid member id: set either Address and Peers, or ID and Members"
 	case c.ID == 0 && !drawsID:
-		problem = "ID: 0 is the id of no member: count from 1"
+		problem = "ID: 0 is not a valid member id: ids start at 1"
 	case c.NonVoter && len(c.Peers) == 0:
 		problem = nonVoterAdvice
 	case c.Dir == "":
-		problem = "Dir: it is not set: name a directory for this member alone"
+		problem = "Dir: not set: specify a data directory that only this member uses"
 	case c.Tick < time.Millisecond:
 		problem = fmt.Sprintf("Tick: %v is less than a millisecond: give it a unit, as in 100 * time.Millisecond", c.Tick)
 	case c.VerifyEvery != 0 && c.VerifyEvery < c.Tick:
@@ -83,15 +83,17 @@ func (c *Config) firstProblem(drawsID bool) (problem string) {
 	case c.SnapshotBytes < 0:
 		problem = fmt.Sprintf("SnapshotBytes: %d is negative", c.SnapshotBytes)
 	case c.SnapshotRate != 0 && c.SnapshotRate < snapshot.MinRate:
-		problem = fmt.Sprintf("SnapshotRate: %d is less than %d", c.SnapshotRate, snapshot.MinRate)
+		problem = fmt.Sprintf("SnapshotRate: %d is less than %d bytes per second, "+
+			"which is the minimum", c.SnapshotRate, snapshot.MinRate)
 	case c.TLS != nil && transport.CheckTLS(c.TLS) != "":
 		problem = "TLS: " + transport.CheckTLS(c.TLS)
 	case c.TLS == nil && c.VerifyMember != nil:
-		problem = "VerifyMember: it needs TLS"
+		problem = "VerifyMember: requires TLS to be set"
 	case c.Listener != nil && c.Listen != "":
-		problem = "Listen: Listener is set, too: leave one of them out"
+		problem = "Listen: Listener is also set: set only one of the two"
 	case (c.Listener != nil || c.Dial != nil) && c.TLS == nil && !c.Plaintext:
-		problem = "with Listener or Dial, set TLS, or Plaintext if only members can use these connections"
+		problem = "a custom Listener or Dial requires TLS or Plaintext: set TLS, " +
+			"or Plaintext if only members can use these connections"
 	default:
 		if drawsID {
 			problem = c.checkPeers()
@@ -113,11 +115,11 @@ func (c *Config) firstProblem(drawsID bool) (problem string) {
 // checkMembers returns what is wrong with the members of a group, or "".
 func (c *Config) checkMembers(members map[uint64]string) string {
 	if members[c.ID] == "" {
-		return fmt.Sprintf("Members: member %d, which is this one, has no address: add it, or correct ID", c.ID)
+		return fmt.Sprintf("Members: member %d (this member) has no address: add it, or correct ID", c.ID)
 	}
 	for _, id := range slices.Sorted(maps.Keys(members)) {
 		if id == 0 {
-			return "Members: 0 is the id of no member: count from 1"
+			return "Members: 0 is not a valid member id: ids start at 1"
 		}
 		if problem := c.checkAddress(members[id]); problem != "" {
 			return fmt.Sprintf("Members: member %d: %s", id, problem)
@@ -136,14 +138,16 @@ func (c *Config) checkFounders(members map[uint64]string, join bool) string {
 		if other := owner[address]; other != 0 {
 			namesNoHost := !c.isDialable(address) && !c.hasNoPort(address)
 			if namesNoHost {
-				return fmt.Sprintf("Members: members %d and %d have the same address, %s, which names no host: %s", other, id, address, nameHostAdvice)
+				return fmt.Sprintf("Members: members %d and %d have the same address, %s, "+
+					"which does not specify a host: %s", other, id, address, nameHostAdvice)
 			}
-			return fmt.Sprintf("Members: members %d and %d have the same address, %s. Give each its own. If one replaces the other, name only the new one", other, id, address)
+			return fmt.Sprintf("Members: members %d and %d have the same address, %s. Give each its own address. "+
+				"If one replaces the other, list only the new one", other, id, address)
 		}
 		owner[address] = id
 		hasOthers := len(members) > 1 || join
 		if hasOthers && c.hasNoPort(address) {
-			return fmt.Sprintf("Members: member %d: the others cannot reach it at %s: choose a port", id, address)
+			return fmt.Sprintf("Members: member %d: other members cannot reach it at %s: choose a port other than 0", id, address)
 		}
 	}
 	return ""

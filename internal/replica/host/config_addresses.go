@@ -61,7 +61,8 @@ func isLoopback(host string) bool {
 	return strings.EqualFold(host, "localhost") || net.ParseIP(host).IsLoopback()
 }
 
-const nameHostAdvice = "write the name or IP address at which the others reach the member, or 127.0.0.1 if all run on one machine. To listen on all interfaces, set Listen"
+const nameHostAdvice = "use the host name or IP address at which other members reach the member, " +
+	"or 127.0.0.1 if all members run on one server. To listen on all interfaces, set Listen"
 
 // checkAddress returns what is wrong with the address of a member, or "".
 func (c *Config) checkAddress(address string) string {
@@ -69,7 +70,7 @@ func (c *Config) checkAddress(address string) string {
 	case c.Dial == nil:
 		problem := c.checkPort(address)
 		if host, _, _ := net.SplitHostPort(address); problem != "" && checkForm(address) == "" && isAnyHost(host) {
-			return fmt.Sprintf("%s names no host, and is no loopback address: %s", address, nameHostAdvice)
+			return fmt.Sprintf("%s does not specify a host, and is not a loopback address: %s", address, nameHostAdvice)
 		}
 		return problem
 	case address == "":
@@ -88,7 +89,7 @@ func (c *Config) checkPort(address string) string {
 	if host, _, _ := net.SplitHostPort(address); c.TLS != nil || c.Plaintext || isLoopback(host) {
 		return ""
 	}
-	return fmt.Sprintf("%s is no loopback address: set TLS, or Plaintext if only trusted machines can reach it", address)
+	return fmt.Sprintf("%s is not a loopback address: set TLS, or Plaintext if only trusted servers can reach it", address)
 }
 
 // checkForm returns why an address is not host:port, and how to write it; or "".

@@ -23,9 +23,10 @@ func explainDir(dir string, err error) error {
 	case errors.Is(err, raftlog.ErrLocked):
 		return fmt.Errorf("%w. %s", err, belonging.SecondProcessAdvice)
 	case errors.Is(err, raftlog.ErrNotLog):
-		problem = fmt.Sprintf("%s holds files of another program: choose a directory for this member alone", dir)
+		problem = fmt.Sprintf("%s contains files of another application: choose a directory that only this member uses", dir)
 	case errors.Is(err, fs.ErrPermission):
-		problem = fmt.Sprintf("this process may not write to %s: change its owner or permissions, or choose another directory", dir)
+		problem = fmt.Sprintf("this process does not have permission to write to %s: change its owner or permissions, "+
+			"or choose another directory", dir)
 	default:
 		problem = checkPath(filepath.Join(dir, "log"))
 	}
@@ -67,19 +68,19 @@ func checkPath(path string) string {
 func (c *Config) explainListen(err error) error {
 	var name *net.DNSError
 	host, _, _ := net.SplitHostPort(c.Listen)
-	remedy := "no other process may use the port, and each member needs its own ID and address"
+	remedy := "check that no other process is using the port, and that each member has its own ID and address"
 	field := "ID"
 	if c.drawsID() {
-		remedy = "no other process may use the port"
+		remedy = "check that no other process is using the port"
 		field = "Address"
 	}
 	switch {
 	case errors.As(err, &name):
-		remedy = "the name does not resolve: correct it, or set Listen to an address of this machine"
+		remedy = "the name does not resolve: correct the host name, or set Listen to an address of this server"
 	case errors.Is(err, fs.ErrPermission):
-		remedy = "this process may not use the port: choose one above 1023"
+		remedy = "this process does not have permission to use the port: choose one above 1023"
 	case !isAnyHost(host) && !isLoopback(host):
-		remedy += ". If the address is not one of this machine, correct " + field + " or set Listen"
+		remedy += ". If the address does not belong to this server, correct " + field + " or set Listen"
 		fallthrough
 	default:
 		remedy += ". " + belonging.SecondProcessAdvice
@@ -91,17 +92,20 @@ func (c *Config) explainListen(err error) error {
 func (h *Host) warnOfConfig(l net.Listener) {
 	c := &h.cfg
 	if first, _, _ := strings.Cut(filepath.ToSlash(c.Dir), "/"); first == "~" {
-		h.logger.Warn("Dir begins with ~, which only a shell expands, so the data are in a directory named ~ below the working directory: "+
-			"stop the member, move them, and write the whole path", "dir", c.Dir)
+		h.logger.Warn("Dir begins with ~, which only a shell expands, "+
+			"so the data is in a directory literally named ~ under the working directory: stop the member, move the data, "+
+			"and set Dir to an absolute path", "dir", c.Dir)
 	}
 	if c.TLS != nil && c.TLS.GetCertificate != nil && c.TLS.GetClientCertificate == nil {
-		h.logger.Warn("TLS has GetCertificate, but connections to other members do not use it: set GetClientCertificate, too")
+		h.logger.Warn("Config.TLS sets GetCertificate, but outgoing connections to other members do not use it: " +
+			"set GetClientCertificate, too")
 	}
 	// Debian gives the name of a machine the address 127.0.1.1. Listening on all interfaces instead would
 	// open a port that the user may take for private, and collide with other members on this machine.
 	host, port, _ := net.SplitHostPort(c.Listen)
 	if bound, ok := l.Addr().(*net.TCPAddr); ok && c.Listener == nil && bound.IP.IsLoopback() && !isLoopback(host) {
-		h.logger.Warn("the name of this member resolves to a loopback address here, so other machines cannot reach it: "+
-			"set Listen, or correct /etc/hosts", "name", host, "listens", bound.String(), "suggested_listen", ":"+port)
+		h.logger.Warn("this member's host name resolves to a loopback address on this server, "+
+			"so other servers cannot reach it: set Listen, "+
+			"or correct /etc/hosts", "name", host, "listens", bound.String(), "suggested_listen", ":"+port)
 	}
 }

@@ -25,17 +25,19 @@ func tidyPeers(typed []string) (peers []string) {
 	return slices.Compact(peers)
 }
 
-const nonVoterAdvice = "NonVoter: it needs Address and Peers, with Open: for any other member, call Add with the option NonVoter"
+const nonVoterAdvice = "NonVoter: this setting works only with Open, and requires Address and Peers: otherwise, " +
+	"call Add with the option NonVoter"
 
 // checkPeers returns what is wrong with Address and Peers, or "".
 func (c *Config) checkPeers() string {
 	switch {
 	case c.ID != 0 || len(c.Members) > 0:
-		return "Address and Peers take the place of ID and Members: leave one of these pairs out"
+		return "Address and Peers cannot be combined with ID and Members: set only one of the two pairs"
 	case c.Address == "":
-		return "Address: it is not set: name the address at which the others reach this member, as it stands in Peers"
+		return "Address: not set: specify the address at which other members reach this member, exactly as it appears in Peers"
 	case len(c.Peers) == 0 && !c.Join:
-		return "Peers: it is empty: list the addresses of all members, or only Address for a cluster of one; or set Join, and call Add on a member of the cluster"
+		return "Peers: the list is empty: list the addresses of all members (just Address for a single-member cluster); " +
+			"or set Join, and call Add on a member of an existing cluster"
 	case c.NonVoter && slices.Equal(c.Peers, []string{c.Address}):
 		return "NonVoter: Peers lists only this member, and a cluster needs a voter: list the others, too"
 	}
@@ -44,7 +46,8 @@ func (c *Config) checkPeers() string {
 	}
 	for _, address := range c.Peers {
 		if problem := c.checkPeer(address); problem != "" && strings.Contains(address, ",") {
-			return fmt.Sprintf("Peers: %q is a list: give each member an element of its own, as strings.Split does", address)
+			return fmt.Sprintf("Peers: %q is a list: put each address in its own slice element, "+
+				"for example with strings.Split", address)
 		} else if problem != "" {
 			return "Peers: " + problem
 		}
@@ -57,9 +60,9 @@ func (c *Config) checkPeer(address string) string {
 	case problem != "":
 		return problem
 	case c.hasNoPort(address):
-		return fmt.Sprintf("the others cannot reach a member at %s: choose a port", address)
+		return fmt.Sprintf("other members cannot reach a member at %s: choose a port other than 0", address)
 	case !c.isDialable(address):
-		return fmt.Sprintf("%s names no host: %s", address, nameHostAdvice)
+		return fmt.Sprintf("%s does not specify a host: %s", address, nameHostAdvice)
 	}
 	return ""
 }

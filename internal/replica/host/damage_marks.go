@@ -46,7 +46,7 @@ func (m marks) read(kind string) (cause, err error) {
 		return nil, fmt.Errorf("replica: looking for %s: %w", m.path("*"), err)
 	}
 	line, _, _ := bytes.Cut(text, []byte("\n"))
-	return errors.New(cmp.Or(string(bytes.Trim(line, "\x00")), "an earlier run has found that")), nil
+	return errors.New(cmp.Or(string(bytes.Trim(line, "\x00")), "the corruption was detected before the last restart")), nil
 }
 
 // set makes a mark durable, in place of that of the other kind.

@@ -14,10 +14,11 @@ import (
 )
 
 // ErrGap is replica.ErrGap.
-var ErrGap = errors.New("replica: the commands after this token are not available")
+var ErrGap = errors.New("replica: the commands after this token's log position are not available")
 
 func gap(cause string) error {
-	return fmt.Errorf("%w, because %s: copy the state, and go on with its token", ErrGap, cause)
+	return fmt.Errorf("%w, because %s: read a full copy of the state, "+
+		"and resume from the token (log position) of that copy", ErrGap, cause)
 }
 
 // Token is the content of a replica.Token.
@@ -52,7 +53,7 @@ func (m *Member) AwaitReplay(ctx context.Context) error {
 		case <-m.ended:
 			return m.err
 		case <-ctx.Done():
-			why := "this member has not rebuilt its state since its start"
+			why := "this member has not rebuilt its state from its snapshot and log since it started"
 			if cause := m.explain(); cause != "" {
 				why += ": " + cause
 			}
@@ -91,11 +92,11 @@ func (f *Feed) isForeign() bool { return f.after != Token{} && f.after.Cluster !
 // Next returns further commands, which may be none. Call it only if the feed is Ready. An error comes after the commands.
 func (f *Feed) Next() (commands []*raftpb.Entry, _ error) {
 	if f.isForeign() {
-		return nil, gap("it is from another cluster, or from before a recovery")
+		return nil, gap("the token is from another cluster, or from before a recovery of this cluster")
 	}
 	entries, err := f.group.Log().Entries(f.read+1, max(f.read, Seen(f.group).Index)+1, feedBytes)
 	if errors.Is(err, raft.ErrCompacted) {
-		return nil, gap("a snapshot has replaced them in the log of this member")
+		return nil, gap("a snapshot has replaced that part of this member's log")
 	} else if err != nil {
 		return nil, fmt.Errorf("replica: reading the commands after index %d: %w", f.read, err)
 	}

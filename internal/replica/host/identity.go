@@ -62,7 +62,8 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 	i, err := readIdentity(files, dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist) && len(log.Groups()) > 0:
-		return nil, fmt.Errorf("%w: Dir: %s is gone, but the log of that member is there: if the file was only moved, move it back; otherwise replace the member", engine.ErrConfig, identityPath(dir))
+		return nil, fmt.Errorf("%w: Dir: %s is missing, but the member's Raft log exists: if the file was only moved, "+
+			"move it back; otherwise replace the member", engine.ErrConfig, identityPath(dir))
 	case errors.Is(err, fs.ErrNotExist):
 		i = newIdentity(files, dir, &fresh)
 		return i, i.update(func(*IdentityRecord) {})
@@ -90,7 +91,8 @@ func OpenIdentity(files raftlog.FS, dir string, fresh IdentityRecord, log *raftl
 // checkOwns returns an error if the log comes from another directory.
 func (i *Identity) checkOwns(log *raftlog.Log) error {
 	if own := i.Get().LogID; own != 0 && own != log.ID() {
-		return fmt.Errorf("%w: Dir: the log and %s come from different directories: put the right ones together, or replace this member", engine.ErrConfig, i.path)
+		return fmt.Errorf("%w: Dir: the Raft log and %s come from different directories: put the matching files back, "+
+			"or replace this member", engine.ErrConfig, i.path)
 	}
 	return nil
 }
@@ -128,10 +130,10 @@ func readIdentity(files raftlog.FS, dir string) (*Identity, error) {
 		return nil, fmt.Errorf("replica: %w", err)
 	}
 	if err = json.Unmarshal(data, record); err == nil && record.DirID == "" {
-		err = errors.New("it has no directory id")
+		err = errors.New("the file has no directory id")
 	}
 	if err != nil {
-		return nil, engine.AsDataLoss(fmt.Errorf("%w: Dir: %s is damaged, so this member must be replaced: %w", engine.ErrConfig, i.path, err))
+		return nil, engine.AsDataLoss(fmt.Errorf("%w: Dir: %s is corrupt, so this member must be replaced: %w", engine.ErrConfig, i.path, err))
 	}
 	return i, nil
 }

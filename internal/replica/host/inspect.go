@@ -44,7 +44,7 @@ func storedStatus(me *Identity, log *raftlog.Group) (engine.Status, error) {
 			return s, err
 		}
 		if cause != nil {
-			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): prefer another member for Recover", mark.warning, cause))
+			s.Warnings = append(s.Warnings, fmt.Sprintf("%s (%v): if possible, run Recover on another member instead", mark.warning, cause))
 			s.Flawed = mark.kind == markFlawed
 			break
 		}

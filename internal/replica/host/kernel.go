@@ -198,6 +198,7 @@ func (k *Kernel) MeasureLoad(now raftlog.Stats) {
 // the next extent causes another attempt.
 func (k *Kernel) SaveNotes(last bool) {
 	if err := errors.Join(k.auditor.Save(), k.compared.save(last)); err != nil {
-		k.logger.Debug("storing how far the other members were, or the time of a comparison, has failed", "err", err)
+		k.logger.Debug("failed to save the last known log positions of the other members, "+
+			"or the time of the last state comparison", "err", err)
 	}
 }

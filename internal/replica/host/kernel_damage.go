@@ -124,7 +124,7 @@ func (r *Runner) askApplied() error {
 	if err == nil {
 		r.diskIndex = applied
 	} else if !errors.Is(err, raft.ErrDataLoss) {
-		return fmt.Errorf("replica: reading the applied index of the machine: %w", err)
+		return fmt.Errorf("replica: reading the applied index of the state machine: %w", err)
 	}
 	return nil
 }
@@ -194,5 +194,6 @@ func orLoggedMembers(usable []*engine.SnapshotInfo, log *raftlog.Group) ([]*engi
 	if info := engine.LoggedMembers(log); info != nil {
 		return []*engine.SnapshotInfo{info}, nil
 	}
-	return nil, errors.New("version 0.5 or earlier has kept the members only in those files: move them back, or replace this member")
+	return nil, errors.New("this member's data was written by version 0.5 or older, " +
+		"which stored the membership only in the snapshot files: move them back, or replace this member")
 }

@@ -63,7 +63,7 @@ func (r *Restoration) cancel(err error) (over bool, outcome error) {
 		return true, err
 	}
 	if r.piece.Number > 0 { // otherwise it may only wait for another restore
-		r.group.Logger().Warn("a restore was interrupted, for example by a change of leaders, and begins again")
+		r.group.Logger().Warn("a restore was interrupted, for example by a leader change; restarting it from the beginning")
 	}
 	r.piece = wire.Piece{}
 	return false, nil

@@ -21,11 +21,11 @@ func (k *Kernel) CheckRoom(pauses int) (full bool) {
 	why := k.log.Full()
 	switch {
 	case why != nil && !k.full:
-		k.logger.Error("commands are refused", "err", why)
+		k.logger.Error("commands are refused until disk space is available for the Raft log", "err", why)
 		k.event(func(e *engine.Engine) { e.SetFull(why) })
 		k.dropParts()
 	case why == nil && k.full:
-		k.logger.Info("the log has room again")
+		k.logger.Info("disk space is available for the Raft log again")
 		k.event(func(e *engine.Engine) { e.SetFull(nil) })
 	}
 	k.full = why != nil
@@ -44,7 +44,7 @@ func (k *Kernel) dropParts() {
 		err = errors.Join(err, snapshot.DirAt(k.identity.fs, snapshot.Path(k.cfg.Dir, id), id).RemoveParts())
 	}
 	if err != nil {
-		k.logger.Debug("parts of snapshots are left", "err", err) // a transfer that has one open deletes it when it stops
+		k.logger.Debug("failed to delete partially received snapshots", "err", err) // a transfer that has one open deletes it when it stops
 	}
 }
 

@@ -273,7 +273,7 @@ func panicError(method string, reason any) error {
 	return fmt.Errorf("%s panicked: %v\n%s", method, reason, debug.Stack())
 }
 
-var errNoSnapshot = errors.New("replica: Snapshot returned no function")
+var errNoSnapshot = errors.New("replica: the state machine's Snapshot returned no function to write the snapshot, and no error")
 
 // TakeSnapshot calls Snapshot. A panic there does not damage the state, so it becomes an error.
 func TakeSnapshot(m AnyMachine) (write func(io.Writer) error, err error) { return take(m.Snapshot) }

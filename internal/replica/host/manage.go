@@ -101,7 +101,8 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 			return fmt.Errorf("replica: member %d cannot lead: %w", id, engine.RefusedUnknown)
 		}
 		if view.Members.NonVoter(id) {
-			return fmt.Errorf("replica: member %d cannot lead: it is a non-voter; Add without NonVoter gives it a vote", id)
+			return fmt.Errorf("replica: member %d cannot lead: it is a non-voter; to promote it to a voter, "+
+				"call Add without NonVoter", id)
 		}
 		g := m.group
 		m.worker.Event(func(e *engine.Engine) { e.Transfer(g, id) })
@@ -109,10 +110,10 @@ func (m *Member) Lead(ctx context.Context, id uint64) error {
 		case <-changed:
 		case <-time.After(m.host.cfg.Tick): // ask again: a new leader refuses until it has heard from the target
 			if err := w.check(ctx); err != nil {
-				return fmt.Errorf("replica: member %d does not lead: %w", id, err)
+				return fmt.Errorf("replica: member %d has not become the leader: %w", id, err)
 			}
 		case <-ctx.Done():
-			return fmt.Errorf("replica: member %d does not lead: %w", id, &waitError{cause: m.whyEnded(ctx), why: m.troubleOf(id)})
+			return fmt.Errorf("replica: member %d has not become the leader: %w", id, &waitError{cause: m.whyEnded(ctx), why: m.troubleOf(id)})
 		case <-m.ended:
 		}
 	}
@@ -162,7 +163,7 @@ func (m *Member) add(ctx context.Context, id uint64, address string, former uint
 		case spent && current:
 			return engine.NoEffect(engine.RefusedSpent)
 		case otherRole && current:
-			return engine.UnknownOutcome(fmt.Errorf("another call has given member %d another role meanwhile", id))
+			return engine.UnknownOutcome(fmt.Errorf("a concurrent call changed the role (voter or non-voter) of member %d", id))
 		case spent || otherRole: // the view may lack the change of this call
 			if err := m.catchUp(ctx); err != nil {
 				return engine.UnknownOutcome(err)
@@ -216,13 +217,14 @@ func (m *Member) beginAdding(ctx context.Context, id uint64, address string, for
 // catch up. If it finds no reason, it returns "".
 func (m *Member) obstacle(id uint64) string {
 	if m.isForeignCandidate(id) {
-		return ", because it has begun a cluster of its own, or belongs to another one: " + belonging.ForeignAdvice
+		return ", because it has bootstrapped a cluster of its own, or belongs to another one: " + belonging.ForeignAdvice
 	}
 	if trouble := m.host.contact(id).Trouble; trouble != "" {
 		return fmt.Sprintf(", because it cannot be reached (%s)", trouble)
 	}
 	if m.unheard(id) == "" && m.knowsDeparture() {
-		return ", or waits for the end of a reserved stop, which the status names"
+		return ", or is waiting for another member's reserved stop (a shutdown announced with ok-to-stop) to end; " +
+			"the status shows which member"
 	}
 	return m.unheard(id)
 }
@@ -251,7 +253,7 @@ func (m *Member) unheard(id uint64) string {
 // usable returns the address as it goes into the log, or an error if it or the id is not valid for a member.
 func (m *Member) usable(id uint64, address string) (string, error) {
 	if id == 0 {
-		return "", engine.NoEffect(errors.New("0 is the id of no member"))
+		return "", engine.NoEffect(errors.New("0 is not a valid member id"))
 	}
 	address, err := m.host.usable(fmt.Sprintf("member %d", id), address)
 	if err == nil {
@@ -265,7 +267,7 @@ func (h *Host) usable(who, address string) (string, error) {
 	address = h.cfg.trimmed(address)
 	problem := h.cfg.checkAddress(address)
 	if problem == "" && h.cfg.hasNoPort(address) {
-		problem = fmt.Sprintf("the others cannot reach %s at %s: choose a port", who, address)
+		problem = fmt.Sprintf("other members cannot reach %s at %s: choose a port other than 0", who, address)
 	}
 	if problem != "" {
 		return "", engine.NoEffect(errors.New(problem))

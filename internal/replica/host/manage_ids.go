@@ -77,9 +77,9 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 		case <-asking.Done():
 		}
 	}()
-	why := fmt.Sprintf("no host at %s has named its id yet: start the new member, or check the address", address)
+	why := fmt.Sprintf("no host at %s has responded with its member id yet: start the new member, or check the address", address)
 	silent := func(there belonging.Identity) {
-		why = fmt.Sprintf("no host at %s has named its id (%s)", address, there.Trouble)
+		why = fmt.Sprintf("no host at %s has responded with its member id (%s)", address, there.Trouble)
 	}
 	for fitAt := time.Now(); asking.Err() == nil; { // fitAt is the last time at which the name led to no other host
 		switch there := h.transport.Ask(asking, address, silent); {
@@ -89,11 +89,13 @@ func (h *Host) awaitID(ctx context.Context, stop <-chan struct{}, address string
 			silent(there)
 		case there.ID == former:
 			fitAt = time.Now()
-			why = fmt.Sprintf("the host at %s is still member %d: stop it, and start the new member with a new directory", address, former)
+			why = fmt.Sprintf("the host at %s is still member %d: stop it, "+
+				"and start the new member with an empty data directory", address, former)
 		case there.Address == address || !h.cfg.isDialable(there.Address):
 			return there.ID, nil
 		default:
-			why = fmt.Sprintf("%s leads to a host with the address %s: if that is the new member, use that spelling, or pass its id, %d; otherwise check the name",
+			why = fmt.Sprintf("%s leads to a host with the address %s in its Config: if that is the new member, "+
+				"use exactly that address, or pass its id, %d; otherwise check the host name",
 				address, there.Address, there.ID)
 			if time.Since(fitAt) >= strayTicks*h.cfg.Tick {
 				return 0, engine.NoEffect(errors.New(why))

@@ -56,8 +56,8 @@ func (m *Member) finish() {
 		fetch.cancel()
 	}
 	slow := time.AfterFunc(slowEnd, func() {
-		m.group.Logger().Warn("this member has ended, but its state machine is still in use: if that lasts, kill the process",
-			"machine", cmp.Or(m.runner.activity(), "is in Sync, writes a snapshot, or is being read"))
+		m.group.Logger().Warn("this member has stopped, but its state machine is still in use: if this persists, kill the process",
+			"machine", cmp.Or(m.runner.activity(), "is in Sync, is writing a snapshot, or is being read"))
 	})
 	m.runner.wait()
 	m.runner.Finish(m.err)
@@ -107,7 +107,7 @@ func (m *Member) explainCall(kind engine.CallKind) string {
 	answer := make(chan string, 1)
 	asked := m.worker.Event(func(*engine.Engine) { answer <- m.group.Explain(kind, m.host.cfg.Tick, m.runner.activity()) })
 	if !asked {
-		return "this member has ended"
+		return "this member has stopped"
 	}
 	select {
 	case why := <-answer:
@@ -179,7 +179,7 @@ func (m *Member) slotsFor(c *engine.Call) *Limit {
 // whyNoRoom returns the error of a call that has waited for others, until ctx or this member has ended.
 func (m *Member) whyNoRoom(ctx context.Context, others string) error {
 	if err := m.whyEnded(ctx); err != nil {
-		return &waitError{cause: err, why: fmt.Sprintf("%s are under way: %s", others, m.explain())}
+		return &waitError{cause: err, why: fmt.Sprintf("%s are under way already, which is the limit: %s", others, m.explain())}
 	}
 	return m.err
 }
@@ -245,7 +245,7 @@ func (m *Member) Wait(ctx context.Context, read func(func()) error, until func()
 			return m.err
 		}
 		if cause := m.whyEnded(ctx); cause != nil {
-			why := "the condition of Wait does not hold"
+			why := "the condition passed to Wait still does not hold"
 			if view, _ := m.now(); view.Lead == raft.None {
 				why += ", and this member may be behind: " + m.explain()
 			}

@@ -48,9 +48,9 @@ func (p *Placement) Claim(group uint64) (release func(), err error) {
 	defer p.mu.Unlock()
 	switch {
 	case IsPage(group):
-		return nil, fmt.Errorf("%w: Group: %d is no number for a group: the largest is %d", engine.ErrConfig, group, uint64(firstPageID-1))
+		return nil, fmt.Errorf("%w: Group: %d is not a valid group number: the largest is %d", engine.ErrConfig, group, uint64(firstPageID-1))
 	case p.claimed[group]:
-		return nil, fmt.Errorf("%w: group %d is running on this host; close its member first", engine.ErrConfig, group)
+		return nil, fmt.Errorf("%w: group %d is running on this host; close the group's Member first", engine.ErrConfig, group)
 	}
 	p.claimed[group] = true
 	return func() {
@@ -90,7 +90,9 @@ func (p *Placement) Admit(group uint64, join bool) (t belonging.Trace, _ error) 
 	t, _ = p.traceOf(group)
 	switch {
 	case t.Removals == 0:
-		return t, fmt.Errorf("group %d was removed from this host by a version before 0.5, or after damage, so its votes are not known, and it cannot run here again: %w", group, engine.ErrRemoved)
+		return t, fmt.Errorf("group %d cannot run on this host again: its votes are not known, "+
+			"because it was removed from the host by a version before 0.5, "+
+			"or after data corruption: %w", group, engine.ErrRemoved)
 	case !join:
 		return t, fmt.Errorf("group %d was removed from this host; to move it back, start it with Group.Join, and add this host to it: %w", group, engine.ErrRemoved)
 	case p.removal != nil || p.log.Has(group):
@@ -133,7 +135,8 @@ func (p *Placement) CheckSettled(group uint64, refused *refusedBatches) error {
 	if refused.none() || p.log.Settled(p.log.Group(group)) {
 		return nil
 	}
-	return fmt.Errorf("group %d: %w: its last writes wait for room; free some, and try again", group, engine.ErrFull)
+	return fmt.Errorf("group %d: %w: the group's last writes are waiting for disk space; "+
+		"free some space, and try again", group, engine.ErrFull)
 }
 
 // CheckKnown returns an error if this group may have been removed from this host. That is so if the
@@ -142,7 +145,8 @@ func (p *Placement) CheckKnown(group uint64) error {
 	if p.removed.lost == nil || p.log.Has(group) {
 		return nil
 	}
-	return fmt.Errorf("replica: this host can take no new groups, because it lost the list of those that were removed: choose another host for group %d: %w", group, p.removed.lost)
+	return fmt.Errorf("replica: this host cannot start new groups, because its list of removed groups is corrupt: "+
+		"choose another host for group %d: %w", group, p.removed.lost)
 }
 
 // Remove deletes the data of a claimed group, and records its trace.

@@ -28,7 +28,7 @@ func Recover(dir string) (r *Recovery, err error) {
 	err = withLog(dir, func(me *Identity, log *raftlog.Log) (err error) {
 		if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
 			// Other groups may need the connections that Recover would refuse.
-			return fmt.Errorf("%w: %s holds groups of a Host: use RecoverGroups", engine.ErrConfig, dir)
+			return fmt.Errorf("%w: %s is the data directory of a multi-group Host: use RecoverGroups", engine.ErrConfig, dir)
 		}
 		r, err = recoverGroup(me, log, 0, 0, true)
 		return err
@@ -45,7 +45,7 @@ func recoverGroups(dir string, groups []uint64, before uint64) (map[uint64]Recov
 	recovered := map[uint64]Recovery{}
 	err := withLog(dir, func(me *Identity, log *raftlog.Log) error {
 		if i := slices.IndexFunc(groups, func(id uint64) bool { return !log.Has(id) }); i >= 0 {
-			return fmt.Errorf("%w: %s has no data of group %d", engine.ErrConfig, dir, groups[i])
+			return fmt.Errorf("%w: %s has no data for group %d", engine.ErrConfig, dir, groups[i])
 		}
 		for _, id := range groups {
 			r, err := recoverGroup(me, log, id, before, false)
@@ -110,7 +110,8 @@ func recoverGroup(me *Identity, log *raftlog.Log, number, before uint64, alone b
 		return nil, err
 	}
 	if hs == nil || members.Addresses[id] == "" {
-		return nil, fmt.Errorf("replica: %s: member %d has never been added, or was removed: choose another directory", filepath.Dir(me.path), id)
+		return nil, fmt.Errorf("replica: %s: member %d has never been added to the cluster, or was removed: "+
+			"choose another member's data directory", filepath.Dir(me.path), id)
 	}
 	result := &Recovery{ID: id, Kept: last, Committed: hs.Commit}
 	changes, err := engine.ExpelOthers(id, members)
@@ -163,7 +164,8 @@ func refuseDamaged(m marks) error {
 		return err
 	}
 	d := &engine.Damage{Cause: cause, Mark: m.path(markDamaged)}
-	return fmt.Errorf("%w. It cannot be recovered: choose another member; or start it beside one with a good state; or %s", d, d.Remedies())
+	return fmt.Errorf("%w. This member cannot be recovered: choose another member; or start it together with a healthy member, "+
+		"so that it can be repaired; or %s", d, d.Remedies())
 }
 
 // expel makes this host refuse the connections of other members.
@@ -191,8 +193,9 @@ func lastMembership(files *snapshot.Dir, log *raftlog.Group) (_ *belonging.Membe
 		usable, err = orLoggedMembers(nil, log)
 	}
 	if errors.Is(err, engine.ErrSnapshotDamaged) {
-		return nil, 0, fmt.Errorf("%w: move them back, or start this member beside one with a good state, which replaces its own; "+
-			"if its machine keeps the state on disk, as raftsql does, a start alone brings them back", err)
+		return nil, 0, fmt.Errorf("%w: move the snapshot files back, or start this member together with a healthy member, "+
+			"whose state it will copy; if the state machine keeps its state on disk, as raftsql does, "+
+			"just starting this member recreates the files", err)
 	} else if err != nil {
 		return nil, 0, err
 	}

@@ -30,7 +30,8 @@ const (
 	droppedFile = "dropped"
 )
 
-var errNoIndex = fmt.Errorf("%w: the first index is 1: pass the index from the error of the member", engine.ErrConfig)
+var errNoIndex = fmt.Errorf("%w: log index 0 is invalid, because the first index is 1: pass the index of the failed command, "+
+	"as shown in the error that stopped the member", engine.ErrConfig)
 
 // RecoverBefore implements replica.RecoverBefore.
 func RecoverBefore(dir string, index uint64) error {
@@ -108,7 +109,7 @@ type cut struct {
 
 // check returns an error unless the commands can be dropped.
 func (c cut) check() error {
-	const remedy = "choose the directory of a member that has failed at this index, or restore a backup"
+	const remedy = "choose the data directory of a member that failed to apply the command at this index, or restore a backup"
 	var applied uint64
 	name := filepath.Join(c.files.Path(), appliedFile)
 	if err := readNumbers(c.me.fs, name, &applied); err != nil {
@@ -120,7 +121,8 @@ func (c cut) check() error {
 	case c.first <= c.snapshot:
 		return fmt.Errorf("replica: the snapshot at %d already includes index %d: %s", c.snapshot, c.first, remedy)
 	case c.first <= applied:
-		return fmt.Errorf("replica: the database of the state machine has reached %d (says %s), and so includes index %d: %s", applied, name, c.first, remedy)
+		return fmt.Errorf("replica: the state machine's database has reached %d (according to %s), "+
+			"so it already includes index %d: %s", applied, name, c.first, remedy)
 	}
 	return nil
 }
@@ -143,7 +145,8 @@ func (c cut) prepare() (entries []*raftpb.Entry, err error) {
 		} else if len(e.Data) >= wire.TagSize {
 			commands++
 			if commands == 1 && e.Index > c.first && record != nil && record.Recovered {
-				return fmt.Errorf("replica: index %d holds no command, and may have been dropped before: to drop the later commands, pass %d", c.first, e.Index)
+				return fmt.Errorf("replica: index %d holds no command, and may have been dropped before by another recovery: "+
+					"to drop the later commands too, pass %d as the index", c.first, e.Index)
 			}
 		}
 		return nil
@@ -206,8 +209,10 @@ func checkDropped(files *snapshot.Dir, log *raftlog.Group, applied uint64) error
 		return err
 	}
 	if stored, _ := log.Term(first); stored == term && applied >= first { // with another term, the recovery has not taken effect
-		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, but the database of the machine has reached %d: "+
-			"move this directory aside, and recover that of a member that has failed at this index, or restore a backup", engine.ErrConfig, first, applied)
+		return fmt.Errorf("%w: RecoverBefore has dropped the commands from index %d on, "+
+			"but the state machine's database has reached %d, so it has already applied some of them: "+
+			"move this data directory aside, and recover a member that failed at the first dropped command, "+
+			"or restore a backup", engine.ErrConfig, first, applied)
 	}
 	return nil
 }

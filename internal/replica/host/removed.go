@@ -51,11 +51,11 @@ func readRemoved(log *raftlog.Log) (*removedGroups, error) {
 		}
 		r.page, r.pageID = nil, id
 		if err := json.Unmarshal(log.Group(id).Note(), &r.page); err != nil {
-			return nil, fmt.Errorf("replica: the removed groups: %w", err)
+			return nil, fmt.Errorf("replica: decoding the stored list of removed groups: %w", err)
 		}
 		for _, row := range r.page {
 			if len(row) < 2 {
-				return nil, fmt.Errorf("replica: the removed groups have the row %v", row)
+				return nil, fmt.Errorf("replica: the stored list of removed groups has a malformed row: %v", row)
 			}
 			r.all = append(r.all, [2]uint64(row))
 			r.noteTrace(row)

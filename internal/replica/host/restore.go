@@ -27,7 +27,8 @@ func (m *Member) Restore(ctx context.Context, r io.Reader, scratch AnyMachine) e
 		took, err = m.checkBackup(ctx, r, spool, scratch)
 	}
 	if oserr.NoRoom(err) {
-		err = fmt.Errorf("%w: a restore needs room for three times the state on this member: %w", engine.ErrFull, err)
+		err = fmt.Errorf("%w: a restore needs free disk space of three times the state's size "+
+			"on this member: %w", engine.ErrFull, err)
 	}
 	if err != nil {
 		return engine.NoEffect(cmp.Or(m.whyStopped(ctx), err))
@@ -96,9 +97,10 @@ func (m *Member) checkBackup(ctx context.Context, r io.Reader, spool *snapshot.S
 	case err == nil || m.whyStopped(ctx) != nil:
 		return time.Since(began), m.whyStopped(ctx)
 	case about == nil:
-		return 0, fmt.Errorf("this is no backup, and the machine refuses it as a snapshot of its own (if it is compressed, unpack it): %w", err)
+		return 0, fmt.Errorf("the input is not a backup, and the state machine also rejected it as a raw snapshot (if it is "+
+			"compressed, unpack it): %w", err)
 	default:
-		return 0, fmt.Errorf("the machine refuses the state in this backup: %w", err)
+		return 0, fmt.Errorf("the state machine failed to restore the state in this backup: %w", err)
 	}
 }
 

@@ -44,7 +44,7 @@ func (m *Member) ReportDamage(cause error) { m.runner.ReportDamage(cause) }
 
 // ReportDamage begins a period of damage, unless one lasts. Any goroutine may call it.
 func (r *Runner) ReportDamage(cause error) {
-	d := r.newDamage(cmp.Or(cause, errors.New("the program has reported that")))
+	d := r.newDamage(cmp.Or(cause, errors.New("the application reported corruption by calling ReportDamage")))
 	r.swapDamage(nil, d, func(e *engine.Engine) { e.StateDamaged(r.group, d.Damage) })
 }
 
@@ -218,7 +218,8 @@ func (r *Runner) despiteShortage(step func() error) error {
 			return err
 		}
 		if first {
-			r.group.Logger().Error("the repair waits for room on the disk, or for a file descriptor", "err", err)
+			r.group.Logger().Error("the repair of this member's corrupt state is waiting for free disk space or a "+
+				"free file descriptor", "err", err)
 		}
 		time.Sleep(shortagePause)
 		if why := r.stopped(); why != nil {

@@ -120,12 +120,12 @@ func (r *Runner) rewind(log *raftlog.Group) (index uint64, err error) {
 		return 0, err
 	}
 	if _, err := log.Term(index); err != nil {
-		return 0, fmt.Errorf("the log does not go on from index %d: %w", index, err)
+		return 0, fmt.Errorf("cannot replay the log from the state machine's last committed index, %d: %w", index, err)
 	}
 	return index, checkDropped(r.files, log, index)
 }
 
-var errMissedRestore = errors.New("a restore has passed meanwhile")
+var errMissedRestore = errors.New("cannot catch up by replaying the log, because the missed entries include the restore of a backup")
 
 // catchUp returns the index that the machine has reached.
 func (r *Runner) catchUp(task *engine.Resumption) (uint64, error) {

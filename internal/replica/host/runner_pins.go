@@ -80,7 +80,7 @@ func (r *Runner) shedRestored(g *engine.Group, info *engine.SnapshotInfo) {
 		return
 	}
 	if saved, err := r.shed(info); err != nil {
-		g.Logger().Debug("freeing the room of a snapshot has failed", "index", info.Index, "err", r.noteLoss(err))
+		g.Logger().Debug("failed to free the disk space used by a snapshot", "index", info.Index, "err", r.noteLoss(err))
 	} else if saved != info {
 		r.event(func(e *engine.Engine) { e.Shed(g, info, saved) })
 	}

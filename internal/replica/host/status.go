@@ -79,7 +79,7 @@ func (h *Host) noteEnd(g *engine.Group, err error) {
 	if stack := StackOf(err); len(stack) > 0 {
 		args = append(args, "stack", string(stack))
 	}
-	g.Logger().Log(h.ctx, level, "the member has ended", args...)
+	g.Logger().Log(h.ctx, level, "the member has stopped", args...)
 }
 
 // askedTogether limits the groups that the function ask visits in one event, so that the worker can

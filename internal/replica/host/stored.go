@@ -32,7 +32,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 	files := disk.ForReading(dir)
 	names, err := files.List(dir)
 	if err != nil {
-		return fmt.Errorf("%w: the directory of the member cannot be read: %w", engine.ErrConfig, err)
+		return fmt.Errorf("%w: the member's data directory cannot be read: %w", engine.ErrConfig, err)
 	}
 	me, unknown := readIdentity(files, dir)
 	if unknown != nil {
@@ -53,7 +53,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 		return err
 	}
 	if slices.ContainsFunc(log.Groups(), func(id uint64) bool { return id != 0 && !IsPage(id) }) {
-		return fmt.Errorf("%w: %s holds the groups of a Host, not a single member", engine.ErrConfig, dir)
+		return fmt.Errorf("%w: %s is the data directory of a multi-group Host, not of a single member", engine.ErrConfig, dir)
 	}
 	s := &Stored{me: me, damage: damage, log: log.Group(0), files: snapshot.DirAt(files, snapshot.Path(dir, 0), 0)}
 	if s.first, err = s.log.FirstIndex(); err != nil {
@@ -66,7 +66,7 @@ func ReadStored(dir string, f func(*Stored) error) (err error) {
 		return damage.cause
 	}
 	if s.last == 0 {
-		return fmt.Errorf("%w: the member in %s has never got data from a cluster: choose another member", engine.ErrConfig, dir)
+		return fmt.Errorf("%w: the member in %s has never received data from a cluster: choose another member", engine.ErrConfig, dir)
 	}
 	return f(s)
 }

@@ -51,11 +51,12 @@ func (s *Stored) intactAround(applied, first uint64) (from, to uint64) {
 func (s *Stored) checkComplete(applied, to uint64) error {
 	switch d := s.damage; {
 	case to < s.last:
-		return fmt.Errorf("replica: entry %d of %d is lost: %w", to+1, s.last, d.cause)
+		return fmt.Errorf("replica: log entry %d of %d is lost: %w", to+1, s.last, d.cause)
 	case d.End:
-		return fmt.Errorf("replica: the log may have had entries after %d: %w", s.last, d.cause)
+		return fmt.Errorf("replica: the end of the log is corrupt, so entries after %d may be lost: %w", s.last, d.cause)
 	case d.Replaced > applied:
-		return fmt.Errorf("replica: a lost write may have replaced entry %d: %w", d.Replaced, d.cause)
+		return fmt.Errorf("replica: log entry %d may be outdated, because a later write that may have overwritten "+
+			"it is unreadable: %w", d.Replaced, d.cause)
 	}
 	return nil
 }

@@ -51,8 +51,9 @@ func (s *Stored) Replay(r Replay) error {
 		break
 	}
 	if r.Applied+1 < s.first {
-		return engine.AsDataLoss(fmt.Errorf("replica: the state includes the log up to %d, but the log begins at %d: "+
-			"put the data of the machine back, or choose another member", r.Applied, s.first))
+		return engine.AsDataLoss(fmt.Errorf("replica: the stored state includes the log up to %d, but the log begins at %d, "+
+			"so the entries in between are missing: put the state machine's latest data back, "+
+			"or choose another member", r.Applied, s.first))
 	}
 	stored, err := s.commitIndex()
 	if err != nil {
@@ -106,7 +107,7 @@ func (s *Stored) commitIndex() (uint64, error) {
 	return max(hs.GetCommit(), atEnd), err
 }
 
-var errUndecided = errors.New("the entry may not be committed")
+var errUndecided = errors.New("the log entry is not known to be committed")
 
 // logWalk gives entries the effect that they have in a running member.
 type logWalk struct {
@@ -167,7 +168,8 @@ func (w *logWalk) addPiece(e *raftpb.Entry) error {
 	accepted := w.pieces.Add(p, e.Index-1)
 	w.sawFirstPiece = w.sawFirstPiece || accepted
 	if w.skipped != nil && !w.sawFirstPiece && p.Last && e.Index > w.Applied {
-		return fmt.Errorf("replica: the restore at entry %d has lost its beginning: %w", e.Index, w.skipped)
+		return fmt.Errorf("replica: cannot replay the backup restore that ends at log entry %d, "+
+			"because its first entries are lost: %w", e.Index, w.skipped)
 	}
 	if !accepted || !p.Last {
 		return nil

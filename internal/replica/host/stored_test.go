@@ -21,10 +21,10 @@ func TestMalformedDirectoryIsRefused(t *testing.T) {
 		group    uint64 // it gets a note
 		use      func(dir string) error
 	}{
-		"no directory id":      {`{"ID":1}`, 0, func(dir string) error { _, err := Inspect(dir); return err }},
-		"the groups of a Host": {`{"ID":1,"Life":"one"}`, 7, read},
-		"has never got data":   {`{"ID":1,"Life":"one"}`, 0, read},
-		"have the row": {`{"ID":1,"Life":"one"}`, lastPageID, func(dir string) error {
+		"no directory id":         {`{"ID":1}`, 0, func(dir string) error { _, err := Inspect(dir); return err }},
+		"a multi-group Host":      {`{"ID":1,"Life":"one"}`, 7, read},
+		"has never received data": {`{"ID":1,"Life":"one"}`, 0, read},
+		"has a malformed row": {`{"ID":1,"Life":"one"}`, lastPageID, func(dir string) error {
 			return withLog(dir, func(_ *Identity, log *raftlog.Log) error { _, err := readRemoved(log); return err })
 		}},
 	} {

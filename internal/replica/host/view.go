@@ -100,7 +100,7 @@ func (m *Member) Leading(ctx context.Context) (context.Context, error) {
 			return nil, m.err
 		}
 	}
-	return nil, &waitError{cause: m.whyEnded(ctx), why: "this member has not taken the lead"}
+	return nil, &waitError{cause: m.whyEnded(ctx), why: "this member has not become the leader"}
 }
 
 // contextOf returns a context that ends with this leadership, or nil if that has ended.

@@ -123,7 +123,7 @@ func (w *watchdog) check(ctx context.Context) error {
 	slack, _ := ctx.Value(slackKey{}).(time.Duration)
 	switch patience := stuckTicks*tick + slack; {
 	case w.full.hasLasted(roomTicks * tick):
-		return fmt.Errorf("replica: this member cannot catch up until there is room: %w", full)
+		return fmt.Errorf("replica: this member cannot catch up until disk space is freed: %w", full)
 	case w.otherFull.hasLasted(roomTicks * tick):
 		return found.other
 	case !w.mayGiveUp(ctx):
